@@ -36,7 +36,7 @@ type production struct {
 // waiting is a partition whose append is not durable enough yet.
 type waiting struct {
 	topic, partition int // in resp
-	commit           Commit
+	ack              PendingAck
 }
 
 var productions = sync.Pool{New: func() any { return new(production) }}
@@ -107,8 +107,8 @@ func (h *Handler) appendAll(p *production) {
 				p.failed = true
 				continue
 			}
-			if commit := h.appendOne(p, topic, from.Partitions[j].Records, result); commit != nil {
-				p.waiting = append(p.waiting, waiting{topic: i, partition: j, commit: commit})
+			if ack := h.appendOne(p, topic, from.Partitions[j].Records, result); ack != nil {
+				p.waiting = append(p.waiting, waiting{topic: i, partition: j, ack: ack})
 			}
 			if result.ErrorCode != codeNone {
 				p.failed = true
@@ -118,7 +118,7 @@ func (h *Handler) appendAll(p *production) {
 	}
 }
 
-func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, result *kmsg.ProduceResponseTopicPartition) Commit {
+func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, result *kmsg.ProduceResponseTopicPartition) PendingAck {
 	replica, code := h.replica(topic, result.Partition)
 	if code != codeNone {
 		result.ErrorCode = code
@@ -144,7 +144,7 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 		result.ErrorCode = codeInvalidRequiredAcks
 		return nil
 	}
-	res, commit, err := replica.Append(partition.AppendRequest{
+	res, ack, err := replica.Append(partition.AppendRequest{
 		Records: records, MessageSet: set, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 		RequiredAcks: p.req.Acks, Origin: partition.FromClient,
 	})
@@ -165,7 +165,7 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 	if p.req.Acks == 0 {
 		return nil
 	}
-	return commit
+	return ack
 }
 
 var logStart = partition.ListOffsetRequest{
@@ -278,16 +278,16 @@ func (p *production) Complete(ctx context.Context, out *wire.Out) error {
 		result := &p.resp.Topics[w.topic].Partitions[w.partition]
 		if late {
 			select {
-			case <-w.commit.Done():
-				p.settle(result, w.commit)
+			case <-w.ack.Done():
+				p.answerAck(result, w.ack)
 			default:
 				timedOut(result)
 			}
 			continue
 		}
 		select {
-		case <-w.commit.Done():
-			p.settle(result, w.commit)
+		case <-w.ack.Done():
+			p.answerAck(result, w.ack)
 		case <-timer.C:
 			late = true
 			timedOut(result)
@@ -301,7 +301,7 @@ func (p *production) Complete(ctx context.Context, out *wire.Out) error {
 	return nil
 }
 
-func (p *production) settle(result *kmsg.ProduceResponseTopicPartition, c Commit) {
+func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c PendingAck) {
 	if err := c.Err(); err != nil {
 		result.ErrorCode = codeOf(err)
 		result.ErrorMessage = kmsg.StringPtr(err.Error())

@@ -31,7 +31,7 @@ type double struct {
 	fill    chan struct{}
 	asked   chan partition.ReadRequest // receives remote reads, where set
 	failure error
-	commit  func(partition.AppendRequest) (partition.AppendResult, api.Commit, error)
+	commit  func(partition.AppendRequest) (partition.AppendResult, api.PendingAck, error)
 }
 
 func newDouble(k *kit, count, bytes int) *double {
@@ -78,7 +78,7 @@ func (d *double) RemoveWaiter(w *partition.Waiter) {
 
 func (d *double) Producers() ([]producerstate.Entry, error) { return nil, d.failure }
 
-func (d *double) Append(req partition.AppendRequest) (partition.AppendResult, api.Commit, error) {
+func (d *double) Append(req partition.AppendRequest) (partition.AppendResult, api.PendingAck, error) {
 	return d.commit(req)
 }
 
@@ -338,7 +338,7 @@ func TestAppendsThatWait(t *testing.T) {
 	appended := make(chan *commit, 10)
 	d := newDouble(k, 0, 10)
 	offset := cluster.Offset(0)
-	d.commit = func(partition.AppendRequest) (partition.AppendResult, api.Commit, error) {
+	d.commit = func(partition.AppendRequest) (partition.AppendResult, api.PendingAck, error) {
 		c := &commit{done: make(chan struct{})}
 		appended <- c
 		offset++ // by one connection alone

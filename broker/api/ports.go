@@ -52,8 +52,8 @@ type LogDirReplica struct {
 // ErrReplicaNotAvailable: no replica of the partition is on this broker.
 var ErrReplicaNotAvailable = errors.New("no replica of the partition on this broker")
 
-// Commit is an append that is not yet as durable as its acks ask.
-type Commit interface {
+// PendingAck is an append that is not yet as durable as its acks ask.
+type PendingAck interface {
 	Done() <-chan struct{}
 	Err() error // the outcome, once Done is closed
 }
@@ -61,7 +61,7 @@ type Commit interface {
 // Partition is what the handlers need of a hosted replica; see
 // partition.Partition, which Hosted makes one of these.
 type Partition interface {
-	Append(req partition.AppendRequest) (partition.AppendResult, Commit, error)
+	Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error)
 	Read(req partition.ReadRequest) (partition.ReadResult, error)
 	ReadRemote(ctx context.Context, req partition.ReadRequest) (partition.ReadResult, error)
 	AddWaiter(w *partition.Waiter)
@@ -76,13 +76,13 @@ type Partition interface {
 // Hosted makes a Partition of the real thing.
 type Hosted struct{ *partition.Partition }
 
-// Append hides the difference between a nil *Commit and a nil Commit.
-func (h Hosted) Append(req partition.AppendRequest) (partition.AppendResult, Commit, error) {
-	res, commit, err := h.Partition.Append(req)
-	if commit == nil {
+// Append hides the difference between a nil *PendingAck and a nil PendingAck.
+func (h Hosted) Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error) {
+	res, ack, err := h.Partition.Append(req)
+	if ack == nil {
 		return res, nil, err
 	}
-	return res, commit, err
+	return res, ack, err
 }
 
 // Cluster is this node's view of the cluster, and its way to change it.

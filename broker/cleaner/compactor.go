@@ -24,8 +24,8 @@ type Source interface {
 	// changes counts what fn's caller must not miss: truncations and starts at
 	// another offset.
 	Step(fn func(log *locallog.Log) error) (changes int64, err error)
-	// Commit puts a rewrite in place, see partition.Partition.CommitRewrite.
-	Commit(rw *locallog.Rewrite, removedBelow cluster.Offset) error
+	// Install puts a rewrite in place, see partition.Partition.InstallRewrite.
+	Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error
 	// LastOfProducers is what every producer that is remembered has written last.
 	LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error)
 }

@@ -120,7 +120,7 @@ func (b *bench) Step(fn func(l *locallog.Log) error) (int64, error) {
 	return b.changes, fn(b.log)
 }
 
-func (b *bench) Commit(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
+func (b *bench) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	if b.onCommit != nil {
 		if err := b.onCommit(); err != nil {
 			return err

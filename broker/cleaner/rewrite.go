@@ -76,7 +76,7 @@ func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error 
 		txns.begin() // some of the run was not seen
 	}
 	if err == nil && (r.changed || len(before) > 1) {
-		if err = interrupted(p.src.Commit(r.rw, r.removed)); err == nil {
+		if err = interrupted(p.src.Install(r.rw, r.removed)); err == nil {
 			return r.committed(before)
 		}
 	}

@@ -100,7 +100,7 @@ func (l *fakeLog) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]
 	return dst, nil
 }
 
-func (l *fakeLog) Append(req partition.AppendRequest) (partition.AppendResult, *partition.Commit, error) {
+func (l *fakeLog) Append(req partition.AppendRequest) (partition.AppendResult, *partition.PendingAck, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.appends++

@@ -148,8 +148,8 @@ func (o *overlay) take(versions []*version) {
 	}
 }
 
-// settle forgets the oldest layer: the view has it.
-func (o *overlay) settle() {
+// dropOldest forgets the oldest layer: the view has it.
+func (o *overlay) dropOldest() {
 	late := 0
 	for _, v := range o.layers[0] {
 		if v.entered {

@@ -23,8 +23,8 @@ type Partition interface {
 	// at least where there is one.
 	ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]byte, error)
 	// Append appends batches; see partition.Partition. It is asked with FlushLater,
-	// so that it returns no commit: the high watermark tells.
-	Append(req partition.AppendRequest) (partition.AppendResult, *partition.Commit, error)
+	// so that it returns no ack: the high watermark tells.
+	Append(req partition.AppendRequest) (partition.AppendResult, *partition.PendingAck, error)
 	// FlushAppended syncs what was appended with FlushLater, where that is due.
 	FlushAppended()
 	// AddWaiter and RemoveWaiter: w is woken when the high watermark, the log

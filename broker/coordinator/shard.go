@@ -296,7 +296,7 @@ func (s *shard) land(err error) {
 			break
 		}
 		if b.layer && err == nil {
-			s.overlay.settle()
+			s.overlay.dropOldest()
 		}
 		s.flight.bytes -= b.bytes
 		for _, fn := range b.thens {

@@ -225,11 +225,11 @@ func (v *view) applyTo(b changes, seen *store.Batch, batches []byte) error {
 	if !changed {
 		return nil
 	}
-	return v.settle(b, at)
+	return v.writeAt(b, at)
 }
 
-// settle commits a batch together with the position that it leads to.
-func (v *view) settle(b changes, at position) error {
+// writeAt commits a batch together with the position that it leads to.
+func (v *view) writeAt(b changes, at position) error {
 	v.value = at.append(v.value[:0])
 	b.Set(v.positionKey, v.value)
 	if err := v.views.commit(b); err != nil {

@@ -41,7 +41,7 @@ func (s *shard) describe(now time.Time, id string, d *group.Description) error {
 		return err
 	}
 	if e != nil {
-		defer s.settle(e)
+		defer s.keepOrEvict(e)
 	}
 	switch {
 	case e != nil && e.consumer != nil:
@@ -81,7 +81,7 @@ func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer
 			d = e.consumer.Describe(g.env(groupID))
 		}
 		if e != nil {
-			s.settle(e)
+			s.keepOrEvict(e)
 		}
 		s.reply(tx, group.Reply{Token: token, Err: err})
 	})
@@ -120,7 +120,7 @@ func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group
 		return false, err
 	}
 	if e != nil {
-		defer s.settle(e)
+		defer s.keepOrEvict(e)
 	}
 	rules, err := s.rules(now, id, e)
 	if err != nil {

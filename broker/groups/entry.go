@@ -116,7 +116,7 @@ func (s *shard) loadConsumer(now time.Time, id string) (*entry, error) {
 	return &entry{id: id, consumer: c, place: -1}, nil
 }
 
-// insert keeps a group in memory, until settle finds it idle.
+// insert keeps a group in memory, until keepOrEvict finds it idle.
 func (s *shard) insert(e *entry) {
 	s.groups[e.id] = e
 	s.timers.set(e, e.member().Deadline())
@@ -132,8 +132,8 @@ func (s *shard) remove(e *entry) {
 	s.g.counts.count(&e.counted, counted{})
 }
 
-// settle is called after each event of a group: it stays in memory, or not.
-func (s *shard) settle(e *entry) {
+// keepOrEvict is called after each event of a group: it stays in memory, or not.
+func (s *shard) keepOrEvict(e *entry) {
 	if s.groups[e.id] != e {
 		return
 	}

@@ -106,7 +106,7 @@ type replica struct {
 	waiters map[*partition.Waiter]bool
 }
 
-func (r *replica) Append(req partition.AppendRequest) (partition.AppendResult, *partition.Commit, error) {
+func (r *replica) Append(req partition.AppendRequest) (partition.AppendResult, *partition.PendingAck, error) {
 	r.mu.Lock()
 	err := r.refuse
 	r.mu.Unlock()

@@ -133,7 +133,7 @@ func (s *shard) ofMember(now time.Time, tx *coordinator.Tx, id string, token gro
 		s.reply(tx, group.Reply{Token: token, Err: group.ErrUnknownMember})
 	case e.idle():
 		s.reply(tx, group.Reply{Token: token, Err: group.ErrUnknownMember})
-		s.settle(e)
+		s.keepOrEvict(e)
 	default:
 		s.apply(tx, e, run(e))
 	}

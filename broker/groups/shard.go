@@ -88,7 +88,7 @@ func (s *shard) loadClassic(now time.Time) error {
 		case !c.Idle():
 			e := &entry{id: k.Group, classic: c, place: -1}
 			s.insert(e)
-			s.settle(e)
+			s.keepOrEvict(e)
 		}
 	}
 	return nil
@@ -108,7 +108,7 @@ func (s *shard) loadConsumers(now time.Time) error {
 		}
 		e := &entry{id: id, consumer: c, place: -1}
 		s.insert(e)
-		s.settle(e)
+		s.keepOrEvict(e)
 	}
 	for r, err := range s.reader.Scan([]byte{byte(group.ConsumerKind)}) {
 		if err != nil {
@@ -190,7 +190,7 @@ func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
 		e.classic, e.consumer = e.consumer.Successor(), nil
 	}
 	s.append(tx, fx, func(err error) { s.failed(e, err) })
-	s.settle(e)
+	s.keepOrEvict(e)
 }
 
 // applyOffsets is apply for what changes offsets only: the group is none the
@@ -198,7 +198,7 @@ func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
 func (s *shard) applyOffsets(tx *coordinator.Tx, e *entry, fx group.Effects) {
 	s.append(tx, fx, func(error) {})
 	if e != nil {
-		s.settle(e)
+		s.keepOrEvict(e)
 	}
 }
 
@@ -257,7 +257,7 @@ func (s *shard) failed(e *entry, err error) {
 		s.damaged(e.id, lerr)
 	case again != nil:
 		s.insert(again)
-		s.settle(again)
+		s.keepOrEvict(again)
 	}
 }
 

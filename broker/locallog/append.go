@@ -67,7 +67,7 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	}
 	l.hook(StepAppend)
 	now := l.now()
-	active.Commit(batches, settings.IndexIntervalBytes, now, l.recent.add(len(batches)))
+	active.Expose(batches, settings.IndexIntervalBytes, now, l.recent.add(len(batches)))
 	l.follow(active, batches, now)
 	l.appended(info.Last+1, now)
 	return info, nil

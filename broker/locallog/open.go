@@ -105,7 +105,7 @@ func (l *Log) tidy() ([]cluster.Offset, error) {
 	if err != nil {
 		return nil, err
 	}
-	if names, err = l.settleRewrites(names); err != nil {
+	if names, err = l.recoverRewrites(names); err != nil {
 		return nil, err
 	}
 	changed := false

@@ -23,7 +23,7 @@ func (l *Log) load(bases []cluster.Offset) (err error) {
 			}
 		}
 	}()
-	l.settleEpochs(bases)
+	l.trimEpochsToScan(bases)
 	recovered := false
 	for i := 0; i < len(bases); i++ {
 		s, err := l.openOne(bases, i)
@@ -73,9 +73,9 @@ func (l *Log) load(bases []cluster.Offset) (err error) {
 // errUnclean is why a segment is recovered where nothing else is known against it.
 var errUnclean = fmt.Errorf("%w: unclean stop", segment.ErrNeedsRecovery)
 
-// settleEpochs cuts the epochs to where the first scan starts, which enters the
+// trimEpochsToScan cuts the epochs to where the first scan starts, which enters the
 // rest again.
-func (l *Log) settleEpochs(bases []cluster.Offset) {
+func (l *Log) trimEpochsToScan(bases []cluster.Offset) {
 	if l.config.CleanStop {
 		return
 	}

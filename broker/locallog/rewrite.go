@@ -66,7 +66,7 @@ func (l *Log) BeginRewrite(first, next cluster.Offset) (*Rewrite, error) {
 	if n == 0 || rw.old[0].Base() != first || rw.old[n-1].Next() != next || !rw.old[n-1].Info().Sealed {
 		return nil, fmt.Errorf("%w: no sealed segments from %d to %d", ErrOvertaken, first, next)
 	}
-	if !l.settled(rw.old) {
+	if !l.durable(rw.old) {
 		return nil, fmt.Errorf("%w: segments up to %d are not flushed", ErrOvertaken, next)
 	}
 	if err := rw.open(first); err != nil {
@@ -75,8 +75,8 @@ func (l *Log) BeginRewrite(first, next cluster.Offset) (*Rewrite, error) {
 	return rw, nil
 }
 
-// settled says that segments, and all before them, are durable.
-func (l *Log) settled(row []*segment.Segment) bool {
+// durable says that segments, and all before them, are durable.
+func (l *Log) durable(row []*segment.Segment) bool {
 	if l.FlushedOffset() < row[len(row)-1].Next() {
 		return false
 	}
@@ -136,7 +136,7 @@ func (rw *Rewrite) Append(batches []byte) error {
 	if err := out.Write(batches); err != nil {
 		return rw.log.trouble("rewrite: write", err)
 	}
-	out.Commit(batches, settings.IndexIntervalBytes, rw.log.now(), 0)
+	out.Expose(batches, settings.IndexIntervalBytes, rw.log.now(), 0)
 	rw.end = last + 1
 	return nil
 }
@@ -370,9 +370,9 @@ func (rw *Rewrite) Segments() []SegmentInfo {
 	return out
 }
 
-// settleRewrites undoes or finishes the rewrites that a stop cut off, and returns
+// recoverRewrites undoes or finishes the rewrites that a stop cut off, and returns
 // the names that are left in the folder.
-func (l *Log) settleRewrites(names []string) ([]string, error) {
+func (l *Log) recoverRewrites(names []string) ([]string, error) {
 	changed := false
 	for _, name := range names {
 		digits, ok := strings.CutSuffix(name, replacedSuffix+segment.SwapSuffix)

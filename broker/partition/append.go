@@ -10,15 +10,15 @@ import (
 	"strandline/metadata/config"
 )
 
-// Append checks and appends whole batches. A nil Commit with a nil error means
+// Append checks and appends whole batches. A nil PendingAck with a nil error means
 // that the append is already as durable as RequiredAcks asks; else the caller
-// waits for Commit.Done, or gives up, and the append stays.
+// waits for PendingAck.Done, or gives up, and the append stays.
 //
 // The batches' own checks run before the write lock is taken, so that appends of
 // several connections to one partition share the processors; producer sequences,
 // offsets and the write are serialised. A duplicate of one of the producer's last
 // batches is answered with the original's offsets, and waits as the original did.
-func (p *Partition) Append(req AppendRequest) (AppendResult, *Commit, error) {
+func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error) {
 	r, err := p.leader(req.CurrentLeaderEpoch)
 	if err != nil {
 		return AppendResult{}, nil, err
@@ -41,29 +41,29 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *Commit, error) {
 		return AppendResult{}, nil, err
 	}
 	result.Upgraded, result.Recompressed = form.upgraded, form.recompressed
-	return result, p.settle(req, result, rolled, settings), nil
+	return result, p.afterAppend(req, result, rolled, settings), nil
 }
 
-// settle advances the watermarks after an append and says what it waits for;
+// afterAppend advances the watermarks after an append and says what it waits for;
 // writeMu is held. The flusher is started where the append must be synced, and
 // where it sealed a segment, which otherwise cannot leave for the tier.
-func (p *Partition) settle(req AppendRequest, result AppendResult, rolled bool, settings *config.Topic) *Commit {
+func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled bool, settings *config.Topic) *PendingAck {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.takeEndLocked(p.role.Load())
 	unflushed := int64(p.log.EndOffset() - p.log.FlushedOffset())
 	due := flushed(settings) || unflushed >= settings.FlushMessages
-	var commit *Commit
+	var ack *PendingAck
 	if !req.FlushLater {
-		commit = p.awaitLocked(req.RequiredAcks, result.LastOffset+1, due)
+		ack = p.awaitLocked(req.RequiredAcks, result.LastOffset+1, due)
 	}
 	if due && unflushed > 0 || rolled {
 		p.dueLocked(!req.FlushLater)
 	}
 	if err := p.online(); err != nil { // went offline after the write
-		p.failCommitsLocked(err)
+		p.failAcksLocked(err)
 	}
-	return commit
+	return ack
 }
 
 // leader returns the role if this replica leads under the epoch that the request

@@ -22,11 +22,11 @@ func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entr
 	return out, nil
 }
 
-// CommitRewrite puts a rewrite of sealed segments in the place of what it was made
+// InstallRewrite puts a rewrite of sealed segments in the place of what it was made
 // from. Only the exchange itself makes appends wait, not the disk. Where it fails
 // and the log is as it was, the rewrite can be aborted; else the replica is
 // offline.
-func (p *Partition) CommitRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
+func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	p.log.moving.RLock()

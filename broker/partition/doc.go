@@ -15,7 +15,7 @@
 // writeMu is held by whoever changes the log (append, roll, truncate, change of
 // role) and, alone of all locks here, over a write to the file: it is what makes
 // the log's single-writer rule hold. mu guards the watermarks, the waiters and
-// the commits and is never held over I/O. Order: writeMu, then mu. Reads take
+// the pending acks and is never held over I/O. Order: writeMu, then mu. Reads take
 // neither: role, settings and offsets are loaded atomically. structure is taken
 // before writeMu by what removes, cuts or exchanges segments, which is rare: so a
 // rewrite waits for the disk in peace while appends go on.

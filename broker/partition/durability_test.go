@@ -44,7 +44,7 @@ func TestAckWaitsForSync(t *testing.T) {
 	settings.FlushMessages = 1
 	f := leadAlone(t, settings)
 	gate := holdSyncs(f)
-	var commits []*Commit
+	var commits []*PendingAck
 	for i := range 10 {
 		acks := int16(-1)
 		if i%2 == 0 {
@@ -156,7 +156,7 @@ func TestAcknowledgedSurvivesPowerLoss(t *testing.T) {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			f := leadAlone(t, settings)
 			acked := 0
-			var open []*Commit
+			var open []*PendingAck
 			for i := range 1 + rng.IntN(20) {
 				_, commit, err := f.p.Append(AppendRequest{Records: f.batch(2, idempotent(5, 0, int32(2*i))), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
 				require.NoError(t, err)

@@ -67,7 +67,7 @@ func (p *Partition) setRole(r *role, reset bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if reset {
-		p.failCommitsLocked(p.wrap(ErrNotLeader, nil))
+		p.failAcksLocked(p.wrap(ErrNotLeader, nil))
 		clear(p.mu.followers)
 	}
 	p.takeEndLocked(r)

@@ -88,10 +88,10 @@ type Partition struct {
 		end cluster.Offset
 		// unstable is the first offset of a transaction that is open, or whose
 		// marker is not below the high watermark; the highest Offset if none.
-		unstable cluster.Offset
-		flush    commitQueue // appends that wait for FlushedOffset
-		commit   commitQueue // appends that wait for HighWatermark
-		flushing bool
+		unstable   cluster.Offset
+		flush      ackQueue // appends that wait for FlushedOffset
+		replicated ackQueue // appends that wait for HighWatermark
+		flushing   bool
 		// flushAgain: somebody asked since the flusher's last sync began.
 		flushAgain bool
 		closed     bool
@@ -208,7 +208,7 @@ func (p *Partition) fail(cause error) error {
 	}
 	p.cfg.Logger.Error("replica offline", "partition", p.name, "err", cause)
 	p.mu.Lock()
-	p.failCommitsLocked(err)
+	p.failAcksLocked(err)
 	p.wakeLocked()
 	p.mu.Unlock()
 	if p.cfg.OnOffline != nil {
@@ -254,7 +254,7 @@ func (p *Partition) Close(clean bool) error {
 	p.offline.CompareAndSwap(nil, &offlineError{p.wrap(ErrClosed, nil)})
 	p.mu.Lock()
 	p.mu.closed = true
-	p.failCommitsLocked(p.wrap(ErrClosed, nil))
+	p.failAcksLocked(p.wrap(ErrClosed, nil))
 	p.wakeLocked()
 	p.mu.Unlock()
 	p.cancel()

@@ -33,7 +33,7 @@ type AppendRequest struct {
 	RequiredAcks       int16               // 0, 1 or -1 (all)
 	Origin             Origin
 	// FlushLater leaves the sync that the append may need to the caller's
-	// FlushAppended. Append returns no Commit then: the caller sees by the high
+	// FlushAppended. Append returns no PendingAck then: the caller sees by the high
 	// watermark what became of it.
 	FlushLater bool
 }

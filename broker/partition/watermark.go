@@ -108,7 +108,7 @@ func (p *Partition) advanceLocked(r *role) {
 		changed = true
 	}
 	p.mu.flush.complete(flushedOffset, nil)
-	p.mu.commit.complete(mark, nil)
+	p.mu.replicated.complete(mark, nil)
 	if changed {
 		p.wakeLocked()
 	}

@@ -59,7 +59,7 @@ func (m *Manager) apply(w work) {
 	leads := m.mayLead(img)
 	all := w.all || leads != m.leading
 	m.leading, m.last = leads, img
-	m.settleUnknown(img)
+	m.resolveUnknown(img)
 	m.resumeMoves()
 	for _, tp := range m.revive() {
 		m.retry[tp] = struct{}{}

@@ -445,8 +445,8 @@ func (s source) Decided() cluster.Offset { return min(s.p.LastStableOffset(), s.
 
 func (s source) Step(fn func(log *locallog.Log) error) (int64, error) { return s.p.Copying(fn) }
 
-func (s source) Commit(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
-	return s.p.CommitRewrite(rw, removedBelow)
+func (s source) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
+	return s.p.InstallRewrite(rw, removedBelow)
 }
 
 func (s source) LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error) {

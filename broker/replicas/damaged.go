@@ -84,9 +84,9 @@ func (m *Manager) hostOffline(f damagedFolder) {
 	m.misplaced.Store(true)
 }
 
-// settleDamaged sets aside the damaged folders whose names no partition has that
+// setAsideUnclaimed sets aside the damaged folders whose names no partition has that
 // the image places here: else one that is created later would find its name taken.
-func (m *Manager) settleDamaged() {
+func (m *Manager) setAsideUnclaimed() {
 	for _, f := range m.damaged {
 		hosted := false
 		for _, r := range m.replicas() {

@@ -13,7 +13,7 @@ import (
 )
 
 // openAll reads the directories and opens the logs of every partition that the
-// image places here. The rest waits for settleUnknown.
+// image places here. The rest waits for resolveUnknown.
 func (m *Manager) openAll(ctx context.Context) error {
 	var found []folder
 	for _, d := range m.cfg.Dirs.dirs {

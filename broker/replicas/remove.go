@@ -130,10 +130,10 @@ func (m *Manager) removeDue(now time.Time) {
 	}
 }
 
-// settleUnknown decides about the folders of topics that the image did not have
+// resolveUnknown decides about the folders of topics that the image did not have
 // at start, once it has caught up with this incarnation's registration: hosted
 // after all, deleted while nobody looked, or a stray that is kept (M2).
-func (m *Manager) settleUnknown(img *image.Image) {
+func (m *Manager) resolveUnknown(img *image.Image) {
 	if m.settled || m.epoch.Load() < 0 || img.Index() < uint64(m.epoch.Load()) {
 		return
 	}
@@ -165,7 +165,7 @@ func (m *Manager) settleUnknown(img *image.Image) {
 		}
 		dirs[f.dir] = struct{}{}
 	}
-	m.settleDamaged()
+	m.setAsideUnclaimed()
 	for d := range dirs {
 		m.forget(d)
 	}

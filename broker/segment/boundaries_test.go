@@ -59,7 +59,7 @@ func TestCommitMarksWhereItWrote(t *testing.T) {
 	require.NoError(t, err)
 	b := batchAtOffset(0, 3, 10)
 	require.NoError(t, s.Write(b))
-	s.Commit(b, testInterval, time.UnixMilli(2), 70)
+	s.Expose(b, testInterval, time.UnixMilli(2), 70)
 	require.True(t, s.Resident(0, 70))
 	require.True(t, s.Resident(s.Bytes(), 70))
 	require.False(t, s.Resident(0, 71))

@@ -336,7 +336,7 @@ func TestWritesOnAFailingDisk(t *testing.T) {
 	require.Equal(t, s.Bytes(), info.Bytes)
 	requireLookups(t, s, headers)
 	require.NoError(t, s.Write(b))
-	s.Commit(b, testInterval, time.UnixMilli(2000), 0)
+	s.Expose(b, testInterval, time.UnixMilli(2000), 0)
 	requireLookups(t, s, append(headers, headerOf(b, info.Bytes)))
 	s.Close()
 }

@@ -232,7 +232,7 @@ func TestCreatedIsTheFirstBatchOrTheFile(t *testing.T) {
 			b.Add(c.ts+int64(i), nil, []byte("v"))
 			p := b.Build()
 			require.NoError(t, s.Write(p))
-			s.Commit(p, testInterval, time.UnixMilli(int64(8+i)), 0)
+			s.Expose(p, testInterval, time.UnixMilli(int64(8+i)), 0)
 		}
 		require.Equal(t, time.UnixMilli(8), s.Info().Created, "the first append")
 		require.Equal(t, time.UnixMilli(9), s.Info().Modified, "the last append")

@@ -307,7 +307,7 @@ func even(t *testing.T, w Where, base cluster.Offset, count int) *Segment {
 		all = append(all, b.Build()...)
 	}
 	require.NoError(t, s.Write(all))
-	s.Commit(all, 0, time.UnixMilli(2000), 0)
+	s.Expose(all, 0, time.UnixMilli(2000), 0)
 	return s
 }
 
@@ -396,7 +396,7 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 		p := b.Build()
 		require.Equal(t, size, len(p))
 		require.NoError(t, s.Write(p))
-		s.Commit(p, 2*size+1000, time.UnixMilli(2), 0)
+		s.Expose(p, 2*size+1000, time.UnixMilli(2), 0)
 	}
 	// A consumer at the end knows where what comes next starts.
 	reads = 0
@@ -464,7 +464,7 @@ func TestReadsOfALookupByTime(t *testing.T) {
 			}
 			p := b.Build()
 			require.NoError(t, s.Write(p))
-			s.Commit(p, 2*size+1000, time.UnixMilli(2), 0)
+			s.Expose(p, 2*size+1000, time.UnixMilli(2), 0)
 		}
 		times, err := s.TimeIndex()
 		require.NoError(t, err)

@@ -235,7 +235,7 @@ func TestRecoveryHeedsItsVisitor(t *testing.T) {
 	// The segment is open to be written.
 	b := batchAtOffset(s.Next(), 2, 5000)
 	require.NoError(t, s.Write(b))
-	s.Commit(b, testInterval, time.UnixMilli(2000), 0)
+	s.Expose(b, testInterval, time.UnixMilli(2000), 0)
 	requireLookups(t, s, append(headers[:15:15], headerOf(b, headers[15].Position)))
 	s.Close()
 }

@@ -279,7 +279,7 @@ func (s *Segment) IndexFull(limitBytes int) bool {
 }
 
 // Write writes whole batches at the end of the file, in one call, and nothing
-// else: they count from Commit on. After an error the file's end is unknown,
+// else: they count from Expose on. After an error the file's end is unknown,
 // until Restore has cut it.
 func (s *Segment) Write(batches []byte) error {
 	s.mu.RLock()
@@ -300,9 +300,9 @@ func (s *Segment) Restore() error {
 	return h.File().Truncate(at)
 }
 
-// Commit takes in the batches that were written, in one step for readers.
+// Expose takes in the batches that were written, in one step for readers.
 // writtenTotal is a running count of bytes written, for Resident.
-func (s *Segment) Commit(batches []byte, intervalBytes int, now time.Time, writtenTotal int64) {
+func (s *Segment) Expose(batches []byte, intervalBytes int, now time.Time, writtenTotal int64) {
 	st := s.state()
 	at := st.bytes
 	for rest := batches; len(rest) > 0; {

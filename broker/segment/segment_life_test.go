@@ -69,7 +69,7 @@ func TestIndexesAreWrittenByTheHundreds(t *testing.T) {
 		b.Add(int64(1000+i), nil, []byte("v"))
 		p := b.Build()
 		require.NoError(t, s.Write(p))
-		s.Commit(p, interval, time.UnixMilli(2), 0)
+		s.Expose(p, interval, time.UnixMilli(2), 0)
 		require.NoError(t, s.WriteIndexes(false))
 	}
 	const timesAtOnce = (indexWriteBytes + TimeEntryBytes - 1) / TimeEntryBytes
@@ -135,7 +135,7 @@ func TestEntriesAfterTheInterval(t *testing.T) {
 		for i := range 6 {
 			b := sized(t, cluster.Offset(i), 100, []int64{50, 70, 70, 60, 80, 75}[i])
 			require.NoError(t, s.Write(b))
-			s.Commit(b, c.interval, time.UnixMilli(2), 0)
+			s.Expose(b, c.interval, time.UnixMilli(2), 0)
 		}
 		index, err := s.OffsetIndex()
 		require.NoError(t, err)

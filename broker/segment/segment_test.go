@@ -53,7 +53,7 @@ func write(t testing.TB, w Where, base cluster.Offset, count int) (*Segment, []H
 		b := batchAtOffset(s.Next()+cluster.Offset(rng.IntN(3)), 1+rng.IntN(9), int64(1000+10*i-rng.IntN(100)))
 		headers = append(headers, headerOf(b, s.Bytes()))
 		require.NoError(t, s.Write(b))
-		s.Commit(b, testInterval, time.UnixMilli(2000), 0)
+		s.Expose(b, testInterval, time.UnixMilli(2000), 0)
 	}
 	return s, headers
 }
@@ -133,7 +133,7 @@ func TestOpenActiveGoesOnWhereItWas(t *testing.T) {
 	b := batchAtOffset(s.Next(), 3, 9000)
 	headers = append(headers, headerOf(b, s.Bytes()))
 	require.NoError(t, s.Write(b))
-	s.Commit(b, testInterval, time.UnixMilli(2000), 0)
+	s.Expose(b, testInterval, time.UnixMilli(2000), 0)
 	requireLookups(t, s, headers)
 }
 

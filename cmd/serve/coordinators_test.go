@@ -40,7 +40,7 @@ func (u *undecided) EpochAt(cluster.Offset) (cluster.LeaderEpoch, bool) {
 
 func (u *undecided) ReadDecided(dst []byte, _ cluster.Offset, _ int) ([]byte, error) { return dst, nil }
 
-func (u *undecided) Append(partition.AppendRequest) (partition.AppendResult, *partition.Commit, error) {
+func (u *undecided) Append(partition.AppendRequest) (partition.AppendResult, *partition.PendingAck, error) {
 	return partition.AppendResult{}, nil, partition.ErrNotLeader
 }
 

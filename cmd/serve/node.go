@@ -305,7 +305,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 // its partitions have no leader, so produce and fetch answer a retriable code.
 func (n *Node) serve(context.Context) error {
 	n.handler = api.New(api.Config{
-		Cluster: settling{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
+		Cluster: servingCluster{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() },
 		LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
@@ -319,16 +319,16 @@ func (n *Node) serve(context.Context) error {
 // replicas; what is not there by then is a retriable code to the client.
 const settleMax = time.Second
 
-// settling is the cluster as the handlers see it: a creation is answered once
+// servingCluster is the cluster as the handlers see it: a creation is answered once
 // the new partitions can be written here, so that a client's first produce need
 // not be repeated.
-type settling struct{ n *Node }
+type servingCluster struct{ n *Node }
 
-func (s settling) Image() *image.Image { return s.n.meta.Image() }
+func (s servingCluster) Image() *image.Image { return s.n.meta.Image() }
 
-func (s settling) Quorum() (watch.Quorum, error) { return s.n.meta.Quorum() }
+func (s servingCluster) Quorum() (watch.Quorum, error) { return s.n.meta.Quorum() }
 
-func (s settling) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+func (s servingCluster) Submit(ctx context.Context, req request.Request) (request.Result, error) {
 	switch req.(type) {
 	case request.CreateTopics, request.CreatePartitions:
 		if err := s.n.roomToGrow(); err != nil {
@@ -346,22 +346,22 @@ func (s settling) Submit(ctx context.Context, req request.Request) (request.Resu
 		created, ok := result.(request.CreateTopicsResult)
 		for _, topic := range created.Topics {
 			if ok && topic.Err == nil && !req.ValidateOnly {
-				s.settle(ctx, topic.Name)
+				s.awaitLeadership(ctx, topic.Name)
 			}
 		}
 	case request.CreatePartitions:
 		outcomes, ok := result.(request.Outcomes)
 		for i, topic := range req.Topics {
 			if ok && outcomes.Errs[i] == nil && !req.ValidateOnly {
-				s.settle(ctx, topic.Name)
+				s.awaitLeadership(ctx, topic.Name)
 			}
 		}
 	}
 	return result, nil
 }
 
-// settle waits until this broker leads its partitions of a topic.
-func (s settling) settle(ctx context.Context, name string) {
+// awaitLeadership waits until this broker leads its partitions of a topic.
+func (s servingCluster) awaitLeadership(ctx context.Context, name string) {
 	topic, ok := s.n.meta.Image().Topic(name)
 	if !ok {
 		return // deleted meanwhile
@@ -369,7 +369,7 @@ func (s settling) settle(ctx context.Context, name string) {
 	tick := time.NewTicker(200 * time.Microsecond)
 	defer tick.Stop()
 	for p := range topic.Partitions {
-		for !s.n.replicas.Settled(cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {
+		for !s.n.replicas.LeadershipApplied(cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():

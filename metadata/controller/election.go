@@ -31,9 +31,9 @@ func (s standing) staying(leader cluster.BrokerID) standing {
 	return s
 }
 
-// settle gives the state that a partition should have now, and whether it
+// desiredState gives the state that a partition should have now, and whether it
 // differs from the one it has. It is the only place that elects.
-func settle(number int32, p *image.Partition, s standing) (command.PartitionChange, bool) {
+func desiredState(number int32, p *image.Partition, s standing) (command.PartitionChange, bool) {
 	n := command.PartitionChange{Partition: number, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LastKnownELR: p.LastKnownELR}
 	n.ISR = filter(p.ISR, s.acceptable)
 	n.ELR = nextELR(p, n.ISR, s.minISR)
@@ -41,7 +41,7 @@ func settle(number int32, p *image.Partition, s standing) (command.PartitionChan
 
 	if leader := elect(p, &n, s); leader != p.Leader {
 		if leader == cluster.NoBroker && s.leaving(p.Leader) {
-			return settle(number, p, s.staying(p.Leader))
+			return desiredState(number, p, s.staying(p.Leader))
 		}
 		n.Leader = leader
 		n.LeaderEpoch++
@@ -148,7 +148,7 @@ func (c *Controller) reconcile() {
 			}
 			s := standingOf(p, states, *cached)
 			s.minISR = min(s.minISR, len(p.Replicas))
-			if change, ok := settle(int32(n), p, s); ok {
+			if change, ok := desiredState(int32(n), p, s); ok {
 				pack.add(t.ID, change)
 			}
 		}

@@ -53,11 +53,11 @@ func (a *adapter) logWrite(name string, err error) error {
 // isMarker says that a file's name says which one of others is valid.
 func isMarker(name string) bool { return strings.HasPrefix(path.Base(name), "marker.") }
 
-// settle makes what was done in a marker's folder so far durable: what a marker
+// syncMarkerFolder makes what was done in a marker's folder so far durable: what a marker
 // names is there before the marker is, and a new marker before the old one goes.
 // Pebble syncs once after all of it, which is enough only where a folder's
 // changes reach the disk in their order.
-func (a *adapter) settle(name string) error {
+func (a *adapter) syncMarkerFolder(name string) error {
 	if !isMarker(name) {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (a *adapter) settle(name string) error {
 
 // Create always makes a new inode: checkpoints hold hard links to the old one.
 func (a *adapter) Create(name string, _ vfs.DiskWriteCategory) (vfs.File, error) {
-	if err := a.settle(name); err != nil {
+	if err := a.syncMarkerFolder(name); err != nil {
 		return nil, err
 	}
 	for {
@@ -133,7 +133,7 @@ func (a *adapter) OpenDir(name string) (vfs.File, error) {
 }
 
 func (a *adapter) Remove(name string) error {
-	if err := a.settle(name); err != nil {
+	if err := a.syncMarkerFolder(name); err != nil {
 		return err
 	}
 	var err error

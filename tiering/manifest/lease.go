@@ -280,11 +280,11 @@ func (o *Ownership) firstLook(ctx context.Context, location string) error {
 	known := record.Incarnations[location]
 	switch v := judgeClaim(last, known); v {
 	case takeNow:
-		settle := time.Duration(0)
+		deleteDelay := time.Duration(0)
 		if last == nil && len(known) > 0 { // an emptied store: another process may not have noticed yet
-			settle = l.hold()
+			deleteDelay = l.hold()
 		}
-		return o.take(ctx, location, record, last, settle)
+		return o.take(ctx, location, record, last, deleteDelay)
 	case keepWatch:
 		l.watch = watching{seen: *last, since: time.Now()}
 		o.setState(leaseWatching)
@@ -320,8 +320,8 @@ func (o *Ownership) lookAgain(ctx context.Context, location string) error {
 }
 
 // take claims the location after the claim before; nothing is deleted for a time
-// of settle.
-func (o *Ownership) take(ctx context.Context, location string, record claimRecord, before *Claim, settle time.Duration) error {
+// of deleteDelay.
+func (o *Ownership) take(ctx context.Context, location string, record claimRecord, before *Claim, deleteDelay time.Duration) error {
 	l := o.lease
 	number := uint64(1)
 	if before != nil {
@@ -352,16 +352,16 @@ func (o *Ownership) take(ctx context.Context, location string, record claimRecor
 		}
 	}
 	// A process that renewed meanwhile finds this claim with its next renewal.
-	if before != nil && !before.Released && settle == 0 {
+	if before != nil && !before.Released && deleteDelay == 0 {
 		again, err := o.readClaim(ctx, o.claimKey(before.Number))
 		if err != nil || again.Renewals != before.Renewals {
-			settle = l.hold()
+			deleteDelay = l.hold()
 		}
 	}
 	l.mine = claim
 	now := time.Now()
 	l.mu.Lock()
-	l.state, l.renewed, l.settled = leaseHeld, began, now.Add(settle)
+	l.state, l.renewed, l.settled = leaseHeld, began, now.Add(deleteDelay)
 	l.mu.Unlock()
 	o.cfg.Logger.Debug("the object store is claimed by this process", "claim", number, "incarnation", l.incarnation)
 	return nil

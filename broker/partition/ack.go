@@ -6,24 +6,24 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Commit is an append that is not yet as durable as its acks ask.
-type Commit struct {
+// PendingAck is an append that is not yet as durable as its acks ask.
+type PendingAck struct {
 	done chan struct{}
 	err  error
 	need int // queues that it is still in
 }
 
 // Done is closed when the outcome is known.
-func (c *Commit) Done() <-chan struct{} { return c.done }
+func (c *PendingAck) Done() <-chan struct{} { return c.done }
 
 // Err returns the outcome once Done is closed: nil, ErrNotLeader, ErrDiskFull,
 // ErrStorage or ErrClosed. On an error the append may or may not survive.
-func (c *Commit) Err() error {
+func (c *PendingAck) Err() error {
 	<-c.done
 	return c.err
 }
 
-func (c *Commit) settle(err error) {
+func (c *PendingAck) resolve(err error) {
 	select {
 	case <-c.done:
 		return
@@ -37,30 +37,30 @@ func (c *Commit) settle(err error) {
 	close(c.done)
 }
 
-// commitQueue holds commits by the offset that they wait for. Appends arrive in
+// ackQueue holds acks by the offset that they wait for. Appends arrive in
 // offset order, duplicates may come later. Its bound is the bound on requests in
 // flight.
-type commitQueue struct{ waiting []waitingCommit }
+type ackQueue struct{ waiting []waitingAck }
 
-type waitingCommit struct {
-	next   cluster.Offset // exclusive: settled once the bound reaches it
-	commit *Commit
+type waitingAck struct {
+	next cluster.Offset // exclusive: settled once the bound reaches it
+	ack  *PendingAck
 }
 
-func (q *commitQueue) add(next cluster.Offset, c *Commit) {
+func (q *ackQueue) add(next cluster.Offset, c *PendingAck) {
 	at := len(q.waiting)
 	for at > 0 && q.waiting[at-1].next > next {
 		at--
 	}
-	q.waiting = slices.Insert(q.waiting, at, waitingCommit{next, c})
+	q.waiting = slices.Insert(q.waiting, at, waitingAck{next, c})
 	c.need++
 }
 
 // complete settles everything that waits for an offset at or below bound.
-func (q *commitQueue) complete(bound cluster.Offset, err error) {
+func (q *ackQueue) complete(bound cluster.Offset, err error) {
 	n := 0
 	for n < len(q.waiting) && q.waiting[n].next <= bound {
-		q.waiting[n].commit.settle(err)
+		q.waiting[n].ack.resolve(err)
 		n++
 	}
 	if n > 0 {
@@ -68,23 +68,23 @@ func (q *commitQueue) complete(bound cluster.Offset, err error) {
 	}
 }
 
-func (q *commitQueue) empty() bool { return len(q.waiting) == 0 }
+func (q *ackQueue) empty() bool { return len(q.waiting) == 0 }
 
-func (q *commitQueue) failAll(err error) {
+func (q *ackQueue) failAll(err error) {
 	for _, w := range q.waiting {
-		w.commit.settle(err)
+		w.ack.resolve(err)
 	}
 	q.waiting = nil
 }
 
-func (p *Partition) failCommitsLocked(err error) {
+func (p *Partition) failAcksLocked(err error) {
 	p.mu.flush.failAll(err)
-	p.mu.commit.failAll(err)
+	p.mu.replicated.failAll(err)
 }
 
-// awaitLocked returns a commit that is done once everything below next is as
+// awaitLocked returns an ack that is done once everything below next is as
 // durable as acks ask, or nil where it is already.
-func (p *Partition) awaitLocked(acks int16, next cluster.Offset, flush bool) *Commit {
+func (p *Partition) awaitLocked(acks int16, next cluster.Offset, flush bool) *PendingAck {
 	if acks == 0 {
 		return nil
 	}
@@ -93,12 +93,12 @@ func (p *Partition) awaitLocked(acks int16, next cluster.Offset, flush bool) *Co
 	if !needFlush && !needCommit {
 		return nil
 	}
-	c := &Commit{done: make(chan struct{})}
+	c := &PendingAck{done: make(chan struct{})}
 	if needFlush {
 		p.mu.flush.add(next, c)
 	}
 	if needCommit {
-		p.mu.commit.add(next, c)
+		p.mu.replicated.add(next, c)
 	}
 	return c
 }
