@@ -28,6 +28,7 @@ var table = map[string][]string{
 	"metadata/config":     {},
 	"metadata/request":    {},
 	"metadata/varint":     {},
+	"metadata/textfile":   {},
 	"metadata/image":      {"metadata/command", "metadata/request", "metadata/varint"},
 	"metadata/catalog":    {"metadata/request", "metadata/varint"},
 	"metadata/command":    {"metadata/catalog", "metadata/request", "metadata/varint"},

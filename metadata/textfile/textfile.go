@@ -1,0 +1,95 @@
+package textfile
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+)
+
+// ErrEncoding reports text that cannot be decoded.
+var ErrEncoding = errors.New("save the file as UTF-8")
+
+// The byte order marks.
+const (
+	markUTF8    = "\xef\xbb\xbf"
+	markUTF16LE = "\xff\xfe"
+	markUTF16BE = "\xfe\xff"
+	markUTF32LE = "\xff\xfe\x00\x00"
+	markUTF32BE = "\x00\x00\xfe\xff"
+)
+
+// Decode returns the content of a text file as UTF-8. It also recognises UTF-16
+// without a byte order mark if the text starts with two ASCII characters. Any
+// other content is returned unchanged.
+func Decode(data []byte) ([]byte, error) {
+	head := string(data[:min(len(data), 4)])
+	var order unicode.Endianness
+	switch {
+	case head == markUTF32LE, head == markUTF32BE:
+		return nil, fmt.Errorf("the text is UTF-32: %w", ErrEncoding)
+	case strings.HasPrefix(head, markUTF16LE), startsAsUTF16(head, 1):
+		order = unicode.LittleEndian
+	case strings.HasPrefix(head, markUTF16BE), startsAsUTF16(head, 0):
+		order = unicode.BigEndian
+	default:
+		return bytes.TrimPrefix(data, []byte(markUTF8)), nil
+	}
+	if len(data)%2 != 0 {
+		return nil, fmt.Errorf("the text is UTF-16 and ends in the middle of a character: %w", ErrEncoding)
+	}
+	return unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(data)
+}
+
+// startsAsUTF16 reports whether head is two 16-bit characters whose high byte,
+// at index high within each, is zero.
+func startsAsUTF16(head string, high int) bool {
+	return len(head) == 4 && head[high] == 0 && head[high+2] == 0 && head[1-high] != 0 && head[3-high] != 0
+}
+
+// NewReader returns a reader that drops a UTF-8 byte order mark and decodes
+// UTF-16 that starts with a mark. All other input passes unchanged, binary data
+// included. The reader waits for more input only while the first bytes can still
+// become a mark, so a short line typed at a terminal arrives at once.
+func NewReader(r io.Reader) io.Reader { return &reader{source: r} }
+
+type reader struct {
+	source  io.Reader
+	decoded io.Reader // nil until the first Read
+}
+
+func (r *reader) Read(p []byte) (int, error) {
+	if r.decoded == nil {
+		r.decoded = detect(bufio.NewReader(r.source))
+	}
+	return r.decoded.Read(p)
+}
+
+// detect looks at the start of in and returns the reader that decodes it.
+func detect(in *bufio.Reader) io.Reader {
+	for n := 1; ; n++ {
+		peeked, err := in.Peek(n)
+		if err != nil {
+			// A terminal reports the end of input only once, so the error is replayed.
+			return io.MultiReader(bytes.NewReader(peeked), failedReader{err})
+		}
+		switch string(peeked) {
+		case markUTF8:
+			_, _ = in.Discard(n) // cannot fail: the bytes are buffered
+			return in
+		case markUTF16LE, markUTF16BE:
+			return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Reader(in)
+		case markUTF8[:1], markUTF8[:2], markUTF16LE[:1], markUTF16BE[:1]:
+			continue
+		}
+		return in
+	}
+}
+
+type failedReader struct{ err error }
+
+func (f failedReader) Read([]byte) (int, error) { return 0, f.err }
