@@ -38,25 +38,26 @@ tools: ## install what a Debian machine lacks: kcat, clients of Python and Node,
 
 # The full forms of what make test runs short, each a target of its own.
 LONG := STRANDLINE_LONG=1 $(GO) test -count=1 -v
+SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
 test-long: test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction fuzz ## the full forms of what make test runs short; each part is a target
 
 test-long-kill: ## kill -9 at named steps and at random, under load
-	$(LONG) -timeout 60m -run 'TestKill|TestCommitsSurviveKills|TestCrowd|TestDamagedFiles|TestHostile|TestOffsetsAreLinearizable|TestWritesThroughKills' ./integration/crash ./integration/cases
+	$(LONG) -timeout 60m -run 'TestKill|TestCommitsSurviveKills|TestCrowd|TestDamagedFiles|TestHostile|TestOffsetsAreLinearizable|TestWritesThroughKills' ./integration/cases
 
 test-long-power: ## power losses at random and directed points, on the disk in memory
-	$(LONG) -timeout 60m -run Power ./integration/crash ./broker/locallog
+	$(LONG) -timeout 60m -run Power ./integration/cases ./broker/locallog
 
 test-long-tier: ## 2 GiB through MinIO and back, a 1 GiB segment, the store's failures
-	$(LONG) -timeout 60m ./integration/tier -skip TestTierOnEqualsTierOff
+	$(LONG) -timeout 60m ./integration/tier -skip 'TestTierOnEqualsTierOff|$(SOAK)'
 	$(LONG) -timeout 30m ./tiering/objstore/drivers
 
 test-long-metamorphic: ## one workload with the tier on and off, many seeds
 	$(LONG) -timeout 60m -run TestTierOnEqualsTierOff ./integration/tier
 
 test-long-soak: ## minutes of load on the cases of the tier
-	$(LONG) -timeout 120m ./integration/tiercases
+	$(LONG) -timeout 120m -run '$(SOAK)' ./integration/tier
 
 test-long-groups: ## every client's group with the server killed ten times, and minutes of groups over a log that is compacted
 	$(LONG) -timeout 60m -run 'TestGroups$$|TestGroupsSurviveCompaction' ./integration/clients ./integration/cases

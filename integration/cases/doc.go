@@ -1,12 +1,15 @@
-// Package cases holds, row by row, behaviours that users of Kafka and of brokers
-// like it have reported as broken somewhere, each tried on the real binary over
-// sockets, with its neighbours: other versions, several partitions, null and
-// empty values, concurrent callers.
+// Package cases tests one broker over sockets: what it answers, and what it keeps
+// through a crash.
 //
-// A row's id stands in its subtest's name. Tests of a file share one server where
-// its settings allow. With STRANDLINE_REFERENCE=host:port the tests that need no
-// settings of their own run against that broker instead, which is how what they
-// expect is compared with Apache Kafka. What is in testdata is recorded so.
+// Most files repeat failures that users of Kafka and similar brokers have reported,
+// together with their neighbours: other versions, several partitions, null and
+// empty values, concurrent callers. The id of a case is in its subtest's name.
 //
-// It owns the servers that it starts and no files.
+// The kill_*_test.go files send SIGKILL under load, at named steps and at random.
+// The power_*_test.go files run the broker on a disk in memory and drop what was
+// not synced.
+//
+// With STRANDLINE_REFERENCE=host:port, tests that need no settings of their own run
+// against that broker instead. This compares their expectations with Apache Kafka,
+// and it is how the answers in testdata were recorded.
 package cases

@@ -1,10 +1,10 @@
-// Package clients drives unchanged Kafka clients of several languages against
-// the built binary: each produces with every codec that it has, and each
-// consumer reads, without a group, what all of them wrote. And each has members
-// in a consumer group, processes that come, leave, crash and come back.
+// Package clients runs unchanged Kafka clients and tools against the built binary.
+// Each client produces with every codec that it has and reads what all the others
+// wrote. Each also runs group members that join, leave, crash and return. The
+// tools_*_test.go files assert the output of Apache Kafka's command-line tools.
 //
-// The table in clients_test.go says what each client can do. A client of Go is
-// driven in the test's process; the others by the small scripts in testdata,
-// one process a client, one JSON command a line. integration/tools.sh pins and
-// installs them. It owns no code that runs outside tests.
+// The table in clients_test.go says what each client can do. Go clients run in the
+// test's process. The others run in the scripts in testdata, which take one JSON
+// command a line. integration/tools.sh pins and installs them. The package has no
+// code that runs outside tests.
 package clients

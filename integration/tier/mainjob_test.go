@@ -31,12 +31,6 @@ import (
 	"strandline/metadata/cluster"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
-
 // size is the scale of the main job: the full form, or the short one.
 type size struct {
 	totalBytes, segmentBytes, localBytes, cacheBytes, diskLimit int64
@@ -222,24 +216,6 @@ func diskBytes(t *testing.T, dirs ...string) int64 {
 		require.NoError(t, err)
 	}
 	return total
-}
-
-type tierStatus struct {
-	Store struct {
-		OK        bool   `json:"ok"`
-		LastError string `json:"lastError"`
-	} `json:"store"`
-	Partitions []struct {
-		Topic            string `json:"topic"`
-		Partition        int32  `json:"partition"`
-		LocalStartOffset int64  `json:"localStartOffset"`
-		RemoteEndOffset  int64  `json:"remoteEndOffset"`
-		LogEndOffset     int64  `json:"logEndOffset"`
-		LocalBytes       int64  `json:"localBytes"`
-		RemoteBytes      int64  `json:"remoteBytes"`
-		PendingSegments  int64  `json:"pendingSegments"`
-		LastError        string `json:"lastError"`
-	} `json:"partitions"`
 }
 
 func status(t *testing.T, s *kit.Server) tierStatus {
