@@ -1,4 +1,4 @@
-# What `make lint` asks where golangci-lint (v2) is installed. Layering is not
+# What `make lint` asks of the code, through golangci-lint v2. Layering is not
 # here: integration/archrules keeps the import table, file sizes and names.
 version: "2"
 

@@ -33,11 +33,11 @@ test: ## format, vet and all tests; what needs a missing tool is skipped with a 
 test-all: tools ## make test with every tool installed and a skip made a failure
 	STRANDLINE_REQUIRE_TOOLS=1 $(GO) run ./integration/testrun $(TESTFLAGS)
 
-tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, MinIO, Apache Kafka's tools, Prometheus
+tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint
 	./integration/tools.sh
 
 # The full forms of what make test runs short, each a target of its own.
-LONG := STRANDLINE_LONG=1 $(GO) test -count=1 -v
+LONG := STRANDLINE_LONG=1 CGO_ENABLED=0 $(GO) test -count=1 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
@@ -76,11 +76,16 @@ fuzz: ## every fuzz target for FUZZTIME, one after the other
 	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$dir || exit 1; \
 	  done; done
 
-STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+# The linter compiles with the flags of `build`, so the two share the build cache.
+# Where `make tools` has not installed it, go run builds it.
+TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) env GOPATH)))/bin)
+LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
+GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
+LINT = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath' $(GOLANGCI) run
 
-lint: ## golangci-lint with .golangci.yml where it is installed, else staticcheck alone
-	@if command -v golangci-lint >/dev/null; then golangci-lint run ./...; \
-	else echo "golangci-lint is not installed: staticcheck alone"; $(GO) run $(STATICCHECK) ./...; fi
+lint: ## golangci-lint on all code, with and without the build tag `steps`
+	$(LINT) ./...
+	$(LINT) --build-tags steps ./cmd/...
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./tiering/... ./metadata/...

@@ -2,7 +2,10 @@
 # Installs the tools that the compatibility tests use and that a Debian machine
 # lacks. Each is installed once per machine, outside the checkout:
 #   kcat, python3-kafka, strace, node  Debian packages
-#   minio, versitygw                   go install, real S3 servers
+#   MinIO, SeaweedFS, Garage,          conda-forge, into ~/.cache/strandline, with
+#   golangci-lint                      links in Go's bin folder. Without micromamba,
+#                                      go install builds MinIO and golangci-lint
+#   versitygw                          go install
 #   Apache Kafka's broker and tools    Maven, into ~/.cache/strandline
 #   Kafka Streams, and tools of 2.8    Maven, into ~/.cache/strandline
 #   Kafka clients of Python and Node   pip and npm, into ~/.cache/strandline
@@ -15,11 +18,15 @@ set -euo pipefail
 say() { echo "tools: $*"; }
 kafka_version=4.4.0
 kafka_2_version=2.8.2
-minio_version=v0.0.0-20260212201848-7aac2a2c5b7c
+lint_version=2.12.2
+conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
+minio_source_version=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw_version=v1.8.0
 python_clients="confluent-kafka==2.16.1 kafka-python==3.0.12 aiokafka==0.14.0 cramjam==2.14.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.25.0"
 node_clients="kafkajs@2.2.4 kafkajs-snappy@1.1.0 lz4js@0.2.0 zstd-codec@0.1.5"
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/strandline"
+
+left_out=()
 
 packages=()
 command -v kcat >/dev/null || packages+=(kcat)
@@ -38,17 +45,6 @@ if [ ${#packages[@]} -gt 0 ]; then
   [ "$(id -u)" = 0 ] || sudo=sudo
   $sudo apt-get update -q
   DEBIAN_FRONTEND=noninteractive $sudo apt-get install -qy "${packages[@]}"
-fi
-
-gobin=$(go env GOBIN)
-[ -n "$gobin" ] || gobin="$(go env GOPATH)/bin"
-if [ ! -x "$gobin/minio" ]; then
-  say "building MinIO $minio_version (some minutes, once)"
-  (cd / && go install "github.com/minio/minio@$minio_version")
-fi
-if [ ! -x "$gobin/versitygw" ]; then
-  say "building versitygw $versitygw_version (some minutes, once)"
-  (cd / && go install "github.com/versity/versitygw/cmd/versitygw@$versitygw_version")
 fi
 
 libs="$cache/kafka-$kafka_version/libs"
@@ -89,6 +85,7 @@ once() {
     echo "$2" >"$dir/.complete"
   else
     say "$1 could not be fetched"
+    left_out+=("$1")
   fi
 }
 
@@ -116,4 +113,40 @@ once node-clients "$node_clients" node_modules
 once kafka-streams "$kafka_version" kafka_streams
 once kafka-2 "$kafka_2_version" kafka_2
 once prometheus "Debian's" prometheus
-say "all there"
+
+gobin=$(go env GOBIN)
+[ -n "$gobin" ] || gobin="$(go env GOPATH | cut -d: -f1)/bin"
+mkdir -p "$gobin"
+
+conda_env() { micromamba create -y -q -p "$PWD/env" --override-channels -c conda-forge $conda_packages; }
+if command -v micromamba >/dev/null; then
+  once conda "$conda_packages" conda_env
+fi
+
+# program NAME [PACKAGE@VERSION]: puts a program into Go's bin folder, where the
+# tests look. A program that is already there stays.
+program() {
+  [ ! -x "$gobin/$1" ] || return 0
+  if [ -x "$cache/conda/env/bin/$1" ]; then
+    ln -sf "$cache/conda/env/bin/$1" "$gobin/$1"
+  elif [ $# = 2 ]; then
+    say "building $2 (some minutes, once)"
+    rm -f "$gobin/$1" # a link whose target is gone
+    (cd / && CGO_ENABLED=0 go install -trimpath -ldflags='-s -w' "$2") || left_out+=("$1")
+  elif ! command -v "$1" >/dev/null; then
+    say "$1 comes from conda-forge: install micromamba and run make tools again, or put $1 on the PATH"
+    left_out+=("$1")
+  fi
+}
+
+program golangci-lint "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$lint_version"
+program minio "github.com/minio/minio@$minio_source_version"
+program weed   # replace directives in its go.mod often break go install
+program garage # written in Rust
+program versitygw "github.com/versity/versitygw/cmd/versitygw@$versitygw_version"
+
+if [ ${#left_out[@]} -gt 0 ]; then
+  say "left out: ${left_out[*]}. make test skips the tests that need them; make test-all fails."
+else
+  say "all there"
+fi

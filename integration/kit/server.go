@@ -22,17 +22,20 @@ var build struct {
 	err error
 }
 
-// Binary builds cmd/strandline with the named steps of directed kills compiled
-// in, once a test process, and returns its path.
+// Binary returns the path of cmd/strandline, built with the named steps of
+// directed kills. testrun builds it once for all packages and names it in
+// TEST_STRANDLINE_BINARY. Without that variable each test process builds its own.
 func Binary(t testing.TB) string {
 	t.Helper()
+	if path := os.Getenv("TEST_STRANDLINE_BINARY"); path != "" {
+		return path
+	}
 	build.Do(func() {
 		build.dir, build.err = os.MkdirTemp("", "strandline-bin-")
 		if build.err != nil {
 			return
 		}
-		cmd := exec.Command("go", "build", "-tags", "steps", "-o", filepath.Join(build.dir, "strandline"), "strandline/cmd/strandline")
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		cmd := exec.Command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", filepath.Join(build.dir, "strandline"), "strandline/cmd/strandline")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			build.err = fmt.Errorf("go build: %w\n%s", err, out)
 		}
