@@ -11,9 +11,9 @@ import (
 
 // Handler answers requests. api.Handler is the one of the product.
 type Handler interface {
-	// Serve answers q by one frame in out, by a Deferred, or by neither where
-	// the request expects no answer. q and what it points to are valid until
-	// Serve returns. An error closes the connection.
+	// Serve writes one response frame to out or returns a Deferred. It does neither if
+	// the request expects no response. q and its buffers are valid until Serve returns.
+	// An error closes the connection.
 	Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error)
 }
 

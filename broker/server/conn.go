@@ -14,12 +14,12 @@ import (
 	"strandline/broker/wire"
 )
 
-// coalesceBytes is how much is collected before it is written although more
-// requests are waiting in the read buffer.
+// coalesceBytes is the size at which buffered responses are written even if more
+// requests are waiting.
 const coalesceBytes = 64 << 10
 
-// conn is one accepted connection. Its fields belong to the goroutine that
-// reads it, unless said otherwise.
+// conn is one accepted connection. The reading goroutine owns its fields, unless a
+// comment says otherwise.
 type conn struct {
 	server *Server
 	nc     net.Conn
@@ -29,12 +29,12 @@ type conn struct {
 	info   api.Conn
 	reader *wire.Reader
 	q      wire.Request // the request that is being started
-	sender *wire.Sender // of whoever may write (S3)
+	sender *wire.Sender // used by one goroutine at a time (S3)
 	out    *wire.Out    // answered at once and not yet written
 	queue  queue
 
-	// activity rises whenever bytes arrived or were taken by the socket;
-	// executing counts requests being worked on. Both are atomic.
+	// activity increases whenever the socket receives or sends bytes. executing counts
+	// the requests in progress.
 	activity  atomic.Uint64
 	executing atomic.Int32
 	// seen and still belong to the reaper.
@@ -62,8 +62,7 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	return c
 }
 
-// source is the connection as its Reader sees it: bytes that arrive are
-// activity.
+// source wraps the socket for the Reader and counts received bytes as activity.
 type source struct{ c *conn }
 
 func (s source) Read(b []byte) (int, error) {
@@ -80,9 +79,8 @@ func (c *conn) serve() {
 	c.out = c.sender.NewOut()
 	err := c.read()
 	if err == nil || isDeadline(err) {
-		// The client said that it sends no more, or the server stops: what is
-		// in flight is still answered. A long poll is not waited for where the
-		// client is likely to be gone.
+		// The client closed its side or the server is stopping. Requests in flight are still
+		// answered. A long poll is dropped if the client has probably gone.
 		if c.flush() == nil && (c.isDraining() || !c.queue.hasFetch()) {
 			_ = c.queue.wait(c.ctx, (*queue).mayBarrier)
 		}
@@ -122,7 +120,7 @@ func (c *conn) read() error {
 	}
 }
 
-// handle starts one request, in its turn.
+// handle starts one request as soon as the ordering rules allow it.
 func (c *conn) handle(frame []byte) error {
 	started := time.Now()
 	var err error
@@ -186,7 +184,7 @@ func (c *conn) admit(q *wire.Request) error {
 		wait = (*queue).mayBarrier
 	}
 	if q.Key != wire.KeyProduce && c.out.Bytes() > 0 {
-		// It may take its time: nobody waits for what is ready.
+		// This request may block, so the finished responses are sent first.
 		if err := c.flush(); err != nil {
 			return err
 		}
@@ -200,7 +198,7 @@ func (c *conn) enqueue(e entry) {
 	}
 }
 
-// flush writes what was answered at once. Nothing is queued then (S3).
+// flush writes the immediate responses. The queue is empty at this point (S3).
 func (c *conn) flush() error {
 	if c.out.Bytes() == 0 {
 		return nil
@@ -265,7 +263,8 @@ func (c *conn) isDraining() bool {
 	}
 }
 
-// isIdle is the reaper's look at the connection.
+// isIdle records one check by the reaper and reports whether the connection has
+// timed out.
 func (c *conn) isIdle() bool {
 	if n := c.activity.Load(); n != c.seen || c.executing.Load() > 0 {
 		c.seen, c.still = n, 0

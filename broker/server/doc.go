@@ -9,12 +9,10 @@
 //
 // # Goroutines
 //
-// One per listener accepts. One per connection reads, and writes whatever can be
-// answered at once while nothing is queued before it. A second one per
-// connection exists from the first response that had to wait and writes the
-// queued ones; both end with the connection. One per server closes connections
-// that are idle or no longer take bytes. All are started through Server.start,
-// and Close waits for them.
+// Each listener has a goroutine that accepts. Each connection has a reader, which
+// also writes immediate responses while the queue is empty. The first response
+// that has to wait starts the connection's writer. One reaper closes idle and
+// stalled connections. Server.start starts all of them, and Close waits for them.
 //
 // # Order
 //
@@ -22,18 +20,17 @@
 //	    are answered in that order.
 //	S2  Produce may start while Produce and Fetch are in flight, Fetch while
 //	    Produce is. Every other request starts when nothing is in flight.
-//	S3  At any time only one of the two goroutines of a connection writes to it:
-//	    the reading one while the queue is empty, the other one else.
-//	S4  Requests and bytes in flight are bounded per connection: at the bound
-//	    it is not read from, so that the client's sends block.
+//	S3  Only one goroutine writes to a connection at a time: the reader while
+//	    the queue is empty, and otherwise the writer.
+//	S4  Requests and bytes in flight are limited per connection. At the limit
+//	    the reader pauses, so the client's sends block.
 //
 // # Limits
 //
-// A connection past the bound on connections waits, unread, until another one
-// ends, and those after it in the listen queue; one past the bound of its address
-// is closed at once. A frame past the bound on its size
-// closes its connection. A connection that has nothing in flight, or takes no
-// bytes, is closed after IdleMax. Every limit hit is counted.
+// At the connection limit, a new connection waits unread until there is room.
+// Later ones wait in the listen queue. A connection over the limit for its IP
+// address is closed at once. An oversized frame closes its connection. An idle or
+// stalled connection is closed after IdleMax. Every limit hit is counted.
 //
 // # Errors
 //

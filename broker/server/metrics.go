@@ -79,8 +79,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// register returns the collector that is registered under this name already,
-// where there is one: limits are counted by several packages.
+// register registers a collector, or returns the existing one of the same name.
+// Several packages count limit hits.
 func register(reg prometheus.Registerer, c *prometheus.CounterVec) *prometheus.CounterVec {
 	err := reg.Register(c)
 	var already prometheus.AlreadyRegisteredError

@@ -27,8 +27,8 @@ func (e entry) drop() {
 	}
 }
 
-// queue holds the responses of a connection in order. The reading goroutine
-// adds, the writing one takes. The head stays in it until it has been written.
+// queue holds a connection's responses in order. The reading goroutine adds entries
+// and the writing goroutine removes each one after writing it.
 type queue struct {
 	maxCount, maxBytes int
 	limitHit           func(string)
@@ -50,7 +50,8 @@ func (q *queue) init(maxCount, maxBytes int, limitHit func(string)) {
 	q.added, q.removed = make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
-// add appends an entry and tells whether the writing goroutine is to be started.
+// add appends an entry and reports whether the caller must start the writing
+// goroutine.
 func (q *queue) add(e entry) (start bool) {
 	q.mu.Lock()
 	q.entries = append(q.entries, e)
@@ -108,8 +109,8 @@ func (q *queue) taken() {
 	signal(q.removed)
 }
 
-// close abandons what is queued, but for a head that is being completed: the
-// writing goroutine ends that one itself.
+// close abandons the queued responses. If the writing goroutine is completing the
+// head, it releases that entry itself.
 func (q *queue) close() {
 	q.mu.Lock()
 	q.closed = true
@@ -135,7 +136,7 @@ func (q *queue) hasFetch() bool {
 	return q.fetches > 0
 }
 
-// wait waits until may says yes, and counts each bound that made it wait.
+// wait blocks until may returns true. It counts each limit that caused a wait.
 func (q *queue) wait(ctx context.Context, may func(*queue) (limit string, ok bool)) error {
 	hit := ""
 	for {

@@ -23,8 +23,8 @@ type Server struct {
 	cfg  Config
 	gate *wire.Gate
 
-	// ctx ends when connections must be cut; draining is closed when they are
-	// to finish what is in flight.
+	// ctx is cancelled to abort all connections. draining is closed to make them finish
+	// their requests in flight.
 	ctx      context.Context
 	cut      context.CancelFunc
 	draining chan struct{}
@@ -87,8 +87,8 @@ func (s *Server) Serve() error {
 	return nil
 }
 
-// Close stops accepting, lets every connection finish what is in flight until
-// ctx ends, then cuts those that have not. It may be called more than once.
+// Close stops accepting and lets connections finish their requests in flight. When
+// ctx ends, it aborts the rest. It may be called more than once.
 func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
 	first := !s.closed
@@ -112,7 +112,7 @@ func (s *Server) Close(ctx context.Context) error {
 		c.drain()
 	}
 	done := make(chan struct{})
-	go func() { // ends when the last goroutine has, which the cut below sees to
+	go func() { // always ends: a timeout below aborts every connection
 		s.wg.Wait()
 		close(done)
 	}()
@@ -237,10 +237,11 @@ func hostOf(a net.Addr) string {
 	return a.String()
 }
 
-// idleTicks is how many looks without a change make a connection idle.
+// idleTicks is the number of checks without activity after which a connection is
+// idle.
 const idleTicks = 8
 
-// reap closes connections on which nothing has moved for IdleMax.
+// reap closes connections that had no activity for IdleMax.
 func (s *Server) reap() {
 	t := time.NewTicker(max(s.cfg.IdleMax/idleTicks, time.Millisecond))
 	defer t.Stop()

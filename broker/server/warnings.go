@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// warnEvery is how often a reason for which connections end is logged as a
-// warning: who can connect must not fill the log. The metric counts all.
+// warnEvery limits the warnings for each close reason, so that clients cannot flood
+// the log. The metric counts every close.
 const warnEvery = 10 * time.Second
 
 // warnings bounds the log lines of a kind. The zero value is ready.
@@ -20,8 +20,8 @@ type warned struct {
 	suppressed int
 }
 
-// admit says whether another line of a kind is logged, and how many were not
-// since the last one that was.
+// admit reports whether to log another line of this kind, and how many lines were
+// suppressed since the last one.
 func (w *warnings) admit(kind string, now time.Time) (suppressed int, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

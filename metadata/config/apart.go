@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// apart refuses log directories that lie in each other, and a directory tier in a
-// log directory: the files of the one would be taken for the other's. Names are
-// compared, not what links point to: nothing is touched.
+// apart rejects nested log directories and a directory tier inside a log directory,
+// because each would mistake the other's files for its own. It compares paths and
+// does not follow links.
 func apart(b *Broker, _ values) error {
 	for i, inner := range b.LogDirs {
 		for j, outer := range b.LogDirs {
@@ -32,7 +32,7 @@ func apart(b *Broker, _ values) error {
 	return nil
 }
 
-// inside says whether a directory is another one or lies in it.
+// inside reports whether inner equals outer or is below it.
 func inside(inner, outer string) bool {
 	in, err1 := filepath.Abs(inner)
 	out, err2 := filepath.Abs(outer)

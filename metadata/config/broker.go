@@ -38,7 +38,7 @@ type Broker struct {
 	ProducerIDExpiration         time.Duration
 	RetentionCheckEvery          time.Duration // log.retention.check.interval.ms
 	InitialTaskDelay             time.Duration // log.initial.task.delay.ms
-	RecoveryThreads              int32         // a log dir
+	RecoveryThreads              int32         // per log directory
 	RecoveryCheckpointEvery      time.Duration // log.flush.offset.checkpoint.interval.ms
 	LogStartCheckpointEvery      time.Duration
 	HighWatermarkCheckpointEvery time.Duration
@@ -62,12 +62,10 @@ type Broker struct {
 
 	OffsetsTopic OffsetsTopic
 
-	// Cleaner is what holds as long as no dynamic configuration says otherwise; see
-	// EffectiveCleaner.
+	// Cleaner holds the static values. EffectiveCleaner adds dynamic overrides.
 	Cleaner Cleaner
 
-	// TierByDefault is log.remote.storage.enable with its default resolved:
-	// new topics that do not say are tiered.
+	// TierByDefault is log.remote.storage.enable with its default resolved.
 	TierByDefault      bool
 	TierTaskEvery      time.Duration // remote.log.manager.task.interval.ms
 	TierCopiers        int32
@@ -79,7 +77,7 @@ type Broker struct {
 	TierRecoveryWindow time.Duration
 }
 
-// Store says where remote segments go.
+// Store configures the object store of the tier.
 type Store struct {
 	URL             string // resolved; never empty
 	Explicit        bool   // remote.store.url was set
@@ -95,7 +93,7 @@ type Store struct {
 	RequestTimeout  time.Duration
 }
 
-// Cache says how remote reads are cached.
+// Cache configures the cache of remote reads.
 type Cache struct {
 	Dir        string
 	LimitBytes int64
@@ -116,7 +114,7 @@ type Voter struct {
 	Port int32
 }
 
-// Warning is said once at start.
+// Warning describes a setting that is accepted but may not do what the user expects.
 type Warning struct {
 	Key  string
 	Text string

@@ -2,7 +2,7 @@ package config
 
 import "time"
 
-// Cleaner is what the keys of a node say of compaction.
+// Cleaner holds the compaction settings of a node.
 type Cleaner struct {
 	Enabled        bool // log.cleaner.enable
 	Threads        int32
@@ -16,15 +16,15 @@ type Cleaner struct {
 func cleanerKeys() []Key {
 	return []Key{
 		def("log.cleaner.enable", Bool, "true", nil, "Whether topics with cleanup.policy=compact are compacted."),
-		clusterWide(def("log.cleaner.threads", Int, "1", atLeast(0), "Partitions that are compacted at once; 0: none.")),
-		clusterWide(def("log.cleaner.backoff.ms", Long, "15000", atLeast(0), "How long the cleaner sleeps where nothing is to be compacted.")),
+		clusterWide(def("log.cleaner.threads", Int, "1", atLeast(0), "Number of partitions that are compacted in parallel. 0 pauses compaction.")),
+		clusterWide(def("log.cleaner.backoff.ms", Long, "15000", atLeast(0), "How long the cleaner sleeps when no log needs compaction.")),
 		clusterWide(def("log.cleaner.dedupe.buffer.size", Long, "134217728", atLeast(1<<20),
-			"Memory for the newest keys, of all threads together. However many keys a log has, they are merged into the key index on disk in portions of that size.")),
-		clusterWide(def("log.cleaner.io.buffer.size", Int, "524288", atLeast(0), "How much of a log is read or written at a time, of all threads together.")),
+			"Memory for collecting keys, shared by all cleaner threads. It does not limit the number of keys: a full buffer is merged into the key index on disk.")),
+		clusterWide(def("log.cleaner.io.buffer.size", Int, "524288", atLeast(0), "Size of the read and write buffers, shared by all cleaner threads.")),
 		clusterWide(def("log.cleaner.io.max.bytes.per.second", Double, "1.7976931348623157E308", nil,
-			"How much all threads together read and write a second at most; less than 1 counts as 1.")),
+			"Maximum number of bytes per second that all cleaner threads read and write together. Values below 1 count as 1.")),
 		clusterWide(def("log.cleaner.io.buffer.load.factor", Double, "0.9", nil, "How full the deduplication buffer may be.").
-			ignored("the memory of log.cleaner.dedupe.buffer.size is what it takes, with the room that it keeps free")),
+			ignored("log.cleaner.dedupe.buffer.size already includes the buffer's free slots")),
 	}
 }
 
@@ -33,7 +33,7 @@ func cleaner(b *Broker, v values) error {
 	return nil
 }
 
-// EffectiveCleaner combines the levels.
+// EffectiveCleaner returns the compaction settings with dynamic overrides applied.
 func EffectiveCleaner(l Layers) Cleaner {
 	enabled, _ := l.brokerValue("log.cleaner.enable").(bool)
 	number := func(name string) int64 { n, _ := l.brokerValue(name).(int64); return n }
@@ -44,7 +44,8 @@ func EffectiveCleaner(l Layers) Cleaner {
 	}
 }
 
-// brokerValue is the value of a broker key, as parse gives it.
+// brokerValue returns the typed value of a broker key from the first level that sets
+// it.
 func (l Layers) brokerValue(name string) any {
 	k := brokerTable.byName[name]
 	for _, lv := range l.levels() {

@@ -38,8 +38,8 @@ type Synonym struct {
 	Source Source
 }
 
-// DescribeTopic lists the topic keys with their effective values, by name.
-// Internal keys are listed where they are set.
+// DescribeTopic lists the topic keys with their effective values, sorted by name.
+// Internal keys are listed only if they are set.
 func DescribeTopic(l Layers) []Value {
 	out := make([]Value, 0, len(topicTable.sorted))
 	for _, k := range topicTable.sorted {
@@ -53,11 +53,11 @@ func DescribeTopic(l Layers) []Value {
 		}
 		set := len(v.Synonyms)
 		for _, lv := range l.levels() {
-			v.Synonyms = append(v.Synonyms, said(lv, k.Synonyms)...)
+			v.Synonyms = append(v.Synonyms, setAt(lv, k.Synonyms)...)
 		}
 		names := k.Synonyms
 		if len(v.Synonyms) == set && len(names) > 0 && !brokerTable.byName[names[0]].HasDefault {
-			names = nil // the coarser units count for nothing while nobody sets them
+			names = nil // Kafka lists the keys in minutes and hours only if one is set
 		}
 		for _, name := range names {
 			b := brokerTable.byName[name]
@@ -74,8 +74,8 @@ func DescribeTopic(l Layers) []Value {
 	return out
 }
 
-// said lists the names that a level sets.
-func said(lv level, names []string) []Synonym {
+// setAt returns the values that one level sets for the given names.
+func setAt(lv level, names []string) []Synonym {
 	var out []Synonym
 	for _, name := range names {
 		k, raw := brokerTable.byName[name], lv.values[name]
@@ -106,7 +106,7 @@ func DescribeBroker(l Layers) []Value {
 		}
 		v := Value{Key: k, Name: k.Name, Sensitive: k.Sensitive(), ReadOnly: k.Dynamic == ReadOnly, Source: SourceDefault}
 		for _, lv := range l.levels() {
-			v.Synonyms = append(v.Synonyms, said(lv, names)...)
+			v.Synonyms = append(v.Synonyms, setAt(lv, names)...)
 		}
 		for _, name := range names {
 			if b := brokerTable.byName[name]; b.HasDefault {
@@ -134,7 +134,7 @@ type brokerDefaultValue struct {
 	known bool
 }
 
-// brokerDefault is a key's default where it depends on another key.
+// brokerDefault returns a key's default, which may depend on another key.
 func brokerDefault(k Key, l Layers) brokerDefaultValue {
 	if k.Name == "log.remote.storage.enable" {
 		text := "false"
@@ -154,7 +154,7 @@ func DescribeCluster(overrides map[string]string) []Value {
 		if !ok {
 			continue
 		}
-		for _, s := range said(level{overrides, SourceDynamicAll}, []string{name}) {
+		for _, s := range setAt(level{overrides, SourceDynamicAll}, []string{name}) {
 			out = append(out, Value{
 				Key: k, Name: name, Value: s.Value, Null: s.Null, Source: s.Source,
 				Sensitive: k.Sensitive(), ReadOnly: k.Dynamic == ReadOnly, Synonyms: []Synonym{s},

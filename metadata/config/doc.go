@@ -10,22 +10,20 @@
 //
 // # Precedence
 //
-// A topic key has the value of the first level that says something, as in
-// Kafka: the topic's own override; then, for each of its broker synonyms in
-// order, the overrides of this broker, those of all brokers, the broker's file;
-// then the default.
+// As in Kafka, a topic key takes its value from the first level that sets it or
+// one of its broker synonyms: the topic, this broker's dynamic overrides, the
+// cluster's dynamic defaults, the static configuration, the built-in default.
 //
 // # Effect
 //
-// A key has an effect here; or it is known from Kafka but without effect, which
-// costs one warning with the reason; or it would weaken safety if it were
-// ignored (security, quotas), which is an error unless it keeps its default.
+// An Effective key is implemented. An Ignored key is accepted with one warning.
+// An Unsafe key (security, quotas) stops the server from starting unless it has
+// its default value.
 //
 // # Invariants
 //
 //   - G1 Every key of the tables parses its own default.
 //   - G2 A value that is accepted is listed in its canonical form.
 //
-// Errors: *KeyError for one key, joined where there are several; ErrInvalid is
-// what they all wrap.
+// Errors: one *KeyError per invalid key, joined. Each wraps ErrInvalid.
 package config

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Groups is what the keys of a node say of consumer groups and their offsets.
+// Groups holds the broker's settings for consumer groups and their offsets.
 type Groups struct {
 	// ClassicEnabled and ConsumerEnabled: group.coordinator.rebalance.protocols
 	// has the protocol.
@@ -30,7 +30,7 @@ type Groups struct {
 	OffsetsRetentionCheck time.Duration
 }
 
-// Group is what holds for one consumer group.
+// Group is the effective configuration of one consumer group.
 type Group struct {
 	SessionTimeout     time.Duration
 	HeartbeatInterval  time.Duration
@@ -136,9 +136,8 @@ func ValidateGroup(overrides map[string]string, broker Groups) error {
 	return nil
 }
 
-// EffectiveGroup combines the overrides of a group, those that can be read, with
-// what the broker says of all. A value that is out of the broker's bounds, which
-// may have changed since it was set, counts as the nearest bound.
+// EffectiveGroup applies a group's overrides to the broker's defaults. It clamps
+// each value to the broker's bounds, which may have changed since it was set.
 func EffectiveGroup(overrides map[string]string, broker Groups) Group {
 	g := groupValues(overrides, broker)
 	low, high := broker.ConsumerMin, broker.ConsumerMax
@@ -178,7 +177,7 @@ func DescribeGroup(overrides, static map[string]string) []Value {
 				v.Synonyms = append(v.Synonyms, Synonym{Name: k.Name, Value: text, Source: SourceGroup})
 			}
 		}
-		v.Synonyms = append(v.Synonyms, said(level{static, SourceStatic}, k.Synonyms)...)
+		v.Synonyms = append(v.Synonyms, setAt(level{static, SourceStatic}, k.Synonyms)...)
 		for _, name := range k.Synonyms {
 			if b := brokerTable.byName[name]; b.HasDefault {
 				v.Synonyms = append(v.Synonyms, Synonym{Name: name, Value: b.Default, Source: SourceDefault})

@@ -31,7 +31,7 @@ func (t Type) String() string {
 	return names[t]
 }
 
-// Scope tells what a key belongs to.
+// Scope is the kind of resource that a key configures.
 type Scope int8
 
 // Scopes.
@@ -52,7 +52,7 @@ const (
 	ClusterWide Dynamic = 2 // one broker or all of them
 )
 
-// Effect tells what a key does here.
+// Effect states whether Strandline implements a key.
 type Effect int8
 
 // Effects.
@@ -68,7 +68,7 @@ type Key struct {
 	Scope      Scope
 	Type       Type
 	Default    string // canonical; see HasDefault
-	HasDefault bool   // false: null in Kafka's words
+	HasDefault bool   // false: the default is null
 	Internal   bool   // listed only where set, and not in the reference
 	Ours       bool   // not a key of Kafka
 	Dynamic    Dynamic
@@ -83,13 +83,13 @@ type Key struct {
 	rule rule
 }
 
-// Sensitive tells whether the value must never be shown.
+// Sensitive reports whether the value must never be shown.
 func (k Key) Sensitive() bool { return k.Type == Password }
 
 // ErrInvalid is wrapped by every error about a key or its value.
 var ErrInvalid = errors.New("invalid configuration")
 
-// KeyError is about one key. Its message is the one that a client is shown.
+// KeyError reports an invalid key or value. Clients see its message.
 type KeyError struct {
 	Key     string
 	Message string
@@ -149,7 +149,7 @@ func BrokerKey(name string) (Key, bool) {
 	return k, ok
 }
 
-// Nearest is the known name most like name, "" where none is like it.
+// Nearest returns the known key most similar to name, or "" if none is close.
 func Nearest(name string, scope Scope) string {
 	t := brokerTable
 	if scope == TopicScope {
@@ -164,8 +164,7 @@ func Nearest(name string, scope Scope) string {
 	return NearestOf(name, names)
 }
 
-// NearestOf is the candidate that a mistyped name was probably meant to be, ""
-// where none is like it.
+// NearestOf returns the candidate most similar to name, or "" if none is close.
 func NearestOf(name string, candidates []string) string {
 	best, bestCost := "", max(2, len(name)/4)+1
 	for _, each := range candidates {

@@ -5,7 +5,7 @@ import "strings"
 // ignoredGroups are the keys of Kafka that have no effect here, by reason. A
 // line is: name, type, default ("-" for none, "" for empty).
 var ignoredGroups = []struct{ reason, keys string }{
-	{"the coordinator of a partition of groups has one goroutine and writes as soon as the last write is under way", `
+	{"each group coordinator partition uses one goroutine and batches its writes without a timer", `
 group.consumer.assignor.offload.enable BOOLEAN true
 group.coordinator.append.linger.ms INT -1
 group.coordinator.background.threads INT 2
@@ -184,7 +184,7 @@ num.io.threads INT 8
 num.network.threads INT 3
 producer.purgatory.purge.interval.requests INT 1000
 `},
-	{"values are read as they are written; use the environment for secrets", `config.providers LIST ""`},
+	{"placeholders in values are not expanded; use the environment for secrets", `config.providers LIST ""`},
 	{"the metadata quorum is not Kafka's and has no such setting", `controller.socket.timeout.ms INT 30000`},
 	{"listeners open once the broker is ready", `early.start.listeners LIST -`},
 	{"a failed directory goes offline without shutting the broker down", `log.dir.failure.timeout.ms LONG 30000`},

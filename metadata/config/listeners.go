@@ -54,7 +54,7 @@ func endpoints(key string, list []string) ([]Endpoint, error) {
 	return out, nil
 }
 
-// everyAddress tells whether a host stands for every address of the machine.
+// everyAddress reports whether a host stands for every address of the machine.
 func everyAddress(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()

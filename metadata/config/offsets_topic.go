@@ -1,27 +1,27 @@
 package config
 
-// OffsetsTopic is how the topic that consumer groups are kept in is created.
-// What it is once it is there, its own configs say.
+// OffsetsTopic holds the settings that __consumer_offsets is created with. After
+// that, the topic's own configuration applies.
 type OffsetsTopic struct {
 	Partitions  int32
 	Replication int16
-	// ReplicationSet: offsets.topic.replication.factor was set, and is to be
-	// kept to. Its default is what a cluster of as many brokers would want.
+	// ReplicationSet is true if offsets.topic.replication.factor was set. Otherwise
+	// Replication is capped at the number of brokers.
 	ReplicationSet bool
 	SegmentBytes   int32
 	// Codec is the id of the codec that batches of groups are compressed with.
 	Codec int8
 }
 
-// offsetsTopicKeys are the keys of a node that say how groups are kept.
+// offsetsTopicKeys returns the broker keys that configure __consumer_offsets.
 func offsetsTopicKeys() []Key {
 	return []Key{
-		def("offsets.topic.num.partitions", Int, "50", atLeast(1), "Partitions of __consumer_offsets, once it is created."),
+		def("offsets.topic.num.partitions", Int, "50", atLeast(1), "Number of partitions that __consumer_offsets is created with."),
 		def("offsets.topic.replication.factor", Short, "3", atLeast(1),
-			"Replicas of __consumer_offsets, once it is created. Where this is not set and there are fewer brokers, as many as there are brokers."),
-		def("offsets.topic.segment.bytes", Int, "104857600", atLeast(1), "segment.bytes of __consumer_offsets, once it is created."),
+			"Number of replicas that __consumer_offsets is created with. If not set, it is capped at the number of brokers."),
+		def("offsets.topic.segment.bytes", Int, "104857600", atLeast(1), "The segment.bytes that __consumer_offsets is created with."),
 		def("offsets.topic.compression.codec", Int, "0", within{0, 4},
-			"Compression of what groups write: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
+			"Compression of the batches in __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
 	}
 }
 

@@ -105,7 +105,7 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 	return set, warnings, errs
 }
 
-// scalars are the values that need no second look.
+// scalars fills in the fields that depend on a single key.
 func scalars(v values) Broker {
 	b := Broker{
 		Static: v,

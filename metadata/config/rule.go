@@ -9,9 +9,8 @@ import (
 	"strings"
 )
 
-// rule is a bound on the values of a key. why is Kafka's sentence about a value
-// that breaks it, "" for a good one. The value is an int64, float64, string or
-// []string.
+// rule restricts the values of a key. why returns Kafka's message for an invalid
+// value and "" for a valid one. The value is an int64, float64, string or []string.
 type rule interface {
 	why(key string, v any) string
 }
@@ -155,8 +154,8 @@ func (k Key) parse(raw string) (canonical string, v any, err error) {
 	return canonical, v, nil
 }
 
-// showList shows the first element out of line where each is judged on its own,
-// the whole list otherwise, as Kafka does.
+// showList formats an invalid list as Kafka does: the first invalid element for a
+// oneOf rule, and otherwise the whole list.
 func showList(r rule, list []string) string {
 	if words, ok := r.(oneOf); ok {
 		for _, e := range list {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// Forever is how an unlimited duration is kept in the typed values.
+// Forever represents an unlimited duration.
 const Forever time.Duration = 1<<63 - 1
 
-// Unlimited is how an unlimited count or size is kept in the typed values.
+// Unlimited represents an unlimited count or size.
 const Unlimited int64 = 1<<63 - 1
 
 // CleanupPolicy is a set of policies.
@@ -21,13 +21,13 @@ const (
 	CleanupCompact CleanupPolicy = 1 << 1
 )
 
-// Delete tells whether old segments are deleted.
+// Delete reports whether old segments are deleted.
 func (c CleanupPolicy) Delete() bool { return c&CleanupDelete != 0 }
 
-// Compact tells whether the log is compacted.
+// Compact reports whether the log is compacted.
 func (c CleanupPolicy) Compact() bool { return c&CleanupCompact != 0 }
 
-// TimestampType tells whose clock stamps a record.
+// TimestampType selects the source of record timestamps.
 type TimestampType uint8
 
 // Timestamp types.
@@ -36,26 +36,25 @@ const (
 	LogAppendTime TimestampType = 1
 )
 
-// Topic is what holds for one topic once all levels are combined. Durations
-// without a limit are Forever, counts and sizes without one Unlimited.
+// Topic is the effective configuration of one topic. Unlimited durations are
+// Forever, and unlimited counts and sizes are Unlimited.
 type Topic struct {
 	CleanupPolicy CleanupPolicy
 
 	RetentionTime  time.Duration // retention.ms; Forever for -1
 	RetentionBytes int64         // retention.bytes; Unlimited for -1
 
-	// LocalRetentionTime and LocalRetentionBytes are resolved: -2 has become
-	// the total, and no value is above the total. They hold where Tiered.
+	// LocalRetentionTime and LocalRetentionBytes apply to tiered topics. They never
+	// exceed the total retention, which also replaces -2.
 	LocalRetentionTime  time.Duration
 	LocalRetentionBytes int64
 
 	Tiered            bool // remote.storage.enable
 	TierCopyDisabled  bool // remote.log.copy.disable
 	TierDeleteAllowed bool // remote.log.delete.on.disable
-	// A sealed segment may wait for its upload until it is TierCopyLag old, or
-	// TierCopyLagBytes of the log follow it, whatever comes first. 0: it does
-	// not wait. A lag of -1 does not count; where neither counts, segments wait
-	// for local retention.
+	// A sealed segment is uploaded once it is TierCopyLag old or TierCopyLagBytes follow
+	// it in the log. 0 uploads it at once, and -1 turns that trigger off. With both off,
+	// the segment waits until local retention is due.
 	TierCopyLag      time.Duration // remote.copy.lag.ms; Forever for -1
 	TierCopyLagBytes int64         // remote.copy.lag.bytes; -1 for -1
 
@@ -98,15 +97,15 @@ type Layers struct {
 	Broker  map[string]string // overrides of this broker
 	Cluster map[string]string // overrides of all brokers
 	Static  map[string]string // the broker's file, environment and flags
-	// TieredByDefault is what was frozen in the topic's record.
+	// TieredByDefault is the default recorded when the topic was created.
 	TieredByDefault bool
 }
 
-// resolved is the value of a topic key with where it comes from.
+// resolved is the value of a topic key and its source.
 type resolved struct {
 	value  any    // as parse gives it; nil: null
 	text   string // canonical
-	from   string // the key that said it
+	from   string // the key that set it
 	source Source
 }
 
@@ -178,8 +177,8 @@ func fromBroker(name, raw string) (text string, v any, ok bool) {
 	return text, v, true
 }
 
-// builtinLocalRetention tells whether the built-in limit of local data holds:
-// the topic is tiered, and no level says anything about local retention.
+// builtinLocalRetention reports whether the built-in local limit applies: the topic
+// is tiered and no level sets a local retention time.
 func (l Layers) builtinLocalRetention() bool {
 	tier, _ := l.resolve(topicTable.byName["remote.storage.enable"]).value.(bool)
 	if !tier {
@@ -206,7 +205,7 @@ func (l Layers) bool(name string) bool {
 	return v
 }
 
-// ms is a duration of which -1 and everything past 292 years is Forever.
+// ms returns a duration. Negative values and those above 292 years become Forever.
 func (l Layers) ms(name string) time.Duration { return duration(l.int(name)) }
 
 func duration(ms int64) time.Duration {
@@ -271,7 +270,7 @@ func EffectiveTopic(l Layers) Topic {
 	return t
 }
 
-// limit is a size of which a negative one means no limit.
+// limit maps a negative size to Unlimited.
 func limit(n int64) int64 {
 	if n < 0 {
 		return Unlimited

@@ -7,12 +7,12 @@ const (
 	hourMs   = 60 * minuteMs
 )
 
-// def is how the tables below are written.
+// def declares a key with a default.
 func def(name string, t Type, dflt string, r rule, doc string) Key {
 	return Key{Name: name, Type: t, Default: dflt, HasDefault: true, rule: r, Doc: doc}
 }
 
-// null is a key without a default.
+// null declares a key without a default.
 func null(name string, t Type, r rule, doc string) Key {
 	return Key{Name: name, Type: t, rule: r, Doc: doc}
 }
@@ -30,8 +30,8 @@ const (
 	gib      = "1073741824"
 )
 
-// builtinLocalRetentionBytes is what a tiered topic keeps locally where nothing
-// says anything about local retention at any level.
+// builtinLocalRetentionBytes is the local retention of a tiered partition if no
+// level sets one.
 const builtinLocalRetentionBytes = 1 << 30
 
 var (
@@ -43,21 +43,18 @@ var (
 func topicKeys() []Key {
 	return []Key{
 		def("cleanup.policy", List, "delete", cleanupPolicies,
-			"What happens to old data: delete removes segments by retention, compact keeps the last record of each key. "+
-				"Compacted topics cannot be tiered. An empty list keeps everything.").
+			"How old data is removed. delete removes segments by retention, and compact keeps the last record of each key. An empty list keeps everything. Compacted topics cannot be tiered.").
 			synonyms("log.cleanup.policy"),
-		def("compression.gzip.level", Int, "-1", gzipLevel{}, "Level for compression.type gzip, 1 to 9; -1: the library's own.").
+		def("compression.gzip.level", Int, "-1", gzipLevel{}, "Level for compression.type=gzip. -1 uses the library's default.").
 			synonyms("compression.gzip.level"),
-		def("compression.lz4.level", Int, "9", within{1, 17}, "Level for compression.type lz4. 9 is the fast compressor, all others the thorough one, which knows nine levels here: "+
-			"those above 9 are its highest.").
+		def("compression.lz4.level", Int, "9", within{1, 17}, "Level for compression.type=lz4. 9 selects the fast compressor. Other values select the high-compression one, and values above 9 use its highest level.").
 			synonyms("compression.lz4.level"),
 		def("compression.type", String, "producer", compressionTypes,
-			"How batches are compressed in the log; producer keeps what the producer sent. A batch with another codec is compressed anew, "+
-				"one that has this codec already is stored as it is.").
+			"Codec of the batches in the log. producer keeps the producer's codec. Otherwise the broker recompresses batches that use another codec.").
 			synonyms("compression.type"),
-		def("compression.zstd.level", Int, "3", within{-131072, 22}, "Level for compression.type zstd. There are four in effect: below 3, 3 to 5, 6 to 9, and above.").
+		def("compression.zstd.level", Int, "3", within{-131072, 22}, "Level for compression.type=zstd. Values map to four levels: below 3, 3 to 5, 6 to 9, and above 9.").
 			synonyms("compression.zstd.level"),
-		def("delete.retention.ms", Long, "86400000", atLeast(0), "How long compaction keeps a tombstone, or the marker of a transaction, from when nothing is left that it deletes.").
+		def("delete.retention.ms", Long, "86400000", atLeast(0), "How long compaction keeps a tombstone or transaction marker after the records that it covers are gone.").
 			synonyms("log.cleaner.delete.retention.ms"),
 		def("errors.deadletterqueue.group.enable", Bool, "false", nil, "Whether share groups may use this topic as a dead letter queue.").
 			ignored("share groups are not implemented yet"),
@@ -71,61 +68,60 @@ func topicKeys() []Key {
 			synonyms("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
 		def("follower.replication.throttled.replicas", List, "", throttled{}, "Replicas whose follower traffic is throttled.").
 			ignored("there is no replication traffic to throttle yet"),
-		def("index.interval.bytes", Int, "4096", atLeast(0), "Bytes of log between two entries of the offset index.").
+		def("index.interval.bytes", Int, "4096", atLeast(0), "Number of log bytes between two entries of the offset index.").
 			synonyms("log.index.interval.bytes"),
 		internal(null("internal.segment.bytes", Int, nil,
 			"Segment size below the floor of segment.bytes, for tests and demonstrations.")),
 		def("leader.replication.throttled.replicas", List, "", throttled{}, "Replicas whose leader traffic is throttled.").
 			ignored("there is no replication traffic to throttle yet"),
 		def("local.retention.bytes", Long, "-2", atLeast(-2),
-			"Bytes of a tiered partition that stay on the local disk; what is older is read from the tier. -2 is retention.bytes. "+
-				"A tiered topic keeps 1073741824 where neither this nor local.retention.ms is set at any level.").
+			"Bytes of a tiered partition to keep on the local disk. Older data is read from the tier. -2 uses retention.bytes. If neither this key nor local.retention.ms is set at any level, 1 GiB is kept.").
 			synonyms("log.local.retention.bytes"),
 		def("local.retention.ms", Long, "-2", atLeast(-2),
-			"How long data of a tiered partition stays on the local disk. -2 is retention.ms.").
+			"How long a tiered partition keeps data on the local disk. -2 uses retention.ms.").
 			synonyms("log.local.retention.ms"),
-		def("max.compaction.lag.ms", Long, maxInt64, atLeast(1), "The longest time that a record may stay uncompacted. The active segment is sealed at that age, too.").
+		def("max.compaction.lag.ms", Long, maxInt64, atLeast(1), "Maximum time that a record stays uncompacted. The active segment is also sealed at this age.").
 			synonyms("log.cleaner.max.compaction.lag.ms"),
 		def("max.decompressed.message.bytes", Int, "2147483639", within{1, 2147483639},
 			"The most that a batch may decompress to where the broker has to look inside; 134217728 at most, whatever is set.").
 			synonyms("max.decompressed.message.bytes"),
-		def("max.message.bytes", Int, "1048588", atLeast(0), "The largest batch that is accepted, after compression.").
+		def("max.message.bytes", Int, "1048588", atLeast(0), "Maximum size of a batch, after compression.").
 			synonyms("message.max.bytes"),
 		def("message.timestamp.after.max.ms", Long, "3600000", atLeast(0),
-			"How far a record's timestamp may lie in the future, for CreateTime.").
+			"How far a record's timestamp may be ahead of the broker's clock. Applies to CreateTime.").
 			synonyms("log.message.timestamp.after.max.ms"),
 		def("message.timestamp.before.max.ms", Long, maxInt64, atLeast(0),
-			"How far a record's timestamp may lie in the past, for CreateTime.").
+			"How far a record's timestamp may be behind the broker's clock. Applies to CreateTime.").
 			synonyms("log.message.timestamp.before.max.ms"),
-		def("message.timestamp.type", String, "CreateTime", timestampTypes, "Whose clock stamps records: the producer's or the broker's.").
+		def("message.timestamp.type", String, "CreateTime", timestampTypes, "Source of record timestamps: the producer (CreateTime) or the broker (LogAppendTime).").
 			synonyms("log.message.timestamp.type"),
-		def("min.cleanable.dirty.ratio", Double, "0.5", within{0, 1}, "How much of a log must be uncompacted before it is compacted. A segment is rewritten where a fifth of that is dead.").
+		def("min.cleanable.dirty.ratio", Double, "0.5", within{0, 1}, "Share of a log that must be uncompacted before compaction starts. A segment is rewritten once its share of obsolete data reaches a fifth of this ratio.").
 			synonyms("log.cleaner.min.cleanable.ratio"),
-		def("min.compaction.lag.ms", Long, "0", atLeast(0), "The shortest time that a record stays uncompacted.").
+		def("min.compaction.lag.ms", Long, "0", atLeast(0), "Minimum time that a record stays uncompacted.").
 			synonyms("log.cleaner.min.compaction.lag.ms"),
 		def("min.insync.replicas", Int, "1", atLeast(1),
-			"How many replicas must have a record before acks=all is answered; never more than the partition has.").
+			"Number of in-sync replicas that a write with acks=all requires. It is capped at the replication factor.").
 			synonyms("min.insync.replicas"),
 		def("preallocate", Bool, "false", nil, "Whether a new segment file is allocated in full.").
 			synonyms("log.preallocate").ignored("segment files grow as they are written"),
-		def("remote.copy.lag.bytes", Long, "-1", atLeast(-1), "How much of the log may follow a sealed segment before it is uploaded; -1: does not count.").
+		def("remote.copy.lag.bytes", Long, "-1", atLeast(-1), "A waiting segment is uploaded once this many bytes follow it in the log. -1 turns this trigger off.").
 			synonyms("log.remote.copy.lag.bytes"),
-		def("remote.copy.lag.ms", Long, "0", atLeast(-1), "How long a sealed segment waits before it is uploaded; 0: not at all, -1: does not count.").
+		def("remote.copy.lag.ms", Long, "0", atLeast(-1), "How long a sealed segment waits for its upload. 0 uploads it at once, and -1 turns this trigger off.").
 			synonyms("log.remote.copy.lag.ms"),
-		def("remote.log.copy.disable", Bool, "false", nil, "Stop uploading; what is in the tier stays readable."),
+		def("remote.log.copy.disable", Bool, "false", nil, "Stops uploads. Data that is already in the tier stays readable."),
 		def("remote.log.delete.on.disable", Bool, "false", nil,
-			"Allow remote.storage.enable to be turned off, which deletes what is only in the tier."),
+			"Allows turning remote.storage.enable off, which deletes the data that exists only in the tier."),
 		def("remote.storage.enable", Bool, "false", nil,
-			"Whether sealed segments go to the tier. A topic that does not say keeps what log.remote.storage.enable was when it was created."),
-		def("retention.bytes", Long, "-1", nil, "Bytes of a partition that are kept on both tiers together; -1: no limit.").
+			"Whether sealed segments are uploaded to the tier. The default is the value that log.remote.storage.enable had when the topic was created."),
+		def("retention.bytes", Long, "-1", nil, "Bytes to keep per partition, counting local and remote data. -1 means no limit.").
 			synonyms("log.retention.bytes"),
-		def("retention.ms", Long, "604800000", atLeast(-1), "How long data is kept on both tiers; -1: for ever.").
+		def("retention.ms", Long, "604800000", atLeast(-1), "How long data is kept, locally or in the tier. -1 means no limit.").
 			synonyms("log.retention.ms", "log.retention.minutes", "log.retention.hours"),
 		def("segment.bytes", Int, gib, atLeast(1<<20), "Size at which a segment is sealed.").
 			synonyms("log.segment.bytes"),
 		def("segment.index.bytes", Int, "10485760", atLeast(4), "Size of an index at which a segment is sealed.").
 			synonyms("log.index.size.max.bytes"),
-		def("segment.jitter.ms", Long, "0", atLeast(0), "Up to how much earlier than segment.ms a segment is sealed, at random.").
+		def("segment.jitter.ms", Long, "0", atLeast(0), "Maximum random time subtracted from segment.ms, so that partitions do not all seal their segments together.").
 			synonyms("log.roll.jitter.ms", "log.roll.jitter.hours"),
 		def("segment.ms", Long, "604800000", atLeast(1), "Age at which a segment is sealed even though it is not full.").
 			synonyms("log.roll.ms", "log.roll.hours"),

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// TopicCheck is what a change of a topic's overrides is judged against.
+// TopicCheck is the input of ValidateTopic.
 type TopicCheck struct {
 	// Layers holds the overrides as they would be after the change.
 	Layers Layers
-	// WasTiered tells whether the tier was on before; false for a new topic.
+	// WasTiered reports whether the tier was on before; false for a new topic.
 	WasTiered bool
-	// TierAvailable tells whether a store is configured at all.
+	// TierAvailable reports whether a store is configured at all.
 	TierAvailable bool
 }
 
@@ -85,8 +85,8 @@ func validateTiered(c TopicCheck) error {
 	return nil
 }
 
-// validateLocalRetention refuses a local retention above the total. The
-// built-in limit of local data is no such setting: it gives way to the total.
+// validateLocalRetention rejects a local retention above the total retention. The
+// built-in local limit is exempt, because it is capped at the total.
 func validateLocalRetention(l Layers, totalKey, localKey string) error {
 	total, r := l.int(totalKey), l.resolve(topicTable.byName[localKey])
 	local := r.value.(int64)
@@ -163,8 +163,8 @@ func ValidateDynamicBroker(overrides map[string]string, changed []string, cluste
 	return nil
 }
 
-// TierOf tells whether a new topic is tiered by default: byDefault is what
-// log.remote.storage.enable is, and compacted topics are not.
+// TierOf reports whether a new topic is tiered by default. byDefault is
+// log.remote.storage.enable. Compacted topics are never tiered.
 func TierOf(l Layers, byDefault bool) bool { return byDefault && !cleanup(l).Compact() }
 
 func unknownKey(name string) error {
