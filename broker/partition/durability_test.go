@@ -40,8 +40,13 @@ func holdSyncs(f *fixture) *syncGate {
 // acknowledged or visible meanwhile, and everything that arrived in between
 // shares the next sync.
 func TestAckWaitsForSync(t *testing.T) {
-	settings := testSettings()
-	settings.FlushMessages = 1
+	byCount, byTime := testSettings(), testSettings()
+	byCount.FlushMessages, byTime.FlushInterval = 1, 0
+	t.Run("flush.messages=1", func(t *testing.T) { ackWaitsForSync(t, byCount) })
+	t.Run("flush.ms=0", func(t *testing.T) { ackWaitsForSync(t, byTime) })
+}
+
+func ackWaitsForSync(t *testing.T, settings config.Topic) {
 	f := leadAlone(t, settings)
 	gate := holdSyncs(f)
 	var commits []*PendingAck

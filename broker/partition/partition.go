@@ -185,11 +185,15 @@ func LogSettings(t config.Topic) locallog.Settings {
 	if t.FlushInterval < config.Forever {
 		s.FlushInterval = t.FlushInterval
 	}
+	if flushed(&t) {
+		s.FlushMessages = 1
+	}
 	return s
 }
 
-// flushed says that flush.messages=1: P2 holds.
-func flushed(t *config.Topic) bool { return t.FlushMessages == 1 }
+// flushed says that every append is synced before it is acknowledged or read (P2):
+// flush.messages is 1, or flush.ms is 0.
+func flushed(t *config.Topic) bool { return t.FlushMessages == 1 || t.FlushInterval == 0 }
 
 // online returns why nothing can be served, or nil.
 func (p *Partition) online() error {

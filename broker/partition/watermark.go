@@ -11,7 +11,7 @@ import (
 type progress struct {
 	end     cluster.Offset // of the leader's log
 	flushed cluster.Offset
-	strict  bool // flush.messages=1
+	strict  bool // flush.messages=1 or flush.ms=0
 	minISR  int  // already bounded by the number of replicas
 	self    cluster.BrokerID
 	isr     []cluster.BrokerID

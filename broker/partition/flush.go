@@ -1,0 +1,85 @@
+package partition
+
+// FlushSoon syncs the log in the background, where there is anything to sync.
+func (p *Partition) FlushSoon() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.flushLocked()
+}
+
+// flushLocked starts the flusher; one that runs already syncs again, since what
+// it is asked for may have come too late for the sync under way.
+func (p *Partition) flushLocked() { p.dueLocked(true) }
+
+// dueLocked records that a sync is due. With start it starts the flusher. Without,
+// the sync is left to a running flusher or to FlushAppended.
+func (p *Partition) dueLocked(start bool) {
+	if p.mu.closed || p.online() != nil {
+		return
+	}
+	p.mu.flushAgain = true
+	if start && p.boardLocked() {
+		go p.runFlusher()
+	}
+}
+
+// boardLocked makes the caller the flusher; false: there is one.
+func (p *Partition) boardLocked() bool {
+	if p.mu.flushing {
+		return false
+	}
+	p.mu.flushing = true
+	p.flushers.Add(1)
+	return true
+}
+
+// FlushAppended runs the sync that appends with FlushLater have left, on the caller's
+// goroutine, and advances the watermarks. It returns at once if no sync is due or a
+// flusher is running.
+func (p *Partition) FlushAppended() {
+	p.mu.Lock()
+	mine := p.mu.flushAgain && !p.mu.closed && p.boardLocked()
+	p.mu.Unlock()
+	if mine {
+		p.runFlusher()
+	}
+}
+
+// runFlusher syncs until no append waits. A partition has at most one flusher.
+func (p *Partition) runFlusher() {
+	defer p.flushers.Done()
+	for {
+		p.mu.Lock()
+		p.mu.flushAgain = false
+		p.mu.Unlock()
+		err := p.flushOnce()
+		p.advance()
+		if err == nil {
+			p.handOverSealed()
+		}
+		p.mu.Lock()
+		if err != nil {
+			p.mu.flush.failAll(err) // the next sweep tries the sync again
+		}
+		more := p.mu.flushAgain || !p.mu.flush.empty() || flushed(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset()
+		if err != nil || p.mu.closed || !more {
+			p.mu.flushing = false
+			p.mu.Unlock()
+			return
+		}
+		p.mu.Unlock()
+	}
+}
+
+func (p *Partition) flushOnce() error {
+	if p.cfg.FlushSlots != nil {
+		slots := p.cfg.FlushSlots()
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-p.ctx.Done():
+			return p.ctx.Err()
+		}
+	}
+	return p.storage(p.log.Flush(p.ctx))
+}
