@@ -13,7 +13,7 @@ import (
 	"strandline/metadata/disk"
 )
 
-// unsyncedMax bounds the sealed segments whose sync nobody has asked for; the
+// unsyncedMax bounds the sealed segments that wait for a sync; the
 // roll that would exceed it syncs them itself.
 const unsyncedMax = 8
 
@@ -146,8 +146,8 @@ func (l *Log) refused(doing string, err error) error {
 }
 
 // writeFailed cuts off what the write may have left. Where that works and only
-// room was missing the log goes on; all else takes it offline, since nobody
-// knows what the file holds.
+// room was missing the log goes on; all else takes it offline, since the
+// file's content is unknown.
 func (l *Log) writeFailed(active *segment.Segment, err error) error {
 	if cut := active.Restore(); cut != nil {
 		return l.fail("append", errors.Join(err, cut))

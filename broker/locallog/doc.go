@@ -49,4 +49,7 @@
 //     error, or finds more than a few unsynced segments: what was found past the recovery point is as
 //     durable as before, and FlushedOffset says so until the first sync, which
 //     covers the folder's names too. A log that did not change closes without one.
+//   - L10 The file SyncMarkName exists from before a sync of records until that sync
+//     has succeeded. An Open that finds it writes the records past the recovery point
+//     again, so that the next sync carries them to the disk.
 package locallog

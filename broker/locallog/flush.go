@@ -32,7 +32,14 @@ func (l *Log) Flush(ctx context.Context) error {
 		own, other := l.board(target)
 		switch {
 		case own != nil:
-			err := l.sync()
+			// Another sync may have failed since the check above. A second one would
+			// succeed without writing anything.
+			err := l.usable()
+			if err != nil {
+				l.land(own)
+				return err
+			}
+			err = l.sync()
 			if err != nil && !errors.Is(err, ErrNoSpace) && !disk.NoDescriptor(err) {
 				err = l.fail("sync", err)
 			}
@@ -92,11 +99,11 @@ func (l *Log) land(f *flight) {
 	close(f.done)
 }
 
-// sync makes durable what there is: sealed segments with indexes and snapshots,
-// the active segment's data, then the epochs (L2). Whoever holds the flight
-// calls it. Where only a file besides the segments' own found no room it fails
-// with ErrNoSpace, and the next sync tries again: those are written whole or not
-// at all. Without a file descriptor nothing was asked of the disk. A sync of data that fails leaves nobody knowing what is on the disk.
+// sync makes the log durable: sealed segments with indexes and snapshots, the active
+// segment's data, then the epochs (L2). The caller holds the flight.
+//
+// ErrNoSpace and ErrNoDescriptor concern only files that are written whole, so the
+// next sync can try again. After any other error the content of the disk is unknown.
 func (l *Log) sync() error {
 	l.mu.Lock()
 	sealed := slices.Clone(l.mu.unsynced)
@@ -106,6 +113,9 @@ func (l *Log) sync() error {
 	if err := l.syncFolder(); err != nil {
 		return err
 	}
+	if err := l.markSync(); err != nil {
+		return l.refused("sync: create "+SyncMarkName, err)
+	}
 	for _, u := range sealed {
 		if err := l.syncSealed(u); err != nil {
 			return err
@@ -114,6 +124,9 @@ func (l *Log) sync() error {
 	bound, err := active.SyncLog()
 	if err != nil && !active.Removed() {
 		return err
+	}
+	if !l.settings.Load().syncsOften() {
+		l.unmarkSync()
 	}
 	if err := l.syncEpochs(end); err != nil {
 		return l.refused("sync: write leader epochs", err)
@@ -158,7 +171,7 @@ func (l *Log) syncFolder() error {
 	return nil
 }
 
-// syncSealed skips a segment that was trimmed before anybody synced it. The
+// syncSealed skips a segment that was trimmed before its sync. The
 // snapshot at its end comes last: where it is, the indexes are durable (L7).
 func (l *Log) syncSealed(u unsynced) error {
 	_, err := u.segment.SyncLog()

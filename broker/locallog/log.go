@@ -52,9 +52,14 @@ type Log struct {
 	// have other epochs than the file tells.
 	scanEpoch           cluster.LeaderEpoch
 	scanning, epochsLie bool
+	// inDoubt says that Open found the sync mark.
+	inDoubt bool
 	// unsyncedFrom is the base of the first segment that was recovered and not
 	// synced, or NoOffset.
 	unsyncedFrom cluster.Offset
+
+	// syncMarked says that the file SyncMarkName exists. The flight guards it.
+	syncMarked bool
 
 	// remaking is held while a transaction index is made anew.
 	remaking sync.Mutex

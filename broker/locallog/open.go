@@ -79,7 +79,13 @@ func (l *Log) open() error {
 	if err != nil {
 		return err
 	}
-	return l.setBounds()
+	if err := l.setBounds(); err != nil {
+		return err
+	}
+	if !l.FlushNeeded() {
+		l.unmarkSync()
+	}
+	return nil
 }
 
 // first begins an empty log. Epochs and snapshot may be there: those of one that
@@ -108,6 +114,8 @@ func (l *Log) tidy() ([]cluster.Offset, error) {
 	if names, err = l.recoverRewrites(names); err != nil {
 		return nil, err
 	}
+	l.inDoubt = slices.Contains(names, SyncMarkName)
+	l.syncMarked = l.inDoubt
 	changed := false
 	for _, name := range names {
 		if !isLeftover(name) {
@@ -248,6 +256,9 @@ func (l *Log) Close(clean bool) error {
 		l.closeErr = l.finish()
 	}
 	own := l.claim()
+	if clean && l.closeErr == nil {
+		l.unmarkSync()
+	}
 	l.closed.Store(true)
 	l.land(own)
 	row := l.segments.Load().row

@@ -137,7 +137,8 @@ func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) 
 		}
 	}
 	s, r, err := segment.Recover(l.where, base, segment.RecoverOptions{
-		IntervalBytes: l.settings.Load().IndexIntervalBytes, DurableBelow: durable, Rewrite: l.config.Rewrite, Unsynced: l.mayDefer(next, last), Visit: l.visitor(l.producers, l.scannedEpoch),
+		IntervalBytes: l.settings.Load().IndexIntervalBytes, DurableBelow: durable, Visit: l.visitor(l.producers, l.scannedEpoch),
+		Rewrite: l.config.Rewrite || l.inDoubt, Unsynced: !l.config.Rewrite && l.mayDefer(next, last), BeforeSync: l.markSync,
 	})
 	if err != nil {
 		return nil, false, err

@@ -32,6 +32,9 @@ func (l *Log) TruncateTo(end cluster.Offset) error {
 	}
 	own := l.claim()
 	defer l.land(own)
+	if err := l.markSync(); err != nil {
+		return l.fail("truncate: create "+SyncMarkName, err)
+	}
 	if err := l.uncompactFrom(end); err != nil {
 		return l.fail("truncate: write "+CompactionName, err)
 	}

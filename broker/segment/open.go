@@ -290,11 +290,14 @@ func (s *Segment) walkError(err error) error {
 
 // RecoverOptions say what Recover may do.
 type RecoverOptions struct {
-	// Rewrite writes what was read once more before it is synced: after a failed
-	// sync the system may take what never reached the disk for written.
+	// Rewrite writes the batches from DurableBelow on again. After a failed sync the
+	// kernel treats pages as written that never reached the disk.
 	Rewrite bool
-	// Unsynced leaves it to a later sync to make what was read, and the indexes,
-	// durable. Where the file is cut or written over that is done at once.
+	// BeforeSync runs before the .log file is synced, and its error prevents the
+	// sync. It may be nil.
+	BeforeSync func() error
+	// Unsynced leaves it to a later sync to make the batches and indexes durable. A
+	// file that is cut is synced at once.
 	Unsynced      bool
 	IntervalBytes int
 	// DurableBelow: a batch that is bad although it starts below this offset was
@@ -348,12 +351,17 @@ func Recover(w Where, base cluster.Offset, o RecoverOptions) (_ *Segment, r Reco
 		}
 	}
 	st.datedBy(st.firstTimestamp)
-	r.Synced = !o.Unsynced || o.Rewrite || r.CutBytes > 0
+	r.Synced = !o.Unsynced || r.CutBytes > 0
 	if err := s.rewriteIndexes(&st, r.Synced); err != nil {
 		return nil, r, err
 	}
-	if o.Rewrite {
-		if err := rewrite(f, st.bytes); err != nil {
+	if o.Rewrite && st.next > o.DurableBelow {
+		if err := rewrite(f, s.positionBelow(st.index, o.DurableBelow), st.bytes); err != nil {
+			return nil, r, err
+		}
+	}
+	if r.Synced && o.BeforeSync != nil {
+		if err := o.BeforeSync(); err != nil {
 			return nil, r, err
 		}
 	}
@@ -368,11 +376,22 @@ func Recover(w Where, base cluster.Offset, o RecoverOptions) (_ *Segment, r Reco
 	return s, r, nil
 }
 
-// rewrite writes the first bytes of a file over themselves.
-func rewrite(f disk.File, bytes int64) error {
+// positionBelow returns the position of the last indexed batch that ends below an
+// offset, or 0.
+func (s *Segment) positionBelow(index []byte, o cluster.Offset) int64 {
+	for at := len(index) - OffsetEntryBytes; at >= 0; at -= OffsetEntryBytes {
+		if e := decodeOffsetEntry(index[at:], s.base); e.Offset < o {
+			return e.Position
+		}
+	}
+	return 0
+}
+
+// rewrite writes the range [from, to) of a file over itself.
+func rewrite(f disk.File, from, to int64) error {
 	chunk := make([]byte, batchChunkBytes)
-	for at := int64(0); at < bytes; at += batchChunkBytes {
-		p := chunk[:min(batchChunkBytes, bytes-at)]
+	for at := from; at < to; at += batchChunkBytes {
+		p := chunk[:min(batchChunkBytes, to-at)]
 		if err := readFull(f, p, at); err != nil {
 			return err
 		}
@@ -423,7 +442,8 @@ func (s *Segment) rewriteIndexes(st *state, sync bool) error {
 	return s.replace(s.txnName, encodeTxns(st.txns), sync)
 }
 
-// replace writes a file anew unless it is the same already.
+// replace gives a file the content of the image. A file that reads the same is written
+// over too, because a failed sync may have left it in the page cache alone.
 func (s *Segment) replace(name string, image []byte, sync bool) error {
 	f, err := openOrCreate(s.where.FS, name)
 	if err != nil {
@@ -432,9 +452,9 @@ func (s *Segment) replace(name string, image []byte, sync bool) error {
 	same, err := holds(f, image)
 	if err == nil && !same {
 		err = f.Truncate(0)
-		if err == nil && len(image) > 0 {
-			_, err = f.WriteAt(image, 0)
-		}
+	}
+	if err == nil && len(image) > 0 {
+		_, err = f.WriteAt(image, 0)
 	}
 	if err == nil && sync {
 		err = f.SyncData()

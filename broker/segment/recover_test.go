@@ -28,7 +28,8 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 	}{
 		{"by default", 0, false, false, true},
 		{"left to a later sync", 0, false, true, false},
-		{"written over", 0, true, true, true},
+		{"written over", 0, true, false, true},
+		{"written over for a later sync", 0, true, true, false},
 		{"cut", 5, false, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -103,7 +104,7 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 }
 
 // TestRecoveryWritesWhatIsWrong: an index of the right size that says something
-// else is made anew, one that is right is left alone, and a stray byte goes.
+// else is made anew, one that is right is not cut, and a stray byte goes.
 func TestRecoveryWritesWhatIsWrong(t *testing.T) {
 	crash := disk.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))
@@ -139,7 +140,7 @@ func TestRecoveryWritesWhatIsWrong(t *testing.T) {
 		require.False(t, r.Synced)
 		s.Close()
 		for _, name := range names {
-			require.Equal(t, name == damaged, wrote(ops, disk.OpWriteAt, name) || wrote(ops, disk.OpTruncate, name), "%s, damaged %s", name, damaged)
+			require.Equal(t, name == damaged, wrote(ops, disk.OpTruncate, name), "%s, damaged %s", name, damaged)
 			data, err := disk.ReadFile(crash, name)
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(good[name], data))

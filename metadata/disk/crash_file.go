@@ -205,6 +205,19 @@ func (f *crashFile) SyncData() error {
 	return nil
 }
 
+// FailWriteback does to a file what a failed sync does on Linux. Its unsynced bytes stay
+// readable, but no later sync makes them durable unless they are written again.
+func (c *Crash) FailWriteback(name string) error {
+	f, err := c.Open(name)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	clear(f.(*crashFile).node.file.dirty)
+	c.mu.Unlock()
+	return f.Close()
+}
+
 func (f *crashFile) Size() (int64, error) {
 	if err := f.check("stat", false); err != nil {
 		return 0, err

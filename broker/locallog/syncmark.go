@@ -1,0 +1,47 @@
+package locallog
+
+import (
+	"errors"
+	"os"
+	"path"
+)
+
+// SyncMarkName is an empty file that exists while a sync of the log's records may
+// have failed (L10).
+//
+// Linux reports a failed write-back to one sync and then treats the pages as clean.
+// A later process would read them from the page cache and sync with success,
+// although the disk does not hold them. The log creates the mark before the sync:
+// afterwards the disk may refuse it, or the process may have been killed while the
+// sync hung. The mark needs no sync, because a reboot also empties the page cache.
+const SyncMarkName = "sync-unconfirmed"
+
+// markSync creates the mark. The caller holds the flight or is opening the log, and
+// must not sync records after an error.
+func (l *Log) markSync() error {
+	if l.syncMarked {
+		return nil
+	}
+	f, err := l.config.FS.Create(path.Join(l.config.Dir, SyncMarkName))
+	if err == nil {
+		err = f.Close()
+	}
+	if err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	l.syncMarked = true
+	return nil
+}
+
+// unmarkSync removes the mark once a sync has covered every record that was in
+// doubt. A mark that cannot be removed costs only a needless rewrite at the next open.
+func (l *Log) unmarkSync() {
+	if l.syncMarked {
+		l.syncMarked = false
+		_ = l.config.FS.Remove(path.Join(l.config.Dir, SyncMarkName))
+	}
+}
+
+// syncsOften says that the settings ask for syncs between rolls. Such a log keeps
+// its mark until it closes, so that a sync costs no further system call.
+func (s *Settings) syncsOften() bool { return s.FlushMessages > 0 || s.FlushInterval > 0 }
