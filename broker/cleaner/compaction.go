@@ -20,9 +20,9 @@ type CompactionLimits struct {
 // forever is a duration without a limit.
 const forever = time.Duration(math.MaxInt64)
 
-// payShare is the part of DirtyRatio from which on a segment's garbage pays for a
-// rewrite: what segments may keep of it stays small beside what the ratio allows
-// the log.
+// payShare is the fraction of DirtyRatio at which a segment's garbage justifies a
+// rewrite. The garbage left behind stays small beside the amount that the ratio
+// allows.
 const payShare = 0.2
 
 // pays is the share of dead bytes from which on a segment is rewritten. With a
@@ -50,8 +50,7 @@ type CompactionSegment struct {
 // CompactionState is a replica at the time of a pass.
 type CompactionState struct {
 	Now time.Time
-	// Decided is the bound of what is decided and durable: the last stable offset or
-	// the flushed one.
+	// Decided is the lower of the last stable offset and the flushed offset.
 	Decided cluster.Offset
 	// Indexed is the position of the key index, NoOffset where it is new.
 	Indexed  cluster.Offset
@@ -68,7 +67,7 @@ const (
 	DueHorizon DueReason = "tombstones or markers are older than delete.retention.ms"
 )
 
-// Dirt is what of a log is not compacted.
+// Dirt describes the uncompacted part of a log.
 type Dirt struct {
 	// Bound is up to where it may be (exclusive): the end of a sealed segment, or
 	// the start of the first one.
@@ -81,7 +80,8 @@ type Dirt struct {
 	Due   DueReason
 }
 
-// Dirtiness tells what is to be compacted, and whether it is time for it.
+// Dirtiness measures the uncompacted part of a log and decides whether a pass is
+// due.
 func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 	d := Dirt{Bound: s.bound(l)}
 	oldest := int64(math.MaxInt64)
@@ -134,8 +134,8 @@ func (s CompactionState) bound(l CompactionLimits) cluster.Offset {
 	return bound
 }
 
-// expired says that tombstones or markers of the segment may go which could not
-// when it was filtered last.
+// expired reports whether tombstones or markers have expired since the segment
+// was last filtered.
 func (c CompactionSegment) expired(now time.Time) bool {
 	h := c.Counts.Horizon
 	return c.Known && h > 0 && h <= now.UnixMilli() && h >= c.Counts.FilteredAt && c.Counts.Tombstones+c.Counts.Markers > 0
@@ -148,9 +148,9 @@ const (
 	husksEvery = time.Hour
 )
 
-// husks says that much of the segment is batches that were emptied and markers
-// that wait for the end of their transactions' data. Whether they may go now no
-// count tells, so that they are tried only once in a while.
+// husks reports whether much of the segment is emptied batches and waiting
+// markers. The counts cannot show whether those are removable yet, so such a
+// segment is retried only occasionally.
 func (c CompactionSegment) husks(now time.Time, l CompactionLimits) bool {
 	n := c.Counts.Emptied
 	if c.Counts.Unstamped > 0 {
@@ -199,7 +199,7 @@ type Run struct {
 	// they have none: every earlier segment has been filtered with them, once the
 	// runs before are rewritten.
 	TombstonesBelow cluster.Offset
-	// LiveBytes is about what will be left of it.
+	// LiveBytes estimates the size after the rewrite.
 	LiveBytes int64
 }
 
@@ -214,7 +214,7 @@ const rawFactor = 8
 type group struct {
 	first, last int // inclusive
 	needed      bool
-	unknown     bool // nobody knows what in it is dead: it stays as it is
+	unknown     bool // its dead records are unknown, so it is not rewritten
 	raw, live   int64
 }
 

@@ -18,15 +18,14 @@ import (
 // Source is a replica whose log is compacted.
 type Source interface {
 	TopicPartition() cluster.TopicPartition
-	// Decided is the bound of what is decided and durable.
+	// Decided returns the end of the records that are both decided and durable.
 	Decided() cluster.Offset
-	// Step runs fn with the log, which keeps its place in the file system meanwhile;
-	// changes counts what fn's caller must not miss: truncations and starts at
-	// another offset.
+	// Step runs fn while the log cannot move to another directory. changes counts
+	// the log's truncations and resets.
 	Step(fn func(log *locallog.Log) error) (changes int64, err error)
 	// Install puts a rewrite in place, see partition.Partition.InstallRewrite.
 	Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error
-	// LastOfProducers is what every producer that is remembered has written last.
+	// LastOfProducers returns each known producer's last write.
 	LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error)
 }
 
@@ -64,7 +63,7 @@ const roomEvery = 4 << 20
 // of others waits for much of it.
 const syncEvery = 8 << 20
 
-// Result is what a pass did.
+// Result summarises a pass.
 type Result struct {
 	Due                     DueReason // "": none was due, and nothing was done
 	Indexed                 cluster.Offset
@@ -93,7 +92,7 @@ type pass struct {
 	result  Result
 }
 
-// Examine tells what of a log is to be compacted.
+// Examine measures the uncompacted part of a log.
 func (c *Compactor) Examine(src Source, limits CompactionLimits) (Dirt, error) {
 	p, err := c.begin(context.Background(), src, limits)
 	if err != nil {
@@ -171,7 +170,8 @@ func (p *pass) step(fn func(l *locallog.Log) error) error {
 	return interrupted(err)
 }
 
-// interrupted makes ErrInterrupted of what says that the log is not as it was.
+// interrupted wraps errors caused by a concurrent change of the log in
+// ErrInterrupted.
 func interrupted(err error) error {
 	if errors.Is(err, locallog.ErrOvertaken) || errors.Is(err, locallog.ErrNotLocal) || errors.Is(err, locallog.ErrOffsetOutOfRange) {
 		return fmt.Errorf("%w: %w", ErrInterrupted, err)
@@ -203,7 +203,7 @@ func (p *pass) state() (CompactionState, error) {
 	return s, err
 }
 
-// run brings the index to bound, and rewrites what pays.
+// run indexes up to bound and rewrites the segments with enough garbage.
 func (p *pass) run(bound cluster.Offset) error {
 	s, err := p.state()
 	if err != nil {
@@ -250,8 +250,7 @@ func (p *pass) tryRewrite(run Run, bound cluster.Offset, txns *transactions) (do
 	return err == nil, err
 }
 
-// tidy makes the index forget what left the log, and count again what it does not
-// know.
+// tidy drops removed segments from the index and recounts unknown ones.
 func (p *pass) tidy(s CompactionState) error {
 	here := map[cluster.Offset]bool{}
 	for _, seg := range s.Segments {
@@ -358,7 +357,7 @@ func (p *pass) batches(from, to cluster.Offset, fn func(b recordbatch.Batch) err
 	for from < to {
 		next := to
 		err := p.step(func(l *locallog.Log) (err error) {
-			from = max(from, l.StartOffset()) // what lies below may be trimmed
+			from = max(from, l.StartOffset()) // earlier records may have been trimmed
 			next, err = p.load(l, from, to)
 			return err
 		})

@@ -59,7 +59,7 @@ type Removal struct {
 	Reason  Reason
 }
 
-// Plan is what a pass does, in this order: seal the active segment, move
+// Plan lists the actions of a pass, in order: seal the active segment, move
 // LogStartOffset, remove sealed segments that end at or below TrimBelow.
 type Plan struct {
 	Roll      bool
@@ -99,8 +99,8 @@ func Pass(s State, limits Limits) Plan {
 	return plan
 }
 
-// reason returns why the oldest remaining segment goes, "" where it stays, and
-// whether LogStartOffset moves with it. bytes is the size of what remains.
+// reason returns why the oldest remaining segment is removed, "" if it stays, and
+// whether LogStartOffset moves with it. bytes is the size of the remaining log.
 func (s State) reason(logStart cluster.Offset, segment Segment, age time.Duration, bytes int64, limits Limits) (Reason, bool) {
 	if segment.Sealed && segment.Next <= logStart {
 		return ReasonLogStart, false

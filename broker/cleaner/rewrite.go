@@ -28,8 +28,8 @@ type rewriter struct {
 	forget    *keyindex.Forgetting
 	decoder   recordbatch.Decoder
 
-	// What is not written yet: batches, what the filter left of each, and aborted
-	// transactions whose markers are among them.
+	// Buffered output: batches, their filter results, and the aborted transactions
+	// whose markers are among them.
 	out     []byte
 	pending []recordbatch.Filtered
 	aborts  []producerstate.AbortedTxn
@@ -41,7 +41,7 @@ type rewriter struct {
 	unsynced int
 }
 
-// rewrite makes one run anew and puts it in place.
+// rewrite rewrites one run of segments and installs the result.
 func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error {
 	if err := txns.reach(run.First); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error 
 	return r.unchanged()
 }
 
-// fill copies what stays of the run.
+// fill copies the run's surviving records.
 func (r *rewriter) fill() error {
 	r.dead = newDeadOffsets(r.index.Dead(r.run.First, r.run.Next))
 	defer r.dead.stop()
@@ -101,7 +101,7 @@ func (r *rewriter) fill() error {
 	return r.flush()
 }
 
-// take puts what stays of a batch into out.
+// take appends a batch's surviving records to out.
 func (r *rewriter) take(b recordbatch.Batch) error {
 	background.Yield()
 	at := len(r.out)
@@ -181,7 +181,7 @@ func (r *rewriter) takeControl(b recordbatch.Batch) (f recordbatch.Filtered, err
 	return f, err
 }
 
-// horizon is the delete horizon of what gets one now.
+// horizon returns the delete horizon to stamp on batches in this pass.
 func (r *rewriter) horizon() int64 {
 	if r.limits.DeleteRetention >= forever {
 		return 0
@@ -246,7 +246,7 @@ func (r *rewriter) flush() error {
 	return r.c.Pace(r.ctx, bytes)
 }
 
-// committed tells the index what the new segments hold.
+// committed stores the new segments' counts in the index.
 func (r *rewriter) committed(before []locallog.SegmentInfo) error {
 	var segments []keyindex.Segment
 	for _, info := range r.rw.Segments() {

@@ -195,9 +195,9 @@ func (h *history) checkTimestamps() {
 	}
 }
 
-// checkProducers goes by the batches alone, as who copies the log does: no
-// producer has lost its place in its sequence, and no transaction its marker while
-// a batch of it is left.
+// checkProducers uses only the batches, as a follower would: no producer has lost
+// its place in its sequence, and no transaction its marker while a batch of it is
+// left.
 func (h *history) checkProducers() {
 	h.t.Helper()
 	next, markers := map[cluster.ProducerID]int32{}, map[cluster.Offset]bool{}

@@ -244,8 +244,8 @@ func TestAnOrderlyStopLeavesNothingBehind(t *testing.T) {
 	})
 }
 
-// A batch that is damaged is named by its offset, for whoever mends the log; what
-// lies before it is neither lost nor taken twice.
+// The error for a damaged batch names its offset, so an operator can repair the
+// log. Earlier records are applied exactly once.
 func TestADamagedBatchIsNamed(t *testing.T) {
 	bubble(t, func(t *testing.T, fs *disk.Crash) {
 		k := newKit(t, fs)

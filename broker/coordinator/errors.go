@@ -5,8 +5,8 @@ import "errors"
 // Outcomes of Do, Read and Tx.Then.
 var (
 	// ErrNotCoordinator: this broker does not lead the partition. In Tx.Then and
-	// Unload: it lost it, or has to begin anew, before it is known that what was
-	// appended is committed, which may still survive.
+	// Unload: leadership was lost or the shard must reload before the append was
+	// confirmed. The records may still survive.
 	ErrNotCoordinator = errors.New("not the coordinator of the partition")
 	// ErrLoading: this broker leads the partition and has not loaded it yet;
 	// retriable.
@@ -14,7 +14,7 @@ var (
 	// ErrBusy: as many events wait for the partition as may; retriable. Nothing
 	// was taken.
 	ErrBusy = errors.New("coordinator has too many events waiting")
-	// ErrTooLarge: what one event appends does not fit one batch.
+	// ErrTooLarge: the records of one event do not fit one batch.
 	ErrTooLarge = errors.New("records of one event are larger than a batch may be")
 	// ErrClosed: the runtime is closed.
 	ErrClosed = errors.New("coordinator is closed")

@@ -139,8 +139,8 @@ func TestAnEventFallsWithTheBatchThatItSaw(t *testing.T) {
 	})
 }
 
-// TestAppendsDoNotWaitForCommits has several batches in flight, and tells who
-// waits in order, as far as the log is decided.
+// TestAppendsDoNotWaitForCommits has several batches in flight. Their callbacks
+// run in order as the high watermark advances.
 func TestAppendsDoNotWaitForCommits(t *testing.T) {
 	bubble(t, func(t *testing.T, fs *disk.Crash) {
 		k := newKit(t, fs)

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// retryEvery is how long what failed is left alone.
+	// retryEvery is the delay before a failed replica is retried.
 	retryEvery = time.Second
 	// syncEvery is how far, in time, a view may be behind its log after a power
 	// loss.
@@ -27,8 +27,8 @@ const (
 type replica struct {
 	tp cluster.TopicPartition
 	p  Partition
-	// turn holds one value; who has taken it moves the view (C3). Replicas of
-	// the same partition that follow each other share it.
+	// turn holds one token. Only the goroutine that took it advances the view
+	// (C3). Successive replicas of a partition share the channel.
 	turn chan struct{}
 	view *view // of the appliers; under turn
 	// applied is where the view is; -1: not known.
@@ -44,8 +44,8 @@ type replica struct {
 	lastErr string
 }
 
-// Host tells of a replica of the topic that is hosted here from now on, instead
-// of a former one of the same partition. It does not block.
+// Host registers a local replica, replacing any earlier one of the partition. It
+// does not block.
 func (r *Runtime) Host(p Partition) {
 	rep := &replica{tp: p.TopicPartition(), p: p}
 	rep.applied.Store(-1)
@@ -67,8 +67,7 @@ func (r *Runtime) Host(p Partition) {
 	r.poke()
 }
 
-// Unhost tells that a replica is not hosted here any more; its view is dropped.
-// It does not block.
+// Unhost unregisters a replica and drops its view. It does not block.
 func (r *Runtime) Unhost(tp cluster.TopicPartition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,7 +85,7 @@ func (r *Runtime) leaveLocked(rep *replica) {
 	}
 }
 
-// poke makes the watcher look around.
+// poke wakes the watcher.
 func (r *Runtime) poke() {
 	select {
 	case r.kick <- struct{}{}:
@@ -179,7 +178,7 @@ func (r *Runtime) applyLocked(rep *replica, work func(*replica) error) {
 	select {
 	case r.slots <- struct{}{}:
 	default:
-		return // who gives one back pokes
+		return // releasing a slot wakes the watcher
 	}
 	rep.busy = true
 	r.workers.Go(func() {
@@ -192,7 +191,7 @@ func (r *Runtime) applyLocked(rep *replica, work func(*replica) error) {
 	})
 }
 
-// endedLocked notes why somebody who moved a view stopped.
+// endedLocked records why a shard or applier stopped.
 func (r *Runtime) endedLocked(rep *replica, err error) {
 	defer r.poke()
 	if errors.Is(err, errTurn) {
@@ -274,7 +273,7 @@ func (r *Runtime) forget(rep *replica) error {
 	return nil
 }
 
-// openView opens a replica's view for whoever has its turn.
+// openView opens a replica's view. The caller holds the replica's turn.
 func (r *Runtime) openView(rep *replica) (*view, error) {
 	rep.applied.Store(-1)
 	rep.stuck.Store(-1)
@@ -332,7 +331,7 @@ func (r *Runtime) keep() {
 	}
 }
 
-// reopen makes everybody look at a database that replaced another one.
+// reopen makes all shards and appliers switch to a replacement database.
 func (r *Runtime) reopen() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

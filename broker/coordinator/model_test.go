@@ -227,7 +227,7 @@ func (s *sim) replicate(l *simLog) {
 // acknowledged: the log is cut below the high watermark.
 func (s *sim) truncateDecided(l *simLog) {
 	st := l.LogState()
-	low := max(st.LogStartOffset, l.compactedTo) // cut off below that, nobody knows what compaction had taken for it
+	low := max(st.LogStartOffset, l.compactedTo) // a lower cut could remove records that compaction relied on
 	if st.HighWatermark <= low {
 		return
 	}

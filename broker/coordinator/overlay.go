@@ -7,13 +7,12 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// overlay is what a leader appended, or is about to, and what is not yet in the
-// view: the newest version of each key, and below it those that come back where
-// an append fails. Its bound is Limits.InFlightBytes and one batch.
+// overlay holds the leader's pending records that are not yet in the view. It
+// keeps each key's older versions too, to restore them if an append fails. It
+// holds at most Limits.InFlightBytes plus one batch.
 //
-// Most of what is appended is in the view before anybody asks for it. So versions
-// are found by their keys only from the next reader on: late are those, the
-// newest, that no reader has made it enter yet.
+// Most records reach the view before they are read, so versions are indexed
+// lazily. late holds the newest versions, which the next read adds to latest.
 type overlay struct {
 	latest map[string]*version
 	late   []*version
@@ -33,7 +32,7 @@ type version struct {
 	entered      bool
 }
 
-// What is allocated at once, and the largest layer whose room is kept.
+// Slab sizes, and the largest layer whose memory is reused.
 const (
 	slabVersions = 32
 	slabKeyBytes = 2 << 10
@@ -109,15 +108,15 @@ func (o *overlay) push(schema Schema, r Record, timestamp int64) error {
 // mark is the place in the layer being filled that rollback goes back to.
 func (o *overlay) mark() int { return len(o.layers[len(o.layers)-1]) }
 
-// rollback takes back what was pushed after a mark, the newest first.
+// rollback removes the versions pushed after mark, newest first.
 func (o *overlay) rollback(mark int) {
 	top := len(o.layers) - 1
 	o.take(o.layers[top][mark:])
 	o.layers[top] = o.layers[top][:mark]
 }
 
-// seal ends the layer being filled at a mark; what came after it is the beginning
-// of the next one.
+// seal ends the layer being filled at a mark. Later versions start the next
+// layer.
 func (o *overlay) seal(mark int) {
 	top := len(o.layers) - 1
 	filled := o.layers[top]
@@ -126,7 +125,7 @@ func (o *overlay) seal(mark int) {
 	o.spare = nil
 }
 
-// placed tells the offsets of the layer before the one being filled.
+// placed assigns offsets to the last sealed layer.
 func (o *overlay) placed(base cluster.Offset) {
 	for i, v := range o.layers[len(o.layers)-2] {
 		v.entry.Offset = base + cluster.Offset(i)

@@ -8,12 +8,12 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Partition is what the runtime needs of a hosted replica; *partition.Partition
+// Partition is the runtime's interface to a hosted replica; *partition.Partition
 // is one. Its methods may be called from several goroutines at once.
 type Partition interface {
 	TopicPartition() cluster.TopicPartition
-	// LogState describes the log. What it says of the present leadership may be
-	// over when it returns; an append is checked again.
+	// LogState describes the log. Its leadership may already be stale, so an
+	// append checks again.
 	LogState() partition.LogState
 	// EpochAt returns the leader epoch of the record at an offset, false where
 	// the log has none there.
@@ -22,10 +22,11 @@ type Partition interface {
 	// an offset on, below the high watermark: about maxBytes of them, and one
 	// at least where there is one.
 	ReadDecided(dst []byte, from cluster.Offset, maxBytes int) ([]byte, error)
-	// Append appends batches; see partition.Partition. It is asked with FlushLater,
-	// so that it returns no ack: the high watermark tells.
+	// Append appends batches; see partition.Partition. It is asked with
+	// FlushLater, so that it returns no ack: the high watermark shows when it is
+	// committed.
 	Append(req partition.AppendRequest) (partition.AppendResult, *partition.PendingAck, error)
-	// FlushAppended syncs what was appended with FlushLater, where that is due.
+	// FlushAppended runs any sync that FlushLater deferred.
 	FlushAppended()
 	// AddWaiter and RemoveWaiter: w is woken when the high watermark, the log
 	// start offset or the role changes.
@@ -47,7 +48,7 @@ type Schema interface {
 }
 
 // Record is one record to append. A nil Value is a tombstone. The runtime keeps
-// the slices; nobody may change them after they were handed over.
+// the slices; the caller must not change them afterwards.
 type Record struct{ Key, Value []byte }
 
 // Entry is the latest record under a view key. It is never a tombstone. Its
@@ -87,18 +88,18 @@ type Reader interface {
 // goroutine of its shard, one at a time, and none may block.
 type Machine interface {
 	// Load builds the state. The view has everything that was in the log. The
-	// reader shows, whenever it is used, what all events until then appended,
-	// and is valid until Unload, on the shard's goroutine. Where Load fails the
-	// machine is dropped, without Unload, and another one is tried later.
+	// reader always shows the records of all events so far, and is valid until
+	// Unload, on the shard's goroutine. Where Load fails the machine is dropped,
+	// without Unload, and another one is tried later.
 	Load(now time.Time, r Reader) error
 	// Deadline is when Tick is to be called; zero: never. It is asked again
 	// after every event.
 	Deadline() time.Time
-	// Tick handles what has become due; it is an event like those of Do.
+	// Tick handles due timers; it is an event like those of Do.
 	Tick(now time.Time, tx *Tx)
-	// Unload ends the machine: leadership is lost, the runtime closes, or the
-	// view cannot be read and another tenure has to begin. Every function given
-	// to Tx.Then has run by then. What still waits for an answer gets it now: err
-	// is ErrNotCoordinator or ErrClosed.
+	// Unload ends the machine: leadership is lost, the runtime closes, or the view
+	// cannot be read and another tenure has to begin. Every function given to
+	// Tx.Then has run by then. The machine must now fail its waiting requests with
+	// err, which is ErrNotCoordinator or ErrClosed.
 	Unload(err error)
 }

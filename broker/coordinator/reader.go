@@ -79,7 +79,7 @@ func pendingOf(db store.Reader, tp cluster.TopicPartition, prefix []byte) iter.S
 	}
 }
 
-// snapshotReader reads what is committed, as of one moment.
+// snapshotReader reads a snapshot of the committed records.
 type snapshotReader struct {
 	snap *store.Snapshot
 	tp   cluster.TopicPartition

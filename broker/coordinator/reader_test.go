@@ -155,7 +155,7 @@ func TestScansShowViewAndOverlayAsOne(t *testing.T) {
 	})
 }
 
-// TestAScanIsOfOneMoment appends while it scans, as who deletes what it finds does.
+// TestAScanIsOfOneMoment appends while it scans, as a deletion pass does.
 func TestAScanIsOfOneMoment(t *testing.T) {
 	bubble(t, func(t *testing.T, fs *disk.Crash) {
 		k := newKit(t, fs)

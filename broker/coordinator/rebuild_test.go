@@ -39,9 +39,9 @@ func (k *kit) again(log *fakeLog) {
 	synctest.Wait()
 }
 
-// TestViewsThatAreNotOfTheirLogAreBuiltAgain goes through design I10: each way in
-// which a log may not be the one that its view was fed from, found at a start and
-// while the broker runs.
+// TestViewsThatAreNotOfTheirLogAreBuiltAgain checks I10 (docs/architecture.md):
+// each way in which a log may not be the one that its view was fed from, found at
+// a start and while the broker runs.
 func TestViewsThatAreNotOfTheirLogAreBuiltAgain(t *testing.T) {
 	for _, row := range []struct {
 		name    string

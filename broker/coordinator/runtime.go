@@ -30,13 +30,13 @@ type Limits struct {
 	ApplyBytes int
 }
 
-// Limits that LimitHit is told.
+// Limit names passed to LimitHit.
 const (
 	LimitQueue    = "coordinator.queue"
 	LimitInFlight = "coordinator.in.flight"
 )
 
-// Config is what a Runtime is made of.
+// Config configures a Runtime.
 type Config struct {
 	Topic  string // the internal topic, for messages
 	Views  *Views
@@ -45,9 +45,9 @@ type Config struct {
 	// lead. It is called by the shard's goroutine.
 	NewMachine func(partition int32, epoch cluster.LeaderEpoch) Machine
 	Limits     Limits
-	Codec      recordbatch.Codec  // compression of what is appended
+	Codec      recordbatch.Codec  // compression of appended batches
 	Now        func() time.Time   // nil: time.Now
-	LimitHit   func(limit string) // nil: nobody counts
+	LimitHit   func(limit string) // optional
 	Logger     *slog.Logger       // nil: none
 }
 
@@ -125,7 +125,7 @@ func (l Limits) withDefaults() Limits {
 // goroutine, in the order of the calls. It fails with ErrNotCoordinator,
 // ErrLoading, ErrBusy or ErrClosed, and then fn is never called. It does not wait
 // for fn. Where leadership ends before fn has run, fn runs all the same, before
-// Machine.Unload, and what it appends fails.
+// Machine.Unload, and its appends fail.
 func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx)) error {
 	err := errEnded
 	if s := (*r.led.Load())[partition]; s != nil {
@@ -134,8 +134,8 @@ func (r *Runtime) Do(partition int32, fn func(now time.Time, m Machine, tx *Tx))
 	return r.explain(partition, err)
 }
 
-// explain says what errEnded means now: a partition that is led is loaded sooner
-// or later.
+// explain turns errEnded into the error that fits the partition's current state.
+// A led partition counts as loading.
 func (r *Runtime) explain(partition int32, err error) error {
 	switch {
 	case !errors.Is(err, errEnded):
@@ -179,8 +179,8 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 		return ErrLoading // it was replaced
 	}
 	defer func() { _ = snap.Close() }()
-	// A view that is dropped belongs to no shard that serves: what was taken
-	// before this is whole.
+	// A serving shard's view is never dropped, so this check proves that the
+	// snapshot is complete.
 	if err := s.readable(); err != nil {
 		return r.explain(partition, err)
 	}
@@ -191,9 +191,9 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	return err
 }
 
-// Led returns the partitions that this broker leads, those that are loaded and
-// those that are not yet, in no order. Every one is in one of the two from when
-// its replica leads: what is asked of all of them is then known to be whole.
+// Led returns the loaded and the loading partitions that this broker leads,
+// unordered. Every led partition is in one list, so callers can tell whether a
+// query covered them all.
 func (r *Runtime) Led() (loaded, loading []int32) {
 	loaded, loading, failed := r.Loaded()
 	return loaded, append(loading, failed...)

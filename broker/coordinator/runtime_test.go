@@ -77,8 +77,8 @@ func TestTimersRunOnTheClock(t *testing.T) {
 	})
 }
 
-// Whoever asks all partitions must know of those that nobody has begun to load,
-// or loads again only after a while.
+// A query over all partitions must see those that have not started loading or
+// await a retry.
 func TestEveryLedPartitionIsLoadedOrLoading(t *testing.T) {
 	bubble(t, func(t *testing.T, fs *disk.Crash) {
 		k := newKit(t, fs)

@@ -7,18 +7,18 @@ import (
 	"strandline/metadata/store"
 )
 
-// What a view notes of a set of its keys: that the last change in it was a record,
-// so that it has one, or a deletion, so that somebody has to look.
+// A view marks each key set by its last change. After a write the set has an
+// entry. After a deletion, a reader must check.
 const (
 	setFilled  = "f"
 	setDoubted = "d"
 )
 
-// doubtsMax bounds the sets that are looked at after one step: of what is beyond
-// it, whoever lists sets has to look.
+// doubtsMax bounds the doubted sets that one step checks. The rest are checked
+// when sets are listed.
 const doubtsMax = 4096
 
-// noteSet notes what the last change of a set was.
+// noteSet marks a set as filled or in doubt.
 func (v *view) noteSet(b changes, set []byte, filled bool) {
 	note := setDoubted
 	if filled {

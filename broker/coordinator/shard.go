@@ -15,7 +15,7 @@ import (
 	"strandline/metadata/store"
 )
 
-// event is what Do queues.
+// event is a function queued by Do.
 type event func(now time.Time, m Machine, tx *Tx)
 
 // Phases of a shard.
@@ -36,26 +36,25 @@ const slowLoad = time.Second
 // keptBytesMax bounds the buffers that a shard keeps.
 const keptBytesMax = 256 << 10
 
-// eventsMax bounds the events that run before it is looked again at what was
-// decided meanwhile.
+// eventsMax bounds the events that run between checks of the high watermark.
 const eventsMax = 512
 
-// shard is one tenure of this broker as leader of a partition. Everything but
-// what is marked is its goroutine's own.
+// shard is one tenure of this broker as leader of a partition. Only its goroutine
+// uses the fields, except those marked as shared.
 type shard struct {
 	r     *Runtime
 	rep   *replica
 	epoch cluster.LeaderEpoch
 	woken *partition.Waiter
-	kick  chan struct{} // cap 1: there is something to look at
-	phase atomic.Int32  // for everybody
+	kick  chan struct{} // cap 1: wakes the shard
+	phase atomic.Int32  // shared between goroutines
 
-	queue struct { // for everybody
+	queue struct { // shared between goroutines
 		sync.Mutex
 		events []event
 		taken  int // events taken and not yet run
 	}
-	db *store.DB // that of the view; for everybody once the phase is serving
+	db *store.DB // the view's database; shared once the phase is serving
 
 	view    *view
 	overlay *overlay
@@ -95,7 +94,7 @@ func newShard(r *Runtime, rep *replica, epoch cluster.LeaderEpoch) *shard {
 	return s
 }
 
-// poke makes the shard look around.
+// poke wakes the shard.
 func (s *shard) poke() {
 	select {
 	case s.kick <- struct{}{}:
@@ -265,7 +264,8 @@ func (s *shard) serve() error {
 	}
 }
 
-// absorb brings into the view what was decided, and tells who waits for it.
+// absorb applies records below the high watermark to the view and runs their
+// callbacks.
 func (s *shard) absorb(st partition.LogState) error {
 	for s.view.next < st.HighWatermark {
 		if s.view.missed(st) {
@@ -310,8 +310,8 @@ func (s *shard) land(err error) {
 	}
 }
 
-// work runs what is due and some of what is queued, and appends what they want.
-// It returns false where there was nothing to do.
+// work runs due timers and some queued events, and appends their records. It
+// returns false if there was nothing to do.
 func (s *shard) work(st partition.LogState) bool {
 	s.take()
 	if s.flight.bytes >= s.r.cfg.Limits.InFlightBytes {
@@ -331,14 +331,14 @@ func (s *shard) work(st partition.LogState) bool {
 		now := s.r.cfg.Now()
 		s.event(st, now, func() { e(now, s.machine, &s.tx) })
 	}
-	_ = s.append(st, s.overlay.mark()) // who waits for it was told
+	_ = s.append(st, s.overlay.mark()) // the callbacks have received the error
 	if len(s.flight.batches) > 0 {
 		s.rep.p.FlushAppended() // events that come meanwhile share the next sync
 	}
 	return busy || n > 0
 }
 
-// take takes what is queued, once everything taken before has run.
+// take dequeues the waiting events, once the previous ones have run.
 func (s *shard) take() {
 	q := &s.queue
 	q.Lock()
@@ -369,8 +369,8 @@ func (s *shard) arm() {
 	s.timer.Reset(wait)
 }
 
-// event runs one event and puts what it wants to the rest of the batch, which is
-// appended first where that does not fit (C4).
+// event runs one event and adds its records to the batch. If they do not fit, the
+// batch is appended first (C4).
 func (s *shard) event(st partition.LogState, now time.Time, run func()) {
 	mark := s.overlay.mark()
 	s.tx.reset(now.UnixMilli())
@@ -382,7 +382,7 @@ func (s *shard) event(st partition.LogState, now time.Time, run func()) {
 	count := s.group.builder.Count()
 	if tx.err == nil && count > 0 && len(tx.records) > 0 && (tx.producer != s.group.producer || s.group.bytes+tx.bytes > st.MaxMessageBytes || count+len(tx.records) > limits.BatchRecords) {
 		if err := s.append(st, mark); err != nil {
-			tx.err = errors.Join(tx.err, err) // it saw what was not appended
+			tx.err = errors.Join(tx.err, err) // the event read records whose append failed
 		}
 		mark = 0
 	}
@@ -399,8 +399,8 @@ func (s *shard) event(st partition.LogState, now time.Time, run func()) {
 	}
 }
 
-// release lets functions wait that came with no record: as long as what was
-// appended before, or not at all.
+// release handles the callbacks of events without records. They wait for earlier
+// appends, or run at once if none is in flight.
 func (s *shard) release() {
 	thens := s.group.thens
 	if len(thens) == 0 {
@@ -417,7 +417,7 @@ func (s *shard) release() {
 	}
 }
 
-// append appends what the events so far want; the overlay up to mark is theirs.
+// append appends the collected batch, whose records are the overlay up to mark.
 func (s *shard) append(st partition.LogState, mark int) error {
 	if s.group.builder.Count() == 0 {
 		return nil
@@ -448,8 +448,8 @@ func (s *shard) append(st partition.LogState, mark int) error {
 	return nil
 }
 
-// unload ends the machine: what waits fails, what is queued runs and fails, and
-// the machine answers what it keeps (C6).
+// unload stops the machine. Pending callbacks fail, queued events run and fail,
+// and the machine answers its waiting requests (C6).
 func (s *shard) unload(err error) {
 	s.queue.Lock()
 	s.phase.Store(endedPhase)

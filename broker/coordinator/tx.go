@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Tx collects what one event appends. It is valid during the event only.
+// Tx collects the records of one event. It is valid during the event only.
 type Tx struct {
 	s         *shard
 	timestamp int64
@@ -26,8 +26,7 @@ type Producer struct {
 
 var noProducer = Producer{ID: cluster.NoProducerID, Epoch: cluster.NoProducerEpoch}
 
-// recordBytesMax is what a record takes in a batch beside its key and value, at
-// most.
+// recordBytesMax bounds a record's overhead beyond its key and value.
 const recordBytesMax = 32
 
 // errMixed refuses an event whose records would be in several batches.
@@ -72,9 +71,9 @@ func (tx *Tx) add(p Producer, records []Record) {
 // those before it appended is committed and in the view, or at once with the
 // reason why that cannot be: ErrNotCoordinator, ErrClosed, ErrTooLarge or the
 // error of the append. With ErrTooLarge or an error of the append nothing of the
-// event was appended, the reader shows the state before it, and the user must
-// take back what its machine made of it. Calls with nil run in the order in which
-// they were asked for, and so do those with an error.
+// event was appended, the reader shows the state before it, and the caller must
+// undo the event's changes to its machine. Calls with nil run in the order in
+// which they were asked for, and so do those with an error.
 func (tx *Tx) Then(fn func(err error)) { tx.thens = append(tx.thens, fn) }
 
 // reset begins another event.
@@ -84,7 +83,7 @@ func (tx *Tx) reset(timestamp int64) {
 	*tx = Tx{s: tx.s, timestamp: timestamp, producer: noProducer, records: tx.records[:0], thens: tx.thens[:0]}
 }
 
-// group is what the events run since the last append want in the next batch.
+// group collects the next batch from the events since the last append.
 type group struct {
 	codec    recordbatch.Codec
 	producer Producer
@@ -110,7 +109,8 @@ func (g *group) add(tx *Tx) {
 	g.thens = append(g.thens, tx.thens...)
 }
 
-// reset begins the next batch; what waits for the last one is the caller's now.
+// reset starts the next batch. The caller takes over the previous batch's
+// callbacks.
 func (g *group) reset() {
 	if g.builder.UncompressedBytes() > keptBytesMax {
 		g.builder = recordbatch.Builder{}

@@ -13,20 +13,21 @@ import (
 	"strandline/metadata/store"
 )
 
-// viewFormat is the version of what a view's values look like. A view of another
-// one is built again.
+// viewFormat is the version of a view's value format. A view of another version
+// is rebuilt.
 const viewFormat = 2
 
 // position is how much of the log is in a view.
 type position struct {
 	next  cluster.Offset      // exclusive
 	epoch cluster.LeaderEpoch // of the record before next; NoLeaderEpoch where nothing was applied
-	// begun is LogState.CompactedTombstonesBelow when the view was begun: what
-	// compaction had removed then, the view never had.
+	// begun is LogState.CompactedTombstonesBelow at the view's creation. The view
+	// never held records that were removed before then.
 	begun cluster.Offset
 }
 
-// view is the view of one partition for whoever moves it forward (C3).
+// view is the write side of one partition's view. One goroutine uses it at a time
+// (C3).
 type view struct {
 	views  *Views
 	db     *store.DB
@@ -35,8 +36,8 @@ type view struct {
 
 	position
 	known bool // there is a position; else the view must be begun
-	// rebuilt: it was begun again since it was opened. Where that seems needed
-	// once more, somebody else looks first.
+	// rebuilt is set once the view has been rebuilt since it was opened. A second
+	// mismatch is an error (errContradiction).
 	rebuilt bool
 	// pending counts the undecided records under a view key.
 	pending map[string]int
@@ -49,14 +50,14 @@ type view struct {
 	positionKey []byte
 	applied     *atomic.Int64
 
-	// Of the step under way: the set of the last change, what was noted of it, and
-	// the sets that a deletion has left in doubt.
+	// Of the step under way: the set of the last change, its mark, and the sets
+	// that a deletion has left in doubt.
 	noted  []byte
 	note   string
 	doubts map[string]bool
 }
 
-// openView reads what a view's owner keeps in memory.
+// openView loads a view's in-memory state from the database.
 func openView(views *Views, tp cluster.TopicPartition, schema Schema, applied *atomic.Int64) (*view, error) {
 	db, err := views.live()
 	if err != nil {
@@ -92,7 +93,7 @@ func (v *view) trouble(err error) error {
 	return fmt.Errorf("view of %s: %w", v.tp, err)
 }
 
-// publish tells other goroutines how far the view is.
+// publish makes the view's position visible to other goroutines.
 func (v *view) publish() {
 	if v.known {
 		v.applied.Store(int64(v.next))
@@ -174,7 +175,7 @@ func (v *view) apply(batches []byte) error {
 	return v.applyTo(b, nil, batches)
 }
 
-// changes is what a step wants to change: a store.Batch or a store.WriteBatch.
+// changes collects the writes of one step: a store.Batch or a store.WriteBatch.
 type changes interface {
 	Set(key, value []byte)
 	Delete(key []byte)
@@ -182,8 +183,8 @@ type changes interface {
 	Close() error
 }
 
-// reads says whether batches can only be applied by somebody who sees what they
-// have changed so far: where transactions are in play.
+// reads reports whether applying the batches must read its own uncommitted
+// changes. Transactions require that.
 func (v *view) reads(batches []byte) bool {
 	if len(v.pending) > 0 {
 		return true
@@ -198,7 +199,8 @@ func (v *view) reads(batches []byte) bool {
 	return false
 }
 
-// applyTo is apply with what it changes, which seen, where it is not nil, shows.
+// applyTo applies batches by writing to b. seen, if not nil, reads those
+// uncommitted writes.
 func (v *view) applyTo(b changes, seen *store.Batch, batches []byte) error {
 	at, changed := v.position, false
 	for rest := batches; len(rest) > 0; {
@@ -306,8 +308,9 @@ func (v *view) forget(viewKey []byte) {
 	}
 }
 
-// decide ends a producer's transaction as its marker says. What is still pending
-// is later than what counts under its key, or supersede would have dropped it.
+// decide commits or aborts a producer's transaction according to its marker.
+// Pending records are newer than their keys' current values, or supersede would
+// have dropped them.
 func (v *view) decide(b *store.Batch, batch recordbatch.Batch) error {
 	marker, ok, err := batch.Marker()
 	if err != nil || !ok {
@@ -338,7 +341,8 @@ func (v *view) pendingRecords(prefix []byte) iter.Seq2[Pending, error] {
 	return pendingOf(v.db, v.tp, prefix)
 }
 
-// pendingIn collects pending records, for somebody who changes them.
+// pendingIn collects pending records before it yields them, so the caller may
+// change them.
 func (v *view) pendingIn(b *store.Batch, r store.Range) iter.Seq2[Pending, error] {
 	return func(yield func(Pending, error) bool) {
 		var found []Pending
@@ -381,7 +385,7 @@ func parsePosition(value []byte) (position, bool) {
 	}, true
 }
 
-// errBadView is an entry of a view that nobody can have written.
+// errBadView marks a malformed view entry.
 var errBadView = errors.New("malformed entry")
 
 // appendRecord encodes a record: offset, timestamp, then the view key where it

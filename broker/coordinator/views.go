@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/store"
 )
 
-// ViewsConfig is what Views are made of.
+// ViewsConfig configures Views.
 type ViewsConfig struct {
 	FS     disk.FS
 	Dir    string // made if missing; nothing else lies in it
@@ -21,10 +21,10 @@ type ViewsConfig struct {
 	Fatal func(error)
 }
 
-// memTableBytes bounds what the database collects before it makes a table of it.
-// Commits of many groups lie all over the keys, so that every table is merged with
-// all the others: a quarter of this costs twice the processor's time a commit
-// (BenchmarkViewOfManyGroups). It is only as large as there is to collect.
+// memTableBytes bounds the memtable, which grows on demand. Commits of many
+// groups span the key space, so every flushed table is merged with all others. A
+// quarter of this size doubles the CPU time per commit
+// (BenchmarkViewOfManyGroups).
 const memTableBytes = 16 << 20
 
 // Views are the views of all partitions, of all internal topics, in one
@@ -35,7 +35,7 @@ type Views struct {
 	cfg   ViewsConfig
 	db    atomic.Pointer[store.DB] // nil: closed, or being replaced
 	dirty atomic.Bool              // something was committed since the last sync
-	// suspect is what heal replaces; nil: nothing.
+	// suspect is the damaged database that heal will replace, or nil.
 	suspect atomic.Pointer[suspect]
 	ill     chan struct{} // cap 1: there is a suspect
 
@@ -63,7 +63,7 @@ func OpenViews(cfg ViewsConfig) (*Views, error) {
 }
 
 func (v *Views) open() (*store.DB, error) {
-	// What is found damaged before this returns is told after.
+	// Damage found during Open is reported after Open returns.
 	var made atomic.Pointer[store.DB]
 	var early atomic.Pointer[error]
 	db, err := store.Open(store.Config{
@@ -85,7 +85,7 @@ func (v *Views) open() (*store.DB, error) {
 	return db, nil
 }
 
-// begin opens an empty database in place of whatever is there.
+// begin replaces any existing database with an empty one.
 func (v *Views) begin() (*store.DB, error) {
 	if err := v.cfg.FS.RemoveAll(v.cfg.Dir); err != nil {
 		return nil, err
@@ -121,8 +121,8 @@ type suspect struct {
 	err error
 }
 
-// heal replaces the database by an empty one where it was found damaged. Who uses
-// it elsewhere gets store.ErrClosed and comes back. It waits for those who read.
+// heal replaces a damaged database with an empty one. It waits for current
+// readers. Later users of the old database get store.ErrClosed and retry.
 func (v *Views) heal() {
 	if v.suspect.Load() == nil {
 		return
@@ -153,7 +153,7 @@ func (v *Views) heal() {
 	v.db.Store(db)
 }
 
-// Sync makes what was committed to the views survive a power loss.
+// Sync makes the views durable.
 func (v *Views) Sync() error {
 	if !v.dirty.Swap(false) {
 		return nil

@@ -32,11 +32,11 @@ const (
 	idleMax = 2 * time.Minute
 )
 
-// Config is what a Cache is made of.
+// Config configures a Cache.
 type Config struct {
 	Slots      int          // sessions; 0: none
 	Partitions int          // of all sessions; 0: PartitionsMax
-	LimitHit   func()       // counts that a limit was hit; nil: nobody counts
+	LimitHit   func()       // optional; called when a limit is reached
 	Random     func() int32 // proposes ids; nil: random ones
 }
 
@@ -49,7 +49,8 @@ type Cache struct {
 	used     list.List // of *Session, the longest unused first
 	parts    int
 	evicted  uint64
-	// Who may be evicted, smallest first: by anyone, by followers.
+	// Sessions that any new session may evict, and those that a follower's may,
+	// smallest first.
 	byAnyone, byFollowers evictable
 }
 
@@ -81,7 +82,7 @@ func New(cfg Config) *Cache {
 	}
 }
 
-// Head is what a request says of its session.
+// Head holds a request's session fields.
 type Head struct {
 	ID, Epoch int32
 	ByID      bool // it names topics by id
@@ -91,9 +92,8 @@ type Head struct {
 // IsFull tells whether the request names everything that it asks for.
 func (h Head) IsFull() bool { return h.Epoch == Initial || h.Epoch == Final }
 
-// Begin finds the session of a request and changes what it asks for. False: the
-// request has none, because it is full, which ends the session that it names, or
-// because nothing is left to ask for, which ends its session too.
+// Begin finds a request's session and updates its partitions. It returns false,
+// and closes the session, if the request is full or no partition is left.
 func (c *Cache) Begin(now time.Time, h Head, asks []Ask, forget []Key) (Turn, bool, error) {
 	if h.IsFull() {
 		if h.ID != NoSession {
@@ -139,9 +139,8 @@ func (s *Session) begin(h Head, asks []Ask, forget []Key) (Turn, int, error) {
 	return Turn{session: s, epoch: s.epoch}, len(s.parts), nil
 }
 
-// Create makes a session of a full request that was answered, where there is
-// room for it. fill says what it asked for and what the answer says. The result
-// is the session's id.
+// Create starts a session from an answered full request, if there is room, and
+// returns its id. fill adds each partition's request and response.
 func (c *Cache) Create(now time.Time, h Head, size int, fill func(add func(Ask, string, Answer))) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -244,7 +243,7 @@ func (c *Cache) remove(s *Session) {
 	c.byFollowers.drop(s)
 }
 
-// Stats are what the cache holds, and how many sessions made room for others.
+// Stats holds the cache's size and its eviction count.
 type Stats struct {
 	Sessions, Partitions int
 	Evicted              uint64
@@ -308,8 +307,8 @@ func (e *evictable) Pop() any {
 	return s
 }
 
-// rank compares who keeps a slot: a follower before a consumer, the larger
-// before the smaller.
+// rank orders sessions by their right to a slot: followers above consumers, then
+// larger above smaller.
 func rank(privileged bool, size int, id int32, s *Session) int {
 	return cmp.Or(compareBool(privileged, s.privileged), cmp.Compare(size, s.size), cmp.Compare(id, s.id))
 }

@@ -14,7 +14,7 @@ type Key struct {
 	Partition int32
 }
 
-// Ask is what a request says of a partition.
+// Ask holds a request's fields for one partition.
 type Ask struct {
 	Key
 	Offset             cluster.Offset
@@ -23,7 +23,7 @@ type Ask struct {
 	LastFetchedEpoch   cluster.LeaderEpoch
 }
 
-// Answer is what an answer says of a partition.
+// Answer holds a response's fields for one partition.
 type Answer struct {
 	HighWatermark    cluster.Offset
 	LastStableOffset cluster.Offset
@@ -51,8 +51,8 @@ type Part struct {
 	prev, next *Part
 }
 
-// Session is what one client asks for. Its content is guarded by mu, what is
-// said so by the cache's lock.
+// Session is one client's fetch session. mu guards its content, except for fields
+// marked as guarded by the cache's lock.
 type Session struct {
 	id         int32
 	byID       bool
@@ -99,7 +99,8 @@ func (s *Session) forget(k Key) {
 
 func (p *Part) unlink() { p.prev.next, p.next.prev = p.next, p.prev }
 
-// say notes what an answer says of a partition, and tells whether it must.
+// say records a partition's result and reports whether the response must include
+// it.
 func (s *Session) say(p *Part, a Answer) bool {
 	now := a.offsets()
 	must := a.Data || a.Failed || a.Diverging || now != p.said

@@ -12,7 +12,7 @@ type TopicPartitions struct {
 	Partitions []int32
 }
 
-// Epochs of a ConsumerHeartbeatRequest that say what the member wants.
+// Special epochs of a ConsumerHeartbeatRequest, for joining and leaving.
 const (
 	// JoinEpoch: to join, or to begin again.
 	JoinEpoch int32 = 0
@@ -42,7 +42,7 @@ type ConsumerHeartbeatRequest struct {
 	Owned []TopicPartitions
 }
 
-// ConsumerHeartbeatResponse tells a member of a KIP-848 group where it stands.
+// ConsumerHeartbeatResponse carries a KIP-848 member's epoch and assignment.
 type ConsumerHeartbeatResponse struct {
 	MemberID    string
 	MemberEpoch int32

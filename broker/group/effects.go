@@ -3,16 +3,16 @@ package group
 // Record is one record of __consumer_offsets; a nil Value is a tombstone.
 type Record struct{ Key, Value []byte }
 
-// Token names a request that waits for its answer. Whoever hands the request in
-// chooses it; no two of a shard are alike.
+// Token identifies a waiting request. The caller chooses it, and it is unique
+// within a shard.
 type Token uint64
 
-// Effects is what an event asks of its caller: append Records, atomically and in
-// order, and once they and those of former events are committed send Replies: a
-// group moves on before its records are committed, and nobody is to know.
+// Effects is the work that an event leaves to its caller. The caller appends
+// Records atomically and in order. It sends Replies only after these and all
+// earlier records are committed, so clients never see uncommitted state.
 //
-// Where the append fails, the caller answers the replies and whatever else waits
-// with the reason, drops the group and loads it again from what is committed.
+// If the append fails, the caller fails the replies and all other waiting
+// requests, and reloads the group from its committed records.
 type Effects struct {
 	Records []Record
 	Replies []Reply
@@ -34,7 +34,7 @@ type Reply struct {
 	ConsumerHeartbeat *ConsumerHeartbeatResponse
 }
 
-// Append adds what more asks for, after what is there.
+// Append adds the effects of more after those of e.
 func (e *Effects) Append(more Effects) {
 	e.Records = append(e.Records, more.Records...)
 	e.Replies = append(e.Replies, more.Replies...)

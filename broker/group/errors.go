@@ -2,9 +2,8 @@ package group
 
 import "errors"
 
-// What a request of a group can be answered with. Each is an answer of the
-// protocol, not a failure of the machine that returns it; broker/api gives them
-// their codes.
+// Errors of group requests. Each is a protocol outcome, not a failure of the
+// state machine. broker/api maps them to codes.
 var (
 	// ErrUnknownMember: the group has no member of that id.
 	ErrUnknownMember = errors.New("the group has no such member")

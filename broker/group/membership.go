@@ -2,12 +2,11 @@ package group
 
 import "time"
 
-// Client is who sends a request: its client.id and its address.
+// Client identifies a request's sender: its client.id and its address.
 type Client struct{ ID, Host string }
 
-// Protocol is a protocol that a member of a classic group can follow, and what
-// it tells the leader in that case; to the broker the metadata are opaque, those
-// of ConsumerProtocol apart.
+// Protocol is a protocol that a classic member supports, with its metadata for
+// the leader. The broker decodes only the metadata of ConsumerProtocol.
 type Protocol struct {
 	Name     string
 	Metadata []byte
@@ -41,7 +40,7 @@ type JoinRequest struct {
 	MemberID string
 	// InstanceID makes the member a static one (KIP-345); "" is a dynamic one.
 	InstanceID string
-	// NewMemberID is what a member without an id is named: see NewMemberID.
+	// NewMemberID is the id to give a member that has none: see NewMemberID.
 	NewMemberID string
 	// RequireMemberID: a dynamic member without an id is to join again with the
 	// one that it is given (KIP-394; from version 4).
@@ -75,12 +74,11 @@ func NewMemberID(clientID, instanceID, unique string) string {
 type JoinResponse struct {
 	MemberID   string
 	Generation int32
-	// ProtocolType and Protocol are what the members agreed on; "" is none.
+	// ProtocolType and Protocol are the group's agreed choices; "" is none.
 	ProtocolType string
 	Protocol     string
 	Leader       string
-	// SkipAssignment tells a leader that the assignment of before holds
-	// (KIP-814).
+	// SkipAssignment tells a leader that the previous assignment holds (KIP-814).
 	SkipAssignment bool
 	// Members is for the leader alone.
 	Members []JoinMember
@@ -106,7 +104,8 @@ type SyncRequest struct {
 	Assignments  []Assignment
 }
 
-// Assignment is what a leader gives to a member; opaque to the broker.
+// Assignment is the leader's assignment for one member. It is opaque to the
+// broker.
 type Assignment struct {
 	MemberID   string
 	Assignment []byte
@@ -146,7 +145,7 @@ type LeavingMember struct {
 // LeaveResponse has the members of the request, in its order.
 type LeaveResponse struct{ Members []LeaveResult }
 
-// LeaveResult is what became of a LeavingMember; Err is nil where it left.
+// LeaveResult is the outcome for a LeavingMember. Err is nil if it left.
 type LeaveResult struct {
 	MemberID   string
 	InstanceID string

@@ -11,11 +11,12 @@ const (
 	writtenGroupMetadata = 3
 )
 
-// Metadata is what the log keeps of a classic group: one generation of it.
+// Metadata is the stored form of one generation of a classic group.
 type Metadata struct {
 	ProtocolType string
 	Generation   int32
-	// Protocol is what the members follow, Leader one of them; "" is none.
+	// Protocol is the chosen protocol and Leader the leader's member id. "" means
+	// none.
 	Protocol string
 	Leader   string
 	// StateTime is when the group came into its state; zero where the record is

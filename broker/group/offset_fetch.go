@@ -29,9 +29,9 @@ type FetchPartition struct {
 // order, or for each offset of the group.
 type OffsetFetchResponse struct{ Offsets []FetchedOffset }
 
-// FetchedOffset is what a group has committed for a partition. Where it has
-// nothing, Offset is cluster.NoOffset and Err nil; ErrUnstableOffset goes with
-// the same.
+// FetchedOffset is a group's committed offset for a partition. Without one,
+// Offset is cluster.NoOffset and Err is nil. Offset is also NoOffset with
+// ErrUnstableOffset.
 type FetchedOffset struct {
 	PartitionName
 	Offset      cluster.Offset

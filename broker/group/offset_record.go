@@ -28,7 +28,7 @@ func OffsetRecord(group, topic string, partition int32, o CommittedOffset) Recor
 	return r
 }
 
-// offsetRecordBytes is at least what a record of a committed offset takes.
+// offsetRecordBytes is an upper bound on the size of an offset record.
 func offsetRecordBytes(group, topic, metadata string) int {
 	return 64 + len(group) + len(topic) + len(metadata)
 }

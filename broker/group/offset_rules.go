@@ -8,7 +8,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// OffsetConfig is what the broker's keys say of committed offsets.
+// OffsetConfig holds the broker's settings for committed offsets.
 type OffsetConfig struct {
 	// MetadataMax is how long a CommitPartition's Metadata may be, in UTF-16
 	// code units as Apache Kafka counts them (offset.metadata.max.bytes).
@@ -61,8 +61,8 @@ func (e Expiry) Expired(now time.Time, retention time.Duration, o CommittedOffse
 	return now.Sub(since) >= retention
 }
 
-// Of says whether the offset is one of the topic of that id: it is where either
-// does not say.
+// Of reports whether the offset belongs to the topic with this id. A missing id
+// on either side matches.
 func (o CommittedOffset) Of(topic cluster.TopicID) bool {
 	return o.TopicID.IsZero() || topic.IsZero() || o.TopicID == topic
 }

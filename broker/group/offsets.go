@@ -6,7 +6,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// CommittedOffset is what a group has said of a partition.
+// CommittedOffset is a group's stored position in a partition.
 type CommittedOffset struct {
 	// Offset is the next one to read.
 	Offset cluster.Offset

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// RecordType is what a record of __consumer_offsets is about: the number that
-// its key begins with.
+// RecordType is the type of a __consumer_offsets record: the first number in its
+// key.
 type RecordType int16
 
 // The record types that are understood here. Others (share and streams groups)
@@ -44,10 +44,10 @@ type RecordKey struct {
 // understood here.
 var ErrUnknownRecord = errors.New("not a record that is understood here")
 
-// ErrMalformedRecord: bytes that are not what their type and version say.
+// ErrMalformedRecord: the bytes do not match their type and version.
 var ErrMalformedRecord = errors.New("malformed group record")
 
-// fields says what follows the group in keys of the type.
+// fields describes the key fields that follow the group id.
 type fields uint8
 
 const (

@@ -52,9 +52,8 @@ func (k RecordKey) ViewKey() []byte {
 	return appendViewKey(make([]byte, 0, room), k.Type, k.Group, k.Topic, k.Partition, k.Member)
 }
 
-// ViewKeyGroup returns the group of a view key and the length of what all view
-// keys of the group and its kind begin with (ViewPrefix). A view key that is of no
-// group has "" and its own length.
+// ViewKeyGroup returns a view key's group and the length of its ViewPrefix. For a
+// key without a group it returns "" and the key's length.
 func ViewKeyGroup(viewKey []byte) (id string, prefix int) {
 	prefix = ViewPrefixBytes(viewKey)
 	if prefix < 3 || ViewKind(viewKey[0]) == OtherKind || !bytes.Equal(viewKey[prefix-2:prefix], []byte{0, 1}) {
@@ -100,13 +99,12 @@ func appendViewKey[T text](dst []byte, typ RecordType, group, topic T, partition
 	}
 }
 
-// ViewPrefix is what the view keys of a kind of record of a group begin with.
+// ViewPrefix is the view key prefix of one kind of record in a group.
 func ViewPrefix(kind ViewKind, group string) []byte {
 	return appendPrefix(make([]byte, 0, len(group)+3), kind, group)
 }
 
-// OffsetsViewPrefix is what the view keys of a group's offsets of a topic begin
-// with.
+// OffsetsViewPrefix is the view key prefix of a group's offsets for one topic.
 func OffsetsViewPrefix(group, topic string) []byte {
 	return appendEscaped(ViewPrefix(OffsetKind, group), topic)
 }

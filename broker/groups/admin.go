@@ -57,8 +57,8 @@ func (s *shard) describe(now time.Time, id string, d *group.Description) error {
 	return nil
 }
 
-// reply answers a request that appends nothing, once the log has what the answer
-// may tell of.
+// reply answers a request that appends nothing, once all earlier records are
+// committed.
 func (s *shard) reply(tx *coordinator.Tx, r group.Reply) {
 	s.append(tx, group.Effects{Replies: []group.Reply{r}}, func(error) {})
 }
@@ -92,8 +92,8 @@ func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer
 }
 
 // Delete implements broker/api's GroupAdmin. A group with many offsets loses them
-// in several steps, of which the last one deletes the group; a failure leaves
-// what is not yet deleted.
+// in several steps, of which the last one deletes the group; a failure leaves the
+// remaining offsets.
 func (g *Groups) Delete(ctx context.Context, groupID string) error {
 	if len(groupID) > textMax {
 		return group.ErrInvalidGroupID
@@ -161,7 +161,7 @@ func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group
 	return false, nil
 }
 
-// bury deletes what the log has of an empty group itself.
+// bury deletes an empty group's own records.
 func (s *shard) bury(now time.Time, e *entry) (group.Effects, error) {
 	if e.consumer != nil {
 		return e.consumer.Delete()
@@ -283,7 +283,7 @@ func storedGroups(r coordinator.Reader, seen map[string]bool) iter.Seq2[group.Li
 			k, kerr := group.ParseRecordKey(e.Key)
 			m, merr := group.ParseMetadata(e.Value)
 			if kerr != nil || merr != nil || seen[k.Group] {
-				continue // a request for the group tells
+				continue // a request for the group reports the error
 			}
 			seen[k.Group] = true
 			if !yield(group.Listed{GroupID: k.Group, ProtocolType: m.ProtocolType, State: group.Empty, Type: group.Classic}, nil) {

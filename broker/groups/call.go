@@ -16,7 +16,7 @@ type call struct {
 	done chan group.Reply // cap 1
 }
 
-// event is what a call asks a shard to do; token is the call's.
+// event is the work that a call runs on a shard. token identifies the call.
 type event func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token)
 
 // ask runs an event on the shard of a group and waits for the answer, no longer
@@ -59,9 +59,8 @@ func (g *Groups) askPartition(ctx context.Context, p int32, patience time.Durati
 	}
 }
 
-// translate says in the words of groups why the log or the view did not do what
-// was asked. What is left is damage, a group that is too large for its log, or a
-// bug.
+// translate maps log and view errors to group errors. The remaining ones mean
+// corruption, an oversized group or a bug.
 func translate(err error) error {
 	kind := error(nil)
 	switch {

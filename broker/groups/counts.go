@@ -11,8 +11,7 @@ import (
 	"strandline/broker/group"
 )
 
-// counts is what is counted of all groups. Its methods may be called from several
-// goroutines at once.
+// counts holds the metrics of all groups. It is safe for concurrent use.
 type counts struct {
 	commits             atomic.Int64
 	expired             atomic.Int64
@@ -96,7 +95,7 @@ func (c *counts) count(at *counted, now counted) {
 	*at = now
 }
 
-// appended counts what records that are appended tell of.
+// appended counts the new target assignments among records.
 func (c *counts) appended(records []group.Record) {
 	for _, r := range records {
 		if r.Value != nil && len(r.Key) > 1 && group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.ConsumerTargetAssignmentMetadataRecord {
@@ -105,7 +104,7 @@ func (c *counts) appended(records []group.Record) {
 	}
 }
 
-// answered counts what an answer tells of.
+// answered counts the successful commits in a reply.
 func (c *counts) answered(r group.Reply) {
 	if r.Commit == nil || r.Err != nil {
 		return
@@ -117,7 +116,7 @@ func (c *counts) answered(r group.Reply) {
 	}
 }
 
-// swept takes what a pass of a shard has counted.
+// swept stores the tally of a shard's pass.
 func (c *counts) swept(s *shard, t tally) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,34 +2,32 @@
 // protocols (broker/group/classic, broker/group/consumer) and the rules of
 // committed offsets to the log that keeps them (broker/coordinator).
 //
-// Owns: for each partition of __consumer_offsets that this broker leads, the
-// groups that are held in memory, those with members or waiting requests; which
-// protocol a request finds its group in; callers that wait; when groups are to
-// be looked at; the pass that drops expired offsets, offsets of deleted topics
-// and groups that nobody needs any more; what is counted of all this.
+// Owns, for each partition of __consumer_offsets that this broker leads: the
+// in-memory groups (those with members or waiting requests); the routing of
+// requests to a group's protocol; waiting callers; group timers; the pass that
+// removes expired offsets, offsets of deleted topics and unused groups; the
+// metrics for these.
 //
 // May not touch: the rules of a group, Kafka's codes, the wire, the log.
 //
 // Goroutines: none of its own. A shard's methods run on the goroutine of the
 // coordinator's shard, one at a time; the methods of Groups on their callers'.
 //
-// Memory: a group without members lies in the view alone, with its offsets.
-// What is kept grows with members and waiting requests. A filter of fixed size a
-// partition says which groups may have records besides offsets.
+// Memory: a group without members exists only in the view, so memory grows with
+// members and waiting requests. A fixed-size filter per partition tracks which
+// groups may have records other than offsets.
 //
 // # Invariants
 //
-//   - G1 Every caller gets one answer, unless it stopped waiting: the group's,
-//     or why there is none.
-//   - G2 An answer is given once the log has what it promises.
-//   - G3 A group in memory is what its records in the log make of it, those in
-//     flight included. Where they cannot be appended, it is dropped, whoever
-//     waits for it is told, and it is loaded again.
+//   - G1 Every caller that keeps waiting gets exactly one response or error.
+//   - G2 A response is sent only after the records behind it are committed.
+//   - G3 A group in memory matches its records, including those in flight. If an
+//     append fails, the group's waiting requests fail and the group is reloaded.
 //   - G4 A group with members is in memory wherever its partition is led.
 //
 // # Errors
 //
-// Those of package group. What the log or the view answer becomes
-// ErrNotCoordinator, ErrCoordinatorLoading or ErrCoordinatorNotAvailable; damage
-// stays what it is.
+// Those of package group. Log and view errors become ErrNotCoordinator,
+// ErrCoordinatorLoading or ErrCoordinatorNotAvailable. Corruption errors are
+// returned unchanged.
 package groups

@@ -27,7 +27,7 @@ type counted struct {
 	state group.State
 }
 
-// member is what the groups of both protocols have in common.
+// member is the interface that groups of both protocols implement.
 type member interface {
 	group.Rules
 	Type() group.Type
@@ -52,7 +52,7 @@ func (e *entry) idle() bool {
 	return e.classic.Idle()
 }
 
-// protocolType is what ListGroups shows of a group.
+// protocolType returns the protocol type for ListGroups.
 func (e *entry) protocolType() string {
 	if e.consumer != nil {
 		return group.ConsumerProtocol

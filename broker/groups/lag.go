@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// GroupOffset is what a group has committed for a partition.
+// GroupOffset is a group's committed offset for a partition.
 type GroupOffset struct {
 	Group, Topic string
 	TopicID      cluster.TopicID // zero: not known
@@ -20,7 +20,7 @@ type GroupOffset struct {
 
 // Offsets returns committed offsets of the groups that this broker coordinates,
 // no more than limit: those of groups with members come first. more says that
-// there are others. It takes what it finds by the time that ctx ends.
+// there are others. If ctx ends, it returns the offsets found so far.
 func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset, more bool) {
 	loaded, _ := g.runtime.Led()
 	slices.Sort(loaded)
@@ -83,8 +83,8 @@ func (c *collection) read(partition int32, fn func(coordinator.Reader) error) {
 	}
 }
 
-// group adds a group's offsets. The error is that there is no more room, or what
-// the view says.
+// group adds a group's offsets. It fails if the limit is reached or the view
+// cannot be read.
 func (c *collection) group(r coordinator.Reader, id string) error {
 	c.seen[id] = true
 	for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, id)), nil) {

@@ -123,7 +123,7 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 	return group.SyncResponse{}, err
 }
 
-// ofMember runs an event of a group that somebody says to be a member of.
+// ofMember runs an event for a client that claims to be a member of the group.
 func (s *shard) ofMember(now time.Time, tx *coordinator.Tx, id string, token group.Token, run func(*entry) group.Effects) {
 	e, err := s.find(now, id)
 	switch {

@@ -45,8 +45,8 @@ func (s *shard) commit(now time.Time, tx *coordinator.Tx, id string, req group.C
 	}
 }
 
-// noMember says why somebody who thinks to be a member of a group of which find
-// found nothing is none: there is no such group, or it only has offsets.
+// noMember returns the error for a member of a group that find did not find.
+// Either the group does not exist or it has only offsets.
 func (s *shard) noMember(id string) error {
 	has, err := hasOffsets(s.reader, id)
 	switch {
@@ -58,8 +58,8 @@ func (s *shard) noMember(id string) error {
 	return notFound(id)
 }
 
-// FetchOffsets implements broker/api's Groups. It reads the view, which has what
-// is committed and acknowledged, and waits for nobody. The group id may be "".
+// FetchOffsets implements broker/api's Groups. It reads the view, which holds all
+// acknowledged commits, and does not wait for the shard. The group id may be "".
 func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {
 	p, err := g.partition(groupID)
 	if err != nil {
@@ -100,7 +100,7 @@ func (g *Groups) checkFetch(r coordinator.Reader, id string, req group.OffsetFet
 	}
 	_, ok, err := r.Get(group.RecordKey{Type: group.ConsumerGroupMetadataRecord, Group: id}.ViewKey())
 	if err != nil || !ok {
-		return err // no group, or one whose members do not say who they are
+		return err // no group, or a classic one, which has no member check
 	}
 	if current, ok, err := r.Get(group.RecordKey{Type: group.ConsumerCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey()); err != nil {
 		return err
@@ -109,7 +109,7 @@ func (g *Groups) checkFetch(r coordinator.Reader, id string, req group.OffsetFet
 			return nil
 		}
 	}
-	// Not the common case: what is wrong is the group's to say.
+	// Slow path: load the group and let it choose the error.
 	var records []group.Record
 	for e, err := range r.Scan(group.ViewPrefix(group.ConsumerKind, id)) {
 		if err != nil {
@@ -185,8 +185,8 @@ func (g *Groups) allOffsets(r coordinator.Reader, id string, unstable map[group.
 	return out, nil
 }
 
-// gone says whether the topic that an offset is of was deleted: where the offset
-// says which one it is.
+// gone reports whether an offset's topic was deleted, judging by its topic id if
+// it has one.
 func gone(img *image.Image, o group.StoredOffset) bool {
 	if o.TopicID == (cluster.TopicID{}) {
 		return false

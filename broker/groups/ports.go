@@ -14,7 +14,7 @@ type Runtime interface {
 	Led() (loaded, loading []int32)
 }
 
-// Watch is what groups need to know of the cluster: see watch.Watch.
+// Watch is the part of watch.Watch that groups use.
 type Watch interface {
 	Image() *image.Image
 	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())

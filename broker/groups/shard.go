@@ -131,8 +131,8 @@ func (s *shard) loadConsumers(now time.Time) error {
 	return nil
 }
 
-// damaged says that a group cannot be loaded. Its requests fail with the same;
-// other groups are none the worse.
+// damaged logs that a group cannot be loaded. Its requests fail with that error;
+// other groups are unaffected.
 func (s *shard) damaged(id string, err error) {
 	s.g.cfg.Logger.Error("a group cannot be read", "group", id, "partition", s.partition, "error", err)
 }
@@ -160,7 +160,7 @@ func (s *shard) Tick(now time.Time, tx *coordinator.Tx) {
 		bytes += size(fx.Records)
 		s.apply(tx, e, fx)
 		if s.groups[e.id] == e && e.place >= 0 && !e.due.After(now) {
-			// What it started anew is not due before the next Tick.
+			// A timer started by this Tick waits for the next one.
 			s.timers.set(e, now.Add(time.Millisecond))
 		}
 	}
@@ -184,7 +184,7 @@ func size(records []group.Record) int {
 	return n
 }
 
-// apply carries out what an event of a group asks for (G2, G3).
+// apply carries out the effects of a group event (G2, G3).
 func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
 	if e.consumer != nil && e.consumer.Successor() != nil {
 		e.classic, e.consumer = e.consumer.Successor(), nil
@@ -193,8 +193,8 @@ func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
 	s.keepOrEvict(e)
 }
 
-// applyOffsets is apply for what changes offsets only: the group is none the
-// worse where that fails.
+// applyOffsets is apply for effects that change only offsets. A failure needs no
+// reload of the group.
 func (s *shard) applyOffsets(tx *coordinator.Tx, e *entry, fx group.Effects) {
 	s.append(tx, fx, func(error) {})
 	if e != nil {
@@ -272,13 +272,13 @@ func (s *shard) Unload(err error) {
 	s.g.counts.left(s)
 }
 
-// notFound says that a group is not there.
+// notFound returns the error for a missing group.
 func notFound(id string) error {
 	//lint:ignore ST1005 Kafka's sentence
 	return fmt.Errorf("%w: Group %s not found.", group.ErrGroupIDNotFound, id)
 }
 
-// notOfKind says that a group is there and speaks the other protocol.
+// notOfKind returns the error for a group of the other protocol.
 func notOfKind(id, kind string) error {
 	//lint:ignore ST1005 Kafka's sentence
 	return fmt.Errorf("%w: Group %s is not a %s group.", group.ErrGroupIDNotFound, id, kind)

@@ -12,11 +12,10 @@ const storedWords = 2048
 
 var storedSeed = maphash.MakeSeed()
 
-// stored knows which groups may have records of their own, besides offsets, in
-// the view or on their way into it: commits of the many groups that never had
-// members need not ask the view for them. It is a Bloom filter whose bits of a
-// name lie in one word; the zero value has no group. What was deleted stays in it
-// until a pass over all groups has made it anew.
+// stored is a Bloom filter of the groups that may have records other than
+// offsets, in the view or in flight. It saves a view lookup on commits of groups
+// that never had members. All bits of a name are in one word. The zero value is
+// empty. Deleted groups stay in it until a full pass rebuilds it.
 type stored struct{ words []uint64 }
 
 func bitsOf(id string) (word, bits uint64) {
@@ -50,7 +49,7 @@ func (s *shard) store(records []group.Record) {
 		}
 		k, err := group.ParseRecordKey(r.Key)
 		if err != nil {
-			continue // nobody can ask for it
+			continue // skip a malformed key
 		}
 		s.stored.add(k.Group)
 		if s.sweep.running {

@@ -25,8 +25,8 @@ const (
 	droppedMax = 1024
 )
 
-// sweep is the pass that drops the offsets and groups that nobody needs any
-// more. It goes over the offsets, then over the groups, some entries at a time.
+// sweep is the pass that drops obsolete offsets and groups. It goes over the
+// offsets, then over the groups, some entries at a time.
 type sweep struct {
 	next    time.Time // of the next step
 	running bool
@@ -40,7 +40,7 @@ type sweep struct {
 	tally   tally
 	stored  stored // as far as the pass has got
 
-	// What is known of the group that the cursor is in.
+	// State of the group at the cursor.
 	groupID string
 	entered bool // rules and pending are those of groupID, in this step
 	rules   group.Rules
@@ -55,7 +55,7 @@ const (
 	sweepConsumers
 )
 
-// tally is what a pass has counted.
+// tally holds the counts of one pass.
 type tally struct{ offsets, classic, consumers, simple int64 }
 
 func (s *shard) beginSweeping(now time.Time) {
@@ -269,7 +269,7 @@ func (s *shard) sweepGroups(now time.Time, tx *coordinator.Tx, kind group.ViewKi
 		w.groupID, w.entered = k.Group, true
 		w.stored.add(k.Group)
 		if s.groups[k.Group] != nil {
-			continue // members, or somebody who is about to become one
+			continue // the group has members or a pending join
 		}
 		*count++
 		if has, err := hasOffsets(s.reader, k.Group); err != nil {

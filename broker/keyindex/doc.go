@@ -1,24 +1,26 @@
-// Package keyindex knows the latest offset of every record key of a compacted
-// partition, and how much of each segment is dead because of it.
+// Package keyindex tracks the latest offset of every key in a compacted
+// partition, and the dead (superseded) records of each segment.
 //
-// Owns: the key index database, which is a view of the log (design I10): where it
-// is lost, or does not fit the log any more, it is made anew from the log.
+// Owns: the key index database. It is a view of the log (I10 in
+// docs/architecture.md), and is rebuilt if it is lost or no longer matches the
+// log.
 //
-// May not touch: files of the log, what compaction does with what it learns.
+// May not touch: log files, compaction policy.
 //
 // # How
 //
-// A key is known by a keyed 128-bit hash (SipHash, the secret drawn at random for
-// each index and made anew with it), so that nobody can craft two keys with one
-// hash. A Feed takes decided records in the order of the log into a table of
-// bounded size, in which of several records of a key only the last stays. Full,
-// or at the end, the table is sorted by hash, as it almost is, and merged into the
-// database in that order, at once: the reads and writes of many keys lie side by
-// side, and memory does not grow with the number of keys. Many keys are written as
-// sorted tables that become part of the database, few in a batch. Each time that a
-// key moves to a later offset the former one is dead, and is put on a list of its
-// segment; so are records of aborted transactions, and those without a key. A
-// rewrite of a segment needs its dead offsets only, in order, and looks no key up.
+// A key is stored as a 128-bit SipHash. Each index has its own random secret, so
+// a producer cannot construct a collision.
+//
+// A Feed reads decided records in log order into a bounded table that keeps the
+// last record of each key. When the table is full or the input ends, it is sorted
+// by hash and merged into the database atomically. Database access is thus
+// sequential, and memory does not grow with the number of keys. Large merges are
+// ingested as sorted tables; small ones use a batch.
+//
+// When a key moves to a later offset, its old offset joins its segment's dead
+// list. So do aborted records and records without a key. A segment rewrite reads
+// only this list and looks up no keys.
 //
 // # Database
 //
@@ -30,15 +32,14 @@
 //
 // # Invariants
 //
-//   - K1 A batch of changes holds the moved keys, the dead offsets and counts that
-//     follow from them, and the position: all are there or none.
+//   - K1 Moved keys, the resulting dead offsets and counts, and the position are
+//     written atomically.
 //   - K2 An offset is put on the list of dead ones once.
-//   - K3 What a segment's counts say is true of the file of that size (Segment.Bytes)
-//     and of all records below the position; where the file has another size they
-//     are counted again.
+//   - K3 A segment's counts hold for a file of size Segment.Bytes and for all
+//     records below the position. A file of another size is recounted.
 //
-// Concurrency: an Index may be used by several goroutines, a Partition and what it
-// makes by one at a time.
+// Concurrency: an Index is safe for concurrent use. A Partition and the values
+// that it creates are not.
 //
 // Goroutines: none. Errors: those of the database and of records that do not
 // parse; ErrCorrupt.

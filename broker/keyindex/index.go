@@ -18,7 +18,7 @@ import (
 // ErrCorrupt: an entry of the database that is none.
 var ErrCorrupt = errors.New("key index is corrupt")
 
-// Config is what an Index needs.
+// Config configures an Index.
 type Config struct {
 	FS     disk.FS
 	Dir    string // of the database, made if missing
@@ -41,7 +41,7 @@ type Index struct {
 	}
 }
 
-// Open opens the database; one that does not open is begun anew.
+// Open opens the database, replacing it with an empty one if that fails.
 func Open(cfg Config) (*Index, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -68,7 +68,7 @@ func (x *Index) open() (*store.DB, error) {
 	})
 }
 
-// begin opens an empty database in place of whatever is there.
+// begin replaces any existing database with an empty one.
 func (x *Index) begin() (*store.DB, error) {
 	if err := x.cfg.FS.RemoveAll(x.cfg.Dir); err != nil {
 		return nil, fmt.Errorf("key index: %w", err)
@@ -86,9 +86,8 @@ func (x *Index) live() *store.DB {
 	return x.mu.db
 }
 
-// Failed is told of errors of what Open returned: where one says that the
-// database cannot be trusted it is begun anew, and every Partition of the old one
-// answers store.ErrClosed. It says whether it was.
+// Failed replaces the database if err indicates corruption, and reports whether
+// it did. Every Partition of the old database then returns store.ErrClosed.
 func (x *Index) Failed(err error) bool {
 	var corrupt *store.CorruptError
 	if !errors.As(err, &corrupt) && !errors.Is(err, ErrCorrupt) {
@@ -242,7 +241,7 @@ func (p *Partition) Position() Position { return p.meta.position }
 // Keys is the number of keys known.
 func (p *Partition) Keys() int64 { return p.meta.keys }
 
-// Reset drops what is known and begins anew at an offset.
+// Reset empties the partition's index and restarts it at an offset.
 func (p *Partition) Reset(at cluster.Offset) error {
 	id, err := p.index.nextID(p.db)
 	if err != nil {
@@ -293,7 +292,7 @@ func (x *Index) nextID(db *store.DB) (uint32, error) {
 // Segments are those that the index knows, by base offset.
 func (p *Partition) Segments() []Segment { return slices.Clone(p.segments) }
 
-// Segment finds what is known of the segment with that base offset.
+// Segment returns the counts of the segment with that base offset.
 func (p *Partition) Segment(base cluster.Offset) (Segment, bool) {
 	i, ok := p.find(base)
 	if !ok {

@@ -357,8 +357,8 @@ func TestPartitionsAreApart(t *testing.T) {
 	require.Empty(t, q.Segments())
 }
 
-// TestDamagedDatabase: what cannot be trusted is begun anew, and whoever holds a
-// part of the old one is told.
+// TestDamagedDatabase checks that a damaged database is replaced and that handles
+// to the old one fail.
 func TestDamagedDatabase(t *testing.T) {
 	fs := disk.NewCrash(1)
 	x := testIndex(t, fs)

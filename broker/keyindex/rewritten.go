@@ -16,10 +16,10 @@ import (
 type Tally struct{ segment Segment }
 
 // NewTally begins to count a segment. The caller sets Bytes, Next, CleanedThrough
-// and FilteredAt of what Segment returns.
+// and FilteredAt on the result of Segment.
 func NewTally(base cluster.Offset) *Tally { return &Tally{segment: Segment{Base: base}} }
 
-// Add counts a batch. f says what the rewrite has left of it.
+// Add counts a batch with its filter result.
 func (t *Tally) Add(b recordbatch.Batch, f recordbatch.Filtered) {
 	s := &t.segment
 	s.Transactions = s.Transactions || b.IsTransactional() || b.IsControl()
@@ -41,10 +41,10 @@ func (t *Tally) Add(b recordbatch.Batch, f recordbatch.Filtered) {
 // Base is the base offset of the segment.
 func (t *Tally) Base() cluster.Offset { return t.segment.Base }
 
-// Segment is what was counted.
+// Segment returns the counts.
 func (t *Tally) Segment() Segment { return t.segment }
 
-// Replaced says that the segments with a base offset in [first, next) were
+// Replaced records that the segments with a base offset in [first, next) were
 // replaced by others, which have been filtered with all that the index knew. An
 // index that misses it counts them again.
 func (p *Partition) Replaced(first, next cluster.Offset, by []Segment) error {
@@ -125,8 +125,8 @@ type Count struct {
 	decoder recordbatch.Decoder
 }
 
-// countMemoryBytes is what a record costs that is to be looked up: its slot, and what
-// the list of them takes while it grows.
+// countMemoryBytes is the memory per record awaiting lookup, including room for
+// the list to grow.
 const countMemoryBytes = 4 * slotBytes
 
 // Count begins to count the segment, with about that much memory at most.
@@ -149,7 +149,7 @@ func (c *Count) Add(b recordbatch.Batch, aborted bool) error {
 	return c.merge()
 }
 
-// merge looks up what was gathered.
+// merge looks up the collected keys.
 func (c *Count) merge() error {
 	if !c.begun {
 		// Until Commit the segment is one that nothing is known of.
@@ -212,7 +212,7 @@ func (c *Count) lookUp() (err error) {
 	return nil
 }
 
-// Commit enters what was counted.
+// Commit stores the counts.
 func (c *Count) Commit() error {
 	if err := c.merge(); err != nil {
 		return err

@@ -10,16 +10,16 @@ import (
 
 const maxOffset = cluster.Offset(math.MaxInt64)
 
-// Segment is what is known of one segment, of its records below the index's
-// position. Bytes of records are those of whole records without compression.
+// Segment holds the counts for one segment's records below the index's position.
+// Record sizes are uncompressed.
 type Segment struct {
 	Base, Next cluster.Offset // Next is exclusive
 	// Bytes is the size of the file that the rest is true of (K3).
 	Bytes int64
 
 	Records, RecordBytes int64 // in data batches
-	// DeadRecords and DeadBytes are those of them that nobody needs: another
-	// record of the key follows, their transaction was aborted, or they have no key.
+	// DeadRecords and DeadBytes count the removable records: another record of the
+	// key follows, their transaction was aborted, or they have no key.
 	DeadRecords, DeadBytes int64
 	// Tombstones are records without a value that are not dead, Markers records of
 	// control batches.

@@ -26,8 +26,8 @@ func (h hash) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, h.lo)
 }
 
-// sum is SipHash-2-4 with 128 bits of output (Aumasson and Bernstein): who does
-// not know the key cannot find two inputs with one hash.
+// sum is SipHash-2-4 with 128 bits of output (Aumasson and Bernstein). Collisions
+// cannot be constructed without the key.
 func (k hashKey) sum(p []byte) hash {
 	s := sipState{
 		v0: k.k0 ^ 0x736f6d6570736575, v1: k.k1 ^ 0x646f72616e646f6d ^ 0xee,

@@ -23,8 +23,8 @@ func newSlot(h hash, l latest) slot {
 	return slot{h, l.offset, uint64(l.bytes)<<1 | uint64(flag(l.tombstone))}
 }
 
-// table holds the latest record of each of a number of keys. A slot's place is told by
-// the highest bits of its hash: the table is all but sorted.
+// table holds the latest record of each of a number of keys. The highest bits of
+// the hash choose the slot, so the table is nearly sorted.
 type table struct {
 	slots []slot // a power of two, and slotsSpare
 	shift int    // of hash.hi to the right, gives the place
@@ -35,7 +35,7 @@ type table struct {
 const (
 	// tableSlots is how many slots a table has at first; it grows with its keys.
 	tableSlots = 1 << 10
-	// slotsSpare are for what finds no place before the end.
+	// slotsSpare extra slots take the probes that run past the end.
 	slotsSpare = 1 << 8
 	// yieldSlots are after how many others may have the processor.
 	yieldSlots = 1 << 12
@@ -92,8 +92,8 @@ func (t *table) grow() {
 	}
 }
 
-// sorted returns what is in the table by hash, in the table's own memory; clear
-// empties it then.
+// sorted sorts the entries by hash in place and returns them. Call clear before
+// using the table again.
 func (t *table) sorted() []slot {
 	n := 0
 	for j, s := range t.slots {

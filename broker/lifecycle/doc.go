@@ -2,8 +2,8 @@
 // an incarnation, sends heartbeats, learns when it is unfenced, and asks to be
 // shut down.
 //
-// Owns: machine, the pure rules of what to send next and what an answer means,
-// and Lifecycle, the shell that sends it.
+// Owns: machine, the pure rules that choose the next request and interpret
+// responses, and Lifecycle, which sends the requests.
 //
 // May not touch: replicas (told through Config.Activate), sockets, files.
 //
@@ -15,8 +15,9 @@
 //
 //   - F1 At most one request is under way; a registration that may have happened
 //     is repeated with the same incarnation.
-//   - F2 A broker epoch, once learnt, never changes: a heartbeat that is refused
-//     for it means that another process took the node's place, and Failed says so.
+//   - F2 The broker epoch never changes once it is known. A heartbeat refused for
+//     a stale epoch means that another process has replaced this one; Failed
+//     reports it.
 //   - F3 The broker is unfenced only by an answer to a heartbeat that said that
 //     the image of its registration was applied.
 //

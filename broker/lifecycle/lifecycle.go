@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/watch"
 )
 
-// Config is what a Lifecycle is made of; all but Logger is needed.
+// Config configures a Lifecycle. All fields but Logger are required.
 type Config struct {
 	Submit       watch.Submitter
 	Registration request.RegisterBroker
@@ -24,7 +24,7 @@ type Config struct {
 	// (initial.broker.registration.timeout.ms). Zero: for ever.
 	RegistrationTimeout time.Duration
 
-	// Activate is told the broker epoch once, before the first heartbeat.
+	// Activate receives the broker epoch once, before the first heartbeat.
 	Activate func(cluster.BrokerEpoch)
 	// AppliedIndex is the image index that the replicas have applied.
 	AppliedIndex func() uint64
@@ -114,7 +114,7 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 	return wait, true
 }
 
-// noteLocked tells whoever waits that the phase changed.
+// noteLocked logs a phase change and wakes the waiters.
 func (l *Lifecycle) noteLocked(before Phase) {
 	if l.machine.phase == before {
 		return
@@ -194,7 +194,7 @@ func (l *Lifecycle) Shutdown(ctx context.Context) error {
 	return l.WaitPhase(ctx, Stopped)
 }
 
-// Poke makes the next heartbeat go out at once, with what there is to tell.
+// Poke sends the next heartbeat at once.
 func (l *Lifecycle) Poke() {
 	select {
 	case l.poke <- struct{}{}:

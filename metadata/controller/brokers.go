@@ -141,7 +141,8 @@ func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (reques
 	b, _ := c.img.Broker(r.Broker)
 	done := r.WantShutdown && !c.dirty
 	if done && !b.Fenced && c.othersActive(b.ID) {
-		// It serves nothing from here: what it leads alone waits for its return.
+		// The broker stops serving now. Partitions that only it can lead wait for
+		// its return.
 		c.fence(b)
 		c.reconcile()
 		b, _ = c.img.Broker(r.Broker)
@@ -177,7 +178,7 @@ func (c *Controller) fence(b *image.Broker) {
 func (c *Controller) expireSessions() {
 	timeout := c.cfg.Broker.SessionTimeout
 	if late := c.now.Sub(c.lastTick) - timeout/2; late > 0 {
-		// This node itself was stopped: what it did not hear means nothing.
+		// This node was paused, so the missed heartbeats prove nothing.
 		for _, s := range c.sessions {
 			s.last = s.last.Add(late + timeout/2)
 		}

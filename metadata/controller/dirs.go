@@ -12,8 +12,8 @@ import (
 // assignDirsMax bounds the assignments of one request, which is one command.
 const assignDirsMax = 2000
 
-// assignDirs records in which log directories a broker has its replicas. What is
-// known already, or is about something that is gone, is left out.
+// assignDirs records in which log directories a broker has its replicas. It skips
+// unchanged assignments and deleted replicas.
 func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	b, err := c.checkBroker(r.Broker, r.Epoch)
 	if err != nil {

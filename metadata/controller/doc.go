@@ -1,6 +1,6 @@
-// Package controller decides what changes in the cluster: pure rules from (an
-// image with the controller's own commands in flight, a request or a tick, the
-// time) to commands and an answer.
+// Package controller decides changes to the cluster. Its pure rules take an image
+// (including the controller's in-flight commands), a request or tick, and the
+// time. They return commands and a response.
 //
 // Owns: validation and outcomes of every request of package request, replica
 // placement, leader election, sessions and fencing of brokers. May not touch:
@@ -9,23 +9,23 @@
 //
 // # How it is driven
 //
-// When the node becomes leader of the quorum it calls Start with the committed
-// image and proposes what that returns. Then, until the tenure ends: Handle for
-// every request, Tick every TickInterval, Committed whenever a newer image was
-// committed. Each returns an Output whose commands are proposed in order and
-// whose Reply is called with the image in which all of them are applied; it has
-// then the final answer. When any proposal fails or any command is refused at
-// apply, the node calls Reset with the committed image: all that was in flight
-// is forgotten, and its waiting requests answer request.ErrOutcomeUnknown.
-// Stop ends the tenure.
+// When the node becomes quorum leader, it calls Start with the committed image
+// and proposes the result. It then calls Handle for each request, Tick every
+// TickInterval, and Committed for each newly committed image. Each call returns
+// an Output. The node proposes its commands in order, then calls its Reply with
+// the resulting image to get the response.
+//
+// If a proposal fails or a command is refused, the node calls Reset with the
+// committed image. Reset drops all in-flight commands, and their requests fail
+// with request.ErrOutcomeUnknown. The node calls Stop when it loses leadership.
 //
 // # Invariants
 //
 //   - N1 Records follow from the image with everything in flight applied, so
 //     that a command that arrives in order is never refused.
-//   - N2 Work that takes several commands is resumed from the image alone: a
-//     partition led by, or in the ISR of, a fenced broker is work; so is a
-//     leaderless partition with an eligible replica.
+//   - N2 Work that takes several commands is resumed from the image alone. The
+//     controller looks for partitions with a fenced leader or ISR member, and for
+//     leaderless partitions with an eligible replica.
 //   - N3 A broker is unfenced only when no partition is led by it or has it in
 //     its ISR from before its registration, and none in its ELR after an
 //     unclean stop.

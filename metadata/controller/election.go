@@ -8,14 +8,15 @@ import (
 	"strandline/metadata/image"
 )
 
-// standing is what the election rules ask about a replica's broker.
+// standing gives the election rules the state of each replica's broker.
 type standing struct {
 	// acceptable: it may lead and be in the ISR.
 	acceptable func(cluster.BrokerID) bool
-	// lost: what it had acknowledged may be gone, so that it leaves the ELR.
+	// lost reports a broker that may have lost acknowledged records and must leave
+	// the ELR.
 	lost func(cluster.BrokerID) bool
-	// leaving: it is in controlled shutdown, and stays where nobody can take
-	// over.
+	// leaving reports a broker in controlled shutdown. It stays leader if no
+	// replica can take over.
 	leaving func(cluster.BrokerID) bool
 
 	minISR  int
@@ -23,7 +24,7 @@ type standing struct {
 }
 
 // staying is the standing in which the leader keeps its place although it is
-// leaving, since nobody else can take it.
+// leaving, since no other replica can take it.
 func (s standing) staying(leader cluster.BrokerID) standing {
 	others := s.acceptable
 	s.acceptable = func(id cluster.BrokerID) bool { return id == leader || others(id) }
@@ -92,9 +93,9 @@ func elect(p *image.Partition, n *command.PartitionChange, s standing) cluster.B
 	return leader
 }
 
-// nextELR is who else has everything up to the high watermark: nobody needs to
-// be remembered while the ISR is large enough to move it; below that the high
-// watermark stands still, and whoever was in the ISR or ELR still has it all.
+// nextELR returns the replicas outside the ISR that have every record below the
+// high watermark. The list is empty while the ISR has minISR members. Below that
+// the high watermark stops, so former ISR and ELR members stay complete.
 func nextELR(p *image.Partition, isr []cluster.BrokerID, minISR int) []cluster.BrokerID {
 	if len(isr) >= minISR {
 		return nil
@@ -119,7 +120,7 @@ func filter(ids []cluster.BrokerID, keep func(cluster.BrokerID) bool) []cluster.
 }
 
 // reconcile proposes every change that partitions need because of the state of
-// brokers, as far as one call may go. The image alone says what is to do, so a
+// brokers, as far as one call may go. The work follows from the image alone, so a
 // new controller goes on where the last one stopped.
 func (c *Controller) reconcile() {
 	if !c.dirty {

@@ -13,9 +13,9 @@ import (
 	"strandline/metadata/request"
 )
 
-// TestRandomClusters lets brokers die, return and fall silent, controllers
-// change in the middle of their work and commands get lost, and checks the
-// committed image after every command. In the end everybody is well, and every
+// TestRandomClusters lets brokers die, return and fall silent, controllers change
+// in the middle of their work and commands get lost, and checks the committed
+// image after every command. In the end all brokers are healthy, and every
 // partition that can have a leader has one.
 func TestRandomClusters(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
@@ -204,7 +204,7 @@ func (r *randomRun) checkAgainstLast(t *image.Topic, n int, p *image.Partition, 
 	}
 }
 
-// heal brings everybody back and lets everything settle.
+// heal brings all brokers back and runs until the cluster is stable.
 func (r *randomRun) heal() {
 	r.w.held = nil
 	r.start()

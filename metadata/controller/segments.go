@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// overlay is a partition's catalog with what is in flight on top.
+// overlay is a partition's catalog with the in-flight commands applied.
 type overlay struct {
 	summary  catalog.Summary
 	reader   *catalog.Overlay

@@ -26,8 +26,8 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 	return nil
 }
 
-// hosts tells whether partitions were placed on a broker: one that registers for
-// the first time, or once more, then does not have what it is counted on for.
+// hosts reports whether any partition is assigned to a broker. If so, a broker
+// with no previous registration lacks data that it should have.
 func (c *Controller) hosts(id cluster.BrokerID) bool {
 	for t := range c.img.Topics() {
 		for _, p := range t.Partitions {

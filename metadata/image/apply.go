@@ -42,7 +42,7 @@ func (i *Image) Skip(index uint64) *Image {
 	return &n
 }
 
-// pending is what is not visible yet: a topic, or partitions of a visible one.
+// pending is a topic, or a topic's new partitions, that is not visible yet.
 type pending struct {
 	topic      *Topic // nil: a visible topic grows
 	total      int32
@@ -177,7 +177,8 @@ func (b *builder) record(r command.Record) error {
 	return nil
 }
 
-// controllerStarted drops what an earlier controller left unfinished.
+// controllerStarted drops the topic changes that an earlier controller left
+// unfinished.
 func (b *builder) controllerStarted() {
 	for id := range b.to.pending {
 		b.markPending(id)
@@ -346,7 +347,8 @@ func (b *builder) partitionsChanged(r command.PartitionsChanged) error {
 	return nil
 }
 
-// dirsAssigned leaves out what is gone: nobody has it in that directory.
+// dirsAssigned records directory assignments. It skips replicas that no longer
+// exist.
 func (b *builder) dirsAssigned(r command.DirsAssigned) error {
 	for _, a := range r.Assignments {
 		topic := b.topic(a.Partition.Topic)

@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Delta is what differs between two images.
+// Delta is the difference between two images.
 type Delta struct {
 	From, To *Image
 	Topics   []TopicChange // by name

@@ -1,7 +1,6 @@
 // Package image is the immutable snapshot of the cluster: brokers, topics,
 // partitions, configs, feature levels. A change builds a new image that shares
-// what did not change, so that an image can be held by pointer for as long as
-// one likes.
+// the unchanged parts, so callers may hold an image indefinitely.
 //
 // Owns: Image, Delta, how records change an image, and how an image is kept as
 // small entries. May not touch: files, sockets, the catalog. Goroutines: none.
@@ -12,7 +11,7 @@
 //   - M1 Nothing reachable from an Image ever changes. Callers must not change
 //     maps and slices that they get from it.
 //   - M2 A command is applied all or not at all; it is refused unless its
-//     controller epoch is the tenure's and its sequence the next.
+//     controller epoch is current and its sequence number is the next.
 //   - M3 A partition's leader epoch and partition epoch never go back, and the
 //     partition epoch rises by one with each change.
 //   - M4 A topic has all its partitions or is not visible.

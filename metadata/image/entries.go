@@ -127,8 +127,8 @@ func (i *Image) configEntry(id cluster.BrokerID) Entry {
 	}
 }
 
-// Entries gives what to store and what to delete so that the stored entries of
-// From become those of To.
+// Entries returns the puts and deletes that turn the stored entries of From into
+// those of To.
 func (d *Delta) Entries() (put []Entry, del [][]byte) {
 	put = append(put, d.To.MetaEntry())
 	for _, c := range d.Brokers {

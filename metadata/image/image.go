@@ -50,8 +50,9 @@ type Topic struct {
 	ID         cluster.TopicID
 	Partitions []*Partition // by partition number
 	Configs    map[string]string
-	// TieredByDefault was frozen when the topic was created; Tiered is what
-	// holds: the topic's own remote.storage.enable, else TieredByDefault.
+	// TieredByDefault was frozen when the topic was created; Tiered is the
+	// effective value: the topic's own remote.storage.enable, else
+	// TieredByDefault.
 	TieredByDefault bool
 	Tiered          bool
 	Internal        bool
@@ -230,8 +231,8 @@ type Feature struct {
 	Level cluster.FeatureLevel
 }
 
-// FirstFeatures are the levels that a new cluster finalises. What is not served
-// is off.
+// FirstFeatures are the levels that a new cluster finalises. Unsupported features
+// are off.
 func FirstFeatures() []Feature {
 	return []Feature{
 		{VersionFeature, 1},

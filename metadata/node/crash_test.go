@@ -68,8 +68,8 @@ type moment struct {
 	kind          string
 }
 
-// check starts a node on the disk and compares: nothing acknowledged is lost,
-// and there is nothing that nobody asked for.
+// check starts a node on the disk and compares: nothing acknowledged is lost, and
+// nothing unrequested exists.
 func (m moment) check(t *testing.T) {
 	t.Helper()
 	n, err := start(t, small(nodeConfig(t, m.fs)), "")

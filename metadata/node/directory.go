@@ -141,7 +141,7 @@ func openDirectory(fs disk.FS, dir string, node cluster.BrokerID) (*directory, e
 	return d, nil
 }
 
-// check reads meta.properties and refuses what is not this node's.
+// check reads meta.properties and refuses a directory of another node.
 func (d *directory) check(node cluster.BrokerID) error {
 	if name, found := d.kafka(); found {
 		return d.refuse(ErrForeign, "it holds %s: it is the metadata directory of Apache Kafka", name)
@@ -174,7 +174,7 @@ func (d *directory) check(node cluster.BrokerID) error {
 	return nil
 }
 
-// kafka names what only Apache Kafka's own directory holds.
+// kafka returns the name of a file that marks the directory as Apache Kafka's.
 func (d *directory) kafka() (string, bool) {
 	for _, name := range []string{"__cluster_metadata-0", "bootstrap.checkpoint"} {
 		if _, err := d.fs.Stat(path.Join(d.path, name)); err == nil {
@@ -201,8 +201,8 @@ func (d *directory) refuse(cause error, format string, args ...any) *DirError {
 	return &DirError{Dir: d.path, Reason: fmt.Sprintf(format, args...), Cause: cause}
 }
 
-// found names a new directory, or checks an existing one, against what the log
-// directories say of their cluster, "" where they are new (D2).
+// found names a new directory, or checks an existing one, against the log
+// directories' cluster id, "" where they are new (D2).
 func (d *directory) found(node cluster.BrokerID, logDirs []string, logDirsClusterID string) error {
 	if d.fresh && logDirsClusterID != "" {
 		return d.wiped(logDirs)

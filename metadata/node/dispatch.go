@@ -10,9 +10,9 @@ import (
 	"strandline/metadata/state"
 )
 
-// dispatcher delivers changes to subscribers, from one goroutine. What arrives
-// while it is busy becomes one delta; so its memory is bounded by the number of
-// partitions, and the state never waits for a subscriber.
+// dispatcher delivers changes to subscribers, from one goroutine. Changes that
+// arrive while it is busy are merged into one delta; so its memory is bounded by
+// the number of partitions, and the state never waits for a subscriber.
 type dispatcher struct {
 	wake chan struct{} // cap 1
 	stop chan struct{}

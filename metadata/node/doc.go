@@ -23,12 +23,11 @@
 //   - D2 A new cluster begins only where metadata.log.dir and every log
 //     directory are new. An empty metadata.log.dir below known log directories
 //     is a loss, and refused.
-//   - D3 Submit answers success only for what is committed and shown by Image
-//     and Catalog. That holds for answers without a change as well: they wait
-//     for everything that was in flight when they were made, and share its
-//     fate.
-//   - D4 One goroutine computes changes. After any failure, what is in flight is
-//     forgotten and its requests answer ErrOutcomeUnknown.
+//   - D3 Submit succeeds only after the change is committed and visible in Image
+//     and Catalog. A request that changes nothing waits for the commands then in
+//     flight, and fails if they do.
+//   - D4 One goroutine computes changes. After any failure, it drops the
+//     in-flight commands, and their requests fail with ErrOutcomeUnknown.
 //   - D5 A node that has failed (Config.Fatal) answers nothing more, and its
 //     Close touches neither quorum nor state.
 //

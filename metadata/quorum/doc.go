@@ -6,8 +6,8 @@
 // what a command means. Streams to other voters come through the StreamLayer
 // port.
 //
-// Goroutines: Raft's own and one that follows the leadership and takes
-// snapshots; Close ends them all. Machine's methods say which of them calls.
+// Goroutines: Raft's own and one that follows the leadership and takes snapshots;
+// Close ends them all. Machine's methods say which goroutine calls them.
 //
 // Files, under Config.Dir:
 //
@@ -32,15 +32,15 @@
 //     synced Raft log of most voters, and applied here.
 //   - Q2 Every committed command reaches the Machine at least once, in order; a
 //     restart repeats some. The Machine ignores what it has applied.
-//   - Q3 What Raft's log no longer holds is durable in the Machine's state and
+//   - Q3 Entries trimmed from the Raft log are durable in the Machine's state and
 //     in a durable snapshot. A state that lies behind the newest snapshot's
 //     checkpoint is restored from it before Raft starts: Raft shows a received
 //     snapshot before the Machine has it. The comparison is with the applied
 //     index inside the checkpoint, never with the snapshot's Raft index, which
 //     counts entries that no Machine sees.
 //   - Q4 SnapshotMeta.Size is the number of bytes that the snapshot streams.
-//   - Q5 The Raft log is bounded in bytes: a snapshot is taken once Limits say
-//     so, and what stays behind it is bounded as well.
+//   - Q5 The Raft log is bounded in bytes: a snapshot is taken when Limits are
+//     reached, and the entries kept after it are bounded too.
 //   - Q6 A server's id is never used by another state: it names the node and
 //     the id of its metadata directory. Votes are kept by it.
 //

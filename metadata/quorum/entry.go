@@ -33,7 +33,7 @@ var (
 	errEntryFormat = errors.New("entry has a format that is not known here")
 )
 
-// decodeEntry reads what appendEntry wrote. It copies what it keeps.
+// decodeEntry decodes the output of appendEntry. The result does not alias b.
 func decodeEntry(index uint64, b []byte, l *raft.Log) error {
 	if len(b) < 2 {
 		return errEntryShort

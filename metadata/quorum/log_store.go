@@ -15,12 +15,12 @@ import (
 type logStore struct {
 	db     *store.DB
 	limits Limits
-	// due is told, without blocking, that a snapshot should be taken.
+	// due receives a non-blocking signal when a snapshot is due.
 	due chan<- struct{}
 
 	mu          sync.Mutex
 	first, last uint64 // 0: empty
-	// since counts what was added after the last snapshot began.
+	// These count the entries added since the last snapshot began.
 	sinceBytes, sinceCount int64
 	// tail is the sizes of the newest entries, of which trailing are few
 	// enough to stay behind a snapshot.

@@ -9,11 +9,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger passes Raft's log lines on to slog, one level lower each: what
-// Raft takes for a warning, such as the start of an election, is its daily
-// business; two levels lower while quiet. Errors stay errors.
+// raftLogger forwards Raft's log lines to slog one level lower, or two while
+// quiet. Raft warns about routine events such as elections. Errors stay errors.
 type raftLogger struct {
-	hclog.Logger // the null logger, for what is not overridden
+	hclog.Logger // the null logger, for the methods that are not overridden
 	log          *slog.Logger
 	quiet        *atomic.Bool
 }

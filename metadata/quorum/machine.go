@@ -9,10 +9,10 @@ import (
 
 // Machine is the state that the commands change.
 type Machine interface {
-	// Apply takes a committed command. It is called from one goroutine, in
-	// the order of the indexes, which have gaps. It is called again for
-	// commands that the machine has applied, after a restart; it must ignore
-	// them. Data is the caller's. What it returns is the proposal's answer.
+	// Apply takes a committed command. It is called from one goroutine, in the
+	// order of the indexes, which have gaps. It is called again for commands that
+	// the machine has applied, after a restart; it must ignore them. Data is the
+	// caller's. The return value is the proposal's answer.
 	Apply(index, term uint64, data []byte) any
 
 	// Checkpoint makes dir, which does not exist, a durable copy of the

@@ -52,11 +52,11 @@ var (
 	}
 )
 
-// loneExtra is what a lone voter's timers start above their value: only a
-// decrease wakes Raft's follower loop, which then starts an election at once.
+// loneExtra is added to a lone voter's initial timeouts. Only a decrease wakes
+// Raft's follower loop, which then starts an election at once.
 const loneExtra = time.Millisecond
 
-// Config is what a Quorum needs.
+// Config configures a Quorum.
 type Config struct {
 	FS      disk.FS
 	Dir     string // of the node's metadata
@@ -157,8 +157,8 @@ func (q *Quorum) open() (err error) {
 			"the log begins at %d, but the state ends at %d and the newest snapshot at %d",
 			first, q.cfg.Machine.Applied(), meta.Index)}
 	}
-	// What was applied was in the log, durably: a log that ends before that lost
-	// its end, and would give its indexes to other commands.
+	// Applied commands were durable in the log. A shorter log has lost its end,
+	// and would reuse their indexes.
 	if last := max(q.logs.last, meta.Index); last > 0 && last < q.cfg.Machine.Applied() {
 		return &CorruptError{Name: path.Join(q.cfg.Dir, "raft"), Cause: fmt.Errorf(
 			"the log ends at %d, but the state is of index %d: restore the directory from a backup", last, q.cfg.Machine.Applied())}
@@ -235,13 +235,13 @@ func (q *Quorum) Start() error {
 		return err
 	}
 	if len(servers) == 1 && servers[0].Voter && servers[0].ID == q.cfg.ID {
-		q.quiet.Store(true) // the election that comes now surprises nobody
+		q.quiet.Store(true) // the coming election is expected
 		return q.reload(uint64(q.cfg.Limits.TrailingEntries))
 	}
 	return nil
 }
 
-// reload sets what may change while Raft runs, the timers without loneExtra.
+// reload sets Raft's reloadable options, with the timers without loneExtra.
 func (q *Quorum) reload(trailing uint64) error {
 	c := q.raft.ReloadableConfig()
 	c.HeartbeatTimeout, c.ElectionTimeout = q.cfg.Timers.Heartbeat, q.cfg.Timers.Election

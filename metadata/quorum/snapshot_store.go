@@ -73,7 +73,7 @@ type snapshotStore struct {
 
 var _ raft.SnapshotStore = (*snapshotStore)(nil)
 
-// openSnapshots opens the folder and removes what was not finished.
+// openSnapshots opens the folder and removes unfinished snapshots.
 func openSnapshots(fs disk.FS, dir string, log *slog.Logger) (*snapshotStore, error) {
 	if err := disk.EnsureDir(fs, dir); err != nil {
 		return nil, err
@@ -179,8 +179,8 @@ func (s *snapshotStore) release(id string) {
 	s.reap()
 }
 
-// reap removes every snapshot but the newest that nobody reads. What cannot be
-// removed now is tried again after the next snapshot.
+// reap removes all snapshots except the newest and those being read. Failed
+// removals are retried after the next snapshot.
 func (s *snapshotStore) reap() {
 	ids, err := s.ids()
 	if err != nil || len(ids) < 2 {
@@ -208,8 +208,8 @@ func (s *snapshotStore) remove(id string) error {
 	return s.fs.RemoveAll(trash)
 }
 
-// snapshotReader is what Raft streams to a peer, or hands to the FSM, which
-// takes the folder instead.
+// snapshotReader streams a snapshot to a peer. The local FSM uses its folder
+// instead.
 type snapshotReader struct {
 	*streamReader
 	store *snapshotStore

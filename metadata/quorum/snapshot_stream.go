@@ -18,7 +18,7 @@ const (
 	// streamFileBytes what each file adds to it besides its name.
 	streamFixedBytes = 8 + 8 + 4
 	streamFileBytes  = 2 + 8
-	// maxSnapshotFiles bounds what a header may announce.
+	// maxSnapshotFiles bounds the file count in a header.
 	maxSnapshotFiles = 1 << 20
 )
 

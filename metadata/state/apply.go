@@ -43,7 +43,7 @@ func (s *State) Apply(index, term uint64, data []byte) any {
 	return nil
 }
 
-// refusal tells an outcome from a failure.
+// refusal distinguishes a refused command from a failure.
 func refusal(err error) bool {
 	var byImage *image.RefusedError
 	var byCatalog *request.Error
@@ -137,7 +137,7 @@ func (s *State) publish(index uint64, img *image.Image, e *edits) []cluster.Topi
 	return e.changed
 }
 
-// edits is what one command changes of the catalog. Apply's goroutine alone
+// edits holds one command's changes to the catalog. Apply's goroutine alone
 // changes tables, so it reads them without the lock.
 type edits struct {
 	batch    *store.Batch

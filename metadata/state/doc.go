@@ -15,12 +15,12 @@
 //
 // # Invariants
 //
-//   - T1 What a command changes of image and catalog, and its index as the
-//     applied one, are in one batch. Batches are not synced: the Raft log is,
-//     and repeats what a power loss takes (S1: always the newest).
+//   - T1 A command's changes to image and catalog are written in one batch with
+//     the applied index. Batches are not synced. A power loss takes only the
+//     newest ones (S1 in metadata/store), and the synced Raft log replays them.
 //   - T2 A command at or below the applied index changes nothing.
-//   - T3 A command is applied whole or not at all. One that image or catalog
-//     refuses moves the applied index alone, on every node alike.
+//   - T3 A command is applied whole or not at all. A refused command advances
+//     only the applied index, on every node.
 //   - T4 A command that cannot be read or understood, or a store that fails,
 //     stops the state for good: nothing later is applied, Config.Fatal is told.
 //   - T5 Image, summaries and store show a command before Apply returns.

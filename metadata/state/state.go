@@ -23,11 +23,11 @@ const formatVersion = 1
 var (
 	// ErrNewerFormat says that a newer version has written the state.
 	ErrNewerFormat = errors.New("metadata state was written by a newer version")
-	// ErrStopped is what Apply answers once the state has stopped (T4).
+	// ErrStopped is returned by Apply once the state has stopped (T4).
 	ErrStopped = errors.New("metadata state has stopped")
 )
 
-// Change is what a command, or a restore, has changed.
+// Change describes the effect of a command or a restore.
 type Change struct {
 	Image *image.Image
 	// Delta leads to Image from the one before.
@@ -36,12 +36,12 @@ type Change struct {
 	Partitions []cluster.TopicPartition
 }
 
-// Config is what a State needs.
+// Config configures a State.
 type Config struct {
 	FS     disk.FS
 	Dir    string
 	Logger *slog.Logger
-	// Fatal is told why the state stopped, and of the store's failures
+	// Fatal receives the error that stopped the state, and the store's failures
 	// (store.Config.Fatal). Nil ends the process.
 	Fatal func(err error)
 	// Applied is called after every command that changed anything, on the
@@ -49,7 +49,7 @@ type Config struct {
 	Applied func(c Change)
 }
 
-// Counts are what a State has done since it was opened.
+// Counts holds a State's counters since it was opened.
 type Counts struct {
 	Applied  uint64 // commands that were carried out
 	Refused  uint64 // commands that image or catalog refused
@@ -119,7 +119,7 @@ func Open(cfg Config) (*State, error) {
 	return s, nil
 }
 
-// loaded is an open database with what is kept of it in memory.
+// loaded is an open database with its in-memory state.
 type loaded struct {
 	db      *store.DB
 	image   *image.Image
@@ -152,7 +152,7 @@ func (s *State) load(n uint64) (l loaded, err error) {
 	return l, err
 }
 
-// show makes a database the one that everybody reads.
+// show publishes a loaded database to readers.
 func (s *State) show(l loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -231,7 +231,7 @@ func (s *State) Image() *image.Image { return s.image.Load() }
 // Applied is the index of the last command applied.
 func (s *State) Applied() uint64 { return s.applied.Load() }
 
-// Counts returns what was done so far.
+// Counts returns the current counters.
 func (s *State) Counts() Counts {
 	return Counts{
 		Applied: s.counts.applied.Load(), Refused: s.counts.refused.Load(),

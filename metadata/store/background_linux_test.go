@@ -37,8 +37,8 @@ func niceThreads(t *testing.T, usual int) int {
 	return n
 }
 
-// TestBackgroundIsTheEnginesOwn: flushes and compactions give way, whoever uses the
-// database does not.
+// TestBackgroundIsTheEnginesOwn: flushes and compactions run at low priority, and
+// the database's callers do not.
 func TestBackgroundIsTheEnginesOwn(t *testing.T) {
 	dir, usual := t.TempDir(), priority(t)
 	for round := range 3 {

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Durability tells what a commit waits for.
+// Durability selects whether a commit waits for a sync.
 type Durability bool
 
 const (
@@ -95,8 +95,7 @@ func (b *Batch) Commit(durability Durability) error {
 	return nil
 }
 
-// Close gives the batch's memory back; what was not committed is forgotten. A
-// second Close does nothing.
+// Close frees the batch and discards uncommitted writes. It is idempotent.
 func (b *Batch) Close() error {
 	if b.batch == nil {
 		return nil

@@ -110,8 +110,8 @@ func (b *Bulk) Commit() error {
 	if b.err != nil || len(b.names) == 0 {
 		return b.err
 	}
-	// Batches may be in memory alone, with the log not synced; none is lost that came
-	// before what is about to be durable.
+	// Sync the log first, so that no earlier batch can be lost once these tables
+	// are durable.
 	if err := b.db.db.LogData(nil, pebble.Sync); err != nil {
 		return b.wrap(err)
 	}
@@ -129,14 +129,14 @@ func (b *Bulk) Commit() error {
 // merged yet.
 func (d *DB) overlap() int { return int(d.db.Metrics().Levels[0].Sublevels) }
 
-// Close forgets what was not committed. A second Close does nothing.
+// Close discards uncommitted writes. It is idempotent.
 func (b *Bulk) Close() error {
 	if b.db == nil {
 		return nil
 	}
 	if b.writer != nil {
-		// Without this the writer's goroutine stays. What it says does not matter: the
-		// table goes.
+		// Close stops the writer's goroutine. Its error is irrelevant, because the
+		// table is discarded.
 		b.out.spoiled.Store(true)
 		b.out.closing.Store(true)
 		_ = b.writer.Close()
@@ -150,7 +150,7 @@ func (b *Bulk) Close() error {
 	return errors.Join(errs...)
 }
 
-// bulkFile collects what is written into large pieces.
+// bulkFile buffers writes into large ones.
 type bulkFile struct {
 	file       disk.File
 	background bool // Config.Background

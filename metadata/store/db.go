@@ -18,8 +18,8 @@ import (
 	"strandline/metadata/disk"
 )
 
-// formatVersion is what new databases are written in. Older ones are raised to
-// it at start; a newer one is refused by Pebble.
+// formatVersion is the format of new databases. Older ones are raised to it at
+// start; a newer one is refused by Pebble.
 const formatVersion = pebble.FormatTableFormatV6
 
 // Defaults of Config.
@@ -48,7 +48,7 @@ func (e *CorruptError) Error() string {
 
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// FatalError is what Config.Fatal is told of the engine.
+// FatalError is the engine failure passed to Config.Fatal.
 type FatalError struct {
 	Message string
 	Cause   error // nil where the engine gave none
@@ -58,7 +58,7 @@ func (e *FatalError) Error() string { return e.Message }
 
 func (e *FatalError) Unwrap() error { return e.Cause }
 
-// Config is what a DB needs.
+// Config configures a DB.
 type Config struct {
 	FS     disk.FS
 	Dir    string // made if missing
@@ -68,16 +68,16 @@ type Config struct {
 	// goroutine that hit the failure ends (runtime.Goexit) or stops for ever,
 	// possibly with locks held: the DB must not be used any more, nor closed.
 	Fatal func(err error)
-	// Damaged is told, by any goroutine and perhaps often, of damage that the
-	// engine found while it worked on its own. It must not block. Nil: nobody.
+	// Damaged, if set, is called when the engine's background work finds damage.
+	// Any goroutine may call it, repeatedly. It must not block.
 	Damaged func(err error)
 	// CacheBytes and MemTableBytes bound the memory of blocks and of writes
 	// not yet in tables; 0 means the default.
 	CacheBytes    int64
 	MemTableBytes int64
-	// Background makes the engine's own work, flushes and compactions of its tables,
-	// give way to everything else in the process, and merges tables later. For
-	// databases that are written in bulk and that nobody waits for.
+	// Background runs the engine's flushes and compactions at low priority and
+	// defers table merges. It suits bulk-written databases that no request waits
+	// for.
 	Background bool
 }
 
@@ -158,8 +158,8 @@ func Open(cfg Config) (*DB, error) {
 		},
 	}
 	if cfg.Background {
-		// Fewer merges for somewhat more to look at: what is written is large and all
-		// over the keys, so that each merge is one of everything.
+		// Merge less often, at some cost to reads. Bulk writes span the key space,
+		// so every merge rewrites all tables.
 		opts.L0CompactionThreshold, opts.L0StopWritesThreshold = 10, 24
 		opts.Experimental.CompactionScheduler = &scheduler{}
 		for i := range opts.Levels {
@@ -181,8 +181,8 @@ func Open(cfg Config) (*DB, error) {
 	return d, nil
 }
 
-// openPebble is pebble.Open without its panics. What it had opened is not given
-// back then.
+// openPebble is pebble.Open with panics turned into errors. A panic leaks the
+// files opened so far.
 func openPebble(dir string, opts *pebble.Options) (db *pebble.DB, err error) {
 	defer caught(&err)
 	return pebble.Open(dir, opts)
@@ -319,7 +319,8 @@ func (g *gate) leave() {
 	}
 }
 
-// close waits until nobody is inside; false: it was closed before.
+// close waits for all calls in progress. It returns false if the gate was already
+// closed.
 func (g *gate) close() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -38,9 +38,9 @@
 //     after one that was lost. A batch committed with Sync survives.
 //   - S2 A file of a DB, once it is part of a checkpoint, is never written
 //     again: the adapter's Create always makes a new inode.
-//   - S3 No commit reports success that did not happen. Pebble cannot report a
-//     failed one, so the logger that it is given never returns from Fatalf:
-//     Config.Fatal ends the process, or else the calling goroutine ends.
+//   - S3 A failed commit never reports success. Pebble signals the failure only
+//     through its logger's Fatalf, so that method never returns: Config.Fatal
+//     ends the process, or else the calling goroutine exits.
 //
 // Errors: ErrClosed; *CorruptError; else those of the disk.
 package store

@@ -20,7 +20,7 @@ const (
 	prefixKeyIndexDead    = 'd'
 )
 
-// KeyIndexMetaKey is the key of what is known of a partition's key index.
+// KeyIndexMetaKey is the key of the metadata of a partition's key index.
 func KeyIndexMetaKey(tp cluster.TopicPartition) []byte {
 	return partitionKey(prefixKeyIndexMeta, tp, 0)
 }
@@ -62,7 +62,7 @@ func KeyIndexEntries(id uint32) Range { return prefixRange(keyIndexKey(prefixKey
 // KeyIndexEntryHash returns the hash in a key of KeyIndexEntries.
 func KeyIndexEntryHash(key []byte) []byte { return key[5:] }
 
-// KeyIndexSegmentKey is the key of what an index knows of a segment.
+// KeyIndexSegmentKey is the key of a segment's counts in an index.
 func KeyIndexSegmentKey(id uint32, base cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(keyIndexKey(prefixKeyIndexSegment, id, 8), uint64(base))
 }
@@ -205,8 +205,7 @@ func (b *WriteBatch) Commit(durability Durability) error {
 	return nil
 }
 
-// Close gives the batch's memory back; what was not committed is forgotten. A
-// second Close does nothing.
+// Close frees the batch and discards uncommitted writes. It is idempotent.
 func (b *WriteBatch) Close() error {
 	if b.batch == nil {
 		return nil

@@ -70,7 +70,7 @@ func RaftStableKey(name []byte) []byte {
 	return append([]byte{prefixRaftStable}, name...)
 }
 
-// AppliedKey is the key of what the state has applied.
+// AppliedKey is the key of the state's applied index.
 func AppliedKey() []byte { return []byte{prefixApplied} }
 
 // ImageKey is the key of a piece of the image.
@@ -188,7 +188,8 @@ func ViewPositionPartition(key []byte) (cluster.TopicPartition, bool) {
 	return tp, true
 }
 
-// viewKeyBytes is what lies before the view key in a key of ViewEntries.
+// viewKeyBytes is the length of the prefix before the view key in a key of
+// ViewEntries.
 const viewKeyBytes = 1 + 16 + 4
 
 // AppendViewEntryKey appends the key of the entry under a view key to dst.
@@ -208,7 +209,7 @@ func ViewEntries(tp cluster.TopicPartition, prefix []byte) Range {
 // ViewKey returns the view key in a key of ViewEntries.
 func ViewKey(key []byte) []byte { return key[viewKeyBytes:] }
 
-// AppendViewSetKey appends the key of what a view notes of a set of its keys to dst.
+// AppendViewSetKey appends the key of a set's mark to dst.
 func AppendViewSetKey(dst []byte, tp cluster.TopicPartition, set []byte) []byte {
 	dst = append(dst, prefixViewSet)
 	dst = append(dst, tp.Topic[:]...)

@@ -8,9 +8,9 @@ import (
 	"strandline/metadata/background"
 )
 
-// scheduler lets the engine merge its tables on threads that give way, as many at a
-// time as the engine itself allows. It is what the engine's own scheduler is, which
-// cannot tell the goroutines of a merge that they are.
+// scheduler runs the engine's table merges on low-priority threads, within the
+// engine's concurrency limit. It mirrors Pebble's default scheduler, which has no
+// hook to lower a merge's priority.
 type scheduler struct {
 	db       pebble.DBForCompaction
 	mu       sync.Mutex
@@ -70,8 +70,8 @@ func (s *scheduler) grantMore() {
 		if !began {
 			break
 		}
-		// Not before: whoever is refused by TrySchedule is not heard of again until a
-		// merge ends, so that only merges may count there.
+		// Count a merge only once it has started. A request that TrySchedule
+		// refuses is retried only when a merge ends.
 		s.running++
 	}
 	s.granting = false

@@ -23,9 +23,9 @@ type adapter struct {
 	disk  disk.FS
 	dir   string // of the DB
 	phase *atomic.Int32
-	// fatal is told of a failed write to the log, or to the DB's own folder,
-	// that Pebble would meet with a panic, its locks in disorder or on a
-	// goroutine of its own. It does not return.
+	// fatal handles a failed write to the log or to the DB's folder, and does not
+	// return. Pebble would otherwise panic, with inconsistent locks or on one of
+	// its own goroutines.
 	fatal func(err error)
 	// background is Config.Background.
 	background bool
@@ -50,13 +50,14 @@ func (a *adapter) logWrite(name string, err error) error {
 	return err
 }
 
-// isMarker says that a file's name says which one of others is valid.
+// isMarker reports whether name is a Pebble marker, whose name identifies the
+// current version of another file.
 func isMarker(name string) bool { return strings.HasPrefix(path.Base(name), "marker.") }
 
-// syncMarkerFolder makes what was done in a marker's folder so far durable: what a marker
-// names is there before the marker is, and a new marker before the old one goes.
-// Pebble syncs once after all of it, which is enough only where a folder's
-// changes reach the disk in their order.
+// syncMarkerFolder syncs a marker's folder. A marker's target must be durable
+// before the marker, and a new marker before the old one is removed. Pebble syncs
+// only once at the end, which suffices only if folder changes reach the disk in
+// order.
 func (a *adapter) syncMarkerFolder(name string) error {
 	if !isMarker(name) {
 		return nil
@@ -268,7 +269,7 @@ type dir struct {
 	name string
 }
 
-// Sync of the DB's own folder is what makes the names of its files durable.
+// Sync of the DB's own folder makes the names of its files durable.
 func (d *dir) Sync() error {
 	err := d.fs.disk.SyncDir(d.name)
 	if err != nil && d.name == d.fs.dir && d.fs.phase.Load() != closing {

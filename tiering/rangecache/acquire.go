@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/disk"
 )
 
-// errStale tells an acquirer that what an earlier run left was no good, and has
-// been removed.
+// errStale means that a file from an earlier run was damaged and has been
+// removed.
 var errStale = errors.New("the cached range was damaged")
 
 // openAttempts bounds how often a range is brought in anew because its file
@@ -16,13 +16,13 @@ var errStale = errors.New("the cached range was damaged")
 const openAttempts = 3
 
 // Acquire returns Regions of the first of the keys and of as many of those that
-// follow as are cached or find room at once, in order: at least one, or an
-// error. The keys are ranges of one object, ascending. What is missing is read
-// from src, adjacent ranges in one go. Each Region covers its whole range and
-// belongs to the caller.
+// follow as are cached or find room at once, in order: at least one, or an error.
+// The keys are ranges of one object, ascending. Missing ranges are read from src,
+// adjacent ranges in one go. Each Region covers its whole range and belongs to
+// the caller.
 //
-// A caller whose context ends gets the context's error, or what it has; the
-// fills go on (C5).
+// A caller whose context ends gets the context's error, or the regions acquired
+// so far; the fills go on (C5).
 func (c *Cache) Acquire(ctx context.Context, keys []Key, src Source) ([]disk.Region, error) {
 	first, err := c.acquireFirst(ctx, keys, src, needed)
 	if err != nil {
@@ -70,7 +70,7 @@ func (c *Cache) acquireFirst(ctx context.Context, keys []Key, src Source, u urge
 	}
 }
 
-// join pins the entry of keys[0], and starts what has to be done to have it.
+// join pins the entry of keys[0] and starts loading it if needed.
 func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,8 +111,8 @@ func (c *Cache) newRunLocked(keys []Key) []*entry {
 	return run
 }
 
-// await waits until a pinned entry is ready. Who can do without it does not wait
-// for a fill that waits for space (C7).
+// await waits until a pinned entry is ready. An optional read does not wait for a
+// fill that waits for space (C7).
 func (e *entry) await(ctx context.Context, u urgency) error {
 	stalled := e.stalled
 	if u == needed {
@@ -157,10 +157,9 @@ func (c *Cache) open(e *entry) (disk.Region, error) {
 	return disk.Region{Handle: h, Bytes: e.key.Bytes, Resident: resident}, nil
 }
 
-// Prefetch starts to bring in what is missing of the keys, as far as there is
-// room that nobody needs and few enough prefetches are running. It returns at
-// once, with how many of the first keys are there or on their way; some of
-// these may still find no room.
+// Prefetch starts fills for missing keys, within the spare room and the prefetch
+// limit. It returns at once with the number of leading keys that are cached or
+// being filled. Some fills may still find no room.
 func (c *Cache) Prefetch(keys []Key, src Source) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -26,7 +26,7 @@ var (
 	ErrStorage = errors.New("cache disk failed")
 )
 
-// errReserved: a fill would take what the disk keeps free for others.
+// errReserved: a fill would use the disk's reserved space.
 var errReserved = errors.New("no space on the disk above what is reserved")
 
 // errNoSpace is how a fill that may not wait ends where space is short.
@@ -46,7 +46,7 @@ type Source interface {
 	Retriable(err error) bool
 }
 
-// Config is what a Cache is made of. FS, Dir and LimitBytes are required.
+// Config configures a Cache. FS, Dir and LimitBytes are required.
 type Config struct {
 	FS  disk.FS
 	Dir string
@@ -103,9 +103,9 @@ type entry struct {
 	serial uint64
 	state  state
 	pins   int
-	// fresh says that the range has its space and nobody has held it yet.
+	// fresh is set while the range has its space and has never been read.
 	fresh bool
-	// unwritten says that it has its space and the disk does not know of it yet.
+	// unwritten is set while space is reserved but the file is not yet written.
 	unwritten bool
 	// err is set before done is closed where the fill failed.
 	err  error
@@ -135,21 +135,21 @@ type Cache struct {
 	entries     map[Key]*entry
 	serial      uint64
 	charged     int64
-	unwritten   int64 // of charged, what no file takes yet
+	unwritten   int64 // the part of charged that is not yet on disk
 	pinned      int64
 	freshBytes  int64 // of ranges with the fresh flag, those on their way included
 	filledBytes int64
-	// fresh holds ranges that nobody has held yet, used the others; both in
-	// order of age, oldest first. Pinned ranges are in neither.
+	// fresh holds ranges that have never been read, used the others; both in order
+	// of age, oldest first. Pinned ranges are in neither.
 	fresh, used *list.List
-	// freed is closed, and replaced, when space may have become available
-	// and somebody is waiting for it.
+	// freed is closed, and replaced, when space may have become available and a
+	// fill is waiting for it.
 	freed   chan struct{}
 	waiting int
 }
 
-// Open takes the directory, makes it if missing, removes what does not belong
-// there, and keeps the ranges that an earlier run left, up to the limit.
+// Open locks the directory, makes it if missing, removes unknown files, and keeps
+// the ranges that an earlier run left, up to the limit.
 func Open(cfg Config) (*Cache, error) {
 	cfg.setDefaults()
 	if cfg.LimitBytes < MinLimitBytes {
@@ -291,7 +291,7 @@ func (c *Cache) discard(e *entry) {
 	}
 }
 
-// Drop removes every range of an object that nobody holds.
+// Drop removes an object's unpinned ranges.
 func (c *Cache) Drop(object cluster.SegmentID) {
 	var idle []*entry
 	c.mu.Lock()
@@ -311,7 +311,7 @@ func (c *Cache) name(e *entry) string {
 	return path.Join(c.cfg.Dir, fileName(e.key, e.serial))
 }
 
-// shelveLocked makes an entry that nobody holds a candidate for eviction.
+// shelveLocked makes an unpinned entry a candidate for eviction.
 func (c *Cache) shelveLocked(e *entry) {
 	e.in = c.used
 	if e.fresh {
@@ -353,7 +353,7 @@ func (c *Cache) forgetLocked(e *entry) {
 	e.state = evicting
 }
 
-// signalLocked wakes whoever waits for space.
+// signalLocked wakes the fills that wait for space.
 func (c *Cache) signalLocked() {
 	if c.waiting == 0 {
 		return

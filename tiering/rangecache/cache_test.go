@@ -260,7 +260,8 @@ func TestWaitsForSpaceOnlyWithNothingInHand(t *testing.T) {
 			t.Fatal("there is no room")
 		default:
 		}
-		// Who holds a range does not wait for one that waits for room.
+		// A reader that holds a range does not wait for a fill that is waiting for
+		// room.
 		more, err := c.Acquire(context.Background(), append(o.keys(0, 1), o.keys(200, 1)...), o)
 		require.NoError(t, err)
 		require.Len(t, more, 1)

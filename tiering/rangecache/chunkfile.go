@@ -35,8 +35,8 @@ const (
 	trailerVersion = 1
 	trailerBytes   = 48
 
-	// What a file costs beside its bytes: whole blocks, and its entry in the
-	// directory. baseChargeBytes is the directory itself and the lock file.
+	// A file is charged for whole blocks, and its entry in the directory.
+	// baseChargeBytes is the directory itself and the lock file.
 	blockBytes       = 4096
 	entryChargeBytes = 256
 	baseChargeBytes  = 2 * blockBytes
@@ -47,7 +47,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // errBadChunkFile says why a chunk file cannot be used.
 var errBadChunkFile = errors.New("bad chunk file")
 
-// chargeBytes is what the file of a range of n bytes counts for.
+// chargeBytes returns the space charged for a range of n bytes.
 func chargeBytes(n int64) int64 {
 	blocks := (n + trailerBytes + blockBytes - 1) / blockBytes
 	return blocks*blockBytes + entryChargeBytes

@@ -12,19 +12,19 @@
 //     gone. Each file is charged whole disk blocks and a directory entry.
 //   - C2 A range is visible only when all its bytes are there and its Source
 //     has accepted them.
-//   - C3 A range that someone holds a Region of is never evicted: its bytes
-//     would stay on the disk until the Region is released anyway.
-//   - C4 At most one fill at a time brings in a range; whoever wants it joins.
-//   - C5 A fill does not end with the caller that asked for it: a caller whose
-//     context ends finds the range at its next try.
+//   - C3 A range with an unreleased Region is never evicted: its bytes would stay
+//     on the disk until the Region is released anyway.
+//   - C4 At most one fill downloads a range at a time. Other readers wait for
+//     that fill.
+//   - C5 A fill outlives its caller's context, so the caller's next attempt finds
+//     the range.
 //   - C6 A file from before a restart is used only after its checksum was
-//     verified; what is junk, short or foreign is removed.
-//   - C7 Nobody waits for space while holding a range, and a prefetch never
+//     verified. Damaged, short and unknown files are removed.
+//   - C7 No reader waits for space while holding a range, and a prefetch never
 //     waits at all.
-//   - C8 A fill begins only where the disk has more free than ReservedBytes after
-//     it. Where it has not, a reader's fill evicts a few older ranges, so that the
-//     cache gives way to whoever needs the disk more, and where that is not
-//     enough the range is read without the cache.
+//   - C8 A fill starts only if it leaves more than ReservedBytes free on the
+//     disk. Otherwise a reader's fill first evicts a few older ranges. If that is
+//     not enough, the read bypasses the cache.
 //
 // Goroutines: one per running fill, at most Config.FillLimit of them reading
 // from a Source; Close cancels them and waits.

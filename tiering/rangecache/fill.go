@@ -132,7 +132,7 @@ func (c *Cache) buffer(bytes int64) []byte {
 func (c *Cache) write(e *entry, data []byte) error {
 	name := c.name(e)
 	f, err := c.cfg.FS.Create(name)
-	if errors.Is(err, os.ErrNotExist) { // someone removed the directory
+	if errors.Is(err, os.ErrNotExist) { // the directory was removed
 		if err = c.cfg.FS.MkdirAll(c.cfg.Dir); err == nil {
 			f, err = c.cfg.FS.Create(name)
 		}

@@ -17,7 +17,7 @@ type counts struct {
 type Stats struct {
 	Bytes       int64 // on the disk, as charged
 	LimitBytes  int64
-	PinnedBytes int64 // of Bytes, what cannot be evicted now
+	PinnedBytes int64 // the part of Bytes that cannot be evicted now
 	RangeCount  int64
 	Hits        int64 // ranges asked for and found
 	Misses      int64 // ranges asked for and brought in
@@ -47,8 +47,7 @@ func (c *Cache) Stats() Stats {
 	return s
 }
 
-// Collectors are the cache's metrics, to be registered by whoever owns the
-// registry.
+// Collectors returns the metrics for the caller to register.
 func (c *Cache) Collectors() []prometheus.Collector {
 	gauge := func(name, help string, f func(Stats) int64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(f(c.Stats())) })

@@ -7,18 +7,18 @@ import (
 	"os"
 )
 
-// urgency is what a fill may do for space.
+// urgency decides whether a fill may evict or wait for space.
 type urgency int8
 
 const (
-	ahead  urgency = iota // a prefetch: may push out what was read, up to half of the cache
-	extra                 // wanted by a reader who can do without: never waits
-	needed                // wanted by a reader who holds nothing: waits
+	ahead  urgency = iota // a prefetch: may evict ranges that were already read, up to half of the cache
+	extra                 // optional for its reader: never waits
+	needed                // required by a reader that holds no range: waits
 )
 
 // reserve charges the space of a range before its file is made (C1), evicting
-// what nobody holds. Where the fill is needed it waits until there is room;
-// stalled is called when that begins.
+// unpinned ranges. Where the fill is needed it waits until there is room; stalled
+// is called when that begins.
 func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()) error {
 	need := chargeBytes(e.key.Bytes)
 	if need > c.cfg.LimitBytes-baseChargeBytes {
@@ -77,8 +77,8 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()
 	}
 }
 
-// diskHas tells whether the disk has room for a range above what is reserved (C8).
-// A disk that cannot be asked shows itself when the range is written.
+// diskHas reports whether a range fits above the disk's reserve (C8). If free
+// space is unknown, the write itself will reveal a problem.
 func (c *Cache) diskHas(need int64) bool {
 	if c.cfg.ReservedBytes <= 0 {
 		return true
@@ -89,7 +89,7 @@ func (c *Cache) diskHas(need int64) bool {
 	return err != nil || usage.FreeBytes-c.unwritten-need >= c.cfg.ReservedBytes
 }
 
-// writtenLocked is told that the range's file is there, or will not be.
+// writtenLocked records that the range's file is there, or will not be.
 func (c *Cache) writtenLocked(e *entry) {
 	if e.unwritten {
 		e.unwritten = false
@@ -97,9 +97,8 @@ func (c *Cache) writtenLocked(e *entry) {
 	}
 }
 
-// victimsLocked takes entries out of the cache until they free n bytes; none
-// where they cannot: what others hold makes it impossible, and a part would be
-// lost for nothing.
+// victimsLocked removes entries that together free n bytes. If pinned ranges make
+// that impossible, it removes none.
 func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
 	var victims []*entry
 	fresh, used := c.fresh.Front(), c.used.Front()
@@ -107,9 +106,9 @@ func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
 	for n > 0 {
 		var e *entry
 		switch {
-		// What was read goes before what was brought in for a reader to come,
-		// unless that has grown to half of the cache, or the reader has not
-		// come while as much as the cache holds was brought in.
+		// Evict ranges that were read before prefetched ones. Prefetched ranges go
+		// first if they fill half the cache, or stayed unread for a full turnover
+		// of the cache.
 		case fresh != nil && (c.staleLocked(fresh) || u != ahead && (freshLeft > c.cfg.LimitBytes/2 || used == nil)):
 			e = fresh.Value.(*entry)
 			fresh = fresh.Next()
@@ -137,9 +136,9 @@ func (c *Cache) staleLocked(fresh *list.Element) bool {
 // has no room for, so that not each of the ones after it fails first.
 const fullDiskFactor = 4
 
-// evictFor makes room on a disk that is full, or down to what is reserved, although
-// the cache is within its limit. False: there is nothing to evict, and the range is served without the
-// cache.
+// evictFor makes room on a disk that is full, or down to its reserve, although
+// the cache is within its limit. False: there is nothing to evict, and the range
+// is served without the cache.
 func (c *Cache) evictFor(e *entry) bool {
 	c.mu.Lock()
 	victims := c.victimsLocked(fullDiskFactor*chargeBytes(e.key.Bytes), needed)

@@ -11,8 +11,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Object is a segment object before it is stored: the batches where they lie,
-// and what follows them in memory. It implements objstore.RangeSummer, so that
+// Object is a segment object before it is stored: the batches in their file, and
+// the sections and footer in memory. It implements objstore.RangeSummer, so that
 // an upload reads the segment once. Safe for concurrent use.
 type Object struct {
 	src    Source
@@ -66,7 +66,7 @@ func Build(ctx context.Context, src Source) (*Object, error) {
 	return assemble(src, sc, chunks), nil
 }
 
-// assemble makes what follows the batches.
+// assemble builds the sections and footer that follow the batches.
 func assemble(src Source, sc *scanner, chunks []uint32) *Object {
 	st := sc.stats
 	f := &Footer{
@@ -155,10 +155,10 @@ func (o *Object) RangeCRC32C(off, n int64) (uint32, bool) {
 	return c.Sum(), true
 }
 
-// Summary is what goes into the catalog with PublishSegment.
+// Summary returns the catalog entry for PublishSegment.
 func (o *Object) Summary() request.ObjectSummary { return o.sum }
 
-// Footer is what the object says of itself. The caller does not change it.
+// Footer returns the object's footer. The caller must not change it.
 func (o *Object) Footer() *Footer { return o.footer }
 
 // ContentType is the MIME type of segment objects.

@@ -26,8 +26,8 @@ func storeBytes(t testing.TB, b []byte) objstore.Store {
 	return s
 }
 
-// TestEveryCorruptByteIsFound: S3. Whoever reads an object finds each wrong byte:
-// in the index when it is read, in the batches when a chunk is.
+// TestEveryCorruptByteIsFound: S3. Reading an object detects each wrong byte: in
+// the index when it is read, in the batches when a chunk is.
 func TestEveryCorruptByteIsFound(t *testing.T) {
 	s := makeSample(100, 4, 20, 11)
 	o := build(t, s.source())
@@ -107,8 +107,8 @@ func TestVerifyChunksRanges(t *testing.T) {
 	require.Equal(t, segmentobject.Range{Start: 0, End: n}, x.Align(segmentobject.Range{Start: c - 1, End: n - 1}))
 }
 
-// TestVerifyChunksTakesWholeChunksOnly: whoever asks for other ranges has made a
-// mistake, and the object is not blamed.
+// TestVerifyChunksTakesWholeChunksOnly: any other range is a caller error, not
+// corruption.
 func TestVerifyChunksTakesWholeChunksOnly(t *testing.T) {
 	s := makeSample(0, 40, 100_000, 13)
 	x := mustIndex(t, build(t, s.source()))

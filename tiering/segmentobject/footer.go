@@ -11,11 +11,11 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// FormatVersion is what Build writes.
+// FormatVersion is the version that Build writes.
 const FormatVersion = 1
 
-// ChunkBytes is the unit of the checksums over the batches in what Build writes.
-// Readers take it from the footer.
+// ChunkBytes is the unit of the checksums over the batches in the objects that
+// Build writes. Readers take it from the footer.
 const ChunkBytes = 1 << 20
 
 // magic ends every object.
@@ -57,7 +57,7 @@ type Section struct {
 	Count    uint32 // entries; 0 where it has none
 }
 
-// Footer is what an object says of itself.
+// Footer describes an object's contents.
 type Footer struct {
 	FormatVersion int16
 	Topic         cluster.TopicID
@@ -180,7 +180,7 @@ func (r *fields) i64() int64  { return int64(binary.BigEndian.Uint64(r.take(8)))
 
 // parseFooter decodes b, a footer as long as footerBytes says, of an object of
 // objectBytes. Its checksum is compared first; the rest is checked all the same,
-// since a checksum says nothing of who wrote it.
+// since a checksum does not prove that the writer was correct.
 func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 	n := int64(len(b))
 	start := objectBytes - n
@@ -263,7 +263,7 @@ func (f *Footer) check(start int64) error {
 	return nil
 }
 
-// summary is what the catalog keeps of the object.
+// summary returns the object's catalog entry.
 func (f *Footer) summary(footer []byte) request.ObjectSummary {
 	end := f.end()
 	return request.ObjectSummary{

@@ -27,7 +27,7 @@ type Index struct {
 	epochs   []leaderepoch.Entry
 }
 
-// ReadIndex fetches the index with one GET, by what the catalog says.
+// ReadIndex fetches the index with one GET, using the catalog's summary.
 func ReadIndex(ctx context.Context, s objstore.Store, key string, sum request.ObjectSummary) (*Index, error) {
 	n := sum.IndexBytes + sum.FooterBytes
 	if n <= 0 || n > sum.ObjectBytes || sum.IndexPosition != sum.ObjectBytes-n {
@@ -179,10 +179,10 @@ func (x *Index) Key() string { return x.key }
 // Bytes is about the memory that the index holds.
 func (x *Index) Bytes() int64 { return x.bytes }
 
-// Summary is what the catalog holds of the object.
+// Summary returns the object's catalog entry.
 func (x *Index) Summary() request.ObjectSummary { return x.sum }
 
-// Footer is what the object says of itself. The caller does not change it.
+// Footer returns the object's footer. The caller must not change it.
 func (x *Index) Footer() *Footer { return x.footer }
 
 // Range is a range of positions of the batches: [Start, End).

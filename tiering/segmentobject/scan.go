@@ -14,7 +14,7 @@ const IndexIntervalBytes = 16 << 10
 const crcStart = 21
 
 // scanner reads batches from a stream that comes in pieces, verifies them (S2)
-// and collects what the footer and the indexes say. It buffers a header, never a
+// and collects the data for the footer and indexes. It buffers a header, never a
 // batch.
 type scanner struct {
 	key       string
@@ -29,8 +29,8 @@ type scanner struct {
 	left   int64  // bytes of the current batch after the header
 	crc    uint32 // so far
 
-	// onBatch, if set, is told of each verified batch, with the highest
-	// timestamp before it, instead of the indexes being built.
+	// onBatch, if set, receives each verified batch, with the highest timestamp
+	// before it, instead of the indexes being built.
 	onBatch func(b recordbatch.Batch, position, maxBefore int64) error
 
 	next        cluster.Offset // the current batch may not start below it

@@ -34,9 +34,9 @@ type Source struct {
 	// ProducerSnapshot is the producer state at End, in Kafka's snapshot
 	// format; may be empty.
 	ProducerSnapshot []byte
-	// Epochs is the leader epoch list of the log up to End; entries that
-	// start at or past End are left out. Those before Base are kept: they
-	// are what a reader with this object alone knows of older epochs.
+	// Epochs is the leader epoch list of the log up to End; entries that start at
+	// or past End are left out. Those before Base are kept, so a reader with only
+	// this object knows the older epochs.
 	Epochs []leaderepoch.Entry
 	// Created is written into the footer.
 	Created time.Time

@@ -63,8 +63,8 @@ func TestThroughMinIO(t *testing.T) {
 }
 
 // TestFailedUploadsLeaveOneCopy: TI-13. However often the upload fails, before or
-// after its effect, there is one whole object in the end, and before that none
-// that anyone could count.
+// after its effect, there is one whole object in the end, and before that no
+// partial one.
 func TestFailedUploadsLeaveOneCopy(t *testing.T) {
 	for _, after := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

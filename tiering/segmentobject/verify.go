@@ -9,8 +9,8 @@ import (
 )
 
 // Verify reads a whole object, of which only key and size need be known, and
-// checks every checksum and every batch, and that the footer says of the batches
-// what they are. size < 0: it is asked for.
+// checks every checksum and every batch, and that the footer matches the batches.
+// A negative size is looked up in the store.
 func Verify(ctx context.Context, s objstore.Store, key string, size int64) (*Index, error) {
 	x, err := OpenIndex(ctx, s, key, size)
 	if err != nil {

@@ -55,7 +55,7 @@ func (g *Group) CheckUpgrade(maxSize int) error {
 }
 
 // Upgrade makes the group dead, because it goes on as a KIP-848 one: its record
-// is deleted, and whoever waits is to join again (ErrRebalanceInProgress).
+// is deleted, and waiting members must rejoin (ErrRebalanceInProgress).
 func (g *Group) Upgrade(now time.Time) group.Effects {
 	ev := &event{now: now}
 	for _, m := range g.members {
@@ -71,7 +71,7 @@ func (g *Group) Upgrade(now time.Time) group.Effects {
 
 // Downgrade is the Stable group of consumers that a KIP-848 group becomes, with
 // its epoch as generation. Once the members have agreed on a protocol, assign
-// says what each has been assigned. The caller appends Record, and Rebalance
+// returns each member's assignment. The caller appends Record, and Rebalance
 // where the members are to join again. Errors: ErrInconsistentProtocol, those of
 // assign.
 func Downgrade(cfg Config, id string, now time.Time, generation int32, members []Member, assign func(m Member, protocol string) ([]byte, error)) (*Group, error) {

@@ -1,33 +1,31 @@
-// Package classic is a group of the classic protocol: members join, a leader
-// among them assigns, everyone is told (JoinGroup, SyncGroup, Heartbeat,
-// LeaveGroup). Eager, cooperative and static members (KIP-345) differ only in
-// what they send; to the group, metadata and assignments are opaque.
+// Package classic is a group of the classic protocol: members join, their leader
+// assigns partitions, and each member receives its assignment (JoinGroup,
+// SyncGroup, Heartbeat, LeaveGroup). Eager, cooperative and static members
+// (KIP-345) differ only in what they send; to the group, metadata and assignments
+// are opaque.
 //
-// Owns: who is a member, the generation, its leader and its protocol, and when
-// each of them has to be heard from. One Group is one group.
+// Owns: the membership, generation, leader, protocol and deadlines of one Group.
 //
 // Pure: an event and the time it happens at go in, group.Effects come out; no
 // goroutine, clock, lock or I/O. A Group is not safe for concurrent use. It
-// moves on as if its records were committed: where they cannot be, the caller
-// drops it and loads it again (see group.Effects).
+// assumes that its records will be committed. If they are not, the caller drops
+// and reloads it (see group.Effects).
 //
 // May not touch: the log, the offsets themselves, Kafka's error codes.
 //
-// Behaviour is Apache Kafka 4.4's but where nobody can have relied on it. Every
-// request is answered: there, a join or sync that another one of the member takes
-// the place of, and the sync of a member that leaves, are not. A client that
-// leaves before it has joined makes nobody join again; a member that is turned
-// away because the group is full is not waited for; a join that is refused makes
-// no group, and a group that a client is about to join is not cleaned up. A new
-// process in the place of a static member inherits how long its sync is waited
-// for, and what it subscribes to is known at once. The leader is the first member
-// that joined, and where votes for a protocol are equal the first vote counts:
-// there, any.
+// Behaviour follows Apache Kafka 4.4, except in details that clients cannot rely
+// on. Every request is answered, including a superseded join or sync and the sync
+// of a leaving member. A client that leaves before it has joined causes no
+// rebalance. The group does not wait for a member that it refused for being full.
+// A refused join creates no group, and a group with a pending join is not cleaned
+// up. A process that replaces a static member inherits its sync deadline, and its
+// subscription applies at once. The first member to join becomes leader, and the
+// first vote breaks a tie between protocols.
 //
 // Invariants, which the tests hold it to:
 //
-//   - C1 Every token is answered exactly once; a request for the same member that
-//     comes while one waits takes its place, and the older one is answered.
+//   - C1 Every token is answered exactly once. A member's new request replaces
+//     its waiting one, which is then answered.
 //   - C2 A join waits only in PreparingRebalance, a sync only in
 //     CompletingRebalance.
 //   - C3 An assignment is handed out only while the group is Stable, and is what

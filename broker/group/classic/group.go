@@ -6,12 +6,12 @@ import (
 	"strandline/broker/group"
 )
 
-// Config is what the broker's keys say of classic groups.
+// Config holds the broker's settings for classic groups.
 type Config struct {
 	// InitialRebalanceDelay is how long an empty group waits for more members
 	// than the first (group.initial.rebalance.delay.ms).
 	InitialRebalanceDelay time.Duration
-	// MinSessionTimeout and MaxSessionTimeout bound what members may ask for
+	// MinSessionTimeout and MaxSessionTimeout bound a member's session timeout
 	// (group.min.session.timeout.ms, group.max.session.timeout.ms).
 	MinSessionTimeout time.Duration
 	MaxSessionTimeout time.Duration
@@ -59,7 +59,7 @@ type Group struct {
 	joining    int // members whose join waits
 	unsynced   int // members that have joined and not synced
 
-	topics      map[string]struct{} // what the members subscribe to
+	topics      map[string]struct{} // the members' subscriptions
 	topicsKnown bool
 
 	newMember bool // one came during the initial rebalance
@@ -71,9 +71,9 @@ type Group struct {
 	syncBy   time.Time
 }
 
-// New is an empty group that the log does not know: what a client finds that
-// joins, or commits without being a member, where there is no group. It refuses
-// those that think they are members.
+// New returns an empty group that has no record in the log yet. It serves a first
+// join or a commit without membership, and refuses clients that claim to be
+// members.
 func New(cfg Config, id string, now time.Time) *Group {
 	return &Group{
 		cfg: cfg, id: id,
@@ -95,10 +95,10 @@ func (g *Group) State() group.State { return g.state }
 // Generation counts the rounds of members joining; 0: there was none.
 func (g *Group) Generation() int32 { return g.generation }
 
-// ProtocolType is what kind of members the group has or had; "" with none ever.
+// ProtocolType is the protocol type of the current or former members, or "".
 func (g *Group) ProtocolType() string { return g.protocolType }
 
-// Protocol is what the members of this generation follow; "" with none.
+// Protocol is the protocol of this generation, or "".
 func (g *Group) Protocol() string { return g.protocol }
 
 // Leader is the member that assigns; "" with no members.
@@ -163,7 +163,7 @@ func (g *Group) transition(now time.Time, to group.State) {
 	g.previous, g.state, g.stateTime = g.state, to, time.UnixMilli(now.UnixMilli())
 }
 
-// event is one thing that happens to a group, and what comes of it.
+// event holds the time and the accumulated effects of one call.
 type event struct {
 	now time.Time
 	group.Effects

@@ -89,7 +89,8 @@ func TestRecordsThatCannotBeLoaded(t *testing.T) {
 	require.Zero(t, g.Generation())
 }
 
-// A record that names members twice, or a leader who is none, makes a sound group.
+// A record that names members twice, or a leader that is not a member, makes a
+// sound group.
 func TestARecordThatContradictsItself(t *testing.T) {
 	m := group.MemberMetadata{MemberID: "m1", InstanceID: "A", SessionTimeout: time.Second}
 	twin, namesake := m, m

@@ -39,7 +39,7 @@ func (m *member) metadata(protocol string) []byte {
 	return nil
 }
 
-// same says whether protocols are what the member joined with last.
+// same reports whether protocols equal those of the member's last join.
 func (m *member) same(protocols []group.Protocol) bool {
 	return slices.EqualFunc(m.protocols, protocols, func(a, b group.Protocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
@@ -69,8 +69,8 @@ func (g *Group) add(m *member, protocolType string) {
 	}
 }
 
-// remove takes m out. Whatever of its requests waits is answered with
-// ErrUnknownMember: if the client is still there, it joins anew.
+// remove removes m. Its waiting requests get ErrUnknownMember, so a live client
+// rejoins.
 func (g *Group) remove(ev *event, m *member) {
 	g.answerJoin(ev, m, group.Reply{Err: group.ErrUnknownMember, Join: &group.JoinResponse{}})
 	g.answerSync(ev, m, group.Reply{Err: group.ErrUnknownMember})
@@ -90,7 +90,7 @@ func (g *Group) remove(ev *event, m *member) {
 	}
 }
 
-// update takes over what a member joins with, and has its join wait.
+// update stores a member's join parameters and parks the join.
 func (g *Group) update(ev *event, m *member, req group.JoinRequest) {
 	g.count(m, -1)
 	m.protocols = req.Protocols
@@ -115,7 +115,7 @@ func (g *Group) answerJoin(ev *event, m *member, r group.Reply) {
 	ev.reply(r)
 }
 
-// answerSync says whether there was one.
+// answerSync answers a member's waiting sync and reports whether there was one.
 func (g *Group) answerSync(ev *event, m *member, r group.Reply) bool {
 	if !m.sync.waits {
 		return false
@@ -143,8 +143,8 @@ func (g *Group) count(m *member, n int) {
 	}
 }
 
-// supports says whether a member could join with that: an empty group takes any
-// protocol, others one that all members have.
+// supports reports whether a member can join with these protocols: an empty group
+// takes any protocol, others one that all members have.
 func (g *Group) supports(protocolType string, protocols []group.Protocol) bool {
 	if g.state == group.Empty {
 		return protocolType != "" && len(protocols) > 0
@@ -177,8 +177,8 @@ func (g *Group) vote() string {
 	return chosen
 }
 
-// check says whether the member may speak: the one that has the instance id,
-// where there is one.
+// check looks up a member and verifies that it holds the instance id, if one is
+// given.
 func (g *Group) check(memberID, instanceID string) (*member, error) {
 	if instanceID != "" {
 		switch m := g.static[instanceID]; {

@@ -127,7 +127,8 @@ func (g *Group) Leave(now time.Time, req group.LeaveRequest) group.Effects {
 	return ev.Effects
 }
 
-// leave returns who left: no member where it was a client that had not joined.
+// leave returns the member that left, or nil for a client that had not finished
+// joining.
 func (g *Group) leave(ev *event, l group.LeavingMember) (*member, error) {
 	m := g.static[l.InstanceID]
 	switch {

@@ -41,8 +41,8 @@ func (g *Group) CheckCommit(req group.CommitRequest) error {
 	return nil
 }
 
-// CheckFetch implements group.Rules: anyone may, members of classic groups do
-// not say who they are.
+// CheckFetch implements group.Rules. Any client may fetch offsets, because
+// classic members do not identify themselves in OffsetFetch.
 func (g *Group) CheckFetch(string, int32) error {
 	if g.state == group.Dead {
 		return group.ErrGroupIDNotFound
@@ -50,8 +50,8 @@ func (g *Group) CheckFetch(string, int32) error {
 	return nil
 }
 
-// CheckOffsetDelete implements group.Rules: not while there are members of which
-// it is not known what they read.
+// CheckOffsetDelete implements group.Rules. It refuses while the members'
+// subscriptions are unknown.
 func (g *Group) CheckOffsetDelete() error {
 	switch {
 	case g.state == group.Dead:
@@ -99,8 +99,8 @@ func (g *Group) Expiry() (group.Expiry, bool) {
 	return group.Expiry{}, false
 }
 
-// Delete makes an empty group dead and returns what says so in the log; its
-// offsets are the caller's. Errors: those of CheckDelete.
+// Delete makes an empty group dead and returns its tombstone. The caller deletes
+// its offsets. Errors: those of CheckDelete.
 func (g *Group) Delete(now time.Time) (group.Effects, error) {
 	if err := g.CheckDelete(); err != nil {
 		return group.Effects{}, err

@@ -25,7 +25,7 @@ type storm struct {
 	open    map[group.Token]bool
 	ids     []string
 	records []group.Record
-	leaders map[int32]string // who was told to assign
+	leaders map[int32]string // the leader of each generation
 	stable  int
 	last    int32 // generation
 }
@@ -264,8 +264,8 @@ func (s *storm) joined(r group.Reply) {
 	require.Len(s.t, r.Join.Members, s.g.NumMembers())
 }
 
-// calm: once nobody speaks any more, everyone is answered, and in the end the
-// group is empty and waits for nothing.
+// calm checks that, once requests stop, all are answered and the group ends up
+// empty with no timers.
 func (s *storm) calm() {
 	s.pass(2 * newMemberJoinTimeout)
 	require.Empty(s.t, s.open)

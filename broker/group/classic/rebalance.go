@@ -55,8 +55,8 @@ func (g *Group) rebalanceTimeout() time.Duration {
 
 func (g *Group) allJoined() bool { return g.joining == len(g.members) && len(g.pending) == 0 }
 
-// maybeJoined ends the phase of joining where everyone has; the first one of an
-// empty group lasts as long as it lasts.
+// maybeJoined ends the join phase once all members have joined. The first
+// rebalance of an empty group always waits for its timer.
 func (g *Group) maybeJoined(ev *event) {
 	if g.state == group.PreparingRebalance && g.previous != group.Empty && g.allJoined() {
 		g.joined(ev)
@@ -166,7 +166,7 @@ func (g *Group) answerSyncAndHear(ev *event, m *member, r group.Reply) {
 	}
 }
 
-// learnTopics keeps what the members subscribe to, where that can be known.
+// learnTopics records the members' subscriptions, if they can be decoded.
 func (g *Group) learnTopics() {
 	g.topics, g.topicsKnown = nil, false
 	if g.protocolType != group.ConsumerProtocol || g.protocol == "" && len(g.members) > 0 {

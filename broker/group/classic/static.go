@@ -4,9 +4,9 @@ import (
 	"strandline/broker/group"
 )
 
-// replace hands the place of a static member to a new process with its instance
-// id: whoever had it is fenced. In a Stable group that is all, as long as the
-// choice of protocol stays: the new one gets the assignment of the old (KIP-345).
+// replace gives a static member's place to a new process with the same instance
+// id, and fences the old process. In a Stable group whose protocol stays the
+// same, the new process inherits the assignment without a rebalance (KIP-345).
 func (g *Group) replace(ev *event, m *member, req group.JoinRequest) {
 	oldID, leader := m.id, g.leader
 	g.answerJoin(ev, m, group.Reply{Err: group.ErrFencedInstance, Join: &group.JoinResponse{MemberID: oldID}})
@@ -30,14 +30,14 @@ func (g *Group) replace(ev *event, m *member, req group.JoinRequest) {
 		g.persist(ev)
 		g.answerJoin(ev, m, group.Reply{Join: g.replacedResponse(m, leader, req.CanSkipAssignment)})
 	default:
-		// What the leader assigns would go to the id of before.
+		// The leader's assignment would use the old member id.
 		g.prepare(ev, why)
 	}
 }
 
-// replacedResponse keeps a static member that leads from assigning again, where
-// nothing has changed: it is told so (KIP-814), or, being of an older version,
-// that another one leads.
+// replacedResponse stops a replaced static leader from assigning again. A new
+// client gets SkipAssignment (KIP-814). An older one is told that another member
+// leads.
 func (g *Group) replacedResponse(m *member, leaderBefore string, canSkip bool) *group.JoinResponse {
 	r := g.joinResponse(m)
 	if canSkip {

@@ -59,8 +59,8 @@ func (s *sessions) cancel(e *session) {
 // joinTimer ends the phase in which members join.
 type joinTimer struct {
 	at time.Time // zero: it does not run
-	// initial: the group was empty, and remaining is by how much the phase may
-	// grow for members that still come; delay is what it waited last.
+	// initial marks the first rebalance of an empty group. remaining is how far
+	// new members may still extend it, and delay is the last wait.
 	initial          bool
 	delay, remaining time.Duration
 }
@@ -89,8 +89,8 @@ func (g *Group) Deadline() time.Time {
 	return first
 }
 
-// Tick has everything happen that is due at now. What it starts anew is not due
-// before the next one.
+// Tick fires the timers that are due at now. Timers that it starts wait for the
+// next Tick.
 func (g *Group) Tick(now time.Time) group.Effects {
 	ev := &event{now: now}
 	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }

@@ -7,8 +7,8 @@ import (
 	"strandline/broker/group"
 )
 
-// apply changes the state as a record says; v nil is a tombstone. Nothing else
-// changes what records say.
+// apply applies a record to the state; a nil v is a tombstone. No other code
+// changes the stored state.
 func (g *Group) apply(k kind, name string, v value) {
 	switch v := v.(type) {
 	case groupValue:
@@ -73,7 +73,7 @@ func newMember(id string) *member {
 	return &member{id: id, memberValue: memberValue{rebalanceTimeout: noTimeout}, currentValue: currentValue{previous: noEpoch}}
 }
 
-// count adds n for what m says of itself.
+// count adds n to the group's counts for m's metadata.
 func (g *Group) count(m *member, n int) {
 	for _, topic := range m.topics {
 		g.byName.add(topic, n)
@@ -97,7 +97,7 @@ func (g *Group) count(m *member, n int) {
 	}
 }
 
-// move changes what m holds.
+// move replaces m's current assignment.
 func (g *Group) move(m *member, to currentValue) {
 	for _, h := range []holding{m.assigned, m.revoking} {
 		for topic, partitions := range h {
@@ -134,7 +134,7 @@ func (g *Group) setRegex(expression string, v regexValue) {
 	}
 }
 
-// event is one call: what it was given, and what it has done so far.
+// event holds the inputs and the accumulated effects of one call.
 type event struct {
 	*Group
 	Env
@@ -142,7 +142,7 @@ type event struct {
 	fx  group.Effects
 }
 
-// put appends a record and does what it says; v nil is a tombstone.
+// put appends a record and applies it. A nil v is a tombstone.
 func (e *event) put(k kind, name string, v value) {
 	r := group.Record{Key: group.RecordKey{Type: k, Group: e.id, Member: name}.Append(nil)}
 	if v != nil {

@@ -60,8 +60,8 @@ func (p *party) draw(t *rapid.T, alike bool) {
 	}
 }
 
-// check holds targets against what any assignor promises: every partition of a
-// topic that is read has one owner, who reads it (C3).
+// check verifies C3: every partition of a subscribed topic has one owner, which
+// subscribes to that topic.
 func (p *party) check(t require.TestingT, targets []assignment) {
 	require.Len(t, targets, len(p.subscribers))
 	read := map[cluster.TopicID]bool{}
@@ -166,9 +166,9 @@ func TestUniformIsCompleteBalancedAndSticky(t *testing.T) {
 	}
 }
 
-// mostKept is how many partitions can stay with members of the same topics at
-// best: each keeps what it has up to its quota, and who has more gets the larger
-// ones.
+// mostKept is the most partitions that can stay in place when all members
+// subscribe to the same topics. Each keeps up to its quota, and members with more
+// partitions get the larger quotas.
 func (p *party) mostKept() int {
 	total := 0
 	for _, topic := range p.subscribers[0].topics {

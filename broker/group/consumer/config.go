@@ -22,14 +22,14 @@ const (
 func (p MigrationPolicy) upgrades() bool   { return p == Bidirectional || p == UpgradeOnly }
 func (p MigrationPolicy) downgrades() bool { return p == Bidirectional || p == DowngradeOnly }
 
-// Config is what holds for a group: the broker's group.consumer.* keys, the
-// three of the group's own resource (consumer.*) over them.
+// Config holds a group's effective settings: the broker's group.consumer.* keys,
+// overridden by the group's three consumer.* keys.
 type Config struct {
 	// MaxSize is how many members a group may have, at least 1.
 	MaxSize int
 	// SessionTimeout is how long a member may be silent; positive.
 	SessionTimeout time.Duration
-	// HeartbeatInterval is what members are told; positive.
+	// HeartbeatInterval is sent to members. It is positive.
 	HeartbeatInterval time.Duration
 	// AssignmentInterval is the least time from one target assignment to the
 	// next (KIP-1263); 0: none.
@@ -60,7 +60,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Env is what an event finds around the group.
+// Env holds the settings and topic metadata for an event.
 type Env struct {
 	Config Config
 	Topics Topics

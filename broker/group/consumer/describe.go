@@ -27,8 +27,8 @@ type MemberDescription struct {
 	Client           group.Client
 	SubscribedTopics []string
 	SubscribedRegex  string
-	// Assigned is what it has, also what it is giving up; Target is where it is
-	// going. Without topics that are deleted.
+	// Assigned is the current assignment, including pending revocations. Target is
+	// the target assignment. Both omit deleted topics.
 	Assigned, Target []NamedPartitions
 	// Classic: the member speaks the classic protocol (version 1 tells).
 	Classic bool

@@ -11,12 +11,12 @@ import (
 // newestEmbedded is the newest version of ConsumerProtocol.
 const newestEmbedded = 3
 
-// embedded is what a consumer of the classic protocol says in its metadata.
+// embedded is the subscription in a classic consumer's metadata.
 type embedded struct {
 	version int16
 	topics  []string
 	rack    *string
-	// owned is what it has, of topics that exist; never nil.
+	// owned lists its partitions of existing topics. It is never nil.
 	owned []group.TopicPartitions
 }
 
@@ -41,9 +41,8 @@ func readEmbedded(topics Topics, protocols []group.Protocol) (embedded, error) {
 	return s, nil
 }
 
-// readAssigned reads what the leader of a classic group has given to a member, of
-// topics that exist. Errors: ErrGroupIDNotFound, as the group then stays what it
-// is.
+// readAssigned decodes a classic member's assignment, keeping only existing
+// topics. Errors: ErrGroupIDNotFound, which prevents the upgrade.
 func readAssigned(topics Topics, b []byte) (assignment, error) {
 	a := assignment{}
 	if len(b) == 0 {

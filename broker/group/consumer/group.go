@@ -14,14 +14,14 @@ import (
 // member has joined.
 const firstEpoch = 1
 
-// noEpoch is that of what is deleted.
+// noEpoch is the epoch of a deleted record.
 const noEpoch = -1
 
 // Group is one consumer group. The zero value is not one: see New and Load.
 type Group struct {
 	id string
 
-	// What the records say.
+	// State stored in records.
 
 	epoch int32
 	// hash is that of the topics when the epoch began.
@@ -33,7 +33,7 @@ type Group struct {
 	// partitionsRecord: Apache Kafka 4.0 left a record that is to go.
 	partitionsRecord bool
 
-	// What follows from that.
+	// State derived from the records.
 
 	// instances has the ids of static members by their instance ids.
 	instances map[string]string
@@ -47,7 +47,7 @@ type Group struct {
 	classicMembers   int
 	classicProtocols counts
 
-	// What is forgotten with the machine.
+	// State that is lost on unload.
 
 	// checked is the version of the topics that hash was last compared with.
 	checked int64
@@ -121,7 +121,7 @@ func (g *Group) topicNames() iter.Seq[string] {
 	}
 }
 
-// State is what the group is doing.
+// State returns the group's current state.
 func (g *Group) State() group.State {
 	switch {
 	case len(g.members) == 0:

@@ -21,7 +21,8 @@ func (e *event) leave(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbe
 		e.takeOut(m)
 		return resp, nil
 	}
-	// Whoever comes back has its partitions from whatever epoch it is then in.
+	// Reset the assignment epochs, so they are valid for any epoch of the
+	// returning member.
 	next := m.currentValue
 	next.epoch, next.revoking, next.assigned = group.LeaveStaticEpoch, holding{}, holding{}
 	for topic, partitions := range m.assigned {
@@ -129,8 +130,8 @@ func (g *Group) Delete() (group.Effects, error) {
 	return e.fx, nil
 }
 
-// bury deletes all records: those of members first, as whoever reads them in
-// order expects.
+// bury writes tombstones for all of the group's records. Member records come
+// first, as replay requires.
 func (e *event) bury() {
 	ids := sortedKeys(e.members)
 	targets := sortedKeys(e.targets)

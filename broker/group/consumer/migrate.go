@@ -9,11 +9,11 @@ import (
 	"strandline/broker/group/classic"
 )
 
-// Upgrade answers a heartbeat for a classic group. One that joins makes the group
-// a KIP-848 one, which is returned: of the classic members' subscriptions and
-// assignments where it has any, and as far as the policy allows it. Otherwise the
-// answer says why not, the returned group is nil, and old is as it was; else old
-// is dead, and whoever waits in it is to join again.
+// Upgrade handles a KIP-848 heartbeat for a classic group. If the heartbeat is a
+// join and the policy allows it, Upgrade returns a KIP-848 group built from the
+// classic members' subscriptions and assignments. old is then dead, and its
+// waiting members must rejoin. Otherwise the group is nil, the reply has the
+// reason, and old is unchanged.
 //
 // Errors: ErrGroupIDNotFound, those of Group.Heartbeat.
 func Upgrade(now time.Time, env Env, old *classic.Group, req group.ConsumerHeartbeatRequest) (*Group, group.Effects) {
@@ -49,9 +49,8 @@ func (e *event) upgrade(old *classic.Group, req group.ConsumerHeartbeatRequest) 
 	return e.heartbeat(req)
 }
 
-// takeOver makes the members of a classic group members of this one, as they
-// are: in an epoch that is their generation, with what they were assigned. Errors:
-// ErrGroupIDNotFound.
+// takeOver imports the members of a classic group with their assignments. The
+// generation becomes their epoch. Errors: ErrGroupIDNotFound.
 func (e *event) takeOver(old *classic.Group) error {
 	generation := max(old.Generation(), 0)
 	members := old.Members()
@@ -69,7 +68,7 @@ func (e *event) takeOver(old *classic.Group) error {
 		assigned[i] = a
 	}
 	for _, m := range members {
-		// What the member said last, to the protocol that was chosen.
+		// Use the member's latest metadata for the chosen protocol.
 		protocols := m.Protocols
 		if chosen := m.Metadata(old.Protocol()); chosen != nil {
 			protocols = []group.Protocol{{Name: old.Protocol(), Metadata: chosen}}
@@ -112,8 +111,8 @@ func (e *event) mayDowngrade(gone []*member) bool {
 	return size > 0 && speakers == size && e.Config.Migration.downgrades() && size <= e.Config.Classic.MaxSize
 }
 
-// downgrade makes a classic group of the members, some left out: each has what
-// its target is. Nothing has changed where it fails, with ErrInconsistentProtocol.
+// downgrade builds a classic group from all members except gone, each with its
+// target assignment. On ErrInconsistentProtocol nothing has changed.
 func (e *event) downgrade(gone []*member, rebalance bool, reason string) error {
 	var members []classic.Member
 	for _, id := range sortedKeys(e.members) {

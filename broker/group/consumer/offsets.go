@@ -72,7 +72,7 @@ func (g *Group) CheckFetch(memberID string, memberEpoch int32) error {
 	return nil
 }
 
-// stale is how a member is told that its epoch is not the one it should be.
+// stale returns the error for a wrong epoch in the member's protocol.
 func (m *member) stale() error {
 	if m.speaksClassic() {
 		return group.ErrIllegalGeneration
@@ -80,7 +80,8 @@ func (m *member) stale() error {
 	return group.ErrStaleMemberEpoch
 }
 
-// CheckOffsetDelete says that offsets can be deleted: of topics that nobody reads.
+// CheckOffsetDelete always allows the request. Offsets of subscribed topics are
+// refused separately.
 func (g *Group) CheckOffsetDelete() error { return nil }
 
 // CheckDelete says whether the group may be deleted: ErrNonEmptyGroup while it

@@ -10,7 +10,7 @@ import (
 )
 
 // assignment is partitions by topic, in order and without duplicates; a topic
-// without any has no entry. Not changed once it is somebody's target.
+// without any has no entry. It is immutable once it is a member's target.
 type assignment map[cluster.TopicID][]int32
 
 func (a assignment) topics() []cluster.TopicID { return sortedTopics(a) }
@@ -30,7 +30,7 @@ func (a assignment) has(topic cluster.TopicID, partition int32) bool {
 
 func (a assignment) equal(b assignment) bool { return maps.EqualFunc(a, b, slices.Equal) }
 
-// normalize brings what was appended at random into the form of an assignment.
+// normalize sorts the partitions and removes duplicates.
 func (a assignment) normalize() {
 	for topic, partitions := range a {
 		slices.Sort(partitions)
@@ -63,7 +63,7 @@ func (h holding) add(topic cluster.TopicID, partition, epoch int32) {
 	h[topic][partition] = epoch
 }
 
-// addAll adds what other has.
+// addAll adds the partitions of other.
 func (h holding) addAll(other holding) {
 	for topic, partitions := range other {
 		for p, epoch := range partitions {

@@ -28,10 +28,10 @@ type step struct {
 	reads func(cluster.TopicID) bool
 	// free tells whether no other member holds a partition.
 	free func(cluster.TopicID, int32) bool
-	// owned is what the member says it has; nil: it says nothing of it.
+	// owned lists the partitions that the member reports, or is nil if it sent no
+	// list.
 	owned []group.TopicPartitions
-	// prune: the member is not to keep what it does not subscribe to any more,
-	// also where the target is not a new one.
+	// prune revokes unsubscribed topics even if the target is unchanged.
 	prune bool
 }
 
@@ -52,8 +52,8 @@ func (s step) from(c currentValue) currentValue {
 	return c
 }
 
-// lost tells whether a member has to begin again: nothing is known of what it
-// holds, and it does not say that this is nothing.
+// lost reports whether a member must rejoin: its state is unknown and it has not
+// reported an empty assignment.
 func (c currentValue) lost(owned []group.TopicPartitions) bool {
 	return c.state == unknown && (owned == nil || len(owned) > 0)
 }
@@ -73,7 +73,7 @@ func (s step) owns(partitions holding) bool {
 	return false
 }
 
-// pruned takes what the member does not subscribe to out of c.
+// pruned removes unsubscribed topics from c's assignment.
 func (s step) pruned(c currentValue) currentValue {
 	next := currentValue{epoch: c.epoch, previous: c.epoch, state: c.state, assigned: holding{}, revoking: holding{}}
 	next.revoking.addAll(c.revoking)
@@ -97,8 +97,8 @@ func (s step) pruned(c currentValue) currentValue {
 	return next
 }
 
-// advance leads the member as near to the target as can be: first it gives up
-// what is not in it (C2), then it gets what is free (C1).
+// advance moves the member towards its target. It first revokes partitions
+// outside the target (C2), then assigns the free ones (C1).
 func (s step) advance(c currentValue) currentValue {
 	next := currentValue{epoch: s.epoch, previous: c.epoch, assigned: holding{}, revoking: holding{}}
 	for topic, partitions := range c.assigned {

@@ -296,8 +296,8 @@ func (s *scene) step() {
 	s.check()
 }
 
-// settle lets everyone speak until nothing changes, and checks that this is what
-// was aimed at.
+// settle sends every member's heartbeats until nothing changes, then checks that
+// the target was reached.
 func (s *scene) settle() {
 	for _, c := range s.clients {
 		c.slow, c.releasing = false, nil

@@ -26,7 +26,7 @@ const (
 	kindRegex        = group.ConsumerRegularExpressionRecord
 )
 
-// value is what a record says; nil is a tombstone.
+// value is a decoded record value. nil is a tombstone.
 type value interface{ encode() []byte }
 
 // groupValue is the group's epoch and the hash of the topics that it reads, as
@@ -36,7 +36,7 @@ type groupValue struct {
 	hash  uint64
 }
 
-// memberValue is what a member said of itself.
+// memberValue is a member's metadata and subscription.
 type memberValue struct {
 	instance, rack       *string
 	clientID, clientHost string
@@ -48,7 +48,7 @@ type memberValue struct {
 	classic          *classicMember
 }
 
-// classicMember is what is known of a member that speaks the classic protocol.
+// classicMember is the extra state of a member that uses the classic protocol.
 type classicMember struct {
 	sessionTimeout time.Duration
 	protocols      []group.Protocol
@@ -71,7 +71,7 @@ type currentValue struct {
 	assigned, revoking holding
 }
 
-// regexValue is what a regular expression matched.
+// regexValue holds the topics that a regular expression matched.
 type regexValue struct {
 	// topics are in order, without duplicates.
 	topics []string
@@ -196,8 +196,7 @@ func decodeValue(k kind, b []byte) (value, error) {
 	return v, nil
 }
 
-// valueReader is a kbin.Reader for the values. It is bad after what a kbin.Reader
-// lets pass: null where none may be.
+// valueReader is a kbin.Reader that also rejects null in non-nullable fields.
 type valueReader struct {
 	kbin.Reader
 	bad bool

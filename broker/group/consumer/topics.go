@@ -15,7 +15,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Topic is what a group has to know of a topic.
+// Topic is the topic metadata that a group needs.
 type Topic struct {
 	ID   cluster.TopicID
 	Name string
@@ -27,15 +27,15 @@ type Topic struct {
 	Partitions int32
 }
 
-// Topics is what a group knows of the cluster's topics. It must not change
-// during a call of a Group's method.
+// Topics gives a group access to the cluster's topics. It must not change during
+// a call of a Group's method.
 type Topics interface {
 	// Topic returns the topic of that name.
 	Topic(name string) (Topic, bool)
 	// TopicByID returns the topic of that id.
 	TopicByID(id cluster.TopicID) (Topic, bool)
-	// Names are those that whoever sends the request may describe; regular
-	// expressions match no other. In any order.
+	// Names yields, in any order, the topics that the requesting client may
+	// describe. Regular expressions match only these.
 	Names() iter.Seq[string]
 	// Version rises, also over restarts and from coordinator to coordinator,
 	// whenever a topic, its partition count or its racks change.
@@ -44,7 +44,7 @@ type Topics interface {
 	CreatedVersion() int64
 }
 
-// memo asks for each topic once: what it is asked for may take time to make.
+// memo caches topic lookups, which may be expensive.
 type memo struct {
 	Topics
 	byName map[string]found

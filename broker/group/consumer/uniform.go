@@ -26,7 +26,7 @@ type uniform struct {
 	topics      []cluster.TopicID
 	// readers of each topic, in order.
 	readers map[cluster.TopicID][]int
-	// owner of each partition; none where nobody has it yet.
+	// owner holds each partition's subscriber, or none if it is unassigned.
 	owner map[cluster.TopicID][]int
 	// load is how many partitions each has, holds how many of each topic.
 	load  []int
@@ -122,7 +122,7 @@ func (u *uniform) held(i int, visit func(place)) {
 	}
 }
 
-// keep lets everyone have what it has.
+// keep gives each subscriber its current partitions.
 func (u *uniform) keep() {
 	for i := range u.subscribers {
 		u.held(i, func(at place) { u.give(at, i) })
@@ -130,8 +130,8 @@ func (u *uniform) keep() {
 }
 
 // fillQuotas serves subscribers of the same topics: the quotas are known
-// beforehand. Where they do not come out even, those who have more already get
-// the larger ones.
+// beforehand. If they are uneven, subscribers that already have more partitions
+// get the larger ones.
 func (u *uniform) fillQuotas() {
 	total := 0
 	for _, topic := range u.topics {
@@ -201,8 +201,8 @@ func (u *uniform) handOut() {
 	}
 }
 
-// balance moves partitions from who has the most to who has the fewest of their
-// subscribers, until no topic can even out anything more.
+// balance moves each topic's partitions from its most loaded subscriber to its
+// least loaded one, until no move helps.
 func (u *uniform) balance() {
 	topics := u.byDemand()
 	most, least := u.heap(-1), u.heap(1)
@@ -217,9 +217,9 @@ func (u *uniform) balance() {
 	}
 }
 
-// chain evens out what no single move can: where a has two more than c, but only
-// b reads a topic of each, b takes over from a and c from b. Afterwards no loads
-// could be closer together.
+// chain evens out loads that no single move can: where a has two more than c, but
+// only b reads a topic of each, b takes over from a and c from b. Afterwards no
+// loads could be closer together.
 func (u *uniform) chain() {
 	done := make([]bool, len(u.subscribers))
 	for {
@@ -228,8 +228,8 @@ func (u *uniform) chain() {
 			order = append(order, i)
 		}
 		slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(u.load[b], u.load[a]), cmp.Compare(a, b)) })
-		// Who can be reached from one with at least as many, and to no use, is of
-		// no use itself.
+		// Skip subscribers that a failed search from an equal or higher load has
+		// already visited.
 		clear(done)
 		seen := map[cluster.TopicID]bool{}
 		improved := false
@@ -306,7 +306,7 @@ func (u *uniform) spare(owner int, topic cluster.TopicID) int32 {
 	return found
 }
 
-// restore gives partitions back to who had them before, where that leaves the
+// restore gives partitions back to their previous owners, if that leaves the
 // loads as even as they are.
 func (u *uniform) restore() {
 	for i, s := range u.subscribers {

@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// The heap has on top who comes first by load, whatever happens to the loads.
+// The heap keeps the right subscriber on top as loads change.
 func TestLoadHeap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 20).Draw(t, "n")
@@ -54,7 +54,8 @@ func TestLoadHeap(t *testing.T) {
 	})
 }
 
-// scattered is subscribers of whom some have what they read, the rest is nobody's.
+// scattered draws subscribers with some partitions assigned and the rest
+// unassigned.
 func scattered(t *rapid.T) (*uniform, party) {
 	p := party{partitions: drawTopics(t)}
 	p.draw(t, false)
@@ -74,7 +75,7 @@ func scattered(t *rapid.T) (*uniform, party) {
 	return u, p
 }
 
-// What nobody has goes to who has the fewest at that moment.
+// Each unassigned partition goes to the subscriber that then has the fewest.
 func TestHandOut(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u, p := scattered(t)
@@ -112,8 +113,8 @@ func TestHandOut(t *testing.T) {
 	})
 }
 
-// Balancing leaves no partition that could go from who has at least two more to
-// another who reads its topic; who gives keeps what it had before, if it can.
+// After balancing, no partition could move to a subscriber with at least two
+// fewer. A donor keeps its previous partitions if it can.
 func TestBalance(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u, _ := scattered(t)
