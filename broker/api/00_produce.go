@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -31,6 +32,9 @@ type production struct {
 	// Of a response that waits:
 	header   wire.Request
 	deadline time.Time
+	// Of a request with batches that wait for disk space:
+	conn      *Conn
+	holdUntil time.Time
 }
 
 // waiting is a partition whose append is not durable enough yet.
@@ -50,7 +54,7 @@ func (p *production) free() {
 	}
 	clear(p.waiting)
 	p.waiting = p.waiting[:0]
-	p.failed = false
+	p.failed, p.conn = false, nil
 	// The request's records and strings are views of a frame that is gone.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID = nil
@@ -58,31 +62,42 @@ func (p *production) free() {
 	productions.Put(p)
 }
 
-func (h *Handler) produce(q *wire.Request, out *wire.Out) (Deferred, error) {
+func (h *Handler) produce(ctx context.Context, c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
+	if err := c.holds.throttle(ctx); err != nil {
+		return nil, err
+	}
 	p := productions.Get().(*production)
 	if err := h.decode(q, &p.req, true); err != nil {
 		p.free()
 		return nil, err
 	}
-	h.appendAll(p)
+	held := h.appendAll(p, c.holds.retry())
 	if p.req.Acks == 0 {
 		defer p.free()
-		if p.failed {
+		for i := range held { // the client does not wait, so neither do they
+			h.cfg.Refusals.lackedSpace(held[i].cause)
+		}
+		if p.failed || len(held) > 0 {
 			return nil, ErrNoAnswer
 		}
 		return nil, nil
 	}
-	if len(p.waiting) == 0 {
+	if len(p.waiting) == 0 && len(held) == 0 {
 		respond(out, q, &p.resp)
 		p.free()
 		return nil, nil
 	}
 	p.detach(q)
+	if len(held) > 0 {
+		p.conn, p.holdUntil = c, time.Now().Add(holdFor(time.Until(p.deadline)))
+		c.holds.add(h, held)
+	}
 	return p, nil
 }
 
-// appendAll appends what the request holds and fills the response.
-func (h *Handler) appendAll(p *production) {
+// appendAll appends what the request holds and fills the response. It returns the
+// batches that must wait for disk space, which includes those of blocked partitions.
+func (h *Handler) appendAll(p *production, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
 	img := h.cfg.Cluster.Image()
 	byID := p.req.Version >= 13
 	p.resp.Default()
@@ -105,57 +120,83 @@ func (h *Handler) appendAll(p *production) {
 			if code != codeNone {
 				result.ErrorCode = code
 				p.failed = true
+				h.cfg.Refusals.answered(result.ErrorCode)
 				continue
 			}
-			if ack := h.appendOne(p, topic, from.Partitions[j].Records, result); ack != nil {
-				p.waiting = append(p.waiting, waiting{topic: i, partition: j, ack: ack})
+			at, records := waiting{topic: i, partition: j}, from.Partitions[j].Records
+			full := blocked[cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}]
+			if full == nil {
+				at.ack, full = h.appendOne(p, topic, records, result)
+			}
+			if full != nil {
+				held = append(held, heldBatch{of: p, at: at, topic: topic, records: bytes.Clone(records), cause: full})
+			} else if at.ack != nil {
+				p.waiting = append(p.waiting, at)
 			}
 			if result.ErrorCode != codeNone {
 				p.failed = true
+				h.cfg.Refusals.answered(result.ErrorCode)
 				h.nameLeader(p, img, topic, result)
 			}
 		}
 	}
+	return held
 }
 
-func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, result *kmsg.ProduceResponseTopicPartition) PendingAck {
+// appendOne appends to one partition and fills its result. On a full disk it
+// returns the cause and leaves records and result unchanged.
+func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, result *kmsg.ProduceResponseTopicPartition) (_ PendingAck, full error) {
 	replica, code := h.replica(topic, result.Partition)
+	if code == codeKafkaStorageError {
+		if _, err := h.cfg.Replicas.Get(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}); lacksSpace(err) {
+			return nil, err
+		}
+	}
 	if code != codeNone {
 		result.ErrorCode = code
-		return nil
+		return nil, nil
 	}
 	if topic.Internal {
 		out := refused(codeInvalidTopic, "Cannot append to internal topic "+topic.Name)
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
-		return nil
+		return nil, nil
 	}
 	old := p.req.Version < 3
 	if old && len(records) == 0 {
-		return nil // as Apache Kafka answered it: nothing was asked for
+		return nil, nil // as Apache Kafka answered it: nothing was asked for
 	}
 	set := old && isMessageSet(records)
 	if !set {
 		if out := checkProduced(records, p.req.Version); out.code != codeNone {
 			result.ErrorCode, result.ErrorMessage = out.code, out.text
-			return nil
+			return nil, nil
 		}
 	}
 	if p.req.Acks < -1 || p.req.Acks > 1 {
 		result.ErrorCode = codeInvalidRequiredAcks
-		return nil
+		return nil, nil
 	}
+	var header [recordbatch.HeaderBytes]byte
+	copy(header[:], records)
 	res, ack, err := replica.Append(partition.AppendRequest{
 		Records: records, MessageSet: set, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 		RequiredAcks: p.req.Acks, Origin: partition.FromClient,
 	})
 	if err != nil {
+		if lacksSpace(err) {
+			copy(records, header[:]) // Append may have set offset, epoch and time
+			return nil, err
+		}
 		h.refuse(result, err)
 		if saysLogStart(result.ErrorCode) {
 			if start, err := replica.ListOffset(h.ctx, logStart); err == nil {
 				result.LogStartOffset = int64(start.Offset)
 			}
 		}
-		return nil
+		return nil, nil
+	}
+	if hosted, ok := replica.(Hosted); ok && !res.Duplicate {
+		hosted.Traffic().In.Add(int64(len(records)))
 	}
 	h.cfg.Conversions.add(conversionUp, res.Upgraded)
 	h.cfg.Conversions.add(conversionCodec, res.Recompressed)
@@ -163,9 +204,9 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 	result.LogAppendTime = res.LogAppendTime
 	result.LogStartOffset = int64(res.LogStartOffset)
 	if p.req.Acks == 0 {
-		return nil
+		return nil, nil
 	}
-	return ack
+	return ack, nil
 }
 
 var logStart = partition.ListOffsetRequest{
@@ -271,6 +312,9 @@ func (p *production) detach(q *wire.Request) {
 // Complete waits for the appends to be as durable as the request asks, each
 // until the request's timeout.
 func (p *production) Complete(ctx context.Context, out *wire.Out) error {
+	if p.conn != nil {
+		p.awaitRoom(ctx)
+	}
 	timer := time.NewTimer(time.Until(p.deadline))
 	defer timer.Stop()
 	late := false
@@ -304,6 +348,9 @@ func (p *production) Complete(ctx context.Context, out *wire.Out) error {
 func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c PendingAck) {
 	if err := c.Err(); err != nil {
 		result.ErrorCode = codeOf(err)
+		if lacksSpace(err) {
+			result.ErrorCode = codeNotEnoughReplicasAppended
+		}
 		result.ErrorMessage = kmsg.StringPtr(err.Error())
 		result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
 	}
@@ -314,8 +361,13 @@ func timedOut(result *kmsg.ProduceResponseTopicPartition) {
 	result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
 }
 
-// Abandon drops the response; the appends stay.
-func (p *production) Abandon() { p.free() }
+// Abandon drops the response; the appends stay, held batches are dropped.
+func (p *production) Abandon() {
+	if p.conn != nil {
+		p.conn.holds.refuse()
+	}
+	p.free()
+}
 
 // resize returns a slice of n elements that keeps what the elements of s own.
 func resize[T any](s []T, n int) []T {

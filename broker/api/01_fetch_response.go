@@ -132,6 +132,9 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 		size += int(region.Bytes)
 	}
 	e.bytesLen(size)
+	if hosted, ok := p.partition.(Hosted); ok && size > 0 {
+		hosted.Traffic().Out.Add(int64(size))
+	}
 	tier := wire.LocalTier
 	if r.Tier == partition.Remote {
 		tier = wire.RemoteTier

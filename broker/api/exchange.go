@@ -16,6 +16,9 @@ type Conn struct {
 	// Draining is closed when the server stops: what waits for more data
 	// answers with what it has.
 	Draining <-chan struct{}
+
+	// holds has its own lock: deferred responses use it too.
+	holds holds
 }
 
 // Deferred is a response that could not be given at once.

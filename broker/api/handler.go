@@ -42,6 +42,8 @@ type Config struct {
 	GroupAdmin GroupAdmin
 	// Broker is this node's configuration as it was started.
 	Broker config.Broker
+	// Refusals counts refused writes. It may be nil.
+	Refusals *Refusals
 	// BrokerEpoch is the present registration's epoch, for requests to the
 	// controller that carry it.
 	BrokerEpoch func() cluster.BrokerEpoch
@@ -120,7 +122,7 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 	}
 	switch q.Key {
 	case wire.KeyProduce:
-		return h.produce(q, out)
+		return h.produce(ctx, c, q, out)
 	case wire.KeyFetch:
 		return h.fetch(c, q, out)
 	case wire.KeyListOffsets:

@@ -99,7 +99,7 @@ func (p *Partition) admit(req AppendRequest, r *role, settings *config.Topic) er
 		return fmt.Errorf("%s: %w: %d in sync, %d needed", p.name, ErrNotEnoughReplicas, len(r.ISR), need)
 	}
 	if req.Origin == FromClient && p.cfg.DiskFull != nil && p.cfg.DiskFull() {
-		return p.wrap(ErrDiskFull, nil)
+		return p.diskFull()
 	}
 	return nil
 }

@@ -52,8 +52,8 @@ var (
 	// ErrPolicyViolation: records of a topic that does not delete cannot be
 	// deleted by offset.
 	ErrPolicyViolation = errors.New("the topic's cleanup.policy does not delete")
-	// ErrDiskFull: free space of the log directory is below its reserve.
-	ErrDiskFull = errors.New("free disk space is below disk.reserved.bytes")
+	// ErrDiskFull: the log directory has no room; see Shortage.
+	ErrDiskFull = errors.New("the disk is full")
 	// ErrStorage: the log failed or is corrupt; the replica is offline.
 	ErrStorage = errors.New("log storage failed")
 	// ErrRemoteTimeout: a remote read outlived its context; it goes on into

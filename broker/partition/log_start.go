@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"strandline/metadata/cluster"
@@ -65,7 +66,9 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 		return start, nil
 	}
 	if p.log.FlushedOffset() < to {
-		if err := p.storage(p.log.Flush(ctx)); err != nil {
+		// A full disk must not stop the deletion that frees it. If a power loss
+		// then leaves the log below its start, it reopens empty at the start.
+		if err := p.storage(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
 			return cluster.NoOffset, err
 		}
 		p.advance()

@@ -37,9 +37,11 @@ type Config struct {
 	// DiskFull says that the free space of the log directory is below its
 	// reserve. Nil: never.
 	DiskFull func() bool
+	// Shortage says what the full log directory lacks. It may be nil.
+	Shortage func() Shortage
 	// OnNoSpace is told that the disk had no room for a write, whatever the
 	// reserve. It must not block. Nil: nobody.
-	OnNoSpace func()
+	OnNoSpace func(error)
 	// OnOffline is told once why the replica went offline. It must not block
 	// and must not call back.
 	OnOffline func(error)
@@ -57,6 +59,8 @@ type Partition struct {
 	cfg  Config
 	name string // topic-partition, for messages
 	log  *movable
+
+	traffic Traffic
 
 	role     atomic.Pointer[role]
 	settings atomic.Pointer[config.Topic]
@@ -231,7 +235,7 @@ func (p *Partition) storage(err error) error {
 		return p.wrap(ErrOffsetOutOfRange, err)
 	case errors.Is(err, locallog.ErrNoSpace):
 		if p.cfg.OnNoSpace != nil {
-			p.cfg.OnNoSpace()
+			p.cfg.OnNoSpace(err)
 		}
 		return p.wrap(ErrDiskFull, err)
 	case errors.Is(err, locallog.ErrClosed):

@@ -178,6 +178,9 @@ func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 		w := all[i.(int)]
 		m.retry[w.tp] = struct{}{}
 		level := slog.LevelWarn
+		if noSpace(err.(error)) { // the full directory is reported once
+			level = slog.LevelDebug
+		}
 		if errors.Is(err.(error), errOccupied) { // its folder leaves with the next steps
 			occupied[w.tp] = m.cfg.Now()
 			if since, found := m.occupied[w.tp]; found {
@@ -308,7 +311,8 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m,
 			FlushSlots: func() chan struct{} { return home.Load().slots },
 			DiskFull:   func() bool { return m.diskFull(home.Load()) },
-			OnNoSpace:  func() { home.Load().hadNoSpace() },
+			OnNoSpace:  func(err error) { home.Load().hadNoSpace(err) },
+			Shortage:   func() partition.Shortage { return home.Load().shortage() },
 			OnOffline:  func(err error) { m.inbox.failed(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
 		})
 	}
@@ -389,7 +393,7 @@ func (m *Manager) replicaFailed(f failure) {
 	case r == nil:
 	case noSpace(f.err):
 		m.starved[f.tp] = time.Time{}
-		r.dir.hadNoSpace()
+		r.dir.hadNoSpace(f.err)
 	case disk.NoDescriptor(f.err):
 		m.starved[f.tp] = m.cfg.Now().Add(retryEvery)
 	default:
@@ -405,7 +409,7 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 		return
 	}
 	if noSpace(err) {
-		d.hadNoSpace()
+		d.hadNoSpace(err)
 		return
 	}
 	if disk.NoDescriptor(err) {

@@ -364,13 +364,19 @@ type DirStatus struct {
 	Offline   error // nil: it works
 	FreeBytes int64 // as last looked at
 	Replicas  int
+	// Full is why produce requests are refused; "" where they are not.
+	Full partition.Shortage
 }
 
 // DirStatuses describes the log directories.
 func (m *Manager) DirStatuses() []DirStatus {
 	out := make([]DirStatus, 0, len(m.cfg.Dirs.dirs))
 	for _, d := range m.cfg.Dirs.dirs {
-		out = append(out, DirStatus{Path: d.path, ID: d.id, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())})
+		s := DirStatus{Path: d.path, ID: d.id, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
+		if s.Offline == nil && d.room.full.Load() {
+			s.Full = d.shortage()
+		}
+		out = append(out, s)
 	}
 	return out
 }
@@ -411,7 +417,7 @@ func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset c
 	case err == nil:
 		return nil
 	case noSpace(err):
-		r.dir.hadNoSpace()
+		r.dir.hadNoSpace(err)
 		return fmt.Errorf("%w: %w", partition.ErrDiskFull, err)
 	default:
 		m.dirTrouble(r.dir, err)

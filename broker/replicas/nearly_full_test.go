@@ -50,6 +50,6 @@ func TestAWriteLooksAtTheFreeSpace(t *testing.T) {
 	require.True(t, full())
 	require.True(t, full())
 	require.Equal(t, 4, fs.asked)
-	began, _ := d.room.look(fs.usage, reserve)
+	began := d.room.look(fs.usage, reserve, false)
 	require.True(t, began, "the housekeeping says so")
 }

@@ -130,7 +130,7 @@ func (m *Manager) sweepOne(r *replica) {
 		return
 	}
 	err := r.p.RollIfDue()
-	if err == nil {
+	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = r.p.Sweep()
 	}
 	if len(m.flushing) < sweepFlushesMax && r.p.FlushDue() {
@@ -187,7 +187,8 @@ func (m *Manager) retainOne(r *replica) (future int) {
 func (m *Manager) retain(r *replica) (future int, err error) {
 	plan, _ := m.plan(r, false)
 	if plan.Roll {
-		if err := r.p.Roll(); err != nil {
+		// Without room for a new segment the sealed ones must still go.
+		if err := r.p.Roll(); err != nil && !errors.Is(err, partition.ErrDiskFull) {
 			return plan.FutureStamped, err
 		}
 	}

@@ -51,9 +51,12 @@ type headroom struct {
 	full    atomic.Bool  // clients are refused
 	refused atomic.Bool  // the disk itself had no room since it was last not full
 	looked  atomic.Int64 // when a write looked last, in Unix nanoseconds
+	// quota: the last refusal was EDQUOT. fewInodes: fewer than inodesReserved are free.
+	quota, fewInodes atomic.Bool
 	// Of the housekeeping goroutine alone.
-	pressed       bool
-	said, relieve time.Time
+	pressed                 bool
+	said                    time.Time // when the incident was last logged; zero outside one
+	relieve, probed, tended time.Time
 }
 
 // resumeAt is the free space from which on clients write again.
@@ -70,23 +73,20 @@ func (h *headroom) comfortable(u disk.Usage, reserve int64) int64 {
 	return max(reserve+reserve/2, h.resumeAt(u, reserve)+reserve/8)
 }
 
-// look takes in a measurement.
-func (h *headroom) look(u disk.Usage, reserve int64) (began, ended bool) {
-	switch {
-	case u.FreeBytes < reserve || h.refused.Load() && u.FreeBytes < h.resumeAt(u, reserve):
-		began = !h.full.Swap(true)
-	case h.full.Load() && u.FreeBytes >= h.resumeAt(u, reserve):
+// look takes in a measurement; probed says that a test write has just succeeded.
+// It reports whether an incident began.
+func (h *headroom) look(u disk.Usage, reserve int64, probed bool) (began bool) {
+	if probed {
 		h.refused.Store(false)
-		ended = h.full.Swap(false)
+	}
+	switch {
+	case u.FreeBytes < reserve || h.refused.Load():
+		h.full.Store(true)
+	case u.FreeBytes >= h.resumeAt(u, reserve):
+		h.full.Store(false)
 	}
 	h.pressed = h.full.Load() || u.FreeBytes < h.comfortable(u, reserve)
-	return began || h.full.Load() && h.said.IsZero(), ended
-}
-
-// hadNoSpace notes that a write in the directory found no room.
-func (d *dir) hadNoSpace() {
-	d.room.refused.Store(true)
-	d.room.full.Store(true)
+	return h.full.Load() && h.said.IsZero()
 }
 
 // diskFull says whether clients are refused.
@@ -120,10 +120,11 @@ func (m *Manager) newBallast(d *dir) *disk.Ballast {
 }
 
 // tend makes the directory's ballast, and again after it was used.
-func (m *Manager) tend(d *dir) {
-	if !m.cfg.Ballast || d.room.pressed {
+func (m *Manager) tend(d *dir, now time.Time) {
+	if !m.cfg.Ballast || d.room.pressed || now.Sub(d.room.tended) < probeEvery {
 		return
 	}
+	d.room.tended = now
 	if err := d.ballast.Tend(m.cfg.Broker.DiskReservedBytes); err != nil && !noSpace(err) {
 		m.dirTrouble(d, err)
 	}
@@ -141,12 +142,12 @@ func (m *Manager) measureSpace(now time.Time) {
 		if err != nil {
 			continue
 		}
-		began, ended := d.room.look(usage, reserve)
+		began := d.room.look(usage, reserve, m.probe(d, usage, now))
 		switch {
 		case began, d.room.full.Load() && now.Sub(d.room.said) >= spaceSaidEvery:
 			d.room.said = now
 			m.sayFull(d, usage, reserve)
-		case ended:
+		case !d.room.full.Load() && !d.room.said.IsZero() && now.Sub(d.room.probed) >= relapseWithin:
 			d.room.said = time.Time{}
 			m.cfg.Logger.Info("log directory has room again: clients write", "dir", d.path, "free_bytes", usage.FreeBytes, "reserved_bytes", reserve)
 		}
@@ -154,7 +155,7 @@ func (m *Manager) measureSpace(now time.Time) {
 			d.room.relieve = now
 			m.relieve(d)
 		}
-		m.tend(d)
+		m.tend(d, now)
 	}
 }
 
@@ -166,6 +167,7 @@ func (m *Manager) measure(d *dir) (disk.Usage, error) {
 	}
 	d.freeBytes.Store(usage.FreeBytes)
 	d.totalBytes.Store(usage.TotalBytes)
+	d.room.fewInodes.Store(usage.TotalInodes > 0 && usage.FreeInodes < inodesReserved)
 	return usage, nil
 }
 
@@ -175,12 +177,12 @@ func (m *Manager) sayFull(d *dir, u disk.Usage, reserve int64) {
 	attrs := []any{
 		"dir", d.path, "free_bytes", u.FreeBytes, "total_bytes", u.TotalBytes, "disk.reserved.bytes", reserve,
 		"resumes_at_bytes", d.room.resumeAt(u, reserve),
-		"remedy", "free space on this file system: delete topics or records, lower retention.bytes, local.retention.bytes or, of a compacted topic, min.cleanable.dirty.ratio, move replicas to another log directory, or lower disk.reserved.bytes",
+		"cause", d.shortage().Error(), "remedy", remedyFor(d.shortage()),
 	}
 	if name != "" {
 		attrs = append(attrs, slog.Group("largest_topic", "name", name, "local_bytes", bytes))
 	}
-	m.cfg.Logger.Error("log directory is full: produce requests are refused (KAFKA_STORAGE_ERROR) until there is room; reads and deletions go on", attrs...)
+	m.cfg.Logger.Error("log directory is full: produce requests wait for room and are refused (NOT_ENOUGH_REPLICAS) before they time out; reads and deletions go on", attrs...)
 }
 
 func (m *Manager) largestTopic(d *dir) (string, int64) {
@@ -227,7 +229,7 @@ func (m *Manager) relieve(d *dir) {
 		}
 		m.leave(l)
 	}
-	if m.comfortable(d) || !d.room.full.Load() {
+	if !d.room.full.Load() || !slices.ContainsFunc(here, func(r *replica) bool { return r.p.Settings().Tiered }) || m.comfortable(d) {
 		return
 	}
 	for _, r := range here {
@@ -238,9 +240,16 @@ func (m *Manager) relieve(d *dir) {
 	}
 }
 
+// comfortable reports whether nothing more has to leave the directory early.
 func (m *Manager) comfortable(d *dir) bool {
 	usage, err := m.measure(d)
-	return err != nil || usage.FreeBytes >= d.room.comfortable(usage, m.cfg.Broker.DiskReservedBytes)
+	if err != nil {
+		return true
+	}
+	if usage.FreeBytes < d.room.comfortable(usage, m.cfg.Broker.DiskReservedBytes) {
+		return false
+	}
+	return !d.room.refused.Load() || m.testWrite(d, usage) == nil
 }
 
 // leaver is a local segment that the tier has.

@@ -181,6 +181,7 @@ func (c *conn) admit(q *wire.Request) error {
 	case wire.KeyFetch:
 		wait = (*queue).mayFetch
 	default:
+		c.info.Arrived(q.Key)
 		wait = (*queue).mayBarrier
 	}
 	if q.Key != wire.KeyProduce && c.out.Bytes() > 0 {

@@ -53,7 +53,7 @@ func (n *Node) readiness() admin.Readiness {
 		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: "starting"}
 	}
 	r := admin.Readiness{Ready: true, Reasons: []string{}, Tier: n.tierWord()}
-	for _, ready := range []func() (bool, []string){n.lifecycle.Ready, n.replicas.Ready, n.coordinatorsReady} {
+	for _, ready := range []func() (bool, []string){n.lifecycle.Ready, n.replicas.Ready, n.replicas.Writable, n.coordinatorsReady} {
 		ok, reasons := ready()
 		r.Ready = r.Ready && ok
 		r.Reasons = append(r.Reasons, reasons...)

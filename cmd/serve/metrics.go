@@ -27,7 +27,11 @@ func newRegistry(version, commit string) *prometheus.Registry {
 }
 
 var (
-	diskFree = prometheus.NewDesc("strandline_disk_free_bytes", "Free space of the file system that holds a directory, in bytes.", []string{"dir"}, nil)
+	diskFree     = prometheus.NewDesc("strandline_disk_free_bytes", "Free space of the file system that holds a directory, in bytes.", []string{"dir"}, nil)
+	diskSize     = prometheus.NewDesc("strandline_disk_size_bytes", "Size of the file system that holds a directory, in bytes.", []string{"dir"}, nil)
+	diskInodes   = prometheus.NewDesc("strandline_disk_free_inodes", "Files that the file system of a directory can still take. Absent where it reports no limit.", []string{"dir"}, nil)
+	diskReserved = prometheus.NewDesc("strandline_disk_reserved_bytes", "Free space below which a log directory refuses writes: disk.reserved.bytes.", []string{"dir"}, nil)
+	diskFull     = prometheus.NewDesc("strandline_disk_full", "1 while a log directory refuses writes for want of space, quota or inodes, else 0.", []string{"dir"}, nil)
 
 	retentionSegments = prometheus.NewDesc("strandline_retention_segments_removed_total", "Local segments removed by retention.", nil, nil)
 	retentionBytes    = prometheus.NewDesc("strandline_retention_bytes_removed_total", "Bytes of local segments removed by retention.", nil, nil)
@@ -53,7 +57,7 @@ type nodeCollector struct{ n *Node }
 func (n *Node) diskCollector() prometheus.Collector { return nodeCollector{n} }
 
 func (c nodeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{diskFree, retentionSegments, retentionBytes, retentionFailures, futureSegments} {
+	for _, d := range []*prometheus.Desc{diskFree, diskSize, diskInodes, diskReserved, diskFull, retentionSegments, retentionBytes, retentionFailures, futureSegments} {
 		ch <- d
 	}
 }
@@ -64,8 +68,20 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, dir := range append([]string{b.MetadataLogDir, b.Cache.Dir}, b.LogDirs...) {
 		if u, err := c.n.cfg.FS.Usage(dir); err == nil && !seen[dir] {
 			ch <- prometheus.MustNewConstMetric(diskFree, prometheus.GaugeValue, float64(u.FreeBytes), dir)
+			ch <- prometheus.MustNewConstMetric(diskSize, prometheus.GaugeValue, float64(u.TotalBytes), dir)
+			if u.TotalInodes > 0 {
+				ch <- prometheus.MustNewConstMetric(diskInodes, prometheus.GaugeValue, float64(u.FreeInodes), dir)
+			}
 			seen[dir] = true
 		}
+	}
+	for i, d := range c.n.replicas.DirStatuses() {
+		dir, full := b.LogDirs[i], 0.0 // spelled as in the series above
+		if d.Full != "" {
+			full = 1
+		}
+		ch <- prometheus.MustNewConstMetric(diskFull, prometheus.GaugeValue, full, dir)
+		ch <- prometheus.MustNewConstMetric(diskReserved, prometheus.GaugeValue, float64(b.DiskReservedBytes), dir)
 	}
 	s := c.n.replicas.Stats()
 	ch <- prometheus.MustNewConstMetric(retentionSegments, prometheus.CounterValue, float64(s.SegmentsRemoved))
@@ -103,6 +119,8 @@ func describeMetrics() ([]metricDesc, error) {
 	r.MustRegister(nodeCollector{}, viewsCollector{}, compactionCollector{}, groupsCollector{}, lagCollector{}, prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "strandline_build_info", Help: "1, with the version and commit of the binary.", ConstLabels: prometheus.Labels{"version": "", "commit": ""},
 	}))
+	api.NewRefusals(r)
+	r.MustRegister(topicCollector{})
 	r.MustRegister(tierCollectors()...)
 	var list []metricDesc
 	for _, c := range r.collectors {

@@ -53,7 +53,7 @@ func (n *Node) tendBallast(ctx context.Context) {
 		if !n.ready.Load() || n.ballast.Held() {
 			continue
 		}
-		if err := n.ballast.Tend(n.cfg.Broker.DiskReservedBytes); err != nil {
+		if err := n.ballast.Tend(n.cfg.Broker.DiskReservedBytes); err != nil && !disk.NoSpace(err) {
 			n.cfg.Logger.Warn("the reserve of the metadata directory cannot be made yet", "dir", n.cfg.Broker.MetadataLogDir, "err", err)
 			continue
 		}

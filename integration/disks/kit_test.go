@@ -104,7 +104,7 @@ func (b *broker) mustWrite(topic string, partition int32, count, bytes int) {
 	}
 }
 
-// fill produces until the answer is KAFKA_STORAGE_ERROR, and no other error.
+// fill produces until the answer is NOT_ENOUGH_REPLICAS, and no other error.
 func (b *broker) fill(topic string, bytes int) {
 	b.t.Helper()
 	for {
@@ -112,7 +112,7 @@ func (b *broker) fill(topic string, bytes int) {
 		if err == nil {
 			continue
 		}
-		require.ErrorIs(b.t, err, kerr.KafkaStorageError)
+		require.ErrorIs(b.t, err, kerr.NotEnoughReplicas)
 		require.True(b.t, kerr.IsRetriable(err))
 		return
 	}
@@ -124,7 +124,7 @@ func (b *broker) resumes(topic string, within time.Duration, bytes int) {
 	kit.Eventually(b.t, within, "writes resume by themselves", func() bool {
 		err := b.write(topic, 0, bytes)
 		if err != nil {
-			require.ErrorIs(b.t, err, kerr.KafkaStorageError)
+			require.ErrorIs(b.t, err, kerr.NotEnoughReplicas)
 		}
 		return err == nil
 	})

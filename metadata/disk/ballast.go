@@ -35,7 +35,8 @@ type BallastConfig struct {
 	// the room is used: both as parts of a sentence.
 	Of, Effect string
 	// OnRelease, if set, is called when the room is given up. It must not block.
-	OnRelease func()
+	// Its owner reports the full disk, so the ballast logs only a warning.
+	OnRelease func(cause error)
 	Logger    *slog.Logger
 }
 
@@ -101,7 +102,7 @@ func (b *Ballast) fill(size int64) error {
 	if err != nil {
 		return err
 	}
-	if err = allocate(f, size); err != nil {
+	if err = allocate(f, size); err != nil && !NoSpace(err) {
 		zeros := make([]byte, 1<<20)
 		for at := int64(0); at < size; at += int64(len(zeros)) {
 			if _, err = f.WriteAt(zeros[:min(int64(len(zeros)), size-at)], at); err != nil {
@@ -134,11 +135,13 @@ func (b *Ballast) release(made int64, cause error) (again bool) {
 		b.cfg.Logger.Error("the reserve of "+b.cfg.Of+" cannot be released", "file", b.cfg.Name, "err", err)
 		return false
 	}
+	say := b.cfg.Logger.Error
 	if b.cfg.OnRelease != nil {
-		b.cfg.OnRelease()
+		b.cfg.OnRelease(cause)
+		say = b.cfg.Logger.Warn
 	}
 	usage, _ := b.Usage(path.Dir(b.cfg.Name))
-	b.cfg.Logger.Error("the disk of "+b.cfg.Of+" is full: its reserve is used now, and "+b.cfg.Effect,
+	say("the disk of "+b.cfg.Of+" is full: its reserve is used now, and "+b.cfg.Effect,
 		"dir", path.Dir(b.cfg.Name), "reserve_bytes", usage.FreeBytes, "err", cause,
 		"remedy", "free space on this file system: delete topics or records, or what others have put there")
 	return true

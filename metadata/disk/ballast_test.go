@@ -61,7 +61,7 @@ func TestBallast(t *testing.T) {
 	inner.limit.Store(16 << 20)
 	require.NoError(t, inner.MkdirAll("/m"))
 	released := 0
-	cfg := BallastConfig{Name: "/m/ballast", MaxBytes: 16 << 20, Logger: slog.New(slog.DiscardHandler), OnRelease: func() { released++ }}
+	cfg := BallastConfig{Name: "/m/ballast", MaxBytes: 16 << 20, Logger: slog.New(slog.DiscardHandler), OnRelease: func(error) { released++ }}
 	b := NewBallast(inner, cfg)
 	require.NoError(t, b.Tend(1<<20))
 	require.True(t, b.Held())

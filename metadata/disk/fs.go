@@ -77,4 +77,6 @@ type Info struct {
 type Usage struct {
 	FreeBytes  int64
 	TotalBytes int64
+	// TotalInodes is 0 where the file system reports no limit on files.
+	FreeInodes, TotalInodes uint64
 }

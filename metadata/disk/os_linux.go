@@ -113,8 +113,7 @@ func (osFS) Usage(dir string) (Usage, error) {
 		if err != nil {
 			return Usage{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
 		}
-		block := int64(st.Bsize)
-		return Usage{FreeBytes: int64(st.Bavail) * block, TotalBytes: int64(st.Blocks) * block}, nil
+		return usageOf(&st), nil
 	}
 }
 

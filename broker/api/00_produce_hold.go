@@ -1,0 +1,187 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/partition"
+	"strandline/broker/wire"
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+	"strandline/metadata/image"
+)
+
+// No error code makes every client wait for a full disk: by default kafka-python
+// 2.0 never retries, and sarama retries for 0.3 s. So the broker holds the batch
+// for most of the request's timeout and appends it when there is room. Only then
+// does it answer NOT_ENOUGH_REPLICAS, which every client knows as retriable and
+// as "nothing was written".
+const (
+	// holdMax is below the 30 s after which most clients drop a silent connection.
+	holdMax = 25 * time.Second
+	// holdRetryEvery is how often held batches are tried again.
+	holdRetryEvery = 50 * time.Millisecond
+	// holdPause is how long a connection holds nothing after a refusal. Requests
+	// that arrive that soon were sent before the refusal, and must not overtake
+	// its retry. It is shorter than the clients' pause before a retry.
+	holdPause = 50 * time.Millisecond
+	// holdBytesMax is how much a connection holds before it reads no further.
+	holdBytesMax = 4 << 20
+)
+
+// holdFor leaves a sixth of the request's timeout for the answer to arrive.
+func holdFor(timeout time.Duration) time.Duration { return min(timeout-timeout/6, holdMax) }
+
+// lacksSpace reports whether an append failed because the disk is full.
+func lacksSpace(err error) bool { return errors.Is(err, partition.ErrDiskFull) || disk.NoSpace(err) }
+
+// heldBatch is the records for one partition that wait for disk space.
+type heldBatch struct {
+	of      *production
+	at      waiting // its place in the response
+	topic   *image.Topic
+	records []byte // a copy: the frame is gone
+	cause   error
+}
+
+func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition {
+	return &b.of.resp.Topics[b.at.topic].Partitions[b.at.partition]
+}
+
+// holds are a connection's held batches in the order of their arrival. While a
+// production has a batch here, mu guards its response and its waiting list.
+type holds struct {
+	mu      sync.Mutex
+	h       *Handler
+	batches []heldBatch
+	resume  time.Time     // nothing is held before this time
+	emptied chan struct{} // closed when no batch is left; nil unless the reader waits
+}
+
+// throttle blocks the connection's reader while too much is held. Further records
+// then wait in the client's memory instead of the broker's.
+func (q *holds) throttle(ctx context.Context) error {
+	q.mu.Lock()
+	bytes := 0
+	for i := range q.batches {
+		bytes += len(q.batches[i].records)
+	}
+	if bytes < holdBytesMax {
+		q.mu.Unlock()
+		return nil
+	}
+	emptied := make(chan struct{})
+	q.emptied = emptied
+	q.mu.Unlock()
+	select {
+	case <-emptied:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (q *holds) clearLocked() {
+	if q.emptied != nil {
+		close(q.emptied)
+	}
+	q.batches, q.emptied = nil, nil
+}
+
+// add holds batches, or refuses them during the pause after a refusal.
+func (q *holds) add(h *Handler, batches []heldBatch) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.h, q.batches = h, append(q.batches, batches...)
+	for i := range batches {
+		h.cfg.Refusals.lackedSpace(batches[i].cause)
+	}
+	if time.Now().Before(q.resume) {
+		q.refuseLocked()
+	}
+}
+
+// retry appends the batches that have room now. It returns the partitions that
+// still have held batches, with the cause: later batches must queue behind those.
+func (q *holds) retry() map[cluster.TopicPartition]error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.batches) == 0 {
+		return nil
+	}
+	blocked := map[cluster.TopicPartition]error{}
+	q.batches = slices.DeleteFunc(q.batches, func(b heldBatch) bool {
+		tp := cluster.TopicPartition{Topic: b.topic.ID, Partition: b.result().Partition}
+		if blocked[tp] != nil {
+			return false
+		}
+		if b.at.ack, blocked[tp] = q.h.appendOne(b.of, b.topic, b.records, b.result()); b.at.ack != nil {
+			b.of.waiting = append(b.of.waiting, b.at)
+		}
+		return blocked[tp] == nil
+	})
+	if len(q.batches) == 0 {
+		q.clearLocked()
+	}
+	return blocked
+}
+
+// has reports whether a batch of p is held. p is the oldest open request.
+func (q *holds) has(p *production) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.batches) > 0 && q.batches[0].of == p
+}
+
+// refuse answers all held batches with an error. It never refuses only some: the
+// others would overtake the retries of those.
+func (q *holds) refuse() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.batches) > 0 {
+		q.resume = time.Now().Add(holdPause)
+		q.refuseLocked()
+	}
+}
+
+func (q *holds) refuseLocked() {
+	for i := range q.batches {
+		b := &q.batches[i]
+		b.result().ErrorCode, b.result().ErrorMessage = codeNotEnoughReplicas, kmsg.StringPtr(b.cause.Error())
+	}
+	q.clearLocked()
+}
+
+// awaitRoom returns when all held batches of p are appended or refused.
+func (p *production) awaitRoom(ctx context.Context) {
+	q := &p.conn.holds
+	giveUp := time.NewTimer(time.Until(p.holdUntil))
+	defer giveUp.Stop()
+	tick := time.NewTicker(holdRetryEvery)
+	defer tick.Stop()
+	for q.has(p) {
+		select {
+		case <-tick.C:
+			q.retry()
+			continue
+		case <-giveUp.C:
+		case <-p.conn.Draining:
+		case <-ctx.Done():
+		}
+		q.refuse()
+	}
+}
+
+// Arrived is called before a request waits for the connection's earlier ones. A
+// request that can free disk space must not wait behind batches that wait for it.
+func (c *Conn) Arrived(key int16) {
+	switch key {
+	case wire.KeyDeleteRecords, wire.KeyDeleteTopics, wire.KeyAlterConfigs, wire.KeyIncrementalAlterConfigs, wire.KeyAlterReplicaLogDirs:
+		c.holds.refuse()
+	}
+}

@@ -1,0 +1,112 @@
+package api_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/api"
+	"strandline/broker/partition"
+	"strandline/broker/recordbatch"
+	"strandline/metadata/cluster"
+)
+
+// fullDisk is one connection to a partition whose quota is used up until room is set.
+type fullDisk struct {
+	*client
+	k        *kit
+	id       [16]byte
+	room     atomic.Bool
+	appended chan []byte
+}
+
+func newFullDisk(t *testing.T) *fullDisk {
+	f := &fullDisk{k: newKit(t, nil), appended: make(chan []byte, 10)}
+	d := newDouble(f.k, 0, 10)
+	d.commit = func(req partition.AppendRequest) (partition.AppendResult, api.PendingAck, error) {
+		if !f.room.Load() {
+			recordbatch.Batch(req.Records).SetLogAppendTime(1) // as an append does before its write fails
+			return partition.AppendResult{}, nil, fmt.Errorf("%w: %w", partition.ErrDiskFull, partition.OverQuota)
+		}
+		f.appended <- bytes.Clone(req.Records)
+		return partition.AppendResult{BaseOffset: cluster.Offset(len(f.appended) - 1)}, nil, nil
+	}
+	f.id = doubles(f.k, d)
+	f.client = f.k.dial()
+	return f
+}
+
+func (f *fullDisk) put(value string, timeoutMillis int32) []byte {
+	records := batch(now(), value)
+	req := produceRequest(1, "t", f.id, map[int32][]byte{0: records})
+	req.TimeoutMillis = timeoutMillis
+	f.send(req, 11)
+	return records
+}
+
+func (f *fullDisk) answer(correlation int32) kmsg.ProduceResponseTopicPartition {
+	resp := kmsg.NewPtrProduceResponse()
+	f.receive(correlation, resp, 11)
+	return resp.Topics[0].Partitions[0]
+}
+
+func (f *fullDisk) awaitHeld(n float64) {
+	require.Eventually(f.t, func() bool {
+		families, _ := f.k.registry.Gather()
+		for _, family := range families {
+			for _, m := range family.Metric {
+				if family.GetName() == "strandline_refused_writes_total" && m.Label[0].GetValue() == "disk_quota" {
+					return m.Counter.GetValue() == n
+				}
+			}
+		}
+		return false
+	}, 20*time.Second, time.Millisecond)
+}
+
+func TestHeldBatchesAreAppendedInOrder(t *testing.T) {
+	for _, size := range []int{1, 5 << 20} { // the larger one stops the connection's reader
+		f := newFullDisk(t)
+		sent := [][]byte{f.put("a", 30_000), f.put(strings.Repeat("b", size), 30_000)}
+		f.awaitHeld(2)
+		f.room.Store(true)
+		sent = append(sent, f.put("c", 30_000))
+		for i := range sent {
+			got := f.answer(int32(i + 1))
+			require.Zero(t, got.ErrorCode)
+			require.EqualValues(t, i, got.BaseOffset)
+		}
+		for _, records := range sent {
+			require.True(t, bytes.Equal(records, <-f.appended))
+		}
+	}
+}
+
+func TestHeldBatchIsRefusedBeforeItsTimeout(t *testing.T) {
+	f := newFullDisk(t)
+	f.put("a", 60)
+	got := f.answer(1)
+	require.Equal(t, kerr.NotEnoughReplicas.Code, got.ErrorCode)
+	require.Contains(t, *got.ErrorMessage, "quota")
+	f.room.Store(true)
+	f.put("b", 60)
+	require.Zero(t, f.answer(2).BaseOffset, "the refused batch is not appended later")
+}
+
+// The client of this test gives up after 20 s, before the hold would end.
+func TestDeletionDoesNotWaitBehindHeldBatches(t *testing.T) {
+	f := newFullDisk(t)
+	f.put("a", 60_000)
+	f.put("b", 60_000)
+	f.send(kmsg.NewPtrDeleteRecordsRequest(), 2)
+	require.Equal(t, kerr.NotEnoughReplicas.Code, f.answer(1).ErrorCode)
+	require.Equal(t, kerr.NotEnoughReplicas.Code, f.answer(2).ErrorCode)
+	f.receive(3, kmsg.NewPtrDeleteRecordsResponse(), 2)
+}

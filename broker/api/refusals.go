@@ -1,0 +1,71 @@
+package api
+
+import (
+	"errors"
+	"syscall"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/broker/partition"
+)
+
+// Refusals counts the produced batches that a partition did not take. Nil counts
+// nothing.
+type Refusals struct{ batches *prometheus.CounterVec }
+
+// refusalCauses names the causes other than a full disk.
+var refusalCauses = map[int16]string{
+	codeKafkaStorageError:          "storage_error",
+	codeNotEnoughReplicas:          "not_enough_replicas",
+	codeNotLeaderOrFollower:        "not_leader",
+	codeUnknownTopicOrPartition:    "unknown_topic",
+	codeUnknownTopicID:             "unknown_topic",
+	codeMessageTooLarge:            "too_large",
+	codeRecordListTooLarge:         "too_large",
+	codeCorruptMessage:             "invalid",
+	codeInvalidRecord:              "invalid",
+	codeInvalidTimestamp:           "invalid",
+	codeUnsupportedCompressionType: "invalid",
+	codeOutOfOrderSequence:         "producer_state",
+	codeInvalidProducerEpoch:       "producer_state",
+	codeUnknownServerError:         "other",
+}
+
+// NewRefusals makes the collector and registers it. Every series starts at zero.
+func NewRefusals(reg prometheus.Registerer) *Refusals {
+	r := &Refusals{prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "strandline_refused_writes_total",
+		Help: "Produced batches that were not taken on arrival. With the causes disk_reserve, disk_full, disk_quota and disk_inodes the batch waits for room first. " +
+			"The other causes are storage_error, not_enough_replicas, not_leader, unknown_topic, too_large, invalid, producer_state and other.",
+	}, []string{"cause"})}
+	for _, cause := range refusalCauses {
+		r.batches.WithLabelValues(cause)
+	}
+	for _, s := range []partition.Shortage{partition.BelowReserve, partition.NoBytes, partition.OverQuota, partition.NoInodes} {
+		r.batches.WithLabelValues(string(s))
+	}
+	reg.MustRegister(r.batches)
+	return r
+}
+
+func (r *Refusals) answered(code int16) {
+	if r == nil {
+		return
+	}
+	cause, ok := refusalCauses[code]
+	if !ok {
+		cause = refusalCauses[codeUnknownServerError]
+	}
+	r.batches.WithLabelValues(cause).Inc()
+}
+
+func (r *Refusals) lackedSpace(err error) {
+	if r == nil {
+		return
+	}
+	cause := partition.NoBytes
+	if !errors.As(err, &cause) && errors.Is(err, syscall.EDQUOT) {
+		cause = partition.OverQuota
+	}
+	r.batches.WithLabelValues(string(cause)).Inc()
+}

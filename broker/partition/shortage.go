@@ -1,0 +1,34 @@
+package partition
+
+// Shortage says what a full log directory lacks. It is the cause inside an
+// ErrDiskFull, and its value is a label of metrics.
+type Shortage string
+
+// The shortages.
+const (
+	BelowReserve Shortage = "disk_reserve"
+	NoBytes      Shortage = "disk_full"
+	OverQuota    Shortage = "disk_quota"
+	NoInodes     Shortage = "disk_inodes"
+)
+
+func (s Shortage) Error() string {
+	switch s {
+	case BelowReserve:
+		return "free disk space is below disk.reserved.bytes"
+	case OverQuota:
+		return "the disk quota is exceeded"
+	case NoInodes:
+		return "the file system is out of inodes"
+	default:
+		return "the file system has no space left"
+	}
+}
+
+// diskFull is the error of an append to a full log directory.
+func (p *Partition) diskFull() error {
+	if p.cfg.Shortage == nil {
+		return p.wrap(ErrDiskFull, nil)
+	}
+	return p.wrap(ErrDiskFull, p.cfg.Shortage())
+}

@@ -1,0 +1,104 @@
+package replicas
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/metadata/disk"
+)
+
+const (
+	// probeEvery is how often a directory that refused a write is tested.
+	probeEvery = time.Second
+	// probeFiles and probeBytes are what it must take before clients write again.
+	probeFiles = 16
+	probeBytes = 2 << 20
+	// inodesReserved are kept for checkpoints, which deletions need.
+	inodesReserved = 8
+	// recountEvery is how often a file system that reports fewer, but takes new
+	// files all the same, is tested again.
+	recountEvery = 10 * time.Second
+	// relapseWithin is how soon after a successful probe another refused write
+	// counts as the same incident.
+	relapseWithin = 2 * time.Second
+)
+
+// hadNoSpace notes that the file system refused a write in the directory.
+func (d *dir) hadNoSpace(err error) {
+	d.room.quota.Store(errors.Is(err, syscall.EDQUOT))
+	d.room.refused.Store(true)
+	d.room.full.Store(true)
+}
+
+// shortage says what a full directory lacks.
+func (d *dir) shortage() partition.Shortage {
+	switch {
+	case !d.room.refused.Load():
+		return partition.BelowReserve
+	case d.room.quota.Load():
+		return partition.OverQuota
+	case d.room.fewInodes.Load():
+		return partition.NoInodes
+	}
+	return partition.NoBytes
+}
+
+// remedyFor tells an operator how to end a shortage.
+func remedyFor(s partition.Shortage) string {
+	const free = "delete topics or records, lower retention.bytes, local.retention.bytes or, of a compacted topic, min.cleanable.dirty.ratio, or move replicas to another log directory"
+	switch s {
+	case partition.OverQuota:
+		return "raise the disk quota of the broker's user or of this directory, or " + free
+	case partition.NoInodes:
+		return "remove files from this file system (df -i counts them), raise segment.bytes, or " + free
+	case partition.BelowReserve:
+		return "lower disk.reserved.bytes, or free space on this file system: " + free
+	default:
+		return "free space on this file system: " + free
+	}
+}
+
+// probe reports whether a test write has just succeeded. Free bytes alone do not
+// show that a directory takes writes: a quota or the inodes may be used up.
+func (m *Manager) probe(d *dir, u disk.Usage, now time.Time) bool {
+	h := &d.room
+	if !h.refused.Load() && (!h.fewInodes.Load() || now.Sub(h.probed) < recountEvery) {
+		return false
+	}
+	if u.FreeBytes < h.resumeAt(u, m.cfg.Broker.DiskReservedBytes) || now.Sub(h.probed) < probeEvery {
+		return false
+	}
+	if h.refused.Load() && h.said.IsZero() {
+		return false // the log names the cause first
+	}
+	h.probed = now
+	err := m.testWrite(d, u)
+	if err != nil {
+		m.dirTrouble(d, err)
+	}
+	return err == nil
+}
+
+func (m *Manager) testWrite(d *dir, u disk.Usage) error {
+	bytes := int64(probeBytes)
+	if m.cfg.Ballast && !d.ballast.Held() {
+		bytes += ballastMaxBytes // the room that the ballast gave up is not for clients
+	}
+	return disk.Probe(m.fs, d.path, probeFiles, min(bytes, u.TotalBytes/16))
+}
+
+// Writable reports whether every working log directory takes produce requests,
+// and gives a reason for each one that does not.
+func (m *Manager) Writable() (bool, []string) {
+	var reasons []string
+	for _, d := range m.DirStatuses() {
+		if d.Full != "" {
+			reasons = append(reasons, fmt.Sprintf("log directory %s is full, writes are refused: %v (%d bytes free, %d reserved)",
+				d.Path, d.Full, d.FreeBytes, m.cfg.Broker.DiskReservedBytes))
+		}
+	}
+	return len(reasons) == 0, reasons
+}

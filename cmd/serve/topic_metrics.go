@@ -1,0 +1,54 @@
+package serve
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+var (
+	topicIn       = prometheus.NewDesc("strandline_topic_in_bytes_total", "Bytes of record batches that clients appended to a topic on this broker.", []string{"topic"}, nil)
+	topicOut      = prometheus.NewDesc("strandline_topic_out_bytes_total", "Bytes of record batches that were fetched from a topic on this broker.", []string{"topic"}, nil)
+	topicStored   = prometheus.NewDesc("strandline_topic_stored_bytes", "Size of a topic's partitions on this broker, in the local and in the remote tier.", []string{"topic", "tier"}, nil)
+	topicsOmitted = prometheus.NewDesc("strandline_topics_omitted", "Topics without series of their own. Only the metrics.partition.series.max largest topics have them.", nil, nil)
+)
+
+// topicBytes are the sums over a topic's hosted partitions.
+type topicBytes struct{ in, out, local, remote int64 }
+
+// topicCollector sums the partitions' counters at each scrape, so requests look
+// up no label and a deleted topic leaves no series.
+type topicCollector struct{ n *Node }
+
+func (topicCollector) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{topicIn, topicOut, topicStored, topicsOmitted} {
+		ch <- d
+	}
+}
+
+func (c topicCollector) Collect(ch chan<- prometheus.Metric) {
+	topics := map[string]topicBytes{}
+	for p := range c.n.replicas.All() {
+		t := topics[p.Topic()]
+		t.in += p.Traffic().In.Load()
+		t.out += p.Traffic().Out.Load()
+		t.local += p.LocalBytes()
+		t.remote += p.RemoteBytes()
+		topics[p.Topic()] = t
+	}
+	names := slices.SortedFunc(maps.Keys(topics), func(a, b string) int {
+		x, y := topics[a], topics[b]
+		return cmp.Or(cmp.Compare(y.local+y.remote, x.local+x.remote), cmp.Compare(a, b))
+	})
+	names = names[:min(len(names), int(c.n.cfg.Broker.PartitionSeriesMax))]
+	for _, name := range names {
+		t := topics[name]
+		ch <- prometheus.MustNewConstMetric(topicIn, prometheus.CounterValue, float64(t.in), name)
+		ch <- prometheus.MustNewConstMetric(topicOut, prometheus.CounterValue, float64(t.out), name)
+		ch <- prometheus.MustNewConstMetric(topicStored, prometheus.GaugeValue, float64(t.local), name, "local")
+		ch <- prometheus.MustNewConstMetric(topicStored, prometheus.GaugeValue, float64(t.remote), name, "remote")
+	}
+	ch <- prometheus.MustNewConstMetric(topicsOmitted, prometheus.GaugeValue, float64(len(topics)-len(names)))
+}

@@ -1,0 +1,54 @@
+package disk
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+)
+
+// Probe tests whether dir takes that many new files, and that many bytes in the
+// last of them. It finds the limits that Usage does not show, such as a user's
+// quota. It removes its files, and those that an interrupted call left.
+func Probe(fs FS, dir string, files int, bytes int64) (err error) {
+	name := func(i int) string { return path.Join(dir, fmt.Sprintf("probe.%d%s", i, tempSuffix)) }
+	remove := func() (err error) {
+		for i := range files {
+			if e := fs.Remove(name(i)); !errors.Is(e, os.ErrNotExist) {
+				err = errors.Join(err, e)
+			}
+		}
+		return err
+	}
+	if err := remove(); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, remove()) }()
+	for i := range files {
+		f, err := fs.Create(name(i))
+		if err != nil {
+			return err
+		}
+		if i == files-1 {
+			err = writeNoise(f, bytes)
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeNoise writes bytes that a file system cannot compress. It syncs them,
+// because NFS reports a quota only then.
+func writeNoise(f File, bytes int64) error {
+	chunk := make([]byte, min(bytes, 256<<10))
+	_, _ = rand.Read(chunk) // never fails
+	for at := int64(0); at < bytes; at += int64(len(chunk)) {
+		if _, err := f.WriteAt(chunk[:min(int64(len(chunk)), bytes-at)], at); err != nil {
+			return err
+		}
+	}
+	return f.SyncData()
+}
