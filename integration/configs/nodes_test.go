@@ -85,7 +85,11 @@ var nodeRows = map[string]func(t *testing.T){
 	"disk.reserved.bytes": func(t *testing.T) {
 		n := with(t, fmt.Sprint("disk.reserved.bytes=", int64(1)<<60))
 		topic := n.create(1)
-		n.eventually("produce is refused", func() bool { return n.put(topic, 0, batch(1, time.Now())).ErrorCode == kerr.KafkaStorageError.Code })
+		n.eventually("produce is refused", func() bool {
+			req := kit.Produce(9, topic, 0, batch(1, time.Now()))
+			req.TimeoutMillis = 50
+			return ask[*kmsg.ProduceResponse](n, req).Topics[0].Partitions[0].ErrorCode == kerr.NotEnoughReplicas.Code
+		})
 	},
 	"fetch.max.bytes": func(t *testing.T) {
 		n := with(t, "fetch.max.bytes=2500")

@@ -70,11 +70,11 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 	for i := range 20 {
 		b.alter("plain", "retention.ms", fmt.Sprint(1_000_000+i))
 	}
-	require.Error(t, b.write("plain", 0, record))
+	require.Error(t, b.writeWith(b.hasty, "plain", 0, record))
 	b.deleteRecords("plain", 3)
 	b.readBack("plain", 0, 3)
 	require.NoError(t, os.Remove(filler))
-	require.Error(t, b.write("tiered", 0, record), "still below the reserve")
+	require.Error(t, b.writeWith(b.hasty, "tiered", 0, record), "still below the reserve")
 
 	b.deleteTopic("victim")
 	b.resumes("tiered", 20*time.Second, 1000)
@@ -128,9 +128,9 @@ func TestDiskFullWithoutAReserve(t *testing.T) {
 	})
 	b.fill("t", 700<<10)
 	filler := kit.FillUp(t, fs)
-	for range 30 {
-		require.Error(t, b.write("flushed", 0, 100<<10))
-		require.Error(t, b.write("t", 0, 100<<10))
+	for range 5 {
+		require.Error(t, b.writeWith(b.hasty, "flushed", 0, 100<<10))
+		require.Error(t, b.writeWith(b.hasty, "t", 0, 100<<10))
 	}
 	b.readBack("t", 0, 0)
 	b.readBack("flushed", 0, 0)

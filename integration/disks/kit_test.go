@@ -33,6 +33,7 @@ type broker struct {
 	*kit.Server
 	t     testing.TB
 	cl    *kgo.Client
+	hasty *kgo.Client // does not wait long for a full disk
 	admin *kadm.Client
 	acked map[string]map[int]int64 // by topic: number of the record, offset
 	next  map[string]int           // number of the next record
@@ -49,6 +50,7 @@ func (b *broker) connect() {
 	b.t.Helper()
 	if b.cl != nil {
 		b.cl.Close()
+		b.hasty.Close()
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
 		kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.MetadataMinAge(20*time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -56,6 +58,9 @@ func (b *broker) connect() {
 	require.NoError(b.t, err)
 	b.cl, b.admin = cl, kadm.NewClient(cl)
 	b.t.Cleanup(cl.Close)
+	b.hasty, err = kgo.NewClient(append(cl.Opts(), kgo.ProduceRequestTimeout(100*time.Millisecond))...)
+	require.NoError(b.t, err)
+	b.t.Cleanup(b.hasty.Close)
 }
 
 func (b *broker) ctx() context.Context {
@@ -87,10 +92,14 @@ func value(n, bytes int) []byte {
 
 // write produces one record and remembers it where it is acknowledged.
 func (b *broker) write(topic string, partition int32, bytes int) error {
+	return b.writeWith(b.cl, topic, partition, bytes)
+}
+
+func (b *broker) writeWith(cl *kgo.Client, topic string, partition int32, bytes int) error {
 	n := b.next[topic]
 	b.next[topic]++
 	rec := &kgo.Record{Topic: topic, Partition: partition, Key: fmt.Appendf(nil, "%d", n), Value: value(n, bytes)}
-	err := b.cl.ProduceSync(b.ctx(), rec).FirstErr()
+	err := cl.ProduceSync(b.ctx(), rec).FirstErr()
 	if err == nil {
 		b.acked[topic][n] = rec.Offset
 	}
@@ -108,7 +117,7 @@ func (b *broker) mustWrite(topic string, partition int32, count, bytes int) {
 func (b *broker) fill(topic string, bytes int) {
 	b.t.Helper()
 	for {
-		err := b.write(topic, 0, bytes)
+		err := b.writeWith(b.hasty, topic, 0, bytes)
 		if err == nil {
 			continue
 		}

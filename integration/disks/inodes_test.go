@@ -1,0 +1,49 @@
+package disks
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+// TestOutOfInodes: another program takes every inode. The broker says so once, and
+// deleting records ends the shortage.
+func TestOutOfInodes(t *testing.T) {
+	fs := t.TempDir()
+	if syscall.Mount("none", fs, "tmpfs", 0, "size=1g,nr_inodes=300") != nil {
+		kit.Missing(t, "the right to mount a file system")
+	}
+	t.Cleanup(func() { require.NoError(t, syscall.Unmount(fs, 0)) })
+	b := start(t, t.TempDir(), map[string]string{"log.dirs": filepath.Join(fs, "logs")})
+	b.create("t", 1, map[string]string{"internal.segment.bytes": "2000"})
+	b.mustWrite("t", 0, 20, 1500)
+	kit.Eventually(t, 20*time.Second, "the log directory has its reserve", func() bool {
+		_, err := os.Stat(fs + "/logs/ballast")
+		return err == nil
+	})
+	for i := 0; os.WriteFile(fmt.Sprint(fs, "/other", i), nil, 0o600) == nil; {
+		i++
+	}
+	b.fill("t", 1500)
+	kit.Eventually(t, 20*time.Second, "log and /readyz name the cause", func() bool {
+		code, body := b.Get("/readyz")
+		return code == 503 && strings.Contains(body, "out of inodes") && strings.Contains(b.Log(), "out of inodes")
+	})
+	b.fill("t", 1500)
+	require.Positive(t, b.Metric("strandline_refused_writes_total", `cause="disk_inodes"`))
+	require.NotContains(t, b.Log(), "has room again")
+
+	b.deleteRecords("t", 15)
+	b.resumes("t", 20*time.Second, 1500)
+	b.readBack("t", 0, 15)
+	require.Equal(t, 1, strings.Count(b.Log(), "level=ERROR"), b.Log())
+	require.Zero(t, b.Stop())
+}
