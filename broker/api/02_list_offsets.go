@@ -25,9 +25,9 @@ func (h *Handler) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest)
 	if req.Version < 10 {
 		wait = 0 // the client cannot say: what is decoded is the protocol's default
 	}
-	ctx, cancel := timeoutOr(ctx, wait, h.cfg.Broker.RemoteListTimeout)
-	defer cancel()
 	img := h.cfg.Cluster.Image()
+	ctx, cancel := timeoutOr(ctx, wait, h.layers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))
+	defer cancel()
 	resp := kmsg.NewPtrListOffsetsResponse()
 	var (
 		lookups sync.WaitGroup

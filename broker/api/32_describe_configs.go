@@ -70,7 +70,7 @@ func (h *Handler) valuesOf(img *image.Image, asked *kmsg.DescribeConfigsRequestR
 		if asked.ResourceName == "" {
 			return nil, refused(codeInvalidRequest, "Group name must not be empty")
 		}
-		return config.DescribeGroup(img.GroupConfig(asked.ResourceName), h.cfg.Broker.Static), outcome{}
+		return config.DescribeGroup(img.GroupConfig(asked.ResourceName), h.layers(img, nil)), outcome{}
 	}
 	return nil, refused(codeInvalidRequest, textInvalidRequest)
 }

@@ -41,6 +41,8 @@ type Config struct {
 	Watch Watch
 	// Groups is what the broker's keys say.
 	Groups config.Groups
+	// Node is this broker, for its dynamic overrides.
+	Node   cluster.BrokerID
 	Now    func() time.Time // nil: time.Now
 	Logger *slog.Logger     // nil: none
 }
@@ -113,6 +115,8 @@ func (g *Groups) env(groupID string) consumer.Env {
 
 func (g *Groups) consumerConfig(img *image.Image, groupID string) consumer.Config {
 	c := g.cfg.Groups
+	overrides := config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)}
+	c.Consumer.AssignmentInterval = overrides.DynamicDuration("group.consumer.assignment.interval.ms", c.Consumer.AssignmentInterval)
 	own := config.EffectiveGroup(img.GroupConfig(groupID), c)
 	return consumer.Config{
 		MaxSize:        int(c.ConsumerMaxSize),

@@ -207,6 +207,7 @@ func (p *Partition) Sweep() error {
 	now := p.cfg.Now()
 	p.writeMu.Lock()
 	if p.online() == nil {
+		p.log.Producers().SetExpiration(p.settings.Load().ProducerIDExpiration)
 		p.log.Producers().Expire(now)
 	}
 	p.writeMu.Unlock()

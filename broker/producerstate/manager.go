@@ -300,6 +300,12 @@ func (m *Manager) forget(p *producer) {
 	m.idle.remove(p)
 }
 
+// SetExpiration changes Config.Expiration.
+func (m *Manager) SetExpiration(d time.Duration) {
+	m.config.Expiration = d
+	m.config = m.config.withDefaults()
+}
+
 // Expire forgets the producers that have written nothing for Config.Expiration
 // and have no open transaction (S3), and says how many. The time counts from
 // when the partition last saw them, not from the timestamps that clients give

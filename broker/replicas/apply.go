@@ -357,7 +357,7 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 	cfg := locallog.Config{
 		FS: m.fs, Dir: f.path(), Partition: f.key.String(), Settings: partition.LogSettings(settings),
 		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.sync(m.fs) },
-		Producers: producerstate.Config{Expiration: m.cfg.Broker.ProducerIDExpiration},
+		Producers: producerstate.Config{Expiration: settings.ProducerIDExpiration},
 		Handles:   m.handles, Recent: m.recent, Now: m.cfg.Now, Logger: m.cfg.Logger, Hook: m.cfg.Hook,
 	}
 	mark := cluster.NoOffset

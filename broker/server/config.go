@@ -27,10 +27,10 @@ type Config struct {
 	// has its own bound on reads that wait for the disk.
 	Dirs []string
 
-	// MaxConnections bounds the connections of all listeners together
-	// (max.connections), MaxConnectionsPerIP those of one address.
-	MaxConnections      int
-	MaxConnectionsPerIP int
+	// MaxSockets caps the connections of all listeners, regardless of SetLimits.
+	MaxSockets int
+	// ProtectedListener is exempt from the broker-wide limits of SetLimits.
+	ProtectedListener string
 	// IdleMax is connections.max.idle.ms.
 	IdleMax time.Duration
 	// MaxRequestBytes is socket.request.max.bytes.
@@ -48,12 +48,11 @@ type Config struct {
 // Default returns the default limits.
 func Default() Config {
 	return Config{
-		MaxConnections:      1<<31 - 1,
-		MaxConnectionsPerIP: 1<<31 - 1,
-		IdleMax:             10 * time.Minute,
-		MaxRequestBytes:     100 << 20,
-		MaxInFlight:         256,
-		MaxInFlightBytes:    128 << 20,
+		MaxSockets:       1<<31 - 1,
+		IdleMax:          10 * time.Minute,
+		MaxRequestBytes:  100 << 20,
+		MaxInFlight:      256,
+		MaxInFlightBytes: 128 << 20,
 	}
 }
 
@@ -64,8 +63,7 @@ func (c Config) withDefaults() Config {
 			*v = def
 		}
 	}
-	pick(&c.MaxConnections, d.MaxConnections)
-	pick(&c.MaxConnectionsPerIP, d.MaxConnectionsPerIP)
+	pick(&c.MaxSockets, d.MaxSockets)
 	pick(&c.MaxRequestBytes, d.MaxRequestBytes)
 	pick(&c.MaxInFlight, d.MaxInFlight)
 	pick(&c.MaxInFlightBytes, d.MaxInFlightBytes)

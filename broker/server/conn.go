@@ -18,6 +18,12 @@ import (
 // requests are waiting.
 const coalesceBytes = 64 << 10
 
+// Reasons for which the server closes a healthy connection.
+const (
+	reasonIdle   = "idle"
+	reasonExcess = "max_connections"
+)
+
 // conn is one accepted connection. The reading goroutine owns its fields, unless a
 // comment says otherwise.
 type conn struct {
@@ -37,6 +43,8 @@ type conn struct {
 	// the requests in progress.
 	activity  atomic.Uint64
 	executing atomic.Int32
+	// lastUsed is when the last request arrived, in Unix nanoseconds.
+	lastUsed atomic.Int64
 	// seen and still belong to the reaper.
 	seen  uint64
 	still int
@@ -46,6 +54,7 @@ type conn struct {
 
 func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	c := &conn{server: s, nc: nc, ip: ip}
+	c.lastUsed.Store(time.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.info = api.Conn{Listener: listener, Remote: nc.RemoteAddr().String(), Draining: s.draining}
 	c.reader = wire.NewReader(source{c}, s.cfg.MaxRequestBytes)
@@ -123,6 +132,7 @@ func (c *conn) read() error {
 // handle starts one request as soon as the ordering rules allow it.
 func (c *conn) handle(frame []byte) error {
 	started := time.Now()
+	c.lastUsed.Store(started.UnixNano())
 	var err error
 	c.q, err = wire.ParseRequest(frame)
 	q := &c.q
@@ -294,10 +304,11 @@ func (c *conn) report(err error) {
 		reason, level = "error", loud
 	}
 	if !c.reason.CompareAndSwap(nil, &reason) {
-		if r := *c.reason.Load(); r != "idle" {
+		r := *c.reason.Load()
+		if r != reasonIdle && r != reasonExcess {
 			return
 		}
-		reason, level = "idle", quiet
+		reason, level = r, quiet
 	}
 	c.server.cfg.Metrics.closed.WithLabelValues(reason).Inc()
 	attrs := []any{"listener", c.info.Listener, "client", c.info.Remote, "reason", reason, "error", err}

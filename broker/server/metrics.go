@@ -14,6 +14,7 @@ import (
 const (
 	LimitConnections      = "connections"
 	LimitConnectionsPerIP = "connections_per_ip"
+	LimitConnectionRate   = "connection_rate"
 	LimitRequestBytes     = "request_bytes"
 	LimitInFlight         = "in_flight_requests"
 	LimitInFlightBytes    = "in_flight_bytes"

@@ -9,7 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"strandline/broker/wire"
+	"strandline/metadata/config"
 )
 
 // ErrListen means that an address cannot be bound.
@@ -29,7 +32,6 @@ type Server struct {
 	cut      context.CancelFunc
 	draining chan struct{}
 	wg       sync.WaitGroup
-	slots    chan struct{} // a slot per connection, where they are few
 	warnings warnings
 
 	mu        sync.Mutex
@@ -38,6 +40,13 @@ type Server struct {
 	perIP     map[string]int
 	serving   bool
 	closed    bool
+
+	// The connection limits and their state, also guarded by mu.
+	limits      config.Connections
+	perListener map[string]int
+	totalRate   *rate.Limiter            // nil: unlimited
+	rates       map[string]*rate.Limiter // by listener
+	room        sync.Cond                // signalled when a connection ends, a limit changes or the server stops
 }
 
 type listener struct {
@@ -52,12 +61,13 @@ func New(cfg Config) *Server {
 		draining: make(chan struct{}),
 		conns:    map[*conn]struct{}{},
 		perIP:    map[string]int{},
+
+		perListener: map[string]int{},
+		limits:      config.EffectiveConnections(config.Layers{}, nil),
 	}
 	s.gate = wire.NewGate(cfg.Dirs, func() { s.cfg.Metrics.LimitHit(LimitColdReads) })
 	s.ctx, s.cut = context.WithCancel(context.Background())
-	if s.cfg.MaxConnections <= 1<<20 {
-		s.slots = make(chan struct{}, s.cfg.MaxConnections)
-	}
+	s.room.L = &s.mu
 	return s
 }
 
@@ -93,6 +103,7 @@ func (s *Server) Close(ctx context.Context) error {
 	s.mu.Lock()
 	first := !s.closed
 	s.closed = true
+	s.room.Broadcast()
 	listeners := s.listeners
 	conns := make([]*conn, 0, len(s.conns))
 	for c := range s.conns {
@@ -159,36 +170,10 @@ func (s *Server) accept(l *listener) {
 		}
 		pause = firstPause
 		s.cfg.Metrics.accepted.Inc()
-		if !s.takeSlot() {
+		s.throttle(l.name)
+		if !s.open(l.name, nc) {
 			_ = nc.Close()
-			return
 		}
-		s.open(l, nc)
-	}
-}
-
-// takeSlot waits until another connection is allowed; false at a stop.
-func (s *Server) takeSlot() bool {
-	if s.slots == nil {
-		return true
-	}
-	select {
-	case s.slots <- struct{}{}:
-		return true
-	default:
-	}
-	s.cfg.Metrics.LimitHit(LimitConnections)
-	select {
-	case s.slots <- struct{}{}:
-		return true
-	case <-s.draining:
-		return false
-	}
-}
-
-func (s *Server) giveSlot() {
-	if s.slots != nil {
-		<-s.slots
 	}
 }
 
@@ -196,45 +181,6 @@ func (s *Server) isClosed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.closed
-}
-
-func (s *Server) open(l *listener, nc net.Conn) {
-	ip := hostOf(nc.RemoteAddr())
-	s.mu.Lock()
-	if s.closed || s.perIP[ip] >= s.cfg.MaxConnectionsPerIP {
-		full := !s.closed
-		s.mu.Unlock()
-		if full {
-			s.cfg.Metrics.LimitHit(LimitConnectionsPerIP)
-		}
-		_ = nc.Close()
-		s.giveSlot()
-		return
-	}
-	c := newConn(s, l.name, ip, nc)
-	s.conns[c] = struct{}{}
-	s.perIP[ip]++
-	s.start("connection", c.serve)
-	s.mu.Unlock()
-	s.cfg.Metrics.connections.Inc()
-}
-
-func (s *Server) forget(c *conn) {
-	s.mu.Lock()
-	delete(s.conns, c)
-	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
-		delete(s.perIP, c.ip)
-	}
-	s.mu.Unlock()
-	s.cfg.Metrics.connections.Dec()
-	s.giveSlot()
-}
-
-func hostOf(a net.Addr) string {
-	if tcp, ok := a.(*net.TCPAddr); ok {
-		return tcp.IP.String()
-	}
-	return a.String()
 }
 
 // idleTicks is the number of checks without activity after which a connection is
@@ -261,7 +207,7 @@ func (s *Server) reap() {
 		s.mu.Unlock()
 		for _, c := range idle {
 			s.cfg.Metrics.LimitHit(LimitIdle)
-			c.close("idle")
+			c.close(reasonIdle)
 		}
 	}
 }

@@ -443,7 +443,7 @@ func TestAClientThatLeavesEndsItsLongPoll(t *testing.T) {
 func TestConnectionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		metrics := NewMetrics(nil)
-		s, m := startMemory(t, Config{Handler: &script{}, MaxConnections: 2, Metrics: metrics})
+		s, m := startMemory(t, Config{Handler: &script{}, MaxSockets: 2, Metrics: metrics})
 		a, b, c := m.dial(), m.dial(), m.dial()
 		go func() { _, _ = c.Write(requests(wire.KeyMetadata, 9)) }()
 		synctest.Wait()
@@ -458,7 +458,8 @@ func TestConnectionsAreBounded(t *testing.T) {
 }
 
 func TestConnectionsOfAnAddressAreBounded(t *testing.T) {
-	s := New(Config{Handler: &script{}, MaxConnectionsPerIP: 1})
+	s := New(Config{Handler: &script{}})
+	setLimits(s, "max.connections.per.ip=0", "max.connections.per.ip.overrides=127.0.0.1:1")
 	port, err := s.Listen("TEST", "localhost", 0)
 	require.NoError(t, err)
 	require.NoError(t, s.Serve())

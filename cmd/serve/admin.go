@@ -96,7 +96,7 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	}
 	b := n.cfg.Broker
 	n.line.Data = strings.Join(b.LogDirs, ", ")
-	n.line.Tier = b.Store.URL
+	n.line.Tier = n.tierInUse()
 	n.line.StartMS = time.Since(began).Milliseconds()
 	n.cfg.Logger.Info("broker ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", strings.Join(n.line.Listeners, ","),
 		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "start_ms", n.line.StartMS)

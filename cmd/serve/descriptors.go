@@ -1,17 +1,18 @@
 package serve
 
-import "syscall"
+import (
+	"math"
+	"syscall"
+)
 
-// fewDescriptors is the limit below which the start says how many connections
-// that leaves.
+// fewDescriptors is the limit below which the broker warns at startup.
 const fewDescriptors = 4096
 
-// connections is how many client connections are taken at once: no more than
-// half of the process's file descriptors, whatever max.connections says. The
-// others are for segments, metadata and the tier, so that however many clients
-// come, a log can still begin its next segment.
-func connections(configured int32, descriptors uint64) int {
-	return int(min(uint64(configured), max(descriptors/2, 1)))
+// connections caps client connections at half of the file descriptors, regardless
+// of max.connections. The other half stays available for segments, metadata and
+// the tier.
+func connections(descriptors uint64) int {
+	return int(min(max(descriptors/2, 1), math.MaxInt32))
 }
 
 // descriptors is the limit of file descriptors of this process.

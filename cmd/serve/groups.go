@@ -18,7 +18,7 @@ import (
 // startGroups makes the coordinator of consumer groups. It is there before the
 // replicas, of which it is told.
 func (n *Node) startGroups(context.Context) error {
-	n.groups = groups.New(groups.Config{Watch: n.meta, Groups: n.cfg.Broker.Groups, Now: n.cfg.Now, Logger: n.cfg.Logger})
+	n.groups = groups.New(groups.Config{Watch: n.meta, Node: cluster.BrokerID(n.cfg.Broker.NodeID), Groups: n.cfg.Broker.Groups, Now: n.cfg.Now, Logger: n.cfg.Logger})
 	runtime := coordinator.New(coordinator.Config{
 		Topic: groups.Topic, Views: n.views, Schema: groups.Schema{}, NewMachine: n.groups.Machine,
 		Codec: recordbatch.Codec(n.cfg.Broker.OffsetsTopic.Codec), Now: n.cfg.Now, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,

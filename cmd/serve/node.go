@@ -125,7 +125,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	n.keepBallast(onDisk)
 	for _, part := range []func(context.Context) error{
-		n.openDirectories, n.listen, n.startMetadata, n.openViews, n.openKeyIndex, n.startTier, n.startGroups, n.startReplicas, n.serve, n.register, n.startArchive,
+		n.openDirectories, n.listen, n.startMetadata, n.followConfig, n.openViews, n.openKeyIndex, n.startTier, n.startGroups, n.startReplicas, n.serve, n.register, n.startArchive,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err
@@ -182,13 +182,13 @@ func (n *Node) openDirectories(context.Context) (err error) {
 func (n *Node) listen(context.Context) error {
 	b := n.cfg.Broker
 	n.metrics = server.NewMetrics(n.registry)
-	most := connections(b.MaxConnections, descriptors())
+	most := connections(descriptors())
 	if limit := descriptors(); limit < fewDescriptors {
 		n.cfg.Logger.Warn("few file descriptors (ulimit -n): half of them are for connections", "limit", limit, "connections", most)
 	}
 	n.server = server.New(server.Config{
 		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
-		MaxConnections: most, MaxConnectionsPerIP: int(b.MaxConnectionsPerIP), IdleMax: b.ConnectionsMaxIdle,
+		MaxSockets: most, ProtectedListener: protectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})
 	n.onClose("listeners", n.server.Close)

@@ -21,6 +21,23 @@ type readyLine struct {
 	StartMS   int64    `json:"start_ms"`
 }
 
+// tierOff is the ready line's tier if no store is configured and no topic is tiered.
+const tierOff = "off"
+
+// tierInUse returns the URL of the store, or tierOff.
+func (n *Node) tierInUse() string {
+	b := &n.cfg.Broker
+	if b.Store.Explicit || b.TierByDefault {
+		return b.Store.URL
+	}
+	for topic := range n.meta.Image().Topics() {
+		if topic.Tiered {
+			return b.Store.URL
+		}
+	}
+	return tierOff
+}
+
 // writeReadyFile renames the line into place, so that a reader sees all or
 // nothing.
 func writeReadyFile(name string, line readyLine) error {
@@ -84,6 +101,9 @@ func checkReadyFile(name string, made []string) error {
 // banner is the one thing that goes to standard output. command is how the
 // program was called, so that the lines can be pasted.
 func banner(out io.Writer, command, version string, line readyLine) {
+	if line.Tier == tierOff {
+		line.Tier += " (topics stay on the local disk; set remote.store.url to tier them)"
+	}
 	bootstrap := ""
 	if len(line.Listeners) > 0 {
 		_, bootstrap, _ = strings.Cut(line.Listeners[0], "://")

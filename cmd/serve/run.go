@@ -40,7 +40,7 @@ func Run(src Sources, p Process) error {
 	}
 	logger := newLogger(broker, p.Stderr)
 	for _, w := range warnings {
-		logger.Warn("a key has no effect", "key", w.Key, "reason", w.Text)
+		logWarning(logger, w)
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
@@ -169,6 +169,9 @@ func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
 	}
 	var keys []EffectiveKey
 	for _, v := range config.DescribeBroker(config.Layers{Static: broker.Static}) {
+		if v.Key.Effect != config.Effective && v.Source == config.SourceDefault {
+			continue
+		}
 		e := EffectiveKey{Key: v.Name, Value: v.Value, Source: "default"}
 		if p, ok := set[v.Name]; ok {
 			e.Source = p.Source

@@ -21,6 +21,11 @@ import (
 var usedWhileParsing = map[string]string{
 	"process.roles":                             "a node without the role controller must name the voters",
 	"controller.listener.names":                 "these listeners are not advertised",
+	"max.connections":                           "config.EffectiveConnections passes it to the server",
+	"max.connection.creation.rate":              "config.EffectiveConnections passes it to the server",
+	"max.connections.per.ip":                    "config.EffectiveConnections passes it to the server",
+	"max.connections.per.ip.overrides":          "config.EffectiveConnections passes it to the server",
+	"inter.broker.listener.name":                "it only matters with several listeners",
 	"remote.store.driver":                       "only one is built in",
 	"remote.log.delete.on.disable":              "whether remote.storage.enable may be turned off",
 	"group.consumer.session.timeout.ms":         "config.EffectiveGroup gives it to groups without a value of their own",

@@ -170,8 +170,9 @@ var nodeRows = map[string]func(t *testing.T){
 		}
 		require.NotZero(t, early)
 	},
-	"max.connections":        connectionLimit("max.connections"),
-	"max.connections.per.ip": connectionLimit("max.connections.per.ip"),
+	"inter.broker.listener.name": protectedListener,
+	"max.connections":            connectionLimit("max.connections"),
+	"max.connections.per.ip":     connectionLimit("max.connections.per.ip"),
 	"max.incremental.fetch.session.cache.slots": func(t *testing.T) {
 		session := func(n *running) int32 {
 			req := kit.Fetch(12, n.create(1), 0, 0, 1<<20)

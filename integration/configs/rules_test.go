@@ -130,7 +130,7 @@ func TestDescriptions(t *testing.T) {
 		for _, k := range of.keys {
 			c, listed := page[k.Name]
 			delete(page, k.Name)
-			if k.Internal || kind == ofBroker && k.Effect != config.Effective {
+			if k.Internal || kind == ofBroker && k.Effect != config.Effective && k.Dynamic == config.ReadOnly {
 				_, given := quick()[k.Name]
 				require.Equal(t, given, listed, "%s is shown where it is set", k.Name)
 				continue
@@ -184,8 +184,6 @@ func TestRefusals(t *testing.T) {
 	for _, k := range config.BrokerKeys() {
 		for _, of := range []string{"", "1"} {
 			switch {
-			case k.Effect == config.Unsafe:
-				refuse(ofBroker, of, k.Name+"=x", kerr.InvalidRequest, k.Reason)
 			case k.Dynamic == config.ReadOnly:
 				refuse(ofBroker, of, k.Name+"="+some(k), kerr.InvalidRequest, k.Name)
 			default:
@@ -197,7 +195,6 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	refuse(ofTopic, topic, "no.such.key=1", kerr.InvalidConfig, "no.such.key")
-	refuse(ofBroker, "", "no.such.key=1", kerr.InvalidRequest, "no.such.key")
 	for name, c := range n.describe(ofTopic, topic) {
 		require.NotEqual(t, kmsg.ConfigSourceDynamicTopicConfig, c.Source, "%s: nothing was changed", name)
 	}
@@ -211,7 +208,7 @@ func TestKeysWithoutEffect(t *testing.T) {
 		switch k.Effect {
 		case config.Ignored:
 			// A key without a default is set to something, for nothing is what it has.
-			if set[k.Name], reasons[k.Name] = k.Default, k.Reason; !k.HasDefault && k.Type != config.Int {
+			if set[k.Name], reasons[k.Name] = k.Default, k.Reason; !k.HasDefault && k.Type != config.Int && k.Type != config.Long {
 				set[k.Name] = "PLAINTEXT"
 			} else if !k.HasDefault {
 				set[k.Name] = "1"

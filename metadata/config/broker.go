@@ -35,7 +35,6 @@ type Broker struct {
 	HeartbeatInterval            time.Duration
 	SessionTimeout               time.Duration
 	RegistrationTimeout          time.Duration
-	ProducerIDExpiration         time.Duration
 	RetentionCheckEvery          time.Duration // log.retention.check.interval.ms
 	InitialTaskDelay             time.Duration // log.initial.task.delay.ms
 	RecoveryThreads              int32         // per log directory
@@ -48,8 +47,6 @@ type Broker struct {
 	SocketSendBytes       int32
 	SocketRequestMaxBytes int32
 	ConnectionsMaxIdle    time.Duration
-	MaxConnections        int32
-	MaxConnectionsPerIP   int32
 	FetchMaxBytes         int32
 	LegacyClients         bool  // compat.legacy.clients
 	FetchSessionSlots     int32 // max.incremental.fetch.session.cache.slots

@@ -4,6 +4,10 @@ import "math"
 
 func clusterWide(k Key) Key { k.Dynamic = ClusterWide; return k }
 
+func perBroker(k Key) Key { k.Dynamic = PerBroker; return k }
+
+func nextStart(k Key) Key { k.NextStart = true; return clusterWide(k) }
+
 // brokerKeys returns the general keys of a node.
 func brokerKeys() []Key {
 	return append([]Key{
@@ -17,15 +21,15 @@ func brokerKeys() []Key {
 		def("log.dirs", List, "./data/logs", notEmpty{}, "Directories that hold the partition logs."),
 		null("log.dir", List, nil, "Log directory to use if log.dirs is not set."),
 		def("metadata.log.dir", String, "./data/metadata", notEmpty{}, "Directory of the cluster metadata."),
-		def("listeners", List, "PLAINTEXT://localhost:9092", notEmpty{},
-			"Addresses to listen on, as NAME://host:port. Port 0 picks a free port. localhost binds both 127.0.0.1 and ::1."),
+		perBroker(def("listeners", List, "PLAINTEXT://localhost:9092", notEmpty{},
+			"Addresses to listen on, as NAME://host:port. Port 0 picks a free port. localhost binds both 127.0.0.1 and ::1.")),
 		null("advertised.listeners", List, nil,
-			"Addresses that clients are told to connect to. Required if a listener binds 0.0.0.0. Port 0 stands for the bound port."),
-		def("listener.security.protocol.map", List,
+			"Addresses that clients are told to connect to. Required if a listener binds 0.0.0.0. Port 0 stands for the bound port, and an empty host for this machine's name."),
+		perBroker(def("listener.security.protocol.map", List,
 			"SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", nil,
-			"Security protocol of each listener name. Only PLAINTEXT is implemented."),
-		null("inter.broker.listener.name", String, nil, "Listener that other brokers use. Not set: the first one.").
-			ignored("there are no other brokers yet"),
+			"Security protocol of each listener name. Only PLAINTEXT is implemented.")),
+		null("inter.broker.listener.name", String, nil,
+			"Listener for traffic between brokers. If clients have other listeners, it is exempt from max.connections. If not set, it is PLAINTEXT or else the first listener."),
 		def("admin.listeners", List, "http://localhost:9644", nil,
 			"HTTP addresses that serve health, metrics and status. An empty value turns them off.").ours(),
 		def("log.format", String, "text", oneOf{"text", "json"}, "Format of the server log on standard error.").ours(),
@@ -42,12 +46,12 @@ func brokerKeys() []Key {
 		def("controlled.shutdown.enable", Bool, "true", nil, "Whether a stopping broker hands its partitions over first."),
 		def("log.retention.check.interval.ms", Long, "300000", atLeast(1), "How often retention runs."),
 		internal(def("log.initial.task.delay.ms", Long, "30000", atLeast(0), "Delay between startup and the first retention pass.")),
-		def("num.recovery.threads.per.data.dir", Int, "2", atLeast(1), "Number of logs that are opened in parallel at startup, per log directory."),
+		nextStart(def("num.recovery.threads.per.data.dir", Int, "2", atLeast(1), "Number of logs that are opened in parallel at startup, per log directory.")),
 		def("log.flush.offset.checkpoint.interval.ms", Int, "60000", atLeast(0), "How often recovery points are saved. 0 turns the periodic save off."),
 		def("log.flush.start.offset.checkpoint.interval.ms", Int, "60000", atLeast(0), "How often log start offsets are saved. 0 turns the periodic save off."),
 		def("replica.high.watermark.checkpoint.interval.ms", Long, "5000", atLeast(1), "How often high watermarks are written."),
 		clusterWide(def("log.flush.scheduler.interval.ms", Long, maxInt64, atLeast(0), "Default of flush.ms if log.flush.interval.ms is not set.")),
-		def("producer.id.expiration.ms", Int, "86400000", atLeast(1), "How long a partition keeps the sequence numbers of an idle producer."),
+		clusterWide(def("producer.id.expiration.ms", Int, "86400000", atLeast(1), "How long a partition keeps the sequence numbers of an idle producer.")),
 		internal(def("producer.id.expiration.check.interval.ms", Int, "600000", atLeast(1), "How often idle producers are forgotten.").
 			ignored("idle producers are forgotten within a second of their expiration")),
 		def("replica.lag.time.max.ms", Long, "30000", atLeast(1), "How long a follower may lag before it leaves the in-sync replicas.").
@@ -55,9 +59,6 @@ func brokerKeys() []Key {
 		def("socket.send.buffer.bytes", Int, "102400", atLeast(-1), "Size of a connection's send buffer. -1 uses the operating system's default."),
 		def("socket.receive.buffer.bytes", Int, "102400", atLeast(-1), "Size of a connection's receive buffer. -1 uses the operating system's default."),
 		def("socket.request.max.bytes", Int, "104857600", atLeast(1), "Maximum size of a request. A larger request closes its connection."),
-		def("connections.max.idle.ms", Long, "600000", nil, "How long an idle connection stays open; negative: for ever."),
-		def("max.connections", Int, "2147483647", atLeast(0), "Connections of the broker."),
-		def("max.connections.per.ip", Int, "2147483647", atLeast(0), "Connections of one address."),
 		def("queued.max.requests", Int, "500", atLeast(1), "Requests in progress on the broker.").
 			ignored("each connection may have 256 requests in progress"),
 		def("queued.max.request.bytes", Long, "-1", nil, "Bytes of requests in progress; -1: no limit.").
@@ -156,14 +157,14 @@ func storeKeys() []Key {
 		null("log.remote.storage.enable", Bool, nil,
 			"Default of remote.storage.enable for new topics that are not compacted. If not set, it is true when remote.store.url is set.").ours(),
 		def("remote.log.manager.task.interval.ms", Long, "30000", atLeast(1), "How often the broker looks for segments to upload or expire."),
-		def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads."),
-		def("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1), "Deletions at once.").
-			ignored("one worker deletes objects in batches"),
-		def("remote.log.reader.threads", Int, "32", atLeast(1), "Maximum number of concurrent reads from the store."),
+		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads.")),
+		clusterWide(def("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1), "Deletions at once.").
+			ignored("one worker deletes objects in batches")),
+		nextStart(def("remote.log.reader.threads", Int, "32", atLeast(1), "Maximum number of concurrent reads from the store.")),
 		def("remote.log.reader.max.pending.tasks", Int, "100", atLeast(1), "Reads that may wait for the store.").
 			ignored("each connection's limit on requests in progress bounds the waiting reads"),
-		def("remote.fetch.max.wait.ms", Int, "500", atLeast(1), "How long a fetch waits for remote data at most.").
-			ignored("a fetch waits for remote data for the client's fetch.max.wait.ms"),
-		def("remote.list.offsets.request.timeout.ms", Long, "30000", atLeast(1), "How long an offset lookup may take if the client's request has no timeout."),
+		clusterWide(def("remote.fetch.max.wait.ms", Int, "500", atLeast(1), "How long a fetch waits for remote data at most.").
+			ignored("a fetch waits for remote data for the client's fetch.max.wait.ms")),
+		clusterWide(def("remote.list.offsets.request.timeout.ms", Long, "30000", atLeast(1), "How long an offset lookup may take if the client's request has no timeout.")),
 	}
 }

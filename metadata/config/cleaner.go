@@ -36,25 +36,9 @@ func cleaner(b *Broker, v values) error {
 // EffectiveCleaner returns the compaction settings with dynamic overrides applied.
 func EffectiveCleaner(l Layers) Cleaner {
 	enabled, _ := l.brokerValue("log.cleaner.enable").(bool)
-	number := func(name string) int64 { n, _ := l.brokerValue(name).(int64); return n }
 	rate, _ := l.brokerValue("log.cleaner.io.max.bytes.per.second").(float64)
 	return Cleaner{
-		Enabled: enabled, Threads: int32(number("log.cleaner.threads")), Backoff: duration(number("log.cleaner.backoff.ms")),
-		DedupeBytes: number("log.cleaner.dedupe.buffer.size"), BufferBytes: int32(number("log.cleaner.io.buffer.size")), BytesPerSecond: rate,
+		Enabled: enabled, Threads: int32(l.BrokerInt("log.cleaner.threads")), Backoff: min(duration(l.BrokerInt("log.cleaner.backoff.ms")), timeoutMax),
+		DedupeBytes: l.BrokerInt("log.cleaner.dedupe.buffer.size"), BufferBytes: int32(l.BrokerInt("log.cleaner.io.buffer.size")), BytesPerSecond: rate,
 	}
-}
-
-// brokerValue returns the typed value of a broker key from the first level that sets
-// it.
-func (l Layers) brokerValue(name string) any {
-	k := brokerTable.byName[name]
-	for _, lv := range l.levels() {
-		if raw, ok := lv.values[name]; ok && (k.Dynamic != ReadOnly || lv.source == SourceStatic) {
-			if _, v, err := k.parse(raw); err == nil {
-				return v
-			}
-		}
-	}
-	_, v, _ := k.parse(k.Default)
-	return v
 }

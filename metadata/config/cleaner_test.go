@@ -18,7 +18,7 @@ func TestCleanerKeys(t *testing.T) {
 	})
 	require.Equal(t, Cleaner{Threads: 3, Backoff: 7 * time.Millisecond, DedupeBytes: 128 << 20, BufferBytes: 512 << 10, BytesPerSecond: 1000.5}, c,
 		"what cannot change while the broker runs does not")
-	require.NoError(t, ValidateDynamicBroker(m("log.cleaner.threads", "3"), []string{"log.cleaner.threads"}, true))
-	require.Error(t, ValidateDynamicBroker(m("log.cleaner.enable", "true"), []string{"log.cleaner.enable"}, true))
-	require.Error(t, ValidateDynamicBroker(m("log.cleaner.dedupe.buffer.size", "1000"), []string{"log.cleaner.dedupe.buffer.size"}, true))
+	require.NoError(t, alter(true, "log.cleaner.threads", "3"))
+	require.Error(t, alter(true, "log.cleaner.enable", "true"))
+	require.Error(t, alter(true, "log.cleaner.dedupe.buffer.size", "1000"))
 }

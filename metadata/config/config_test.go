@@ -121,9 +121,9 @@ func TestPrecedence(t *testing.T) {
 	l.Topic = map[string]string{"retention.ms": "8"}
 	require.Equal(t, 8*time.Millisecond, EffectiveTopic(l).RetentionTime)
 
-	l = Layers{Static: map[string]string{"log.roll.hours": "1", "log.roll.jitter.hours": "2", "log.flush.scheduler.interval.ms": "3"}}
+	l = Layers{Static: map[string]string{"log.roll.hours": "3", "log.roll.jitter.hours": "2", "log.flush.scheduler.interval.ms": "3"}}
 	e := EffectiveTopic(l)
-	require.Equal(t, time.Hour, e.SegmentAge)
+	require.Equal(t, 3*time.Hour, e.SegmentAge)
 	require.Equal(t, 2*time.Hour, e.SegmentJitter)
 	require.Equal(t, 3*time.Millisecond, e.FlushInterval)
 	l.Static["log.flush.interval.ms"], l.Static["log.roll.ms"] = "4", "200"
@@ -140,7 +140,7 @@ func TestDefaults(t *testing.T) {
 		FlushMessages: Unlimited, FlushInterval: Forever, MaxMessageBytes: 1048588,
 		TimestampBeforeMax: Forever, TimestampAfterMax: time.Hour, CompressionType: "producer", GzipLevel: -1, LZ4Level: 9, ZstdLevel: 3,
 		MaxDecompressedBytes: 2147483639, MinInsyncReplicas: 1, DeleteRetention: 24 * time.Hour,
-		MaxCompactionLag: Forever, MinCleanableDirtyRatio: 0.5, FileDeleteDelay: time.Minute,
+		MaxCompactionLag: Forever, MinCleanableDirtyRatio: 0.5, FileDeleteDelay: time.Minute, ProducerIDExpiration: 24 * time.Hour,
 	}, e)
 	require.Equal(t, 1, Topic{MinInsyncReplicas: 2}.MinISR(1), "RP-07")
 	require.Equal(t, 2, Topic{MinInsyncReplicas: 2}.MinISR(3), "RP-07")
@@ -263,15 +263,6 @@ func TestDescribe(t *testing.T) {
 	require.Equal(t, SourceDynamicAll, DescribeCluster(l.Cluster)[0].Source)
 }
 
-func TestDynamicBroker(t *testing.T) {
-	require.NoError(t, ValidateDynamicBroker(m("log.retention.ms", "5"), []string{"log.retention.ms"}, true))
-	require.EqualError(t, ValidateDynamicBroker(nil, []string{"log.dirs"}, false), "Cannot update these configs dynamically: [log.dirs]")
-	require.EqualError(t, ValidateDynamicBroker(m("log.retention.ms", "x"), []string{"log.retention.ms"}, true),
-		"Invalid value x for configuration log.retention.ms: Not a number of type LONG")
-	require.ErrorContains(t, ValidateDynamicBroker(m("log.retention.mss", "5"), []string{"log.retention.mss"}, true), "did you mean log.retention.ms?")
-	require.ErrorContains(t, ValidateDynamicBroker(m("ssl.keystore.key", "x"), []string{"ssl.keystore.key"}, false), "TLS is not implemented")
-}
-
 func TestTopicWarnings(t *testing.T) {
 	ws := TopicWarnings(m("preallocate", "true", "compression.type", "producer", "cleanup.policy", "compact,delete", "retention.ms", "5"))
 	require.Len(t, ws, 1)
@@ -301,7 +292,7 @@ func TestGroupKeys(t *testing.T) {
 	own["consumer.heartbeat.interval.ms"] = "7000"
 	require.NoError(t, ValidateGroup(own, b.Groups))
 
-	values := DescribeGroup(own, b.Static)
+	values := DescribeGroup(own, Layers{Static: b.Static})
 	require.Len(t, values, len(GroupKeys()))
 	v := find(t, values, "consumer.session.timeout.ms")
 	require.Equal(t, "46000", v.Value)

@@ -78,7 +78,7 @@ func DescribeTopic(l Layers) []Value {
 func setAt(lv level, names []string) []Synonym {
 	var out []Synonym
 	for _, name := range names {
-		k, raw := brokerTable.byName[name], lv.values[name]
+		k, raw := anyBrokerKey(name), lv.values[name]
 		if _, ok := lv.values[name]; !ok {
 			continue
 		}
@@ -95,16 +95,26 @@ func setAt(lv level, names []string) []Synonym {
 	return out
 }
 
-// DescribeBroker lists the broker keys of one node, by name: those that have an
-// effect, and those that are set. l.Topic is not looked at.
+// readOnly is the flag in DescribeConfigs. Kafka also sets it for unknown keys and
+// for keys with a listener prefix, although it accepts changes to them.
+func readOnly(name string) bool { return brokerTable.byName[name].Dynamic == ReadOnly }
+
+// DescribeBroker lists the broker keys that have an effect, can be changed at run
+// time or are set. Unknown and prefixed keys come last. It ignores l.Topic.
 func DescribeBroker(l Layers) []Value {
+	keys := slices.Clone(brokerTable.sorted)
+	for _, name := range l.names() {
+		if _, listed := BrokerKey(name); !listed {
+			keys = append(keys, anyBrokerKey(name))
+		}
+	}
 	var out []Value
-	for _, k := range brokerTable.sorted {
+	for _, k := range keys {
 		names := k.Synonyms
 		if names == nil {
 			names = []string{k.Name}
 		}
-		v := Value{Key: k, Name: k.Name, Sensitive: k.Sensitive(), ReadOnly: k.Dynamic == ReadOnly, Source: SourceDefault}
+		v := Value{Key: k, Name: k.Name, Sensitive: k.Sensitive(), ReadOnly: readOnly(k.Name), Source: SourceDefault}
 		for _, lv := range l.levels() {
 			v.Synonyms = append(v.Synonyms, setAt(lv, names)...)
 		}
@@ -121,7 +131,7 @@ func DescribeBroker(l Layers) []Value {
 		} else {
 			v.Value, v.Null, v.Source = v.Synonyms[0].Value, v.Synonyms[0].Null, v.Synonyms[0].Source
 		}
-		if (k.Effect != Effective || k.Internal) && v.Source == SourceDefault {
+		if (k.Effect != Effective && k.Dynamic == ReadOnly || k.Internal) && v.Source == SourceDefault {
 			continue
 		}
 		out = append(out, v)
@@ -150,14 +160,11 @@ func brokerDefault(k Key, l Layers) brokerDefaultValue {
 func DescribeCluster(overrides map[string]string) []Value {
 	var out []Value
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
-		k, ok := brokerTable.byName[name]
-		if !ok {
-			continue
-		}
+		k := anyBrokerKey(name)
 		for _, s := range setAt(level{overrides, SourceDynamicAll}, []string{name}) {
 			out = append(out, Value{
 				Key: k, Name: name, Value: s.Value, Null: s.Null, Source: s.Source,
-				Sensitive: k.Sensitive(), ReadOnly: k.Dynamic == ReadOnly, Synonyms: []Synonym{s},
+				Sensitive: k.Sensitive(), ReadOnly: readOnly(k.Name), Synonyms: []Synonym{s},
 			})
 		}
 	}

@@ -46,16 +46,18 @@ func groups(b *Broker, v values) error {
 			AssignmentInterval: v.ms("group.consumer." + infix + "assignment.interval.ms"),
 		}
 	}
+	// A negative bound is compared as it is. It does not mean "no limit".
+	bound := func(name string) time.Duration { return time.Duration(v.int64(name)) * time.Millisecond }
 	b.Groups = Groups{
 		ClassicEnabled: slices.Contains(protocols, "classic"), ConsumerEnabled: slices.Contains(protocols, "consumer"),
 		InitialRebalanceDelay: v.ms("group.initial.rebalance.delay.ms"),
-		MinSessionTimeout:     v.ms("group.min.session.timeout.ms"), MaxSessionTimeout: v.ms("group.max.session.timeout.ms"),
+		MinSessionTimeout:     bound("group.min.session.timeout.ms"), MaxSessionTimeout: bound("group.max.session.timeout.ms"),
 		MaxSize:  v.int32("group.max.size"),
 		Consumer: of(""), ConsumerMin: of("min."), ConsumerMax: of("max."),
 		ConsumerMaxSize: v.int32("group.consumer.max.size"), Assignors: v.list("group.consumer.assignors"),
 		MigrationPolicy:   v.text("group.consumer.migration.policy"),
 		OffsetMetadataMax: v.int32("offset.metadata.max.bytes"), OffsetsCommitTimeout: v.ms("offsets.commit.timeout.ms"),
-		OffsetsRetention:      time.Duration(v.int64("offsets.retention.minutes")) * time.Minute,
+		OffsetsRetention:      duration(v.int64("offsets.retention.minutes") * minuteMs),
 		OffsetsRetentionCheck: v.ms("offsets.retention.check.interval.ms"),
 	}
 	g := b.Groups
@@ -167,8 +169,7 @@ func groupValues(overrides map[string]string, broker Groups) Group {
 }
 
 // DescribeGroup lists the keys of a group with their effective values, by name.
-// static is the broker's configuration as it was started (Broker.Static).
-func DescribeGroup(overrides, static map[string]string) []Value {
+func DescribeGroup(overrides map[string]string, broker Layers) []Value {
 	out := make([]Value, 0, len(groupTable.sorted))
 	for _, k := range groupTable.sorted {
 		v := Value{Key: k, Name: k.Name, Value: k.Default, Null: !k.HasDefault, Source: SourceDefault}
@@ -177,7 +178,9 @@ func DescribeGroup(overrides, static map[string]string) []Value {
 				v.Synonyms = append(v.Synonyms, Synonym{Name: k.Name, Value: text, Source: SourceGroup})
 			}
 		}
-		v.Synonyms = append(v.Synonyms, setAt(level{static, SourceStatic}, k.Synonyms)...)
+		for _, lv := range broker.levels() {
+			v.Synonyms = append(v.Synonyms, setAt(lv, k.Synonyms)...)
+		}
 		for _, name := range k.Synonyms {
 			if b := brokerTable.byName[name]; b.HasDefault {
 				v.Synonyms = append(v.Synonyms, Synonym{Name: name, Value: b.Default, Source: SourceDefault})

@@ -16,7 +16,7 @@ func groupBrokerKeys() []Key {
 		def("group.consumer.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of a consumer group are told to send heartbeats."),
 		def("group.consumer.min.heartbeat.interval.ms", Int, "5000", atLeast(1), "Lower bound of consumer.heartbeat.interval.ms."),
 		def("group.consumer.max.heartbeat.interval.ms", Int, "15000", atLeast(1), "Upper bound of consumer.heartbeat.interval.ms."),
-		def("group.consumer.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of a consumer group."),
+		clusterWide(def("group.consumer.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of a consumer group.")),
 		def("group.consumer.min.assignment.interval.ms", Int, "0", atLeast(0), "Lower bound of consumer.assignment.interval.ms."),
 		def("group.consumer.max.assignment.interval.ms", Int, "15000", atLeast(0), "Upper bound of consumer.assignment.interval.ms."),
 		def("group.consumer.max.size", Int, "2147483647", atLeast(1), "Maximum number of members in a consumer group."),

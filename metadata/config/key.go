@@ -50,6 +50,7 @@ const (
 	ReadOnly    Dynamic = 0
 	PerBroker   Dynamic = 1 // one broker at a time
 	ClusterWide Dynamic = 2 // one broker or all of them
+	PerListener Dynamic = 3 // one broker, and only with a listener prefix
 )
 
 // Effect states whether Strandline implements a key.
@@ -72,6 +73,7 @@ type Key struct {
 	Internal   bool   // listed only where set, and not in the reference
 	Ours       bool   // not a key of Kafka
 	Dynamic    Dynamic
+	NextStart  bool // a dynamic change takes effect at the next start
 	Effect     Effect
 	Reason     string // of Ignored and Unsafe
 	Doc        string
@@ -83,8 +85,9 @@ type Key struct {
 	rule rule
 }
 
-// Sensitive reports whether the value must never be shown.
-func (k Key) Sensitive() bool { return k.Type == Password }
+// Sensitive reports whether the value must never be shown. That includes the
+// value of an unknown key, which has no type.
+func (k Key) Sensitive() bool { return k.Type == Password || k.Type == 0 }
 
 // ErrInvalid is wrapped by every error about a key or its value.
 var ErrInvalid = errors.New("invalid configuration")
@@ -106,7 +109,7 @@ func keyErr(key, format string, args ...any) error {
 
 var (
 	topicTable  = table(TopicScope, topicKeys())
-	brokerTable = table(BrokerScope, brokerKeys(), storeKeys(), cleanerKeys(), groupBrokerKeys(), offsetsTopicKeys(), ignoredKeys(), unsafeKeys())
+	brokerTable = table(BrokerScope, brokerKeys(), connectionKeys(), storeKeys(), cleanerKeys(), groupBrokerKeys(), offsetsTopicKeys(), ignoredKeys(), unsafeKeys())
 	groupTable  = table(GroupScope, groupKeys())
 )
 
@@ -162,6 +165,19 @@ func Nearest(name string, scope Scope) string {
 		}
 	}
 	return NearestOf(name, names)
+}
+
+// ResemblesKey reports whether name is a broker or topic key, or so close to a
+// broker key that it is probably a typo.
+func ResemblesKey(name string) bool {
+	if _, ok := TopicKey(name); ok || strings.HasPrefix(name, listenerPrefix) || foreignReason(name) != "" {
+		return true
+	}
+	edits := 1
+	if len(name) > 10 {
+		edits = 2
+	}
+	return slices.ContainsFunc(brokerTable.sorted, func(k Key) bool { return distance(name, k.Name, edits+1) <= edits })
 }
 
 // NearestOf returns the candidate most similar to name, or "" if none is close.

@@ -1,23 +1,28 @@
 package config
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // ignoredGroups are the keys of Kafka that have no effect here, by reason. A
-// line is: name, type, default ("-" for none, "" for empty).
+// line is: name, type, default ("-" for none, "" for empty). A key that Kafka
+// changes at run time also has its level (cluster, broker or listener) and may have
+// a minimum.
 var ignoredGroups = []struct{ reason, keys string }{
 	{"each group coordinator partition uses one goroutine and batches its writes without a timer", `
-group.consumer.assignor.offload.enable BOOLEAN true
+group.consumer.assignor.offload.enable BOOLEAN true cluster
 group.coordinator.append.linger.ms INT -1
 group.coordinator.background.threads INT 2
-group.coordinator.cached.buffer.max.bytes INT 1048588
+group.coordinator.cached.buffer.max.bytes INT 1048588 cluster 524288
 group.coordinator.threads INT 4
 offsets.load.buffer.size INT 5242880
 `},
 	{"share groups are not implemented yet", `
-errors.deadletterqueue.auto.create.topics.enable BOOLEAN false
-errors.deadletterqueue.topic.name.prefix STRING dlq.
-group.share.assignment.interval.ms INT 1000
-group.share.assignor.offload.enable BOOLEAN true
+errors.deadletterqueue.auto.create.topics.enable BOOLEAN false cluster
+errors.deadletterqueue.topic.name.prefix STRING dlq. cluster
+group.share.assignment.interval.ms INT 1000 cluster 0
+group.share.assignor.offload.enable BOOLEAN true cluster
 group.share.assignors LIST simple
 group.share.delivery.count.limit INT 5
 group.share.dlq.manager.class.name STRING org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager
@@ -42,7 +47,7 @@ group.share.persister.class.name STRING org.apache.kafka.server.share.persister.
 group.share.record.lock.duration.ms INT 30000
 group.share.session.timeout.ms INT 45000
 share.coordinator.append.linger.ms INT -1
-share.coordinator.cached.buffer.max.bytes INT 1048588
+share.coordinator.cached.buffer.max.bytes INT 1048588 cluster 524288
 share.coordinator.cold.partition.snapshot.interval.ms INT 300000
 share.coordinator.load.buffer.size INT 5242880
 share.coordinator.snapshot.update.records.per.snapshot INT 500
@@ -58,8 +63,8 @@ share.fetch.purgatory.purge.interval.requests INT 1000
 `},
 	{"streams groups are not implemented yet", `
 group.streams.acceptable.recovery.lag LONG 10000
-group.streams.assignment.interval.ms INT 1000
-group.streams.assignor.offload.enable BOOLEAN true
+group.streams.assignment.interval.ms INT 1000 cluster 0
+group.streams.assignor.offload.enable BOOLEAN true cluster
 group.streams.assignors LIST sticky
 group.streams.heartbeat.interval.ms INT 5000
 group.streams.initial.rebalance.delay.ms INT 3000
@@ -85,7 +90,7 @@ add.partitions.to.txn.retry.backoff.max.ms INT 100
 add.partitions.to.txn.retry.backoff.ms INT 20
 transaction.abort.timed.out.transaction.cleanup.interval.ms INT 10000
 transaction.max.timeout.ms INT 900000
-transaction.partition.verification.enable BOOLEAN true
+transaction.partition.verification.enable BOOLEAN true cluster
 transaction.remove.expired.transaction.cleanup.interval.ms INT 3600000
 transaction.state.log.load.buffer.size INT 5242880
 transaction.state.log.min.isr INT 2
@@ -97,10 +102,10 @@ transactional.id.expiration.ms INT 604800000
 `},
 	{"replication between brokers is not implemented yet", `
 auto.leader.rebalance.enable BOOLEAN true
-follower.fetch.last.tiered.offset.enable BOOLEAN false
+follower.fetch.last.tiered.offset.enable BOOLEAN false cluster
 leader.imbalance.check.interval.seconds LONG 300
 num.replica.alter.log.dirs.threads INT -
-num.replica.fetchers INT 1
+num.replica.fetchers INT 1 cluster 1
 replica.fetch.backoff.ms INT 1000
 replica.fetch.max.bytes INT 1048576
 replica.fetch.min.bytes INT 1
@@ -136,13 +141,13 @@ metadata.max.retention.bytes LONG 104857600
 metadata.max.retention.ms LONG 604800000
 `},
 	{"the tier is built in and has keys of its own, see remote.store.url", `
-remote.log.index.file.cache.total.size.bytes LONG 1073741824
+remote.log.index.file.cache.total.size.bytes LONG 1073741824 cluster 1
 remote.log.index.file.cache.ttl.ms LONG 900000
 remote.log.manager.copy.quota.window.num INT 11
 remote.log.manager.copy.quota.window.size.seconds INT 1
 remote.log.manager.fetch.quota.window.num INT 11
 remote.log.manager.fetch.quota.window.size.seconds INT 1
-remote.log.manager.follower.thread.pool.size INT 2
+remote.log.manager.follower.thread.pool.size INT 2 cluster 1
 remote.log.manager.task.retry.backoff.max.ms LONG 30000
 remote.log.manager.task.retry.backoff.ms LONG 500
 remote.log.manager.task.retry.jitter DOUBLE 0.2
@@ -160,7 +165,7 @@ remote.log.storage.system.enable BOOLEAN false
 	{"metrics are served at /metrics of admin.listeners", `
 kafka.metrics.polling.interval.secs INT 10
 kafka.metrics.reporters LIST ""
-metric.reporters LIST org.apache.kafka.common.metrics.JmxReporter
+metric.reporters LIST org.apache.kafka.common.metrics.JmxReporter cluster
 metrics.num.samples INT 2
 metrics.recording.level STRING INFO
 metrics.sample.window.ms LONG 30000
@@ -177,14 +182,14 @@ replication.quota.window.num INT 11
 replication.quota.window.size.seconds INT 1
 `},
 	{"there are no thread pools or purgatories of a fixed size", `
-background.threads INT 10
+background.threads INT 10 cluster 1
 delete.records.purgatory.purge.interval.requests INT 1
 fetch.purgatory.purge.interval.requests INT 1000
-num.io.threads INT 8
-num.network.threads INT 3
+num.io.threads INT 8 cluster 1
+num.network.threads INT 3 cluster 1
 producer.purgatory.purge.interval.requests INT 1000
 `},
-	{"placeholders in values are not expanded; use the environment for secrets", `config.providers LIST ""`},
+	{"placeholders in values are not expanded; use the environment for secrets", `config.providers LIST "" cluster`},
 	{"the metadata quorum is not Kafka's and has no such setting", `controller.socket.timeout.ms INT 30000`},
 	{"listeners open once the broker is ready", `early.start.listeners LIST -`},
 	{"a failed directory goes offline without shutting the broker down", `log.dir.failure.timeout.ms LONG 30000`},
@@ -202,27 +207,27 @@ var unsafeGroups = []struct{ reason, keys string }{
 	{"TLS is not implemented yet", `
 ssl.allow.dn.changes BOOLEAN false
 ssl.allow.san.changes BOOLEAN false
-ssl.cipher.suites LIST ""
-ssl.client.auth STRING none
-ssl.enabled.protocols LIST TLSv1.2,TLSv1.3
-ssl.endpoint.identification.algorithm STRING https
-ssl.engine.factory.class CLASS -
-ssl.key.password PASSWORD -
-ssl.keymanager.algorithm STRING SunX509
-ssl.keystore.certificate.chain PASSWORD -
-ssl.keystore.key PASSWORD -
-ssl.keystore.location STRING -
-ssl.keystore.password PASSWORD -
-ssl.keystore.type STRING JKS
+ssl.cipher.suites LIST "" broker
+ssl.client.auth STRING none broker
+ssl.enabled.protocols LIST TLSv1.2,TLSv1.3 broker
+ssl.endpoint.identification.algorithm STRING https broker
+ssl.engine.factory.class CLASS - broker
+ssl.key.password PASSWORD - listener
+ssl.keymanager.algorithm STRING SunX509 broker
+ssl.keystore.certificate.chain PASSWORD - listener
+ssl.keystore.key PASSWORD - listener
+ssl.keystore.location STRING - listener
+ssl.keystore.password PASSWORD - listener
+ssl.keystore.type STRING JKS listener
 ssl.principal.mapping.rules STRING DEFAULT
-ssl.protocol STRING TLSv1.3
-ssl.provider STRING -
-ssl.secure.random.implementation STRING -
-ssl.trustmanager.algorithm STRING PKIX
-ssl.truststore.certificates PASSWORD -
-ssl.truststore.location STRING -
-ssl.truststore.password PASSWORD -
-ssl.truststore.type STRING JKS
+ssl.protocol STRING TLSv1.3 broker
+ssl.provider STRING - broker
+ssl.secure.random.implementation STRING - broker
+ssl.trustmanager.algorithm STRING PKIX broker
+ssl.truststore.certificates PASSWORD - listener
+ssl.truststore.location STRING - listener
+ssl.truststore.password PASSWORD - listener
+ssl.truststore.type STRING JKS listener
 `},
 	{"authentication is not implemented yet", `
 connection.failed.authentication.delay.ms INT 100
@@ -231,28 +236,28 @@ delegation.token.expiry.check.interval.ms LONG 3600000
 delegation.token.expiry.time.ms LONG 86400000
 delegation.token.max.lifetime.ms LONG 604800000
 delegation.token.secret.key PASSWORD -
-principal.builder.class CLASS org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder
+principal.builder.class CLASS org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder broker
 sasl.client.callback.handler.class CLASS -
-sasl.enabled.mechanisms LIST GSSAPI
-sasl.jaas.config PASSWORD -
-sasl.kerberos.kinit.cmd STRING /usr/bin/kinit
-sasl.kerberos.min.time.before.relogin LONG 60000
-sasl.kerberos.principal.to.local.rules LIST DEFAULT
-sasl.kerberos.service.name STRING -
-sasl.kerberos.ticket.renew.jitter DOUBLE 0.05
-sasl.kerberos.ticket.renew.window.factor DOUBLE 0.8
+sasl.enabled.mechanisms LIST GSSAPI broker
+sasl.jaas.config PASSWORD - broker
+sasl.kerberos.kinit.cmd STRING /usr/bin/kinit broker
+sasl.kerberos.min.time.before.relogin LONG 60000 broker
+sasl.kerberos.principal.to.local.rules LIST DEFAULT broker
+sasl.kerberos.service.name STRING - broker
+sasl.kerberos.ticket.renew.jitter DOUBLE 0.05 broker
+sasl.kerberos.ticket.renew.window.factor DOUBLE 0.8 broker
 sasl.login.callback.handler.class CLASS -
 sasl.login.class CLASS -
 sasl.login.connect.timeout.ms INT -
 sasl.login.read.timeout.ms INT -
-sasl.login.refresh.buffer.seconds SHORT 300
-sasl.login.refresh.min.period.seconds SHORT 60
-sasl.login.refresh.window.factor DOUBLE 0.8
-sasl.login.refresh.window.jitter DOUBLE 0.05
+sasl.login.refresh.buffer.seconds SHORT 300 broker
+sasl.login.refresh.min.period.seconds SHORT 60 broker
+sasl.login.refresh.window.factor DOUBLE 0.8 broker
+sasl.login.refresh.window.jitter DOUBLE 0.05 broker
 sasl.login.retry.backoff.max.ms LONG 10000
 sasl.login.retry.backoff.ms LONG 100
 sasl.mechanism.controller.protocol STRING GSSAPI
-sasl.mechanism.inter.broker.protocol STRING GSSAPI
+sasl.mechanism.inter.broker.protocol STRING GSSAPI broker
 sasl.oauthbearer.allow.unverified.audience BOOLEAN false
 sasl.oauthbearer.allow.unverified.issuer BOOLEAN false
 sasl.oauthbearer.assertion.algorithm STRING RS256
@@ -297,27 +302,50 @@ create.topic.policy.class.name CLASS -
 `},
 	{"quotas are not implemented yet", `
 client.quota.callback.class CLASS -
-cordoned.log.dirs LIST ""
-max.connection.creation.rate INT 2147483647
-max.connections.per.ip.overrides STRING ""
-remote.log.manager.copy.max.bytes.per.second LONG 9223372036854775807
-remote.log.manager.fetch.max.bytes.per.second LONG 9223372036854775807
+cordoned.log.dirs LIST "" broker
+remote.log.manager.copy.max.bytes.per.second LONG 9223372036854775807 cluster 1
+remote.log.manager.fetch.max.bytes.per.second LONG 9223372036854775807 cluster 1
 `},
 }
 
-// removedKeys are keys of older Kafka versions, with what to do about them.
-var removedKeys = map[string]string{
-	"inter.broker.protocol.version":           "Kafka 4.0 removed it; delete the line",
-	"log.message.format.version":              "Kafka 4.0 removed it; delete the line",
-	"log.message.downconversion.enable":       "Kafka 4.0 removed it; delete the line",
-	"log.message.timestamp.difference.max.ms": "Kafka 4.0 removed it; use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
-	"offsets.commit.required.acks":            "Kafka 4.0 removed it; delete the line",
-	"reserved.broker.max.id":                  "Kafka 4.0 removed it; delete the line",
-	"broker.id.generation.enable":             "Kafka 4.0 removed it; set node.id",
-	"zookeeper.connect":                       "there is no ZooKeeper; delete the line",
+// foreignKeys appear in the files of older Kafka versions, distributions and
+// container images. Kafka 4 ignores them too. A name that ends in a dot is a prefix.
+var foreignKeys = []struct{ reason, names string }{
+	{"Kafka 4.0 removed it", `inter.broker.protocol.version log.message.format.version log.message.downconversion.enable
+offsets.commit.required.acks reserved.broker.max.id broker.id.generation.enable leader.imbalance.per.broker.percentage
+controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms auto.include.jmx.reporter`},
+	{"use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms", "log.message.timestamp.difference.max.ms"},
+	{"there is no ZooKeeper", "zookeeper."},
+	{"the tier is built in, see remote.store.url", "rsm.config. rlmm.config."},
+	{"it belongs to Confluent Platform", "confluent."},
+	{"there is no JVM", "jmx. log4j. heap.opts"},
+	{"the cluster ID is generated at the first start", "cluster.id"},
+	{"it is a client setting", "max.request.size max.partition.fetch.bytes"},
+	{"placeholders in values are not expanded", "config.providers."},
 }
 
-func ignoredKeys() []Key { return readGroups(ignoredGroups, Ignored) }
+// foreignReason returns why a key of foreignKeys has no effect, or "" for any other key.
+func foreignReason(key string) string {
+	for _, group := range foreignKeys {
+		for name := range strings.FieldsSeq(group.names) {
+			if key == name || strings.HasSuffix(name, ".") && strings.HasPrefix(key, name) {
+				return group.reason
+			}
+		}
+	}
+	return ""
+}
+
+func ignoredKeys() []Key {
+	throttle := func(name, reason string) Key {
+		return internal(clusterWide(null(name, Long, atLeast(0), "Throttle in bytes per second.").ignored(reason)))
+	}
+	return append(readGroups(ignoredGroups, Ignored),
+		throttle("leader.replication.throttled.rate", "replication between brokers is not implemented yet"),
+		throttle("follower.replication.throttled.rate", "replication between brokers is not implemented yet"),
+		throttle("replica.alter.log.dirs.io.max.bytes.per.second", "moves between log directories are not throttled"),
+	)
+}
 
 func unsafeKeys() []Key { return readGroups(unsafeGroups, Unsafe) }
 
@@ -326,16 +354,24 @@ func readGroups(groups []struct{ reason, keys string }, effect Effect) []Key {
 		"BOOLEAN": Bool, "STRING": String, "INT": Int, "SHORT": Short, "LONG": Long, "DOUBLE": Double,
 		"LIST": List, "CLASS": Class, "PASSWORD": Password,
 	}
+	modes := map[string]Dynamic{"cluster": ClusterWide, "broker": PerBroker, "listener": PerListener}
 	var keys []Key
 	for _, g := range groups {
 		for line := range strings.Lines(g.keys) {
 			f := strings.Fields(line)
-			if len(f) != 3 {
+			if len(f) < 3 {
 				continue
 			}
-			k := Key{Name: f[0], Type: types[f[1]], Effect: effect, Reason: g.reason}
+			k := Key{Name: f[0], Type: types[f[1]], Effect: effect, Reason: g.reason, Doc: "No effect: " + g.reason + "."}
 			if f[2] != "-" {
 				k.Default, k.HasDefault = strings.Trim(f[2], `"`), true
+			}
+			if len(f) > 3 {
+				k.Dynamic = modes[f[3]]
+			}
+			if len(f) > 4 {
+				lowest, _ := strconv.ParseInt(f[4], 10, 64)
+				k.rule = atLeast(lowest)
 			}
 			keys = append(keys, k)
 		}

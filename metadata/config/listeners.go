@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -76,9 +77,6 @@ func listeners(b *Broker, v values) error {
 	if err := protocols(b, v); err != nil {
 		return err
 	}
-	for _, name := range v.list("controller.listener.names") {
-		b.ControllerListeners = append(b.ControllerListeners, strings.ToUpper(name))
-	}
 	if err := advertised(b, v); err != nil {
 		return err
 	}
@@ -96,6 +94,9 @@ func listeners(b *Broker, v values) error {
 }
 
 func protocols(b *Broker, v values) error {
+	for _, name := range v.list("controller.listener.names") {
+		b.ControllerListeners = append(b.ControllerListeners, strings.ToUpper(name))
+	}
 	b.SecurityProtocols = map[string]string{}
 	for _, pair := range v.list("listener.security.protocol.map") {
 		name, protocol, ok := strings.Cut(pair, ":")
@@ -107,7 +108,7 @@ func protocols(b *Broker, v values) error {
 	}
 	for _, l := range b.Listeners {
 		switch p, ok := b.SecurityProtocols[l.Name]; {
-		case !ok && l.Name == "CONTROLLER":
+		case !ok && (l.Name == "CONTROLLER" || slices.Contains(b.ControllerListeners, l.Name)):
 			b.SecurityProtocols[l.Name] = "PLAINTEXT"
 		case !ok:
 			return keyErr("listener.security.protocol.map",
@@ -129,19 +130,25 @@ func advertised(b *Broker, v values) error {
 	if err != nil {
 		return err
 	}
-	for _, e := range set {
+	set = slices.DeleteFunc(set, isController) // Kafka advertises these to other controllers only
+	for i := range set {
+		e := &set[i]
+		if e.Host == "" {
+			e.Host, _ = os.Hostname() // on failure the empty host is rejected below
+		}
 		switch {
 		case everyAddress(e.Host):
 			return keyErr("advertised.listeners", "advertised.listeners cannot use %q, which is no address to connect to; name a host", e.Host)
 		case !slices.ContainsFunc(b.Listeners, func(l Endpoint) bool { return l.Name == e.Name }):
 			return keyErr("advertised.listeners", "advertised.listeners: there is no listener %s in listeners", e.Name)
-		case isController(e):
-			return keyErr("advertised.listeners", "advertised.listeners: %s is a controller listener and not for clients", e.Name)
 		}
 	}
 	for _, l := range clients {
 		if slices.ContainsFunc(set, func(e Endpoint) bool { return e.Name == l.Name }) {
 			continue
+		}
+		if own := slices.IndexFunc(b.Voters, func(v Voter) bool { return v.ID == b.NodeID }); own >= 0 && l.Host == "" {
+			l.Host = b.Voters[own].Host
 		}
 		if everyAddress(l.Host) {
 			return keyErr("advertised.listeners",
@@ -157,8 +164,10 @@ func advertised(b *Broker, v values) error {
 func interBroker(b *Broker, v values) error {
 	b.InterBrokerListener = strings.ToUpper(v.text("inter.broker.listener.name"))
 	if b.InterBrokerListener == "" {
-		if len(b.AdvertisedListeners) > 0 {
-			b.InterBrokerListener = b.AdvertisedListeners[0].Name
+		for i, e := range b.AdvertisedListeners {
+			if i == 0 || e.Name == "PLAINTEXT" {
+				b.InterBrokerListener = e.Name
+			}
 		}
 		return nil
 	}

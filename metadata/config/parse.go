@@ -50,6 +50,18 @@ func (v values) list(name string) []string {
 
 func (v values) ms(name string) time.Duration { return duration(v.int64(name)) }
 
+// Timeouts and sizes that other packages add to or multiply are capped, so that the
+// largest configurable value cannot overflow there.
+const (
+	timeoutMax   = 10 * 365 * 24 * time.Hour
+	bytesMax     = 1 << 56
+	partBytesMax = 5 << 30 // S3's limit
+)
+
+func (v values) timeout(name string) time.Duration { return min(v.ms(name), timeoutMax) }
+
+func (v values) bytes(name string) int64 { return min(v.int64(name), bytesMax) }
+
 // ParseBroker reads the merged properties of a node. It touches nothing but
 // its argument, the working directory's name apart. The error joins one
 // *KeyError for each wrong key; warnings name keys that have no effect here.
@@ -59,7 +71,11 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 		return Broker{}, warnings, errors.Join(errs...)
 	}
 	b := scalars(set)
-	for _, step := range []func(*Broker, values) error{node, directories, listeners, voters, store, apart, cleaner, groups, offsetsTopic, defaultsAgree} {
+	b.SizePools(Layers{Static: set})
+	if err := node(&b, set); err != nil {
+		return Broker{}, warnings, err // later errors would only follow from this one
+	}
+	for _, step := range []func(*Broker, values) error{directories, voters, listeners, connections, store, apart, cleaner, groups, offsetsTopic, defaultsAgree} {
 		if err := step(&b, set); err != nil {
 			errs = append(errs, err)
 		}
@@ -67,37 +83,46 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if len(errs) > 0 {
 		return Broker{}, warnings, errors.Join(errs...)
 	}
-	return b, warnings, nil
+	return b, append(warnings, connectionWarnings(b)...), nil
 }
 
-// checkKeys gives the canonical values of all keys that have an effect.
+// connectionWarnings lists the connection limits that are valid but probably unintended.
+func connectionWarnings(b Broker) []Warning {
+	var warnings []Warning
+	for _, name := range slices.Sorted(maps.Keys(b.Static)) {
+		switch {
+		case anyBrokerKey(name).Effect != Effective:
+		case namesMissingListener(name, b.Listeners):
+			warnings = append(warnings, noEffect(name, missingListener))
+		case strings.HasSuffix(name, maxConnections) && b.Static[name] == "0":
+			warnings = append(warnings, Warning{name, name + "=0 admits no client; remove the key to allow any number"})
+		}
+	}
+	return warnings
+}
+
+// checkKeys checks each key on its own and returns the canonical values.
 func checkKeys(props map[string]string) (values, []Warning, []error) {
 	set, warnings, errs := values{}, []Warning(nil), []error(nil)
 	for _, name := range slices.Sorted(maps.Keys(props)) {
-		k, ok := brokerTable.byName[name]
+		k, known := findBrokerKey(name)
+		text, _, err := k.parse(k.foldCase(props[name]))
 		switch {
-		case ok:
-		case strings.HasPrefix(name, "listener.name."):
-			errs = append(errs, keyErr(name, "%s: settings of one listener are about its security, which is not implemented yet", name))
-			continue
-		case strings.HasPrefix(name, "rsm.config.") || strings.HasPrefix(name, "rlmm.config."):
-			warnings = append(warnings, Warning{name, name + " has no effect: the tier is built in, see remote.store.url"})
-			continue
-		default:
+		case name == "zookeeper.connect" && text != "":
+			errs = append(errs, keyErr(name, "zookeeper.connect: there is no ZooKeeper, the broker keeps its own metadata; delete the line"))
+		case !known && foreignReason(name) != "":
+			warnings = append(warnings, noEffect(name, foreignReason(name)))
+		case !known:
 			errs = append(errs, unknownKey(name))
-			continue
-		}
-		text, _, err := k.parse(props[name])
-		switch {
+		case !k.HasDefault && strings.TrimSpace(props[name]) == "":
+		// An empty value leaves a key without a default unset.
 		case err != nil:
 			errs = append(errs, err)
-		case k.Effect == Unsafe && text != k.Default:
+		case k.Effect == Unsafe && text != k.Default && text != "":
 			errs = append(errs, keyErr(name, "%s: %s, and ignoring this setting would be unsafe; remove the line", name, k.Reason))
 		case k.Effect == Ignored:
 			set[name] = text
-			warnings = append(warnings, Warning{name, name + " has no effect: " + k.Reason})
-		case text == "" && !k.HasDefault:
-			// An empty value of a key without a default means not set.
+			warnings = append(warnings, noEffect(name, k.Reason))
 		default:
 			set[name] = text
 		}
@@ -124,31 +149,25 @@ func scalars(v values) Broker {
 		RequestTimeout:       v.ms("request.timeout.ms"),
 		PartitionSeriesMax:   v.int32("metrics.partition.series.max"),
 
-		ProducerIDExpiration: v.ms("producer.id.expiration.ms"),
-		RetentionCheckEvery:  v.ms("log.retention.check.interval.ms"),
-		InitialTaskDelay:     v.ms("log.initial.task.delay.ms"),
-		RecoveryThreads:      v.int32("num.recovery.threads.per.data.dir"),
+		RetentionCheckEvery: v.ms("log.retention.check.interval.ms"),
+		InitialTaskDelay:    v.ms("log.initial.task.delay.ms"),
 
 		RecoveryCheckpointEvery:      v.ms("log.flush.offset.checkpoint.interval.ms"),
 		LogStartCheckpointEvery:      v.ms("log.flush.start.offset.checkpoint.interval.ms"),
 		HighWatermarkCheckpointEvery: v.ms("replica.high.watermark.checkpoint.interval.ms"),
-		DiskReservedBytes:            v.int64("disk.reserved.bytes"),
+		DiskReservedBytes:            v.bytes("disk.reserved.bytes"),
 
 		SocketReceiveBytes:    v.int32("socket.receive.buffer.bytes"),
 		SocketSendBytes:       v.int32("socket.send.buffer.bytes"),
 		SocketRequestMaxBytes: v.int32("socket.request.max.bytes"),
 		ConnectionsMaxIdle:    v.ms("connections.max.idle.ms"),
-		MaxConnections:        v.int32("max.connections"),
-		MaxConnectionsPerIP:   v.int32("max.connections.per.ip"),
 		FetchMaxBytes:         v.int32("fetch.max.bytes"),
 		LegacyClients:         v.bool("compat.legacy.clients"),
 		FetchSessionSlots:     v.int32("max.incremental.fetch.session.cache.slots"),
 
 		TierTaskEvery:      v.ms("remote.log.manager.task.interval.ms"),
-		TierCopiers:        v.int32("remote.log.manager.copier.thread.pool.size"),
-		TierReaders:        v.int32("remote.log.reader.threads"),
 		RemoteListTimeout:  v.ms("remote.list.offsets.request.timeout.ms"),
-		TierUploadDeadline: v.ms("remote.upload.deadline.ms"),
+		TierUploadDeadline: v.timeout("remote.upload.deadline.ms"),
 		TierManifestEvery:  v.ms("remote.manifest.interval.ms"),
 		TierDeleteDelay:    v.ms("remote.object.delete.delay.ms"),
 		TierRecoveryWindow: v.ms("remote.recovery.window.ms"),
@@ -170,6 +189,10 @@ func node(b *Broker, v values) error {
 	if !slices.Contains(b.Roles, "broker") {
 		return keyErr("process.roles", "process.roles=controller: a controller without a broker is not implemented yet; use broker,controller")
 	}
+	if !slices.Contains(b.Roles, "controller") {
+		return keyErr("process.roles", "process.roles=broker: joining other controllers is not implemented yet; "+
+			"use broker,controller and name no other node in controller.quorum.voters")
+	}
 	if b.HeartbeatInterval >= b.SessionTimeout {
 		return keyErr("broker.heartbeat.interval.ms",
 			"broker.heartbeat.interval.ms=%d must be less than broker.session.timeout.ms=%d",
@@ -187,7 +210,7 @@ func directories(b *Broker, v values) error {
 	for _, d := range append([]string{b.MetadataLogDir, v.text("remote.cache.dir")}, b.LogDirs...) {
 		clean := filepath.Clean(d)
 		if other, ok := seen[clean]; ok {
-			return keyErr("log.dirs", "directory %s is named twice (%s): log, metadata and cache directories must differ", d, other)
+			return keyErr("log.dirs", "directory %s is named twice (%s): give log.dirs, metadata.log.dir and remote.cache.dir separate directories", d, other)
 		}
 		seen[clean] = d
 	}
@@ -214,13 +237,13 @@ func voters(b *Broker, v values) error {
 		b.Voters = append(b.Voters, voter)
 	}
 	isVoter := len(b.Voters) == 0 || slices.ContainsFunc(b.Voters, func(v Voter) bool { return v.ID == b.NodeID })
-	switch controller := slices.Contains(b.Roles, "controller"); {
-	case controller && !isVoter:
+	if !isVoter {
 		return keyErr("controller.quorum.voters", "process.roles has controller, but node.id=%d is not in controller.quorum.voters", b.NodeID)
-	case !controller && isVoter && len(b.Voters) > 0:
-		return keyErr("controller.quorum.voters", "node.id=%d is in controller.quorum.voters, but process.roles lacks controller", b.NodeID)
-	case !controller && len(b.Voters) == 0:
-		return keyErr("controller.quorum.voters", "process.roles lacks controller: controller.quorum.voters must name the nodes that have it")
+	}
+	const bootstrap = "controller.quorum.bootstrap.servers"
+	if len(b.Voters) == 0 && len(v.list(bootstrap)) > 1 {
+		// Each node would otherwise start as a cluster of its own.
+		return keyErr(bootstrap, "%s names several controllers, but clusters are not implemented yet; remove the line to run a single broker", bootstrap)
 	}
 	return nil
 }
@@ -231,9 +254,9 @@ func store(b *Broker, v values) error {
 	s.Region, s.PathStyle = v.text("remote.store.region"), v.bool("remote.store.path.style")
 	s.AccessKeyID, s.SecretAccessKey = v.text("remote.store.access.key.id"), v.text("remote.store.secret.access.key")
 	s.Checksum, s.StorageClass = v.text("remote.store.checksum"), v.text("remote.store.storage.class")
-	s.PartBytes, s.RequestTimeout = v.int64("remote.store.part.size.bytes"), v.ms("remote.store.request.timeout.ms")
+	s.PartBytes, s.RequestTimeout = min(v.int64("remote.store.part.size.bytes"), partBytesMax), v.timeout("remote.store.request.timeout.ms")
 	b.Cache = Cache{
-		Dir: v.text("remote.cache.dir"), LimitBytes: v.int64("remote.cache.size.bytes"), ChunkBytes: v.int64("remote.chunk.size.bytes"),
+		Dir: v.text("remote.cache.dir"), LimitBytes: v.bytes("remote.cache.size.bytes"), ChunkBytes: v.bytes("remote.chunk.size.bytes"),
 	}
 	s.Explicit = s.URL != ""
 	b.TierByDefault = s.Explicit
@@ -250,7 +273,7 @@ func store(b *Broker, v values) error {
 	const unit = 1 << 20 // which chunks are rounded up to
 	if (b.Cache.ChunkBytes+unit-1)/unit*unit > b.Cache.LimitBytes/4 {
 		return keyErr("remote.chunk.size.bytes", "remote.chunk.size.bytes=%d is too large: at least 4 chunks must fit remote.cache.size.bytes=%d",
-			b.Cache.ChunkBytes, b.Cache.LimitBytes)
+			v.int64("remote.chunk.size.bytes"), v.int64("remote.cache.size.bytes"))
 	}
 	if (s.AccessKeyID == "") != (s.SecretAccessKey == "") {
 		return keyErr("remote.store.access.key.id", "remote.store.access.key.id and remote.store.secret.access.key go together: one of them is missing")
@@ -276,12 +299,18 @@ func checkURL(url string) error {
 	return nil
 }
 
+// checkRetention rejects a default retention of 0, which would delete all data.
+func checkRetention(v values) error {
+	if r := (Layers{Static: v}).resolve(topicTable.byName["retention.ms"]); r.text == "0" {
+		return keyErr(r.from, "%s must be at least 1, or -1 for no limit", r.from)
+	}
+	return nil
+}
+
 // defaultsAgree checks the broker's defaults of topic keys against each other.
 func defaultsAgree(b *Broker, v values) error {
-	for _, name := range []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"} {
-		if _, ok := v[name]; ok && v.int64(name) == 0 {
-			return keyErr(name, "%s must be at least 1, or -1 for ever", name)
-		}
+	if err := checkRetention(v); err != nil {
+		return err
 	}
 	err := ValidateTopic(TopicCheck{Layers: Layers{Static: v}, TierAvailable: true})
 	if err == nil && b.TierByDefault && !cleanup(Layers{Static: v}).Compact() {

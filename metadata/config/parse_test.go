@@ -50,10 +50,9 @@ func TestParse(t *testing.T) {
 	require.Equal(t, 100*time.Millisecond, b.RetentionCheckEvery)
 	require.Equal(t, Forever, b.ConnectionsMaxIdle)
 	require.Equal(t, []Voter{{7, "h", 1}, {8, "i", 2}}, b.Voters)
-	require.Len(t, ws, 3)
+	require.Len(t, ws, 2)
 	require.Equal(t, "group.coordinator.threads", ws[0].Key)
-	require.Equal(t, "inter.broker.listener.name", ws[1].Key)
-	require.Equal(t, "rsm.config.x", ws[2].Key)
+	require.Equal(t, "rsm.config.x", ws[1].Key)
 
 	b, _, err = ParseBroker(m("log.remote.storage.enable", "false", "remote.store.url", "mem:"))
 	require.NoError(t, err)
@@ -75,7 +74,7 @@ func TestParseRefuses(t *testing.T) {
 		{m("qqqqqqqqqqqqqqqqqqqqq", "5"), "qqqqqqqqqqqqqqqqqqqqq", "is not a known key"},
 		{m("ssl.keystore.location", "x"), "ssl.keystore.location", "TLS is not implemented yet"},
 		{m("authorizer.class.name", "x"), "authorizer.class.name", "authorization is not implemented"},
-		{m("listener.name.x.ssl.key.password", "x"), "listener.name.x.ssl.key.password", "security"},
+		{m("listener.name.x.ssl.key.password", "x"), "listener.name.x.ssl.key.password", "TLS is not implemented"},
 		{m("num.partitions", "0"), "num.partitions", "Value must be at least 1"},
 		{m("listeners", "PLAINTEXT://0.0.0.0:9092"), "advertised.listeners", "add the line advertised.listeners=PLAINTEXT://HOST:9092"},
 		{m("listeners", "PLAINTEXT://:9092"), "advertised.listeners", "add the line advertised.listeners="},
@@ -104,7 +103,7 @@ func TestParseRefuses(t *testing.T) {
 		{m("remote.cache.size.bytes", "4194303"), "remote.cache.size.bytes", "4194304"},
 		{m("controller.quorum.voters", "2@h:1"), "controller.quorum.voters", "not in controller.quorum.voters"},
 		{m("controller.quorum.voters", "1@h"), "controller.quorum.voters", "id@host:port"},
-		{m("process.roles", "broker"), "controller.quorum.voters", "must name the nodes"},
+		{m("process.roles", "broker"), "process.roles", "use broker,controller"},
 		{m("broker.heartbeat.interval.ms", "9000"), "broker.heartbeat.interval.ms", "less than"},
 		{m("log.retention.bytes", "10", "log.local.retention.bytes", "20", "remote.store.url", "mem:"), "log.local.retention.bytes", "must not be more than"},
 		{m("log.retention.hours", "0"), "log.retention.hours", "at least 1"},

@@ -37,14 +37,15 @@ func Reference() string {
 		for _, k := range brokerTable.sorted {
 			if k.Effect == Effective && !k.Internal && k.Ours == ours {
 				fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n",
-					k.Name, typeWord(k.Type), shownDefault(k), allowed(k), dynamicWord(k.Dynamic), k.Doc)
+					k.Name, typeWord(k.Type), shownDefault(k), allowed(k), dynamicWord(k), k.Doc)
 			}
 		}
 	}
 	b.WriteString("\n## Kafka keys without effect\n\nSetting one logs a warning.\n\n| why | keys |\n|---|---|\n")
 	reasons(&b, Ignored)
 	b.WriteString("\n## Kafka keys that are refused at startup\n\n" +
-		"Ignoring them would weaken safety, so setting one to anything but its default is an error.\n\n| why | keys |\n|---|---|\n")
+		"Ignoring them would weaken safety, so setting one to anything but its default is an error. " +
+		"AlterConfigs stores those that Kafka changes at run time, and the broker logs that they have no effect.\n\n| why | keys |\n|---|---|\n")
 	reasons(&b, Unsafe)
 	return b.String()
 }
@@ -94,11 +95,13 @@ func codes(names []string) string {
 
 func typeWord(t Type) string { return strings.ToLower(t.String()) }
 
-func dynamicWord(d Dynamic) string {
-	switch d {
-	case PerBroker:
-		return "one broker"
-	case ClusterWide:
+// dynamicWord states whether AlterConfigs can change a key that has an effect. The
+// per-broker ones describe listeners and accept only their current value.
+func dynamicWord(k Key) string {
+	switch {
+	case k.NextStart:
+		return "stored for the next start"
+	case k.Dynamic == ClusterWide:
 		return "one broker or all"
 	}
 	return "no"

@@ -67,6 +67,21 @@ func (o oneOf) why(_ string, v any) string {
 	return ""
 }
 
+// foldCase corrects the letter case of the words of a oneOf key, such as INFO for info.
+func (k Key) foldCase(raw string) string {
+	allowed, ok := k.rule.(oneOf)
+	if !ok {
+		return raw
+	}
+	words := splitList(raw)
+	for i, word := range words {
+		if at := slices.IndexFunc(allowed, func(a string) bool { return strings.EqualFold(a, word) }); at >= 0 {
+			words[i] = allowed[at]
+		}
+	}
+	return strings.Join(words, ",")
+}
+
 // throttled is a list of partition:broker, or * for all of them.
 type throttled struct{}
 

@@ -85,6 +85,9 @@ type Topic struct {
 	MaxCompactionLag       time.Duration
 	MinCleanableDirtyRatio float64
 	FileDeleteDelay        time.Duration
+
+	// ProducerIDExpiration is producer.id.expiration.ms, which only brokers can set.
+	ProducerIDExpiration time.Duration
 }
 
 // MinISR is how many in-sync replicas acks=all needs in a partition of that
@@ -229,7 +232,7 @@ func EffectiveTopic(l Layers) Topic {
 		TierCopyLagBytes:  l.int("remote.copy.lag.bytes"),
 		SegmentBytes:      l.int("segment.bytes"),
 		SegmentAge:        l.ms("segment.ms"),
-		SegmentJitter:     l.ms("segment.jitter.ms"),
+		SegmentJitter:     min(l.ms("segment.jitter.ms"), l.ms("segment.ms")),
 		IndexBytes:        l.int("segment.index.bytes"),
 		IndexInterval:     l.int("index.interval.bytes"),
 		Preallocate:       l.bool("preallocate"),
@@ -250,6 +253,8 @@ func EffectiveTopic(l Layers) Topic {
 		MinCompactionLag: l.ms("min.compaction.lag.ms"),
 		MaxCompactionLag: l.ms("max.compaction.lag.ms"),
 		FileDeleteDelay:  l.ms("file.delete.delay.ms"),
+
+		ProducerIDExpiration: duration(l.BrokerInt("producer.id.expiration.ms")),
 	}
 	t.CompressionType = l.resolve(topicTable.byName["compression.type"]).text
 	if l.resolve(topicTable.byName["message.timestamp.type"]).text == "LogAppendTime" {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 )
 
 // TopicCheck is the input of ValidateTopic.
@@ -122,55 +121,11 @@ func TopicWarnings(overrides map[string]string) []Warning {
 	return ws
 }
 
-// ValidateDynamicBroker checks the overrides of one broker, or of all brokers
-// where cluster is set, as they would be after a change of the keys in changed.
-// The error's message is Kafka's where Kafka has one.
-func ValidateDynamicBroker(overrides map[string]string, changed []string, cluster bool) error {
-	var fixed, perBroker []string
-	for _, name := range changed {
-		k, ok := brokerTable.byName[name]
-		if !ok {
-			return unknownKey(name)
-		}
-		switch {
-		case k.Effect == Unsafe:
-			return keyErr(name, "%s cannot be changed: %s", name, k.Reason)
-		case k.Dynamic == ReadOnly:
-			fixed = append(fixed, name)
-		case cluster && k.Dynamic == PerBroker:
-			perBroker = append(perBroker, name)
-		}
-	}
-	if len(fixed) > 0 {
-		return keyErr(fixed[0], "Cannot update these configs dynamically: [%s]", strings.Join(fixed, ", "))
-	}
-	if len(perBroker) > 0 {
-		return keyErr(perBroker[0], "Cannot update these configs at default cluster level, broker id must be specified: [%s]",
-			strings.Join(perBroker, ", "))
-	}
-	for _, name := range slices.Sorted(maps.Keys(overrides)) {
-		if k, ok := brokerTable.byName[name]; ok {
-			if _, _, err := k.parse(overrides[name]); err != nil {
-				return err
-			}
-		}
-	}
-	l := Layers{Cluster: overrides}
-	if lo, hi := l.int("min.compaction.lag.ms"), l.int("max.compaction.lag.ms"); lo > hi {
-		return keyErr("log.cleaner.min.compaction.lag.ms",
-			"conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", lo, hi)
-	}
-	return nil
-}
-
 // TierOf reports whether a new topic is tiered by default. byDefault is
 // log.remote.storage.enable. Compacted topics are never tiered.
 func TierOf(l Layers, byDefault bool) bool { return byDefault && !cleanup(l).Compact() }
 
 func unknownKey(name string) error {
-	if why, ok := removedKeys[name]; ok {
-		return keyErr(name, "%s: %s", name, why)
-	}
 	if k, ok := topicTable.byName[name]; ok {
 		if len(k.Synonyms) > 0 {
 			return keyErr(name, "%s is a key of topics; the broker's default for it is %s", name, k.Synonyms[0])

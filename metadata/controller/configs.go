@@ -194,7 +194,13 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 		}
 	}
 	slices.Sort(changed)
-	if err := refused(request.ErrInvalidRequest, config.ValidateDynamicBroker(after, changed, id == cluster.NoBroker)); err != nil {
+	layers := c.layers(nil, false)
+	if id == cluster.NoBroker {
+		layers.Cluster = after
+	} else {
+		layers.Broker = after
+	}
+	if err := refused(request.ErrInvalidRequest, config.ValidateDynamicBroker(layers, changed, id == cluster.NoBroker)); err != nil {
 		return nil, err
 	}
 	if id != cluster.NoBroker {

@@ -65,7 +65,7 @@ var _ watch.Watch = (*Node)(nil)
 func Supported(b config.Broker) error {
 	for _, v := range b.Voters {
 		if v.ID != b.NodeID {
-			return fmt.Errorf("controller.quorum.voters names node %d: more than one voter is not supported yet", v.ID)
+			return fmt.Errorf("controller.quorum.voters names node %d: more than one voter is not supported yet; remove the line to run a single broker", v.ID)
 		}
 	}
 	return nil

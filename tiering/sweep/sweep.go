@@ -34,7 +34,6 @@ type Replica interface {
 const (
 	DefaultInterval         = 30 * time.Second
 	DefaultManifestInterval = 10 * time.Second
-	DefaultDeleteDelay      = time.Minute
 	DefaultScrubInterval    = 24 * time.Hour
 )
 
@@ -60,7 +59,7 @@ type Config struct {
 
 	Interval         time.Duration // remote.log.manager.task.interval.ms
 	ManifestInterval time.Duration // remote.manifest.interval.ms
-	DeleteDelay      time.Duration // remote.object.delete.delay.ms
+	DeleteDelay      time.Duration // remote.object.delete.delay.ms; 0 means no delay
 	RecoveryWindow   time.Duration // remote.recovery.window.ms
 	ScrubInterval    time.Duration // 0: default; negative: never
 
@@ -74,9 +73,6 @@ func (c *Config) setDefaults() {
 	}
 	if c.ManifestInterval <= 0 {
 		c.ManifestInterval = DefaultManifestInterval
-	}
-	if c.DeleteDelay <= 0 {
-		c.DeleteDelay = DefaultDeleteDelay
 	}
 	if c.ScrubInterval == 0 {
 		c.ScrubInterval = DefaultScrubInterval

@@ -1,0 +1,149 @@
+package server
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"strandline/metadata/config"
+)
+
+// SetLimits replaces the connection limits, before or after Serve. The keys of
+// limits.Overrides must be addresses as net.IP formats them. If more connections
+// are open than limits.Total allows, the least recently used ones are closed.
+func (s *Server) SetLimits(limits config.Connections) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limits = limits
+	s.totalRate = withRate(s.totalRate, limits.Total.PerSecond)
+	rates := map[string]*rate.Limiter{}
+	for name, limit := range limits.Listeners {
+		rates[name] = withRate(s.rates[name], limit.PerSecond)
+	}
+	s.rates = rates
+	s.closeExcessLocked()
+	s.room.Broadcast()
+}
+
+// withRate returns a limiter for the rate, or nil if the rate is unlimited. It
+// keeps the current limiter if the rate has not changed.
+func withRate(current *rate.Limiter, perSecond int) *rate.Limiter {
+	perSecond = max(perSecond, 1) // Kafka delays a connection by one second at most
+	switch {
+	case perSecond >= config.NoConnectionLimit:
+		return nil
+	case current != nil && current.Burst() == perSecond:
+		return current
+	}
+	return rate.NewLimiter(rate.Limit(perSecond), perSecond)
+}
+
+// throttle waits until the creation rates allow another connection, or the server stops.
+func (s *Server) throttle(listener string) {
+	s.mu.Lock()
+	var delay time.Duration
+	if own := s.rates[listener]; own != nil {
+		delay = own.Reserve().Delay()
+	}
+	if s.totalRate != nil && listener != s.cfg.ProtectedListener {
+		delay = max(delay, s.totalRate.Reserve().Delay())
+	}
+	s.mu.Unlock()
+	if delay == 0 {
+		return
+	}
+	s.cfg.Metrics.LimitHit(LimitConnectionRate)
+	select {
+	case <-time.After(delay):
+	case <-s.draining:
+	}
+}
+
+// open waits until there is room for an accepted connection and starts to serve
+// it. It returns false if the connection is refused.
+func (s *Server) open(listener string, nc net.Conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasRoomLocked(listener) {
+		s.cfg.Metrics.LimitHit(LimitConnections)
+	}
+	for !s.closed && !s.hasRoomLocked(listener) {
+		s.room.Wait()
+	}
+	if s.closed {
+		return false
+	}
+	ip := hostOf(nc.RemoteAddr())
+	allowed, overridden := s.limits.Overrides[ip]
+	if !overridden {
+		allowed = s.limits.PerIP
+	}
+	if s.perIP[ip] >= allowed {
+		s.cfg.Metrics.LimitHit(LimitConnectionsPerIP)
+		return false
+	}
+	c := newConn(s, listener, ip, nc)
+	s.conns[c] = struct{}{}
+	s.perIP[ip]++
+	s.perListener[listener]++
+	s.cfg.Metrics.connections.Inc()
+	s.start("connection", c.serve)
+	s.closeExcessLocked()
+	return true
+}
+
+func (s *Server) hasRoomLocked(listener string) bool {
+	if own, ok := s.limits.Listeners[listener]; ok && s.perListener[listener] >= own.Open {
+		return false
+	}
+	return len(s.conns) < s.cfg.MaxSockets && (listener == s.cfg.ProtectedListener || len(s.conns) < s.limits.Total.Open)
+}
+
+// closeExcessLocked closes the least recently used connections above
+// max.connections. It spares those of the protected listener.
+func (s *Server) closeExcessLocked() {
+	excess := len(s.conns) - s.limits.Total.Open
+	if excess <= 0 {
+		return
+	}
+	type candidate struct {
+		conn *conn
+		used int64
+	}
+	var candidates []candidate
+	for c := range s.conns {
+		if c.ctx.Err() != nil {
+			excess-- // already closing
+		} else if c.info.Listener != s.cfg.ProtectedListener {
+			candidates = append(candidates, candidate{c, c.lastUsed.Load()})
+		}
+	}
+	slices.SortFunc(candidates, func(a, b candidate) int { return cmp.Compare(a.used, b.used) })
+	for i := range min(excess, len(candidates)) {
+		s.cfg.Metrics.LimitHit(LimitConnections)
+		candidates[i].conn.close(reasonExcess)
+	}
+}
+
+// forget removes a closed connection and wakes the listeners that wait for room.
+func (s *Server) forget(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.conns, c)
+	s.perListener[c.info.Listener]--
+	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
+		delete(s.perIP, c.ip)
+	}
+	s.cfg.Metrics.connections.Dec()
+	s.room.Broadcast()
+}
+
+func hostOf(a net.Addr) string {
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		return tcp.IP.String()
+	}
+	return a.String()
+}

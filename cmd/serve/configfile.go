@@ -1,0 +1,116 @@
+package serve
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/magiconair/properties"
+	"golang.org/x/text/encoding/charmap"
+
+	"strandline/metadata/textfile"
+)
+
+// setting is one key of a configuration file.
+type setting struct {
+	key, value string
+	line       int
+	doubt      string // why the value may differ from what its author meant
+}
+
+// readFile adds the keys of a file. If the file sets a key twice, the later value wins.
+func (l *loaded) readFile(name string) error {
+	settings, err := parseFile(name)
+	if err != nil {
+		return fmt.Errorf("--config %s: %w", name, err)
+	}
+	seen := map[string]setting{}
+	for _, s := range settings {
+		s.key, s.value = strings.ToLower(strings.TrimSpace(s.key)), strings.TrimSpace(s.value)
+		if earlier, ok := seen[s.key]; ok && earlier.value != s.value {
+			l.warn(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
+		}
+		if s.doubt != "" {
+			l.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.doubt)
+		}
+		seen[s.key] = s
+		l.set[s.key] = Property{Value: s.value, Source: "file " + name}
+	}
+	return nil
+}
+
+// lineEnds normalises line ends. It also drops the byte order marks that remain
+// after files were concatenated.
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "")
+
+func parseFile(name string) ([]setting, error) {
+	var parse func(string) ([]setting, error)
+	switch ext := filepath.Ext(name); strings.ToLower(ext) {
+	case ".properties":
+		parse = parseProperties
+	case ".yaml", ".yml":
+		parse = parseYAML
+	default:
+		return nil, fmt.Errorf("want a name that ends in .properties or .yaml, not in %q", ext)
+	}
+	data, err := os.ReadFile(name)
+	if err == nil {
+		data, err = textfile.Decode(data)
+	}
+	if err == nil && !utf8.Valid(data) {
+		data, err = charmap.Windows1252.NewDecoder().Bytes(data) // covers Latin-1, which Kafka reads
+	}
+	if err != nil {
+		return nil, err
+	}
+	return parse(lineEnds.Replace(string(data)))
+}
+
+var (
+	quotedValue     = regexp.MustCompile(`^(".*"|'.*')\s*$`)
+	trailingComment = regexp.MustCompile(`\s#`)
+)
+
+// parseProperties reads Java properties. It passes one entry at a time to the
+// library, which reports neither line numbers nor duplicates.
+func parseProperties(text string) ([]setting, error) {
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	var settings []setting
+	entry, first := "", 0
+	for i, line := range strings.Split(text+"\n", "\n") {
+		line = strings.TrimSpace(line)
+		if entry == "" {
+			if line == "" || line[0] == '#' || line[0] == '!' {
+				continue
+			}
+			first = i + 1
+		}
+		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
+			entry += line[:len(line)-1] // the entry continues on the next line
+			continue
+		}
+		parsed, err := loader.LoadBytes([]byte(entry + line + "\n"))
+		if err != nil {
+			return nil, fmt.Errorf(`line %d is not a valid key=value (write a backslash as \\)`, first)
+		}
+		for key, value := range parsed.Map() {
+			settings = append(settings, setting{key: key, value: value, line: first, doubt: doubtAbout(value)})
+		}
+		entry = ""
+	}
+	return settings, nil
+}
+
+// doubtAbout detects shell habits that a properties file takes literally.
+func doubtAbout(value string) string {
+	switch {
+	case quotedValue.MatchString(value):
+		return "the quotes are part of the value; remove them if that is not intended"
+	case trailingComment.MatchString(value):
+		return "the text after # is part of the value; put a comment on its own line"
+	}
+	return ""
+}

@@ -1,0 +1,49 @@
+package serve
+
+import (
+	"regexp"
+	"strings"
+
+	"strandline/metadata/config"
+)
+
+// envPrefix starts the name of an environment variable that sets a key.
+const envPrefix = "STRANDLINE_"
+
+// otherVariable matches the names, without the prefix, that are known to serve
+// another purpose than setting a key.
+var otherVariable = regexp.MustCompile(`^(` + strings.Join([]string{
+	// The client commands and the tests.
+	`BOOTSTRAP|ADMIN|STEP|STEP_FILE|PLANT|REQUIRE_TOOLS|LONG|SEEDS?|RECORD|REFERENCE|TEST_.+`,
+	// Container images and pod templates.
+	`(.+_)?(VERSION|HOME|USER|UID|GID|OPTS|IMAGE|TAG|COMMIT|SHA256|IP)|NAME|GROUP|ENV_.+`,
+	// Kubernetes and Docker links to a service named strandline or strandline-anything.
+	`(.+_)?(SERVICE_HOST|SERVICE_PORT_.+|PORT_[0-9]+_(TCP|UDP|SCTP)(_.+)?|SERVICE_PORT)`,
+}, "|") + `)$`)
+
+// linkAddress matches the value of a service link's NAME_PORT variable.
+var linkAddress = regexp.MustCompile(`^(tcp|udp|sctp)://`)
+
+// readEnvironment adds the keys that environment variables set. Other programs use
+// the same prefix, so a variable that resembles no key only causes a warning. A
+// likely typo is kept, and validation then rejects it with the nearest key.
+func (l *loaded) readEnvironment(environ []string) {
+	for _, pair := range environ {
+		name, value, _ := strings.Cut(pair, "=")
+		rest, ours := strings.CutPrefix(name, envPrefix)
+		key := strings.ReplaceAll(strings.ToLower(rest), "_", ".")
+		_, known := config.BrokerKey(key)
+		switch {
+		case !ours:
+		case !known && (otherVariable.MatchString(rest) || linkAddress.MatchString(value)):
+		case config.ResemblesKey(key):
+			l.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name}
+		default:
+			hint := ""
+			if near := config.Nearest(key, config.BrokerScope); near != "" {
+				hint = "; did you mean " + envPrefix + strings.ToUpper(strings.ReplaceAll(near, ".", "_")) + "?"
+			}
+			l.warn(key, "the environment variable %s has no effect: %s is not a known key%s", name, key, hint)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package config
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// The keys that limit connections.
+const (
+	maxConnections = "max.connections"
+	connectionRate = "max.connection.creation.rate"
+	maxPerIP       = "max.connections.per.ip"
+	perIPOverrides = "max.connections.per.ip.overrides"
+)
+
+// NoConnectionLimit is the default of every connection limit.
+const NoConnectionLimit = math.MaxInt32
+
+// Connections holds the limits on client connections. A count of 0 admits none.
+type Connections struct {
+	Total     ConnectionLimit
+	Listeners map[string]ConnectionLimit // by listener name, in addition to Total
+	PerIP     int
+	Overrides map[string]int // replaces PerIP for a host name or an address
+}
+
+// ConnectionLimit limits the connections of a broker or of one listener.
+type ConnectionLimit struct {
+	Open      int // max.connections
+	PerSecond int // max.connection.creation.rate
+}
+
+func connectionKeys() []Key {
+	return []Key{
+		def("connections.max.idle.ms", Long, "600000", nil, "How long an idle connection stays open. -1 means no limit. 0 is refused, as in Kafka."),
+		clusterWide(def(maxConnections, Int, "2147483647", atLeast(0),
+			"Maximum number of open connections. Further clients wait, and 0 admits none. Lowering it closes the least recently used connections. "+
+				"With the prefix `listener.name.NAME.` it limits one listener.")),
+		clusterWide(def(connectionRate, Int, "2147483647", atLeast(0),
+			"Maximum number of new connections per second; 0 counts as 1. With the prefix `listener.name.NAME.` it limits one listener.")),
+		clusterWide(def(maxPerIP, Int, "2147483647", atLeast(0),
+			"Maximum number of open connections from one IP address. Further ones are closed. 0 admits only the hosts in max.connections.per.ip.overrides.")),
+		clusterWide(def(perIPOverrides, String, "", hostLimits{},
+			"Limits that replace max.connections.per.ip for some hosts, as host:count separated by commas.")),
+	}
+}
+
+// EffectiveConnections returns the connection limits with dynamic overrides applied.
+func EffectiveConnections(l Layers, listeners []Endpoint) Connections {
+	limit := func(prefix string) ConnectionLimit {
+		return ConnectionLimit{Open: int(l.BrokerInt(prefix + maxConnections)), PerSecond: int(l.BrokerInt(prefix + connectionRate))}
+	}
+	c := Connections{Total: limit(""), PerIP: int(l.BrokerInt(maxPerIP)), Listeners: map[string]ConnectionLimit{}}
+	overrides, _ := l.brokerValue(perIPOverrides).(string)
+	c.Overrides, _ = parseHostLimits(overrides)
+	for _, e := range listeners {
+		c.Listeners[e.Name] = limit(listenerPrefix + strings.ToLower(e.Name) + ".")
+	}
+	return c
+}
+
+func connections(b *Broker, v values) error {
+	if b.ConnectionsMaxIdle == 0 {
+		return keyErr("connections.max.idle.ms", "connections.max.idle.ms=0 would close every connection at once: set a positive value, or -1 for no limit")
+	}
+	return checkPerIP(Layers{Static: v})
+}
+
+// checkPerIP rejects per-address limits that admit no address at all.
+func checkPerIP(l Layers) error {
+	if c := EffectiveConnections(l, nil); c.PerIP == 0 && len(c.Overrides) == 0 {
+		return keyErr(maxPerIP, "%s=0 would refuse every client: raise it, or list the allowed hosts in %s", maxPerIP, perIPOverrides)
+	}
+	return nil
+}
+
+// hostLimits is the rule for a list of host:count.
+type hostLimits struct{}
+
+func (hostLimits) why(_ string, v any) string {
+	if _, ok := parseHostLimits(v.(string)); !ok {
+		return "Expected host:count pairs separated by commas"
+	}
+	return ""
+}
+
+var hostLimit = regexp.MustCompile(`^\[?([0-9A-Za-z%._:-]+)\]?\s*:\s*(-?[0-9]+)$`)
+
+func parseHostLimits(text string) (map[string]int, bool) {
+	limits := map[string]int{}
+	for _, pair := range splitList(strings.TrimSuffix(text, ",")) {
+		match := hostLimit.FindStringSubmatch(pair)
+		if match == nil {
+			return nil, false
+		}
+		count, err := strconv.Atoi(match[2])
+		if err != nil {
+			return nil, false
+		}
+		limits[match[1]] = count
+	}
+	return limits, true
+}

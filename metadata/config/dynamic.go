@@ -1,0 +1,222 @@
+package config
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// listenerPrefix starts a key that applies to one listener: listener.name.NAME.KEY.
+const listenerPrefix = "listener.name."
+
+// findBrokerKey finds a broker key, with or without a listener prefix.
+func findBrokerKey(name string) (Key, bool) {
+	rest, prefixed := strings.CutPrefix(name, listenerPrefix)
+	if !prefixed {
+		return BrokerKey(name)
+	}
+	_, base, _ := strings.Cut(rest, ".")
+	k, ok := BrokerKey(base)
+	if !ok {
+		// SASL keys also name a mechanism: listener.name.NAME.MECHANISM.KEY.
+		_, base, _ = strings.Cut(base, ".")
+		if k, ok = BrokerKey(base); !ok || k.Effect != Unsafe {
+			return Key{}, false
+		}
+	}
+	k.Name, k.Synonyms = name, []string{name, base}
+	if base != maxConnections && base != connectionRate && base != "num.network.threads" {
+		k.Dynamic = PerBroker
+		if k.Effect == Effective {
+			k = k.ignored(base + " cannot be set for a single listener")
+		}
+	}
+	return k, true
+}
+
+// anyBrokerKey is findBrokerKey for dynamic overrides, which may have any name.
+// An unknown key has no type, so its value is treated as a secret.
+func anyBrokerKey(name string) Key {
+	k, ok := findBrokerKey(name)
+	if !ok {
+		k = Key{Name: name, Scope: BrokerScope, Dynamic: ClusterWide, Effect: Ignored}
+	}
+	return k
+}
+
+// brokerValue returns the typed value of a broker key from the first level that sets it.
+func (l Layers) brokerValue(name string) any {
+	k, _ := findBrokerKey(name)
+	for _, lv := range l.levels() {
+		if raw, ok := lv.values[name]; ok && (k.Dynamic != ReadOnly || lv.source == SourceStatic) {
+			if _, v, err := k.parse(raw); err == nil {
+				return v
+			}
+		}
+	}
+	_, v, _ := k.parse(k.Default)
+	return v
+}
+
+// BrokerInt returns the effective value of an integer broker key.
+func (l Layers) BrokerInt(name string) int64 {
+	n, _ := l.brokerValue(name).(int64)
+	return n
+}
+
+// DynamicDuration returns the dynamic override of a broker key in milliseconds,
+// or static if there is none.
+func (l Layers) DynamicDuration(name string, static time.Duration) time.Duration {
+	if l.Broker[name] == "" && l.Cluster[name] == "" {
+		return static
+	}
+	return duration(l.BrokerInt(name))
+}
+
+// workersMax caps the size of a worker pool, because every worker is a goroutine.
+const workersMax = 4096
+
+// SizePools sets the sizes of the worker pools. They are read once, at startup.
+func (b *Broker) SizePools(l Layers) {
+	size := func(name string) int32 { return int32(min(l.BrokerInt(name), workersMax)) }
+	b.RecoveryThreads = size("num.recovery.threads.per.data.dir")
+	b.TierCopiers = size("remote.log.manager.copier.thread.pool.size")
+	b.TierReaders = size("remote.log.reader.threads")
+}
+
+// ValidateDynamicBroker checks a change to the keys in changed. l holds the levels
+// after the change, which is to l.Cluster if cluster is true and otherwise to
+// l.Broker. As in Kafka, unknown keys are accepted and any key may be deleted.
+func ValidateDynamicBroker(l Layers, changed []string, cluster bool) error {
+	if cluster {
+		// The change must suit brokers with and without overrides of their own.
+		if err := checkPerIP(l); err != nil {
+			return err
+		}
+		l.Broker = l.Cluster
+	}
+	var keys []Key
+	for _, name := range changed {
+		if _, set := l.Broker[name]; set {
+			keys = append(keys, anyBrokerKey(name))
+		}
+	}
+	if err := checkUpdateModes(keys, cluster); err != nil {
+		return err
+	}
+	for _, k := range keys {
+		if err := checkDynamicValue(k, l); err != nil {
+			return err
+		}
+	}
+	own := Layers{Broker: l.Broker}
+	if lo, hi := own.int("min.compaction.lag.ms"), own.int("max.compaction.lag.ms"); lo > hi {
+		return keyErr("log.cleaner.min.compaction.lag.ms",
+			"conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", lo, hi)
+	}
+	return checkPerIP(l)
+}
+
+// checkUpdateModes rejects keys that cannot be set at this level, with Kafka's messages.
+func checkUpdateModes(keys []Key, cluster bool) error {
+	for _, check := range []struct {
+		message string
+		refuses func(Key) bool
+	}{
+		{"Cannot update these configs dynamically", func(k Key) bool { return k.Dynamic == ReadOnly }},
+		{"These security configs can be dynamically updated only per-listener using the listener prefix", func(k Key) bool { return k.Dynamic == PerListener }},
+		{"Cannot update these configs at default cluster level, broker id must be specified", func(k Key) bool { return cluster && k.Dynamic == PerBroker }},
+	} {
+		var names []string
+		for _, k := range keys {
+			if check.refuses(k) {
+				names = append(names, k.Name)
+			}
+		}
+		if len(names) > 0 {
+			return keyErr(names[0], "%s: [%s]", check.message, strings.Join(names, ", "))
+		}
+	}
+	return nil
+}
+
+// checkDynamicValue checks the value that l.Broker gives to k.
+func checkDynamicValue(k Key, l Layers) error {
+	text, _, err := k.parse(l.Broker[k.Name])
+	if err != nil {
+		return err
+	}
+	base := k.Name
+	if strings.HasPrefix(base, listenerPrefix) && k.Effect == Effective {
+		base = k.Synonyms[1]
+	}
+	switch base {
+	case maxConnections, connectionRate:
+		k.rule = atLeast(1) // 0 would lock out the client that could undo it
+	case "log.retention.ms":
+		return checkRetention(values{base: text})
+	case "group.consumer.assignment.interval.ms":
+		k.rule = within{l.BrokerInt("group.consumer.min.assignment.interval.ms"), l.BrokerInt("group.consumer.max.assignment.interval.ms")}
+	case "listeners", "listener.security.protocol.map":
+		return checkSameListeners(l.Static, base, text)
+	}
+	_, _, err = k.parse(text)
+	return err
+}
+
+// checkSameListeners accepts a listener setting only if it describes the
+// listeners that the broker already has.
+func checkSameListeners(static values, name, text string) error {
+	changed := values{}
+	maps.Copy(changed, static)
+	changed[name] = text
+	have, _ := endpoints("listeners", static.list("listeners")) // checked at startup
+	want, err := endpoints("listeners", changed.list("listeners"))
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(have, want) {
+		return keyErr(name, "listeners cannot change while the broker runs: edit the server configuration and restart")
+	}
+	return protocols(&Broker{Listeners: want}, changed)
+}
+
+// DynamicWarnings lists the dynamic broker overrides that have no effect. The
+// warnings leave out the values, which may be secrets.
+func DynamicWarnings(l Layers, listeners []Endpoint) []Warning {
+	var warnings []Warning
+	for _, name := range (Layers{Broker: l.Broker, Cluster: l.Cluster}).names() {
+		switch k, known := findBrokerKey(name); {
+		case !known:
+			warnings = append(warnings, noEffect(name, unknownKey(name).Error()))
+		case k.Effect != Effective:
+			warnings = append(warnings, noEffect(name, k.Reason))
+		case namesMissingListener(name, listeners):
+			warnings = append(warnings, noEffect(name, missingListener))
+		}
+	}
+	return warnings
+}
+
+const missingListener = "the prefix must name one of this broker's listeners, in lower case"
+
+// namesMissingListener reports whether a key has the prefix of a listener that does not exist.
+func namesMissingListener(name string, listeners []Endpoint) bool {
+	rest, prefixed := strings.CutPrefix(name, listenerPrefix)
+	return prefixed && !slices.ContainsFunc(listeners, func(e Endpoint) bool {
+		return strings.HasPrefix(rest, strings.ToLower(e.Name)+".")
+	})
+}
+
+func noEffect(name, reason string) Warning { return Warning{name, name + " has no effect: " + reason} }
+
+// names returns the broker keys that any level sets, sorted.
+func (l Layers) names() []string {
+	var names []string
+	for _, lv := range l.levels() {
+		names = slices.AppendSeq(names, maps.Keys(lv.values))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
