@@ -4,12 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"strandline/broker/admin"
 )
+
+// ClusterIDHeader carries the cluster id in the answers of the status pages. The
+// commands compare it with the id that the bootstrap server reports.
+const ClusterIDHeader = "Strandline-Cluster-Id"
 
 func (n *Node) listenAdmin() error {
 	n.admin = admin.New(admin.Config{
@@ -21,6 +27,7 @@ func (n *Node) listenAdmin() error {
 		},
 	})
 	n.onClose("admin listener", n.admin.Close)
+	var addresses []string
 	for _, address := range n.cfg.Broker.AdminListeners {
 		bound, err := n.admin.Listen(address)
 		switch {
@@ -32,6 +39,15 @@ func (n *Node) listenAdmin() error {
 		if n.line.Admin == "" {
 			n.line.Admin = bound
 		}
+		addresses = append(addresses, bound)
+	}
+	// The commands find the admin listener with DescribeConfigs, so the key has to
+	// show the bound port in place of port 0.
+	if b := &n.cfg.Broker; !slices.Equal(addresses, b.AdminListeners) {
+		static := map[string]string{}
+		maps.Copy(static, b.Static)
+		static["admin.listeners"] = strings.Join(addresses, ",")
+		b.Static, b.AdminListeners = static, addresses
 	}
 	n.admin.Serve()
 	return nil
@@ -44,6 +60,7 @@ func (n *Node) onceReady(f http.HandlerFunc) http.Handler {
 			http.Error(w, "the broker is not ready", http.StatusServiceUnavailable)
 			return
 		}
+		w.Header().Set(ClusterIDHeader, n.line.ClusterID)
 		f(w, r)
 	})
 }

@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"strandline/broker/cleaner"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
+	"strandline/cmd/units"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -51,6 +51,7 @@ type (
 		PendingBytes         int64          `json:"pendingBytes"`
 		OldestPendingSeconds float64        `json:"oldestPendingSeconds"`
 		LastError            string         `json:"lastError"`
+		nextUpload
 	}
 	tierSegment struct {
 		Topic      string         `json:"topic"`
@@ -92,8 +93,7 @@ type (
 	}
 )
 
-// known answers 404 and false where a request is about a topic that there is
-// not.
+// known reports whether the request's topic exists, and answers 404 if it does not.
 func (n *Node) known(w http.ResponseWriter, r *http.Request) bool {
 	name := r.URL.Query().Get("topic")
 	if _, ok := n.meta.Image().Topic(name); ok || name == "" {
@@ -136,6 +136,10 @@ func (n *Node) serveTierStatus(w http.ResponseWriter, r *http.Request) {
 				t.OldestPendingSeconds = max(0, now.Sub(u.OldestPending).Seconds())
 			}
 		}
+		if o, err := n.replicas.Outlook(s.Partition); err == nil {
+			o.Status.PendingSegments = s.PendingSegments // the count that this row shows
+			t.nextUpload = predictUpload(o, t.LastError != "" || !store.OK, now)
+		}
 		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[s.Partition])
 		status.Partitions = append(status.Partitions, t)
 	}
@@ -172,7 +176,7 @@ func (n *Node) badObjects() map[cluster.TopicPartition]string {
 	return texts
 }
 
-// join is both messages, or the one that there is.
+// join combines two messages. Either may be empty.
 func join(a, b string) string {
 	if a == "" || b == "" || a == b {
 		return a + strings.TrimPrefix(b, a)
@@ -246,8 +250,8 @@ func (n *Node) layers(t *image.Topic) config.Layers {
 
 func (n *Node) topicConfig(t *image.Topic) config.Topic { return config.EffectiveTopic(n.layers(t)) }
 
-// retention lists what bounds a topic, with where each value comes from. What has
-// no effect on a compacted topic is left out.
+// retention lists the settings that limit a topic's size, with their sources. It
+// omits those that have no effect on a compacted topic.
 func (n *Node) retention(t *image.Topic) []configSource {
 	var list []configSource
 	settings := n.topicConfig(t)
@@ -308,7 +312,7 @@ func (n *Node) describePartition(t *image.Topic, index int32) partitionState {
 	return p
 }
 
-// compaction says how far it has come, and what happens next.
+// compaction describes the state of a partition's compaction and its next step.
 func compaction(c *replicas.CompactionOutlook, settings config.Topic) string {
 	bytes := c.Dirt.DirtyBytes + c.Dirt.CleanBytes
 	switch {
@@ -323,18 +327,11 @@ func compaction(c *replicas.CompactionOutlook, settings config.Topic) string {
 	case bytes == 0:
 		return "no segment is sealed yet"
 	}
-	what := fmt.Sprintf("%.0f%% of %d sealed bytes are dirty", 100*c.Dirt.Ratio, bytes)
+	what := fmt.Sprintf("%.0f%% of %s in sealed segments is dirty", 100*c.Dirt.Ratio, units.Bytes(bytes))
 	if c.Dirt.Due != "" {
 		return what + "; due: " + string(c.Dirt.Due)
 	}
 	return what + fmt.Sprintf("; due above %.0f%% (min.cleanable.dirty.ratio)", 100*settings.MinCleanableDirtyRatio)
-}
-
-func seals(o replicas.Outlook, now time.Time) string {
-	if o.SealsBy.IsZero() {
-		return "it is empty"
-	}
-	return fmt.Sprintf("after %d more bytes, or in %s at the latest", o.SealBytes, max(0, o.SealsBy.Sub(now)).Round(time.Second))
 }
 
 func nextRetention(o replicas.Outlook) string {
@@ -352,7 +349,7 @@ func nextRetention(o replicas.Outlook) string {
 		why = append(why, fmt.Sprintf("%d %s", c, r))
 	}
 	slices.Sort(why)
-	return fmt.Sprintf("removes %d local segments with %d bytes: %s", len(o.Plan.Removals), bytes, strings.Join(why, ", "))
+	return fmt.Sprintf("removes %d local segments with %s: %s", len(o.Plan.Removals), units.Bytes(bytes), strings.Join(why, ", "))
 }
 
 // PartitionStatus describes a replica of this node, by topic name.

@@ -16,8 +16,8 @@ func TestWhatIsSaidOfCompaction(t *testing.T) {
 	dirty := cleaner.Dirt{DirtyBytes: 30, CleanBytes: 70, Ratio: 0.3}
 	due := cleaner.Dirt{DirtyBytes: 60, CleanBytes: 40, Ratio: 0.6, Due: cleaner.DueDirty}
 	for want, o := range map[string]replicas.CompactionOutlook{
-		"30% of 100 sealed bytes are dirty; due above 50% (min.cleanable.dirty.ratio)":  {Threads: 1, Seen: true, Dirt: dirty},
-		"60% of 100 sealed bytes are dirty; due: min.cleanable.dirty.ratio is exceeded": {Threads: 1, Seen: true, Dirt: due},
+		"30% of 100 B in sealed segments is dirty; due above 50% (min.cleanable.dirty.ratio)":  {Threads: 1, Seen: true, Dirt: dirty},
+		"60% of 100 B in sealed segments is dirty; due: min.cleanable.dirty.ratio is exceeded": {Threads: 1, Seen: true, Dirt: due},
 		"no segment is sealed yet": {Threads: 1, Seen: true},
 		"not looked at yet":        {Threads: 1},
 		"under way":                {Threads: 1, Seen: true, Dirt: due, Running: true},

@@ -1,0 +1,51 @@
+package serve
+
+import (
+	"time"
+
+	"strandline/broker/replicas"
+	"strandline/cmd/units"
+)
+
+// nextUpload says when a partition's next segment leaves for the store.
+type nextUpload struct {
+	NextUpload string `json:"nextUpload"`
+	// The active segment is sealed at whichever of these two limits comes first.
+	// SealsInSeconds is null if the segment is empty or has no time limit.
+	SealsInBytes   int64    `json:"sealsInBytes"`
+	SealsInSeconds *float64 `json:"sealsInSeconds"`
+}
+
+// predictUpload describes the next upload. failing says that uploads fail now.
+func predictUpload(o replicas.Outlook, failing bool, now time.Time) nextUpload {
+	next := nextUpload{NextUpload: seals(o, now), SealsInBytes: o.SealBytes}
+	if !o.SealsBy.IsZero() {
+		next.SealsInSeconds = new(max(0, o.SealsBy.Sub(now).Seconds()))
+	}
+	lags := o.Settings.TierCopyLag != 0 && o.Settings.TierCopyLagBytes != 0
+	switch pending := o.Status.PendingSegments > 0; {
+	case o.Settings.TierCopyDisabled:
+		next.NextUpload = "never (remote.log.copy.disable)"
+	case pending && failing:
+		next.NextUpload = "overdue"
+	case pending && lags:
+		next.NextUpload = "when remote.copy.lag.ms or .bytes is reached"
+	case pending:
+		next.NextUpload = "now"
+	case lags:
+		next.NextUpload += ", plus remote.copy.lag.ms or .bytes"
+	}
+	return next
+}
+
+// seals says when the active segment is sealed.
+func seals(o replicas.Outlook, now time.Time) string {
+	if n := len(o.Status.Segments); n == 0 || o.Status.Segments[n-1].Bytes == 0 {
+		return "after new records arrive"
+	}
+	bySize := "after " + units.Bytes(o.SealBytes) + " more"
+	if o.SealsBy.IsZero() {
+		return bySize
+	}
+	return bySize + " or in " + units.Millis(max(o.SealsBy.Sub(now).Round(time.Second), time.Second).Milliseconds())
+}

@@ -1,0 +1,30 @@
+package serve
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/locallog"
+	"strandline/broker/replicas"
+)
+
+func TestNextUpload(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	o := replicas.Outlook{SealBytes: 900 << 20}
+	o.Status.Segments = []locallog.SegmentInfo{{}}
+	says := func(failing bool) string { return predictUpload(o, failing, now).NextUpload }
+	require.Equal(t, "after new records arrive", says(false))
+	o.Status.Segments[0].Bytes = 1
+	require.Equal(t, nextUpload{"after 900 MiB more", 900 << 20, nil}, predictUpload(o, false, now))
+	o.SealsBy = now.Add(50 * time.Hour)
+	require.Equal(t, nextUpload{"after 900 MiB more or in 2 days 2 h", 900 << 20, new(180000.0)}, predictUpload(o, false, now))
+	o.Status.PendingSegments = 1
+	require.Equal(t, "now", says(false))
+	require.Equal(t, "overdue", says(true))
+	o.Settings.TierCopyLag, o.Settings.TierCopyLagBytes = time.Hour, -1
+	require.Contains(t, says(false), "remote.copy.lag.ms")
+	o.Settings.TierCopyDisabled = true
+	require.Contains(t, says(false), "never")
+}
