@@ -6,8 +6,9 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 TESTFLAGS ?=
+PREFIX ?= /usr/local
 
-.PHONY: help build run test test-all tools lint bench docs clean \
+.PHONY: help build install run test test-all tools lint bench docs clean \
   test-long test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-scale fuzz
 
 help: ## this list
@@ -15,6 +16,12 @@ help: ## this list
 
 build: ## bin/strandline, one static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/strandline
+
+# An existing binary is not rebuilt, so `make build && sudo make install` needs no Go as root.
+install: ## copy what make build made to $(DESTDIR)$(PREFIX)/bin; PREFIX is /usr/local
+	@test -x $(BIN) || $(MAKE) build
+	mkdir -p "$(DESTDIR)$(PREFIX:~/%=$(HOME)/%)/bin"
+	install -m 755 $(BIN) "$(DESTDIR)$(PREFIX:~/%=$(HOME)/%)/bin/strandline"
 
 # Small segments, little local retention and short pauses, so that the tier and
 # compaction are seen at work after a few megabytes, and a group begins at once.
