@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -22,85 +20,69 @@ import (
 // the group have committed.
 const groupPollInterval = 500 * time.Millisecond
 
-// leaveTimeout bounds how long a member waits for the answer to its leaving.
+// joinPatience is how long joining may take without a message. It exceeds the
+// default of group.initial.rebalance.delay.ms.
+const joinPatience = 5 * time.Second
+
+// leaveTimeout limits the wait for the answer to LeaveGroup.
 const leaveTimeout = 5 * time.Second
 
-// groupReader is one run of consume --group. Rebalances wait between the poll of
-// records and their commit: what is printed is committed by the member that
-// printed it, or not at all.
+// groupReader is one run of consume --group. It blocks rebalances between a poll and
+// its commit, so only the member that printed a record commits it.
 type groupReader struct {
 	*consumeFlags
 	topic   string
-	cl      *kgo.Client
+	cl      *consumer
 	out     *bufio.Writer
 	printed int64
-	// open has the ends of the partitions that the group has not read up to yet,
-	// with --exit-at-end.
+	// open holds the end offsets that the group has yet to reach, for --exit-at-end.
 	open map[int32]int64
-	// owned has the partitions that are assigned here, since the last time that
-	// something was: a rebalance ended, or records came. The client's goroutines
-	// write it, too.
+	// mu guards owned and since, which the client's callbacks also write. owned holds
+	// this member's partitions. since is the time of the last rebalance or record.
 	mu    sync.Mutex
 	owned map[int32]bool
 	since time.Time
-	// next is what to commit: the offset after what is printed of each partition.
+	// next holds the offsets to commit.
 	next map[int32]kgo.EpochOffset
 }
 
 // runGroup reads as a member of --group.
 func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
-	if f.partition >= 0 {
-		return usagef("--partition %d: a group shares out partitions by itself; leave --partition or --group out", f.partition)
-	}
 	open, err := f.groupEnds(ctx, topic)
 	if err != nil || f.exitAtEnd && len(open) == 0 {
 		return err
 	}
-	begin, err := f.beginning()
-	if err != nil {
-		return err
-	}
+	begin := f.from.clientOffset()
 	g := &groupReader{
 		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(os.Stdout, 64<<10), open: open,
 		next: map[int32]kgo.EpochOffset{}, owned: map[int32]bool{}, since: time.Now(),
 	}
-	assigned := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) { g.assign(topics, true) }
+	joining := time.AfterFunc(joinPatience, func() {
+		f.notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires", shown(f.group))
+	})
+	defer joining.Stop()
+	assigned := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
+		joining.Stop()
+		g.assign(topics, true)
+	}
 	taken := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) { g.assign(topics, false) }
-	g.cl, err = f.client(
+	ctx, g.cl, err = f.newConsumer(ctx, topic,
 		kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topic), kgo.Balancers(kgo.CooperativeStickyBalancer()),
-		kgo.ConsumeStartOffset(begin), kgo.ConsumeResetOffset(begin), kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords(),
+		kgo.ConsumeStartOffset(begin), kgo.ConsumeResetOffset(begin),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(assigned), kgo.OnPartitionsRevoked(taken), kgo.OnPartitionsLost(taken))
 	if err != nil {
 		return err
 	}
-	err = g.read(ctx)
+	err = g.cl.outcome(g.read(ctx))
 	g.leave(ctx)
 	return err
 }
 
-// beginning is --offset for a partition of which nothing is committed.
-func (f *consumeFlags) beginning() (kgo.Offset, error) {
-	ms, isTime := strings.CutPrefix(f.offset, "@")
-	n, err := strconv.ParseInt(ms, 10, 64)
-	switch {
-	case f.offset == "earliest":
-		return kgo.NewOffset().AtStart(), nil
-	case f.offset == "latest":
-		return kgo.NewOffset().AtEnd(), nil
-	case err != nil || n < 0:
-		return kgo.Offset{}, usagef("--offset %s: want earliest, latest, an offset, or @unix-ms", f.offset)
-	case isTime:
-		return kgo.NewOffset().AfterMilli(n), nil
-	}
-	return kgo.NewOffset().At(n), nil
-}
-
-// groupEnds returns the end of each partition of which the group has records to
-// read.
+// groupEnds returns the end offset of each partition that has unread records.
 func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (open map[int32]int64, err error) {
 	err = f.withGroups(ctx, f.group, func(ctx context.Context, adm *kadm.Client) error {
-		begins, err := f.starts(ctx, adm, topic)
+		begins, err := f.spans(ctx, adm, topic)
 		if err != nil {
 			return err
 		}
@@ -126,7 +108,7 @@ func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (open map[in
 			case ok && c.At >= logStart.Offset && c.At <= s.end:
 				s.from = c.At
 			case s.from < logStart.Offset || s.from > s.end:
-				return fmt.Errorf("%w: %s partition %d does not have the offset that was asked for; `--offset earliest` and `--offset latest` read from its ends", kerr.OffsetOutOfRange, topic, p)
+				return outOfRange(topic, p)
 			}
 			if s.from < s.end {
 				open[p] = s.end
@@ -146,7 +128,7 @@ func (g *groupReader) read(ctx context.Context) error {
 		if err := g.check(fetches); err != nil {
 			return err
 		}
-		if err := g.print(fetches); err != nil {
+		if err := g.cl.deliver(fetches, func() error { return g.print(fetches) }); err != nil {
 			return err
 		}
 		committed, err := g.commit(ctx)
@@ -165,7 +147,7 @@ func (g *groupReader) read(ctx context.Context) error {
 	}
 }
 
-// assign notes which partitions are here.
+// assign records that this member gained or lost partitions.
 func (g *groupReader) assign(topics map[string][]int32, here bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -175,8 +157,8 @@ func (g *groupReader) assign(topics map[string][]int32, here bool) {
 	g.since = time.Now()
 }
 
-// waiting returns the partitions that are assigned here and not read to their
-// ends, if no record has come for --timeout.
+// waiting returns this member's unfinished partitions if no record has arrived for
+// --timeout.
 func (g *groupReader) waiting(fetches kgo.Fetches) map[int32]int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -194,18 +176,18 @@ func (g *groupReader) waiting(fetches kgo.Fetches) map[int32]int64 {
 // allPrinted reports whether --count records are printed.
 func (g *groupReader) allPrinted() bool { return g.count > 0 && g.printed >= g.count }
 
-// leave leaves the group; where the coordinator does not answer, it finds out by
-// the session's timeout.
+// leave leaves the group. If the request fails, the session timeout removes the
+// member.
 func (g *groupReader) leave(ctx context.Context) {
 	g.cl.AllowRebalance()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(g.timeout, leaveTimeout))
 	defer cancel()
 	_ = g.cl.LeaveGroupContext(ctx)
-	g.cl.Close()
+	g.cl.close()
 }
 
-// poll waits for records; with --exit-at-end not for long, since it may be that
-// others read the last of them.
+// poll waits for records. With --exit-at-end it returns early, because other members
+// may read the last ones.
 func (g *groupReader) poll(ctx context.Context) kgo.Fetches {
 	if g.exitAtEnd {
 		var cancel context.CancelFunc
@@ -215,8 +197,8 @@ func (g *groupReader) poll(ctx context.Context) kgo.Fetches {
 	return g.cl.PollFetches(ctx)
 }
 
-// check returns the error that ends reading, if there is one. The client mends
-// the others by itself: it finds the coordinator, and joins again.
+// check returns a fatal fetch error. The client library recovers from the others by
+// joining again.
 func (g *groupReader) check(fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		var k *kerr.Error
@@ -234,14 +216,13 @@ func (g *groupReader) check(fetches kgo.Fetches) error {
 	return nil
 }
 
-// movedOn reports whether a member has to join again, because the group has gone
-// on without it.
+// movedOn reports whether the group has rebalanced without this member.
 func movedOn(err error) bool {
 	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.RebalanceInProgress)
 }
 
-// print prints what was polled, up to --count and to the ends, and notes what to
-// commit.
+// print prints the polled records, up to --count and the end offsets, and updates
+// next.
 func (g *groupReader) print(fetches kgo.Fetches) error {
 	for it := fetches.RecordIter(); !it.Done() && !g.allPrinted(); {
 		r := it.Next()
@@ -265,16 +246,41 @@ func (g *groupReader) print(fetches kgo.Fetches) error {
 	return nil
 }
 
-// commit commits what is printed; a signal does not cut it short. It reports
-// whether that is done: where the group has gone on without this member, another
-// one may print the same records again.
+// commit commits the printed records, even after a signal. It returns false if the
+// group has dropped this member. Another member may then print them again.
 func (g *groupReader) commit(ctx context.Context) (bool, error) {
 	if len(g.next) == 0 {
 		return true, nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), g.timeout)
 	defer cancel()
-	var failed error
+	defer context.AfterFunc(g.cl.life, cancel)()
+	failed := g.commitOnce(ctx)
+	for transient(failed) && ctx.Err() == nil {
+		select {
+		case <-time.After(groupPollInterval):
+			failed = g.commitOnce(ctx)
+		case <-ctx.Done():
+		}
+	}
+	// Retrying after a rebalance could undo newer commits of other members.
+	clear(g.next)
+	switch {
+	case failed == nil:
+		return true, nil
+	case ctx.Err() != nil:
+		return false, &serverError{fmt.Errorf("%s: the last printed records are not committed: the coordinator of group %s did not accept them within %s (--timeout): %w",
+			kerr.RequestTimedOut.Message, shown(g.group), g.timeout, failed)}
+	case !movedOn(failed):
+		return false, fmt.Errorf("the last printed records are not committed: %w", groupError(g.group, failed, ""))
+	case g.allPrinted():
+		return false, fmt.Errorf("the last printed records are not committed, since group %s has dropped this member: %w", shown(g.group), failed)
+	}
+	fmt.Fprintf(os.Stderr, "strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n", shown(g.group))
+	return false, nil
+}
+
+func (g *groupReader) commitOnce(ctx context.Context) (failed error) {
 	offsets := map[string]map[int32]kgo.EpochOffset{g.topic: maps.Clone(g.next)}
 	g.cl.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 		if failed = err; err != nil {
@@ -286,25 +292,18 @@ func (g *groupReader) commit(ctx context.Context) (bool, error) {
 			}
 		}
 	})
-	// As a member of a later generation, to commit this again would take back what
-	// others have committed since.
-	clear(g.next)
-	switch {
-	case failed == nil:
-		return true, nil
-	case !movedOn(failed):
-		return false, fmt.Errorf("what was printed last is not committed: %w", groupError(g.group, failed, ""))
-	case g.allPrinted():
-		return false, fmt.Errorf("what was printed last is not committed, since group %s has gone on without this member: %w", shown(g.group), failed)
-	}
-	fmt.Fprintf(os.Stderr, "strandline: group %s has gone on without this member, which was busy for too long; what it printed last may be printed again\n", shown(g.group))
-	return false, nil
+	return failed
+}
+
+// transient reports whether a request may succeed once the broker is back.
+func transient(err error) bool {
+	return kerr.IsRetriable(err) || err != nil && !errors.As(err, new(*kerr.Error))
 }
 
 // atEnd reports whether the group has read each partition up to the end that it
 // had at the start.
 func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, error) {
-	if g.allAtEnd(fetches, g.open) {
+	if dropFinished(fetches, g.open); len(g.open) == 0 {
 		return true, nil
 	}
 	if len(fetches.Records()) > 0 {
@@ -312,7 +311,7 @@ func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
-	committed, err := kadm.NewClient(g.cl).FetchOffsets(ctx, g.group)
+	committed, err := kadm.NewClient(g.cl.Client).FetchOffsets(ctx, g.group)
 	if err != nil { // unless it is final, the next poll asks again
 		if k := (*kerr.Error)(nil); errors.As(err, &k) && !k.Retriable {
 			return false, groupError(g.group, err, "")

@@ -16,7 +16,8 @@ type docsPage struct {
 	text       func() (string, error)
 }
 
-// docsPages are all of them; make docs writes them, and a test compares.
+// docsPages lists the generated pages. make docs writes them, and a test checks that
+// they are current.
 func docsPages() []docsPage {
 	return []docsPage{
 		{"apis", "docs/apis.md", func() (string, error) { return wire.Reference(), nil }},

@@ -16,15 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-const groupHelp = `Look at consumer groups and change what they have committed.
+const groupHelp = `Inspect consumer groups and change their offsets.
 
-A group is a set of consumers that share the partitions of their topics; each
-partition is read by one of them. What the group has read of a partition is its
-committed offset, the offset of the record that it wants next. Lag is how many
-offsets lie between that and the end of the log.
+A group is a set of consumers that share the partitions of their topics. Its
+committed offset in a partition is the offset of the next record to read. Lag is
+the distance from there to the end of the log.
 
-Offsets can be changed only while nobody reads: stop the group's consumers
-first. reset-offsets shows what it would do, and does it with --execute.
+Stop a group's consumers before you change its offsets. reset-offsets only shows
+its plan unless you give --execute.
 
   strandline group list --state stable
   strandline group describe billing --members
@@ -39,7 +38,7 @@ func newGroup(c *clientFlags) *cobra.Command {
 	return cmd
 }
 
-// someGroups wants one group name or several.
+// someGroups requires at least one group name.
 func someGroups(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return usagef("want the name of a group, or several, as in `%s`", cmd.UseLine())
@@ -47,7 +46,7 @@ func someGroups(cmd *cobra.Command, args []string) error {
 	return checkGroups(args)
 }
 
-// oneGroup wants one group name.
+// oneGroup requires exactly one group name.
 func oneGroup(cmd *cobra.Command, args []string) error {
 	if err := exactArgs(1, "one group name")(cmd, args); err != nil {
 		return err
@@ -57,27 +56,26 @@ func oneGroup(cmd *cobra.Command, args []string) error {
 
 func checkGroups(args []string) error {
 	if slices.Contains(args, "") {
-		return usagef("the name of a group is not empty")
+		return usagef("want a group name that is not empty")
 	}
 	return nil
 }
 
-// kafkaError is a Kafka error with a sentence of ours in place of its own.
+// kafkaError is a Kafka error with a more specific description.
 type kafkaError struct {
 	kafka    *kerr.Error
 	sentence string
-	// otherType is set where a group is there, but of a type that has commands of
-	// its own.
+	// otherType is set if the group exists but is a share or streams group.
 	otherType bool
 }
 
 func (e *kafkaError) Error() string { return e.kafka.Message + ": " + e.sentence }
 func (e *kafkaError) Unwrap() error { return e.kafka }
 
-// remedies say what to do about a Kafka error that a group was answered with:
-// {group} is its name, {members} a command that names who is in it.
+// remedies holds the advice for each group error. {group} stands for the group's
+// name, and {members} for the command that lists its members.
 var remedies = map[*kerr.Error]string{
-	kerr.GroupIDNotFound:           "there is no group {group}; `strandline group list` names those there are",
+	kerr.GroupIDNotFound:           "there is no group {group}; `strandline group list` lists the groups",
 	kerr.NonEmptyGroup:             "group {group} has members; stop its consumers first, {members} names them",
 	kerr.UnknownMemberID:           "group {group} has members, and its offsets can be set from outside only while it has none; stop its consumers first, {members} names them",
 	kerr.GroupSubscribedToTopic:    "members of group {group} read this topic; stop them first, {members} names them",
@@ -86,12 +84,11 @@ var remedies = map[*kerr.Error]string{
 	kerr.NotCoordinator:            "group {group} is moving to another coordinator; try again in a moment",
 	kerr.RebalanceInProgress:       "group {group} is rebalancing; try again in a moment",
 	kerr.InvalidGroupID:            "{group} cannot be the name of a group",
-	kerr.InconsistentGroupProtocol: "the members of group {group} share its partitions in another way than cooperative-sticky, which is the one of this command; stop them first, or read with another --group",
+	kerr.InconsistentGroupProtocol: "the members of group {group} do not use the cooperative-sticky assignor that this command needs; stop them first, or read with another --group",
 	kerr.GroupMaxSizeReached:       "group {group} has as many members as group.max.size allows",
 }
 
-// groupError adds what to do to an error of a group. message is the broker's own
-// sentence, if it sent one.
+// groupError adds advice to a group's error. message is the broker's text, if any.
 func groupError(group string, err error, message string) error {
 	var k *kerr.Error
 	switch {
@@ -112,8 +109,7 @@ func describeMembers(group string) string {
 	return "`strandline group describe " + shellWord(group) + " --members`"
 }
 
-// ofOneBroker takes what the first broker that failed said out of the errors of
-// several.
+// ofOneBroker returns the first error of a request that went to several brokers.
 func ofOneBroker(err error) error {
 	if several := (*kadm.ShardErrors)(nil); errors.As(err, &several) && len(several.Errs) > 0 {
 		return several.Errs[0].Err
@@ -121,16 +117,16 @@ func ofOneBroker(err error) error {
 	return err
 }
 
-// withGroups is withAdmin for what the coordinator of a group answers; "" is all
-// of them. do is called again where one is not there yet: __consumer_offsets is
-// made by the first use, and read by a broker that becomes its leader.
+// withGroups is withAdmin for requests to a group's coordinator, or to all
+// coordinators if group is "". It retries do while __consumer_offsets is being
+// created or loaded.
 func (c *clientFlags) withGroups(ctx context.Context, group string, do func(context.Context, *kadm.Client) error) error {
 	return c.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		tick := time.NewTicker(200 * time.Millisecond)
 		defer tick.Stop()
 		for {
 			err := do(ctx, adm)
-			if group != "" && err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			if group != "" && err != nil && c.cluster.id() != "" && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return lateAnswer(ctx, adm, group, err)
 			}
 			if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
@@ -145,10 +141,13 @@ func (c *clientFlags) withGroups(ctx context.Context, group string, do func(cont
 	})
 }
 
-// lateAnswer is why there was no answer in time. The client asks for a coordinator
-// until it has one, and then says only that it waited.
+// lateAnswerMax is how long lateAnswer may run past --timeout.
+const lateAnswerMax = time.Second
+
+// lateAnswer looks for the cause of a timeout. The client library retries
+// FindCoordinator without reporting its errors.
 func lateAnswer(ctx context.Context, adm *kadm.Client, group string, err error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lateAnswerMax)
 	defer cancel()
 	if why := adm.FindGroupCoordinators(ctx, group)[group].Err; errors.As(why, new(*kerr.Error)) {
 		return groupError(group, why, "")
@@ -161,8 +160,8 @@ func unknownPartition(topic string, partition int32, have int) error {
 	return &kafkaError{kafka: kerr.UnknownTopicOrPartition, sentence: fmt.Sprintf("topic %s has %s, and so no partition %d", topic, counted(int64(have), "partition"), partition)}
 }
 
-// topicPartitions reads values of --topic, T or T:p,... A topic that is named
-// without partitions is in the set with none.
+// topicPartitions parses --topic values of the form T or T:0,1. A bare topic gets an
+// empty set of partitions.
 func topicPartitions(values []string) (kadm.TopicsSet, error) {
 	set := kadm.TopicsSet{}
 	for _, v := range values {
@@ -191,8 +190,8 @@ func topicPartitions(values []string) (kadm.TopicsSet, error) {
 	return set, nil
 }
 
-// failures collects why partitions failed, and says it once for those of a topic
-// that failed in the same way.
+// failures collects errors by partition. Partitions of one topic with the same error
+// share a line.
 type failures struct {
 	topics []topicFailure
 }
@@ -214,7 +213,7 @@ func (f *failures) add(topic string, partition int32, err error) {
 	f.topics = append(f.topics, topicFailure{topic, []string{p}, err})
 }
 
-// err joins what was added, or is nil.
+// err returns the collected errors, or nil.
 func (f *failures) err() (joined error) {
 	for _, t := range f.topics {
 		joined = errors.Join(joined, fmt.Errorf("topic %s partition %s: %w", t.topic, strings.Join(t.partitions, ", "), t.err))
@@ -222,7 +221,7 @@ func (f *failures) err() (joined error) {
 	return joined
 }
 
-// known is a number that may be missing, as - or as JSON's null.
+// known is an optional number. A missing one prints as - in text and null in JSON.
 type known struct {
 	n  int64
 	ok bool
@@ -256,7 +255,7 @@ func printJSON[T any](values []T) error {
 	return nil
 }
 
-// orDash is s, or - where there is none.
+// orDash returns s, or - if s is empty.
 func orDash(s string) string {
 	if s == "" {
 		return "-"

@@ -72,10 +72,10 @@ type groupDeleteOffsetsFlags struct {
 func newGroupDeleteOffsets(c *clientFlags) *cobra.Command {
 	f := &groupDeleteOffsetsFlags{clientFlags: c}
 	cmd := &cobra.Command{
-		Use: "delete-offsets GROUP", Short: "Forget what a group has committed of topics that it does not read", Args: oneGroup,
+		Use: "delete-offsets GROUP", Short: "Delete a group's offsets for topics that it no longer reads", Args: oneGroup,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args[0]) },
 	}
-	cmd.Flags().StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; may be given several times")
+	cmd.Flags().StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
 	return cmd
 }
 
@@ -115,7 +115,7 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 				perr, ok := answers.Lookup(t.Topic, p)
 				switch {
 				case !ok:
-					failed.add(t.Topic, p, errors.New("the broker said nothing of it"))
+					failed.add(t.Topic, p, errors.New("missing from the broker's answer"))
 				case perr != nil:
 					failed.add(t.Topic, p, groupError(group, perr, ""))
 				default:
@@ -146,7 +146,8 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 	return errors.Join(w.Flush(), failed.err())
 }
 
-// allPartitions fills in the partitions of topics that are named without.
+// allPartitions expands bare topics to all their partitions and checks that the
+// named partitions exist.
 func allPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) error {
 	topics, err := adm.ListTopicsWithInternal(ctx, set.Topics()...)
 	if err != nil {

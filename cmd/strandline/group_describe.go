@@ -30,13 +30,13 @@ func newGroupDescribe(c *clientFlags) *cobra.Command {
 			"-o json has the members as well, one object a group.",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args) },
 	}
-	cmd.Flags().BoolVar(&f.members, "members", false, "show the members and what is assigned to them")
-	cmd.Flags().BoolVar(&f.offsets, "offsets", false, "show the offsets (what is shown anyway, unless --members is given)")
+	cmd.Flags().BoolVar(&f.members, "members", false, "show the members and their partitions")
+	cmd.Flags().BoolVar(&f.offsets, "offsets", false, "show the offsets (the default without --members)")
 	return cmd
 }
 
-// describedGroup is one line of group describe. Epoch, AssignmentEpoch and what
-// members have of them are there in groups of the consumer protocol (KIP-848).
+// describedGroup is one line of group describe. Only groups of the consumer protocol
+// (KIP-848) have epochs.
 type describedGroup struct {
 	Group           string           `json:"group"`
 	Type            string           `json:"type"`
@@ -72,9 +72,8 @@ type topicAssignment struct {
 	Partitions []int32 `json:"partitions"`
 }
 
-// groupOffset is what a group has of one partition. Committed and Lag are not
-// known where nothing is committed, LogEnd and Lag where the end of the log is
-// not known; Error says why.
+// groupOffset is a group's position in one partition. Lag needs both Committed and
+// LogEnd. Error says why one of them could not be read.
 type groupOffset struct {
 	Topic       string  `json:"topic"`
 	Partition   int32   `json:"partition"`
@@ -115,8 +114,8 @@ func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
 	return errors.Join(err, failed)
 }
 
-// describeGroups describes groups of both protocols, by name. failed joins why
-// some could not be.
+// describeGroups describes groups of both protocols, sorted by name. failed holds
+// the errors of single groups.
 func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (groups []describedGroup, failed, err error) {
 	// A broker without KIP-848 refuses the request: its groups are classic.
 	consumers, err := adm.DescribeConsumerGroups(ctx, names...)
@@ -160,8 +159,8 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (grou
 	return groups, errors.Join(failed, missingGroups(ctx, adm, missing)), nil
 }
 
-// missingGroups says of groups that cannot be described whether there are none
-// of that name, or ones of a type that has commands of its own.
+// missingGroups returns an error for each group that was not found. It tells share
+// and streams groups from those that do not exist.
 func missingGroups(ctx context.Context, adm *kadm.Client, names []string) (failed error) {
 	if len(names) == 0 {
 		return nil
@@ -214,7 +213,7 @@ func assignment(set kadm.TopicsSet) []topicAssignment {
 	return all
 }
 
-// addOffsets fills in what groups have committed, and their lag.
+// addOffsets fills in the committed offsets and the lag.
 func addOffsets(ctx context.Context, adm *kadm.Client, groups []describedGroup) error {
 	commits := map[string]kadm.OffsetResponses{}
 	topics := kadm.TopicsSet{}
@@ -267,7 +266,7 @@ func (d *describedGroup) addOffsets(commits kadm.OffsetResponses, ends kadm.List
 				o.MemberID, o.InstanceID, o.ClientID, o.Host = &m.MemberID, m.InstanceID, &m.ClientID, &m.Host
 			}
 			if !o.Committed.ok && o.MemberID == nil && o.Error == "" {
-				continue // nothing to say of it
+				continue // neither committed nor assigned
 			}
 			d.TotalLag += o.Lag.n
 			d.Offsets = append(d.Offsets, o)
@@ -333,15 +332,15 @@ func (d *describedGroup) printOffsets(w *tabwriter.Writer) {
 		return
 	}
 	fmt.Fprintln(w, "\ntopic\tpartition\tcommitted\tlog end\tlag\tmember\tclient\thost")
+	var notes footnotes
 	for _, o := range d.Offsets {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", shown(o.Topic), o.Partition, o.Committed, o.LogEnd, o.Lag, textOf(o.MemberID), textOf(o.ClientID), textOf(o.Host))
-		if o.Error != "" {
-			fmt.Fprintf(w, "\t\t%s\n", o.Error)
-		}
+		notes.note(o.Topic, o.Partition, o.Error)
 	}
+	notes.print(w)
 }
 
-// lagText is the total lag, and of how many partitions there is none to add.
+// lagText formats the total lag and counts the partitions whose lag is unknown.
 func (d *describedGroup) lagText() string {
 	unknown := int64(0)
 	for _, o := range d.Offsets {

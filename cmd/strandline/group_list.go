@@ -30,8 +30,8 @@ func newGroupList(c *clientFlags) *cobra.Command {
 		Use: "list", Short: "List the groups with their type and state", Args: exactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
 	}
-	cmd.Flags().StringSliceVar(&f.states, "state", nil, "groups in this state only ("+strings.Join(groupStates, ", ")+"); several with commas or again")
-	cmd.Flags().StringSliceVar(&f.types, "type", nil, "groups of this type only ("+strings.Join(groupTypes, ", ")+"); several with commas or again")
+	cmd.Flags().StringSliceVar(&f.states, "state", nil, "groups in this state only ("+strings.Join(groupStates, ", ")+"); comma-separated or repeated")
+	cmd.Flags().StringSliceVar(&f.types, "type", nil, "groups of this type only ("+strings.Join(groupTypes, ", ")+"); comma-separated or repeated")
 	return cmd
 }
 
@@ -77,7 +77,7 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	})
 }
 
-// oneOf returns the words of a list that the values are, whatever their case.
+// oneOf maps each value to its spelling in words, ignoring case.
 func oneOf(flag string, values, words []string) (found []string, err error) {
 	for _, v := range values {
 		i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, strings.TrimSpace(v)) })

@@ -1,14 +1,9 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/csv"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"regexp"
@@ -22,25 +17,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-const resetHelp = `Set what a group has committed. Nothing is changed until --execute is given;
-before, the old and the new offsets are shown.
+const resetHelp = `Set a group's committed offsets. Without --execute, the command only shows the
+old and the new offsets.
 
-Which partitions: --topic (all of a topic's, or some), --all-topics (those that
-the group has committed), or the ones of --from-file.
+Choose the partitions with --topic, --all-topics or --from-file. Choose the new
+offsets with one of:
+  --to POSITION    earliest (or beginning), latest (or end), an offset, or
+                   @unix-ms for the first record at or after that time
+  --shift-by N     N offsets forward, or back if N is negative
+  --by-duration D  the first record of at most that age: 90m, 36h, 7d or P1DT12H
+  --to-current     the committed offset, or the end of the log if there is none
+  --from-file F    the offsets in a file; - is standard input
 
-Where to, one of:
-  --to earliest|latest|OFFSET|@unix-ms  @: the first record of that time or later
-  --shift-by N                          N offsets on, or back where N is negative
-  --by-duration D                       the first record of that age or younger:
-                                        90m, 36h, 7d, or ISO 8601 as in P1DT12H
-  --to-current                          what is committed, the end where nothing is
-  --from-file F                         lines of TOPIC,PARTITION,OFFSET, or of
-                                        GROUP,TOPIC,PARTITION,OFFSET, or what this
-                                        command prints with -o json; - is standard
-                                        input
+The file has rows of TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET,
+separated by commas, semicolons or tabs. A header row allows any column order.
+JSON works too: the output of -o json, or
+  {"partitions":[{"topic":"orders","partition":0,"offset":42}]}
 
-An offset outside of the log becomes the log's nearest end, and a note says so.
-The group must have no members; a group that is not there yet is made.`
+An offset outside the log is moved to the nearest end, with a note. The group
+must have no members. A group that does not exist is created.`
 
 type groupResetFlags struct {
 	*clientFlags
@@ -58,7 +53,7 @@ type groupResetFlags struct {
 func newGroupReset(c *clientFlags) *cobra.Command {
 	f := &groupResetFlags{clientFlags: c}
 	cmd := &cobra.Command{
-		Use: "reset-offsets GROUP", Short: "Set what a group has committed; shows what it would do unless --execute is given",
+		Use: "reset-offsets GROUP", Short: "Set a group's offsets (a dry run without --execute)",
 		Long: resetHelp, Args: oneGroup,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := 0
@@ -74,21 +69,21 @@ func newGroupReset(c *clientFlags) *cobra.Command {
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; may be given several times")
+	fl.StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
 	fl.BoolVar(&f.allTopics, "all-topics", false, "all partitions that the group has committed")
-	fl.StringVar(&f.to, "to", "", "earliest, latest, an offset, or @unix-ms")
-	fl.Int64Var(&f.shiftBy, "shift-by", 0, "move by this many offsets, back where negative")
+	fl.StringVar(&f.to, "to", "", positionHelp)
+	fl.Int64Var(&f.shiftBy, "shift-by", 0, "move by this many offsets, back if negative")
 	fl.StringVar(&f.byDuration, "by-duration", "", "the first record of that age or younger, as in 90m, 7d or PT36H")
-	fl.BoolVar(&f.toCurrent, "to-current", false, "what is committed now, the end of the log where nothing is")
+	fl.BoolVar(&f.toCurrent, "to-current", false, "the committed offset, or the end of the log if there is none")
 	fl.StringVar(&f.fromFile, "from-file", "", "read the offsets from this file (-: standard input)")
-	fl.BoolVar(&f.execute, "execute", false, "do it")
-	fl.BoolVar(&f.dryRun, "dry-run", false, "show only (the default)")
+	fl.BoolVar(&f.execute, "execute", false, "commit the new offsets")
+	fl.BoolVar(&f.dryRun, "dry-run", false, "only show the new offsets (the default)")
+	completeWith(cmd, "to", "earliest", "beginning", "latest", "end")
 	return cmd
 }
 
-// partitionBounds is what is known of a partition that is to be reset: Start and
-// End bound its log, End exclusive; ByTime is the first offset of the time asked
-// for, if a record is that new.
+// partitionBounds describes a partition to reset. end is exclusive. byTime is the
+// first offset at or after the requested time, if there is one.
 type partitionBounds struct {
 	topic      string
 	partition  int32
@@ -97,14 +92,14 @@ type partitionBounds struct {
 	byTime     known
 }
 
-// resetRule says which partitions are reset, where the flags do not, and what to.
+// resetRule computes the new offsets. partitions is set only by --from-file.
 type resetRule struct {
 	partitions kadm.TopicsSet
 	millis     known // records of this time or later are asked for
 	offset     func(b partitionBounds) (offset int64, note string, err error)
 }
 
-// rule reads the flags that say what to reset to.
+// rule builds the reset rule from the flags.
 func (f *groupResetFlags) rule(group string, shift bool) (r resetRule, err error) {
 	switch {
 	case f.fromFile != "":
@@ -129,24 +124,27 @@ func (f *groupResetFlags) rule(group string, shift bool) (r resetRule, err error
 			return r, err
 		}
 		r.toTime(max(time.Now().Add(-age).UnixMilli(), 0))
-	case f.to == "earliest":
-		r.offset = func(b partitionBounds) (int64, string, error) { return b.start, "", nil }
-	case f.to == "latest":
-		r.offset = func(b partitionBounds) (int64, string, error) { return b.end, "", nil }
-	case strings.HasPrefix(f.to, "@"):
-		ms, err := strconv.ParseInt(f.to[1:], 10, 64)
-		if err != nil || ms < 0 {
-			return r, usagef("--to %s: want @ and milliseconds since 1970", f.to)
-		}
-		r.toTime(ms)
 	default:
-		n, err := strconv.ParseInt(f.to, 10, 64)
-		if err != nil || n < 0 {
-			return r, usagef("--to %s: want earliest, latest, an offset, or @unix-ms", f.to)
+		to, err := parsePosition("--to", f.to)
+		if err != nil {
+			return r, err
 		}
-		r.offset = func(b partitionBounds) (int64, string, error) { return b.clamp(n) }
+		r.toPosition(to)
 	}
 	return r, nil
+}
+
+func (r *resetRule) toPosition(to position) {
+	switch to.kind {
+	case atEarliest:
+		r.offset = func(b partitionBounds) (int64, string, error) { return b.start, "", nil }
+	case atLatest:
+		r.offset = func(b partitionBounds) (int64, string, error) { return b.end, "", nil }
+	case atTime:
+		r.toTime(to.n)
+	case atOffset:
+		r.offset = func(b partitionBounds) (int64, string, error) { return b.clamp(to.n) }
+	}
 }
 
 func (r *resetRule) toTime(ms int64) {
@@ -170,7 +168,7 @@ func (b partitionBounds) clamp(n int64) (int64, string, error) {
 	return n, "", nil
 }
 
-// addOffset is n+by, at most the largest offset there can be.
+// addOffset returns n+by without overflowing.
 func addOffset(n, by int64) int64 {
 	if by > 0 && n > math.MaxInt64-by {
 		return math.MaxInt64
@@ -180,7 +178,7 @@ func addOffset(n, by int64) int64 {
 
 var isoDuration = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$`)
 
-// parseAge reads a duration as Go writes it, in days, or as ISO 8601 has it.
+// parseAge parses a Go duration, a number of days, or an ISO 8601 duration.
 func parseAge(s string) (time.Duration, error) {
 	bad := usagef("--by-duration %s: want an age such as 90m, 36h, 7d or P1DT12H", s)
 	if m := isoDuration.FindStringSubmatch(strings.ToUpper(s)); m != nil {
@@ -216,16 +214,14 @@ func parseAge(s string) (time.Duration, error) {
 
 // fileRule reads --from-file.
 func (f *groupResetFlags) fileRule(group string) (r resetRule, err error) {
-	var data []byte
-	if f.fromFile == "-" {
-		data, err = io.ReadAll(io.LimitReader(os.Stdin, 64<<20))
-	} else {
-		data, err = os.ReadFile(f.fromFile)
+	in := os.Stdin
+	if f.fromFile != "-" {
+		if in, err = os.Open(f.fromFile); err != nil {
+			return r, usagef("--from-file: %w", err)
+		}
+		defer in.Close()
 	}
-	if err != nil {
-		return r, usagef("--from-file: %w", err)
-	}
-	plan, others, err := readPlan(bytes.NewReader(data), group)
+	plan, others, err := readPlan(in, group)
 	switch {
 	case err != nil:
 		return r, usagef("--from-file %s: %w", f.fromFile, err)
@@ -233,6 +229,8 @@ func (f *groupResetFlags) fileRule(group string) (r resetRule, err error) {
 		return r, usagef("--from-file %s: it has other groups' offsets, and none of group %s", f.fromFile, group)
 	case len(plan) == 0:
 		return r, usagef("--from-file %s: it has no offsets", f.fromFile)
+	case others > 0:
+		f.notef("%s: skipped %s of other groups", f.fromFile, counted(int64(others), "offset"))
 	}
 	for topic, partitions := range plan {
 		for p := range partitions {
@@ -241,77 +239,6 @@ func (f *groupResetFlags) fileRule(group string) (r resetRule, err error) {
 	}
 	r.offset = func(b partitionBounds) (int64, string, error) { return b.clamp(plan[b.topic][b.partition]) }
 	return r, nil
-}
-
-// resetPlan has the new offset of each partition.
-type resetPlan map[string]map[int32]int64
-
-// readPlan reads lines of CSV, as Apache Kafka's kafka-consumer-groups exports
-// them, or of this command's JSON. others counts the lines of other groups.
-func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error) {
-	plan = resetPlan{}
-	lines := bufio.NewScanner(in)
-	for n := 1; lines.Scan(); n++ {
-		text := strings.TrimSpace(lines.Text())
-		if text == "" {
-			continue
-		}
-		l, err := readPlanLine(text)
-		switch {
-		case err != nil:
-			return nil, 0, fmt.Errorf("line %d: %w", n, err)
-		case l.Group != "" && l.Group != group:
-			others++
-			continue
-		}
-		if plan[l.Topic] == nil {
-			plan[l.Topic] = map[int32]int64{}
-		}
-		if _, twice := plan[l.Topic][l.Partition]; twice {
-			return nil, 0, fmt.Errorf("line %d: topic %s partition %d is there twice", n, l.Topic, l.Partition)
-		}
-		plan[l.Topic][l.Partition] = l.NewOffset
-	}
-	return plan, others, lines.Err()
-}
-
-// planLine is a line of --from-file; Group is empty where a line names none.
-type planLine struct {
-	Group     string
-	Topic     string
-	Partition int32
-	NewOffset int64
-}
-
-func readPlanLine(text string) (l planLine, err error) {
-	if text[0] == '{' {
-		l.Partition, l.NewOffset = -1, -1
-		if err := json.Unmarshal([]byte(text), &l); err != nil {
-			return l, fmt.Errorf("not a JSON object as -o json prints it: %w", err)
-		}
-	} else {
-		fields, err := csv.NewReader(strings.NewReader(text)).Read()
-		if err != nil {
-			return l, err
-		}
-		if len(fields) == 4 {
-			l.Group, fields = fields[0], fields[1:]
-		}
-		if len(fields) != 3 {
-			return l, errors.New("want TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET")
-		}
-		l.Topic = fields[0]
-		p, perr := strconv.ParseInt(strings.TrimSpace(fields[1]), 10, 32)
-		o, oerr := strconv.ParseInt(strings.TrimSpace(fields[2]), 10, 64)
-		if perr != nil || oerr != nil {
-			return l, fmt.Errorf("%s,%s: want a partition and an offset", fields[1], fields[2])
-		}
-		l.Partition, l.NewOffset = int32(p), o
-	}
-	if l.Topic == "" || l.Partition < 0 || l.NewOffset < 0 {
-		return l, errors.New("want a topic, a partition of 0 or more and an offset of 0 or more")
-	}
-	return l, nil
 }
 
 // resetOffset is one line of group reset-offsets.
@@ -380,8 +307,8 @@ func (f *groupResetFlags) run(ctx context.Context, group string, shift bool) err
 	return errors.Join(f.print(group, isNew, resets), failed)
 }
 
-// resettable refuses a group that has members, or is not one of consumers. isNew
-// is set where there is none yet.
+// resettable rejects a group that has members or is not a consumer group. isNew
+// reports that the group does not exist.
 func resettable(ctx context.Context, adm *kadm.Client, group string) (isNew bool, err error) {
 	described, failed, err := describeGroups(ctx, adm, []string{group})
 	own := (*kafkaError)(nil)
@@ -463,7 +390,8 @@ func listedOffset(listed kadm.ListedOffsets, topic string, partition int32) (kad
 	return l, nil
 }
 
-// execute commits. It returns what is committed; failed says why others are not.
+// execute commits the offsets. It returns those that succeeded, and the errors of
+// the rest in failed.
 func execute(ctx context.Context, adm *kadm.Client, group string, resets []resetOffset) (done []resetOffset, failed, err error) {
 	offsets := kadm.Offsets{}
 	for _, r := range resets {
@@ -478,7 +406,7 @@ func execute(ctx context.Context, adm *kadm.Client, group string, resets []reset
 		a, ok := answers.Lookup(r.Topic, r.Partition)
 		switch {
 		case !ok:
-			why.add(r.Topic, r.Partition, errors.New("the broker said nothing of it"))
+			why.add(r.Topic, r.Partition, errors.New("missing from the broker's answer"))
 		case a.Err != nil:
 			why.add(r.Topic, r.Partition, groupError(group, a.Err, ""))
 		default:
@@ -500,18 +428,17 @@ func (f *groupResetFlags) print(group string, isNew bool, resets []resetOffset) 
 	case f.execute:
 		fmt.Printf("group %s is reset:\n\n", shown(group))
 	case isNew:
-		fmt.Printf("there is no group %s yet; it is made, and its offsets set, once --execute is given:\n\n", shown(group))
+		fmt.Printf("there is no group %s yet; --execute creates it with these offsets:\n\n", shown(group))
 	default:
 		fmt.Printf("group %s; nothing is changed until --execute is given:\n\n", shown(group))
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\told offset\tnew offset")
+	var notes footnotes
 	for _, r := range resets {
-		fmt.Fprintf(w, "%s\t%d\t%s\t%d", r.Topic, r.Partition, r.Old, r.New)
-		if r.Note != "" {
-			fmt.Fprintf(w, "\t%s", r.Note)
-		}
-		fmt.Fprintln(w)
+		fmt.Fprintf(w, "%s\t%d\t%s\t%d\n", r.Topic, r.Partition, r.Old, r.New)
+		notes.note(r.Topic, r.Partition, r.Note)
 	}
+	notes.print(w)
 	return w.Flush()
 }

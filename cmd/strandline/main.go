@@ -1,8 +1,8 @@
-// Command strandline is the whole product in one binary: the server, and the
-// client commands that talk to it or to any Kafka-protocol broker.
+// Command strandline is the server and its client commands in one binary. Most
+// client commands work with any Kafka-protocol broker.
 //
-// It holds wiring only: subcommands, one file each, flags and exit codes. What
-// a node is made of is put together in cmd/serve.
+// This package holds the subcommands, their flags and the exit codes. Package
+// cmd/serve assembles the server.
 package main
 
 import (
@@ -21,14 +21,8 @@ import (
 	"strandline/cmd/serve"
 )
 
-// Set by the linker.
-var (
-	version = "dev"
-	commit  = "unknown"
-)
-
-// The process's first thread is main's: what gives its thread a lower priority for
-// good (metadata/background) never has that one, whose priority tools show.
+// init keeps the main goroutine on the first thread. Tools such as top show that
+// thread's priority, so metadata/background must never lower it.
 func init() { runtime.LockOSThread() }
 
 // Exit codes of every command (the server adds 3 and 4).
@@ -68,9 +62,9 @@ func main() {
 	os.Exit(code)
 }
 
-// untilSignal returns a context that ends with the first signal to stop. A second
-// one ends the process at once. Nothing else listens for signals, so that none is
-// lost between two listeners, however early it comes.
+// untilSignal returns a context that the first SIGINT or SIGTERM cancels. A second
+// signal ends the process at once. This is the only signal handler, so an early
+// signal cannot get lost.
 func untilSignal() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
@@ -84,14 +78,21 @@ func untilSignal() context.Context {
 	return ctx
 }
 
+const rootExample = `  strandline server
+  echo hello | strandline produce greetings
+  strandline consume greetings --exit-at-end
+  source <(strandline completion bash)`
+
 func newRoot() *cobra.Command {
 	root := parentOf(&cobra.Command{
 		Use:           "strandline",
 		Short:         "A Kafka-protocol log service with a tier on object storage",
+		Example:       rootExample,
+		Version:       versionText(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	})
-	root.CompletionOptions.HiddenDefaultCmd = true
+	root.SetVersionTemplate("strandline {{.Version}}\n")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		hint := ""
 		if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
@@ -101,10 +102,14 @@ func newRoot() *cobra.Command {
 	})
 	c := &clientFlags{}
 	root.AddCommand(newServer(), newVersion(), newTopic(c), newProduce(c), newConsume(c), newGroup(c), newTier(c), newSegment(), newDocs())
+	root.InitDefaultCompletionCmd()
+	if completion, _, err := root.Find([]string{"completion"}); err == nil {
+		parentOf(completion).Short = "Print the completion script for bash, zsh, fish or powershell"
+	}
 	return root
 }
 
-// sentence says what a flag wants in place of how its value failed to be parsed.
+// sentence replaces a flag's parse error with the form that the flag expects.
 func sentence(err error) error {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {

@@ -1,15 +1,15 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,17 +17,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// maxLineBytes bounds a line of produce's input: the largest record that a
-// default broker takes, with room for a raised limit.
-const maxLineBytes = 64 << 20
-
-// brokerBatchBytes is max.message.bytes where nobody sets it.
+// brokerBatchBytes is the default of max.message.bytes.
 const brokerBatchBytes = 1_048_588
 
-const produceHelp = `Write each line of standard input as a record.
+const produceHelp = `Write each line of standard input as a record. Byte order marks and Windows line
+ends are removed, and UTF-16 is converted to UTF-8; --raw turns that off. The
+command fails if the broker acknowledges no record for --timeout.
 
-A compacted topic takes only records with a key, and deletes a key once it gets
-a record of it whose value is null, a tombstone:
+  strandline produce orders --key-separator '\t' < orders.tsv
+
+A compacted topic accepts only records with a key. A record with a null value (a
+tombstone) deletes its key:
 
   echo 'user-7=on'   | strandline produce settings --key-separator =
   echo 'user-7=NULL' | strandline produce settings --key-separator = --null-marker NULL`
@@ -39,6 +39,13 @@ type produceFlags struct {
 	nullMarker   string
 	acks         string
 	compression  string
+	headerPairs  []string
+	raw          bool
+
+	headers     []kgo.RecordHeader // parsed from headerPairs
+	unsplit     unsplitLines
+	sent, acked atomic.Int64
+	keyless     atomic.Bool // a record without a key was sent
 }
 
 func newProduce(c *clientFlags) *cobra.Command {
@@ -54,20 +61,27 @@ func newProduce(c *clientFlags) *cobra.Command {
 	}
 	c.add(cmd)
 	f := cmd.Flags()
-	f.Int32Var(&p.partition, "partition", -1, "write to this partition (default: spread by key)")
-	f.StringVar(&p.keySeparator, "key-separator", "", "split each line into key and value at its first occurrence")
-	f.StringVar(&p.nullMarker, "null-marker", "", "a key or value that is this text is null; not given: none is")
-	f.StringVar(&p.acks, "acks", "all", "all, 1 or 0")
+	f.Int32Var(&p.partition, "partition", -1, "write to this partition (-1: choose by key)")
+	f.StringVar(&p.keySeparator, "key-separator", "", `split each line into key and value at the first occurrence of this text ('\t' is a tab)`)
+	f.StringVar(&p.nullMarker, "null-marker", "", "send a key or value that equals this text as null")
+	f.StringVar(&p.acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
 	f.StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
+	f.StringArrayVarP(&p.headerPairs, "header", "H", nil, "add the header `KEY=VALUE` to every record; repeatable")
+	f.BoolVar(&p.raw, "raw", false, `send the bytes before each \n unchanged`)
+	completeWith(cmd, "acks", "all", "1", "0")
+	completeWith(cmd, "compression", codecNames...)
 	return cmd
 }
+
+var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 var codecs = map[string]kgo.CompressionCodec{
 	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
 	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
-// options are the client's; refuse is told of a partition that is not there.
+// options turns the flags into client options. The partitioner calls refuse if
+// --partition does not exist.
 func (p *produceFlags) options(refuse func(error)) ([]kgo.Opt, error) {
 	if err := checkPartition(p.partition); err != nil {
 		return nil, err
@@ -78,7 +92,9 @@ func (p *produceFlags) options(refuse func(error)) ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codec),
-		kgo.RecordDeliveryTimeout(p.timeout), kgo.UnknownTopicRetries(10), kgo.AllowAutoTopicCreation(),
+		kgo.UnknownTopicRetries(10), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedBytes(2 * maxLineBytes),
+		// The watchdog fires first, unless one partition is stuck while others advance.
+		kgo.RecordDeliveryTimeout(p.timeout + time.Second),
 	}
 	switch p.acks {
 	case "all", "-1":
@@ -103,68 +119,132 @@ func (p *produceFlags) options(refuse func(error)) ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-func (p *produceFlags) run(ctx context.Context, topic string, in io.Reader) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	opts, err := p.options(cancel)
-	if err != nil {
+// parseRecordFlags validates --key-separator and --header.
+func (p *produceFlags) parseRecordFlags() error {
+	if p.keySeparator = unescape(p.keySeparator); strings.Contains(p.keySeparator, "\n") {
+		return usagef("--key-separator cannot contain a line end, because each line is one record")
+	}
+	for _, pair := range p.headerPairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return usagef("--header %s: want KEY=VALUE", shellWord(pair))
+		}
+		p.headers = append(p.headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
+	}
+	return nil
+}
+
+func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	opts, err := p.options(fail)
+	if err := cmp.Or(err, p.parseRecordFlags()); err != nil {
 		return err
 	}
-	limit, err := p.batchLimit(ctx, topic)
+	defer p.summarize()
+	limit, exists, err := p.batchLimit(ctx, topic)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "produced 0 records")
 		return err
 	}
 	if limit > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(limit))
 	}
-	cl, err := p.client(opts...)
+	ctx, conn, err := p.connect(ctx, opts...)
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
-	var done atomic.Int64
-	keyless := false
-	read := p.lines(ctx, topic, in, func(r *kgo.Record) {
-		keyless = keyless || r.Key == nil
-		cl.Produce(ctx, r, func(_ *kgo.Record, err error) {
-			if err != nil {
-				cancel(err)
-				return
+	defer conn.close()
+	bar := inputProgress(in)
+	defer bar.stop()
+	p.stderr = bar
+	dog := p.newWatchdog(conn, topic, exists)
+	go dog.run(ctx, conn.abort)
+	acknowledged := func(_ *kgo.Record, err error) {
+		if err != nil {
+			fail(err)
+			return
+		}
+		dog.moved.Store(true)
+		p.acked.Add(1)
+		bar.add(1, 0)
+	}
+	// A read of standard input cannot be interrupted, so it runs in a goroutine that
+	// a failure or a signal leaves behind.
+	finished := make(chan error, 1)
+	go func() {
+		err := p.lines(ctx, topic, meteredReader{in, bar}, func(r *kgo.Record) {
+			if r.Key == nil {
+				p.keyless.Store(true)
 			}
-			done.Add(1)
+			p.sent.Add(1)
+			conn.Produce(ctx, r, acknowledged)
 		})
-	})
-	flushed := cl.Flush(ctx)
-	fmt.Fprintln(os.Stderr, "produced", counted(done.Load(), "record"))
-	cause := context.Cause(ctx)
+		finished <- errors.Join(err, conn.Flush(ctx))
+	}()
+	select {
+	case err = <-finished:
+	case <-ctx.Done():
+	}
+	if errors.Is(context.Cause(ctx), kgo.ErrRecordTimeout) {
+		return dog.timedOut()
+	}
+	return cmp.Or(conn.failure(), p.withRemedy(topic, context.Cause(ctx)), err)
+}
+
+func (p *produceFlags) newWatchdog(conn *connection, topic string, exists bool) *watchdog {
+	return &watchdog{
+		clientFlags: p.clientFlags, what: fmt.Sprintf("%s to acknowledge records of %s", p.bootstrap, topic),
+		waiting: func() bool { return p.sent.Load() > p.acked.Load() },
+		cause: func() string {
+			switch err := conn.unreachable(); {
+			case err != nil:
+				return explain(err)
+			case !exists && p.acked.Load() == 0:
+				return "the topic did not exist at the start; try `strandline topic create " + topic + "`"
+			}
+			return "the broker hangs or cannot write; check its log and its free disk space"
+		},
+	}
+}
+
+// summarize prints the closing lines. Scripts rely on the wording of the last one.
+func (p *produceFlags) summarize() {
+	if n := p.unsplit.count.Load(); n > 0 {
+		p.notef("warning: %s without the separator %q got no key; the first is %s", counted(n, "line"), p.keySeparator, *p.unsplit.first.Load())
+	}
+	fmt.Fprintln(p.stderr, "produced", counted(p.acked.Load(), "record"))
+}
+
+// withRemedy adds advice to the error of a record.
+func (p *produceFlags) withRemedy(topic string, cause error) error {
 	switch {
 	case errors.Is(cause, kerr.MessageTooLarge):
 		return fmt.Errorf("%w: a line is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", kerr.MessageTooLarge, topic)
 	case errors.Is(cause, kerr.RecordListTooLarge):
 		return fmt.Errorf("%w: a line is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", kerr.RecordListTooLarge, topic)
-	case errors.Is(cause, kerr.InvalidRecord) && keyless:
+	case errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load():
 		return fmt.Errorf("%w: a compacted topic takes no record without a key; --key-separator splits each line into key and value", kerr.InvalidRecord)
-	case errors.Is(cause, kgo.ErrRecordTimeout):
-		return fmt.Errorf("%w: %s took no more records within %s; the broker's log says why, as where its disk is full, and --timeout waits longer", kerr.RequestTimedOut, topic, p.timeout)
+	case errors.Is(cause, kerr.UnknownTopicOrPartition) && p.partition < 0:
+		return topicError(topic, cause)
 	case cause != nil && errors.As(cause, new(*kerr.Error)):
 		return cause
 	case cause != nil:
 		return fmt.Errorf("producing to %s: %w", topic, cause)
 	}
-	return errors.Join(read, flushed)
+	return nil
 }
 
-// batchLimit is max.message.bytes of a topic that raises it above the client's
-// default, else 0. A topic that is not there yet has the broker's default.
-func (p *produceFlags) batchLimit(ctx context.Context, topic string) (int32, error) {
+// batchLimit returns the topic's max.message.bytes if it is above the default, and 0
+// otherwise.
+func (p *produceFlags) batchLimit(ctx context.Context, topic string) (_ int32, exists bool, err error) {
 	limit := int64(0)
-	err := p.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+	err = p.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		described, err := adm.DescribeTopicConfigs(ctx, topic)
 		if err != nil {
 			return err
 		}
 		r, err := described.On(topic, nil)
+		exists = !errors.Is(r.Err, kerr.UnknownTopicOrPartition)
 		for _, c := range r.Configs {
 			if c.Key == "max.message.bytes" && c.Value != nil {
 				limit, err = strconv.ParseInt(*c.Value, 10, 32)
@@ -174,63 +254,9 @@ func (p *produceFlags) batchLimit(ctx context.Context, topic string) (int32, err
 	})
 	switch {
 	case err != nil && !errors.As(err, new(*kerr.Error)):
-		return 0, err // no broker
+		return 0, false, err // no broker
 	case limit <= brokerBatchBytes:
-		return 0, nil
+		return 0, exists, nil
 	}
-	return int32(min(limit, maxLineBytes)), nil
-}
-
-// lines calls send for each line of in until its end or ctx is done.
-func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
-	reader := bufio.NewReaderSize(in, 64<<10)
-	for n := 1; ctx.Err() == nil; n++ {
-		line, err := readLine(reader)
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case errors.Is(err, bufio.ErrTooLong):
-			return fmt.Errorf("line %d of standard input is longer than %d bytes, the most that a record may have here", n, maxLineBytes)
-		case err != nil:
-			return fmt.Errorf("reading standard input: %w", err)
-		}
-		r := &kgo.Record{Topic: topic, Value: line, Partition: p.partition}
-		if p.keySeparator != "" {
-			if key, value, ok := bytes.Cut(line, []byte(p.keySeparator)); ok {
-				r.Key, r.Value = p.unlessNull(key), value
-			}
-		}
-		r.Value = p.unlessNull(r.Value)
-		send(r)
-	}
-	return nil
-}
-
-// unlessNull is nil for --null-marker, else the text of a key or value.
-func (p *produceFlags) unlessNull(text []byte) []byte {
-	if p.nullMarker != "" && string(text) == p.nullMarker {
-		return nil
-	}
-	return text
-}
-
-// readLine returns a line of its own without its end, or io.EOF.
-func readLine(in *bufio.Reader) ([]byte, error) {
-	var line []byte
-	for {
-		part, err := in.ReadSlice('\n')
-		if len(line)+len(part) > maxLineBytes {
-			return nil, bufio.ErrTooLong
-		}
-		line = append(line, part...)
-		switch {
-		case errors.Is(err, bufio.ErrBufferFull):
-			continue
-		case err == io.EOF && len(line) > 0:
-			return line, nil
-		case err != nil:
-			return nil, err
-		}
-		return bytes.TrimSuffix(line[:len(line)-1], []byte("\r")), nil
-	}
+	return int32(min(limit, maxLineBytes)), exists, nil
 }

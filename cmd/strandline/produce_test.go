@@ -13,11 +13,15 @@ import (
 func TestLines(t *testing.T) {
 	long := strings.Repeat("x", 200<<10)
 	for in, want := range map[string][]string{
-		"":                   nil,
-		"\n":                 {""},
-		"a":                  {"a"},
-		"a\r\n\nb\n":         {"a", "", "b"},
-		long + "\n" + "tail": {long, "tail"},
+		"":                      nil,
+		"\n":                    {""},
+		"\uFEFFa\r\n\uFEFFb\r":  {"a", "b"},
+		"a\rb\r":                {"a", "b"},
+		"a\rb\n\xff\xfe\n":      {"a\rb", "\xff\xfe"},
+		utf16File("ü\r\nb\r\n"): {"ü", "b"},
+		"a":                     {"a"},
+		"a\r\n\nb\n":            {"a", "", "b"},
+		long + "\n" + "tail":    {long, "tail"},
 	} {
 		var got []string
 		p := &produceFlags{}
@@ -34,15 +38,32 @@ func TestLineThatIsTooLong(t *testing.T) {
 
 func TestNullKeysAndValues(t *testing.T) {
 	type pair struct{ key, value []byte }
-	records := func(p produceFlags, in string) (got []pair) {
+	records := func(p *produceFlags, in string) (got []pair) {
 		require.NoError(t, p.lines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, pair{r.Key, r.Value}) }))
 		return got
 	}
 	in := "k=v\nk=\nk=-\n-=v\n-\n"
 	require.Equal(t, []pair{
 		{[]byte("k"), []byte("v")}, {[]byte("k"), []byte{}}, {[]byte("k"), nil}, {nil, []byte("v")}, {nil, nil},
-	}, records(produceFlags{keySeparator: "=", nullMarker: "-"}, in))
+	}, records(&produceFlags{keySeparator: "=", nullMarker: "-"}, in))
 	require.Equal(t, []pair{
 		{[]byte("k"), []byte("v")}, {[]byte("k"), []byte{}}, {[]byte("k"), []byte("-")}, {[]byte("-"), []byte("v")}, {nil, []byte("-")},
-	}, records(produceFlags{keySeparator: "="}, in))
+	}, records(&produceFlags{keySeparator: "="}, in))
+}
+
+func TestUndecodableInputNeedsRaw(t *testing.T) {
+	var got []string
+	send := func(r *kgo.Record) { got = append(got, string(r.Value)) }
+	require.ErrorContains(t, new(produceFlags).lines(t.Context(), "t", strings.NewReader(utf16File("a=1\r\n")[2:]), send), "--raw")
+	require.NoError(t, (&produceFlags{raw: true}).lines(t.Context(), "t", strings.NewReader("\xff\xfea\r\n"), send))
+	require.Equal(t, []string{"\xff\xfea\r"}, got)
+}
+
+func TestLinesWithoutTheSeparator(t *testing.T) {
+	var stderr strings.Builder
+	p := &produceFlags{clientFlags: &clientFlags{stderr: &stderr}, keySeparator: `\t`}
+	require.NoError(t, p.parseRecordFlags())
+	require.NoError(t, p.lines(t.Context(), "t", strings.NewReader("a\t1\nb 2\nc\t3\nd\n"), func(*kgo.Record) { p.acked.Add(1) }))
+	p.summarize()
+	require.Equal(t, `strandline: warning: 2 lines without the separator "\t" got no key; the first is line 2: "b 2"`+"\nproduced 4 records\n", stderr.String())
 }

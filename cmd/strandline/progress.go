@@ -9,8 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
+
+	"strandline/cmd/units"
 )
 
 const (
@@ -123,4 +124,4 @@ func (p *progress) line(elapsed time.Duration) string {
 }
 
 // sizeText formats a number of bytes with a binary unit.
-func sizeText(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
+func sizeText(bytes int64) string { return units.Bytes(bytes) }

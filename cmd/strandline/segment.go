@@ -15,12 +15,12 @@ import (
 )
 
 func newSegment() *cobra.Command {
-	cmd := parentOf(&cobra.Command{Use: "segment", Short: "Look into files of a log directory"})
+	cmd := parentOf(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory"})
 	var deep bool
 	var output string
 	dump := &cobra.Command{
 		Use:   "dump FILE...",
-		Short: "Print what is in .log, index, snapshot and checkpoint files, ours or Apache Kafka's",
+		Short: "Print log, index, snapshot and checkpoint files of Strandline or Apache Kafka",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usagef("want at least one file, as in `%s`", cmd.UseLine())
@@ -65,7 +65,7 @@ func dumpFile(name string, deep, asJSON bool) error {
 	})
 }
 
-// nullable is printable, or JSON's null, which is not the text "null".
+// nullable is like printable, but keeps nil so that JSON shows null.
 func nullable(b []byte) any {
 	if b == nil {
 		return nil
@@ -73,7 +73,7 @@ func nullable(b []byte) any {
 	return printable(b)
 }
 
-// printable shows bytes as text where they are, else in base64.
+// printable returns valid UTF-8 as text and other bytes in base64.
 func printable(b []byte) string {
 	switch {
 	case b == nil:

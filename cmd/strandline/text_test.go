@@ -2,6 +2,8 @@ package main
 
 import (
 	"os/exec"
+	"runtime/debug"
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -60,4 +62,46 @@ func TestMistypedWords(t *testing.T) {
 	require.NoError(t, cmd.Flags().MarkHidden("secret"))
 	require.Equal(t, " (did you mean --execute?)", unknownFlag(cmd, "exceute"))
 	require.Empty(t, unknownFlag(cmd, "secre"))
+}
+
+func TestEscapes(t *testing.T) {
+	for in, want := range map[string]string{`\t`: "\t", `\\t`: `\t`, `\`: `\`, `\|`: `\|`, `\0`: "\x00", `\001`: "\x01", `a\x1fb`: "a\x1fb", `\u00a7`: "§"} {
+		require.Equal(t, want, unescape(in), in)
+	}
+}
+
+func TestSettingsHaveUnits(t *testing.T) {
+	for _, c := range [][4]string{
+		{"max.compaction.lag.ms", "9223372036854775807", "unlimited", ""},
+		{"retention.ms", "604800000", "604800000", "7 days"},
+		{"retention.bytes", "-1", "-1", "unlimited"},
+		{"local.retention.ms", "-2", "-2", "same as retention.ms"},
+		{"segment.bytes", "1073741824", "1073741824", "1.0 GiB"},
+		{"min.cleanable.dirty.ratio", "1", "1", ""},
+	} {
+		value, meaning := settingText(c[0], c[1])
+		require.Equal(t, c[2:], []string{value, meaning})
+	}
+}
+
+func TestErrorsComeBelowTheTable(t *testing.T) {
+	var out strings.Builder
+	printTierPartitions(&out, []tierPartition{
+		{Topic: "a", PendingSegments: 1, LastError: "access\n\tdenied"}, {Topic: "a", Partition: 1, LastError: "access denied"}, {Topic: "b"},
+	})
+	table, below, _ := strings.Cut(out.String(), "\n\n")
+	require.NotContains(t, table, "denied")
+	require.Equal(t, "topic a partition 0, 1: access denied\n", below)
+}
+
+func TestVersionWithoutLinkerFlags(t *testing.T) {
+	of := func(module string, settings ...debug.BuildSetting) string {
+		name, revision := buildVersion(&debug.BuildInfo{Main: debug.Module{Version: module}, Settings: settings})
+		return name + " " + revision
+	}
+	revision := debug.BuildSetting{Key: "vcs.revision", Value: "0123456789abcdef"}
+	require.Equal(t, devVersion+" unknown", of("(devel)"))
+	require.Equal(t, "v1.2.3 0123456789ab", of("v1.2.3", revision))
+	require.Equal(t, devVersion+"+0123456789ab-dirty 0123456789ab",
+		of("v0.0.0-20260101000000-0123456789ab+dirty", revision, debug.BuildSetting{Key: "vcs.modified", Value: "true"}))
 }

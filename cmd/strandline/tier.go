@@ -5,12 +5,15 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/url"
 	"os"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+
+	"strandline/cmd/units"
 )
 
 func newTier(c *clientFlags) *cobra.Command {
@@ -18,11 +21,11 @@ func newTier(c *clientFlags) *cobra.Command {
 	c.add(cmd)
 	cmd.AddCommand(
 		&cobra.Command{
-			Use: "status [TOPIC]", Short: "Show what is local, remote and waiting to be uploaded", Args: atMostOneTopic,
+			Use: "status [TOPIC]", Short: "Show local and remote sizes, and when the next segment is uploaded", Args: atMostOneTopic,
 			RunE: func(cmd *cobra.Command, args []string) error { return tierStatus(cmd.Context(), c, args) },
 		},
 		&cobra.Command{
-			Use: "ls [TOPIC]", Short: "List the remote segments of the catalog", Args: atMostOneTopic,
+			Use: "ls [TOPIC]", Short: "List the segments in the object store", Args: atMostOneTopic,
 			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
 		})
 	return cmd
@@ -57,6 +60,7 @@ type tierPartition struct {
 	PendingBytes         int64   `json:"pendingBytes"`
 	OldestPendingSeconds float64 `json:"oldestPendingSeconds"`
 	LastError            string  `json:"lastError"`
+	NextUpload           string  `json:"nextUpload"`
 }
 
 func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
@@ -89,13 +93,9 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
 	if !status.Store.OK {
 		state = "NOT OK: " + cmp.Or(status.Store.LastError, "it has not answered yet")
 	}
-	fmt.Printf("store %s: %s\ncache: %d of %d bytes\n\n", status.Store.URL, state, status.Cache.Bytes, status.Cache.LimitBytes)
+	fmt.Printf("store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, sizeText(status.Cache.Bytes), sizeText(status.Cache.LimitBytes))
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "topic\tpartition\tlog start\tlocal start\tremote end\tlog end\tlocal bytes\tremote bytes\tremote segments\tpending segments\tpending bytes\toldest pending\tlast error")
-	for _, p := range status.Partitions {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%.0f s\t%s\n", p.Topic, p.Partition, p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset,
-			p.LogEndOffset, p.LocalBytes, p.RemoteBytes, p.RemoteSegments, p.PendingSegments, p.PendingBytes, p.OldestPendingSeconds, p.LastError)
-	}
+	printTierPartitions(w, status.Partitions)
 	if len(status.Deleting) > 0 {
 		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", counted(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
 	}
@@ -103,6 +103,31 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
 		fmt.Fprintln(w, "cannot be deleted yet:", e)
 	}
 	return w.Flush()
+}
+
+func printTierPartitions(w io.Writer, partitions []tierPartition) {
+	if len(partitions) == 0 {
+		fmt.Fprintln(w, "no tiered partitions; `strandline topic alter TOPIC --config remote.storage.enable=true` turns tiering on")
+		return
+	}
+	var notes footnotes
+	sealed := false
+	fmt.Fprintln(w, "topic\tpartition\tlog start\tlocal start\tremote end\tlog end\tlocal size\tremote size\tremote segments\tpending\tnext upload")
+	for _, p := range partitions {
+		pending := "0"
+		if p.PendingSegments > 0 {
+			pending = fmt.Sprintf("%d (%s, %s old)", p.PendingSegments, sizeText(p.PendingBytes), units.Millis(1000*int64(p.OldestPendingSeconds)))
+		}
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%s\t%s\n", p.Topic, p.Partition, p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset,
+			p.LogEndOffset, sizeText(p.LocalBytes), sizeText(p.RemoteBytes), p.RemoteSegments, pending, orDash(p.NextUpload))
+		notes.note(p.Topic, p.Partition, p.LastError)
+		sealed = sealed || p.RemoteSegments+p.PendingSegments > 0
+	}
+	notes.print(w)
+	if !sealed {
+		fmt.Fprintf(w, "\nThe next segment leaves for the store when it reaches segment.bytes or segment.ms. To upload sooner:\n"+
+			"  strandline topic alter %s --config segment.ms=60000\n", partitions[0].Topic)
+	}
 }
 
 // tierSegment is one line of tier ls.
@@ -131,9 +156,9 @@ func tierList(ctx context.Context, c *clientFlags, args []string) error {
 		return nil
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "topic\tpartition\tfirst\tlast\tbytes\tstate\tkey")
+	fmt.Fprintln(w, "topic\tpartition\tfirst\tlast\tsize\tstate\tkey")
 	for _, s := range segments {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", s.Topic, s.Partition, s.BaseOffset, s.LastOffset, s.Bytes, s.State, s.Key)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%s\t%s\n", s.Topic, s.Partition, s.BaseOffset, s.LastOffset, sizeText(s.Bytes), s.State, s.Key)
 	}
 	return w.Flush()
 }

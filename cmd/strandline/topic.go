@@ -28,7 +28,8 @@ type topicFlags struct {
 	configs     []string
 	delete      []string
 	wait        bool
-	forever     bool // nobody asked for a timeout
+	forever     bool // --timeout was not given, so --wait has no limit
+	namesOnly   bool
 }
 
 func newTopic(c *clientFlags) *cobra.Command {
@@ -41,30 +42,31 @@ func newTopic(c *clientFlags) *cobra.Command {
 	}
 	create.Flags().Int32Var(&f.partitions, "partitions", -1, "number of partitions (-1: the broker's default)")
 	create.Flags().Int16Var(&f.replication, "replication-factor", -1, "number of replicas (-1: the broker's default)")
-	create.Flags().StringArrayVar(&f.configs, "config", nil, "k=v, may be given several times")
+	create.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
 	list := &cobra.Command{
-		Use: "list", Short: "List the topics", Args: exactArgs(0, "no argument"),
+		Use: "list", Short: "List the topics with their partitions and sizes", Args: exactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.list(cmd.Context()) },
 	}
+	list.Flags().BoolVarP(&f.namesOnly, "names", "q", false, "print only the names, one per line")
 	describe := &cobra.Command{
-		Use: "describe NAME", Short: "Show where a topic's bytes are and what happens to them next", Args: exactArgs(1, "one topic name"),
+		Use: "describe NAME", Short: "Show a topic's retention settings, offsets and sizes", Args: exactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.describe(cmd.Context(), args[0]) },
 	}
 	alter := &cobra.Command{
 		Use: "alter NAME", Short: "Raise the partition count or change configs", Args: exactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.alter(cmd.Context(), args[0]) },
 	}
-	alter.Flags().Int32Var(&f.partitions, "partitions", -1, "new number of partitions, more than now")
-	alter.Flags().StringArrayVar(&f.configs, "config", nil, "k=v to set, may be given several times")
-	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "key to set back to its default")
+	alter.Flags().Int32Var(&f.partitions, "partitions", -1, "new number of partitions; it can only grow")
+	alter.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
+	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "reset this `KEY` to its default; repeatable")
 	del := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a topic and its part of the tier", Args: exactArgs(1, "one topic name"),
+		Use: "delete NAME", Short: "Delete a topic and its objects in the tier", Args: exactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.forever = !cmd.Flags().Changed("timeout")
 			return f.remove(cmd.Context(), args[0])
 		},
 	}
-	del.Flags().BoolVar(&f.wait, "wait", false, "return only when its objects are gone from the tier too, however long that takes unless --timeout is given")
+	del.Flags().BoolVar(&f.wait, "wait", false, "wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
 	cmd.AddCommand(create, list, describe, alter, del)
 	return cmd
 }
@@ -93,8 +95,8 @@ func withMessage(name string, err error, message string) error {
 	return fmt.Errorf("%w: %s", err, message)
 }
 
-// refusedConfig is withMessage for a request that sets configurations, with what
-// to do where that is known. The broker's sentences are Apache Kafka's.
+// refusedConfig is withMessage for a rejected configuration. It recognizes Apache
+// Kafka's messages and adds advice.
 func refusedConfig(topic string, err error, message string) error {
 	const unknown = "Unknown topic config name: "
 	if name, ok := strings.CutPrefix(message, unknown); ok {
@@ -149,26 +151,6 @@ func (f *topicFlags) print(v any, line string) error {
 	return err
 }
 
-func (f *topicFlags) list(ctx context.Context) error {
-	return f.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		topics, err := adm.ListTopicsWithInternal(ctx)
-		if err != nil {
-			return err
-		}
-		for _, t := range topics.Sorted() {
-			if f.json() {
-				err = json.NewEncoder(os.Stdout).Encode(map[string]any{"topic": t.Topic, "id": idText(t.ID), "partitions": len(t.Partitions), "internal": t.IsInternal})
-			} else {
-				_, err = fmt.Println(t.Topic)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
 func (f *topicFlags) alter(ctx context.Context, name string) error {
 	set, err := keyValues(f.configs)
 	if err != nil {
@@ -218,8 +200,8 @@ func (f *topicFlags) alter(ctx context.Context, name string) error {
 	})
 }
 
-// checkDeleted refuses a --delete-config of a key that topics do not have: the
-// broker takes it, as Apache Kafka does, and a mistyped key would stay set.
+// checkDeleted rejects --delete-config with an unknown key. Brokers accept such a
+// key, so a typo would leave the intended setting in place.
 func (f *topicFlags) checkDeleted(ctx context.Context, adm *kadm.Client, name string) error {
 	if len(f.delete) == 0 {
 		return nil
@@ -248,16 +230,16 @@ func (f *topicFlags) checkDeleted(ctx context.Context, adm *kadm.Client, name st
 }
 
 func (f *topicFlags) remove(ctx context.Context, name string) error {
-	whole := ctx
-	return f.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		if f.wait { // ask whom to wait for before anything is deleted
+	var id kadm.TopicID
+	err := f.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		if f.wait { // check the admin listener before deleting anything
 			topics, err := adm.ListTopicsWithInternal(ctx, name)
 			if err != nil {
 				return err
 			}
 			t, err := oneTopic(topics, name)
 			if err == nil {
-				_, err = f.status(ctx, name, t.ID)
+				_, err = f.status(ctx, adm, name, t.ID)
 			}
 			if err != nil {
 				return err
@@ -271,48 +253,45 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 		if err == nil {
 			err = r.Err
 		}
-		if err != nil {
-			return withMessage(name, err, r.ErrMessage)
-		}
-		if f.wait {
-			if f.forever { // the broker waits for its grace time first
-				ctx = whole
-			}
-			if err := f.awaitGone(ctx, idText(r.ID)); err != nil {
-				return err
-			}
-		}
-		return f.print(map[string]any{"topic": name, "deleted": true}, "deleted topic "+name)
+		id = r.ID
+		return withMessage(name, err, r.ErrMessage)
 	})
+	if err == nil && f.wait {
+		err = f.awaitGone(ctx, idText(id))
+	}
+	if err != nil {
+		return err
+	}
+	return f.print(map[string]any{"topic": name, "deleted": true}, "deleted topic "+name)
 }
 
-// awaitGone polls until the tier holds nothing of a deleted topic.
+// awaitGone polls until the tier holds no object of a deleted topic.
 func (f *topicFlags) awaitGone(ctx context.Context, id string) error {
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
+	defer f.noteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms")()
+	if !f.forever {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.timeout)
+		defer cancel()
+	}
 	for {
 		var status struct {
 			Deleting []string `json:"deleting"`
 		}
-		if err := f.getJSON(ctx, "/tier/status", &status); err != nil {
-			return err
-		}
-		waiting := false
-		for _, d := range status.Deleting {
-			waiting = waiting || d == id
-		}
-		if !waiting {
+		switch err := f.getJSON(ctx, "/tier/status", &status); {
+		case err == nil && !slices.Contains(status.Deleting, id):
 			return nil
+		case err != nil && ctx.Err() == nil:
+			return fmt.Errorf("the topic is deleted, but the state of its objects is unknown: %w", err)
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(200 * time.Millisecond):
 		case <-ctx.Done():
-			return &serverError{fmt.Errorf("the topic is deleted, its objects in the tier not yet (remote.object.delete.delay.ms is the grace time): %w", ctx.Err())}
+			return &serverError{errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms")}
 		}
 	}
 }
 
-// partitionStatus is what the admin listener says of one partition.
+// partitionStatus is one partition in the admin listener's /topics/status.
 type partitionStatus struct {
 	Partition        int32  `json:"partition"`
 	Leader           int32  `json:"leader"`
@@ -329,7 +308,7 @@ type partitionStatus struct {
 	// Compaction and DirtyRatio are there for compacted topics.
 	Compaction string   `json:"compaction,omitempty"`
 	DirtyRatio *float64 `json:"dirtyRatio,omitempty"`
-	Offline    string   `json:"offline,omitempty"` // why, where it is
+	Offline    string   `json:"offline,omitempty"` // the reason, if the partition is offline
 }
 
 type topicStatus struct {
@@ -356,7 +335,7 @@ func (f *topicFlags) describe(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		status, err := f.status(ctx, name, t.ID)
+		status, err := f.status(ctx, adm, name, t.ID)
 		if err != nil {
 			return err
 		}
@@ -367,7 +346,7 @@ func (f *topicFlags) describe(ctx context.Context, name string) error {
 	})
 }
 
-// oneTopic is the topic that was asked for, or why it is not there.
+// oneTopic returns the named topic or its error.
 func oneTopic(topics kadm.TopicDetails, name string) (kadm.TopicDetail, error) {
 	t, ok := topics[name]
 	if !ok {
@@ -376,26 +355,29 @@ func oneTopic(topics kadm.TopicDetails, name string) (kadm.TopicDetail, error) {
 	return t, topicError(name, t.Err)
 }
 
-// topicError is an error that a topic was answered with, with its name.
+// topicError adds the topic's name to its error.
 func topicError(name string, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return &kafkaError{kafka: kerr.UnknownTopicOrPartition, sentence: fmt.Sprintf("there is no topic %s; `strandline topic list` names those there are", shown(name))}
+		return &kafkaError{kafka: kerr.UnknownTopicOrPartition, sentence: fmt.Sprintf("there is no topic %s; `strandline topic list` lists the topics", shown(name))}
 	}
 	return fmt.Errorf("topic %s: %w", shown(name), err)
 }
 
-// status asks the admin listener, which must be that of the cluster that -b
-// names: a topic's id is in one cluster only.
-func (f *topicFlags) status(ctx context.Context, name string, id kadm.TopicID) (s topicStatus, err error) {
+// status reads a topic from the admin listener. Comparing topic ids detects the
+// wrong cluster even if an older broker sends no cluster id.
+func (f *topicFlags) status(ctx context.Context, adm *kadm.Client, name string, id kadm.TopicID) (s topicStatus, err error) {
+	if err := f.findAdmin(ctx, adm); err != nil {
+		return s, err
+	}
 	err = f.getJSON(ctx, "/topics/status?topic="+url.QueryEscape(name), &s)
 	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return s, err
 	}
 	if err != nil || s.ID != idText(id) {
-		return s, &serverError{fmt.Errorf("the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster, as its ready line does", f.admin, name, f.bootstrap)}
+		return s, &serverError{fmt.Errorf("the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster", f.admin, name, f.bootstrap)}
 	}
 	return s, nil
 }
@@ -404,12 +386,13 @@ func printTopic(s topicStatus) error {
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
 	for _, r := range s.Retention {
-		fmt.Fprintf(w, "%s\t%s\t(%s)\n", r.Key, r.Value, r.Source)
+		value, meaning := settingText(r.Key, r.Value)
+		fmt.Fprintf(w, "%s\t%s\t(%s)\t%s\n", r.Key, value, r.Source, meaning)
 	}
-	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal bytes\tremote bytes")
+	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal size\tremote size")
 	sort.Slice(s.Partitions, func(i, j int) bool { return s.Partitions[i].Partition < s.Partitions[j].Partition })
 	for _, p := range s.Partitions {
-		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\n", p.Partition, p.Leader, p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset, p.HighWatermark, p.LocalBytes, p.RemoteBytes)
+		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset, p.HighWatermark, sizeText(p.LocalBytes), sizeText(p.RemoteBytes))
 	}
 	fmt.Fprintln(w)
 	for _, p := range s.Partitions {

@@ -1,15 +1,52 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"strandline/cmd/serve"
 )
+
+// devVersion is the version of a build that has no release tag.
+const devVersion = "0.1.0-dev"
+
+// make build sets these through the linker. init fills them in for other builds.
+var version, commit string
+
+func init() {
+	info, _ := debug.ReadBuildInfo()
+	v, c := buildVersion(cmp.Or(info, new(debug.BuildInfo)))
+	version, commit = cmp.Or(version, v), cmp.Or(commit, c)
+}
+
+// buildVersion derives the version and commit from what the Go tool recorded. With
+// -buildvcs=false, or outside a clone, the tool records neither.
+func buildVersion(info *debug.BuildInfo) (name, revision string) {
+	dirty := ""
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			revision = s.Value[:min(len(s.Value), 12)]
+		case s.Key == "vcs.modified" && s.Value == "true":
+			dirty = "-dirty"
+		}
+	}
+	if name = info.Main.Version; !strings.HasPrefix(name, "v") || strings.HasPrefix(name, "v0.0.0-") {
+		name = strings.TrimSuffix(devVersion+"+"+revision+dirty, "+")
+	}
+	return name, cmp.Or(revision, "unknown")
+}
+
+func versionText() string {
+	return fmt.Sprintf("%s (commit %s, %s)", version, commit, runtime.Version())
+}
 
 func newVersion() *cobra.Command {
 	var output string
@@ -20,7 +57,7 @@ func newVersion() *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			switch output {
 			case "text":
-				_, err := fmt.Printf("strandline %s (commit %s, %s)\n", version, commit, runtime.Version())
+				_, err := fmt.Println("strandline", versionText())
 				return err
 			case "json":
 				return json.NewEncoder(os.Stdout).Encode(map[string]any{

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,8 @@ func TestCommandLine(t *testing.T) {
 	})
 	t.Run("version", func(t *testing.T) {
 		s := shell{server, t}
+		require.Equal(t, s.does("", "version"), s.does("", "--version"))
+		require.Regexp(t, `\n  completion +Print`, s.does("", "--help"))
 		v := keysOf(t, s.does("", "version", "-o", "json"))
 		for _, k := range []string{"version", "commit", "go", "formats"} {
 			require.Contains(t, v, k)
@@ -76,7 +79,7 @@ func TestCommandLine(t *testing.T) {
 		s := shell{server, t}
 		made := keysOf(t, s.does("", "topic", "create", "a", "--partitions", "2", "--config", "retention.ms=3600000", "-o", "json"))
 		require.Equal(t, "created topic b with 1 partition\n", s.does("", "topic", "create", "b"))
-		require.Equal(t, "a\nb\n", s.does("", "topic", "list"))
+		require.Equal(t, "a\nb\n", s.does("", "topic", "list", "--names"))
 		listed := lines(s.does("", "topic", "list", "-o", "json"))
 		require.Len(t, listed, 2)
 		described := keysOf(t, s.does("", "topic", "describe", "a", "--admin", s.Admin, "-o", "json"))
@@ -93,7 +96,7 @@ func TestCommandLine(t *testing.T) {
 		s := shell{server, t}
 		_, errOut, code := s.CLI("k=v\nplain\n\xff\xfe\n", "produce", "b", "--partition", "0", "--key-separator", "=", "--acks", "1", "--compression", "zstd")
 		require.Zero(t, code, errOut)
-		require.Equal(t, "produced 3 records\n", errOut)
+		require.Regexp(t, `2 lines without the separator .* line 2: "plain"\nproduced 3 records\n$`, errOut)
 		out := lines(s.does("", "consume", "b", "--exit-at-end", "-o", "json"))
 		require.Len(t, out, 3)
 		first := keysOf(t, out[0])
@@ -112,6 +115,15 @@ func TestCommandLine(t *testing.T) {
 		require.Empty(t, s.does("", "consume", "b", "--offset", "latest", "--exit-at-end"))
 		require.Empty(t, s.does("", "consume", "b", "--offset", "@99999999999999", "--exit-at-end"))
 	})
+	t.Run("headers, last records and formats", func(t *testing.T) {
+		s := shell{server, t}
+		s.does("\uFEFFk1\tv1\r\nk2\tv2\r\n", "produce", "a", "--partition", "1", "--key-separator", `\t`, "-H", "from=me", "-H", "try=2")
+		s.does("v3\n", "produce", "a", "--partition", "0")
+		require.Equal(t, "from=me,try=2\tk1\tv1\n", s.does("", "consume", "a", "--partition", "1", "--offset", "beginning", "--count", "1", "--headers", "--key-separator", `\t`))
+		require.ElementsMatch(t, []string{"1:1 k2 v2 from=me;try=2;", "0:0 - v3 "}, lines(s.does("", "consume", "a", "--last", "2", "--null-marker", "-", "--format", `%p:%o %k %s %h\n`)))
+		require.Len(t, lines(s.does("", "consume", "a", "--last", "100")), 3)
+		require.Empty(t, s.does("", "consume", "a", "--offset", "end", "--exit-at-end"))
+	})
 	t.Run("compacted topics", func(t *testing.T) {
 		s := shell{server, t}
 		s.does("", "topic", "create", "settings", "--config", "cleanup.policy=compact")
@@ -127,6 +139,7 @@ func TestCommandLine(t *testing.T) {
 		text := s.does("", "topic", "describe", "settings", "--admin", s.Admin)
 		require.Contains(t, text, "compaction: ")
 		require.Regexp(t, `min\.cleanable\.dirty\.ratio +0\.5 +\(default\)`, text)
+		require.Regexp(t, `max\.compaction\.lag\.ms +unlimited`, text)
 		require.NotContains(t, text, "retention.bytes", "what has no effect is left out")
 	})
 	t.Run("large records", func(t *testing.T) {
@@ -153,10 +166,13 @@ func TestCommandLine(t *testing.T) {
 		p := status["partitions"].([]any)[0].(map[string]any)
 		for _, k := range []string{
 			"topic", "partition", "logStartOffset", "localStartOffset", "remoteEndOffset", "logEndOffset", "localBytes", "remoteBytes",
-			"remoteSegments", "pendingSegments", "pendingBytes", "oldestPendingSeconds", "lastError",
+			"remoteSegments", "pendingSegments", "pendingBytes", "oldestPendingSeconds", "lastError", "nextUpload", "sealsInBytes", "sealsInSeconds",
 		} {
 			require.Contains(t, p, k)
 		}
+		kit.Eventually(t, 10*time.Second, "topic list shows both sizes", func() bool {
+			return regexp.MustCompile(`(?m)^b +1 +[1-9]\d* B +[1-9]\d* B$`).MatchString(s.does("", "topic", "list"))
+		})
 		require.Equal(t, "deleted topic b\n", s.does("", "topic", "delete", "b", "--wait", "--admin", s.Admin))
 		require.NoFileExists(t, filepath.Join(tier, filepath.FromSlash(ls["key"].(string))), "--wait waits for the objects")
 	})
@@ -249,7 +265,7 @@ func mistakes(s shell) {
 	} {
 		s.fails(m.code, m.stdin, m.args, m.words...)
 	}
-	require.Equal(s.t, "a\nnarrow\nsettings\nwide\n", s.does("", "topic", "list"), "a refused command has done nothing")
+	require.Equal(s.t, "a\nnarrow\nsettings\nwide\n", s.does("", "topic", "list", "--names"), "a refused command has done nothing")
 }
 
 // otherCluster is an admin listener that answers for a topic of the same name in
@@ -263,7 +279,7 @@ func otherCluster(t *testing.T) string {
 	return other.URL
 }
 
-// deadAddr is an address on which nobody listens.
+// deadAddr is an address with no listener.
 func deadAddr(t *testing.T) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

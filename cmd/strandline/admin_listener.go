@@ -1,0 +1,147 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/serve"
+)
+
+const adminRemedy = "give its URL with --admin or " + adminEnv
+
+var errNoAdminListener = errors.New("has no admin listener")
+
+// findAdmin sets c.admin to the address that the broker reports, unless the user
+// gave one.
+func (c *clientFlags) findAdmin(ctx context.Context, adm *kadm.Client) error {
+	meta, err := adm.BrokerMetadata(ctx)
+	if err != nil || c.admin != "" {
+		return err
+	}
+	if len(meta.Brokers) == 0 {
+		return &kafkaError{kafka: kerr.BrokerNotAvailable, sentence: c.bootstrap + " lists no running broker; try again in a moment"}
+	}
+	address := func(b kadm.BrokerDetail) string { return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) }
+	named := slices.IndexFunc(meta.Brokers, func(b kadm.BrokerDetail) bool { return slices.Contains(c.seeds, address(b)) })
+	broker := meta.Brokers[max(named, 0)]
+	described, err := adm.DescribeBrokerConfigs(ctx, broker.NodeID)
+	if err != nil {
+		return err
+	}
+	listeners := ""
+	for _, r := range described {
+		if r.Err != nil {
+			return fmt.Errorf("asking %s for admin.listeners: %w", address(broker), r.Err)
+		}
+		if i := slices.IndexFunc(r.Configs, func(c kadm.Config) bool { return c.Key == "admin.listeners" }); i >= 0 {
+			listeners = r.Configs[i].MaybeValue()
+		}
+	}
+	_, local := c.cluster.local.Load(address(broker))
+	if c.admin, err = chooseAdmin(listeners, broker.Host, local); err != nil {
+		return &serverError{fmt.Errorf("the broker at %s %w", address(broker), err)}
+	}
+	return nil
+}
+
+// chooseAdmin picks the entry of a broker's admin.listeners that this machine can
+// reach. local says that the broker runs on this machine.
+func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
+	why := fmt.Errorf("%w; this command needs a Strandline broker with admin.listeners set", errNoAdminListener)
+	for listener := range strings.SplitSeq(listeners, ",") {
+		u, err := url.Parse(strings.TrimSpace(listener))
+		if err != nil || u.Port() == "" {
+			continue
+		}
+		switch ip := net.ParseIP(u.Hostname()); {
+		case u.Port() == "0":
+			why = errors.New("does not report the port of its admin listener; " + adminRemedy)
+		case u.Hostname() == "" || ip.IsUnspecified():
+			return "http://" + net.JoinHostPort(brokerHost, u.Port()), nil
+		case !local && (ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")):
+			why = fmt.Errorf("has its admin listener on loopback only (%s); run this command on that machine, add a reachable address to admin.listeners, or open a tunnel and %s", u, adminRemedy)
+		default:
+			return "http://" + u.Host, nil
+		}
+	}
+	return "", why
+}
+
+// prepareAdmin finds the admin listener and the cluster id to expect from it.
+func (c *clientFlags) prepareAdmin(ctx context.Context) error {
+	// An admin address that outranks the bootstrap address names the cluster itself.
+	if c.admin != "" && (c.cluster.id() != "" || c.bootstrapFrom < min(c.adminFrom, fromFile)) {
+		return nil
+	}
+	err := c.withAdmin(ctx, c.findAdmin)
+	if c.adminFrom == fromFlag && ctx.Err() == nil && errors.As(err, new(*net.OpError)) {
+		c.notef("warning: %s does not answer; showing the cluster at --admin %s", c.bootstrap, c.admin)
+		return nil
+	}
+	return err
+}
+
+// checkCluster rejects an answer from the admin listener of another cluster. Older
+// brokers send no id, so they are trusted only at an address that the user chose.
+func (c *clientFlags) checkCluster(id string) error {
+	switch want := c.cluster.id(); {
+	case want == "", id == want:
+		return nil
+	case id != "":
+		return &serverError{fmt.Errorf("the admin listener %s belongs to cluster %s, but %s belongs to cluster %s; --admin or %s must name a broker of the same cluster",
+			c.admin, shown(id), c.bootstrap, shown(want), adminEnv)}
+	case c.adminFrom < c.bootstrapFrom:
+		return &serverError{fmt.Errorf("%s does not say which cluster it belongs to; if it is the admin listener of %s, confirm that with --admin", c.admin, c.bootstrap)}
+	}
+	return nil
+}
+
+// getJSON reads one page of the admin listener.
+func (c *clientFlags) getJSON(ctx context.Context, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	if err := c.prepareAdmin(ctx); err != nil {
+		return err
+	}
+	defer c.noteIfSlow("an answer from the admin listener " + c.admin)()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(c.admin, "/")+path, nil)
+	if err != nil {
+		return usagef("--admin %s: %w", c.admin, err)
+	}
+	var body []byte
+	resp, err := http.DefaultClient.Do(req)
+	if err == nil {
+		defer resp.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(resp.Body, 256<<20))
+	}
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return &serverError{fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, c.admin, adminRemedy)}
+	case err != nil:
+		return &serverError{fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", c.admin, adminRemedy, err)}
+	case resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusNotFound || !req.URL.Query().Has("topic")):
+		return fmt.Errorf("%s: %s: %.200s", req.URL, resp.Status, strings.TrimSpace(string(body)))
+	}
+	if err := c.checkCluster(resp.Header.Get(serve.ClusterIDHeader)); err != nil {
+		return err
+	}
+	if resp.StatusCode == http.StatusNotFound {
+		return topicError(req.URL.Query().Get("topic"), kerr.UnknownTopicOrPartition)
+	}
+	if err := json.Unmarshal(body, into); err != nil {
+		return fmt.Errorf("%s is not a broker's admin listener: %w", req.URL, err)
+	}
+	return nil
+}

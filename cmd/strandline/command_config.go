@@ -1,0 +1,270 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/magiconair/properties"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/metadata/config"
+	"strandline/metadata/textfile"
+)
+
+// clientKey applies the value of one key of a --command-config file.
+type clientKey func(c *clientFlags, cmd *cobra.Command, value string) error
+
+// clientKeys are the Kafka client settings that take effect.
+var clientKeys = map[string]clientKey{
+	"bootstrap.servers":    setBootstrap,
+	"metadata.broker.list": setBootstrap, // librdkafka's other name for it
+	"security.protocol": func(_ *clientFlags, _ *cobra.Command, value string) error {
+		if !strings.EqualFold(value, "PLAINTEXT") {
+			return errors.New("not supported yet; only PLAINTEXT is")
+		}
+		return nil
+	},
+	"client.id":               textKey(kgo.ClientID),
+	"client.rack":             textKey(kgo.Rack),
+	"default.api.timeout.ms":  setTimeout,
+	"request.timeout.ms":      millisKey(100*time.Millisecond, 15*time.Minute, kgo.RequestTimeoutOverhead),
+	"connections.max.idle.ms": millisKey(100*time.Millisecond, 15*time.Minute, kgo.ConnIdleTimeout),
+	"metadata.max.age.ms":     millisKey(time.Second, time.Hour, kgo.MetadataMaxAge),
+
+	"acks":                flagKey("acks", "all", "-1", "1", "0"),
+	"compression.type":    flagKey("compression", codecNames...),
+	"compression.codec":   flagKey("compression", codecNames...),
+	"delivery.timeout.ms": onlyFor("produce", setTimeout),
+	"linger.ms":           millisKey(0, time.Minute, kgo.ProducerLinger),
+	"enable.idempotence": choiceKey([]string{"true", "false"}, func(c *clientFlags, value string) {
+		if value == "false" {
+			c.fileOptions = append(c.fileOptions, kgo.DisableIdempotentWrite())
+		}
+	}),
+
+	"group.id":                  onlyFor("consume", setGroup),
+	"auto.offset.reset":         flagKey("offset", slices.Concat(earliestWords, latestWords)...),
+	"fetch.max.bytes":           bytesKey(1, kgo.FetchMaxBytes),
+	"fetch.min.bytes":           bytesKey(0, kgo.FetchMinBytes),
+	"max.partition.fetch.bytes": bytesKey(1, kgo.FetchMaxPartitionBytes),
+	"fetch.max.wait.ms":         millisKey(10*time.Millisecond, time.Hour, kgo.FetchMaxWait),
+	"session.timeout.ms":        onlyFor("consume", millisKey(100*time.Millisecond, time.Hour, kgo.SessionTimeout)),
+	"heartbeat.interval.ms":     onlyFor("consume", millisKey(time.Millisecond, time.Hour, kgo.HeartbeatInterval)),
+	"isolation.level": choiceKey([]string{"read_uncommitted", "read_committed"}, func(c *clientFlags, value string) {
+		if c.readCommitted = value == "read_committed"; c.readCommitted {
+			c.fileOptions = append(c.fileOptions, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		}
+	}),
+}
+
+// ineffectiveKeys are the Kafka client settings that no command uses.
+var ineffectiveKeys = strings.Fields(`
+	allow.auto.create.topics auto.commit.interval.ms batch.size buffer.memory check.crcs client.dns.lookup
+	compression.gzip.level compression.lz4.level compression.zstd.level enable.auto.commit enable.metrics.push
+	exclude.internal.topics group.instance.id group.protocol group.remote.assignor interceptor.classes
+	key.deserializer key.serializer max.block.ms max.in.flight.requests.per.connection max.poll.interval.ms
+	max.poll.records max.request.size metadata.max.idle.ms metadata.recovery.rebootstrap.trigger.ms metadata.recovery.strategy
+	metric.reporters metrics.num.samples metrics.recording.level metrics.sample.window.ms
+	partition.assignment.strategy partitioner.adaptive.partitioning.enable partitioner.availability.timeout.ms
+	partitioner.class partitioner.ignore.keys receive.buffer.bytes reconnect.backoff.max.ms reconnect.backoff.ms
+	retries retry.backoff.max.ms retry.backoff.ms send.buffer.bytes socket.connection.setup.timeout.max.ms
+	socket.connection.setup.timeout.ms transaction.timeout.ms transactional.id value.deserializer value.serializer`)
+
+// An unknown key is normally a warning. It is an error if ignoring it could send
+// data in the clear, or to another cluster.
+var (
+	securityKey = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
+	addressKey  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$`)
+)
+
+// readProperties reads a Java properties file. It removes the blanks and quotes
+// around each value.
+func readProperties(name string) (map[string]string, error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), err)
+	}
+	text, err := plainText(data)
+	if err != nil {
+		return nil, err
+	}
+	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes([]byte(text + "\n"))
+	if err != nil {
+		return nil, err
+	}
+	values := p.Map()
+	for key, value := range values {
+		value = strings.TrimSpace(value)
+		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
+			value = value[1 : n-1]
+		}
+		values[key] = value
+	}
+	return values, nil
+}
+
+// plainText decodes a text file to UTF-8 with \n as the line end. It also drops the
+// byte order marks that joining files leaves in the middle, and a final Ctrl-Z.
+func plainText(data []byte) (string, error) {
+	data, err := textfile.Decode(data)
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n", byteOrderMark, "").Replace(strings.TrimSuffix(string(data), "\x1a")), err
+}
+
+// loadCommandConfig applies the --command-config file. Flags override it.
+func (c *clientFlags) loadCommandConfig(cmd *cobra.Command) error {
+	values, err := readProperties(c.commandConfig)
+	if err != nil {
+		return err
+	}
+	var ineffective, unknown []string
+	// The order lets delivery.timeout.ms override default.api.timeout.ms.
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		switch apply := clientKeys[key]; {
+		case apply != nil:
+			if err := apply(c, cmd, values[key]); err != nil {
+				return fmt.Errorf("%s=%s: %w", key, shown(values[key]), err)
+			}
+		case slices.Contains(ineffectiveKeys, key), strings.HasPrefix(key, "schema.registry."):
+			ineffective = append(ineffective, shown(key))
+		default:
+			unknown = append(unknown, key)
+		}
+	}
+	if g := cmd.Flags().Lookup("group"); g != nil && !g.Changed && g.Value.String() != "" && strings.EqualFold(values["enable.auto.commit"], "false") {
+		return errors.New("enable.auto.commit=false, but consume commits the records that it prints; give --group NAME to commit, or --group '' to read without group.id")
+	}
+	for _, key := range unknown {
+		err = errors.Join(err, c.unknownKey(key))
+	}
+	if len(ineffective) > 0 {
+		c.notef("warning: %s: no effect on this command: %s", c.commandConfig, strings.Join(ineffective, ", "))
+	}
+	return err
+}
+
+// unknownKey warns about a key or rejects it. It never prints the value, which may
+// be a password.
+func (c *clientFlags) unknownKey(key string) error {
+	near := config.NearestOf(strings.ToLower(key), append(slices.Sorted(maps.Keys(clientKeys)), ineffectiveKeys...))
+	hint := ""
+	if near != "" {
+		hint = " (did you mean " + near + "?)"
+	}
+	switch {
+	case securityKey.MatchString(key), near == "security.protocol":
+		return fmt.Errorf("the security setting %s%s is not supported yet; only PLAINTEXT is", shown(key), hint)
+	case c.bootstrapFrom < fromFile && (addressKey.MatchString(key) || near == "bootstrap.servers"):
+		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", shown(key), hint)
+	}
+	c.notef("warning: %s: unknown key %s%s is ignored", c.commandConfig, shown(key), hint)
+	return nil
+}
+
+func setBootstrap(c *clientFlags, _ *cobra.Command, value string) error {
+	switch {
+	case c.bootstrapFrom < fromFile:
+		c.bootstrap, c.bootstrapFrom = value, fromFile
+	case c.bootstrapFrom == fromFile && c.bootstrap != value:
+		return errors.New("bootstrap.servers names other brokers; remove one of the two keys")
+	}
+	return nil
+}
+
+func setTimeout(c *clientFlags, cmd *cobra.Command, value string) error {
+	ms, err := strconv.ParseInt(value, 10, 32)
+	if err != nil || ms <= 0 {
+		return errors.New("want a number of milliseconds above zero")
+	}
+	if !cmd.Flags().Changed("timeout") {
+		c.timeout = time.Duration(ms) * time.Millisecond
+	}
+	return nil
+}
+
+func setGroup(c *clientFlags, cmd *cobra.Command, value string) error {
+	if cmd.Flags().Changed("partition") || cmd.Flags().Changed("last") {
+		c.notef("warning: %s: group.id has no effect with --partition or --last", c.commandConfig)
+		return nil
+	}
+	return setDefault(cmd, "group", value)
+}
+
+// setDefault sets a flag if the command has it and the user did not give it.
+func setDefault(cmd *cobra.Command, flag, value string) error {
+	if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed {
+		return f.Value.Set(value)
+	}
+	return nil
+}
+
+func onlyFor(command string, apply clientKey) clientKey {
+	return func(c *clientFlags, cmd *cobra.Command, value string) error {
+		if cmd.Name() != command {
+			return nil
+		}
+		return apply(c, cmd, value)
+	}
+}
+
+// flagKey is a key that supplies the default of a flag.
+func flagKey(flag string, choices ...string) clientKey {
+	return func(_ *clientFlags, cmd *cobra.Command, value string) error {
+		value = strings.ToLower(value)
+		if f := cmd.Flags().Lookup(flag); f != nil && !f.Changed && !slices.Contains(choices, value) {
+			return fmt.Errorf("want one of %s, or give --%s", strings.Join(choices, ", "), flag)
+		}
+		return setDefault(cmd, flag, value)
+	}
+}
+
+func choiceKey(choices []string, set func(*clientFlags, string)) clientKey {
+	return func(c *clientFlags, _ *cobra.Command, value string) error {
+		if value = strings.ToLower(value); !slices.Contains(choices, value) {
+			return fmt.Errorf("want %s", strings.Join(choices, " or "))
+		}
+		set(c, value)
+		return nil
+	}
+}
+
+func textKey[O kgo.Opt](option func(string) O) clientKey {
+	return func(c *clientFlags, _ *cobra.Command, value string) error {
+		if value != "" {
+			c.fileOptions = append(c.fileOptions, option(value))
+		}
+		return nil
+	}
+}
+
+// numberKey clamps a value to the range that the client library accepts. As in
+// Kafka, -1 means no limit.
+func numberKey(least, most int64, option func(int64) kgo.Opt) clientKey {
+	return func(c *clientFlags, _ *cobra.Command, value string) error {
+		n, err := strconv.ParseInt(value, 10, 64)
+		switch {
+		case err != nil || n < -1:
+			return errors.New("want a whole number of 0 or more")
+		case n == -1:
+			n = most
+		}
+		c.fileOptions = append(c.fileOptions, option(min(max(n, least), most)))
+		return nil
+	}
+}
+
+func millisKey[O kgo.Opt](least, most time.Duration, option func(time.Duration) O) clientKey {
+	return numberKey(least.Milliseconds(), most.Milliseconds(), func(n int64) kgo.Opt { return option(time.Duration(n) * time.Millisecond) })
+}
+
+func bytesKey[O kgo.Opt](least int64, option func(int32) O) clientKey {
+	return numberKey(least, maxLineBytes, func(n int64) kgo.Opt { return option(int32(n)) })
+}

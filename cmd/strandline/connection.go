@@ -1,0 +1,188 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	defaultClientID = "strandline-cli"
+	// dialMax is how long one of several brokers may take before the next is tried.
+	dialMax = 5 * time.Second
+	// closeGrace is how long an orderly close may take before it is cut short.
+	closeGrace = 500 * time.Millisecond
+)
+
+// clusterIdentity records which cluster a command talks to. The first broker that
+// answers sets the id, and it is always a bootstrap server.
+type clusterIdentity struct {
+	first atomic.Pointer[string]
+	local sync.Map // the broker addresses that lead to this machine
+}
+
+// id returns the cluster id, or "" if no broker has answered yet.
+func (c *clusterIdentity) id() string { return *cmp.Or(c.first.Load(), new(string)) }
+
+// connection is a Kafka client that talks to one cluster only and can be aborted.
+type connection struct {
+	*kgo.Client
+	flags *clientFlags
+	// abort fails all requests at once and cancels life with the given cause.
+	abort context.CancelCauseFunc
+	life  context.Context
+	// dialErr is the result of the latest attempt to reach a broker.
+	dialErr atomic.Pointer[error]
+}
+
+// connect creates a client. The returned context ends with ctx or with an abort.
+// The client outlives ctx, so a consumer can still commit after a signal.
+func (c *clientFlags) connect(ctx context.Context, opts ...kgo.Opt) (context.Context, *connection, error) {
+	life, endLife := context.WithCancelCause(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithCancelCause(ctx)
+	conn := &connection{flags: c, life: life, abort: func(err error) { endLife(err); cancel(err) }}
+	base := []kgo.Opt{
+		kgo.SeedBrokers(c.seeds...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
+		kgo.RetryTimeout(c.timeout), kgo.RequestRetries(3), kgo.RequestTimeoutOverhead(min(max(c.timeout/3, 10*time.Second), 15*time.Minute)),
+		// Short pauses let a command notice a restarted broker well within --timeout.
+		kgo.MetadataMinAge(time.Second),
+		kgo.RetryBackoffFn(func(fails int) time.Duration { return time.Duration(min(max(fails, 1), 4)) * 250 * time.Millisecond }),
+	}
+	var err error
+	if conn.Client, err = kgo.NewClient(slices.Concat(base, opts, c.fileOptions)...); err != nil {
+		conn.abort(nil)
+		return nil, nil, usagef("%w", err)
+	}
+	return ctx, conn, nil
+}
+
+// failure returns the cause of an abort, or nil. Call it before close.
+func (conn *connection) failure() error { return context.Cause(conn.life) }
+
+// unreachable returns the error of the latest attempt to reach a broker, or nil.
+func (conn *connection) unreachable() error { return *cmp.Or(conn.dialErr.Load(), new(error)) }
+
+func (conn *connection) close() {
+	defer time.AfterFunc(closeGrace, func() { conn.abort(nil) }).Stop()
+	conn.Close()
+	conn.abort(nil)
+}
+
+// dial connects to a broker and checks its cluster id. Without the check, a broker
+// behind a tunnel that advertises localhost:9092 would direct the command to the
+// cluster on this machine.
+func (conn *connection) dial(ctx context.Context, network, address string) (_ net.Conn, err error) {
+	c := conn.flags
+	defer func(request context.Context) {
+		if request.Err() == nil {
+			conn.dialErr.Store(new(err))
+		}
+	}(ctx)
+	limit := c.timeout + closeGrace
+	if n := len(c.seeds); n > 1 {
+		limit = min(c.timeout/time.Duration(n+1), dialMax)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	defer context.AfterFunc(conn.life, cancel)()
+	socket, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	id, err := askClusterID(socket)
+	if !keep() {
+		err = errNoAnswer
+	}
+	if err != nil {
+		_ = socket.Close()
+		// The client library moves on to the next broker after a net.OpError.
+		return nil, &net.OpError{Op: "dial", Net: network, Addr: socket.RemoteAddr(), Err: fmt.Errorf("%w (is that a PLAINTEXT Kafka listener?)", err)}
+	}
+	if c.cluster.first.CompareAndSwap(nil, &id); c.cluster.id() != id {
+		_ = socket.Close()
+		err = &serverError{fmt.Errorf("the broker at %s belongs to cluster %s, but %s answered as cluster %s; check -b and the broker's advertised.listeners",
+			address, shown(id), c.bootstrap, shown(c.cluster.id()))}
+		conn.abort(err)
+		return nil, err
+	}
+	if onThisMachine(socket) {
+		c.cluster.local.Store(address, true)
+	}
+	return socket, nil
+}
+
+var errNoAnswer = errors.New("the connection is open but silent")
+
+func onThisMachine(socket net.Conn) bool {
+	near, _ := socket.LocalAddr().(*net.TCPAddr)
+	far, _ := socket.RemoteAddr().(*net.TCPAddr)
+	return near != nil && far != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
+}
+
+// askClusterID sends a Metadata request for no topics. Every broker since Kafka
+// 0.11 supports version 4.
+func askClusterID(socket io.ReadWriter) (string, error) {
+	const maxBytes = 1 << 20
+	req := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}
+	if _, err := socket.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(defaultClientID)).AppendRequest(nil, req, 0)); err != nil {
+		return "", err
+	}
+	var size uint32
+	if err := binary.Read(socket, binary.BigEndian, &size); err != nil {
+		return "", fmt.Errorf("the connection was closed: %w", err)
+	}
+	if size < 4 || size > maxBytes {
+		return "", errors.New("the answer is in another protocol")
+	}
+	frame := make([]byte, size)
+	if _, err := io.ReadFull(socket, frame); err != nil {
+		return "", err
+	}
+	resp := kmsg.MetadataResponse{Version: req.Version}
+	if err := resp.ReadFrom(frame[4:]); err != nil || resp.ClusterID == nil {
+		return "", err
+	}
+	return *resp.ClusterID, nil
+}
+
+// withAdmin runs do with a Kafka admin client and limits it to --timeout.
+func (c *clientFlags) withAdmin(ctx context.Context, do func(context.Context, *kadm.Client) error) error {
+	ctx, conn, err := c.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.close()
+	defer c.noteIfSlow("an answer from " + c.bootstrap)()
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	late := &serverError{fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
+		kerr.RequestTimedOut.Message, c.bootstrap, c.timeout)}
+	// The client library ignores the request's context during its handshake.
+	defer time.AfterFunc(c.timeout+lateAnswerMax, func() { conn.abort(late) }).Stop()
+	adm := kadm.NewClient(conn.Client)
+	adm.SetTimeoutMillis(int32(min(c.timeout.Milliseconds(), math.MaxInt32)))
+	switch err = do(ctx, adm); {
+	case err == nil:
+		return nil
+	case conn.failure() != nil:
+		return conn.failure()
+	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*serverError)) && !errors.As(err, new(*kerr.Error)):
+		return cmp.Or(conn.unreachable(), error(late))
+	}
+	return err
+}

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"sync/atomic"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/metadata/textfile"
+)
+
+const (
+	// maxLineBytes limits one line of input. It leaves room for topics with a raised
+	// max.message.bytes.
+	maxLineBytes  = 64 << 20
+	byteOrderMark = "\uFEFF"
+)
+
+// wideText matches ASCII text in undecoded UTF-16 or UTF-32.
+var wideText = regexp.MustCompile(`^\x00{0,3}([\t\r -~]\x00{1,3}){2,}$`)
+
+// unsplitLines counts the lines that lack --key-separator.
+type unsplitLines struct {
+	count atomic.Int64
+	first atomic.Pointer[string]
+}
+
+func (u *unsplitLines) add(number int, line []byte) {
+	if u.first.Load() == nil {
+		u.first.Store(new(fmt.Sprintf("line %d: %.40q", number, line)))
+	}
+	u.count.Add(1)
+}
+
+// lines calls send with a record for each line, until the input or ctx ends.
+func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
+	if !p.raw {
+		in = textfile.NewReader(in)
+	}
+	reader := bufio.NewReaderSize(in, 64<<10)
+	for n := 1; ctx.Err() == nil; n++ {
+		line, err := readLine(reader)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, bufio.ErrTooLong):
+			return fmt.Errorf("line %d of standard input is longer than the limit of %s", n, sizeText(maxLineBytes))
+		case err != nil:
+			return fmt.Errorf("reading standard input: %w", err)
+		}
+		line, ended := bytes.CutSuffix(line, []byte("\n"))
+		switch {
+		case p.raw:
+		case n == 1 && wideText.Match(line):
+			return errors.New("standard input looks like UTF-32, or UTF-16 without a byte order mark; save it as UTF-8, or give --raw to send the bytes unchanged")
+		case n == 1 && !ended && bytes.ContainsRune(line, '\r') && utf8.Valid(line):
+			// The whole input has no \n: its lines end in \r, as in Excel's CSV for Macintosh.
+			return p.lines(ctx, topic, bytes.NewReader(bytes.ReplaceAll(line, []byte("\r"), []byte("\n"))), send)
+		default:
+			// Joined files have a byte order mark at the start of each.
+			line = bytes.TrimSuffix(bytes.TrimPrefix(line, []byte(byteOrderMark)), []byte("\r"))
+		}
+		send(p.record(topic, n, line))
+	}
+	return nil
+}
+
+func (p *produceFlags) record(topic string, number int, line []byte) *kgo.Record {
+	r := &kgo.Record{Topic: topic, Value: line, Partition: p.partition, Headers: p.headers}
+	if p.keySeparator != "" {
+		if key, value, ok := bytes.Cut(line, []byte(p.keySeparator)); ok {
+			r.Key, r.Value = p.unlessNull(key), value
+		} else {
+			p.unsplit.add(number, line)
+		}
+	}
+	r.Value = p.unlessNull(r.Value)
+	return r
+}
+
+// unlessNull returns nil if text equals --null-marker.
+func (p *produceFlags) unlessNull(text []byte) []byte {
+	if p.nullMarker != "" && string(text) == p.nullMarker {
+		return nil
+	}
+	return text
+}
+
+// readLine returns a copy of the next line, including its \n if it has one.
+func readLine(in *bufio.Reader) ([]byte, error) {
+	var line []byte
+	for {
+		part, err := in.ReadSlice('\n')
+		if len(line)+len(part) > maxLineBytes {
+			return nil, bufio.ErrTooLong
+		}
+		line = append(line, part...)
+		if errors.Is(err, io.EOF) && len(line) > 0 {
+			return line, nil
+		}
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return line, err
+		}
+	}
+}
+
+// inputProgress starts a bar for reading in. It shows none while the user types.
+func inputProgress(in *os.File) *progress {
+	if terminalColumns(in) > 0 {
+		return newProgress(os.Stderr, 0, "record", 0)
+	}
+	total := int64(0)
+	if info, err := in.Stat(); err == nil && info.Mode().IsRegular() {
+		total = info.Size()
+	}
+	return startProgress(os.Stderr, "record", total)
+}
+
+// meteredReader adds the bytes that it reads to a progress bar.
+type meteredReader struct {
+	in  io.Reader
+	bar *progress
+}
+
+func (m meteredReader) Read(p []byte) (int, error) {
+	n, err := m.in.Read(p)
+	m.bar.add(0, int64(n))
+	return n, err
+}

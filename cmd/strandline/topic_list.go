@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"text/tabwriter"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// listedTopic is one row of topic list. LocalBytes covers all replicas.
+type listedTopic struct {
+	ID          string `json:"id"`
+	Internal    bool   `json:"internal"`
+	Partitions  int    `json:"partitions"`
+	Topic       string `json:"topic"`
+	LocalBytes  known  `json:"localBytes"`
+	RemoteBytes known  `json:"remoteBytes"`
+}
+
+// list prints the topics. Sizes that cannot be read are a warning, not a failure.
+func (f *topicFlags) list(ctx context.Context) error {
+	if f.namesOnly && f.json() {
+		return usagef("give --names or -o json, not both")
+	}
+	var topics kadm.TopicDetails
+	var local, remote map[string]int64
+	var localErr, remoteErr error
+	err := f.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
+		if topics, err = adm.ListTopicsWithInternal(ctx); err == nil && !f.namesOnly && len(topics) > 0 {
+			local, localErr = localSizes(ctx, adm)
+			remote, remoteErr = f.remoteSizes(ctx, adm)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var rows []listedTopic
+	for _, t := range topics.Sorted() {
+		rows = append(rows, listedTopic{
+			ID: idText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic,
+			LocalBytes: known{local[t.Topic], localErr == nil}, RemoteBytes: known{remote[t.Topic], remoteErr == nil},
+		})
+	}
+	err = f.printList(rows)
+	if localErr != nil {
+		f.notef("warning: local sizes are unknown: %s", explain(localErr))
+	}
+	if remoteErr != nil && !errors.Is(remoteErr, errNoAdminListener) {
+		f.notef("warning: remote sizes are unknown: %s", explain(remoteErr))
+	}
+	return err
+}
+
+func localSizes(ctx context.Context, adm *kadm.Client) (map[string]int64, error) {
+	dirs, err := adm.DescribeAllLogDirs(ctx, nil)
+	sizes := map[string]int64{}
+	dirs.Each(func(d kadm.DescribedLogDir) {
+		if d.Err != nil {
+			err = fmt.Errorf("log directory %s: %w", d.Dir, d.Err)
+		}
+		d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
+	})
+	return sizes, ofOneBroker(err)
+}
+
+func (f *topicFlags) remoteSizes(ctx context.Context, adm *kadm.Client) (map[string]int64, error) {
+	// A firewall in front of the admin listener must not hold up the list for long.
+	ctx, cancel := context.WithTimeout(ctx, max(f.timeout/6, f.patience()))
+	defer cancel()
+	if err := f.findAdmin(ctx, adm); err != nil {
+		return nil, err
+	}
+	var status struct{ Partitions []tierPartition }
+	err := f.getJSON(ctx, "/tier/status", &status)
+	sizes := map[string]int64{}
+	for _, p := range status.Partitions {
+		sizes[p.Topic] += p.RemoteBytes
+	}
+	return sizes, err
+}
+
+func (f *topicFlags) printList(rows []listedTopic) error {
+	if f.json() {
+		return printJSON(rows)
+	}
+	size := func(k known) string {
+		if !k.ok {
+			return "-"
+		}
+		return sizeText(k.n)
+	}
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	if !f.namesOnly && len(rows) > 0 {
+		fmt.Fprintln(w, "topic\tpartitions\tlocal size\tremote size")
+	}
+	for _, t := range rows {
+		if f.namesOnly {
+			fmt.Fprintln(w, t.Topic)
+			continue
+		}
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", t.Topic, t.Partitions, size(t.LocalBytes), size(t.RemoteBytes))
+	}
+	return w.Flush()
+}
