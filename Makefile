@@ -7,6 +7,8 @@ COMMIT ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
 TESTFLAGS ?=
 PREFIX ?= /usr/local
+# Tests and the linter compile as `build` does, so all three share the build cache.
+STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
 .PHONY: help build install run test test-all tools lint bench docs clean \
   test-long test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-scale fuzz
@@ -35,23 +37,23 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 	  --set log.cleaner.backoff.ms=2000 --set group.initial.rebalance.delay.ms=0
 
 test: ## format, vet and all tests; what needs a missing tool is skipped with a visible line
-	$(GO) run ./integration/testrun $(TESTFLAGS)
+	$(STATIC) $(GO) run ./integration/testrun $(TESTFLAGS)
 
 test-all: tools ## make test with every tool installed and a skip made a failure
-	STRANDLINE_REQUIRE_TOOLS=1 $(GO) run ./integration/testrun $(TESTFLAGS)
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun $(TESTFLAGS)
 
 tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint
 	./integration/tools.sh
 
 # The full forms of what make test runs short, each a target of its own.
-LONG := STRANDLINE_LONG=1 CGO_ENABLED=0 $(GO) test -count=1 -v
+LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
 test-long: test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction fuzz ## the full forms of what make test runs short; each part is a target
 
 test-long-kill: ## kill -9 at named steps and at random, under load
-	$(LONG) -timeout 60m -run 'TestKill|TestCommitsSurviveKills|TestCrowd|TestDamagedFiles|TestHostile|TestOffsetsAreLinearizable|TestWritesThroughKills' ./integration/cases
+	$(LONG) -timeout 60m -run 'TestKill|TestCommitsSurviveKills|TestCrowd|TestDamagedFiles|TestHostile|TestOffsetsAreLinearizable' ./integration/cases
 
 test-long-power: ## power losses at random and directed points, on the disk in memory
 	$(LONG) -timeout 60m -run Power ./integration/cases ./broker/locallog
@@ -83,12 +85,11 @@ fuzz: ## every fuzz target for FUZZTIME, one after the other
 	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$dir || exit 1; \
 	  done; done
 
-# The linter compiles with the flags of `build`, so the two share the build cache.
-# Where `make tools` has not installed it, go run builds it.
+# Where `make tools` has not installed the linter, go run builds it.
 TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) env GOPATH)))/bin)
 LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
 GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
-LINT = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath' $(GOLANGCI) run
+LINT = $(STATIC) $(GOLANGCI) run
 
 lint: ## golangci-lint on all code, with and without the build tag `steps`
 	$(LINT) ./...

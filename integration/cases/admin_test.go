@@ -3,7 +3,6 @@ package cases
 import (
 	"context"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 )
 
 func TestTopics(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	t.Run("AD-01 validation says what the real call would", func(t *testing.T) { validationIsHonest(t, addr) })
 	t.Run("AD-03 what a created topic has become", func(t *testing.T) { createdTopicIsDescribed(t, addr) })
@@ -68,7 +68,7 @@ func settled(t *testing.T, c *kit.Raw, topic string) {
 	t.Helper()
 	known := func() bool { return metadata(c, 12, false, topic).Topics[0].ErrorCode == 0 }
 	if reference() {
-		kit.Eventually(t, 10*time.Second, "the topic is known", known)
+		kit.Eventually(t, 20*time.Second, "the topic is known", known)
 	}
 	require.True(t, known())
 }
@@ -272,7 +272,7 @@ func manyAtOnce(t *testing.T, addr string) {
 		conns[i] = kit.Dial(t, addr)
 	}
 	count := func(call func(c *kit.Raw) int16) map[int16]int {
-		var wg sync.WaitGroup
+		wg := kit.NewWorkers(t)
 		codes := make([]int16, callers)
 		for i, c := range conns {
 			wg.Go(func() { codes[i] = call(c) })
@@ -305,7 +305,7 @@ func madeAgain(t *testing.T, addr string) {
 		same(t, nil, out.ErrorCode, "at once, round %d", n)
 		id = out.TopicID
 		require.NotEqual(t, old, id)
-		kit.Eventually(t, 10*time.Second, "it can be written", func() bool { return listOffset(c, 7, topic, 1, -1).ErrorCode == 0 })
+		kit.Eventually(t, 20*time.Second, "it can be written", func() bool { return listOffset(c, 7, topic, 1, -1).ErrorCode == 0 })
 		require.Zero(t, end(t, c, topic, 1), "nothing of the old one is left")
 		same(t, kerr.UnknownTopicID, send(c, 13, "", old, 1, records("x")).ErrorCode)
 		same(t, kerr.UnknownTopicID, ask[*kmsg.FetchResponse](c, waiting(13, "", old, 1, 0, 0, 1)).Topics[0].Partitions[0].ErrorCode)
@@ -355,9 +355,9 @@ func morePartitions(t *testing.T, addr string) {
 		same(t, nil, grow(c, version, true, topic, 6).ErrorCode)
 		require.Len(t, metadata(c, 12, false, topic).Topics[0].Partitions, 3, "only validated")
 		same(t, nil, grow(c, version, false, topic, 6).ErrorCode)
-		kit.Eventually(t, 10*time.Second, "there are more", func() bool { return len(metadata(c, 12, false, topic).Topics[0].Partitions) == 6 })
+		kit.Eventually(t, 20*time.Second, "there are more", func() bool { return len(metadata(c, 12, false, topic).Topics[0].Partitions) == 6 })
 		same(t, nil, grow(c, version, false, topic, 8, []int32{1}, []int32{1}).ErrorCode)
-		kit.Eventually(t, 10*time.Second, "the new ones can be written", func() bool {
+		kit.Eventually(t, 20*time.Second, "the new ones can be written", func() bool {
 			return send(c, 9, topic, id, 7, records("x")).ErrorCode == 0
 		})
 		require.Equal(t, id, metadata(c, 12, false, topic).Topics[0].TopicID)

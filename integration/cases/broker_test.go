@@ -2,7 +2,6 @@ package cases
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -18,11 +17,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 // broker starts a server with default settings, or names the reference.
 func broker(t *testing.T) string {
@@ -92,7 +87,7 @@ func create(t *testing.T, c *kit.Raw, partitions int32, configs ...string) (name
 	out := createTopics(c, 7, false, newTopic(name, partitions, configs...))
 	require.Len(t, out, 1)
 	require.NoError(t, kerr.ErrorForCode(out[0].ErrorCode), "%v", out[0].ErrorMessage)
-	kit.Eventually(t, 10*time.Second, "every partition has offsets", func() bool {
+	kit.Eventually(t, 20*time.Second, "every partition has offsets", func() bool {
 		for p := range partitions {
 			if got := listOffset(c, 7, name, p, -1); got.ErrorCode != 0 {
 				return false
@@ -174,15 +169,4 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	require.NoError(t, err)
 	t.Cleanup(cl.Close)
 	return cl
-}
-
-// freePort is a port that a server can have again after a restart.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	require.NoError(t, err)
-	return port
 }

@@ -3,7 +3,6 @@ package cases
 import (
 	"slices"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
@@ -60,6 +59,7 @@ func describe(c *kit.Raw, version int16, kind kmsg.ConfigResourceType, name stri
 }
 
 func TestConfigs(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	t.Run("AD-05 an explicit value that is the default", func(t *testing.T) { explicitDefault(t, addr) })
 	t.Run("AD-05 append and subtract", func(t *testing.T) { appendAndSubtract(t, addr) })
@@ -94,7 +94,7 @@ func becomes(t *testing.T, c *kit.Raw, kind kmsg.ConfigResourceType, name, key, 
 		return got == want && from == source
 	}
 	if reference() {
-		kit.Eventually(t, 10*time.Second, key+" becomes "+want, is)
+		kit.Eventually(t, 20*time.Second, key+" becomes "+want, is)
 	}
 	got, from := value(c, kind, name, key)
 	require.Equal(t, want, got, key)
@@ -259,7 +259,7 @@ func changesAtOnce(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
 	topic, _ := create(t, c, 1)
 	keys := []string{"retention.ms", "retention.bytes", "segment.ms", "max.message.bytes", "flush.ms", "file.delete.delay.ms"}
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	codes := make([]int16, len(keys))
 	for i, key := range keys {
 		conn := kit.Dial(t, addr)
@@ -339,6 +339,7 @@ func unknownResources(t *testing.T, addr string) {
 
 // AD-05 with defaults that are set at start: the override outlives each change.
 func TestOverridesOutliveTheBrokersDefaults(t *testing.T) {
+	t.Parallel()
 	s := own(t, map[string]string{"log.retention.ms": "100000000"})
 	c := kit.Dial(t, s.Addr)
 	pinned, _ := create(t, c, 1, "retention.ms=100000000")

@@ -16,6 +16,7 @@ import (
 // comes through, before and after a kill, the coordinator of a group is a broker of
 // that listener's metadata.
 func TestCoordinatorsAreListed(t *testing.T) {
+	t.Parallel()
 	s := own(t, map[string]string{
 		"listeners":                      "PLAINTEXT://127.0.0.1:0,INNER://127.0.0.1:0",
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INNER:PLAINTEXT",

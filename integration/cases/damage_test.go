@@ -159,11 +159,12 @@ func (k *kept) check(when string) {
 // checkpoints; and leaves files about that look like those of a rewrite that was cut
 // off. Nothing is lost, nothing that was deleted comes back, and the server starts.
 func TestDamagedFilesAreMadeAgain(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
 	r := rand.New(rand.NewPCG(seedOf(t), 8))
-	k := &kept{t: t, r: r, addr: fixedPort(t), values: map[string]string{}, offsets: map[offsetKey]int64{}}
+	k := &kept{t: t, r: r, addr: kit.FreeAddr(t), values: map[string]string{}, offsets: map[offsetKey]int64{}}
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + k.addr, "remote.log.storage.system.enable": "false",
 		"offsets.topic.num.partitions": "2", "offsets.topic.segment.bytes": "10000",

@@ -72,6 +72,7 @@ func (b *trouble) inject(op disk.Op) error {
 // TestDiskErrors fails calls of the disk under a busy node. Whatever it answers
 // is true: a record that it acknowledged as flushed is there after a restart,
 // what it serves is what was written. It ends in time, and leaves no goroutine.
+// It is not parallel, because it counts the goroutines of the whole process.
 func TestDiskErrors(t *testing.T) {
 	rounds := 8
 	if kit.Long() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 )
 
 func TestFetch(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	t.Run("FE-01 an idle partition answers when the wait is over", func(t *testing.T) { idleFetch(t, addr) })
 	t.Run("FE-01 a record ends the wait", func(t *testing.T) { recordEndsWait(t, addr) })
@@ -50,7 +50,7 @@ func idleFetch(t *testing.T, addr string) {
 	topic, id := create(t, setup, 3)
 	same(t, nil, send(setup, 9, topic, id, 1, records("one")).ErrorCode)
 	const wait = 300 * time.Millisecond
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	for version := int16(4); version <= 18; version++ {
 		c := kit.Dial(t, addr)
 		wg.Go(func() {
@@ -65,7 +65,7 @@ func idleFetch(t *testing.T, addr string) {
 				return
 			}
 			resp := got.(*kmsg.FetchResponse)
-			if took < wait-20*time.Millisecond || took > 10*wait {
+			if took < wait-20*time.Millisecond || took > 10*time.Second {
 				t.Errorf("version %d: answered after %s", version, took)
 			}
 			if resp.ErrorCode != 0 || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 2 {
@@ -293,7 +293,7 @@ func fullFetches(t *testing.T, addr string) {
 	}
 	same(t, nil, send(setup, 9, topic, id, 0, b.Build()).ErrorCode)
 	stop := make(chan struct{})
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	writer := kit.Dial(t, addr)
 	wg.Go(func() {
 		for n := range 300 {

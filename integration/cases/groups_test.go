@@ -1,8 +1,8 @@
 package cases
 
 import (
+	"context"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +15,7 @@ import (
 )
 
 func TestGroups(t *testing.T) {
+	t.Parallel()
 	addr := walkedBroker(t)
 	t.Run("GR-07 the newer of two with one instance id wins", func(t *testing.T) { newerInstanceWins(t, addr) })
 	t.Run("GR-09 offsets that nobody reads can be deleted", func(t *testing.T) { offsetsAreDeleted(t, addr) })
@@ -175,6 +176,7 @@ func offsetsGoWithTheTopic(t *testing.T, addr string) {
 
 // TestDeletedGroupStaysGone deletes groups and kills the server (GR-05).
 func TestDeletedGroupStaysGone(t *testing.T) {
+	t.Parallel()
 	s := own(t, walked)
 	s.Set("listeners", "PLAINTEXT://"+s.Addr)
 	w := newWorld(t, s.Addr)
@@ -226,6 +228,7 @@ func listedOnceLoaded(w *world, count int) map[string]bool {
 // TestParkedMembersDoNotHoldUpAStop stops the server while members wait for others
 // to join and for their leader.
 func TestParkedMembersDoNotHoldUpAStop(t *testing.T) {
+	t.Parallel()
 	s := own(t, walked)
 	s.Set("listeners", "PLAINTEXT://"+s.Addr)
 	w := newWorld(t, s.Addr)
@@ -254,8 +257,9 @@ func TestParkedMembersDoNotHoldUpAStop(t *testing.T) {
 // TestGroupsSurviveCompaction has groups rebalance and commit while the log that
 // keeps them is compacted all the time, and kills the server (GR-13).
 func TestGroupsSurviveCompaction(t *testing.T) {
+	t.Parallel()
 	const groups = 50
-	length := 5 * time.Second
+	length := 3 * time.Second
 	if kit.Long() {
 		length = 5 * time.Minute
 	}
@@ -272,19 +276,14 @@ func TestGroupsSurviveCompaction(t *testing.T) {
 	}
 	last := make([]int64, groups)
 	members := make([]membership, groups)
-	until := time.After(length)
-	stop := make(chan struct{})
-	go func() { <-until; close(stop) }()
-	var wg sync.WaitGroup
+	until := time.Now().Add(length)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	wg := kit.NewWorkers(t)
 	for i, id := range names {
 		wg.Go(func() {
 			own := newWorld(t, s.Addr)
-			for round := int64(1); ; round++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
+			for round := int64(1); round == 1 || ctx.Err() == nil; round++ {
 				members[i] = next(own, id, topic, round, members[i], i%2 == 1)
 				req := committing(id, members[i], topic, tid, 1, "")
 				req.Version, req.Topics[0].Partitions[0].Offset = 9, round
@@ -293,8 +292,11 @@ func TestGroupsSurviveCompaction(t *testing.T) {
 			}
 		})
 	}
+	kit.Eventually(t, length+2*time.Minute, "the log of the groups is compacted", func() bool {
+		return time.Now().After(until) && s.Metric("strandline_compaction_records_removed_total") > 0
+	})
+	stop()
 	wg.Wait()
-	require.Positive(t, s.Metric("strandline_compaction_records_removed_total"), "the log of the groups is compacted")
 	require.Zero(t, s.Metric("strandline_compaction_failures_total"))
 	s.Restart(true)
 

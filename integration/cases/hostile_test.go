@@ -21,6 +21,7 @@ import (
 // connection; it serves others all the time, says nothing of a failure of its own,
 // and stops in order.
 func TestHostileGroupRequests(t *testing.T) {
+	t.Parallel()
 	if testing.Short() || reference() {
 		t.Skip("for a server of our own")
 	}

@@ -216,72 +216,13 @@ func (l *commitLedger) deleteGroups(ctx context.Context, t *testing.T, addr stri
 	}
 }
 
-// consume is one member after the other of a group, each of which reads,
-// commits what it read, and leaves or vanishes. Each begins at or after what
-// was acknowledged before it came (GR-11, here with a coordinator that is killed
-// instead of moved).
-func (l *commitLedger) consume(ctx context.Context, t *testing.T, r *rand.Rand, addr, group, topic string, opts ...kgo.Opt) {
-	for ctx.Err() == nil {
-		l.member(ctx, t, addr, group, topic, 20+r.IntN(150), opts...)
-	}
-}
-
-// member reads at most that many times. Only one member commits at a time: the
-// one before has closed its connections.
-func (l *commitLedger) member(ctx context.Context, t *testing.T, addr, group, topic string, polls int, opts ...kgo.Opt) {
-	was := l.ackedNow()
-	cl := groupClient(t, addr, append(opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.SessionTimeout(time.Second), kgo.HeartbeatInterval(100*time.Millisecond),
-		kgo.FetchMaxWait(100*time.Millisecond))...)
-	defer func() {
-		if polls%2 == 0 {
-			leave, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-			_ = cl.LeaveGroupContext(leave)
-			cancel()
-		}
-		cl.CloseAllowingRebalance()
-	}()
-	begun := map[int32]bool{}
-	for n := 0; n < polls && ctx.Err() == nil; n++ {
-		poll, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-		fetches := cl.PollRecords(poll, 5)
-		cancel()
-		var last []*kgo.Record
-		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			if len(p.Records) == 0 {
-				return
-			}
-			place := offsetKey{group, topic, p.Partition}
-			if !begun[p.Partition] {
-				begun[p.Partition] = true
-				if got := p.Records[0].Offset; got < was[place] {
-					t.Errorf("a member begins %v at %d, %d was acknowledged before it came", place, got, was[place])
-				}
-			}
-			end := p.Records[len(p.Records)-1]
-			last = append(last, end)
-			l.sending(end.Offset+1, place)
-		})
-		if len(last) == 0 {
-			continue
-		}
-		commit, cancel := context.WithTimeout(ctx, 3*time.Second)
-		err := cl.CommitRecords(commit, last...)
-		cancel()
-		if err != nil {
-			continue // not answered, or no member any more
-		}
-		for _, r := range last {
-			l.acknowledged(r.Offset+1, offsetKey{group, topic, r.Partition})
-		}
-	}
-}
-
-// TestCommitsSurviveKills kills the server at random while several clients
-// commit for several groups, some of them members of both protocols, others
-// none, and others delete groups. The log of the groups rolls and is compacted
-// all the time. After every start no offset is older than the last one that was acknowledged.
+// TestCommitsSurviveKills kills the server at random while clients that are not
+// members commit offsets and delete groups. The log of the groups rolls and is
+// compacted all the time. After every start no offset is older than the last
+// acknowledged one, and no deleted group is back (GR-05).
+// TestCrowdThroughKillsAndPauses covers the commits of members.
 func TestCommitsSurviveKills(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
@@ -290,44 +231,42 @@ func TestCommitsSurviveKills(t *testing.T) {
 		rounds = 50
 	}
 	r := rand.New(rand.NewPCG(seedOf(t), 5))
-	addr := fixedPort(t)
+	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + addr, "remote.log.storage.system.enable": "false",
 		"offsets.topic.num.partitions": "5", "offsets.topic.segment.bytes": "30000",
 		"log.cleaner.backoff.ms": "50", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100",
 		"log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
-		"group.min.session.timeout.ms": "500", "group.initial.rebalance.delay.ms": "0",
-		"group.consumer.min.session.timeout.ms": "1000", "group.consumer.session.timeout.ms": "1000",
-		"group.consumer.min.heartbeat.interval.ms": "100", "group.consumer.heartbeat.interval.ms": "100",
 	})
 	s.MustStart()
 	const topic, partitions = "read", 4
-	ref := fillTopic(t, addr, topic, partitions, 2000+500*rounds)
+	ref := fillTopic(t, addr, topic, partitions, 1)
 	l := newCommitLedger()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	for n := range 6 {
 		group := fmt.Sprint("rising-", n)
 		wg.Go(func() { l.commitRising(ctx, t, addr, group, ref, 0, 1) })
 		wg.Go(func() { l.commitRising(ctx, t, addr, group, ref, 2) })
 	}
 	wg.Go(func() { l.deleteGroups(ctx, t, addr, ref) })
-	for name, opts := range map[string][]kgo.Opt{
-		"eager":       {kgo.Balancers(kgo.RangeBalancer())},
-		"cooperative": {kgo.Balancers(kgo.CooperativeStickyBalancer())},
-		"consumer":    {kgo.Balancers(kgo.StickyBalancer()), kgo.ServerSideBalancer()},
-	} {
-		mine := rand.New(rand.NewPCG(r.Uint64(), 1))
-		wg.Go(func() { l.consume(ctx, t, mine, addr, name, topic, opts...) })
-	}
 	for round := range rounds {
 		<-time.After(time.Duration(100+r.IntN(900)) * time.Millisecond)
 		s.Kill()
 		s.MustStart()
 		l.check(t, addr, fmt.Sprint("after kill ", round))
 	}
-	<-time.After(2 * time.Second) // members come back
+	kit.Eventually(t, time.Minute, "every client has made progress", func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for n := range 6 {
+			if l.acked[offsetKey{fmt.Sprint("rising-", n), topic, 1}] <= int64(2*rounds) {
+				return false
+			}
+		}
+		return len(l.gone) > 0
+	})
 	stop()
 	wg.Wait()
 	l.check(t, addr, "at rest")
@@ -336,15 +275,8 @@ func TestCommitsSurviveKills(t *testing.T) {
 	s.Restart(true)
 	l.check(t, addr, "after the last kill")
 	acked := l.ackedNow()
-	for n := range 6 {
-		require.Greater(t, acked[offsetKey{fmt.Sprint("rising-", n), topic, 1}], int64(2*rounds))
-	}
-	for _, group := range []string{"eager", "cooperative", "consumer"} {
-		require.Positive(t, acked[offsetKey{group, topic, 0}], "members of %s commit", group)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	require.NotEmpty(t, l.gone)
 	t.Logf("%d kills, %d acknowledged commits, %d acknowledged deletions: %v", rounds+1, l.acks, len(l.gone), acked)
 }
 

@@ -24,6 +24,7 @@ import (
 // groups go on from there (I10). Where the log was known to be on the disk it is
 // refused first, until somebody says that it may go on without its end.
 func TestALogCutBelowItsView(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts servers")
 	}

@@ -67,6 +67,7 @@ var offsetModel = porcupine.Model{
 
 // TestTheModelOfOffsets: what the next test relies on can say no.
 func TestTheModelOfOffsets(t *testing.T) {
+	t.Parallel()
 	place := offsetKey{"g", "t", 0}
 	op := func(client int, write bool, value, call, end int64) porcupine.Operation {
 		in := offsetOp{place: place, write: write}
@@ -235,6 +236,7 @@ func askOffset(c *kit.Raw, op offsetOp) (value int64, code int16, err error) {
 // fetch found the last commit. What was not answered may have been done at any
 // time after it was asked, or never.
 func TestOffsetsAreLinearizable(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
@@ -243,7 +245,7 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 		restarts = 40
 	}
 	r := rand.New(rand.NewPCG(seedOf(t), 13))
-	addr := fixedPort(t)
+	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + addr, "offsets.topic.num.partitions": "2", "offsets.topic.segment.bytes": "30000",
 		"log.cleaner.backoff.ms": "50", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100",
@@ -258,7 +260,7 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 	h := &offsetHistory{start: time.Now()}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	for range 4 {
 		mine := rand.New(rand.NewPCG(r.Uint64(), 1))
 		wg.Go(func() { h.run(ctx, t, mine, addr, places) })
@@ -267,10 +269,15 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 		<-time.After(time.Duration(200+r.IntN(500)) * time.Millisecond)
 		s.Restart(n%3 != 2)
 	}
-	<-time.After(300 * time.Millisecond)
+	recorded := func() int {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		return len(h.ops)
+	}
+	enough := max(50*restarts, recorded()+50)
+	kit.Eventually(t, time.Minute, "operations follow the last restart", func() bool { return recorded() > enough })
 	stop()
 	wg.Wait()
-	require.Greater(t, len(h.ops), 50*restarts)
 	began := time.Now()
 	result, info := porcupine.CheckOperationsVerbose(offsetModel, h.ops, 2*time.Minute)
 	t.Logf("%d operations, %d of them without an answer, %d restarts: %s in %v", len(h.ops), h.unknown, restarts, result, time.Since(began))

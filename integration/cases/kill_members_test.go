@@ -72,12 +72,15 @@ func (c *crowd) enter(p *place) {
 		kgo.HeartbeatInterval(200 * time.Millisecond), kgo.FetchMaxWait(200 * time.Millisecond),
 		kgo.OnPartitionsAssigned(func(_ context.Context, cl *kgo.Client, got map[string][]int32) { c.assigned(p, cl, got[crowdTopic]) }),
 	}, p.opts...)
+	c.mu.Lock()
+	floor := *c.acked[p.group]
+	c.mu.Unlock()
 	cl := groupClient(c.t, c.addr, opts...)
-	ctx, stop := context.WithCancel(context.Background())
-	var reading sync.WaitGroup
+	ctx, stop := context.WithCancel(c.t.Context())
+	reading := kit.NewWorkers(c.t)
 	reading.Go(func() {
 		for ctx.Err() == nil {
-			c.step(ctx, cl, p.group)
+			c.step(ctx, cl, p.group, floor)
 			cl.AllowRebalance()
 		}
 	})
@@ -110,8 +113,9 @@ func (c *crowd) assigned(p *place, cl *kgo.Client, partitions []int32) {
 	}
 }
 
-// step reads some records, and commits them.
-func (c *crowd) step(ctx context.Context, cl *kgo.Client, group string) {
+// step reads some records and commits them. floor holds the commits that were
+// acknowledged before the member joined: it must read nothing below them (GR-11).
+func (c *crowd) step(ctx context.Context, cl *kgo.Client, group string, floor [crowdPartitions]int64) {
 	poll, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	records := cl.PollRecords(poll, 200).Records()
 	cancel()
@@ -121,6 +125,9 @@ func (c *crowd) step(ctx context.Context, cl *kgo.Client, group string) {
 	ends := map[int32]kgo.EpochOffset{}
 	c.mu.Lock()
 	for _, r := range records {
+		if r.Offset < floor[r.Partition] {
+			c.t.Errorf("%s reads offset %d of partition %d, but %d was committed before it joined", group, r.Offset, r.Partition, floor[r.Partition])
+		}
 		if read := &c.read[group][r.Partition]; r.Offset > *read {
 			c.t.Errorf("%s skips from %d to %d of partition %d", group, *read, r.Offset, r.Partition)
 		} else {
@@ -228,9 +235,12 @@ func (c *crowd) check(when string) {
 				continue
 			}
 			require.NoError(c.t, o.Err, "%s: %s partition %d", when, group, p)
-			require.NoError(c.t, o.Err, "%s: %s partition %d", when, group, p)
 			require.GreaterOrEqual(c.t, o.At, max(acked[p], c.seen[group][p]), "%s: %s partition %d", when, group, p)
 			c.seen[group][p] = o.At
+			c.mu.Lock()
+			read := c.read[group][p]
+			c.mu.Unlock()
+			require.LessOrEqual(c.t, o.At, read, "%s: no member of %s committed that for partition %d", when, group, p)
 		}
 	}
 }
@@ -240,6 +250,7 @@ func (c *crowd) check(when string) {
 // groups is compacted all the time: no partition has two owners, no record is
 // skipped, no commit is lost, and in the end all is read and committed.
 func TestCrowdThroughKillsAndPauses(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
@@ -248,7 +259,7 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 		steps = 120
 	}
 	r := rand.New(rand.NewPCG(seedOf(t), 6))
-	addr := fixedPort(t)
+	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + addr, "remote.log.storage.system.enable": "false", "offsets.topic.num.partitions": "3",
 		"log.cleaner.backoff.ms": "20", "log.cleaner.min.cleanable.ratio": "0.01", "log.cleaner.delete.retention.ms": "100", "log.segment.delete.delay.ms": "0",
@@ -269,7 +280,7 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	wg.Go(func() { c.produce(ctx) })
 	wg.Go(func() { c.describe(ctx) })
 	for step := range steps {
@@ -295,8 +306,10 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 			}
 		}
 	}
-	stop()
-	wg.Wait()
+	// The producer goes on: a member repeats a failed commit only with new records.
+	c.mu.Lock()
+	written := c.sent
+	c.mu.Unlock()
 	for _, p := range places {
 		if p.leave == nil {
 			c.enter(p)
@@ -306,16 +319,22 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for acked := range maps.Values(c.acked) {
-			if *acked != c.sent {
-				return false
+			for p, end := range written {
+				if acked[p] <= end {
+					return false
+				}
 			}
 		}
 		return true
 	})
+	stop()
+	wg.Wait()
 	c.check("in the end")
 	for _, p := range places {
 		p.leave()
 	}
 	require.NotContains(t, s.Log(), "built again", "the views went on where they were")
 	require.NotContains(t, s.Log(), "level=ERROR")
+	s.Restart(false)
+	c.check("after an orderly stop")
 }

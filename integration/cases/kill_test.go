@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,10 +24,13 @@ import (
 // steps are where the server can be made to pause until it is killed.
 var steps = []string{"append", "roll", "upload", "publish", "local-trim", "startup-recovery", "topic-deletion"}
 
+var ledgerPad = strings.Repeat("p", 400)
+
 // ledger is what an idempotent producer of one partition was told.
 type ledger struct {
 	topic     string
 	partition int32
+	burst     int // records sent at once, so that a kill finds several in flight
 
 	mu    sync.Mutex
 	acked map[int]int64 // number of the record: offset
@@ -47,17 +49,15 @@ func (l *ledger) run(ctx context.Context, t *testing.T, addr string) {
 		return
 	}
 	defer cl.Close()
-	pad := strings.Repeat("p", 400)
 	tick := time.NewTicker(4 * time.Millisecond)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if l.sent%max(1, l.burst) == 0 {
+			<-tick.C
 		}
 		n := l.sent
 		l.sent++
-		cl.Produce(context.Background(), &kgo.Record{Partition: l.partition, Value: []byte(strconv.Itoa(n) + " " + pad)}, func(r *kgo.Record, err error) {
+		cl.Produce(context.Background(), &kgo.Record{Partition: l.partition, Value: []byte(strconv.Itoa(n) + " " + ledgerPad)}, func(r *kgo.Record, err error) {
 			if err != nil {
 				t.Errorf("record %d: %v", n, err)
 				return
@@ -102,7 +102,8 @@ func (l *ledger) check(t *testing.T, s *kit.Server) {
 		fetches.EachRecord(func(r *kgo.Record) {
 			require.Equal(t, next, r.Offset, "no gap")
 			next++
-			head, _, _ := strings.Cut(string(r.Value), " ")
+			head, pad, _ := strings.Cut(string(r.Value), " ")
+			require.Equal(t, ledgerPad, pad)
 			n, err := strconv.Atoi(head)
 			require.NoError(t, err)
 			_, twice := found[n]
@@ -117,14 +118,7 @@ func (l *ledger) check(t *testing.T, s *kit.Server) {
 		require.Equal(t, l.acked[n], at, "offset of record %d", n)
 	}
 	require.NotEmpty(t, l.acked)
-}
-
-func fixedPort(t *testing.T) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer ln.Close()
-	return ln.Addr().String()
+	require.EqualValues(t, l.sent, end.Offset, "the producer went on, and each record is stored once")
 }
 
 // killConfig makes every step happen often.
@@ -143,25 +137,26 @@ func killConfig(addr, tier string) map[string]string {
 	}
 }
 
-// TestKill kills the server at every named step and at random, under idempotent
+// TestKill (LO-03) kills the server at every named step and at random, under idempotent
 // producers of several partitions, and then looks for every acknowledged record.
 // A topic whose deletion was acknowledged stays away.
 func TestKill(t *testing.T) {
+	t.Parallel()
 	rounds := 14
 	if kit.Long() {
 		rounds = 60
 	}
 	seed := seedOf(t)
 	r := rand.New(rand.NewPCG(seed, 1))
-	addr := fixedPort(t)
+	addr := kit.FreeAddr(t)
 	tier := filepath.Join(t.TempDir(), "tier")
 	s := kit.New(t, t.TempDir(), killConfig(addr, tier))
 	s.MustStart()
 	createForKills(t, addr, "killed", 2, true)
 	createForKills(t, addr, "plain", 1, false)
-	ledgers := []*ledger{{topic: "killed"}, {topic: "killed", partition: 1}, {topic: "plain"}}
+	ledgers := []*ledger{{topic: "killed"}, {topic: "killed", partition: 1}, {topic: "plain", burst: 8}}
 	ctx, stop := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	for _, l := range ledgers {
 		l.acked = map[int]int64{}
 		wg.Go(func() { l.run(ctx, t, addr) })
@@ -285,7 +280,7 @@ func awaitBucketEqualsCatalog(t *testing.T, s *kit.Server, tier string) {
 		}
 	}()
 	kit.Eventually(t, 30*time.Second, "bucket and catalog agree", func() bool {
-		onDisk, catalog = segmentFiles(t, tier), catalogKeys(t, s)
+		onDisk, catalog = slices.Sorted(maps.Keys(kit.Files(t, tier, ".seg"))), catalogKeys(t, s)
 		return slices.Equal(onDisk, catalog)
 	})
 	require.NotEmpty(t, catalog)
@@ -293,20 +288,6 @@ func awaitBucketEqualsCatalog(t *testing.T, s *kit.Server, tier string) {
 
 func minus(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
-}
-
-func segmentFiles(t *testing.T, tier string) []string {
-	t.Helper()
-	var keys []string
-	_ = filepath.WalkDir(tier, func(path string, d os.DirEntry, err error) error {
-		if err == nil && strings.HasSuffix(path, ".seg") {
-			rel, _ := filepath.Rel(tier, path)
-			keys = append(keys, filepath.ToSlash(rel))
-		}
-		return nil
-	})
-	slices.Sort(keys)
-	return keys
 }
 
 func catalogKeys(t *testing.T, s *kit.Server) []string {

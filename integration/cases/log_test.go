@@ -1,18 +1,12 @@
 package cases
 
 import (
-	"context"
-	"fmt"
-	"math/rand/v2"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/recordbatch"
@@ -20,6 +14,7 @@ import (
 )
 
 func TestDeleteRecords(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	t.Run("LO-01 offsets at the edges", func(t *testing.T) { deleteAtEdges(t, addr) })
 	t.Run("LO-01 several partitions", func(t *testing.T) { deleteInSeveral(t, addr) })
@@ -135,7 +130,7 @@ func deleteByMany(t *testing.T, addr string) {
 	c := kit.Dial(t, addr)
 	topic, id := create(t, c, 1)
 	fill(t, c, topic, id, 0, 100, 10)
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	lows := make([]kmsg.DeleteRecordsResponseTopicPartition, 8)
 	for i := range lows {
 		conn := kit.Dial(t, addr)
@@ -150,6 +145,7 @@ func deleteByMany(t *testing.T, addr string) {
 }
 
 func TestDeletedRecordsStayDeleted(t *testing.T) {
+	t.Parallel()
 	s := own(t, nil)
 	c := kit.Dial(t, s.Addr)
 	topic, id := create(t, c, 2)
@@ -172,73 +168,9 @@ func TestDeletedRecordsStayDeleted(t *testing.T) {
 	require.EqualValues(t, 10, got.BaseOffset)
 }
 
-// LO-03: after a kill in the middle of writes everything acknowledged is read
-// back, and the producer that was cut off goes on.
-func TestWritesThroughKills(t *testing.T) {
-	s := own(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:" + freePort(t)})
-	c := kit.Dial(t, s.Addr)
-	topic, _ := create(t, c, 2, "segment.bytes=1048576")
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	defer cancel()
-	rounds, each := 3, 2000
-	if kit.Long() {
-		rounds, each = 20, 10_000
-	}
-	cl := client(t, s.Addr, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(16<<10), kgo.MaxBufferedRecords(500), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }))
-	rng := rand.New(rand.NewPCG(3, 4))
-	next := [2]int{}
-	for round := range rounds {
-		killAt := rng.IntN(each / 2)
-		var mu sync.Mutex
-		acked, killed := 0, make(chan struct{})
-		var failed error
-		go func() {
-			<-killed
-			s.Restart(true)
-			killed <- struct{}{}
-		}()
-		for n := range each {
-			p := n % 2
-			r := &kgo.Record{Partition: int32(p), Value: fmt.Appendf(nil, "%d %0200d", next[p], next[p])}
-			next[p]++
-			cl.Produce(ctx, r, func(_ *kgo.Record, err error) {
-				mu.Lock()
-				defer mu.Unlock()
-				if err != nil && failed == nil {
-					failed = err
-				}
-				if acked++; acked == killAt+1 {
-					killed <- struct{}{}
-				}
-			})
-		}
-		require.NoError(t, cl.Flush(ctx))
-		<-killed
-		require.NoError(t, failed, "round %d", round)
-	}
-	for p := range 2 {
-		reader := client(t, s.Addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {int32(p): kgo.NewOffset().At(0)}}))
-		for want := 0; want < next[p]; {
-			got := reader.PollFetches(ctx)
-			require.Empty(t, got.Errors())
-			got.EachRecord(func(r *kgo.Record) {
-				require.Equal(t, int64(want), r.Offset)
-				require.Equal(t, fmt.Sprintf("%d %0200d", want, want), string(r.Value))
-				want++
-			})
-		}
-	}
-	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
-	require.NoError(t, err)
-	for p := range int32(2) {
-		o, _ := ends.Lookup(topic, p)
-		require.EqualValues(t, next[p], o.Offset, "LO-03 nothing twice")
-	}
-}
-
 // FE-09 once retention has removed everything: no offset, and no stamp.
 func TestLookupsInExpiredTopics(t *testing.T) {
+	t.Parallel()
 	s := own(t, map[string]string{
 		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
 	})
@@ -248,7 +180,7 @@ func TestLookupsInExpiredTopics(t *testing.T) {
 		fill(t, c, topic, id, p, 40, 10)
 	}
 	same(t, nil, alter(c, topic, set("retention.ms", "1")).ErrorCode)
-	kit.Eventually(t, 10*time.Second, "retention removes everything, what is written last included", func() bool {
+	kit.Eventually(t, 20*time.Second, "retention removes everything, what is written last included", func() bool {
 		return listOffset(c, 7, topic, 0, -2).Offset == 40 && listOffset(c, 7, topic, 1, -2).Offset == 40
 	})
 	for _, kill := range []bool{false, true} {

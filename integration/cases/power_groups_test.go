@@ -265,6 +265,7 @@ func groupsConfig(t *testing.T, fs disk.FS) serve.Config {
 // serves groups, and looks on each clone for every commit and deletion that had
 // been acknowledged by then, and for nothing else.
 func TestCommitsSurvivePowerLoss(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts many nodes")
 	}
@@ -293,7 +294,7 @@ func groupsRun(t *testing.T, r *rand.Rand, clones int, total map[string]int) {
 	addr, p := addrOf(node), &groupPromises{now: newGroupPromise()}
 	topic := fillTopic(t, addr, groupsRead, 2, 1500)
 	ctx, stop := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	for n := range 2 {
 		wg.Go(func() { commitForGroups(ctx, t, addr, fmt.Sprint("rising-", n), topic, p) })
 	}

@@ -61,6 +61,7 @@ func (m *midwayDisk) ack(topic string, records int) {
 // start, a topic's life, an orderly stop and a second start: what is left always
 // starts, and has what was acknowledged.
 func TestPowerLossMidway(t *testing.T) {
+	t.Parallel()
 	rounds, odds := 1, 25
 	if kit.Long() {
 		rounds, odds = 8, 8

@@ -99,6 +99,7 @@ func seedOf(t *testing.T) uint64 {
 // be found after a power loss, starts a broker on each clone, and looks for
 // everything that had been acknowledged when the clone was made.
 func TestPowerLoss(t *testing.T) {
+	t.Parallel()
 	clones := 60
 	if kit.Long() {
 		clones = 500
@@ -118,7 +119,7 @@ func powerRun(t *testing.T, r *rand.Rand, clones int) {
 	require.NoError(t, err)
 	p := &promises{now: newPromise()}
 	ctx, stop := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	createFlushed(t, addrOf(node), p)
 	wg.Go(func() { writeFlushed(ctx, t, addrOf(node), p) })
 	wg.Go(func() { changeTopics(ctx, t, addrOf(node), p) })

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 )
 
 func TestProduce(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	t.Run("PR-01 a repeated batch is answered with its offset", func(t *testing.T) { repeatedBatches(t, addr) })
 	t.Run("PR-01 repeats in every version", func(t *testing.T) { repeatsInEveryVersion(t, addr) })
@@ -126,7 +126,7 @@ func repeatsAtOnce(t *testing.T, addr string) {
 	}
 	for n := range int32(10) {
 		b := p.batch(n, 1)
-		var wg sync.WaitGroup
+		wg := kit.NewWorkers(t)
 		answers := make([]kmsg.ProduceResponseTopicPartition, callers)
 		for i, conn := range conns {
 			wg.Go(func() { answers[i] = send(conn, 9, topic, id, 0, slices.Clone(b)) })
@@ -171,6 +171,7 @@ func sequences(t *testing.T, addr string) {
 }
 
 func TestProducersAfterRestart(t *testing.T) {
+	t.Parallel()
 	s := own(t, nil)
 	c := kit.Dial(t, s.Addr)
 	topic, id := create(t, c, 1)
@@ -195,6 +196,7 @@ func TestProducersAfterRestart(t *testing.T) {
 }
 
 func TestProducerThatWasIdleForLong(t *testing.T) {
+	t.Parallel()
 	s := own(t, map[string]string{"producer.id.expiration.ms": "300", "producer.id.expiration.check.interval.ms": "100"})
 	c := kit.Dial(t, s.Addr)
 	topic, id := create(t, c, 1)
@@ -274,7 +276,7 @@ func keysRequired(t *testing.T, addr string) {
 		same(t, want, rt.Partitions[0].ErrorCode)
 	}
 	same(t, nil, alter(c, plain, set("cleanup.policy", "compact")).ErrorCode)
-	kit.Eventually(t, 10*time.Second, "the new policy asks for keys", func() bool {
+	kit.Eventually(t, 20*time.Second, "the new policy asks for keys", func() bool {
 		return send(c, 9, plain, plainID, 0, keyed(recordbatch.None, "-")).ErrorCode == kerr.InvalidRecord.Code
 	})
 }
@@ -327,7 +329,7 @@ for topic in sys.argv[2:]:
 	})
 	t.Run("many clients at once", func(t *testing.T) {
 		topic := fresh("auto")
-		var wg sync.WaitGroup
+		wg := kit.NewWorkers(t)
 		errs := make([]error, 8)
 		for i := range errs {
 			cl := client(t, addr, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic(topic))
@@ -397,9 +399,9 @@ func neverCreated(t *testing.T, addr string) {
 	if len(longest) > 249 {
 		longest = longest[:249]
 	}
-	kit.Eventually(t, 10*time.Second, "a long name is created", func() bool { return metadata(c, 9, true, longest).Topics[0].ErrorCode == 0 })
+	kit.Eventually(t, 20*time.Second, "a long name is created", func() bool { return metadata(c, 9, true, longest).Topics[0].ErrorCode == 0 })
 	dot := fresh("a.b")
-	kit.Eventually(t, 10*time.Second, "a name with a dot is created", func() bool { return metadata(c, 9, true, dot).Topics[0].ErrorCode == 0 })
+	kit.Eventually(t, 20*time.Second, "a name with a dot is created", func() bool { return metadata(c, 9, true, dot).Topics[0].ErrorCode == 0 })
 }
 
 func internalTopics(t *testing.T, addr string) {
@@ -416,7 +418,7 @@ func internalTopics(t *testing.T, addr string) {
 		require.Empty(t, metadata(c, 12, false, name).Topics[0].Partitions)
 		same(t, nil, createTopics(c, 7, false, newTopic(name, 1))[0].ErrorCode)
 	}
-	kit.Eventually(t, 10*time.Second, "the topic can be read", func() bool { return listOffset(c, 7, name, 0, -1).ErrorCode == 0 })
+	kit.Eventually(t, 20*time.Second, "the topic can be read", func() bool { return listOffset(c, 7, name, 0, -1).ErrorCode == 0 })
 	for version := int16(3); version <= 12; version++ {
 		got := send(c, version, name, [16]byte{}, 0, records("x"))
 		same(t, kerr.InvalidTopicException, got.ErrorCode, "only brokers write it")
@@ -469,7 +471,7 @@ func messageBytesLive(t *testing.T, addr string) {
 	produce := func(n int) int16 { return send(c, 9, topic, id, 0, records(string(make([]byte, n)))).ErrorCode }
 	until := func(what string, n int, want int16) {
 		t.Helper()
-		kit.Eventually(t, 10*time.Second, what, func() bool { return produce(n) == want })
+		kit.Eventually(t, 20*time.Second, what, func() bool { return produce(n) == want })
 	}
 	same(t, nil, produce(10_000))
 	same(t, kerr.MessageTooLarge, produce(1_100_000))
@@ -538,7 +540,7 @@ func logAppendTime(t *testing.T, addr string) {
 	}
 	require.Zero(t, listOffset(c, 7, topic, 0, 3).Offset)
 	same(t, nil, alter(c, topic, set("message.timestamp.type", "CreateTime")).ErrorCode)
-	kit.Eventually(t, 10*time.Second, "create time is kept", func() bool {
+	kit.Eventually(t, 20*time.Second, "create time is kept", func() bool {
 		return send(c, 9, topic, id, 0, stamped(recordbatch.None, time.Now().UnixMilli())).LogAppendTime == -1
 	})
 }
@@ -576,6 +578,7 @@ func timestampBounds(t *testing.T, addr string) {
 
 // RP-07: on one replica more than one in sync cannot be asked for.
 func TestMoreInSyncReplicasThanReplicas(t *testing.T) {
+	t.Parallel()
 	s := own(t, map[string]string{"min.insync.replicas": "2"})
 	c := kit.Dial(t, s.Addr)
 	topic, id := create(t, c, 2)

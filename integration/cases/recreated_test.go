@@ -17,12 +17,14 @@ import (
 // they go on with the new topic or say that they cannot, and never see a record
 // of an old one.
 func TestTopicMadeAgainUnderJava(t *testing.T) {
+	t.Parallel()
 	madeAgainUnder(t, func(addr, topic string) *kit.Talk {
-		return kit.JavaProgram(t, "testdata/Client.java", addr, topic, "1")
+		return kit.JavaClient(t, "testdata/Client.java", addr, topic, "1")
 	})
 }
 
 func TestTopicMadeAgainUnderLibrdkafka(t *testing.T) {
+	t.Parallel()
 	madeAgainUnder(t, func(addr, topic string) *kit.Talk {
 		return kit.PythonProgram(t, "testdata/client.py", addr, topic, "1")
 	})
@@ -95,7 +97,7 @@ func madeAgainUnder(t *testing.T, start func(addr, topic string) *kit.Talk) {
 		out := createTopics(c, 7, false, newTopic(topic, 1))[0]
 		require.Contains(t, []int16{0, kerr.TopicAlreadyExists.Code}, out.ErrorCode)
 		newID := id
-		kit.Eventually(t, 10*time.Second, "the new one is known and can be written", func() bool {
+		kit.Eventually(t, 20*time.Second, "the new one is known and can be written", func() bool {
 			got := metadata(c, 12, false, topic).Topics[0]
 			newID = got.TopicID
 			return got.ErrorCode == 0 && newID != id && listOffset(c, 7, topic, 0, -1).ErrorCode == 0

@@ -16,6 +16,7 @@ import (
 
 // TestReportedOfCompaction has cleaners that look for work all the time.
 func TestReportedOfCompaction(t *testing.T) {
+	t.Parallel()
 	addr := ""
 	if reference() {
 		addr = broker(t)

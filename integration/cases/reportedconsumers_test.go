@@ -15,6 +15,7 @@ import (
 )
 
 func TestReportedOfConsumers(t *testing.T) {
+	t.Parallel()
 	addr := ""
 	if reference() {
 		addr = broker(t)
@@ -291,7 +292,7 @@ var reportedOfConsumers = []reported{
 		s.note("more: %d", ask[*kmsg.CreatePartitionsResponse](s.c, more).Topics[0].ErrorCode)
 		got = s.until("a", 4, still(id, "a", got.MemberEpoch, nil))
 		s.note("deleted: %d", deleteTopics(s.c, 6, byID(out[0].TopicID))[0].ErrorCode)
-		kit.Eventually(s.t, 10*time.Second, "it is gone", func() bool {
+		kit.Eventually(s.t, 20*time.Second, "it is gone", func() bool {
 			resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](s.c, still(id, "a", got.MemberEpoch, owning(out[0].TopicID, 0, 1, 2, 3)))
 			return resp.Assignment != nil && len(resp.Assignment.Topics) == 0
 		})

@@ -22,6 +22,7 @@ var reportedSettings = map[string]string{
 }
 
 func TestReportedOfGroups(t *testing.T) {
+	t.Parallel()
 	addr := ""
 	if reference() {
 		addr = broker(t)
@@ -842,6 +843,7 @@ var reportedOfGroups = []reported{
 
 // TestReportedOfExpiry looks for offsets that have expired all the time.
 func TestReportedOfExpiry(t *testing.T) {
+	t.Parallel()
 	addr := ""
 	if reference() {
 		addr = broker(t)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 // FE-05: clients that ask for a new session with every fetch do not keep those that
 // read in a session from their records, and what is kept for them is bounded.
 func TestSessionForEveryFetch(t *testing.T) {
+	t.Parallel()
 	const slots, greedy, partitions = 20, 4, 3
 	s := own(t, map[string]string{"max.incremental.fetch.session.cache.slots": strconv.Itoa(slots)})
 	c := kit.Dial(t, s.Addr)
@@ -35,7 +35,7 @@ func TestSessionForEveryFetch(t *testing.T) {
 		from[p] = kgo.NewOffset().At(0)
 	}
 	franz := client(t, s.Addr, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.FetchMaxWait(50*time.Millisecond))
-	java := kit.JavaProgram(t, "testdata/Client.java", s.Addr, topic, strconv.Itoa(partitions))
+	java := kit.JavaClient(t, "testdata/Client.java", s.Addr, topic, strconv.Itoa(partitions))
 	written := 0
 	step := func() {
 		partition, offset, value := int32(written%partitions), int64(written/partitions), fmt.Sprint("steady-", written)
@@ -60,7 +60,7 @@ func TestSessionForEveryFetch(t *testing.T) {
 	for i := range conns {
 		conns[i] = kit.Dial(t, s.Addr)
 	}
-	var group sync.WaitGroup
+	group := kit.NewWorkers(t)
 	for _, g := range conns {
 		group.Go(func() {
 			for range fetches {
@@ -76,7 +76,7 @@ func TestSessionForEveryFetch(t *testing.T) {
 		})
 	}
 	over := make(chan struct{})
-	go func() { group.Wait(); close(over) }()
+	go func() { defer close(over); group.Wait() }()
 	during := 0
 	for running := true; running; during++ {
 		step()
@@ -106,6 +106,7 @@ func TestSessionForEveryFetch(t *testing.T) {
 // or fails loudly, nothing old is read from the new topic, and the broker names
 // the new one by a new id at once.
 func TestTopicMadeAgainUnderItsClients(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	c := kit.Dial(t, addr)
 	topic, id := create(t, c, 2)
@@ -139,7 +140,7 @@ func TestTopicMadeAgainUnderItsClients(t *testing.T) {
 		out := createTopics(c, 7, false, newTopic(topic, 2))[0]
 		same(t, nil, out.ErrorCode)
 		require.NotEqual(t, id, out.TopicID)
-		kit.Eventually(t, 10*time.Second, "it can be written", func() bool { return listOffset(c, 7, topic, 0, -1).ErrorCode == 0 })
+		kit.Eventually(t, 20*time.Second, "it can be written", func() bool { return listOffset(c, 7, topic, 0, -1).ErrorCode == 0 })
 		require.Zero(t, end(t, c, topic, 0))
 
 		same(t, kerr.UnknownTopicID, ask[*kmsg.FetchResponse](c, waiting(13, "", id, 0, 3, 0, 1)).Topics[0].Partitions[0].ErrorCode, "the old id in a full fetch")
@@ -177,6 +178,7 @@ func TestTopicMadeAgainUnderItsClients(t *testing.T) {
 // AD-07: a tool that describes a topic, compares it with what it has asked for,
 // and changes one key, sees what it asked for and nothing else.
 func TestNothingElseIsSetOnATopic(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	c := kit.Dial(t, addr)
 	admin := kadm.NewClient(client(t, addr))
@@ -203,7 +205,7 @@ func TestNothingElseIsSetOnATopic(t *testing.T) {
 			require.Equal(t, asked, overrides(topic))
 			require.Equal(t, asked, overrides(topic), "a second look finds the same")
 			same(t, nil, alter(c, topic, set("retention.ms", "7200000")).ErrorCode)
-			kit.Eventually(t, 10*time.Second, "the change is seen", func() bool { return overrides(topic)["retention.ms"] == "7200000" })
+			kit.Eventually(t, 20*time.Second, "the change is seen", func() bool { return overrides(topic)["retention.ms"] == "7200000" })
 			want := map[string]string{"retention.ms": "7200000"}
 			if v, ok := asked["cleanup.policy"]; ok {
 				want["cleanup.policy"] = v
@@ -221,6 +223,7 @@ func TestNothingElseIsSetOnATopic(t *testing.T) {
 // WI-07: what is advertised is meant: a version whose rules need a feature is
 // served by the old rules as long as the feature is not finalised.
 func TestVersionsAndFeaturesAgree(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	c := kit.Dial(t, addr)
 	av := apiVersions(c, 4)

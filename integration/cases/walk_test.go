@@ -99,6 +99,7 @@ func (s scenario) answer(t *testing.T, addr, cluster string, version int16) (res
 // With STRANDLINE_REFERENCE=host:port and STRANDLINE_RECORD=1 it writes down the
 // reference's answers.
 func TestWalk(t *testing.T) {
+	t.Parallel()
 	addr := os.Getenv("STRANDLINE_REFERENCE")
 	if addr == "" {
 		addr = kit.Start(t, walked).Addr
@@ -113,6 +114,7 @@ var walked = map[string]string{"group.initial.rebalance.delay.ms": "0"}
 // TestWalkForOldClients is the same with the versions that only brokers for 0.8
 // to 0.10 clients serve.
 func TestWalkForOldClients(t *testing.T) {
+	t.Parallel()
 	set := maps.Clone(walked)
 	set["compat.legacy.clients"] = "true"
 	s := own(t, set)
@@ -129,7 +131,7 @@ func walkOver(t *testing.T, addr string, legacy bool) {
 	reached := map[string]any{}
 	c := kit.Dial(t, addr)
 	cluster := ask[*kmsg.DescribeClusterResponse](c, &kmsg.DescribeClusterRequest{Version: 1, EndpointType: 1}).ClusterID
-	kit.Eventually(t, 10*time.Second, "there are producer ids", func() bool {
+	kit.Eventually(t, 20*time.Second, "there are producer ids", func() bool {
 		return ask[*kmsg.InitProducerIDResponse](c, initProducer(nil, -1, -1)(nil, 0)).ErrorCode == 0
 	})
 	for _, api := range apiVersions(c, 3).ApiKeys {

@@ -16,6 +16,7 @@ import (
 )
 
 func TestWire(t *testing.T) {
+	t.Parallel()
 	addr := broker(t)
 	t.Run("WI-01 an ApiVersions version from the future", func(t *testing.T) { futureApiVersions(t, addr) })
 	t.Run("WI-01 clients negotiate", func(t *testing.T) { clientsNegotiate(t, addr) })

@@ -2,10 +2,8 @@ package clients
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -22,14 +20,7 @@ func TestMain(m *testing.M) {
 	if beMember() {
 		return
 	}
-	flag.Parse()
-	// Groups wait for timeouts most of the time.
-	if err := flag.Set("test.parallel", "6"); err != nil {
-		panic(err)
-	}
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
+	kit.Main(m)
 }
 
 // record is one record of a plan, or one that was read: null is told from empty.
@@ -91,6 +82,7 @@ var table = []client{
 // group read what all of them wrote. Batches must lie in the log with the codec
 // and the producer that were asked for.
 func TestEveryClientWithEveryCodec(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	raw := kit.Dial(t, s.Addr)
 	for _, codec := range allCodecs {
@@ -295,6 +287,7 @@ func text(plan []record) []record {
 // TestEveryClientLooksOffsetsUp asks for the first, the next and a time's offset
 // of a partition whose beginning is deleted.
 func TestEveryClientLooksOffsetsUp(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	raw := kit.Dial(t, s.Addr)
 	createTopic(t, raw, "times")
@@ -330,6 +323,7 @@ func TestEveryClientLooksOffsetsUp(t *testing.T) {
 
 // TestEveryClientAdministersTopics creates, describes and deletes a topic.
 func TestEveryClientAdministersTopics(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	raw := kit.Dial(t, s.Addr)
 	partitions := func(name string) int {

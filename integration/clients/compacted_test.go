@@ -19,9 +19,9 @@ import (
 // compactedLog writes 100 records over five keys, lets them be compacted, and
 // returns what is left, in order. With emptied some are written by idempotent
 // producers, whose last batches stay without records.
-func compactedLog(t *testing.T, addr, topic string, emptied bool) []record {
+func compactedLog(t *testing.T, s *kit.Server, topic string, emptied bool) []record {
 	t.Helper()
-	raw := kit.Dial(t, addr)
+	raw := kit.Dial(t, s.Addr)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis = 7, 10000
 	rt := kmsg.NewCreateTopicsRequestTopic()
@@ -44,7 +44,7 @@ func compactedLog(t *testing.T, addr, topic string, emptied bool) []record {
 			b.Add(1_700_000_000_000+int64(n), []byte(k), fmt.Appendf(nil, "value-%03d", n), recordbatch.Header{Key: "n", Value: []byte(strconv.Itoa(n))})
 			n++
 		}
-		kit.Eventually(t, 15*time.Second, "the batch is written", func() bool {
+		kit.Eventually(t, 20*time.Second, "the batch is written", func() bool {
 			return raw.Call(kit.Produce(9, topic, 0, b.Build())).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 		})
 	}
@@ -58,12 +58,14 @@ func compactedLog(t *testing.T, addr, topic string, emptied bool) []record {
 	for _, k := range []string{"end-1", "end-2", "end-3", "end-4"} {
 		put(-1, k, k+"x", k+"y") // so that the rest is sealed
 	}
-	var left []record
-	kit.Eventually(t, 20*time.Second, "the log is compacted", func() bool {
-		left = leftOf(t, raw, topic)
-		return len(left) < 25
+	kit.Eventually(t, time.Minute, "the log is compacted", func() bool {
+		return len(leftOf(t, raw, topic)) < 25
 	})
-	return left
+	// A later pass must not remove more while the clients read.
+	_, errOut, code := s.CLI("", "topic", "alter", topic, "--config", "cleanup.policy=delete", "--config", "retention.ms=-1")
+	require.Zero(t, code, errOut)
+	s.Restart(false)
+	return leftOf(t, kit.Dial(t, s.Addr), topic)
 }
 
 func leftOf(t *testing.T, raw *kit.Raw, topic string) []record {
@@ -93,9 +95,10 @@ func leftOf(t *testing.T, raw *kit.Raw, topic string) []record {
 // batch without records for a record, whoever leaves such batches; Apache Kafka does
 // in the same places (integration/compaction).
 func TestEveryClientReadsCompactedLogs(t *testing.T) {
-	s := kit.Start(t, map[string]string{"log.cleaner.backoff.ms": "100"})
+	t.Parallel()
+	s := kit.Start(t, map[string]string{"log.cleaner.backoff.ms": "100", "group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"})
 	for topic, emptied := range map[string]bool{"plain": false, "emptied": true} {
-		left := compactedLog(t, s.Addr, topic, emptied)
+		left := compactedLog(t, s, topic, emptied)
 		for _, c := range table {
 			if !c.consumes && c.name != "kafkajs" || emptied && c.name == "kafka-go" {
 				continue

@@ -3,6 +3,7 @@ package clients
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -43,7 +44,7 @@ func newGroup(t *testing.T, client, protocol string, session time.Duration) *gro
 	g := &group{t: t, client: client, protocol: protocol, name: "g", topic: "t", subscription: "t", session: session, seen: map[[2]int]int{}}
 	t.Cleanup(g.end)
 	g.server = kit.Start(t, map[string]string{
-		"group.min.session.timeout.ms": "1000", "group.initial.rebalance.delay.ms": "200",
+		"group.min.session.timeout.ms": "1000", "group.initial.rebalance.delay.ms": "200", "offsets.topic.num.partitions": "3",
 		"group.consumer.min.session.timeout.ms": "1000", "group.consumer.session.timeout.ms": fmt.Sprint(session.Milliseconds()),
 		"group.consumer.min.heartbeat.interval.ms": "100", "group.consumer.heartbeat.interval.ms": "300",
 	})
@@ -100,8 +101,7 @@ func (g *group) settled(members ...*member) {
 		slices.Sort(all)
 		return slices.Equal(all, []int{0, 1, 2, 3, 4, 5})
 	})
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	// g.mu is not held: hear takes it while it holds a member's lock.
 	for _, m := range g.members {
 		require.True(g.t, slices.Contains(members, m) || len(m.holds()) == 0, "%s holds nothing any more", m.name)
 	}
@@ -157,6 +157,7 @@ func (g *group) caughtUp() {
 // protocol: all partitions have one holder after each step, all records are read,
 // what is committed has been read and what comes after it is read next.
 func TestGroups(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		client, protocol string
 		static           bool
@@ -277,10 +278,11 @@ func lifeOfAGroup(g *group, static bool) {
 	g.settled(d)
 	g.caughtUp()
 	d.mu.Lock()
-	for p, at := range committed {
-		require.Equal(g.t, at, d.first[p], "partition %d: the first record that is read after a restart", p)
-	}
+	first := maps.Clone(d.first)
 	d.mu.Unlock()
+	for p, at := range committed {
+		require.Equal(g.t, at, first[p], "partition %d: the first record that is read after a restart", p)
+	}
 	g.leave(d)
 	for _, m := range g.members {
 		for _, line := range m.heard() {
@@ -325,10 +327,11 @@ func TestAMemberComesInOneRebalance(t *testing.T) {
 // newer stays, during a rebalance too, the older is told, and no record is read
 // twice. kafka-python tells its user of it at the next commit only, and reads on.
 func TestAnInstanceIsOneMember(t *testing.T) {
+	t.Parallel()
 	for _, client := range []string{"java", "franz-go", "confluent", "sarama"} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
-			g := newGroup(t, client, "eager", 3*time.Second)
+			g := newGroup(t, client, "eager", 30*time.Second) // no session may end here
 			older, other := g.start("x"), g.start("y")
 			g.settled(older, other)
 			g.produce(10)
@@ -352,6 +355,7 @@ func TestAnInstanceIsOneMember(t *testing.T) {
 // TestMembersSubscribeByExpression: members of KIP-848 whose regular expression the
 // broker matches share a topic that is made after they have joined.
 func TestMembersSubscribeByExpression(t *testing.T) {
+	t.Parallel()
 	for _, client := range []string{"java", "confluent"} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
@@ -380,6 +384,7 @@ func TestMembersSubscribeByExpression(t *testing.T) {
 // protocol, whose group is upgraded; one of the classic protocol joins it, and stays
 // in a group that is downgraded. Nobody stops reading.
 func TestProtocolsChangeUnderMembers(t *testing.T) {
+	t.Parallel()
 	for client, classic := range map[string]string{"java": "cooperative", "confluent": "eager"} {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
@@ -414,7 +419,10 @@ func TestProtocolsChangeUnderMembers(t *testing.T) {
 			is("classic")
 			g.produce(10)
 			g.caughtUp()
-			for at, times := range g.seen {
+			g.mu.Lock()
+			seen := maps.Clone(g.seen)
+			g.mu.Unlock()
+			for at, times := range seen {
 				require.LessOrEqual(t, times, 2, "%v: read again at most by who has it next", at)
 			}
 			for _, m := range g.members {

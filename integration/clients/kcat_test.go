@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -48,28 +47,9 @@ func dumpedBatches(t *testing.T, s *kit.Server, file string) []string {
 	return batches
 }
 
-// Every codec of kcat goes in and out unchanged, and lies on the disk as it came.
-// lz4 is missing: librdkafka ties it to an API that is not served yet.
-func TestKcatCodecs(t *testing.T) {
-	s := kit.Start(t, nil)
-	for _, codec := range []string{"none", "gzip", "snappy", "zstd"} {
-		want := numbered(codec, 500)
-		runKcat(t, s, want, "-P", "-t", codec, "-p", "0", "-z", codec)
-		require.Equal(t, sha256.Sum256([]byte(want)), sha256.Sum256([]byte(runKcat(t, s, "", "-C", "-t", codec, "-e", "-q"))), codec)
-		// librdkafka leaves a batch alone that compression would not make smaller.
-		found := map[string]bool{}
-		for _, line := range dumpedBatches(t, s, filepath.Join(s.Dir, "logs", codec+"-0", "00000000000000000000.log")) {
-			found[regexp.MustCompile(`compresscodec: (\w+)`).FindStringSubmatch(line)[1]] = true
-		}
-		require.True(t, found[codec], "%v", found)
-		delete(found, "none")
-		delete(found, codec)
-		require.Empty(t, found)
-	}
-}
-
-// runKcat looks offsets up by time, and reads from one time to another.
+// kcat looks offsets up by time, and reads from one time to another.
 func TestKcatByTime(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	var stamps []int64
 	for i := range 3 {
@@ -97,6 +77,7 @@ func TestKcatByTime(t *testing.T) {
 }
 
 func TestKcatMetadata(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	for name, partitions := range map[string]string{"m1": "1", "m3": "3"} {
 		_, errOut, code := s.CLI("", "topic", "create", name, "--partitions", partitions)
@@ -156,6 +137,7 @@ consumer.close()
 `
 
 func TestPythonProducerAndConsumer(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	out, errOut, code := kit.PythonKafka(t, pythonClient, s.Addr)
 	require.Zero(t, code, errOut)
@@ -165,6 +147,7 @@ func TestPythonProducerAndConsumer(t *testing.T) {
 // Apache Kafka's producer with each codec and each acks; its consumer reads one
 // partition from an offset over the lot.
 func TestKafkaProducerPerformance(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	_, errOut, code := s.CLI("", "topic", "create", "perf", "--partitions", "2")
 	require.Zero(t, code, errOut)
@@ -185,7 +168,7 @@ func TestKafkaProducerPerformance(t *testing.T) {
 	count := regexp.MustCompile(` count: (\d+) .* compresscodec: (\w+)`)
 	var part0 int
 	// The producer that asked for no answer may be ahead of the broker.
-	kit.Eventually(t, 10*time.Second, "all records are written", func() bool {
+	kit.Eventually(t, 20*time.Second, "all records are written", func() bool {
 		total, part0 = 0, 0
 		for p := range 2 {
 			for _, line := range dumpedBatches(t, s, filepath.Join(s.Dir, "logs", fmt.Sprint("perf-", p), "00000000000000000000.log")) {

@@ -149,6 +149,7 @@ func oldPlan() []record {
 // codecs and read what all others wrote, today's clients included, which read
 // what the old ones wrote.
 func TestOldClients(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{"compat.legacy.clients": "true", "log.retention.ms": "-1"})
 	sarama.Logger = log.New(io.Discard, "", 0)
 	newest := newFranz(t, s.Addr)
@@ -219,6 +220,7 @@ func TestOldClients(t *testing.T) {
 
 // Without the setting an old client is refused: its connection ends.
 func TestOldClientsAreOffByDefault(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	sarama.Logger = log.New(io.Discard, "", 0)
 	for _, v := range []sarama.KafkaVersion{sarama.V0_8_2_0, sarama.V0_10_2_0} {

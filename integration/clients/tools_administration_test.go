@@ -9,6 +9,7 @@ import (
 )
 
 func TestKafkaCluster(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	run := func(args ...string) (string, int) {
 		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.ClusterTool", append(args, "--bootstrap-server", s.Addr)...)
@@ -27,6 +28,7 @@ func TestKafkaCluster(t *testing.T) {
 }
 
 func TestKafkaFeaturesAndQuorum(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	require.Regexp(t, `Feature: strandline\.version\s+SupportedMinVersion: 1\s+SupportedMaxVersion: 1\s+FinalizedVersionLevel: 1`,
 		tool(t, s, "", "FeatureCommand", "describe"))
@@ -40,6 +42,7 @@ func TestKafkaFeaturesAndQuorum(t *testing.T) {
 }
 
 func TestKafkaConfigsOfBrokers(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	configs := func(args ...string) string {
 		return tool(t, s, "", "ConfigCommand", append(args, "--entity-type", "brokers")...)

@@ -46,6 +46,7 @@ func threeGroups(t *testing.T) *kit.Server {
 // protocols in one command of kafka-consumer-groups, and lists them by kind with
 // kafka-groups.
 func TestKafkaConsumerGroupsOfAll(t *testing.T) {
+	t.Parallel()
 	s := threeGroups(t)
 	describe := func(args ...string) string { return groupTool(t, s, append([]string{"--describe"}, args...)...) }
 	const (
@@ -111,6 +112,7 @@ func sortedLines(text string) []string {
 // TestOldKafkaTools (WI-05) reads with Apache Kafka 2.8's console-consumer and does
 // with its group, and that of a newer member, what its kafka-consumer-groups can.
 func TestOldKafkaTools(t *testing.T) {
+	t.Parallel()
 	s := threeGroups(t)
 	old := func(class string, args ...string) string {
 		t.Helper()

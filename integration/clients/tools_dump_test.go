@@ -1,8 +1,11 @@
 package clients
 
 import (
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,9 +16,9 @@ import (
 
 // kafkaDump runs Apache Kafka's dump-log over files of every kind, and returns
 // what it says of each file's batches, without what only Kafka says of them.
-func kafkaDump(t *testing.T, files []string) map[string][]string {
+func kafkaDump(t *testing.T, files []string, flags ...string) map[string][]string {
 	t.Helper()
-	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.DumpLogSegments", "--deep-iteration", "--files", strings.Join(files, ","))
+	out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.DumpLogSegments", append(flags, "--deep-iteration", "--files", strings.Join(files, ","))...)
 	require.Zero(t, code, errOut)
 	for _, bad := range []string{"mismatch", "Mismatch", "corrupt", "Corrupt", "isvalid: false", "out of order", "Exception"} {
 		require.NotContains(t, out+errOut, bad)
@@ -39,6 +42,7 @@ func kafkaDump(t *testing.T, files []string) map[string][]string {
 // Both dumps say the same of segments that were rolled, recovered after a kill,
 // restarted in order, and written by several idempotent producers.
 func TestDumpsAgreeOnOurSegments(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	_, errOut, code := s.CLI("", "topic", "create", "d", "--config", "internal.segment.bytes=40000", "--config", "index.interval.bytes=1000")
 	require.Zero(t, code, errOut)
@@ -69,10 +73,23 @@ func TestDumpsAgreeOnOurSegments(t *testing.T) {
 		require.NotEmpty(t, theirs[filepath.Base(file)])
 		require.Equal(t, theirs[filepath.Base(file)], dumpedBatches(t, s, file), file)
 	}
+	records := 0
+	for _, batch := range slices.Concat(slices.Collect(maps.Values(theirs))...) {
+		var first, last, count int
+		_, err := fmt.Sscanf(batch, "baseOffset: %d lastOffset: %d count: %d", &first, &last, &count)
+		require.NoError(t, err, batch)
+		records += count
+	}
+	require.Equal(t, 5*1500, records)
+	kafkaDump(t, slices.Concat(mustGlob(t, filepath.Join(dir, "*.index")), mustGlob(t, filepath.Join(dir, "*.timeindex"))), "--index-sanity-check")
+	ours, errOut, code := s.CLI("", "segment", "dump", "--deep", logs[0])
+	require.Zero(t, code, errOut)
+	require.Contains(t, ours, "none 1 shore", "a deep dump shows the values")
 }
 
 // The same of segments that Apache Kafka wrote.
 func TestDumpsAgreeOnKafkasSegments(t *testing.T) {
+	t.Parallel()
 	s := kit.New(t, t.TempDir(), nil)
 	dir := t.TempDir() // Kafka's tool opens indexes for writing
 	require.NoError(t, os.CopyFS(dir, os.DirFS("../../broker/segment/testdata/kafka-4.4.0-transactions")))

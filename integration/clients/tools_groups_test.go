@@ -47,6 +47,7 @@ func offsetsOf(t *testing.T, s *kit.Server, name string) (committed map[string]s
 // TestKafkaConsumerGroups reads with console-consumer and does with its group
 // what kafka-consumer-groups and kafka-groups can.
 func TestKafkaConsumerGroups(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"})
 	for _, topic := range []string{"t", "u"} {
 		tool(t, s, "", "TopicCommand", "--create", "--topic", topic, "--partitions", "2", "--replication-factor", "1")
@@ -188,6 +189,7 @@ func (h signals) ConsumeClaim(s sarama.ConsumerGroupSession, _ sarama.ConsumerGr
 // TestKafkaVerifiableClients runs verifiable-producer and verifiable-consumer:
 // what the one says was acknowledged, the other says it has read and committed.
 func TestKafkaVerifiableClients(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"})
 	tool(t, s, "", "TopicCommand", "--create", "--topic", "v", "--partitions", "2", "--replication-factor", "1")
 	events := func(out string) (all []map[string]any) {
@@ -230,6 +232,7 @@ func TestKafkaVerifiableClients(t *testing.T) {
 // the admin clients of several languages, of which Debian's kafka-python is 2.0.2
 // and kafkajs 2.2.4.
 func TestAdminClientsListTheSameGroups(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"})
 	raw := kit.Dial(t, s.Addr)
 	want := []string{"g0", "g1", "g2"}
@@ -291,27 +294,14 @@ func commit(t *testing.T, raw *kit.Raw, group string) {
 }
 
 // TestOffsetsNeverCommitted (WI-09): a partition without a commit has offset -1,
-// leader epoch -1, no metadata, and no error, in every version and for sarama.
+// leader epoch -1, no metadata, and no error, for sarama's admin client.
+// TestGroups in integration/cases asks with every version of OffsetFetch.
 func TestOffsetsNeverCommitted(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{"offsets.topic.num.partitions": "3"})
 	raw := kit.Dial(t, s.Addr)
 	tool(t, s, "", "TopicCommand", "--create", "--topic", "t", "--partitions", "2", "--replication-factor", "1")
 	commit(t, raw, "other")
-	for version := int16(1); version <= 8; version++ {
-		req := kmsg.NewPtrOffsetFetchRequest()
-		req.Version, req.Group = version, "fresh"
-		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{1}}}
-		req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "fresh", Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{1}}}}}
-		resp := raw.Call(req).(*kmsg.OffsetFetchResponse)
-		empty := ""
-		if version == 8 {
-			require.Zero(t, resp.Groups[0].ErrorCode)
-			require.Equal(t, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: 1, Offset: -1, LeaderEpoch: -1, Metadata: &empty}, resp.Groups[0].Topics[0].Partitions[0])
-			continue
-		}
-		require.Zero(t, resp.ErrorCode)
-		require.Equal(t, kmsg.OffsetFetchResponseTopicPartition{Partition: 1, Offset: -1, LeaderEpoch: -1, Metadata: &empty}, resp.Topics[0].Partitions[0], "version %d", version)
-	}
 	for _, version := range []sarama.KafkaVersion{sarama.V0_10_2_0, sarama.V2_0_0_0, sarama.V4_0_0_0} {
 		c := sarama.NewConfig()
 		c.Version = version

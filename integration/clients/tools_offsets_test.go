@@ -19,6 +19,7 @@ import (
 // Apache Kafka's get-offsets over the seam, its delete-records and its
 // cluster command, beside a topic of which most lies in the remote tier.
 func TestKafkaOffsetsOverTwoTiers(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{
 		"remote.store.url":                    "file://" + filepath.Join(t.TempDir(), "store"),
 		"remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100",

@@ -19,6 +19,7 @@ import (
 // Every way to say what kafka-get-offsets shall find, by name and by number,
 // and every way to say of which partitions.
 func TestGetOffsetsSpecs(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	for topic, partitions := range map[string]string{"g1": "3", "g2": "1", "other": "1"} {
 		_, errOut, code := s.CLI("", "topic", "create", topic, "--partitions", partitions, "--config", "remote.storage.enable=false")
@@ -80,6 +81,7 @@ func TestGetOffsetsSpecs(t *testing.T) {
 // kafka-delete-records over several partitions, to the end of one, and what it
 // says of an offset that is not there.
 func TestDeleteRecordsOfSeveralPartitions(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	_, errOut, code := s.CLI("", "topic", "create", "d", "--partitions", "3")
 	require.Zero(t, code, errOut)
@@ -99,6 +101,7 @@ func TestDeleteRecordsOfSeveralPartitions(t *testing.T) {
 // kafka-configs over every way to change a topic and the cluster's default, and
 // kafka-topics over its filters.
 func TestConfigsAndTopicsInEveryWay(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	tool(t, s, "", "TopicCommand", "--create", "--topic", "one", "--partitions", "2", "--config", "retention.ms=60000")
 	tool(t, s, "", "TopicCommand", "--create", "--topic", "two", "--replica-assignment", "1,1,1")

@@ -1,11 +1,7 @@
 package clients
 
 import (
-	"encoding/json"
-	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -25,6 +21,7 @@ func tool(t *testing.T, s *kit.Server, stdin, class string, args ...string) stri
 }
 
 func TestKafkaTopics(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	out := tool(t, s, "", "TopicCommand", "--create", "--topic", "orders", "--partitions", "3", "--replication-factor", "1",
 		"--config", "retention.ms=3600000")
@@ -44,6 +41,7 @@ func TestKafkaTopics(t *testing.T) {
 }
 
 func TestKafkaConfigs(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	tool(t, s, "", "TopicCommand", "--create", "--topic", "c", "--partitions", "1", "--replication-factor", "1")
 	out := tool(t, s, "", "ConfigCommand", "--alter", "--entity-type", "topics", "--entity-name", "c", "--add-config", "retention.ms=60000,segment.bytes=2097152")
@@ -61,30 +59,18 @@ func TestKafkaConfigs(t *testing.T) {
 	require.Contains(t, broker, "log.segment.bytes=")
 }
 
-func TestKafkaProducersConsumersOffsets(t *testing.T) {
+func TestKafkaConsoleClients(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	tool(t, s, "", "TopicCommand", "--create", "--topic", "p", "--partitions", "1", "--replication-factor", "1")
 	tool(t, s, "one\ntwo\nthree\n", "ConsoleProducer", "--topic", "p")
 	out := tool(t, s, "", "consumer.ConsoleConsumer", "--topic", "p", "--partition", "0", "--offset", "1", "--max-messages", "2", "--timeout-ms", "20000")
 	require.Equal(t, "two\nthree\n", out)
 
-	perf, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", s.Addr, "--topic", "p",
-		"--num-records", "20000", "--record-size", "200", "--throughput", "-1")
-	require.Zero(t, code, errOut)
-	require.Contains(t, perf, "20000 records sent")
-
-	require.Equal(t, "p:0:20003\n", tool(t, s, "", "GetOffsetShell", "--topic", "p"))
-	require.Equal(t, "p:0:0\n", tool(t, s, "", "GetOffsetShell", "--topic", "p", "--time", "earliest"))
-
-	file := filepath.Join(t.TempDir(), "delete.json")
-	spec, _ := json.Marshal(map[string]any{"version": 1, "partitions": []any{map[string]any{"topic": "p", "partition": 0, "offset": 500}}})
-	require.NoError(t, os.WriteFile(file, spec, 0o600))
-	out = tool(t, s, "", "DeleteRecordsCommand", "--offset-json-file", file)
-	require.Regexp(t, `partition: p-0\s+low_watermark: 500`, out)
-	require.Equal(t, "p:0:500\n", tool(t, s, "", "GetOffsetShell", "--topic", "p", "--time", "earliest"))
 }
 
 func TestKafkaBrokerAPIVersions(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	out := tool(t, s, "", "BrokerApiVersionsCommand")
 	for _, want := range []string{
@@ -94,45 +80,6 @@ func TestKafkaBrokerAPIVersions(t *testing.T) {
 		require.Contains(t, out, want)
 	}
 	require.Contains(t, out, "AddPartitionsToTxn(24): UNSUPPORTED", "what is not served is not advertised")
-}
-
-// dumped is one batch line of kafka-dump-log.
-var dumped = regexp.MustCompile(`baseOffset: (\d+) lastOffset: (\d+) count: (\d+) .* isvalid: (\w+)`)
-
-func TestDumpLogReadsOurSegments(t *testing.T) {
-	s := kit.Start(t, nil)
-	tool(t, s, "", "TopicCommand", "--create", "--topic", "d", "--partitions", "1", "--replication-factor", "1", "--config", "segment.bytes=1048576")
-	var lines strings.Builder
-	for i := range 3000 {
-		fmt.Fprintf(&lines, "record %d %s\n", i, strings.Repeat("x", 1000))
-	}
-	_, errOut, code := kit.Kcat(t, lines.String(), "-b", s.Addr, "-P", "-t", "d", "-p", "0", "-X", "enable.idempotence=true")
-	require.Zero(t, code, errOut)
-	require.Zero(t, s.Stop())
-	dir := filepath.Join(s.Dir, "logs", "d-0")
-	count := 0
-	for _, pattern := range []string{"*.log", "*.index", "*.timeindex", "*.snapshot"} {
-		files, err := filepath.Glob(filepath.Join(dir, pattern))
-		require.NoError(t, err)
-		require.NotEmpty(t, files, pattern)
-		out, errOut, code := kit.KafkaTool(t, "", "org.apache.kafka.tools.DumpLogSegments", "--deep-iteration", "--index-sanity-check", "--files", strings.Join(files, ","))
-		require.Zero(t, code, errOut)
-		require.NotContains(t, out+errOut, "Found timestamp mismatch", pattern)
-		require.NotContains(t, out+errOut, "corrupt", pattern)
-		if pattern != "*.log" {
-			continue
-		}
-		for _, m := range dumped.FindAllStringSubmatch(out, -1) {
-			require.Equal(t, "true", m[4])
-			var n int
-			_, _ = fmt.Sscan(m[3], &n)
-			count += n
-		}
-	}
-	require.Equal(t, 3000, count)
-	ours, stderr, code := s.CLI("", "segment", "dump", "--deep", mustGlob(t, filepath.Join(dir, "*.log"))[0])
-	require.Zero(t, code, stderr)
-	require.Contains(t, ours, "record 0 xxx")
 }
 
 func mustGlob(t *testing.T, pattern string) []string {

@@ -20,7 +20,9 @@ var cleaner = map[string]string{"log.cleaner.backoff.ms": "200", "log.cleaner.mi
 // and compares what the two cleaners leave: the same records, in the same batches
 // but for the delete horizon's time. Its tools then read our files.
 func TestLeavesWhatApacheKafkaLeaves(t *testing.T) {
+	t.Parallel()
 	k := kit.NewKafka(t, t.TempDir(), "512M", cleaner)
+	k.QuickStart = true
 	k.Spawn()
 	s := kit.Start(t, cleaner)
 	kafka, ours := at{t, k.Addr}, at{t, s.Addr}

@@ -155,6 +155,7 @@ func (w *twin) deletedKeysStay(when string) {
 // headers; the latest record of each key is there; no deleted key comes back; the
 // end of no log goes back.
 func TestChangesWhileCompacting(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
@@ -182,7 +183,7 @@ func TestChangesWhileCompacting(t *testing.T) {
 	var twins []*twin
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var writing sync.WaitGroup
+	writing := kit.NewWorkers(t)
 	for n, policy := range []string{"compact", "compact", "compact,delete"} {
 		w := &twin{t: t, addr: s.Addr, topic: fmt.Sprint("changing-", n), records: map[int64]string{}, latest: map[string]int64{}, deleted: map[int64]bool{}}
 		at{t, s.Addr}.create(w.topic, "cleanup.policy="+policy, "internal.segment.bytes=30000", "delete.retention.ms=100", "min.cleanable.dirty.ratio=0.01")

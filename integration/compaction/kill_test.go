@@ -43,6 +43,7 @@ func proceed(t *testing.T, paused string) {
 // compacted all the time, kills the server at the steps of a rewrite and at random
 // moments, and compares what is read, from the start, with what was acknowledged.
 func TestKilledWhileCompacting(t *testing.T) {
+	t.Parallel()
 	kills := 4
 	if kit.Long() {
 		kills = 50
@@ -63,10 +64,9 @@ func TestKilledWhileCompacting(t *testing.T) {
 		doubtful := map[string]map[string]string{"one": {}, "two": {}}
 		proceed(t, paused)
 		c := kit.Dial(t, s.Addr)
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			for {
+		writer := kit.NewWorkers(t)
+		writer.Go(func() {
+			for t.Context().Err() == nil {
 				topic := topics[rng.IntN(2)]
 				batch, wrote := writes(rng, &serial)
 				doubtful[topic] = wrote
@@ -82,7 +82,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 					last[topic][k] = v
 				}
 			}
-		}()
+		})
 		if paused == "" {
 			<-moment
 		} else {
@@ -92,7 +92,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 			})
 		}
 		s.Kill()
-		<-ended
+		writer.Wait()
 		if paused = pauseAt(s, kill+1, 1+rng.IntN(20)); kill == kills-1 {
 			s.Env("STRANDLINE_STEP=")
 		}
@@ -155,6 +155,7 @@ func compare(t *testing.T, a at, topic string, last, doubtful map[string]string,
 // TestKilledWhileKeysAreMerged kills the server over and over in the first passes over
 // a log with more keys than go to the index at once: what is left is the same.
 func TestKilledWhileKeysAreMerged(t *testing.T) {
+	t.Parallel()
 	keys, kills := 100_000, 5
 	if kit.Long() {
 		keys, kills = 1_000_000, 40
@@ -183,9 +184,7 @@ func TestKilledWhileKeysAreMerged(t *testing.T) {
 	o.settledBelow(first)
 	o.check(latest)
 	require.Zero(t, s.Metric("strandline_compaction_failures_total"))
-	left, err := os.ReadDir(filepath.Join(s.Dir, "metadata", "keyindex", "bulk"))
-	if err != nil {
-		require.ErrorIs(t, err, os.ErrNotExist)
-	}
-	require.Empty(t, left)
+	kit.Eventually(t, time.Minute, "no file of a merge is left", func() bool {
+		return len(kit.Files(t, filepath.Join(s.Dir, "metadata", "keyindex", "bulk"), "")) == 0
+	})
 }

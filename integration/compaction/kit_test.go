@@ -3,7 +3,6 @@ package compaction
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -17,11 +16,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 // at is a broker at an address, ours or Apache Kafka's.
 type at struct {
@@ -52,7 +47,7 @@ func (a at) create(topic string, configs ...string) {
 	req.Topics = append(req.Topics, rt)
 	resp := call[*kmsg.CreateTopicsResponse](a, req).Topics[0]
 	require.NoError(a.t, kerr.ErrorForCode(resp.ErrorCode), "%v", resp.ErrorMessage)
-	kit.Eventually(a.t, 15*time.Second, "the topic has a leader", func() bool {
+	kit.Eventually(a.t, 20*time.Second, "the topic has a leader", func() bool {
 		got := call[*kmsg.FetchResponse](a, kit.Fetch(11, topic, 0, 0, 1000)).Topics
 		return len(got) == 1 && got[0].Partitions[0].ErrorCode == 0
 	})

@@ -20,6 +20,7 @@ import (
 // by time, with the batches. The server is then killed: the log ends where it did,
 // and its producers go on where they were.
 func TestReadersOfACompactedLog(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{
 		"log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.001", "compat.legacy.clients": "true",
 	})

@@ -123,6 +123,7 @@ func deleteRetention(w way) {
 // TestCleanerKeysWhileItRuns: what the cleaner's keys say holds from the next
 // moment on.
 func TestCleanerKeysWhileItRuns(t *testing.T) {
+	t.Parallel()
 	n := start(t, map[string]string{"log.cleaner.backoff.ms": "3600000", "log.cleaner.threads": "0"})
 	topic := n.compacted("min.cleanable.dirty.ratio=0.01")
 	n.write(topic, 20, 100, time.Now())

@@ -249,7 +249,7 @@ func commitTimeout(t *testing.T) {
 	close(let)
 	codes(t, kerr.CoordinatorNotAvailable, code)
 	require.GreaterOrEqual(t, took, 300*time.Millisecond)
-	require.Less(t, took, 3*time.Second, "the default is five seconds")
+	require.Less(t, took, 5*time.Second, "the default is five seconds")
 }
 
 // expires moves a clock to just before and after an offset's retention, which is

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -21,11 +20,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 const (
 	ofTopic  = kmsg.ConfigResourceTypeTopic
@@ -249,21 +244,6 @@ func (n *running) segments(topic string, partition int) int {
 	return len(n.files(topic, partition, ".log"))
 }
 
-// tree lists all files below a folder, by path.
-func tree(dir string) map[string]int64 {
-	out := map[string]int64{}
-	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() {
-			if info, err := d.Info(); err == nil {
-				rel, _ := filepath.Rel(dir, path)
-				out[rel] = info.Size()
-			}
-		}
-		return nil // files come and go
-	})
-	return out
-}
-
 // objects lists the segment objects of a topic in the tier.
 func (n *running) objects(topic string) []string {
 	n.t.Helper()
@@ -274,7 +254,7 @@ func (n *running) objects(topic string) []string {
 	req.Topics = append(req.Topics, rt)
 	id := base64.RawURLEncoding.EncodeToString(sliceOf(ask[*kmsg.MetadataResponse](n, req).Topics[0].TopicID))
 	var out []string
-	for path := range tree(filepath.Join(n.Dir, "tier")) {
+	for path := range kit.Files(n.t, filepath.Join(n.Dir, "tier"), "") {
 		if strings.Contains(path, id) && strings.Contains(filepath.Base(path), "seg") {
 			out = append(out, path)
 		}

@@ -195,7 +195,7 @@ var nodeRows = map[string]func(t *testing.T){
 	"metadata.log.dir": func(t *testing.T) {
 		dir := t.TempDir()
 		with(t, "metadata.log.dir="+dir)
-		require.NotEmpty(t, tree(dir))
+		require.NotEmpty(t, kit.Files(t, dir, ""))
 	},
 	"node.id": func(t *testing.T) { require.Equal(t, 7, with(t, "node.id=7").Ready.NodeID) },
 	"num.partitions": func(t *testing.T) {
@@ -262,6 +262,7 @@ func refused(t *testing.T, why string, settings ...string) {
 
 // TestNodeKeys shows the effect of every key of a node.
 func TestNodeKeys(t *testing.T) {
+	t.Parallel()
 	rows := map[string]func(*testing.T){}
 	for _, m := range []map[string]func(*testing.T){nodeRows, storeRows, tierRows, offsetsRows, groupRows} {
 		for k, row := range m {

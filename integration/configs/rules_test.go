@@ -40,6 +40,7 @@ func levelled() map[string]config.Key {
 // removes it again: the topic shows the value of the highest level and names the
 // others as synonyms, in order.
 func TestPrecedence(t *testing.T) {
+	t.Parallel()
 	keys := levelled()
 	static, changes, own, removed, ownRemoved := map[string]string{}, []string(nil), []string(nil), []string(nil), []string(nil)
 	for name, b := range keys {
@@ -121,6 +122,7 @@ func withoutStore(name string, source kmsg.ConfigSource) kmsg.ConfigSource {
 
 // TestDescriptions holds what DescribeConfigs says of every key against the table.
 func TestDescriptions(t *testing.T) {
+	t.Parallel()
 	n := start(t, map[string]string{"remote.store.access.key.id": "A", "remote.store.secret.access.key": "hidden"})
 	for kind, of := range map[kmsg.ConfigResourceType]struct {
 		name string
@@ -154,6 +156,7 @@ func TestDescriptions(t *testing.T) {
 // TestRefusals gives every key that can be changed values of another type, and
 // every other one any value.
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	n := start(t)
 	topic := n.create(1)
 	refuse := func(kind kmsg.ConfigResourceType, of, change string, want *kerr.Error, says string) {
@@ -203,6 +206,7 @@ func TestRefusals(t *testing.T) {
 // TestKeysWithoutEffect sets each of them: it is warned of with its reason, or,
 // where ignoring it would weaken safety, refused with it.
 func TestKeysWithoutEffect(t *testing.T) {
+	t.Parallel()
 	set, reasons := map[string]string{}, map[string]string{}
 	for _, k := range config.BrokerKeys() {
 		switch k.Effect {

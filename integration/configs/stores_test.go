@@ -20,7 +20,7 @@ var storeRows = map[string]func(t *testing.T){
 		dir := filepath.Join(t.TempDir(), "elsewhere")
 		n := start(t, map[string]string{"remote.cache.dir": dir, "log.remote.storage.enable": "true"})
 		n.remote()
-		require.NotEmpty(t, tree(dir))
+		require.NotEmpty(t, kit.Files(t, dir, ""))
 	},
 	"remote.store.url": func(t *testing.T) {
 		s := store(t, map[string]string{"remote.store.url": "s3://strandline/else/where"})

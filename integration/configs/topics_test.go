@@ -81,6 +81,7 @@ var topicRows = map[string]func(w way){
 // TestTopicKeys shows the effect of every topic key that is set on a topic, and
 // then through its broker key: for all brokers and for this one in turn.
 func TestTopicKeys(t *testing.T) {
+	t.Parallel()
 	for _, k := range config.TopicKeys() {
 		if k.Effect == config.Effective {
 			require.Contains(t, topicRows, k.Name, "a topic key without a row: show its effect, or say with ignored(...) why it has none")

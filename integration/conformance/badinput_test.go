@@ -35,6 +35,7 @@ func produceCode(t *testing.T, c *kit.Raw, version int16, topic string, records 
 }
 
 func TestBadBatches(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	_, errOut, code := s.CLI("", "topic", "create", "bad", "--partitions", "1")
 	require.Zero(t, code, errOut)
@@ -65,6 +66,7 @@ func TestBadBatches(t *testing.T) {
 }
 
 func TestUnknownThings(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, map[string]string{"auto.create.topics.enable": "false"})
 	c := kit.Dial(t, s.Addr)
 	require.ErrorIs(t, produceCode(t, c, 9, "nowhere", batch("x")), kerr.UnknownTopicOrPartition)
@@ -77,6 +79,7 @@ func TestUnknownThings(t *testing.T) {
 }
 
 func TestVersionsFromTheFuture(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	c := kit.Dial(t, s.Addr)
 	// ApiVersions 99: header v2 with no tags, then a body nobody knows.
@@ -98,6 +101,7 @@ func TestVersionsFromTheFuture(t *testing.T) {
 }
 
 func TestFramesThatCannotBe(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	for name, bytes := range map[string][]byte{
 		"negative size":     {0xff, 0xff, 0xff, 0xff},

@@ -143,6 +143,7 @@ func (s shell) admin(opts ...kgo.Opt) *kadm.Client {
 }
 
 func TestGroupCommands(t *testing.T) {
+	t.Parallel()
 	first, prefix := groupShell(t)
 	for _, part := range []struct {
 		name string
@@ -218,7 +219,7 @@ func twoMembers(s shell, topic, name string) {
 	slices.Sort(all)
 	require.Len(s.t, slices.Compact(all), 200)
 	require.Len(s.t, a.lines(s.t), 100, "each prints what is its own")
-	kit.Eventually(s.t, 10*time.Second, "everything is committed", func() bool { return s.group(name).TotalLag == 0 })
+	kit.Eventually(s.t, 20*time.Second, "everything is committed", func() bool { return s.group(name).TotalLag == 0 })
 
 	g = s.group(name)
 	require.Equal(s.t, "cooperative-sticky", g.Assignor)
@@ -599,6 +600,7 @@ func groupMistakes(s shell, topic, name string) {
 // TestNoCoordinator: where the offsets topic cannot be made, commands say what is
 // missing once their time is over, and the log says why, once.
 func TestNoCoordinator(t *testing.T) {
+	t.Parallel()
 	server := kit.Start(t, map[string]string{"offsets.topic.replication.factor": "3"})
 	s := shell{server, t}
 	s.does("", "topic", "create", "a")
@@ -612,6 +614,7 @@ func TestNoCoordinator(t *testing.T) {
 }
 
 func TestMetricsOfGroups(t *testing.T) {
+	t.Parallel()
 	s := shell{kit.Start(t, map[string]string{
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "4", "offsets.retention.check.interval.ms": "200",
 	}), t}

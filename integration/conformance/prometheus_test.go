@@ -13,6 +13,7 @@ import (
 // promtool finds nothing to say about the metrics page of a broker that has
 // worked with every part: records in and out, a tier, an error or two.
 func TestMetricsAreCleanForPromtool(t *testing.T) {
+	t.Parallel()
 	s := busy(t)
 	code, page := s.Get("/metrics")
 	require.Equal(t, 200, code)
@@ -50,6 +51,7 @@ func busy(t *testing.T) *kit.Server {
 // A Prometheus scrapes the broker, sees its counters rise, and can compute a
 // quantile of the latency of an API.
 func TestPrometheusScrapes(t *testing.T) {
+	t.Parallel()
 	s := busy(t)
 	p := kit.StartPrometheus(t, strings.TrimPrefix(s.Admin, "http://"))
 	one := func(expr string) float64 {

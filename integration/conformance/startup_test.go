@@ -3,10 +3,13 @@ package conformance
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -17,11 +20,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 // refused starts a server that must not start, and returns its log.
 func refused(t *testing.T, s *kit.Server, code int, words ...string) string {
@@ -35,32 +34,36 @@ func refused(t *testing.T, s *kit.Server, code int, words ...string) string {
 }
 
 // tree lists a folder's files with sizes and contents hashes of small ones, to
-// show that nothing was changed.
+// show that nothing was changed. No server may be writing to the folder.
 func tree(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
-	require.NoError(t, filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
-		if err != nil || d.IsDir() || d.Name() == ".lock" {
-			return err
+	for _, name := range slices.Sorted(maps.Keys(kit.Files(t, dir, ""))) {
+		if filepath.Base(name) == ".lock" {
+			continue
 		}
-		data, err := os.ReadFile(path)
-		fmt.Fprintf(&b, "%s %d %x\n", path, len(data), data[:min(len(data), 64)])
-		return err
-	}))
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		fmt.Fprintf(&b, "%s %d %x\n", name, len(data), data[:min(len(data), 64)])
+	}
 	return b.String()
 }
 
 func TestSecondServerOnTheSameDirectories(t *testing.T) {
+	t.Parallel()
 	first := kit.Start(t, nil)
+	first.Freeze() // or its own writes would count as changes
 	before := tree(t, filepath.Join(first.Dir, "logs"))
 	second := kit.New(t, first.Dir, map[string]string{"ready.file": filepath.Join(t.TempDir(), "ready")})
 	refused(t, second, 3, fmt.Sprint(first.Pid()), first.Dir)
 	require.Equal(t, before, tree(t, filepath.Join(first.Dir, "logs")), "the second server changed nothing")
+	first.Signal(syscall.SIGCONT)
 	code, _ := first.Get("/readyz")
 	require.Equal(t, 200, code)
 }
 
 func TestPortInUse(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer ln.Close()
@@ -71,6 +74,7 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestWildcardWithoutAdvertisedListeners(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := kit.New(t, dir, map[string]string{"listeners": "PLAINTEXT://0.0.0.0:0"})
 	refused(t, s, 2, "advertised.listeners=")
@@ -78,6 +82,7 @@ func TestWildcardWithoutAdvertisedListeners(t *testing.T) {
 }
 
 func TestUnmountedLogDirectory(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	require.Zero(t, s.Stop())
 	logs := filepath.Join(s.Dir, "logs")
@@ -96,6 +101,7 @@ func TestUnmountedLogDirectory(t *testing.T) {
 }
 
 func TestWipedMetadataUnderFullLogs(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	require.Zero(t, s.Stop())
 	require.NoError(t, os.RemoveAll(filepath.Join(s.Dir, "metadata")))
@@ -103,6 +109,7 @@ func TestWipedMetadataUnderFullLogs(t *testing.T) {
 }
 
 func TestForeignDirectory(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	require.Zero(t, s.Stop())
 	s.Set("node.id", "2")
@@ -110,6 +117,7 @@ func TestForeignDirectory(t *testing.T) {
 }
 
 func TestRealKafkaDirectory(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	logs := filepath.Join(dir, "logs")
 	require.NoError(t, os.MkdirAll(filepath.Join(logs, "orders-0"), 0o755))
@@ -123,6 +131,7 @@ func TestRealKafkaDirectory(t *testing.T) {
 }
 
 func TestUnknownAndUnsafeKeys(t *testing.T) {
+	t.Parallel()
 	s := kit.New(t, t.TempDir(), map[string]string{"log.segmnt.bytes": "1"})
 	refused(t, s, 2, "log.segmnt.bytes", "log.segment.bytes")
 	s = kit.New(t, t.TempDir(), map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
@@ -133,6 +142,7 @@ func TestUnknownAndUnsafeKeys(t *testing.T) {
 }
 
 func TestReadyFileThatCannotBeWritten(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := kit.New(t, dir, map[string]string{"ready.file": filepath.Join(dir, "none", "ready.json")})
 	refused(t, s, 2, "ready.file", filepath.Join(dir, "none"))
@@ -144,6 +154,7 @@ func TestReadyFileThatCannotBeWritten(t *testing.T) {
 }
 
 func TestCheckConfigTouchesNothing(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := kit.New(t, dir, nil)
 	out, errOut, code := s.CLI("", append(s.Args(), "--check-config")...)
@@ -166,8 +177,9 @@ func TestCheckConfigTouchesNothing(t *testing.T) {
 }
 
 func TestReadyLineAndFile(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
-	kit.Eventually(t, 5*time.Second, "the ready line", func() bool { return strings.Contains(s.Log(), "start_ms=") })
+	kit.Eventually(t, 20*time.Second, "the ready line", func() bool { return strings.Contains(s.Log(), "start_ms=") })
 	require.Equal(t, 1, strings.Count(s.Log(), `msg="broker ready"`))
 	for _, field := range []string{"node.id=1", "cluster.id=", "listeners=", "admin=", "data=", "tier=", "start_ms="} {
 		require.Contains(t, s.Log(), field)
@@ -189,6 +201,7 @@ func TestReadyLineAndFile(t *testing.T) {
 
 // TestOnlyLogDirectoryFailsAtTheStart: the last word is what failed.
 func TestOnlyLogDirectoryFailsAtTheStart(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	_, errOut, code := s.CLI("hello\n", "produce", "t")
 	require.Zero(t, code, errOut)
@@ -206,6 +219,7 @@ func TestOnlyLogDirectoryFailsAtTheStart(t *testing.T) {
 // TestOnePartitionThatCannotBeOpened: what is damaged keeps neither the others
 // from being served nor itself from being deleted; ready is said after that.
 func TestOnePartitionThatCannotBeOpened(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	for _, topic := range []string{"hurt", "well"} {
 		_, errOut, code := s.CLI("hello\nworld\n", "produce", topic)
@@ -248,6 +262,7 @@ func TestOnePartitionThatCannotBeOpened(t *testing.T) {
 }
 
 func TestProduceAndConsumeFromTheCommandLine(t *testing.T) {
+	t.Parallel()
 	s := kit.Start(t, nil)
 	_, errOut, code := s.CLI("", "topic", "create", "greetings", "--partitions", "1")
 	require.Zero(t, code, errOut)
@@ -273,6 +288,7 @@ func TestProduceAndConsumeFromTheCommandLine(t *testing.T) {
 // TestTermWithTheStoreHanging stops a server whose object store accepts
 // connections and never answers.
 func TestTermWithTheStoreHanging(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer ln.Close()
@@ -298,11 +314,12 @@ func TestTermWithTheStoreHanging(t *testing.T) {
 }
 
 func TestStoreThatRefusesAtStart(t *testing.T) {
+	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")
 	for name, set := range map[string]map[string]string{
 		"bucket":   {"remote.store.url": "s3://no-such-bucket/x"},
 		"key":      {"remote.store.secret.access.key": "wrong-secret"},
-		"endpoint": {"remote.store.endpoint": "http://127.0.0.1:1"},
+		"endpoint": {"remote.store.endpoint": "http://" + kit.FreeAddr(t)},
 		"folder":   {"remote.store.url": "file:///proc/no/folder"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -312,11 +329,11 @@ func TestStoreThatRefusesAtStart(t *testing.T) {
 			}
 			all["remote.store.request.timeout.ms"] = "2000"
 			s := kit.Start(t, all)
-			kit.Eventually(t, 15*time.Second, "degraded is said", func() bool {
+			kit.Eventually(t, 20*time.Second, "degraded is said", func() bool {
 				code, body := s.Get("/readyz")
 				return code == 200 && strings.Contains(body, `"tier":"degraded"`)
 			})
-			kit.Eventually(t, 5*time.Second, "one ERROR says what is wrong", func() bool {
+			kit.Eventually(t, 20*time.Second, "one ERROR says what is wrong", func() bool {
 				return strings.Contains(s.Log(), "level=ERROR")
 			})
 			_, errOut, code := s.CLI("hello\n", "produce", "t")

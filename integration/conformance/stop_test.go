@@ -140,7 +140,7 @@ func stuckReader(t *testing.T, s *kit.Server, topic string) {
 	for range 4 {
 		raw.Send(kit.Fetch(11, topic, 0, 0, 32<<20))
 	}
-	kit.Eventually(t, 5*time.Second, "an answer is on its way", func() bool {
+	kit.Eventually(t, 20*time.Second, "an answer is on its way", func() bool {
 		return s.Metric("strandline_fetch_bytes_total") > 0
 	})
 }
@@ -153,7 +153,7 @@ func TestTermUnderLoad(t *testing.T) {
 	_, errOut, code := s.CLI("", "topic", "create", "quiet", "--partitions", "1")
 	require.Zero(t, code, errOut)
 	var writers []*writer
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer wg.Wait()
 	defer cancel()
@@ -174,7 +174,7 @@ func TestTermUnderLoad(t *testing.T) {
 		polls = append(polls, raw)
 	}
 	for _, w := range writers {
-		kit.Eventually(t, 10*time.Second, "records are acknowledged", func() bool { return w.count() > 200 })
+		kit.Eventually(t, 20*time.Second, "records are acknowledged", func() bool { return w.count() > 200 })
 	}
 	require.Less(t, term(t, s), 5*time.Second, "nothing here takes long to stop\n%s", s.Log())
 	for _, raw := range polls {
@@ -226,7 +226,7 @@ func TestTermDuringUploads(t *testing.T) {
 	proxy.Set(nil)
 	s.MustStart()
 	require.NotContains(t, s.Log(), scanned)
-	kit.Eventually(t, 15*time.Second, "what is sealed arrives", func() bool {
+	kit.Eventually(t, 20*time.Second, "what is sealed arrives", func() bool {
 		return s.Metric("strandline_remote_pending_bytes") == 0 && len(segKeys(m)) >= 4
 	})
 	w.check(t, s)
@@ -295,15 +295,15 @@ func TestSecondStartWhileStopping(t *testing.T) {
 		s.Signal(syscall.SIGTERM)
 		second := kit.New(t, s.Dir, map[string]string{"ready.file": filepath.Join(t.TempDir(), "ready")})
 		second.Spawn()
-		if err := second.AwaitReady(10 * time.Second); err != nil {
-			require.Equal(t, 3, second.Wait(time.Second), second.Log())
+		if err := second.AwaitReady(30 * time.Second); err != nil {
+			require.Equal(t, 3, second.Wait(15*time.Second), second.Log())
 			require.Contains(t, second.Log(), fmt.Sprint(s.Pid()))
 			require.Contains(t, second.Log(), s.Dir)
 			require.Zero(t, s.Wait(10*time.Second), s.Log())
 			s.MustStart()
 			continue
 		}
-		require.Zero(t, s.Wait(time.Second), s.Log())
+		require.Zero(t, s.Wait(15*time.Second), s.Log())
 		require.NotContains(t, second.Log(), scanned)
 		s = second
 	}
@@ -319,7 +319,7 @@ func TestStopThatTakesLong(t *testing.T) {
 	w.fill(t, 40)
 	stuckReader(t, s, "big")
 	s.Signal(syscall.SIGTERM)
-	kit.Eventually(t, 5*time.Second, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
+	kit.Eventually(t, 20*time.Second, "it stops", func() bool { return strings.Contains(s.Log(), "msg=stopping") })
 	second := kit.New(t, s.Dir, map[string]string{"ready.file": filepath.Join(t.TempDir(), "ready")})
 	refused(t, second, 3, fmt.Sprint(s.Pid()), s.Dir)
 	select {
@@ -327,10 +327,9 @@ func TestStopThatTakesLong(t *testing.T) {
 		t.Fatalf("the stop was not slow\n%s", s.Log())
 	default:
 	}
-	began := time.Now()
 	s.Signal(syscall.SIGINT)
 	require.Equal(t, 130, s.Wait(5*time.Second), s.Log())
-	require.Less(t, time.Since(began), 2*time.Second)
+	require.NoFileExists(t, filepath.Join(s.Dir, "logs", ".kafka_cleanshutdown"), "the process did not wait for the stop to finish")
 	s.MustStart()
 	w.check(t, s)
 

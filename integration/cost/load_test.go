@@ -3,7 +3,6 @@ package cost
 import (
 	"encoding/binary"
 	"fmt"
-	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,11 +15,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 // load is one kind of request, and the bounds that it must keep to.
 type load struct {
@@ -116,7 +111,7 @@ func (b *bench) topicOf(partitions int32) string {
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions, 1
 	req.Topics = append(req.Topics, topic)
 	require.Zero(b.t, b.conn.Call(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
-	kit.Eventually(b.t, 10*time.Second, "the partition is led", func() bool {
+	kit.Eventually(b.t, 20*time.Second, "the partition is led", func() bool {
 		req := kmsg.NewPtrListOffsetsRequest()
 		req.Version, req.ReplicaID = 7, -1
 		topic := kmsg.NewListOffsetsRequestTopic()
@@ -319,7 +314,7 @@ func commit(offsets int) func(*bench, int) []kmsg.Request {
 		find.Version, find.CoordinatorKeys = 4, []string{"cost"}
 		b.conn.Call(find) // makes the topic that offsets are kept in
 		for i := range min(n, 100) {
-			kit.Eventually(b.t, 10*time.Second, "the group is served", func() bool {
+			kit.Eventually(b.t, 20*time.Second, "the group is served", func() bool {
 				return b.conn.Call(out[i]).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
 			})
 		}

@@ -16,6 +16,7 @@ import (
 // of a segment too, the new start outlives a kill, and what is deleted makes the
 // room in which writes resume.
 func TestDeletionsWhenNothingIsFree(t *testing.T) {
+	t.Parallel()
 	fs := kit.NewDisk(t, 96*mib).Path
 	logs := fs + "/logs"
 	b := start(t, t.TempDir(), map[string]string{

@@ -47,6 +47,7 @@ func (b *broker) metadata(topic string) []kmsg.MetadataResponseTopicPartition {
 // directory, and the process, go on; after a start with the disk good again
 // everything is there.
 func TestDirectoryFails(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	bad := kit.NewDisk(t, 64*mib)
 	dirs := []string{filepath.Join(dir, "good"), filepath.Join(bad.Path, "logs")}
@@ -76,7 +77,7 @@ func TestDirectoryFails(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	kit.Eventually(t, 10*time.Second, "the metadata shows it", func() bool {
+	kit.Eventually(t, 20*time.Second, "the metadata shows it", func() bool {
 		offline := 0
 		for _, p := range b.metadata("t") {
 			if failed(p.Partition) && p.Leader == -1 && len(p.OfflineReplicas) == 1 && p.ErrorCode == kerr.LeaderNotAvailable.Code {
@@ -85,7 +86,7 @@ func TestDirectoryFails(t *testing.T) {
 		}
 		return offline == 2
 	})
-	kit.Eventually(t, 10*time.Second, "the log says so", func() bool { return strings.Contains(b.Log(), "log directory offline") })
+	kit.Eventually(t, 20*time.Second, "the log says so", func() bool { return strings.Contains(b.Log(), "log directory offline") })
 	resp, err := b.cl.Broker(1).Request(b.ctx(), kmsg.NewPtrDescribeLogDirsRequest())
 	require.NoError(t, err)
 	for _, d := range resp.(*kmsg.DescribeLogDirsResponse).Dirs {
@@ -118,7 +119,7 @@ func TestDirectoryFails(t *testing.T) {
 	b.Set("log.dirs", dirs[0])
 	b.MustStart()
 	b.connect()
-	kit.Eventually(t, 10*time.Second, "its replicas are offline", func() bool {
+	kit.Eventually(t, 20*time.Second, "its replicas are offline", func() bool {
 		offline := 0
 		for _, p := range b.metadata("t") {
 			if p.Leader == -1 {
@@ -148,6 +149,7 @@ func TestDirectoryFails(t *testing.T) {
 // answer can say so any more; what it asks next is answered with
 // KAFKA_STORAGE_ERROR, and the directory is offline.
 func TestDirectoryFailsUnderAReader(t *testing.T) {
+	t.Parallel()
 	bad := kit.NewDisk(t, 64*mib)
 	dir := t.TempDir()
 	dirs := []string{filepath.Join(bad.Path, "logs"), filepath.Join(dir, "good")}
@@ -182,7 +184,7 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 	resp, err := fetch(there)
 	require.NoError(t, err)
 	require.Equal(t, kerr.KafkaStorageError.Code, resp.Topics[0].Partitions[0].ErrorCode)
-	kit.Eventually(t, 10*time.Second, "the log says so", func() bool {
+	kit.Eventually(t, 20*time.Second, "the log says so", func() bool {
 		return strings.Contains(b.Log(), "log directory offline") && strings.Contains(b.Log(), "sendfile")
 	})
 	resp, err = fetch(1 - there)
@@ -195,6 +197,7 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 
 // TestEveryDirectoryFails: without any log directory the process ends and says so.
 func TestEveryDirectoryFails(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	bad := kit.NewDisk(t, 64*mib)
 	b := start(t, dir, map[string]string{"log.dirs": filepath.Join(bad.Path, "logs"), "disk.reserved.bytes": "1000000", "log.remote.storage.enable": "false"})
@@ -221,6 +224,7 @@ func TestEveryDirectoryFails(t *testing.T) {
 // TestKafkaLogDirs (AD-09): kafka-log-dirs of Apache Kafka shows local bytes, not
 // those of the tier, and where a replica is after it moved while it was written.
 func TestKafkaLogDirs(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	dirs := []string{filepath.Join(dir, "a"), filepath.Join(dir, "b")}
 	b := start(t, dir, map[string]string{

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -20,11 +19,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 const mib = 1 << 20
 

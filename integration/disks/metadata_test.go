@@ -16,6 +16,7 @@ import (
 // that the failure keeps from ending; with the disk good again everything is
 // there.
 func TestMetadataDirectoryFails(t *testing.T) {
+	t.Parallel()
 	bad := kit.NewDisk(t, 64*mib)
 	b := start(t, t.TempDir(), map[string]string{"metadata.log.dir": filepath.Join(bad.Path, "metadata"), "log.remote.storage.enable": "false"})
 	b.create("t", 1, nil)

@@ -23,7 +23,10 @@ var starts = sync.OnceValue(func() chan<- func() {
 // does. The kernel does that when the thread ends that started it: this one never
 // does, as Go's others may.
 func StartChild(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{}
+	}
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	result := make(chan error)
 	starts() <- func() { result <- cmd.Start() }
 	return <-result

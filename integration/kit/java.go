@@ -54,7 +54,7 @@ func compile(t testing.TB, source string, path []string) string {
 		compiled.dirs = map[string]string{}
 	}
 	compiled.dirs[source] = dir
-	if out, err := exec.Command(Tool(t, "javac"), "-proc:none", "-d", dir, "-cp", strings.Join(path, ":"), source).CombinedOutput(); err != nil {
+	if out, err := exec.Command(Tool(t, "javac"), "-J-XX:+UseSerialGC", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", dir, "-cp", strings.Join(path, ":"), source).CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
 	return dir

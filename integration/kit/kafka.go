@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +15,8 @@ import (
 type Kafka struct {
 	Dir  string
 	Addr string // bootstrap address
+	// QuickStart trades peak speed for a cheaper start. Measurements must not set it.
+	QuickStart bool
 
 	t      testing.TB
 	props  string
@@ -27,7 +30,7 @@ type Kafka struct {
 // not installed the test is skipped.
 func NewKafka(t testing.TB, dir, heap string, set map[string]string) *Kafka {
 	t.Helper()
-	addr, controller := freeAddr(t), freeAddr(t)
+	addr, controller := FreeAddr(t), FreeAddr(t)
 	all := map[string]string{
 		"process.roles": "broker,controller", "node.id": "1", "controller.quorum.voters": "1@" + controller,
 		"listeners":            "PLAINTEXT://" + addr + ",CONTROLLER://" + controller,
@@ -47,12 +50,9 @@ func NewKafka(t testing.TB, dir, heap string, set map[string]string) *Kafka {
 	if err := os.WriteFile(k.props, []byte(props.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	id, _, code := KafkaTool(t, "", "kafka.tools.StorageTool", "random-uuid")
-	if code == 0 {
-		var out, errOut string
-		if out, errOut, code = KafkaTool(t, "", "kafka.tools.StorageTool", "format", "-t", strings.TrimSpace(id), "-c", k.props); code != 0 {
-			t.Fatalf("format: %s%s", out, errOut)
-		}
+	const clusterID = "c3RyYW5kbGluZS10ZXN0cw" // any 16 bytes
+	if out, errOut, code := KafkaTool(t, "", "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", k.props); code != 0 {
+		t.Fatalf("format: %s%s", out, errOut)
 	}
 	t.Cleanup(k.Kill)
 	return k
@@ -62,8 +62,12 @@ func NewKafka(t testing.TB, dir, heap string, set map[string]string) *Kafka {
 func (k *Kafka) Spawn() {
 	k.t.Helper()
 	libs := kafkaLibs(k.t)
-	k.cmd = exec.Command(Tool(k.t, "java"), "-Xms"+k.heap, "-Xmx"+k.heap, "-XX:+UseG1GC",
-		"-Dlog4j2.configurationFile="+filepath.Join(libs, "log4j2.yaml"), "-cp", libs+"/*", "kafka.Kafka", k.props)
+	flags := []string{"-XX:+UseG1GC"}
+	if k.QuickStart {
+		flags = slices.Clone(javaFlags)
+	}
+	k.cmd = exec.Command(Tool(k.t, "java"), append(flags, "-Xms"+k.heap, "-Xmx"+k.heap,
+		"-Dlog4j2.configurationFile="+filepath.Join(libs, "log4j2.yaml"), "-cp", libs+"/*", "kafka.Kafka", k.props)...)
 	out, err := os.OpenFile(filepath.Join(k.Dir, "out.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		k.t.Fatal(err)

@@ -31,7 +31,7 @@ type Prometheus struct{ url string }
 // times a second.
 func StartPrometheus(t testing.TB, target string) *Prometheus {
 	t.Helper()
-	program, dir, addr := prometheusProgram(t, "prometheus"), t.TempDir(), freeAddr(t)
+	program, dir, addr := prometheusProgram(t, "prometheus"), t.TempDir(), FreeAddr(t)
 	file := filepath.Join(dir, "prometheus.yml")
 	text := fmt.Sprintf("scrape_configs:\n- job_name: strandline\n  scrape_interval: 250ms\n  scrape_timeout: 250ms\n  static_configs:\n  - targets: [%q]\n", target)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

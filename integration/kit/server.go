@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -46,8 +47,7 @@ func Binary(t testing.TB) string {
 	return filepath.Join(build.dir, "strandline")
 }
 
-// RemoveBinary deletes what Binary and JavaClass built; call it at the end of
-// TestMain.
+// RemoveBinary deletes what Binary and JavaClass built. Main calls it.
 func RemoveBinary() {
 	removeClasses()
 	if build.dir != "" {
@@ -165,6 +165,10 @@ func (s *Server) Spawn() {
 	defer log.Close()
 	s.log = log.Name()
 	s.cmd.Stderr = log
+	// Linux shares the processors by session (autogroup). In a session of its own the
+	// server's low-priority threads yield to the server, and not to every other test.
+	// The long forms measure beside Apache Kafka, so there both stay in the test's session.
+	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: !Long()}
 	if err := StartChild(s.cmd); err != nil {
 		s.t.Fatal(err)
 	}
@@ -223,6 +227,20 @@ func (s *Server) Pid() int { return s.cmd.Process.Pid }
 // Signal sends a signal.
 func (s *Server) Signal(sig syscall.Signal) { _ = s.cmd.Process.Signal(sig) }
 
+// Freeze sends SIGSTOP and waits until every thread has stopped. A thread first
+// finishes its system call, which may still rename or delete a file.
+func (s *Server) Freeze() {
+	s.t.Helper()
+	s.Signal(syscall.SIGSTOP)
+	Eventually(s.t, time.Minute, "every thread has stopped", func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", s.Pid()))
+		return !slices.ContainsFunc(threads, func(name string) bool {
+			stat, err := os.ReadFile(name)
+			return err == nil && !bytes.Contains(stat, []byte(") T "))
+		})
+	})
+}
+
 // Kill ends the process with SIGKILL, if it runs, and waits.
 func (s *Server) Kill() {
 	if s.cmd == nil || s.cmd.Process == nil {
@@ -230,6 +248,7 @@ func (s *Server) Kill() {
 	}
 	_ = s.cmd.Process.Kill()
 	<-s.exited
+	s.keepPort()
 }
 
 // Exited is closed when the process has ended.
@@ -247,6 +266,7 @@ func (s *Server) Wait(limit time.Duration) int {
 	s.t.Helper()
 	select {
 	case <-s.exited:
+		s.keepPort()
 		return s.cmd.ProcessState.ExitCode()
 	case <-time.After(limit):
 		s.t.Fatalf("the server is still running after %s\n%s", limit, tail(s.Log(), 4000))
@@ -316,20 +336,4 @@ func (s *Server) CLI(stdin string, args ...string) (stdout, stderr string, code 
 	cmd.Stdout, cmd.Stderr = &out, &errOut
 	_ = cmd.Run()
 	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
-}
-
-// Eventually polls until done returns true.
-func Eventually(t testing.TB, limit time.Duration, what string, done func() bool) {
-	t.Helper()
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-deadline.C:
-			t.Fatalf("not within %s: %s", limit, what)
-		}
-	}
 }

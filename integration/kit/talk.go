@@ -30,6 +30,13 @@ func JavaProgram(t testing.TB, source string, args ...string) *Talk {
 	return startTalk(t, Tool(t, "java"), append(flags, args...)...)
 }
 
+// JavaClient is JavaProgram for a source file that needs Kafka's clients only. It
+// is compiled once and starts faster.
+func JavaClient(t testing.TB, source string, args ...string) *Talk {
+	t.Helper()
+	return startTalk(t, Tool(t, "java"), append(JavaClass(t, source), args...)...)
+}
+
 // PythonProgram starts a script with the clients of PythonClients.
 func PythonProgram(t testing.TB, source string, args ...string) *Talk {
 	t.Helper()

@@ -4,12 +4,14 @@ import (
 	"bufio"
 	_ "embed"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -22,7 +24,8 @@ var sharable = []string{
 	"org.apache.kafka.tools.DeleteRecordsCommand", "org.apache.kafka.tools.DumpLogSegments", "org.apache.kafka.tools.FeatureCommand",
 	"org.apache.kafka.tools.GetOffsetShell", "org.apache.kafka.tools.LogDirsCommand", "org.apache.kafka.tools.MetadataQuorumCommand",
 	"org.apache.kafka.tools.TopicCommand", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
-	"org.apache.kafka.tools.GroupsCommand",
+	"org.apache.kafka.tools.GroupsCommand", "org.apache.kafka.tools.consumer.ConsoleConsumer", "org.apache.kafka.tools.ProducerPerformance",
+	"kafka.tools.StorageTool",
 }
 
 //go:embed testdata/Tools.java
@@ -37,9 +40,9 @@ var toolbox struct {
 	out     *bufio.Scanner
 }
 
-// shared runs a class in the toolbox; ok is false where it needs a machine of
-// its own.
-func shared(java, libs, class string, args []string) (stdout, stderr string, code int, ok bool) {
+// shared runs a class in the toolbox, which writes its output to files in dir. ok
+// is false where the class needs a virtual machine of its own.
+func shared(java, libs, dir, class string, args []string) (stdout, stderr string, code int, ok bool) {
 	if !slices.Contains(sharable, class) {
 		return "", "", 0, false
 	}
@@ -53,7 +56,7 @@ func shared(java, libs, class string, args []string) (stdout, stderr string, cod
 		return "", "", 0, false
 	}
 	var line strings.Builder
-	for _, word := range append([]string{class}, args...) {
+	for _, word := range append([]string{dir, class}, args...) {
 		line.WriteString("." + base64.StdEncoding.EncodeToString([]byte(word)) + " ")
 	}
 	if _, toolbox.err = fmt.Fprintln(toolbox.in, strings.TrimSpace(line.String())); toolbox.err != nil {
@@ -63,15 +66,11 @@ func shared(java, libs, class string, args []string) (stdout, stderr string, cod
 		toolbox.err = io.ErrUnexpectedEOF
 		return "", "the virtual machine of the tools has ended", -1, true
 	}
-	answer := strings.Fields(toolbox.out.Text())
-	if len(answer) != 3 {
-		return "", "an answer that is none: " + toolbox.out.Text(), -1, true
-	}
-	_, err := fmt.Sscan(answer[0], &code)
-	out, err1 := base64.StdEncoding.DecodeString(answer[1][1:])
-	errOut, err2 := base64.StdEncoding.DecodeString(answer[2][1:])
-	if err != nil || err1 != nil || err2 != nil {
-		return "", "an answer that is none: " + toolbox.out.Text(), -1, true
+	code, err := strconv.Atoi(toolbox.out.Text())
+	out, err1 := os.ReadFile(filepath.Join(dir, "stdout"))
+	errOut, err2 := os.ReadFile(filepath.Join(dir, "stderr"))
+	if err := errors.Join(err, err1, err2); err != nil {
+		return "", "reading the answer of the tools' virtual machine: " + err.Error(), -1, true
 	}
 	return string(out), string(errOut), code, true
 }
@@ -105,20 +104,19 @@ func openToolbox(java, libs string) error {
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
+	if err := StartChild(cmd); err != nil {
 		return err
 	}
 	toolbox.out = bufio.NewScanner(out)
-	toolbox.out.Buffer(nil, 256<<20)
-	// One command shows that it runs, and that its files are read.
-	_, err = fmt.Fprintln(toolbox.in, "."+base64.StdEncoding.EncodeToString([]byte("org.apache.kafka.tools.TopicCommand"))+" ."+base64.StdEncoding.EncodeToString([]byte("--version")))
-	if err == nil && !toolbox.out.Scan() {
-		err = io.ErrUnexpectedEOF
+	// The first line says that it has read its files.
+	if !toolbox.out.Scan() {
+		return io.ErrUnexpectedEOF
 	}
-	return err
+	return nil
 }
 
-var javaFlags = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}
+// javaFlags make a short-lived virtual machine cheap to start.
+var javaFlags = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"}
 
 // KafkaTool runs one of Apache Kafka's command-line classes, e.g.
 // "org.apache.kafka.tools.TopicCommand".
@@ -127,7 +125,7 @@ func KafkaTool(t testing.TB, stdin, class string, args ...string) (stdout, stder
 	libs := kafkaLibs(t)
 	java := Tool(t, "java")
 	if stdin == "" {
-		if out, errOut, code, ok := shared(java, libs, class, args); ok {
+		if out, errOut, code, ok := shared(java, libs, t.TempDir(), class, args); ok {
 			return out, errOut, code
 		}
 	}

@@ -27,11 +27,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 // Expected is what a client sees of a sample.
 type Expected struct {

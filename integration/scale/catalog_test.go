@@ -4,7 +4,6 @@ import (
 	"context"
 	"path/filepath"
 	"runtime"
-	"sync"
 	"testing"
 	"time"
 
@@ -81,7 +80,7 @@ func TestCatalogOfManySegments(t *testing.T) {
 	empty := heap()
 
 	began = time.Now()
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	next, failed := make(chan int), make(chan error, 1)
 	for range 512 {
 		wg.Go(func() {

@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -65,7 +64,7 @@ func refusal(resp *kmsg.OffsetCommitResponse) error {
 func (g groupLoad) commit(t testing.TB, addr string, connections, count int, at int64) []time.Duration {
 	t.Helper()
 	all := make([][]time.Duration, connections)
-	var wg sync.WaitGroup
+	wg := kit.NewWorkers(t)
 	for c := range connections {
 		conn := kit.Dial(t, addr)
 		wg.Go(func() {

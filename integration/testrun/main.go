@@ -1,9 +1,10 @@
 // Command testrun is what `make test` runs: format check, vet and every test.
-// Packages of the product run with -race where a C compiler is found; those of
-// integration/ start servers and tools as processes of their own, where -race
-// would see nothing, so they run without it and one after the other. It prints
-// one line a package with its seconds, one line for each skipped test with the
-// reason, the whole output of whatever failed, and closes with
+// The product's packages run with -race where a C compiler is found. Those of
+// integration/ test a server process, where -race would see nothing. The first kind
+// mostly computes and the second mostly waits, so both run at the same time.
+//
+// It prints one line a package with its seconds, the reason of each skip, the
+// output of each failure, the slowest packages and tests, and closes with
 // "N passed, N failed, N skipped".
 //
 // With STRANDLINE_REQUIRE_TOOLS=1 a skipped test is a failure. Arguments that
@@ -12,15 +13,11 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 )
@@ -47,20 +44,17 @@ func main() {
 		fmt.Println("FAIL:", err)
 		os.Exit(1)
 	}
-	t := tally{output: map[string]*bytes.Buffer{}, seconds: map[string]float64{}}
-	args := append([]string{"test", "-json", "-count=1", "-timeout=20m"}, flags...)
-	if len(product) > 0 {
-		race := []string{"-race"}
-		if _, err := exec.LookPath(cCompiler()); err != nil {
-			fmt.Println("race: no C compiler found, the race detector is off")
-			race = nil
-		}
-		ok = timed("tests", func() bool { return t.run(slices.Concat(args, race, product)) }) && ok
-	}
+	t := newTally(os.Stdout)
+	productOK := make(chan bool)
+	go func() {
+		productOK <- len(product) == 0 || timed("tests", func() bool { return testProduct(t, flags, product) })
+	}()
 	if len(integration) > 0 {
-		ok = timed("integration", func() bool { return t.run(slices.Concat(args, []string{"-p=1"}, integration)) }) && ok
+		ok = timed("integration", func() bool { return testIntegration(t, flags, integration) }) && ok
 	}
-	t.printSlowest()
+	ok = <-productOK && ok
+	printSlowest("packages", 12, t.packageSeconds)
+	printSlowest("tests", 30, t.testSeconds)
 	if requireTools && t.skipped > 0 {
 		fmt.Println("FAIL: tests were skipped although every tool is required")
 		ok = false
@@ -69,6 +63,41 @@ func main() {
 	if !ok || t.failed > 0 {
 		os.Exit(1)
 	}
+}
+
+func testProduct(t *tally, flags, packages []string) bool {
+	if _, err := exec.LookPath(cCompiler()); err != nil {
+		fmt.Println("race: no C compiler found, the race detector is off")
+		return t.test(nil, flags, packages)
+	}
+	// By default the race detector sleeps for a second at the end of each package.
+	env := []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0 " + os.Getenv("GORACE")}
+	// Without -trimpath the build cache is the one that a plain go test -race uses.
+	return t.test(env, append([]string{"-race", "-trimpath=false"}, flags...), packages)
+}
+
+// longest are the packages that start first, so that none of them runs alone at
+// the end.
+var longest = []string{"tier", "cases", "clients"}
+
+// testIntegration builds the server once and runs two packages at a time.
+func testIntegration(t *tally, flags, packages []string) bool {
+	dir, err := os.MkdirTemp("", "strandline-bin-")
+	if err != nil {
+		fmt.Println(err)
+		return false
+	}
+	defer os.RemoveAll(dir)
+	binary := filepath.Join(dir, "strandline")
+	if !command("go", "build", "-tags", "steps", "-ldflags=-w", "-o", binary, "strandline/cmd/strandline") {
+		return false
+	}
+	for _, name := range slices.Backward(longest) {
+		if i := slices.Index(packages, "strandline/integration/"+name); i >= 0 {
+			packages = slices.Concat(packages[i:i+1], packages[:i], packages[i+1:])
+		}
+	}
+	return t.test([]string{"TEST_STRANDLINE_BINARY=" + binary}, append([]string{"-p=2"}, flags...), packages)
 }
 
 func arguments(args []string) (flags, patterns []string) {
@@ -134,119 +163,4 @@ func command(name string, args ...string) bool {
 	cmd := exec.Command(name, args...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stdout
 	return cmd.Run() == nil
-}
-
-// event is a line of `go test -json`.
-type event struct {
-	Action  string
-	Package string
-	Test    string
-	Elapsed float64
-	Output  string
-}
-
-// tally counts tests and keeps their output until it is known whether it is
-// worth showing.
-type tally struct {
-	passed, failed, skipped int
-	output                  map[string]*bytes.Buffer
-	seconds                 map[string]float64
-}
-
-func (t *tally) run(args []string) bool {
-	cmd := exec.Command("go", args...)
-	cmd.Stderr = os.Stdout
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		fmt.Println(err)
-		return false
-	}
-	if err := cmd.Start(); err != nil {
-		fmt.Println(err)
-		return false
-	}
-	t.read(out)
-	return cmd.Wait() == nil
-}
-
-func (t *tally) read(out io.Reader) {
-	lines := bufio.NewScanner(out)
-	lines.Buffer(make([]byte, 1<<20), 16<<20)
-	for lines.Scan() {
-		var e event
-		if json.Unmarshal(lines.Bytes(), &e) != nil {
-			fmt.Println(lines.Text())
-			continue
-		}
-		t.take(e)
-	}
-}
-
-func (t *tally) take(e event) {
-	key := e.Package + " " + e.Test
-	switch e.Action {
-	case "output", "build-output":
-		if e.Action == "build-output" {
-			fmt.Print(e.Output)
-			return
-		}
-		if t.output[key] == nil {
-			t.output[key] = &bytes.Buffer{}
-		}
-		t.output[key].WriteString(e.Output)
-	case "pass", "fail", "skip":
-		t.finish(e, key)
-		delete(t.output, key)
-	}
-}
-
-func (t *tally) finish(e event, key string) {
-	text := ""
-	if b := t.output[key]; b != nil {
-		text = b.String()
-	}
-	if e.Test == "" {
-		t.seconds[e.Package] = e.Elapsed
-		if e.Action == "fail" {
-			fmt.Print(text)
-		}
-		if e.Action != "skip" {
-			fmt.Printf("%-5s %s %.1f s\n", e.Action, e.Package, e.Elapsed)
-		}
-		return
-	}
-	switch e.Action {
-	case "pass":
-		t.passed++
-	case "fail":
-		t.failed++
-		fmt.Printf("FAIL %s\n%s", key, text)
-	case "skip":
-		t.skipped++
-		fmt.Printf("SKIP %s: %s\n", key, reason(text))
-	}
-}
-
-// reason is the text that was given to t.Skip.
-func reason(output string) string {
-	var kept []string
-	for line := range strings.SplitSeq(output, "\n") {
-		line = strings.TrimSpace(line)
-		if line != "" && !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") {
-			kept = append(kept, line)
-		}
-	}
-	return strings.Join(kept, " ")
-}
-
-func (t *tally) printSlowest() {
-	names := make([]string, 0, len(t.seconds))
-	for n := range t.seconds {
-		names = append(names, n)
-	}
-	sort.Slice(names, func(i, j int) bool { return t.seconds[names[i]] > t.seconds[names[j]] })
-	fmt.Println("slowest packages:")
-	for _, n := range names[:min(8, len(names))] {
-		fmt.Printf("  %6.1f s %s\n", t.seconds[n], n)
-	}
 }

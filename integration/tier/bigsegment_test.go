@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,19 +15,19 @@ import (
 	"strandline/integration/kit"
 )
 
-// residentBytes is VmRSS of a process.
-func residentBytes(t *testing.T, pid int) int64 {
+// smallTier starts a server with short timers that reaches MinIO at addr.
+func smallTier(t *testing.T, m *kit.MinIO, addr string) *kit.Server {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	require.NoError(t, err)
-	for l := range strings.Lines(string(b)) {
-		var kib int64
-		if n, _ := fmt.Sscanf(l, "VmRSS: %d kB", &kib); n == 1 {
-			return kib << 10
-		}
+	return kit.Start(t, fast(m.Properties("small"), map[string]string{"remote.store.endpoint": "http://" + addr, "remote.store.request.timeout.ms": "-"}))
+}
+
+func remoteEnd(t *testing.T, s *kit.Server) int64 {
+	t.Helper()
+	st := status(t, s)
+	if len(st.Partitions) == 0 {
+		return 0
 	}
-	t.Fatal("no VmRSS")
-	return 0
+	return st.Partitions[0].RemoteEndOffset
 }
 
 // fill writes about total bytes in records of 100 kB.
@@ -55,6 +54,7 @@ func fill(t *testing.T, addr, topic string, total int64) (records int64) {
 // TestLargeSegment uploads one large segment, and reads one record from its
 // middle with an empty cache.
 func TestLargeSegment(t *testing.T) {
+	t.Parallel()
 	segmentBytes, cacheLimit := int64(192<<20), int64(16<<20)
 	if kit.Long() {
 		segmentBytes = 1 << 30
@@ -64,11 +64,11 @@ func TestLargeSegment(t *testing.T) {
 	s := smallTier(t, m, proxy.Addr)
 	createTopic(t, s.Addr, "large", 1, map[string]string{"segment.bytes": fmt.Sprint(segmentBytes), "local.retention.bytes": "1"})
 	records := fill(t, s.Addr, "large", segmentBytes-(2<<20))
-	before := residentBytes(t, s.Pid())
+	before := kit.ProcessOf(t, s.Pid()).ResidentBytes
 	fill(t, s.Addr, "large", 4<<20) // seals it
 	peak := before
 	kit.Eventually(t, 3*time.Minute, "the segment is remote", func() bool {
-		peak = max(peak, residentBytes(t, s.Pid()))
+		peak = max(peak, kit.ProcessOf(t, s.Pid()).ResidentBytes)
 		return remoteEnd(t, s) > 0
 	})
 	t.Logf("resident before the upload %d MiB, at most %d MiB during it", before>>20, peak>>20)
@@ -101,7 +101,7 @@ func TestLargeSegment(t *testing.T) {
 func watchCache(t *testing.T, dir string, limit int64) (stop func() int64) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
-	peak := make(chan int64)
+	peak := make(chan int64, 1)
 	go func() {
 		largest := int64(0)
 		tick := time.NewTicker(20 * time.Millisecond)
@@ -140,6 +140,7 @@ func readAll(t *testing.T, addr, topic string, records int64) {
 // TestSendfileShare reads 1 MiB at a time, local and cached remote: at least
 // 0.95 of the bytes go by sendfile.
 func TestSendfileShare(t *testing.T) {
+	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")
 	s := smallTier(t, m, m.Addr)
 	for topic, local := range map[string]string{"local": "1073741824", "remote": "1"} {

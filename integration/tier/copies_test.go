@@ -2,7 +2,6 @@ package tier
 
 import (
 	"context"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,16 +39,11 @@ func copyDisk(t *testing.T, disk string) string {
 // objects counts the segment objects of a topic in a directory tier.
 func (b *broker) objects(store, topicID string) (n int) {
 	b.t.Helper()
-	err := filepath.WalkDir(store, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && strings.HasSuffix(path, ".seg") && strings.Contains(path, "/"+topicID+"/") {
+	for path := range kit.Files(b.t, store, ".seg") {
+		if strings.Contains("/"+path, "/"+topicID+"/") {
 			n++
 		}
-		if os.IsNotExist(err) {
-			return nil // deleted meanwhile
-		}
-		return err
-	})
-	require.NoError(b.t, err)
+	}
 	return n
 }
 
@@ -146,7 +140,7 @@ func TestSnapshotOfARunningBrokerDeletesNothing(t *testing.T) {
 	set := func() map[string]string { return fast(map[string]string{"remote.store.url": "file://" + store}) }
 	b := start(t, set())
 	b.writeSmall("shared")
-	b.Signal(syscall.SIGSTOP) // as a snapshot: nothing changes while it is taken
+	b.Freeze() // as a snapshot: nothing changes while it is taken
 	disk := copyDisk(t, b.Dir)
 	b.Signal(syscall.SIGCONT)
 	c := startCopy(t, disk, set())

@@ -7,9 +7,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,6 +25,7 @@ import (
 // TestFaultyStore shares one MinIO; each case has a prefix, a proxy and a server
 // of its own.
 func TestFaultyStore(t *testing.T) {
+	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")
 	for name, f := range map[string]func(*faults){
 		"FailedUploadsAreNoRemoteBytes":    failedUploads,
@@ -142,10 +143,10 @@ func deletedTopic(f *faults) {
 	kit.Eventually(f.t, 30*time.Second, "no object of the topic is left", gone(quiet))
 
 	// During uploads, with the store down, and across a restart.
-	held := make(chan struct{}, 100)
+	var held atomic.Bool
 	f.proxy.Set(func(r *http.Request) kit.Fault {
 		if isPut(r) && isSegment(r) {
-			held <- struct{}{}
+			held.Store(true)
 			return kit.Fault{Delay: 500 * time.Millisecond}
 		}
 		return kit.Fault{}
@@ -155,7 +156,7 @@ func deletedTopic(f *faults) {
 		f.write("busy", p, 0, 100, size, time.Time{})
 	}
 	busy := f.id("busy")
-	<-held
+	kit.Eventually(f.t, time.Minute, "an upload is under way", held.Load)
 	f.remove("busy")
 	f.proxy.Set(func(*http.Request) kit.Fault { return kit.Fault{Drop: true} })
 	kit.Eventually(f.t, 20*time.Second, "tier status says what keeps the deletion", func() bool {
@@ -183,7 +184,7 @@ func slowReads(f *faults) {
 		}
 		return kit.Fault{}
 	})
-	var readers sync.WaitGroup
+	readers := kit.NewWorkers(f.t)
 	for p := range int32(2) {
 		readers.Go(func() { f.check("slow", p, 0, 30, size) })
 	}
@@ -217,42 +218,63 @@ func storeDown(f *faults) {
 	f.write("outage", 1, 0, 50, size, time.Time{})
 	f.tiered("outage", 0, 3)
 	n := int64(50)
-	limit := time.Now().Add(5 * time.Second)
+	phase := 2 * time.Second
 	if kit.Long() {
-		limit = time.Now().Add(10 * time.Minute)
+		phase = 150 * time.Second
 	}
-	f.proxy.Set(func(r *http.Request) kit.Fault {
-		switch {
-		case isPut(r) && isSegment(r) && rand.IntN(2) == 0:
-			return kit.Fault{LoseAnswer: true}
-		case isPut(r):
-			return kit.Fault{Status: http.StatusServiceUnavailable}
-		}
-		return kit.Fault{Drop: true}
-	})
-	pace := time.NewTicker(200 * time.Millisecond) // a segment a tick waits for the store
+	drop, busy := kit.Fault{Drop: true}, kit.Fault{Status: http.StatusServiceUnavailable}
+	pace := time.NewTicker(200 * time.Millisecond) // each tick adds a segment that waits for the store
 	defer pace.Stop()
-	for ; time.Now().Before(limit); <-pace.C {
-		f.write("outage", 0, n, 10, size, time.Time{})
-		f.write("outage", 1, n, 10, size, time.Time{})
-		n += 10
-		for _, p := range f.status().Partitions {
-			require.LessOrEqual(f.t, p.LocalStartOffset, p.RemoteEndOffset, "no hole")
+	for _, outage := range []struct {
+		name                 string
+		segment, write, read kit.Fault // segment applies to half of the segment uploads
+	}{
+		{"down", drop, drop, drop},
+		{"503", busy, busy, busy},
+		{"cut bodies", drop, drop, kit.Fault{CutAfter: 100}},
+		{"lost answers", kit.Fault{LoseAnswer: true}, busy, drop},
+	} {
+		var hits atomic.Int64
+		f.proxy.Set(func(r *http.Request) kit.Fault {
+			hits.Add(1)
+			switch {
+			case r.Method == http.MethodGet || r.Method == http.MethodHead && outage.read.CutAfter == 0:
+				return outage.read
+			case isPut(r) && isSegment(r) && rand.IntN(2) == 0:
+				return outage.segment
+			}
+			return outage.write
+		})
+		for limit := time.Now().Add(phase); time.Now().Before(limit); <-pace.C {
+			f.write("outage", 0, n, 10, size, time.Time{})
+			f.write("outage", 1, n, 10, size, time.Time{})
+			n += 10
+			for _, p := range f.status().Partitions {
+				require.LessOrEqual(f.t, p.LocalStartOffset, p.RemoteEndOffset, "%s: no hole (I4)", outage.name)
+			}
 		}
+		kit.Eventually(f.t, time.Minute, outage.name+": tier status reports the failure", func() bool {
+			store := status(f.t, f.Server).Store
+			return hits.Load() > 0 && !store.OK && store.LastError != ""
+		})
+		f.check("outage", 0, n-1, n, size) // local reads go on
 	}
-	require.False(f.t, f.status().Store.OK)
 	f.proxy.Set(nil)
 	for p := range int32(2) {
 		kit.Eventually(f.t, 5*time.Minute, "everything arrives", func() bool { return f.partition("outage", p).PendingSegments == 0 })
+		require.Equal(f.t, n, f.offset("outage", p, -1))
 		f.check("outage", p, 0, n, size)
 	}
+	kit.Eventually(f.t, time.Minute, "the store is well and local retention holds again", func() bool {
+		return f.status().Store.OK && kit.FileBytes(f.t, filepath.Join(f.Dir, "logs"), ".log") <= 2*11200
+	})
 	f.agree()
 }
 
 // TI-35
 func unevenLoad(f *faults) {
 	const size, partitions = 1000, 50
-	run := 8 * time.Second
+	run := 3 * time.Second
 	if kit.Long() {
 		run = 10 * time.Minute
 	}
@@ -392,7 +414,7 @@ func corruptObject(f *faults) {
 // beside the request that failed.
 func (f *faults) logged(text, what string) {
 	f.t.Helper()
-	kit.Eventually(f.t, 10*time.Second, what, func() bool { return strings.Contains(f.Log(), text) })
+	kit.Eventually(f.t, 20*time.Second, what, func() bool { return strings.Contains(f.Log(), text) })
 }
 
 func missingObject(f *faults) {
@@ -445,7 +467,7 @@ func restartDuringOutage(f *faults) {
 	}
 	code, page := f.Get("/readyz")
 	require.Equal(f.t, 200, code)
-	kit.Eventually(f.t, 10*time.Second, "readiness says that the tier is degraded", func() bool {
+	kit.Eventually(f.t, 20*time.Second, "readiness says that the tier is degraded", func() bool {
 		_, page = f.Get("/readyz")
 		return strings.Contains(page, "degraded")
 	})

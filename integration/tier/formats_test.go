@@ -109,6 +109,7 @@ func onlyOne(d *recordbatch.Decoder, set []byte) bool {
 // Writers of every format and codec, readers of every format, and both tiers:
 // each reader sees what was written, in order, once.
 func TestOldAndNewFormatsAcrossTheSeam(t *testing.T) {
+	t.Parallel()
 	b := start(t, fast(map[string]string{"compat.legacy.clients": "true"}))
 	topic := "formats"
 	b.create(topic, 1, small(16<<10, "retention.ms", "-1"))
@@ -157,6 +158,7 @@ func TestOldAndNewFormatsAcrossTheSeam(t *testing.T) {
 // of the batch, whatever its producer said and whatever the broker does to its
 // form, and lookups by time go by it on both tiers.
 func TestLogAppendTimeAcrossTheSeam(t *testing.T) {
+	t.Parallel()
 	b := start(t, fast(map[string]string{"compat.legacy.clients": "true"}))
 	for _, compression := range []string{"producer", "zstd", "uncompressed"} {
 		t.Run(compression, func(t *testing.T) {
@@ -253,6 +255,7 @@ func (b *broker) storedWith(topic, compression string) {
 // Segments of an old log are listed by when they were last written; the end
 // comes first, the tiered part counts as the oldest.
 func TestOldOffsetLists(t *testing.T) {
+	t.Parallel()
 	b := start(t, fast(map[string]string{"compat.legacy.clients": "true"}))
 	topic := "lists"
 	b.create(topic, 1, map[string]string{"internal.segment.bytes": "8192", "remote.storage.enable": "false"})

@@ -6,9 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,11 +21,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	kit.RemoveBinary()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { kit.Main(m) }
 
 // fast makes every timer of retention and tier short.
 func fast(more ...map[string]string) map[string]string {
@@ -280,24 +274,8 @@ func (b *broker) liveKeys() []string {
 // directoryKeys lists the files of the directory tier, without the owner object.
 func (b *broker) directoryKeys() []string {
 	b.t.Helper()
-	root := filepath.Join(b.Dir, "tier")
-	var keys []string
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			if os.IsNotExist(err) {
-				return nil
-			}
-			return err
-		}
-		rel, _ := filepath.Rel(root, path)
-		if !d.IsDir() && !strings.HasPrefix(rel, "owner") && !strings.HasPrefix(rel, ".") {
-			keys = append(keys, filepath.ToSlash(rel))
-		}
-		return nil
-	})
-	require.NoError(b.t, err)
-	slices.Sort(keys)
-	return keys
+	keys := slices.Sorted(maps.Keys(kit.Files(b.t, filepath.Join(b.Dir, "tier"), "")))
+	return slices.DeleteFunc(keys, func(k string) bool { return strings.HasPrefix(k, "owner") || strings.HasPrefix(k, ".") })
 }
 
 func segments(keys []string) []string {

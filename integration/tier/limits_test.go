@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 	"time"
 
@@ -71,7 +70,7 @@ func TestReadersWhileRetentionRuns(t *testing.T) {
 			n := int64(0)
 			for round := range 3 {
 				ctx, cancel := context.WithTimeout(t.Context(), run/3)
-				var group sync.WaitGroup
+				group := kit.NewWorkers(t)
 				for reader := range 2 {
 					group.Go(func() {
 						if err := b.readFromStart(ctx, reader == 1); err != nil {
@@ -88,9 +87,9 @@ func TestReadersWhileRetentionRuns(t *testing.T) {
 				tick.Stop()
 				cancel()
 				group.Wait()
+				kit.Eventually(t, time.Minute, "retention has run", func() bool { return b.offset("brief", 0, -2) > 0 })
 				low, end := b.offset("brief", 0, -2), b.offset("brief", 0, -1)
 				require.EqualValues(t, n, end)
-				require.Positive(t, low, "retention has run")
 				require.LessOrEqual(t, low, end)
 				b.again(round%2 == 0)
 				require.GreaterOrEqual(t, b.offset("brief", 0, -2), low, "the start never goes back")

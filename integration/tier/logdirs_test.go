@@ -1,9 +1,7 @@
 package tier
 
 import (
-	"io/fs"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,17 +42,7 @@ func TestLogDirsCountWhatIsLocal(t *testing.T) {
 		}
 		return out
 	}
-	onDisk := func(folder string) (bytes int64) {
-		require.NoError(t, filepath.WalkDir(filepath.Join(b.Dir, "logs", folder), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".log") {
-				return err
-			}
-			info, err := d.Info()
-			bytes += info.Size()
-			return err
-		}))
-		return bytes
-	}
+	onDisk := func(folder string) int64 { return kit.FileBytes(t, filepath.Join(b.Dir, "logs", folder), ".log") }
 	// A segment is gone for clients before its file has another name.
 	kit.Eventually(t, 20*time.Second, "the files of the segments have gone after them", func() bool {
 		return sizes(4, nil)["gone0"] == onDisk("gone-0")

@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash"
-	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -199,21 +198,12 @@ func createTopic(t *testing.T, addr, topic string, partitions int32, configs map
 	require.NoError(t, err)
 }
 
-// diskBytes is `du -sb` of folders.
+// diskBytes is the size of the files in folders.
 func diskBytes(t *testing.T, dirs ...string) int64 {
 	t.Helper()
 	total := int64(0)
 	for _, dir := range dirs {
-		err := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-			if err != nil {
-				return nil // removed while walking
-			}
-			if info, err := d.Info(); err == nil {
-				total += info.Size()
-			}
-			return nil
-		})
-		require.NoError(t, err)
+		total += kit.FileBytes(t, dir, "")
 	}
 	return total
 }

@@ -211,6 +211,7 @@ func wholeBatches(b []byte, offset int64, batches *[]recordbatch.Batch) (next in
 }
 
 func TestTierOnEqualsTierOff(t *testing.T) {
+	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")
 	seed, count := uint64(time.Now().UnixNano()), 300
 	if kit.Long() {
@@ -228,6 +229,7 @@ func TestTierOnEqualsTierOff(t *testing.T) {
 		{name: "on-large", tiered: true, segmentBytes: 100_000, restarts: 1},
 	} {
 		t.Run(v.name, func(t *testing.T) {
+			t.Parallel()
 			got, err := play(t, m, v, ops)
 			require.NoError(t, err)
 			for p := range want {
@@ -239,6 +241,7 @@ func TestTierOnEqualsTierOff(t *testing.T) {
 	}
 	for _, plant := range []string{"seam-shift", "seam-drop"} {
 		t.Run("catches "+plant, func(t *testing.T) {
+			t.Parallel()
 			got, err := play(t, m, variant{name: plant, tiered: true, segmentBytes: 20_000, plant: plant}, ops)
 			t.Logf("found: %v", err)
 			require.True(t, err != nil || !bytes.Equal(want[0].batches, got[0].batches) || !bytes.Equal(want[1].batches, got[1].batches), "the planted bug is seen")

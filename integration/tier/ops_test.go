@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/integration/kit"
 )
 
 // topicState is what a driver knows of one topic: what was acknowledged, and
@@ -34,13 +36,13 @@ func TestParallelTopicChangesOutliveAKill(t *testing.T) {
 	// round applies change to every topic of its share, from several clients at
 	// once; kill ends the server after so many of them.
 	round := func(kill int, change func(admin *kadm.Client, i int)) {
-		var group sync.WaitGroup
+		group := kit.NewWorkers(t)
 		var dead atomic.Bool
 		var mu sync.Mutex
 		done := 0
 		for w := range writers {
 			group.Go(func() {
-				cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RetryTimeout(time.Second), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(time.Second))
+				cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.RetryTimeout(time.Second), kgo.RequestRetries(0), kgo.RequestTimeoutOverhead(20*time.Second))
 				if err != nil {
 					t.Error(err)
 					return
@@ -65,7 +67,7 @@ func TestParallelTopicChangesOutliveAKill(t *testing.T) {
 			b.connect()
 		}
 	}
-	limited := func() (context.Context, context.CancelFunc) { return context.WithTimeout(t.Context(), 3*time.Second) }
+	limited := func() (context.Context, context.CancelFunc) { return context.WithTimeout(t.Context(), time.Minute) }
 	create := func(admin *kadm.Client, i int) {
 		ctx, cancel := limited()
 		defer cancel()

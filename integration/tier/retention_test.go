@@ -33,7 +33,7 @@ func TestFutureStampDoesNotKeepATopic(t *testing.T) {
 				if kind.tiered == "true" {
 					b.tiered(topic, 0, 4)
 				} else {
-					kit.Eventually(t, 10*time.Second, "the metric shows the stamp", func() bool { return b.Metric("strandline_future_timestamp_segments") > 0 })
+					kit.Eventually(t, 20*time.Second, "the metric shows the stamp", func() bool { return b.Metric("strandline_future_timestamp_segments") > 0 })
 				}
 				require.Zero(t, b.offset(topic, 0, -2))
 				require.NoError(t, b.alter(topic, limit.key, limit.set))
@@ -122,7 +122,7 @@ func TestTimeAndSizeHoldTogether(t *testing.T) {
 	for _, kind := range bothKinds {
 		for _, c := range cases {
 			topic := kind.name + "-" + c.name
-			kit.Eventually(t, 10*time.Second, topic+": the stricter limit holds", func() bool { return b.offset(topic, 0, -2) >= c.low })
+			kit.Eventually(t, 20*time.Second, topic+": the stricter limit holds", func() bool { return b.offset(topic, 0, -2) >= c.low })
 		}
 	}
 	b.marker("strict")
@@ -174,7 +174,7 @@ func TestOnePassRemovesAllThatIsDue(t *testing.T) {
 			resp, err := b.admin.DeleteRecords(t.Context(), deletion)
 			require.NoError(t, err)
 			require.NoError(t, resp.Error())
-			kit.Eventually(t, 10*time.Second, "what is old goes", func() bool { return b.offset(topic, 0, -2) == 30 })
+			kit.Eventually(t, 20*time.Second, "what is old goes", func() bool { return b.offset(topic, 0, -2) == 30 })
 			b.marker(topic + "-after")
 			require.EqualValues(t, 30, b.offset(topic, 0, -2), "a second pass deletes nothing")
 			b.check(topic, 0, 30, 45, 1000)

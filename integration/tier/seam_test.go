@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -144,10 +145,10 @@ func glitches(f *faults) {
 	for _, bad := range []kit.Fault{{Flip: true}, {CutAfter: 100}, {Status: http.StatusNotFound}, {Status: http.StatusForbidden}, {Drop: true}} {
 		f.Kill()
 		require.NoError(f.t, os.RemoveAll(filepath.Join(f.Dir, "cache")))
-		var hit int
+		var hit atomic.Int64
 		f.proxy.Set(func(r *http.Request) kit.Fault {
 			if r.Method == http.MethodGet && isSegment(r) {
-				if hit++; hit%3 == 1 {
+				if hit.Add(1)%3 == 1 {
 					return bad
 				}
 			}
@@ -170,7 +171,7 @@ func glitches(f *faults) {
 				return len(got.Records) > 0
 			})
 		}
-		require.Positive(f.t, hit, "%+v", bad)
+		require.Positive(f.t, hit.Load(), "%+v", bad)
 		f.proxy.Set(nil)
 		f.check("glitch", 0, 0, n, size)
 	}

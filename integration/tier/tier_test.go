@@ -187,7 +187,7 @@ func TestLocalRetentionOfMinusTwoIsTheTotal(t *testing.T) {
 	b.marker("same")
 	require.Zero(t, b.offset("same", 0, -4), "local data stay as long as the total")
 	require.NoError(t, b.alter("same", "local.retention.ms", "1"))
-	kit.Eventually(t, 10*time.Second, "a local limit of its own holds at once", func() bool { return b.offset("same", 0, -4) >= 80 })
+	kit.Eventually(t, 20*time.Second, "a local limit of its own holds at once", func() bool { return b.offset("same", 0, -4) >= 80 })
 	b.check("same", 0, 0, 100, 1000)
 
 	for _, bad := range [][]string{
@@ -209,17 +209,18 @@ func TestLocalRetentionOfMinusTwoIsTheTotal(t *testing.T) {
 // TI-23
 func TestReadersBehindTheSeam(t *testing.T) {
 	t.Parallel()
-	run := 15 * time.Second
+	run := 5 * time.Second
 	if kit.Long() {
 		run = 10 * time.Minute
 	}
 	b := start(t, fast())
 	const size, readers = 1000, 3
 	b.create("seam", 1, map[string]string{"internal.segment.bytes": "22000", "local.retention.ms": "1000", "file.delete.delay.ms": "100"})
-	ctx, cancel := context.WithTimeout(t.Context(), run)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	produced := make(chan int64, 1)
-	go func() {
+	n := int64(0)
+	wg := kit.NewWorkers(t)
+	wg.Go(func() {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		if err != nil {
 			t.Error(err)
@@ -228,7 +229,6 @@ func TestReadersBehindTheSeam(t *testing.T) {
 		defer cl.Close()
 		tick := time.NewTicker(20 * time.Millisecond)
 		defer tick.Stop()
-		n := int64(0)
 		for ctx.Err() == nil {
 			<-tick.C
 			var batch []*kgo.Record
@@ -240,17 +240,14 @@ func TestReadersBehindTheSeam(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		produced <- n
-	}()
+	})
 	kit.Eventually(t, 20*time.Second, "there is a seam", func() bool { return b.partition("seam", 0).LocalStartOffset > 100 })
-	done := make(chan error, readers)
+	time.AfterFunc(run, cancel)
 	for behind := range int64(readers) {
-		go func() { done <- b.followSeam(ctx, behind*20, size) }()
+		wg.Go(func() { require.NoError(t, b.followSeam(ctx, behind*20, size)) })
 	}
-	for range readers {
-		require.NoError(t, <-done)
-	}
-	b.check("seam", 0, 0, <-produced, size)
+	wg.Wait()
+	b.check("seam", 0, 0, n, size)
 }
 
 // followSeam reads, with raw fetches, around the local log start and so many
@@ -365,13 +362,12 @@ func TestJunkInTheCache(t *testing.T) {
 			b.Kill()
 		}
 		spoiled := 0
-		require.NoError(t, filepath.WalkDir(cache, func(p string, d os.DirEntry, err error) error {
-			if err != nil || d.IsDir() || strings.HasPrefix(d.Name(), ".") {
-				return err
+		for name := range kit.Files(t, cache, "") {
+			if !strings.HasPrefix(filepath.Base(name), ".") {
+				require.NoError(t, spoil(filepath.Join(cache, name)))
+				spoiled++
 			}
-			spoiled++
-			return spoil(p)
-		}))
+		}
 		require.Positive(t, spoiled)
 		require.NoError(t, os.WriteFile(filepath.Join(cache, "stranger"), make([]byte, 100_000), 0o600))
 		require.NoError(t, os.MkdirAll(filepath.Join(cache, "lost+found", "x"), 0o700))

@@ -1,0 +1,198 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// event is a line of `go test -json`.
+type event struct {
+	Action  string
+	Package string
+	Test    string
+	Elapsed float64
+	Output  string
+}
+
+// tally counts the results of several runs of go test, which may overlap.
+type tally struct {
+	out io.Writer
+
+	mu                      sync.Mutex
+	passed, failed, skipped int
+	packages                map[string]*progress
+	packageSeconds          map[string]float64
+	testSeconds             map[string]float64
+}
+
+// progress is the state of one package's tests.
+type progress struct {
+	output   map[string][]string // of the tests without a result; "" is the package itself
+	finished []string            // top-level tests with a result
+	ended    bool                // the process printed its closing PASS or FAIL
+	timedOut bool
+}
+
+func newTally(out io.Writer) *tally {
+	return &tally{out: out, packages: map[string]*progress{}, packageSeconds: map[string]float64{}, testSeconds: map[string]float64{}}
+}
+
+// restartsMax is how often a package is started again after its process crashed.
+const restartsMax = 2
+
+// test runs go test. A panic ends a package's process, so the tests that have no
+// result yet run in a new one. The run has failed, whatever their results are.
+func (t *tally) test(env, flags, packages []string) bool {
+	ok := t.run(env, slices.Concat(flags, packages))
+	for _, pkg := range packages {
+		for restarts := 0; ; restarts++ {
+			skip, crashed := t.crashed(pkg)
+			if !crashed {
+				break
+			}
+			ok = false
+			if restarts == restartsMax {
+				fmt.Fprintf(t.out, "FAIL %s keeps crashing: its remaining tests did not run\n", pkg)
+				break
+			}
+			fmt.Fprintf(t.out, "FAIL %s crashed: running its remaining tests\n", pkg)
+			for _, f := range flags {
+				if given, found := strings.CutPrefix(f, "-skip="); found {
+					skip += "|" + given
+				}
+			}
+			t.run(env, slices.Concat(flags, []string{"-skip=" + skip, pkg}))
+		}
+	}
+	return ok
+}
+
+// crashed reports whether a package's process ended among its tests, and returns a
+// pattern that matches those with a result.
+func (t *tally) crashed(pkg string) (finished string, crashed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.packages[pkg]
+	if p == nil || p.ended || p.timedOut {
+		return "", false
+	}
+	return "^(" + strings.Join(p.finished, "|") + ")$", true
+}
+
+func (t *tally) run(env, args []string) bool {
+	cmd := exec.Command("go", append([]string{"test", "-json", "-count=1", "-vet=off", "-timeout=30m"}, args...)...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stdout
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		fmt.Fprintln(t.out, err)
+		return false
+	}
+	lines := bufio.NewScanner(out)
+	lines.Buffer(nil, 16<<20)
+	for lines.Scan() {
+		var e event
+		if json.Unmarshal(lines.Bytes(), &e) != nil {
+			e = event{Action: "build-output", Output: lines.Text() + "\n"}
+		}
+		t.take(e)
+	}
+	return cmd.Wait() == nil
+}
+
+func (t *tally) take(e event) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.packages[e.Package]
+	if p == nil {
+		p = &progress{output: map[string][]string{}, ended: true}
+		t.packages[e.Package] = p
+	}
+	switch e.Action {
+	case "build-output":
+		fmt.Fprint(t.out, e.Output)
+	case "run":
+		p.ended = false
+	case "output":
+		p.output[e.Test] = append(p.output[e.Test], e.Output)
+		p.ended = p.ended || e.Test == "" && (e.Output == "PASS\n" || e.Output == "FAIL\n")
+		p.timedOut = p.timedOut || strings.HasPrefix(e.Output, "panic: test timed out")
+	case "pass", "fail", "skip":
+		if e.Test == "" {
+			t.finishPackage(p, e)
+		} else {
+			t.finishTest(p, e)
+		}
+	}
+}
+
+func (t *tally) finishTest(p *progress, e event) {
+	name, text := e.Package+" "+e.Test, strings.Join(p.output[e.Test], "")
+	delete(p.output, e.Test)
+	t.testSeconds[name] = e.Elapsed
+	if !strings.Contains(e.Test, "/") {
+		p.finished = append(p.finished, e.Test)
+	}
+	switch e.Action {
+	case "pass":
+		t.passed++
+	case "fail":
+		t.failed++
+		fmt.Fprintf(t.out, "FAIL %s\n%s", name, text)
+	case "skip":
+		t.skipped++
+		fmt.Fprintf(t.out, "SKIP %s: %s\n", name, reason(text))
+	}
+}
+
+// finishPackage also fails the tests that were running when the process ended. The
+// trace of a goroutine's panic or of a timeout is in the output of one of them.
+func (t *tally) finishPackage(p *progress, e event) {
+	t.packageSeconds[e.Package] += e.Elapsed
+	if e.Action == "fail" {
+		for _, test := range slices.Sorted(maps.Keys(p.output)) {
+			lines := p.output[test]
+			if test == "" || slices.Contains(p.finished, test) {
+				fmt.Fprint(t.out, strings.Join(lines, ""))
+			} else if waiting := strings.HasPrefix(lines[len(lines)-1], "=== PAUSE"); !waiting || p.timedOut {
+				p.output[test] = append(lines, "    no result: the process ended before this test did\n")
+				t.finishTest(p, event{Action: "fail", Package: e.Package, Test: test})
+			}
+		}
+	}
+	clear(p.output)
+	if e.Action != "skip" {
+		fmt.Fprintf(t.out, "%-5s %s %.1f s\n", e.Action, e.Package, e.Elapsed)
+	}
+}
+
+// reason is the text that was given to t.Skip.
+func reason(output string) string {
+	var kept []string
+	for line := range strings.SplitSeq(output, "\n") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") {
+			kept = append(kept, line)
+		}
+	}
+	return strings.Join(kept, " ")
+}
+
+func printSlowest(what string, count int, seconds map[string]float64) {
+	names := slices.SortedFunc(maps.Keys(seconds), func(a, b string) int { return cmp.Compare(seconds[b], seconds[a]) })
+	fmt.Printf("slowest %s:\n", what)
+	for _, n := range names[:min(count, len(names))] {
+		fmt.Printf("  %6.1f s %s\n", seconds[n], n)
+	}
+}

@@ -1,0 +1,19 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAPanicHidesNoOtherTest(t *testing.T) {
+	var out strings.Builder
+	results := newTally(&out)
+	require.False(t, results.test(nil, nil, []string{"strandline/integration/testrun/testdata/panics"}))
+	for _, want := range []string{"panic: in the test", "panic: in a goroutine", "an ordinary failure"} {
+		require.Contains(t, out.String(), want)
+	}
+	require.NotContains(t, out.String(), "keeps crashing")
+	require.Equal(t, [2]int{3, 3}, [2]int{results.passed, results.failed}, out.String())
+}
