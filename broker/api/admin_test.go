@@ -18,7 +18,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// WI-01
+// Guards against WI-01: a client newer than the broker cannot negotiate.
 func TestApiVersions(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
@@ -159,7 +159,7 @@ func TestMetadataInEveryVersion(t *testing.T) {
 	require.Equal(t, []bool{false, true}, []bool{resp.Topics[0].IsInternal, resp.Topics[1].IsInternal})
 }
 
-// PR-07
+// Guards against PR-07: the first produce after auto-creation fails.
 func TestTopicsAreCreatedWhenAClientAsksForThem(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
@@ -217,7 +217,7 @@ func assigned(topic kmsg.CreateTopicsRequestTopic, partitions ...int32) kmsg.Cre
 	return topic
 }
 
-// AD-01
+// Guards against AD-01: validation says another thing than the real call.
 func TestCreateTopicsSaysTheSameWhetherItDoesItOrNot(t *testing.T) {
 	k := newKit(t, nil)
 	k.topic("t", 1)
@@ -253,7 +253,7 @@ func TestCreateTopicsSaysTheSameWhetherItDoesItOrNot(t *testing.T) {
 	require.Equal(t, int16(41), ask[*kmsg.CreateTopicsResponse](c, newTopics(false, newTopic("x", 1, 1)), 7).Topics[0].ErrorCode)
 }
 
-// AD-03
+// Guards against AD-03: the answer to CreateTopics is nonsense.
 func TestCreateTopicsAnswersWhatTheTopicHasBecome(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()
@@ -285,7 +285,7 @@ func TestCreateTopicsAnswersWhatTheTopicHasBecome(t *testing.T) {
 	}
 }
 
-// AD-13
+// Guards against AD-13: CreatePartitions changes things when validating.
 func TestCreatePartitions(t *testing.T) {
 	k := newKit(t, nil)
 	id := k.topic("t", 3)
@@ -329,7 +329,7 @@ func TestCreatePartitions(t *testing.T) {
 	require.Zero(t, ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{5: batch(now(), "x")}), 13).Topics[0].Partitions[0].ErrorCode)
 }
 
-// AD-11
+// Guards against AD-11: deletion by several at once, or of nothing.
 func TestDeleteTopics(t *testing.T) {
 	k := newKit(t, nil)
 	c := k.dial()

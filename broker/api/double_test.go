@@ -187,7 +187,7 @@ func TestASlowRemoteReadDoesNotFailTheFetch(t *testing.T) {
 	require.Equal(t, int64(4*len(d.batch)), k.metrics.Stats().Bytes(1, 0))
 }
 
-// TI-21
+// Guards against TI-21: remote partitions exceed the fetch's size many times.
 func TestRemotePartitionsShareTheLimit(t *testing.T) {
 	k := newKit(t, nil)
 	var ds []*double

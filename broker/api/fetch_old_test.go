@@ -60,6 +60,8 @@ func hungry(id [16]byte, partitions int) *kmsg.FetchRequest {
 	return req
 }
 
+// A converted answer holds at most 8 MiB. Up to Fetch version 2 it may exceed that
+// by one message.
 func TestAnOldAnswerIsBounded(t *testing.T) {
 	k := newKit(t, legacy)
 	id := doubles(k, newDouble(k, 150, 100_000), newDouble(k, 150, 100_000))

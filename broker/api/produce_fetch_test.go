@@ -145,7 +145,7 @@ func TestProduceIsRefusedAsApacheKafkaDoes(t *testing.T) {
 	require.Zero(t, ask[*kmsg.FetchResponse](c, fetch, 18).Topics[0].Partitions[0].HighWatermark, "nothing was appended")
 }
 
-// PR-05
+// Guards against PR-05: a record without a key on a compacted topic.
 func TestANullKeyRefusesTheBatchAndNamesTheRecord(t *testing.T) {
 	k := newKit(t, nil)
 	id := k.topic("compacted", 1, "cleanup.policy", "compact")
@@ -192,7 +192,7 @@ func TestOldProduceClosesTheConnection(t *testing.T) {
 	}
 }
 
-// FE-01
+// Guards against FE-01: a fetch on an idle partition never answers.
 func TestFetchOnAnIdlePartition(t *testing.T) {
 	k := newKit(t, nil)
 	id := k.topic("t", 2)
@@ -219,7 +219,8 @@ func TestFetchOnAnIdlePartition(t *testing.T) {
 	require.Equal(t, []string{"woken", "woken"}, values(t, got.Topics[0].Partitions[1].RecordBatches), "not before min_bytes")
 }
 
-// FE-03
+// Guards against FE-03: a full fetch below the high watermark is empty, or starts
+// too late.
 func TestFullFetchesServeDataWhateverTheirSession(t *testing.T) {
 	k := newKit(t, nil)
 	id := k.topic("t", 1)

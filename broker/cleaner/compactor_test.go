@@ -147,6 +147,7 @@ func (b *bench) unique(n int) {
 
 // TestAbortedDataThatStays: what was aborted stays until its segment pays for a
 // rewrite; meanwhile its marker and the word about it stay, too.
+// Guards against CO-01: the cleaner takes markers for records.
 func TestAbortedDataThatStays(t *testing.T) {
 	b := newBench(t, disk.NewCrash(1))
 	defer b.close(false)
@@ -325,6 +326,7 @@ func TestRecordsWithoutAKey(t *testing.T) {
 
 // TestOnlyDecidedDataCounts: records of an open transaction, and all after them,
 // are neither removed nor do they remove others.
+// Guards against CO-01: the cleaner takes markers for records.
 func TestOnlyDecidedDataCounts(t *testing.T) {
 	b := newBench(t, disk.NewCrash(1))
 	defer b.close(false)

@@ -63,6 +63,7 @@ func recordsOf(t *testing.T, b Batch) []Record {
 	return out
 }
 
+// Guards against CO-05: survivors come back with other headers.
 func TestFilterLeavesRecordsAsTheyAre(t *testing.T) {
 	var d Decoder
 	for seed := range uint64(3000) {

@@ -56,6 +56,8 @@ func (quiet) Deadline() time.Time                      { return time.Time{} }
 func (quiet) Tick(time.Time, *coordinator.Tx)          {}
 func (quiet) Unload(error)                             {}
 
+// Ready means that the coordinators are loaded. One that cannot load, or takes too
+// long, does not hold up the start.
 func TestAStartWaitsForCoordinatorsAndNotForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		views, err := coordinator.OpenViews(coordinator.ViewsConfig{FS: disk.NewCrash(1), Dir: "/views"})

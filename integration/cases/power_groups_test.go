@@ -264,6 +264,8 @@ func groupsConfig(t *testing.T, fs disk.FS) serve.Config {
 // TestCommitsSurvivePowerLoss clones the disk at random moments of a broker that
 // serves groups, and looks on each clone for every commit and deletion that had
 // been acknowledged by then, and for nothing else.
+// The guarantee rests on flush.messages=1 for the topic of groups: without it the
+// first clone fails.
 func TestCommitsSurvivePowerLoss(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -170,6 +170,7 @@ func sequences(t *testing.T, addr string) {
 	require.EqualValues(t, 17, end(t, c, topic, 0))
 }
 
+// Guards against PR-01: a retried batch is stored twice or refused.
 func TestProducersAfterRestart(t *testing.T) {
 	t.Parallel()
 	s := own(t, nil)
@@ -195,6 +196,7 @@ func TestProducersAfterRestart(t *testing.T) {
 	}
 }
 
+// Guards against PR-03: a producer that was idle is refused.
 func TestProducerThatWasIdleForLong(t *testing.T) {
 	t.Parallel()
 	s := own(t, map[string]string{"producer.id.expiration.ms": "300", "producer.id.expiration.check.interval.ms": "100"})

@@ -14,6 +14,8 @@ import (
 	"strandline/integration/kit"
 )
 
+// TestReportedOfConsumers replays public bug reports about KIP-848 groups. Each
+// transcript must equal the one recorded with Apache Kafka 4.4.0.
 func TestReportedOfConsumers(t *testing.T) {
 	t.Parallel()
 	addr := ""

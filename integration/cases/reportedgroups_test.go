@@ -21,6 +21,8 @@ var reportedSettings = map[string]string{
 	"offset.metadata.max.bytes":             "100",
 }
 
+// TestReportedOfGroups replays public bug reports about classic groups and offsets.
+// Each transcript must equal the one recorded with Apache Kafka 4.4.0.
 func TestReportedOfGroups(t *testing.T) {
 	t.Parallel()
 	addr := ""

@@ -19,6 +19,7 @@ var cleaner = map[string]string{"log.cleaner.backoff.ms": "200", "log.cleaner.mi
 // TestLeavesWhatApacheKafkaLeaves sends the same bytes to Apache Kafka and here,
 // and compares what the two cleaners leave: the same records, in the same batches
 // but for the delete horizon's time. Its tools then read our files.
+// Guards against CO-05: survivors come back with other headers.
 func TestLeavesWhatApacheKafkaLeaves(t *testing.T) {
 	t.Parallel()
 	k := kit.NewKafka(t, t.TempDir(), "512M", cleaner)

@@ -142,6 +142,9 @@ func (s shell) admin(opts ...kgo.Opt) *kadm.Client {
 	return kadm.NewClient(cl)
 }
 
+// TestGroupCommands checks the group commands and consume --group. Offsets, lag,
+// members and resets must equal what kafka-consumer-groups reports. With
+// STRANDLINE_REFERENCE=host:port the same commands run against Apache Kafka.
 func TestGroupCommands(t *testing.T) {
 	t.Parallel()
 	first, prefix := groupShell(t)

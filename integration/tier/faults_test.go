@@ -78,7 +78,7 @@ func isPut(r *http.Request) bool { return r.Method == http.MethodPut || r.Method
 
 func isSegment(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, ".seg") }
 
-// TI-13
+// Guards against TI-13: failed uploads count as remote bytes.
 func failedUploads(f *faults) {
 	const size, n = 1000, 100
 	var failed atomic.Int64
@@ -115,7 +115,7 @@ func failedUploads(f *faults) {
 	f.check("quota", 0, 0, n, size)
 }
 
-// TI-15
+// Guards against TI-15: deleting a topic leaves its objects.
 func deletedTopic(f *faults) {
 	const size = 1000
 	gone := func(id string) func() bool {
@@ -169,7 +169,8 @@ func deletedTopic(f *faults) {
 	kit.Eventually(f.t, 30*time.Second, "the deletion is forgotten", func() bool { return len(f.status().Deleting) == 0 })
 }
 
-// TI-19
+// Guards against TI-19: remote reads slower than the fetch are started over for
+// ever.
 func slowReads(f *faults) {
 	const size = 1000
 	f.create("slow", 2, small(11_200))
@@ -192,7 +193,7 @@ func slowReads(f *faults) {
 	require.LessOrEqual(f.t, f.proxy.Gets(), int64(2*2*2), "no read was started over")
 }
 
-// TI-27
+// Guards against TI-27: what is acknowledged is not readable before its upload.
 func blockedUploads(f *faults) {
 	f.proxy.Set(func(*http.Request) kit.Fault { return kit.Fault{Drop: true} })
 	f.create("acked", 1, small(11_200))
@@ -210,7 +211,9 @@ func blockedUploads(f *faults) {
 	f.check("acked", 0, 0, 40, 1000)
 }
 
-// TI-33
+// Guards against TI-33: lost uploads leave a hole.
+// While the store fails, writes and local reads go on, and no segment leaves the
+// disk before it is published. Afterwards everything arrives.
 func storeDown(f *faults) {
 	const size = 1000
 	f.create("outage", 2, map[string]string{"internal.segment.bytes": "11200", "local.retention.ms": "1000", "file.delete.delay.ms": "100"})
@@ -271,7 +274,7 @@ func storeDown(f *faults) {
 	f.agree()
 }
 
-// TI-35
+// Guards against TI-35: some partitions stop deleting local segments.
 func unevenLoad(f *faults) {
 	const size, partitions = 1000, 50
 	run := 3 * time.Second
@@ -308,7 +311,7 @@ func unevenLoad(f *faults) {
 	}
 }
 
-// OP-03
+// Guards against OP-03: SlowDown is taken for a hard error.
 func slowDown(f *faults) {
 	const size = 1000
 	busy := kit.Fault{Status: http.StatusServiceUnavailable}

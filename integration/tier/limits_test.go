@@ -34,6 +34,7 @@ func TestSizeCountsOnceAfterRestarts(t *testing.T) {
 
 // An idle segment is rolled by segment.ms and leaves for the tier without any
 // further write.
+// Guards against RT-03: an idle topic never expires.
 func TestIdleSegmentLeaves(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -144,6 +145,7 @@ func (b *broker) readFromStart(ctx context.Context, always bool) error {
 
 // The end of each leader epoch, of which every start makes one, is known in
 // either tier and follows the log's start.
+// Guards against RP-09: ends of epochs older than the local log.
 func TestEpochsOverTwoTiers(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())

@@ -210,6 +210,8 @@ func wholeBatches(b []byte, offset int64, batches *[]recordbatch.Batch) (next in
 	return next, whole, nil
 }
 
+// TestTierOnEqualsTierOff compares batches and lookups by time across the variants.
+// Two planted bugs at the seam show that the comparison can fail.
 func TestTierOnEqualsTierOff(t *testing.T) {
 	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")

@@ -23,7 +23,7 @@ type topicState struct {
 	retentionUnknown      string
 }
 
-// OP-05
+// Guards against OP-05: parallel changes of topics overwrite each other.
 func TestParallelTopicChangesOutliveAKill(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())

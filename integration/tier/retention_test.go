@@ -15,7 +15,7 @@ import (
 
 var bothKinds = []struct{ name, tiered string }{{"local", "false"}, {"tiered", "true"}}
 
-// RT-01
+// Guards against RT-01: a record from the future keeps a topic for ever.
 func TestFutureStampDoesNotKeepATopic(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -43,7 +43,7 @@ func TestFutureStampDoesNotKeepATopic(t *testing.T) {
 	}
 }
 
-// RT-03
+// Guards against RT-03: an idle topic never expires.
 func TestIdleTopicExpiresWhole(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -92,7 +92,7 @@ func TestIdleTopicExpiresWhole(t *testing.T) {
 	}
 }
 
-// RT-05
+// Guards against RT-05: only one of time and size is applied.
 func TestTimeAndSizeHoldTogether(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -152,7 +152,7 @@ func (b *broker) marker(after string) {
 	}
 }
 
-// RT-07
+// Guards against RT-07: what retention removes depends on the order of passes.
 func TestOnePassRemovesAllThatIsDue(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())

@@ -59,7 +59,8 @@ func (b *broker) lookups(topic string, start, end, low, high int64, why string) 
 	}
 }
 
-// TI-03, and lookups in a log whose start lies inside a batch, in either tier.
+// Guards against TI-03: lookups by time are off at the seam of the tiers. It also
+// covers a log whose start lies inside a batch, in either tier.
 func TestLookupsAroundTheSeam(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -102,7 +103,7 @@ func TestLookupsAroundTheSeam(t *testing.T) {
 	}
 }
 
-// TI-05
+// Guards against TI-05: a lookup scans the whole remote log.
 func cheapLookups(f *faults) {
 	segments := int64(40)
 	if kit.Long() {

@@ -17,7 +17,7 @@ import (
 	"strandline/integration/kit"
 )
 
-// TI-11
+// Guards against TI-11: after a restart the tiered history is gone from view.
 func TestTieredHistoryOutlivesRestarts(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -98,7 +98,7 @@ func TestLostLocalLogStartsAtRemoteEnd(t *testing.T) {
 	b.check("lost", 0, 0, end+50, size)
 }
 
-// TI-17
+// Guards against TI-17: a topic made again picks up the old one's manifests.
 func TestRecreatedTopicStartsAfresh(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -142,7 +142,7 @@ func TestRecreatedTopicStartsAfresh(t *testing.T) {
 	}
 }
 
-// TI-21
+// Guards against TI-21: remote partitions exceed the fetch's size many times.
 func TestFetchKeepsItsSizeWithRemotePartitions(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
@@ -176,7 +176,7 @@ func TestFetchKeepsItsSizeWithRemotePartitions(t *testing.T) {
 	})
 }
 
-// TI-31
+// Guards against TI-31: local retention of -2 is not the total.
 func TestLocalRetentionOfMinusTwoIsTheTotal(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast(map[string]string{"log.local.retention.bytes": "1"}))
@@ -206,7 +206,7 @@ func TestLocalRetentionOfMinusTwoIsTheTotal(t *testing.T) {
 	}
 }
 
-// TI-23
+// Guards against TI-23: out of range between two tiers.
 func TestReadersBehindTheSeam(t *testing.T) {
 	t.Parallel()
 	run := 5 * time.Second
@@ -341,6 +341,7 @@ func TestSealedSegmentLeavesAtOnce(t *testing.T) {
 
 // Junk in the cache directory, in our names and others, is neither served nor
 // fatal.
+// Guards against TI-29: a damaged cached or fetched object is never replaced.
 func TestJunkInTheCache(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())
