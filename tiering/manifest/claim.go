@@ -33,6 +33,11 @@ type Claim struct {
 	RenewedMs int64 `json:"renewedMs"`
 }
 
+// same reports whether both are versions of one claim.
+func (c Claim) same(other Claim) bool {
+	return c.Number == other.Number && c.Incarnation == other.Incarnation
+}
+
 // DecodeClaim reads a claim object.
 func DecodeClaim(key string, b []byte) (Claim, error) {
 	var c Claim
@@ -86,6 +91,25 @@ func (r claimRecord) with(location, incarnation string) claimRecord {
 	return next
 }
 
+// MergeClaimRecords adds the incarnations in mirror to record. Both are values that
+// LeaseConfig.Save was given. If either is unreadable, record is returned unchanged.
+func MergeClaimRecords(record, mirror []byte) []byte {
+	r, err := decodeClaimRecord(record)
+	m, merr := decodeClaimRecord(mirror)
+	if err != nil || merr != nil {
+		return record
+	}
+	for location, incarnations := range m.Incarnations {
+		known := r.Incarnations[location]
+		r.Incarnations[location] = append(known, slices.DeleteFunc(incarnations, func(s string) bool { return slices.Contains(known, s) })...)
+	}
+	merged, err := json.Marshal(r)
+	if err != nil {
+		return record
+	}
+	return merged
+}
+
 // verdict is what to do about the claim that counts.
 type verdict int8
 
@@ -121,19 +145,25 @@ const renewalsSeen = 2
 type watching struct {
 	seen    Claim
 	changes int
+	// beganMs is when the watch began. A renewal sent earlier may be a late request
+	// of a dead process: it prolongs the wait but does not prove a live one.
+	beganMs int64
 	since   time.Time // of the last change, by this process's clock
 }
 
 // see takes note of the claim that counts now, nil for none.
 func (w *watching) see(last *Claim, now time.Time, quiet time.Duration) verdict {
 	switch {
-	case last != nil && (last.Number != w.seen.Number || last.Incarnation != w.seen.Incarnation):
+	case last != nil && !last.same(w.seen):
 		return takenOver
 	case last != nil && last.Released:
 		return takeNow
 	case last != nil && last.Renewals != w.seen.Renewals:
 		w.seen, w.since = *last, now
-		if w.changes++; w.changes >= renewalsSeen {
+		if last.RenewedMs >= w.beganMs {
+			w.changes++
+		}
+		if w.changes >= renewalsSeen {
 			return isRunning
 		}
 	case now.Sub(w.since) > quiet:

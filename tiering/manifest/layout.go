@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"path"
 	"strconv"
 	"strings"
 
@@ -52,6 +53,26 @@ func (l Layout) ManifestKey(tp cluster.TopicPartition, v Version) string {
 func (l Layout) runKey(tp cluster.TopicPartition, base cluster.Offset, id cluster.UUID) string {
 	return fmt.Sprintf("%s%s%020d-%s", l.PartitionPrefix(tp), runName, base, id)
 }
+
+// Relocate returns the key that an object has under this layout's prefix. Catalog
+// and manifests keep the key of the upload, whose prefix differs after a move.
+func (l Layout) Relocate(key string) string {
+	at := strings.LastIndex("/"+key, "/"+l.Location+"/")
+	if at < 0 {
+		return key
+	}
+	return l.Store.Key(key[at:])
+}
+
+// SegmentBase returns the base offset in the key of a segment object.
+func SegmentBase(key string) (cluster.Offset, bool) {
+	digits, _, _ := strings.Cut(path.Base(key), "-")
+	base, err := strconv.ParseInt(digits, 10, 64)
+	return cluster.Offset(base), err == nil && strings.HasSuffix(key, SegmentSuffix)
+}
+
+// OwnerPrefix is the prefix of a store's owner and claim objects.
+func OwnerPrefix(store objstore.Location) string { return store.Key(ownerFolder) + "/" }
 
 func shard(tp cluster.TopicPartition) string {
 	h := fnv.New32a()

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -256,18 +257,18 @@ func (o *Ownership) step(ctx context.Context, location string) error {
 		return ctx.Err()
 	}
 	switch l.now() {
-	case leaseUnknown:
-		return o.firstLook(ctx, location)
-	case leaseWatching:
-		return o.lookAgain(ctx, location)
+	case leaseUnknown, leaseWatching:
+		return o.lookAtClaims(ctx, location)
 	case leaseHeld:
 		return o.extend(ctx)
 	}
 	return nil
 }
 
-// firstLook finds out who used the location before.
-func (o *Ownership) firstLook(ctx context.Context, location string) error {
+// lookAtClaims reads the highest claim and decides whether to take the location,
+// wait or give up. An earlier put may have been carried out without an answer, so
+// the claim can be this process's own, or a late one of an earlier process.
+func (o *Ownership) lookAtClaims(ctx context.Context, location string) error {
 	l := o.lease
 	record, err := o.loadRecord()
 	if err != nil {
@@ -277,46 +278,57 @@ func (o *Ownership) firstLook(ctx context.Context, location string) error {
 	if err != nil {
 		return err
 	}
-	known := record.Incarnations[location]
-	switch v := judgeClaim(last, known); v {
-	case takeNow:
-		deleteDelay := time.Duration(0)
-		if last == nil && len(known) > 0 { // an emptied store: another process may not have noticed yet
-			deleteDelay = l.hold()
-		}
-		return o.take(ctx, location, record, last, deleteDelay)
-	case keepWatch:
-		l.watch = watching{seen: *last, since: time.Now()}
-		o.setState(leaseWatching)
-		o.cfg.Logger.Info("the process that used the object store before has not said that it stopped; nothing is deleted there until it has been silent for a while",
-			"store", o.cfg.Store.Location(), "claim", last.Number, "incarnation", last.Incarnation, "wait", l.quiet())
-	default:
+	known, watching := record.Incarnations[location], l.now() == leaseWatching
+	v := judgeClaim(last, known)
+	if last != nil && (last.Incarnation == l.incarnation || watching && !last.same(l.watch.seen)) {
+		return o.foundNewClaim(ctx, *last, known)
+	}
+	if watching {
+		v = l.watch.see(last, time.Now(), l.quiet())
+	}
+	switch {
+	case v == takeNow && last == nil && watching:
+		return o.take(ctx, location, record, &l.watch.seen, l.hold())
+	case v == takeNow && last == nil && slices.ContainsFunc(known, func(s string) bool { return s != l.incarnation }):
+		// The store was emptied. Another process may not have noticed yet.
+		return o.take(ctx, location, record, nil, l.hold())
+	case v == takeNow:
+		return o.take(ctx, location, record, last, 0)
+	case v != keepWatch:
 		o.lose(v, last)
+	case !watching:
+		o.startWatching(*last)
 	}
 	return nil
 }
 
-func (o *Ownership) lookAgain(ctx context.Context, location string) error {
+// foundNewClaim handles a claim that appeared after this process first looked.
+func (o *Ownership) foundNewClaim(ctx context.Context, c Claim, known []string) error {
 	l := o.lease
-	last, err := o.lastClaim(ctx, "")
-	if err != nil {
-		return err
-	}
-	switch v := l.watch.see(last, time.Now(), l.quiet()); v {
-	case takeNow:
-		record, err := o.loadRecord()
-		if err != nil {
-			return err
-		}
-		if last == nil {
-			return o.take(ctx, location, record, &l.watch.seen, l.hold())
-		}
-		return o.take(ctx, location, record, last, 0)
-	case keepWatch:
+	switch {
+	case c.Incarnation == l.incarnation:
+		// The claim's age is unknown. It counts as expired until it is renewed, and
+		// the previous holder gets one lease to notice it.
+		l.mine = c
+		now := time.Now()
+		l.mu.Lock()
+		l.state, l.renewed, l.settled = leaseHeld, now.Add(-l.hold()), now.Add(l.hold())
+		l.mu.Unlock()
+		return o.extend(ctx)
+	case slices.Contains(known, c.Incarnation):
+		o.startWatching(c)
 	default:
-		o.lose(v, last)
+		o.lose(takenOver, &c)
 	}
 	return nil
+}
+
+func (o *Ownership) startWatching(c Claim) {
+	l, now := o.lease, time.Now()
+	l.watch = watching{seen: c, since: now, beganMs: now.UnixMilli()}
+	o.setState(leaseWatching)
+	o.cfg.Logger.Info("the process that used the object store before has not said that it stopped; nothing is deleted there until it has been silent for a while",
+		"store", o.cfg.Store.Location(), "claim", c.Number, "incarnation", c.Incarnation, "wait", l.quiet())
 }
 
 // take claims the location after the claim before; nothing is deleted for a time
@@ -326,6 +338,8 @@ func (o *Ownership) take(ctx context.Context, location string, record claimRecor
 	number := uint64(1)
 	if before != nil {
 		number = before.Number + 1
+		// If the put fails, the next look finds this claim again and must know it.
+		record = record.with(location, before.Incarnation)
 	}
 	b, err := json.Marshal(record.with(location, l.incarnation))
 	if err != nil {
@@ -346,10 +360,7 @@ func (o *Ownership) take(ctx context.Context, location string, record claimRecor
 		if rerr != nil {
 			return rerr
 		}
-		if last.Incarnation != l.incarnation { // someone was faster
-			o.lose(takenOver, &last)
-			return nil
-		}
+		return o.foundNewClaim(ctx, last, record.Incarnations[location])
 	}
 	// A process that renewed meanwhile finds this claim with its next renewal.
 	if before != nil && !before.Released && deleteDelay == 0 {
@@ -379,7 +390,7 @@ func (o *Ownership) extend(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if higher != nil {
+	if higher != nil && !higher.same(l.mine) {
 		o.lose(takenOver, higher)
 		return nil
 	}

@@ -65,6 +65,9 @@ type OwnershipConfig struct {
 type Ownership struct {
 	cfg   OwnershipConfig
 	lease *lease
+	// newLocation is the id for a store without an owner. Every attempt uses the same
+	// one, so a put that arrives late cannot change it.
+	newLocation string
 
 	mu      sync.Mutex
 	owner   Owner // as first seen; zero before
@@ -83,7 +86,7 @@ func NewOwnership(cfg OwnershipConfig) *Ownership {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Ownership{cfg: cfg, lease: newLease(cfg.Lease), turn: make(chan struct{}, 1)}
+	return &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: cluster.NewUUID().String(), turn: make(chan struct{}, 1)}
 }
 
 // Location returns the location's id, and whether it is known yet.
@@ -179,7 +182,7 @@ func (o *Ownership) claim() Owner {
 		claim.LocationID = o.cfg.Expected()
 	}
 	if claim.LocationID == "" {
-		claim.LocationID = cluster.NewUUID().String()
+		claim.LocationID = o.newLocation
 		return claim
 	}
 	o.cfg.Logger.Error("the store has lost the object that says whose it is, and perhaps more: someone emptied it, or part of it; it is claimed again",

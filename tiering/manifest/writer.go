@@ -139,13 +139,20 @@ func (w Writer) Latest(ctx context.Context, tp cluster.TopicPartition) (*Manifes
 	return w.Read(ctx, list[len(list)-1].Key)
 }
 
-// Read returns a manifest by its key.
+// Read returns a manifest by its key. The keys of its runs are relocated.
 func (w Writer) Read(ctx context.Context, key string) (*Manifest, error) {
 	b, err := objstore.ReadAll(ctx, w.Store, key, manifestBytesMax)
 	if err != nil {
 		return nil, err
 	}
-	return Decode(key, b)
+	m, err := Decode(key, b)
+	if err != nil {
+		return nil, err
+	}
+	for i := range m.Runs {
+		m.Runs[i].Key = w.Layout.Relocate(m.Runs[i].Key)
+	}
+	return m, nil
 }
 
 // Live yields the live segments that a manifest names, its runs' included.

@@ -23,6 +23,8 @@ type published struct {
 	// it nor the topic changes, the next manifest would say the same.
 	summary    catalog.Summary
 	superseded []supersededObject
+	// unsure is set after a failed put, which the store may have carried out.
+	unsure bool
 }
 
 // supersededObject is a manifest, or a run that only superseded manifests name.
@@ -121,7 +123,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	s.mu.Lock()
 	p := s.manifests[tp]
 	s.mu.Unlock()
-	if p == nil || p.latest != nil && p.latest.LeaderEpoch != epoch {
+	if p == nil || p.unsure || p.latest != nil && p.latest.LeaderEpoch != epoch {
 		if p, err = s.adopt(ctx, w, tp); err != nil {
 			return err
 		}
@@ -151,6 +153,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 		s.mu.Unlock()
 	}
 	if err != nil {
+		p.unsure = true
 		return err
 	}
 	s.mu.Lock()
