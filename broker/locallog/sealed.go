@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 
 	"strandline/broker/leaderepoch"
@@ -29,6 +30,8 @@ type SealedView struct {
 	Epochs []leaderepoch.Entry
 	// ProducerSnapshot is the producer state at Next in Kafka's snapshot format.
 	ProducerSnapshot []byte
+	// EndsEarly is set if the batches end before Next because the following segment is lost.
+	EndsEarly bool
 
 	release sync.Once
 }
@@ -69,6 +72,7 @@ func (l *Log) view(s *segments, i int) (_ *SealedView, err error) {
 	if v.ProducerSnapshot, err = l.snapshotAt(v.Next, s.row[:i+1]); err != nil {
 		return nil, err
 	}
+	v.EndsEarly = slices.ContainsFunc(l.missing, func(m Missing) bool { return m.To == v.Next })
 	v.Epochs = l.Epochs().Range(v.Base, v.Next).Entries()
 	v.Handle, err = seg.Acquire()
 	return v, err

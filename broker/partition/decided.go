@@ -61,6 +61,9 @@ func (p *Partition) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) (
 	if from >= b.mark {
 		return dst, nil
 	}
+	if local := p.log.LocalStartOffset(); from < local && from >= p.remoteEnd() {
+		from = local // the first segments are lost
+	}
 	slice, err := p.log.Read(from, b.mark, maxBytes, true)
 	if err != nil {
 		return dst, p.storage(err)

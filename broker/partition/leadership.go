@@ -50,6 +50,7 @@ func (p *Partition) lead(l Leadership, state RemoteState) error {
 	if err := p.reachRemoteEnd(state); err != nil {
 		return err
 	}
+	p.reportHole()
 	// P3: the epoch is in the list before anything is served.
 	p.log.AssignEpoch(l.LeaderEpoch)
 	p.setRole(&role{Leadership: l, leading: true, epochStart: p.log.EndOffset()}, true)

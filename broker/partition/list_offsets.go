@@ -96,7 +96,7 @@ func (p *Partition) at(o cluster.Offset) ListOffsetResult {
 // ones are looked for in growing steps and then halved ones.
 func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (TimestampOffset, bool, error) {
 	here, ok, err := p.log.MaxTimestamp(bound)
-	if err != nil || p.cfg.Remote == nil || p.log.StartOffset() >= p.log.LocalStartOffset() {
+	if err != nil || p.cfg.Remote == nil || p.log.StartOffset() >= p.localFrom() {
 		return TimestampOffset{Offset: here.Offset, Timestamp: here.Timestamp, LeaderEpoch: here.LeaderEpoch}, ok, p.lookupError(err)
 	}
 	found, ok, err := p.atTime(ctx, max(0, here.Timestamp), bound)
@@ -136,7 +136,7 @@ func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (Timestamp
 // the lookup starts over where the local start moved.
 func (p *Partition) atTime(ctx context.Context, ts int64, bound cluster.Offset) (TimestampOffset, bool, error) {
 	for range attempts {
-		start, local := p.log.StartOffset(), p.log.LocalStartOffset()
+		start, local := p.log.StartOffset(), p.localFrom()
 		if p.cfg.Remote != nil && start < local {
 			found, ok, err := p.cfg.Remote.OffsetForTimestamp(ctx, p.cfg.TopicPartition, ts, start)
 			if err != nil {
@@ -147,7 +147,7 @@ func (p *Partition) atTime(ctx context.Context, ts int64, bound cluster.Offset) 
 			}
 		}
 		found, ok, err := p.log.OffsetForTimestamp(ts, bound)
-		if p.cfg.Remote != nil && p.log.LocalStartOffset() != local {
+		if p.cfg.Remote != nil && p.localFrom() != local {
 			continue
 		}
 		if err != nil || !ok {

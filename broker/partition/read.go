@@ -72,18 +72,25 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 		if req.Offset >= bound {
 			return p.result(req, b, ReadResult{}), nil
 		}
+		if local := p.localFrom(); req.Offset < local {
+			if req.Offset < p.log.StartOffset() {
+				continue // deleted since the bounds were taken
+			}
+			if req.Offset < p.remoteEnd() {
+				return p.result(req, b, ReadResult{Remote: true, Tier: Remote}), nil
+			}
+			req.Offset = local // neither tier has the offset: go on with the next record
+		}
 		slice, err := p.log.Read(req.Offset, bound, req.MaxBytes, req.MinOneBatch)
 		switch {
 		case err == nil:
 			return p.local(req, b, slice)
-		case errors.Is(err, locallog.ErrNotLocal) && req.Offset >= p.log.StartOffset() && req.Offset < p.remoteEnd():
-			return p.result(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 		case errors.Is(err, locallog.ErrNotLocal), errors.Is(err, locallog.ErrOffsetOutOfRange):
 			continue // trimmed since the bounds were taken
 		}
 		return ReadResult{}, p.storage(err)
 	}
-	return ReadResult{}, p.outOfRange(req.Offset, p.bounds())
+	return ReadResult{}, p.notFound(req.Offset)
 }
 
 func (p *Partition) outOfRange(offset cluster.Offset, b bounds) error {
@@ -125,7 +132,7 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 		if req.Offset < b.start || req.Offset > b.end {
 			return ReadResult{}, p.outOfRange(req.Offset, b)
 		}
-		if p.cfg.Remote == nil || req.Offset >= p.log.LocalStartOffset() {
+		if p.cfg.Remote == nil || req.Offset >= min(p.localFrom(), p.remoteEnd()) {
 			result, err := p.readLocal(req)
 			if err != nil || !result.Remote {
 				return result, err
@@ -135,15 +142,20 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 		slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
 			Offset: req.Offset, Bound: bound, MaxBytes: req.MaxBytes, MinOneBatch: req.MinOneBatch,
 		})
-		if errors.Is(err, ErrOffsetOutOfRange) && req.Offset < p.refreshLogStart() {
+		if errors.Is(err, ErrOffsetOutOfRange) {
+			p.refreshLogStart()
 			continue // expired since the bounds were taken
 		}
 		if err != nil {
 			return ReadResult{}, p.remoteError(ctx, err)
 		}
+		if len(slice.Regions) == 0 && slice.NextOffset > req.Offset {
+			req.Offset = slice.NextOffset // the remote part ends with a hole
+			continue
+		}
 		return p.remote(ctx, req, b, slice)
 	}
-	return ReadResult{}, p.outOfRange(req.Offset, p.bounds())
+	return ReadResult{}, p.notFound(req.Offset)
 }
 
 // remote makes the result of a remote slice; it owns the slice.

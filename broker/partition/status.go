@@ -96,3 +96,20 @@ func (p *Partition) Producers() ([]producerstate.Entry, error) {
 	}
 	return p.log.Producers().Entries(), nil
 }
+
+// HighestUsed returns the log's latest leader epoch and its highest producer id
+// below a bound, whatever the replica's role. Each is -1 if there is none.
+func (p *Partition) HighestUsed(below cluster.ProducerID) (cluster.LeaderEpoch, cluster.ProducerID) {
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	epoch, producer := cluster.NoLeaderEpoch, cluster.ProducerID(-1)
+	if latest, ok := p.log.LatestEpoch(); ok {
+		epoch = latest.Epoch
+	}
+	for _, e := range p.log.Producers().Entries() {
+		if e.ProducerID < below {
+			producer = max(producer, e.ProducerID)
+		}
+	}
+	return epoch, producer
+}

@@ -441,7 +441,7 @@ func TestUploadBeginsAtTheRemoteEnd(t *testing.T) {
 	})
 }
 
-func TestGapIsReported(t *testing.T) {
+func TestUploadsGoOnAfterLostSegments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		r := w.replicas[0]
@@ -450,8 +450,10 @@ func TestGapIsReported(t *testing.T) {
 		r.SetStart(0)
 		w.start()
 		w.pass(2 * time.Second)
-		require.Empty(t, w.live(r))
-		require.Contains(t, w.a.Status()[0].LastError, "do not continue")
+		live := w.live(r)
+		require.Len(t, live, 1)
+		require.Zero(t, live[0].Base, "the object covers the hole")
+		require.Equal(t, r.Segments()[0].Next, live[0].End)
 	})
 }
 

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"strandline/broker/locallog"
@@ -11,8 +10,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// ErrGap: the local log starts past RemoteEndOffset, so what lies between is
-// lost and nothing can follow it.
+// ErrGap means that RemoteEndOffset is not a batch boundary of the local log.
 var ErrGap = errors.New("local segments do not continue the remote ones")
 
 // situation is what a decision is made from.
@@ -37,26 +35,22 @@ const (
 )
 
 // decide gives the next action.
-func decide(s situation) (action, error) {
+func decide(s situation) action {
 	if !s.settings.Tiered || s.settings.TierCopyDisabled || len(s.offered) == 0 {
-		return nothing, nil
+		return nothing
 	}
 	first := s.offered[0]
 	if s.logStart > s.summary.LogStart || s.logStart == s.summary.LogStart && s.lostBatch(first.Base) {
-		return align, nil
-	}
-	if first.Base > s.summary.RemoteEnd {
-		return nothing, fmt.Errorf("%w: remote end offset %d, first local segment starts at %d",
-			ErrGap, s.summary.RemoteEnd, first.Base)
+		return align
 	}
 	later := s.tailBytes
 	for _, segment := range s.offered[1:] {
 		later += segment.Bytes
 	}
 	if s.expired(first, later) || s.waits(first, later) {
-		return nothing, nil
+		return nothing
 	}
-	return upload, nil
+	return upload
 }
 
 // lostBatch tells whether the batch is gone at whose start uploads were to go on,

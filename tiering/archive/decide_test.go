@@ -43,8 +43,7 @@ func TestCopyLag(t *testing.T) {
 		"local retention by bytes, not yet": {localBytes, 199, nothing},
 		"disabled":                          {disabled, 0, nothing},
 	} {
-		got, err := decide(situation{now: now, settings: c.settings, offered: []locallog.SegmentInfo{segment}, tailBytes: c.tail})
-		require.NoError(t, err, name)
+		got := decide(situation{now: now, settings: c.settings, offered: []locallog.SegmentInfo{segment}, tailBytes: c.tail})
 		require.Equal(t, c.want, got, name)
 	}
 }

@@ -11,7 +11,7 @@
 //     the deadline after which the upload is cancelled. A segment is published
 //     only after the store has the object and has verified its checksum.
 //   - A2 (I4) An upload starts exactly at RemoteEndOffset, at the start of a
-//     batch.
+//     batch or of a range of lost offsets.
 //   - A3 (I6) Only what the partition offers leaves: below the last stable offset
 //     and the flushed offset.
 //   - A4 (I3) Every command names the leader epoch under which the segment was

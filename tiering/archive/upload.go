@@ -50,13 +50,10 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	if len(s.offered) > 0 {
 		s.tailBytes = tailBytes(r, s.offered[len(s.offered)-1].Next)
 	}
-	do, err := decide(s)
-	switch {
-	case err != nil:
-		return false, err
-	case do == align:
+	switch decide(s) {
+	case align:
 		return true, a.align(ctx, r, epoch, s.logStart)
-	case do == upload:
+	case upload:
 		if err := a.health.Err(); err != nil {
 			return false, err
 		}
@@ -209,11 +206,11 @@ func (a *Archiver) abandon(ctx context.Context, t *task) {
 
 func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedView, in *intent) (*segmentobject.Object, error) {
 	file := view.Handle.File()
-	position, err := positionOf(file, view.Bytes, in.span.Base)
+	position, err := positionOf(file, view.Bytes, max(in.span.Base, view.Base))
 	if err != nil {
 		return nil, err
 	}
-	aborted, err := r.AbortedTxns(in.span.Base, in.span.End)
+	aborted, err := r.AbortedTxns(max(in.span.Base, view.Base), in.span.End)
 	if err != nil {
 		return nil, err
 	}
@@ -224,6 +221,8 @@ func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedVi
 		Batches: file, Position: position, Bytes: view.Bytes - position,
 		Aborted: aborted, ProducerSnapshot: view.ProducerSnapshot, Epochs: view.Epochs,
 		Created: in.created,
+		// The object also covers lost offsets next to it, so that uploads can go on (I4).
+		Sparse: in.span.Base < view.Base || view.EndsEarly,
 	})
 }
 

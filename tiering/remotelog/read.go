@@ -90,7 +90,8 @@ func (l *Log) readSegment(ctx context.Context, tp cluster.TopicPartition, seg ca
 	reader, sequential := l.readers.take(tp, rd.Offset, seg.ID)
 	start, reach := reader.position, int64(0)
 	if !sequential {
-		where, ok := x.Find(rd.Offset)
+		// A restored segment's range also covers a hole before its object.
+		where, ok := x.Find(max(rd.Offset, x.Footer().Base))
 		if !ok {
 			return partition.RemoteSlice{}, errPastLast
 		}

@@ -1,0 +1,42 @@
+package partition
+
+import (
+	"fmt"
+
+	"strandline/metadata/cluster"
+)
+
+// localFrom returns the first offset that is read from the local log. That is
+// LocalLogStartOffset, unless a later segment was lost and the remote tier has it.
+func (p *Partition) localFrom() cluster.Offset {
+	from := p.log.LocalStartOffset()
+	holes := p.log.Missing()
+	if len(holes) == 0 || p.log.Compacted() {
+		return from
+	}
+	remoteEnd := p.remoteEnd()
+	for _, hole := range holes {
+		if hole.From < remoteEnd {
+			from = max(from, min(hole.To, remoteEnd))
+		}
+	}
+	return from
+}
+
+// notFound is the error of a read that found its offset in neither tier. Inside the
+// log it is retriable: ErrOffsetOutOfRange would make the consumer reset its position.
+func (p *Partition) notFound(offset cluster.Offset) error {
+	if b := p.bounds(); offset < b.start || offset > b.end {
+		return p.outOfRange(offset, b)
+	}
+	return fmt.Errorf("%s: %w: no segment holds offset %d at the moment", p.name, ErrRemote, offset)
+}
+
+// reportHole logs the offsets below the first local segment that are not remote.
+func (p *Partition) reportHole() {
+	if local, end := p.log.LocalStartOffset(), p.remoteEnd(); end < local && !p.log.Compacted() {
+		p.cfg.Logger.Error("records are missing before the first local segment; consumers skip them",
+			"partition", p.name, "from", end, "to", local-1,
+			"remedy", "if a backup has the segment files, stop the broker and copy them into the partition's folder")
+	}
+}
