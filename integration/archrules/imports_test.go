@@ -66,6 +66,8 @@ var table = map[string][]string{
 	"tiering/rangecache":    {"metadata/disk"},
 	"tiering/remotelog":     archive,
 	"tiering/archive":       archive,
+	"tiering/move":          archive,
+	"tiering/recovery":      append([]string{"broker/replicas"}, archive...),
 	"tiering/sweep":         archive,
 }
 

@@ -221,6 +221,12 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(c.changeISR(r))
 	case request.AssignDirs:
 		return c.answer(c.assignDirs(r))
+	case request.RestoreTopics:
+		return c.answer(nil, c.restoreTopics(r))
+	case request.RaiseCounters:
+		return c.answer(nil, c.raiseCounters(r))
+	case request.RestoreSegments:
+		return c.answer(nil, c.restoreSegments(r))
 	case request.AllocateProducerIDs:
 		return c.answer(c.allocateProducerIDs(r))
 	}

@@ -64,6 +64,9 @@ type loop struct {
 	ledOnce  sync.Once
 	hits     atomic.Int64 // times that inFlightMax held requests back
 	wg       sync.WaitGroup
+	// foundIndex is the image index before the first tenure. It is set before led is closed.
+	foundIndex uint64
+	foundOnce  sync.Once
 
 	// The rest belongs to run.
 	generation uint64
@@ -177,6 +180,7 @@ func (l *loop) start(b begin) {
 		return // a later tenure, or the tick, tries again
 	}
 	l.log.Info("this node is the active controller", "epoch", l.tenure.Term)
+	l.foundOnce.Do(func() { l.foundIndex = l.state.Image().Index() })
 	l.emit(l.ctrl.Start(l.state.Image(), cluster.ControllerEpoch(l.tenure.Term), l.now()), nil)
 }
 

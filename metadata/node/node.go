@@ -193,6 +193,9 @@ func (n *Node) fatal() func(error) {
 // ClusterID is the cluster's id, once Start returned.
 func (n *Node) ClusterID() string { return n.dir.clusterID }
 
+// FoundIndex is the index of the last command before this start, once Start returned.
+func (n *Node) FoundIndex() uint64 { return n.loop.foundIndex }
+
 // DirectoryID is the id of metadata.log.dir, once Start returned.
 func (n *Node) DirectoryID() cluster.DirectoryID { return n.dir.directoryID }
 

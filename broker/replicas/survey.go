@@ -1,0 +1,99 @@
+package replicas
+
+import (
+	"path"
+	"slices"
+
+	"strandline/broker/segment"
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+)
+
+// Survey is what the log directories say before any log is opened.
+type Survey struct {
+	// StopEpoch is the highest broker epoch in a clean-shutdown file, or NoBrokerEpoch.
+	StopEpoch cluster.BrokerEpoch
+	Folders   map[cluster.TopicPartition]FoundFolder
+}
+
+// FoundFolder is the folder of one replica.
+type FoundFolder struct {
+	Topic, Path string
+	// Index is the metadata index at which the folder was made; 0 if it is unknown.
+	Index uint64
+	// LogStart is the checkpointed log start offset; 0 if there is none.
+	LogStart cluster.Offset
+}
+
+// Bases returns the base offsets of the folder's segments in order.
+func (f FoundFolder) Bases(fs disk.FS) ([]cluster.Offset, error) {
+	names, err := fs.List(f.Path)
+	var bases []cluster.Offset
+	for _, name := range names {
+		if base, suffix, ok := segment.ParseName(name); ok && suffix == segment.LogSuffix {
+			bases = append(bases, base)
+		}
+	}
+	slices.Sort(bases)
+	return bases, err
+}
+
+// Survey reads the directories and changes nothing. It leaves out what it cannot
+// read; Manager.Start reports that.
+func (d *Dirs) Survey() Survey {
+	s := Survey{StopEpoch: cluster.NoBrokerEpoch, Folders: map[cluster.TopicPartition]FoundFolder{}}
+	moves := map[cluster.TopicPartition]uint64{}
+	for _, one := range d.dirs {
+		s.StopEpoch = max(s.StopEpoch, one.epoch)
+		var starts offsetFile
+		_, _ = starts.load(d.cfg.FS, path.Join(one.path, logStartName))
+		for _, f := range d.readableFolders(one) {
+			if f.meta.moves < moves[f.tp()] {
+				continue // left behind by a move (M7)
+			}
+			found := FoundFolder{Topic: f.key.topic, Path: f.path()}
+			if f.meta.index != indexUnknown {
+				found.Index = f.meta.index
+			}
+			found.LogStart, _ = starts.get(f.key)
+			s.Folders[f.tp()], moves[f.tp()] = found, f.meta.moves
+		}
+	}
+	return s
+}
+
+func (d *Dirs) readableFolders(one *dir) []folder {
+	var folders []folder
+	names, _ := d.cfg.FS.List(one.path)
+	for _, name := range names {
+		if k, ok := parseFolder(name); ok {
+			if f, empty, err := readFolder(d.cfg.FS, one, k); err == nil && !empty {
+				folders = append(folders, f)
+			}
+		}
+	}
+	return folders
+}
+
+// Rebase lowers every metadata index in the directories to at most index, so that
+// M6 holds for repaired metadata. That metadata must list every topic that is to stay.
+func (d *Dirs) Rebase(index uint64) error {
+	for _, one := range d.dirs {
+		for _, f := range d.readableFolders(one) {
+			if f.meta.index == indexUnknown || f.meta.index <= index {
+				continue
+			}
+			f.meta.index = index
+			if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(f.path(), partitionName), f.meta.encode()); err != nil {
+				return &DirError{Dir: f.path(), Reason: partitionName + " cannot be written", Cause: err}
+			}
+		}
+		if one.clean {
+			one.epoch = cluster.NoBrokerEpoch
+			if err := writeCleanStop(d.cfg.FS, one.path, one.epoch); err != nil {
+				return &DirError{Dir: one.path, Reason: cleanName + " cannot be written", Cause: err}
+			}
+		}
+	}
+	return nil
+}

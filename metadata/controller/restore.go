@@ -1,0 +1,122 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/request"
+)
+
+func (c *Controller) restoreTopics(r request.RestoreTopics) error {
+	var records []command.Record
+	for _, id := range r.Delete {
+		if _, ok := c.img.TopicByID(id); ok {
+			records = append(records, command.TopicDeleted{Topic: id})
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.Defaults)) {
+		if changes := changesBetween(c.img.BrokerConfig(id), r.Defaults[id]); len(changes) > 0 {
+			records = append(records, command.ConfigsChanged{Kind: request.BrokerResource, Broker: id, Changes: changes})
+		}
+	}
+	alone := []cluster.BrokerID{r.Broker}
+	one := []command.NewPartition{{Leader: r.Broker, Replicas: alone, ISR: alone, Dirs: make([]cluster.DirectoryID, 1)}}
+	for _, t := range r.Topics {
+		have := int32(0)
+		if old, ok := c.img.TopicByID(t.ID); ok {
+			have = int32(len(old.Partitions))
+			if changes := changesBetween(old.Configs, t.Configs); len(changes) > 0 {
+				records = append(records, command.ConfigsChanged{Kind: request.TopicResource, Topic: t.ID, Changes: changes})
+			}
+		} else {
+			records = append(records, command.TopicCreated{
+				ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
+				TieredByDefault: t.TieredByDefault, Internal: cluster.InternalTopic(t.Name), CreatedMs: c.now.UnixMilli(),
+			})
+		}
+		records = append(records, partitionRecords(t.ID, have, slices.Repeat(one, int(max(0, t.Partitions-have))))...)
+	}
+	return c.propose(records)
+}
+
+// changesBetween returns the changes that turn one set of overrides into another.
+func changesBetween(from, to map[string]string) []command.ConfigChange {
+	var changes []command.ConfigChange
+	for _, key := range slices.Sorted(maps.Keys(from)) {
+		if _, kept := to[key]; !kept {
+			changes = append(changes, command.ConfigChange{Key: key, Delete: true})
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(to)) {
+		if old, ok := from[key]; !ok || old != to[key] {
+			changes = append(changes, command.ConfigChange{Key: key, Value: to[key]})
+		}
+	}
+	return changes
+}
+
+func (c *Controller) raiseCounters(r request.RaiseCounters) error {
+	pack := packer{limits: c.limits}
+	for t := range c.img.Topics() {
+		for n, p := range t.Partitions {
+			if epoch := r.LeaderEpochs[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; epoch > p.LeaderEpoch {
+				pack.add(t.ID, command.PartitionChange{
+					Partition: int32(n), PartitionEpoch: p.PartitionEpoch + 1, Leader: p.Leader, LeaderEpoch: epoch,
+					ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
+				})
+			}
+		}
+	}
+	records := pack.records()
+	if r.NextProducerID > c.img.NextProducerID() {
+		records = append(records, command.ProducerIDsAllocated{Next: r.NextProducerID})
+	}
+	return c.propose(records)
+}
+
+// restoreSegments announces and publishes each segment as an upload would.
+func (c *Controller) restoreSegments(r request.RestoreSegments) error {
+	_, p, ok := c.img.Partition(r.Partition)
+	if !ok {
+		return request.Refuse(request.ErrUnknownTopicID, "partition %s is not known", r.Partition)
+	}
+	_, committed, err := c.cfg.Catalog.Partition(r.Partition)
+	if err != nil {
+		return err
+	}
+	for _, s := range r.Segments {
+		old, known, err := committed.Segment(s.ID)
+		if known && old.State == catalog.Live {
+			continue
+		}
+		if err == nil && known {
+			err = c.dropIntent(r.Partition, p.LeaderEpoch, old)
+		}
+		if err != nil {
+			return err
+		}
+		for _, ev := range []catalog.Event{
+			catalog.StartedEvent{LeaderEpoch: p.LeaderEpoch, Span: s.SegmentSpan, DeadlineMs: c.now.UnixMilli() + 1},
+			catalog.PublishedEvent{LeaderEpoch: p.LeaderEpoch, ID: s.ID, Object: s.Object},
+		} {
+			if _, err := c.segmentEvent(r.Partition, ev); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// dropIntent removes the intent of an upload that turned out to be complete. The
+// catalog keeps an intent until its deadline, so the command is dated to that time.
+func (c *Controller) dropIntent(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment) error {
+	now := c.now
+	defer func() { c.now = now }()
+	c.now = time.UnixMilli(max(now.UnixMilli(), s.DeadlineMs))
+	_, err := c.segmentEvent(tp, catalog.RemovedEvent{LeaderEpoch: epoch, IDs: []cluster.SegmentID{s.ID}})
+	return err
+}

@@ -1,0 +1,47 @@
+package request
+
+import "strandline/metadata/cluster"
+
+// The requests in this file repair metadata that is older than the logs. A broker
+// sends them before it registers. Each can be repeated, and each answer is nil.
+
+// RestoreTopics deletes topics, then creates or updates others under their
+// original ids. Broker gets the only replica of every new partition.
+type RestoreTopics struct {
+	Broker cluster.BrokerID
+	Delete []cluster.TopicID
+	Topics []RestoredTopic
+	// Defaults replaces the dynamic configs of a broker, or of all brokers (NoBroker).
+	Defaults map[cluster.BrokerID]map[string]string
+}
+
+// RestoredTopic is the wanted state of a topic. Partitions are never removed.
+type RestoredTopic struct {
+	ID              cluster.TopicID
+	Name            string
+	Partitions      int32
+	Configs         map[string]string
+	TieredByDefault bool
+}
+
+// RaiseCounters raises leader epochs and the next producer id to at least these values.
+type RaiseCounters struct {
+	LeaderEpochs   map[cluster.TopicPartition]cluster.LeaderEpoch
+	NextProducerID cluster.ProducerID
+}
+
+// RestoreSegments makes complete objects live, in order, from RemoteEndOffset on.
+type RestoreSegments struct {
+	Partition cluster.TopicPartition
+	Segments  []RestoredSegment
+}
+
+// RestoredSegment is a segment that was found in the object store.
+type RestoredSegment struct {
+	SegmentSpan
+	Object ObjectSummary
+}
+
+func (RestoreTopics) isRequest()   {}
+func (RaiseCounters) isRequest()   {}
+func (RestoreSegments) isRequest() {}

@@ -1,0 +1,100 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/watch"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// ErrIncomplete means that a store lacks objects of live segments.
+var ErrIncomplete = errors.New("the copy is incomplete")
+
+// Check verifies that the store has an object of the right size for every live segment.
+func Check(ctx context.Context, store objstore.Store, c watch.Catalog) error {
+	c = Relocated(c, store.Location())
+	deleted := map[cluster.TopicID]bool{}
+	for _, t := range c.DeletedTopics() {
+		deleted[t.Topic] = true
+	}
+	total, bad, example := 0, 0, ""
+	for tp := range c.Partitions() {
+		sum, _ := c.Summary(tp)
+		if sum.LiveCount == 0 || deleted[tp.Topic] {
+			continue
+		}
+		sizes := map[string]int64{}
+		layout := manifest.Layout{Store: store.Location(), Location: sum.Location}
+		for info, err := range store.List(ctx, layout.PartitionPrefix(tp), "") {
+			if err != nil {
+				return err
+			}
+			sizes[info.Key] = info.Bytes
+		}
+		for s, err := range c.Live(tp, 0) {
+			if err != nil {
+				return err
+			}
+			if total++; sizes[s.Key] != s.Object.ObjectBytes {
+				bad, example = bad+1, s.Key
+			}
+		}
+	}
+	if bad > 0 {
+		return fmt.Errorf("%w: %d of %d live remote segments are missing or have the wrong size, for example %s", ErrIncomplete, bad, total, example)
+	}
+	return nil
+}
+
+// Relocated returns a view of the catalog whose keys have the prefix of store.
+func Relocated(c watch.Catalog, store objstore.Location) watch.Catalog { return relocated{c, store} }
+
+type relocated struct {
+	watch.Catalog
+	store objstore.Location
+}
+
+func (r relocated) segment(s catalog.Segment) catalog.Segment {
+	s.Key = manifest.Layout{Store: r.store, Location: s.Location}.Relocate(s.Key)
+	return s
+}
+
+func (r relocated) one(s catalog.Segment, ok bool, err error) (catalog.Segment, bool, error) {
+	return r.segment(s), ok, err
+}
+
+func (r relocated) all(segments iter.Seq2[catalog.Segment, error]) iter.Seq2[catalog.Segment, error] {
+	return func(yield func(catalog.Segment, error) bool) {
+		segments(func(s catalog.Segment, err error) bool { return yield(r.segment(s), err) })
+	}
+}
+
+func (r relocated) FindOffset(tp cluster.TopicPartition, o cluster.Offset) (catalog.Segment, bool, error) {
+	return r.one(r.Catalog.FindOffset(tp, o))
+}
+
+func (r relocated) FindTimestamp(tp cluster.TopicPartition, ts int64, from cluster.Offset) (catalog.Segment, bool, error) {
+	return r.one(r.Catalog.FindTimestamp(tp, ts, from))
+}
+
+func (r relocated) FindEpoch(tp cluster.TopicPartition, e cluster.LeaderEpoch) (catalog.Segment, bool, error) {
+	return r.one(r.Catalog.FindEpoch(tp, e))
+}
+
+func (r relocated) Find(tp cluster.TopicPartition, id cluster.SegmentID) (catalog.Segment, bool, error) {
+	return r.one(r.Catalog.Find(tp, id))
+}
+
+func (r relocated) Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return r.all(r.Catalog.Live(tp, from))
+}
+
+func (r relocated) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return r.all(r.Catalog.Segments(tp, from))
+}

@@ -1,0 +1,191 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// ErrDamaged means that segments in the source failed their checksums. All other
+// objects were copied.
+var ErrDamaged = errors.New("the source has damaged objects")
+
+// copiesMax bounds the objects in flight.
+const copiesMax = 4
+
+// Report counts what Copy did.
+type Report struct {
+	Copied      int64 `json:"copiedObjects"`
+	CopiedBytes int64 `json:"copiedBytes"`
+	// Present objects were already in the target with the right checksum.
+	Present int64 `json:"presentObjects"`
+	// Removed segments were copied by an earlier run and have expired since.
+	Removed int64 `json:"removedObjects"`
+}
+
+// Copy copies every object that the target lacks and reads it back. After an error,
+// a new Plan continues the work. done is called with the size of each finished object.
+func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error) {
+	var (
+		mu      sync.Mutex
+		report  Report
+		damaged []error
+	)
+	copies, copyCtx := errgroup.WithContext(ctx)
+	copies.SetLimit(copiesMax)
+	for _, name := range slices.Sorted(maps.Keys(p.from.sizes)) {
+		copies.Go(func() error {
+			copied, err := p.copyObject(copyCtx, name)
+			if errors.Is(err, objstore.ErrNotFound) {
+				if _, err := p.from.Head(copyCtx, p.from.key(name)); errors.Is(err, objstore.ErrNotFound) {
+					return nil // a running broker deleted it
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case errors.Is(err, segmentobject.ErrCorrupt):
+				damaged = append(damaged, err)
+			case err != nil:
+				return err
+			case copied:
+				report.Copied++
+				report.CopiedBytes += p.from.sizes[name]
+			default:
+				report.Present++
+			}
+			done(p.from.sizes[name])
+			return nil
+		})
+	}
+	err := copies.Wait()
+	if err == nil {
+		report.Removed, err = p.removeExpired(ctx)
+	}
+	if err == nil && len(damaged) > 0 {
+		err = fmt.Errorf("%w; restore them from a backup (everything else is copied):\n%w", ErrDamaged, errors.Join(damaged...))
+	}
+	return report, err
+}
+
+func (p *Plan) copyObject(ctx context.Context, name string) (copied bool, err error) {
+	if ctx.Err() != nil {
+		return false, context.Cause(ctx)
+	}
+	from, to, size := p.from.key(name), p.to.key(name), p.from.sizes[name]
+	var body objstore.Body
+	options := objstore.PutOptions{HasCRC: true}
+	if strings.HasSuffix(name, manifest.SegmentSuffix) {
+		x, err := segmentobject.OpenIndex(ctx, p.from, from, size)
+		if err != nil {
+			return false, err
+		}
+		options.CRC32C, options.ContentType = x.Summary().CRC32C, segmentobject.ContentType
+	} else {
+		data, err := objstore.ReadAll(ctx, p.from, from, size+claimBytesMax) // a renewed claim may have grown
+		if err != nil {
+			return false, err
+		}
+		body, size, options.CRC32C = objstore.NewBytesBody(data), int64(len(data)), objstore.CRC32C(data)
+	}
+	if _, there := p.to.sizes[name]; there {
+		if same, err := objstore.SameObject(ctx, p.to.Store, to, size, options.CRC32C); same || err != nil {
+			return false, err
+		}
+	}
+	if body == nil {
+		file, err := p.fetchSegment(ctx, from, options.CRC32C)
+		if err != nil {
+			return false, err
+		}
+		defer func() { _ = file.Close() }()
+		body = objstore.NewReaderBody(file, 0, size)
+	}
+	if _, err := p.to.Put(ctx, to, body, options); err != nil {
+		return false, err
+	}
+	sum, err := download(ctx, p.to, to, io.Discard)
+	if err == nil && sum != options.CRC32C {
+		err = errors.Join(fmt.Errorf("reading %q back from %s: %w", to, p.to.Location(), objstore.ErrChecksum), p.to.Delete(ctx, to))
+	}
+	return true, err
+}
+
+// fetchSegment returns a file with the verified bytes of a segment object. An
+// upload needs random access, so an object in a bucket goes through a temporary file.
+func (p *Plan) fetchSegment(ctx context.Context, key string, want uint32) (file *os.File, err error) {
+	spool := io.Discard
+	if l := p.from.Location(); l.Scheme == objstore.SchemeFile {
+		file, err = os.Open(l.Bucket + "/" + key)
+		if errors.Is(err, os.ErrNotExist) {
+			err = fmt.Errorf("%w: %w", objstore.ErrNotFound, err)
+		}
+	} else if file, err = os.CreateTemp("", "strandline-move-"); err == nil {
+		spool = file
+		_ = os.Remove(file.Name()) // the space is freed when the file is closed
+	}
+	if err != nil {
+		return nil, err
+	}
+	sum, err := download(ctx, p.from, key, spool)
+	if err == nil && sum != want {
+		err = fmt.Errorf("%w: %q does not match the checksum in its footer", segmentobject.ErrCorrupt, key)
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// download writes an object to w and returns its CRC32C.
+func download(ctx context.Context, s objstore.Store, key string, w io.Writer) (uint32, error) {
+	r, err := s.Get(ctx, key, 0, -1)
+	if err != nil {
+		return 0, err
+	}
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	_, err = io.Copy(io.MultiWriter(w, sum), r)
+	return sum.Sum32(), errors.Join(err, r.Close())
+}
+
+// removeExpired deletes the target's segments that the source has deleted and that
+// the source's manifest shows as expired. The catalog has forgotten them, so the
+// broker would never delete them.
+func (p *Plan) removeExpired(ctx context.Context) (int64, error) {
+	var keys []string
+	manifests := map[cluster.TopicPartition]*manifest.Manifest{}
+	for name := range p.to.sizes {
+		tp, _, ours := p.to.layout.ParseKey(p.to.key(name))
+		base, isSegment := manifest.SegmentBase(name)
+		if _, kept := p.from.sizes[name]; kept || !ours || !isSegment {
+			continue
+		}
+		m, read := manifests[tp]
+		if !read {
+			// Without a readable manifest the segments stay.
+			m, _ = manifest.Writer{Store: p.from, Layout: p.from.layout}.Latest(ctx, tp)
+			manifests[tp] = m
+		}
+		if m != nil && base < m.LiveStart {
+			keys = append(keys, p.to.key(name))
+		}
+	}
+	if len(keys) == 0 {
+		return 0, nil
+	}
+	return int64(len(keys)), p.to.Delete(ctx, keys...)
+}

@@ -1,0 +1,161 @@
+package move
+
+import (
+	"bytes"
+	"context"
+	"iter"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+	"strandline/tiering/archive/tiertest"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
+	"strandline/tiering/objstore/mem"
+	"strandline/tiering/segmentobject"
+)
+
+// bucket is a store in memory with a prefix.
+type bucket struct {
+	*faultstore.Store
+	prefix string
+}
+
+func (b bucket) Location() objstore.Location {
+	return objstore.Location{Scheme: objstore.SchemeS3, Bucket: "b", Prefix: b.prefix}
+}
+
+func (b bucket) writer() manifest.Writer {
+	return manifest.Writer{Store: b, Layout: manifest.Layout{Store: b.Location(), Location: "loc"}, RunSegments: 1}
+}
+
+// fixture is a source with an owner, three segments and a manifest with runs.
+type fixture struct {
+	from, to bucket
+	tp       cluster.TopicPartition
+	segments []manifest.Segment
+}
+
+func newFixture(t *testing.T) *fixture {
+	r := tiertest.NewReplica(disk.NewCrash(1), tiertest.NewCatalog(), "t", 0)
+	f := &fixture{from: bucket{faultstore.New(mem.New(), 1), "old"}, to: bucket{faultstore.New(mem.New(), 1), "new/er"}, tp: r.TP}
+	own(t, f.from, "ours")
+	for range 3 {
+		view, err := r.OpenSealed(r.AddSegment(3, 100).Base)
+		require.NoError(t, err)
+		s := manifest.Segment{ID: cluster.NewSegmentID(), Base: view.Base, End: view.Next}
+		object, err := segmentobject.Build(t.Context(), segmentobject.Source{
+			TopicName: "t", Topic: r.TP.Topic, Segment: s.ID, Base: s.Base, End: s.End, Batches: view.Handle.File(), Bytes: view.Bytes,
+		})
+		require.NoError(t, err)
+		s.Key, s.Object = f.from.writer().Layout.SegmentKey(r.TP, s.Base, s.ID), object.Summary()
+		_, err = f.from.Put(t.Context(), s.Key, object, object.PutOptions())
+		require.NoError(t, err)
+		view.Release()
+		f.segments = append(f.segments, s)
+	}
+	f.writeManifest(t, 0)
+	return f
+}
+
+func own(t *testing.T, b bucket, clusterID string) {
+	o := manifest.NewOwnership(manifest.OwnershipConfig{Store: b, ClusterID: clusterID})
+	require.NoError(t, o.Claim(t.Context(), manifest.Owner{LocationID: "loc", Generation: 1}))
+}
+
+func (f *fixture) writeManifest(t *testing.T, first int) {
+	start := f.segments[first].Base
+	m := manifest.Manifest{Partition: f.tp, Version: manifest.Version{Sequence: uint64(first + 1)}, LogStart: start, LiveStart: start, RemoteEnd: f.segments[2].End}
+	_, err := f.from.writer().Write(t.Context(), nil, m, func(cluster.Offset) iter.Seq2[manifest.Segment, error] {
+		return func(yield func(manifest.Segment, error) bool) {
+			for _, s := range f.segments[first:] {
+				yield(s, nil)
+			}
+		}
+	})
+	require.NoError(t, err)
+}
+
+func (f *fixture) move(ctx context.Context) (Report, error) {
+	p, err := Prepare(ctx, f.from, f.to, time.Minute)
+	if err != nil {
+		return Report{}, err
+	}
+	return p.Copy(ctx, func(int64) {})
+}
+
+// requireCopy follows the target's manifest and verifies its segments.
+func (f *fixture) requireCopy(t *testing.T, segments int) {
+	w := f.to.writer()
+	m, err := w.Latest(t.Context(), f.tp)
+	require.NoError(t, err)
+	require.NotEmpty(t, m.Runs)
+	for s, err := range w.Live(t.Context(), m) {
+		require.NoError(t, err)
+		_, err = segmentobject.Verify(t.Context(), f.to, w.Layout.Relocate(s.Key), -1)
+		require.NoError(t, err)
+		segments--
+	}
+	require.Zero(t, segments)
+}
+
+func damage(t *testing.T, b bucket, key string) {
+	key = b.writer().Layout.Relocate(key)
+	data, err := objstore.ReadAll(t.Context(), b, key, 1<<20)
+	require.NoError(t, err)
+	data[70]++
+	_, err = b.Put(t.Context(), key, bytes.NewReader(data), objstore.PutOptions{})
+	require.NoError(t, err)
+}
+
+func TestCopyContinuesAfterEachFailure(t *testing.T) {
+	rules := []faultstore.Rule{{Verb: objstore.VerbGet, Key: "new/er/loc/*", Flip: true}}
+	for i := range 14 {
+		rules = append(rules, faultstore.Rule{Verb: objstore.VerbPut, From: i / 2, Class: objstore.ErrUnavailable, AfterEffect: i%2 == 0})
+	}
+	for _, rule := range rules {
+		f := newFixture(t)
+		f.to.Add(rule)
+		first, err := f.move(t.Context())
+		require.Error(t, err)
+		f.to.Clear()
+		second, err := f.move(t.Context())
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, second.Present, first.Copied)
+		f.requireCopy(t, 3)
+	}
+}
+
+func TestSecondCopyRepairsAndRemovesExpiredSegments(t *testing.T) {
+	f := newFixture(t)
+	_, err := f.move(t.Context())
+	require.NoError(t, err)
+	damage(t, f.to, f.segments[2].Key)
+	f.writeManifest(t, 1)
+	// The first has expired. The second is lost, so its copy must stay.
+	require.NoError(t, f.from.Delete(t.Context(), f.segments[0].Key, f.segments[1].Key))
+	report, err := f.move(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, report.Removed)
+	f.requireCopy(t, 2)
+}
+
+func TestDamagedSourceIsNamed(t *testing.T) {
+	f := newFixture(t)
+	damage(t, f.from, f.segments[0].Key)
+	report, err := f.move(t.Context())
+	require.ErrorIs(t, err, ErrDamaged)
+	require.ErrorContains(t, err, f.segments[0].Key)
+	require.EqualValues(t, 6, report.Copied)
+}
+
+func TestTargetOfAnotherClusterIsRefused(t *testing.T) {
+	f := newFixture(t)
+	own(t, f.to, "theirs")
+	_, err := f.move(t.Context())
+	require.ErrorIs(t, err, ErrTarget)
+}

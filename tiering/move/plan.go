@@ -1,0 +1,111 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// ErrTarget refuses a target that a copy could damage.
+var ErrTarget = errors.New("the target cannot take the copy")
+
+const claimBytesMax = 64 << 10
+
+// Plan lists what a move has to copy.
+type Plan struct {
+	// Bytes is the size of all objects in the source.
+	Bytes int64
+	// InUse is set if a broker runs on the source or did not stop cleanly.
+	InUse bool
+
+	from, to side
+}
+
+// side is the content of one store. Names are keys without the store's prefix.
+type side struct {
+	objstore.Store
+	layout manifest.Layout
+	sizes  map[string]int64
+	claims map[string]manifest.Claim // the highest of each broker, by folder
+}
+
+func (s side) key(name string) string { return s.Location().Key(name) }
+
+// Prepare lists both stores and changes nothing. wait bounds the first answer of each.
+func Prepare(ctx context.Context, from, to objstore.Store, wait time.Duration) (*Plan, error) {
+	if from.Location() == to.Location() {
+		return nil, fmt.Errorf("%w: %s is also the source; name the old store first, as in `tier move OLD-URL NEW-URL`", ErrTarget, to.Location())
+	}
+	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: from}).Peek(ctx, wait)
+	if err != nil {
+		return nil, fmt.Errorf("reading the source: %w", err)
+	}
+	if !found {
+		return nil, fmt.Errorf("%s holds no tier: it has no owner object; name the broker's present remote.store.url as the source", from.Location())
+	}
+	other, taken, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: to}).Peek(ctx, wait)
+	if err != nil {
+		return nil, fmt.Errorf("reading the target: %w", err)
+	}
+	if taken && (other.ClusterID != owner.ClusterID || other.LocationID != owner.LocationID) {
+		return nil, fmt.Errorf("%w: %s holds another tier (cluster %s); choose an empty bucket or prefix", ErrTarget, to.Location(), other.ClusterID)
+	}
+	p := &Plan{}
+	if p.from, err = readSide(ctx, from, owner.LocationID); err != nil {
+		return nil, err
+	}
+	if p.to, err = readSide(ctx, to, owner.LocationID); err != nil {
+		return nil, err
+	}
+	for folder, c := range p.to.claims {
+		if own := p.from.claims[folder]; c.Number > own.Number || c.Number == own.Number && c.Incarnation != own.Incarnation {
+			return nil, fmt.Errorf("%w: a broker has already started on %s, so it is newer than the source; go on using it, or choose an empty bucket or prefix", ErrTarget, to.Location())
+		}
+	}
+	for _, c := range p.from.claims {
+		p.InUse = p.InUse || !c.Released
+	}
+	for _, size := range p.from.sizes {
+		p.Bytes += size
+	}
+	return p, nil
+}
+
+func readSide(ctx context.Context, store objstore.Store, location string) (side, error) {
+	s := side{
+		Store: store, layout: manifest.Layout{Store: store.Location(), Location: location},
+		sizes: map[string]int64{}, claims: map[string]manifest.Claim{},
+	}
+	owners, lastClaims := manifest.OwnerPrefix(store.Location()), map[string]string{}
+	for _, prefix := range []string{owners, s.layout.Root()} {
+		for info, err := range store.List(ctx, prefix, "") {
+			if err != nil {
+				return s, err
+			}
+			if objstore.ValidateKey(info.Key) != nil {
+				continue // a folder marker of another tool
+			}
+			name := strings.TrimPrefix(info.Key, s.key(""))
+			s.sizes[name] = info.Bytes
+			if prefix == owners && path.Dir(info.Key)+"/" != owners {
+				lastClaims[path.Dir(name)] = info.Key
+			}
+		}
+	}
+	for folder, key := range lastClaims {
+		data, err := objstore.ReadAll(ctx, store, key, claimBytesMax)
+		if err != nil {
+			return s, err
+		}
+		if c, err := manifest.DecodeClaim(key, data); err == nil { // Copy replaces a damaged one
+			s.claims[folder] = c
+		}
+	}
+	return s, nil
+}

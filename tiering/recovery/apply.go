@@ -1,0 +1,138 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+const (
+	// Clients may hold leader epochs and producer ids that no file records. A repair
+	// leaves these gaps above the highest known values.
+	leaderEpochGap = 1000
+	producerIDGap  = 1_000_000
+	// plausibleGaps bounds how far a log can raise a counter, in gaps. A higher value
+	// is a damaged batch header or a producer id that a client made up.
+	plausibleGaps = 1000
+	// segmentsPerRequest bounds the commands that one request puts in flight.
+	segmentsPerRequest = 256
+)
+
+func (r *Recovery) submit(ctx context.Context, req request.Request) error {
+	_, err := r.cfg.Metadata.Submit(ctx, req)
+	return err
+}
+
+// apply carries the plan out and returns the number of restored segments.
+func (r *Recovery) apply(ctx context.Context, p *plan) (segments int, err error) {
+	if err := r.restoreTopics(ctx, p); err != nil {
+		return 0, err
+	}
+	for _, part := range p.partitions {
+		segments += len(part.segments)
+	}
+	if r.behind || segments > 0 {
+		if err := r.submit(ctx, r.counters(p)); err != nil {
+			return 0, err
+		}
+	}
+	for _, part := range p.partitions {
+		if err := r.restoreSegments(ctx, part); err != nil {
+			return 0, fmt.Errorf("%s-%d: %w", part.topic.Name, part.tp.Partition, err)
+		}
+	}
+	return segments, nil
+}
+
+func (r *Recovery) restoreTopics(ctx context.Context, p *plan) error {
+	img := r.cfg.Metadata.Image()
+	req := request.RestoreTopics{Broker: r.self(), Defaults: map[cluster.BrokerID]map[string]string{}}
+	for old := range img.Topics() {
+		if t := p.topics[old.Name]; t == nil || t.ID.TopicID != old.ID {
+			req.Delete = append(req.Delete, old.ID)
+			r.cfg.Logger.Info("deleting a topic that was deleted after the metadata was saved", "topic", old.Name, "topic_id", old.ID)
+		}
+	}
+	for _, t := range p.topics {
+		req.Topics = append(req.Topics, request.RestoredTopic{ID: t.ID.TopicID, Name: t.Name, Partitions: t.Partitions, Configs: t.Configs, TieredByDefault: t.TieredByDefault})
+		if t.guessed && !cluster.InternalTopic(t.Name) {
+			r.cfg.Logger.Warn("restoring a topic whose configs are lost; its retention is unlimited", "topic", t.Name, "remedy", "set its configs with strandline topic alter")
+		} else if _, known := img.TopicByID(t.ID.TopicID); !known {
+			r.cfg.Logger.Info("restoring a topic", "topic", t.Name, "partitions", t.Partitions)
+		}
+	}
+	if r.checkpointIsNewer() {
+		for id, saved := range r.saved.Defaults {
+			configs := map[string]string{}
+			maps.Copy(configs, img.BrokerConfig(id))
+			maps.DeleteFunc(configs, isLogDefault)
+			maps.Copy(configs, saved)
+			req.Defaults[id] = configs
+		}
+	}
+	return r.submit(ctx, req)
+}
+
+// counters returns leader epochs and a producer id above all that were in use.
+func (r *Recovery) counters(p *plan) request.RaiseCounters {
+	epochs := map[cluster.TopicPartition]cluster.LeaderEpoch{}
+	for _, t := range p.topics {
+		for n := range t.Partitions {
+			epochs[cluster.TopicPartition{Topic: t.ID.TopicID, Partition: n}] = t.LeaderEpoch + leaderEpochGap
+		}
+	}
+	for _, part := range p.partitions {
+		if part.manifest != nil {
+			epochs[part.tp] = max(epochs[part.tp], part.manifest.LeaderEpoch+leaderEpochGap)
+		}
+		for _, s := range part.segments {
+			epochs[part.tp] = max(epochs[part.tp], max(s.LeaderEpoch, s.Object.LastEpoch)+leaderEpochGap)
+		}
+	}
+	return request.RaiseCounters{LeaderEpochs: epochs, NextProducerID: max(r.cfg.Metadata.Image().NextProducerID(), r.saved.NextProducerID) + producerIDGap}
+}
+
+func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) error {
+	_, state, ok := r.cfg.Metadata.Image().Partition(part.tp)
+	if !ok || !part.tiered {
+		return nil
+	}
+	err := r.submit(ctx, request.AdvanceLogStart{Partition: part.tp, LeaderEpoch: state.LeaderEpoch, Offset: part.start, BatchBase: part.batchBase})
+	if err != nil {
+		return err
+	}
+	for some := range slices.Chunk(part.segments, segmentsPerRequest) {
+		if err := r.submit(ctx, request.RestoreSegments{Partition: part.tp, Segments: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RaiseCounters raises leader epochs and the next producer id above those in the
+// open logs. It covers older metadata that left no other trace. A reused producer id
+// would make the broker drop new records as duplicates.
+func (r *Recovery) RaiseCounters(ctx context.Context, logs iter.Seq[*partition.Partition]) error {
+	img := r.cfg.Metadata.Image()
+	req := request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}}
+	for p := range logs {
+		epoch, producer := p.HighestUsed(img.NextProducerID() + plausibleGaps*producerIDGap)
+		if producer >= img.NextProducerID() {
+			req.NextProducerID = max(req.NextProducerID, producer+producerIDGap)
+		}
+		if _, state, ok := img.Partition(p.TopicPartition()); ok && epoch > state.LeaderEpoch && epoch-state.LeaderEpoch < plausibleGaps*leaderEpochGap {
+			req.LeaderEpochs[p.TopicPartition()] = epoch + leaderEpochGap
+		}
+	}
+	if len(req.LeaderEpochs) == 0 && req.NextProducerID == 0 {
+		return nil
+	}
+	r.cfg.Logger.Info("raising leader epochs and producer ids above those in the logs", "partitions", len(req.LeaderEpochs))
+	return r.submit(ctx, req)
+}

@@ -1,0 +1,59 @@
+package recovery
+
+import (
+	"cmp"
+	"slices"
+
+	"strandline/broker/locallog"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// candidate is an object that may continue the catalog.
+type candidate struct {
+	request.RestoredSegment
+	// rank decides between objects with one base offset; the highest wins.
+	rank int64
+}
+
+// chain is how a partition's catalog continues.
+type chain struct {
+	start cluster.Offset // the log start offset
+	// batchBase becomes RemoteEndOffset if start lies past it.
+	batchBase cluster.Offset
+	segments  []request.RestoredSegment
+	lost      []locallog.Missing
+}
+
+// link picks the candidates that continue the catalog. bases are the base offsets
+// of the local segments. Live ranges must touch (I4), so the range of a segment
+// that follows a hole is widened to cover the hole.
+func link(sum catalog.Summary, start cluster.Offset, bases []cluster.Offset, found []candidate) chain {
+	c := chain{start: start, batchBase: start}
+	for _, base := range bases {
+		if base <= start {
+			c.batchBase = max(base, sum.RemoteEnd)
+		}
+	}
+	slices.SortFunc(found, func(a, b candidate) int { return cmp.Or(cmp.Compare(a.Base, b.Base), cmp.Compare(b.rank, a.rank)) })
+	end, epoch := sum.RemoteEnd, sum.LastEpoch
+	for _, s := range found {
+		if s.Base < end || s.End <= start || s.Object.FirstEpoch < epoch {
+			continue
+		}
+		if from := max(end, start); s.Base > from {
+			if len(bases) > 0 && s.Base > bases[0] {
+				break // the local log supplies the rest
+			}
+			c.lost = append(c.lost, locallog.Missing{From: from, To: s.Base})
+			s.Base = from
+		}
+		c.segments = append(c.segments, s.RestoredSegment)
+		c.batchBase, end, epoch = c.segments[0].Base, s.End, s.Object.LastEpoch
+	}
+	if from := max(end, start); len(bases) > 0 && bases[0] > from {
+		c.lost = append(c.lost, locallog.Missing{From: from, To: bases[0]})
+	}
+	return c
+}

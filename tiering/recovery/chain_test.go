@@ -1,0 +1,42 @@
+package recovery
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+)
+
+func TestLink(t *testing.T) {
+	type offsets = []cluster.Offset
+	for name, c := range map[string]struct {
+		start   cluster.Offset
+		local   offsets
+		objects []offsets // base and end; later ones rank higher
+		want    string
+	}{
+		"fills the hole":            {0, offsets{30}, []offsets{{20, 30}, {10, 20}}, "from 10: 10-20 20-30 lost []"},
+		"rank decides":              {0, offsets{30}, []offsets{{10, 25}, {10, 30}}, "from 10: 10-30 lost []"},
+		"start inside an object":    {25, offsets{30}, []offsets{{10, 20}, {20, 30}}, "from 20: 20-30 lost []"},
+		"start in the local log":    {45, offsets{30, 40}, []offsets{{10, 20}}, "from 40: lost []"},
+		"hole between objects":      {0, offsets{40}, []offsets{{10, 20}, {30, 40}}, "from 10: 10-20 20-40 lost [{20 30}]"},
+		"hole before the log":       {0, offsets{40}, []offsets{{10, 20}}, "from 10: 10-20 lost [{20 40}]"},
+		"local records are no hole": {0, offsets{20, 30, 40}, []offsets{{10, 20}, {30, 40}}, "from 10: 10-20 lost []"},
+	} {
+		sum := catalog.NewSummary()
+		sum.RemoteEnd = 10
+		found := make([]candidate, len(c.objects))
+		for i, o := range c.objects {
+			found[i].Base, found[i].End, found[i].rank = o[0], o[1], int64(i)
+		}
+		linked := link(sum, c.start, c.local, found)
+		got := fmt.Sprintf("from %d:", linked.batchBase)
+		for _, s := range linked.segments {
+			got += fmt.Sprintf(" %d-%d", s.Base, s.End)
+		}
+		require.Equal(t, c.want, fmt.Sprint(got, " lost ", linked.lost), name)
+	}
+}

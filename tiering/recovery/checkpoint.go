@@ -1,0 +1,153 @@
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+	"strandline/metadata/image"
+	"strandline/tiering/objstore"
+)
+
+const (
+	checkpointName = "metadata-checkpoint"
+	// checkpointEvery is the shortest time between two checkpoints.
+	checkpointEvery = 200 * time.Millisecond
+	// checkpointPausePerTopic adds to it, which bounds the bytes written per second.
+	checkpointPausePerTopic = time.Millisecond
+)
+
+// checkpoint is the copy of the metadata that is kept beside the logs.
+type checkpoint struct {
+	Repairs        uint64                                 `json:"repairs"`
+	Index          uint64                                 `json:"index"`
+	NextProducerID cluster.ProducerID                     `json:"nextProducerId"`
+	Topics         []topic                                `json:"topics"`
+	Defaults       map[cluster.BrokerID]map[string]string `json:"defaults"`
+}
+
+type topic struct {
+	ID              topicID             `json:"id"`
+	Name            string              `json:"name"`
+	Partitions      int32               `json:"partitions"`
+	Configs         map[string]string   `json:"configs,omitempty"`
+	TieredByDefault bool                `json:"tieredByDefault,omitempty"`
+	LeaderEpoch     cluster.LeaderEpoch `json:"leaderEpoch"`
+	// guessed marks a topic that is known only from its folders.
+	guessed bool
+}
+
+// topicID is a topic id in Kafka's text form.
+type topicID struct{ cluster.TopicID }
+
+func (id topicID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
+
+func (id *topicID) UnmarshalText(text []byte) error {
+	u, err := cluster.ParseUUID(string(text))
+	id.TopicID = cluster.TopicID(u)
+	return err
+}
+
+// isLogDefault selects the broker configs that decide which records are kept.
+// Other configs may hold secrets and stay out of the log directories.
+func isLogDefault(key, _ string) bool { return strings.HasPrefix(key, "log.") }
+
+func checkpointOf(img *image.Image, self cluster.BrokerID) checkpoint {
+	c := checkpoint{Index: img.Index(), NextProducerID: img.NextProducerID(), Defaults: map[cluster.BrokerID]map[string]string{}}
+	for t := range img.Topics() {
+		one := topic{ID: topicID{t.ID}, Name: t.Name, Partitions: int32(len(t.Partitions)), Configs: t.Configs, TieredByDefault: t.TieredByDefault}
+		for _, p := range t.Partitions {
+			one.LeaderEpoch = max(one.LeaderEpoch, p.LeaderEpoch)
+		}
+		c.Topics = append(c.Topics, one)
+	}
+	for _, id := range []cluster.BrokerID{cluster.NoBroker, self} {
+		c.Defaults[id] = maps.Clone(img.BrokerConfig(id))
+		maps.DeleteFunc(c.Defaults[id], func(k, v string) bool { return !isLogDefault(k, v) })
+	}
+	return c
+}
+
+func checksumLine(body []byte) string { return fmt.Sprintf("%08x", objstore.CRC32C(body)) }
+
+// readCheckpoint returns the newest intact checkpoint, or the zero value.
+func readCheckpoint(fs disk.FS, dirs []string) (newest checkpoint) {
+	for _, dir := range dirs {
+		data, err := disk.ReadFile(fs, path.Join(dir, checkpointName))
+		sum, body, _ := bytes.Cut(data, []byte("\n"))
+		var c checkpoint
+		if err != nil || string(sum) != checksumLine(body) || json.Unmarshal(body, &c) != nil {
+			continue
+		}
+		if cmp.Or(cmp.Compare(c.Repairs, newest.Repairs), cmp.Compare(c.Index, newest.Index)) > 0 {
+			newest = c
+		}
+	}
+	return newest
+}
+
+func (r *Recovery) writeCheckpoint(img *image.Image, write func(disk.FS, string, []byte) error) error {
+	c := checkpointOf(img, r.self())
+	c.Repairs = r.saved.Repairs
+	body, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	data := append([]byte(checksumLine(body)+"\n"), body...)
+	for _, dir := range r.cfg.Broker.LogDirs {
+		err = errors.Join(err, write(r.cfg.FS, path.Join(dir, checkpointName), data))
+	}
+	return err
+}
+
+// Checkpointer keeps the checkpoint in the log directories up to date.
+type Checkpointer struct {
+	stop func()
+	done sync.WaitGroup
+}
+
+// StartCheckpointer starts a Checkpointer. Run must have succeeded.
+func (r *Recovery) StartCheckpointer() *Checkpointer {
+	stop := make(chan struct{})
+	c := &Checkpointer{stop: sync.OnceFunc(func() { close(stop) })}
+	written := uint64(0)
+	update := func() (pause time.Duration) {
+		img := r.cfg.Metadata.Image()
+		if img.Index() == written {
+			return checkpointEvery
+		}
+		written = img.Index()
+		if err := r.writeCheckpoint(img, disk.WriteFileUnsynced); err != nil {
+			r.cfg.Logger.Debug("the metadata checkpoint was not written; the next change tries again", "err", err)
+		}
+		return checkpointEvery + time.Duration(img.TopicCount())*checkpointPausePerTopic
+	}
+	pause := update()
+	c.done.Go(func() {
+		for {
+			select {
+			case <-time.After(pause):
+				pause = update()
+			case <-stop:
+				update()
+				return
+			}
+		}
+	})
+	return c
+}
+
+// Close writes a last checkpoint and ends the goroutine. It is idempotent.
+func (c *Checkpointer) Close() {
+	c.stop()
+	c.done.Wait()
+}

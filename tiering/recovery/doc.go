@@ -1,0 +1,23 @@
+// Package recovery repairs a lone broker's metadata when it is older than the logs,
+// for example after metadata.log.dir was restored from a backup. It runs at start,
+// before any log is opened. Topics come from the log directories, and remote
+// segments from the manifests and footers in the object store.
+//
+// Owns: metadata-checkpoint in each log directory, recovery-pending and
+// recovery-count in metadata.log.dir (FORMAT.md).
+//
+// May not touch: records or objects; it only reads them.
+//
+// Invariants:
+//
+//   - V1 Once the metadata is found to be older, every later start knows it until
+//     the repair is complete.
+//   - V2 The whole repair is planned first. A refusal changes no topic and no segment.
+//   - V3 An object that overlaps the local log becomes live only if it is in the
+//     store and agrees with that log.
+//
+// Goroutines: a Checkpointer has one until Close. Run has a bounded number that end
+// with it.
+//
+// Errors: ErrIncomplete if records would be lost; errors of the disk and the controller.
+package recovery

@@ -1,0 +1,192 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"strandline/broker/replicas"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/disk"
+	"strandline/metadata/watch"
+	"strandline/tiering/objstore"
+)
+
+// Files in metadata.log.dir; see FORMAT.md.
+const (
+	pendingName = "recovery-pending"
+	repairsName = "recovery-count"
+)
+
+// ErrIncomplete refuses a repair that would lose records. Options.AcceptLoss overrides it.
+var ErrIncomplete = errors.New("metadata.log.dir is older than the logs or does not match them, and cannot be repaired")
+
+// Config is what a Recovery is made of.
+type Config struct {
+	FS       disk.FS
+	Broker   config.Broker
+	Dirs     *replicas.Dirs
+	Metadata watch.Watch
+	// FoundIndex is the index of the last metadata command before this start.
+	FoundIndex uint64
+	Logger     *slog.Logger
+}
+
+// Options are the operator's decisions for one start.
+type Options struct {
+	// AcceptLoss goes on without the records that the store cannot supply.
+	AcceptLoss bool
+	// Rescan compares the catalog with the store even if it matches the logs.
+	Rescan bool
+}
+
+// Recovery is the comparison of metadata and logs at one start.
+type Recovery struct {
+	cfg    Config
+	survey replicas.Survey
+	saved  checkpoint
+	// behind is set if the log directories have seen later metadata.
+	behind bool
+	// logsPredateRepair is set if the logs were saved before the last repair of the metadata.
+	logsPredateRepair bool
+}
+
+func (r *Recovery) self() cluster.BrokerID { return cluster.BrokerID(r.cfg.Broker.NodeID) }
+
+func (r *Recovery) path(name string) string { return path.Join(r.cfg.Broker.MetadataLogDir, name) }
+
+// Inspect finds out whether the metadata is older than the logs. Call it as soon as
+// the metadata is open: every start raises its index, which would hide the difference (V1).
+func Inspect(cfg Config) (*Recovery, error) {
+	r := &Recovery{cfg: cfg, survey: cfg.Dirs.Survey(), saved: readCheckpoint(cfg.FS, cfg.Broker.LogDirs)}
+	repairs, _, err := r.readNumber(repairsName)
+	if err != nil {
+		return nil, err
+	}
+	// A repair uses indexes again, so those from before and after it cannot be compared.
+	if r.saved.Repairs > repairs {
+		r.cfg.FoundIndex = 0
+	} else if r.saved.Repairs < repairs {
+		r.logsPredateRepair, r.saved = r.saved.Index > 0, checkpoint{Repairs: repairs}
+	}
+	if index, pending, err := r.readNumber(pendingName); pending || err != nil {
+		r.cfg.FoundIndex, r.behind = min(index, r.cfg.FoundIndex), true
+		return r, err
+	}
+	seen := max(r.saved.Index, uint64(max(r.survey.StopEpoch, 0)))
+	for _, f := range r.survey.Folders {
+		seen = max(seen, f.Index)
+	}
+	if r.behind = seen > r.cfg.FoundIndex; !r.behind {
+		return r, nil
+	}
+	return r, r.writeNumber(pendingName, r.cfg.FoundIndex)
+}
+
+// readNumber reads a file in metadata.log.dir. A damaged one counts as 0.
+func (r *Recovery) readNumber(name string) (n uint64, found bool, err error) {
+	data, err := disk.ReadFile(r.cfg.FS, r.path(name))
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, false, nil
+	}
+	n, _ = strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64)
+	return n, true, err
+}
+
+func (r *Recovery) writeNumber(name string, n uint64) error {
+	return disk.WriteFileAtomic(r.cfg.FS, r.path(name), fmt.Appendln(nil, n))
+}
+
+// Run repairs the metadata if necessary, and reports whether it was out of date.
+// An ordinary start sends no request to the store.
+func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (repaired bool, err error) {
+	defer func() { r.survey, r.saved.Topics = replicas.Survey{}, nil }() // the Checkpointer keeps r alive
+	holes := r.hasHoles()
+	if !r.behind && !holes && !o.Rescan {
+		return false, nil
+	}
+	r.cfg.Logger.Warn("metadata.log.dir may be older than the logs; comparing it with the log directories and the object store",
+		"dir", r.cfg.Broker.MetadataLogDir, "index", r.cfg.FoundIndex)
+	p := r.planTopics()
+	storeErr := r.planTier(ctx, store, p)
+	lost := p.losses()
+	switch {
+	case ctx.Err() != nil:
+		return false, context.Cause(ctx)
+	case o.AcceptLoss:
+	case storeErr != nil && (r.behind || holes):
+		return false, fmt.Errorf("%w without the object store: %w. Make the store available and start again", ErrIncomplete, storeErr)
+	case len(lost) > 0 && r.behind:
+		return false, fmt.Errorf("%w: neither the logs nor %s have %s. Restore the objects or a newer metadata.log.dir and start again",
+			ErrIncomplete, store.Location(), firstFew(lost))
+	}
+	if storeErr != nil {
+		r.cfg.Logger.Warn("the catalog could not be compared with the object store", "err", storeErr)
+	}
+	for _, what := range lost {
+		r.cfg.Logger.Error("records were found neither in the logs nor in the object store; consumers skip them", "records", what)
+	}
+	segments, err := r.apply(ctx, p)
+	if err == nil && r.behind {
+		err = r.finish()
+	}
+	if err != nil {
+		return false, fmt.Errorf("repairing metadata.log.dir (the next start continues): %w", err)
+	}
+	r.cfg.Logger.Info("metadata.log.dir matches the logs", "segments_restored", segments)
+	return r.behind || segments > 0, nil
+}
+
+func firstFew(all []string) string {
+	const few = 5
+	if len(all) <= few {
+		return strings.Join(all, ", ")
+	}
+	return fmt.Sprintf("%s and %d more ranges", strings.Join(all[:few], ", "), len(all)-few)
+}
+
+// hasHoles reports whether a tiered log starts past the end of its remote part (I4).
+func (r *Recovery) hasHoles() bool {
+	img := r.cfg.Metadata.Image()
+	for tp, f := range r.survey.Folders {
+		t, _, exists := img.Partition(tp)
+		sum, known := r.cfg.Metadata.Catalog().Summary(tp)
+		if !exists || !known && !t.Tiered {
+			continue
+		}
+		covered := max(sum.RemoteEnd, sum.LogStart)
+		if !known {
+			covered = f.LogStart
+		}
+		// Opening the log reports a folder that cannot be listed.
+		if bases, _ := f.Bases(r.cfg.FS); len(bases) > 0 && bases[0] > covered {
+			return true
+		}
+	}
+	return false
+}
+
+// finish ties the log directories to the repaired metadata.
+func (r *Recovery) finish() error {
+	img := r.cfg.Metadata.Image()
+	if err := r.cfg.Dirs.Rebase(img.Index()); err != nil {
+		return err
+	}
+	r.saved.Repairs++
+	if err := r.writeNumber(repairsName, r.saved.Repairs); err != nil {
+		return err
+	}
+	if err := r.writeCheckpoint(img, disk.WriteFileAtomic); err != nil {
+		return err
+	}
+	if err := r.cfg.FS.Remove(r.path(pendingName)); err != nil {
+		return err
+	}
+	return r.cfg.FS.SyncDir(r.cfg.Broker.MetadataLogDir)
+}

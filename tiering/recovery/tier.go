@@ -1,0 +1,241 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/broker/locallog"
+	"strandline/broker/replicas"
+	"strandline/broker/segment"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+const (
+	// storeWaitMax bounds the wait for the store's first answer.
+	storeWaitMax = 10 * time.Second
+	// scansMax bounds the partitions that are read from the store at a time.
+	scansMax = 8
+	// compareBytes is how much of an object is compared with its local segment.
+	compareBytes = 256 << 10
+)
+
+// partitionPlan is what is known of one partition, and what follows from it.
+type partitionPlan struct {
+	tp      cluster.TopicPartition
+	topic   *topic
+	summary catalog.Summary
+	// tiered is set if the catalog is responsible for the offsets below the local log.
+	tiered   bool
+	folder   replicas.FoundFolder
+	bases    []cluster.Offset
+	manifest *manifest.Manifest // nil if there is none
+	chain
+}
+
+// planTier reads the store for every partition that may have objects. After an
+// error the plan still holds what was found.
+func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) error {
+	for _, t := range p.topics {
+		for n := range t.Partitions {
+			if part := r.newPartitionPlan(t, n); part.tiered || len(part.lost) > 0 || t.guessed {
+				p.partitions = append(p.partitions, part)
+			}
+		}
+	}
+	if len(p.partitions) == 0 {
+		return nil
+	}
+	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: store}).Peek(ctx, storeWaitMax)
+	if err != nil {
+		return err
+	}
+	ours := found && owner.ClusterID == r.cfg.Metadata.Image().ClusterID()
+	for _, part := range p.partitions {
+		if part.summary.LiveCount > 0 && part.summary.Location != owner.LocationID || !ours && len(part.lost) > 0 {
+			return fmt.Errorf("remote.store.url is %s, which is empty or is not the store that this broker used", store.Location())
+		}
+	}
+	if !ours {
+		return nil
+	}
+	w := manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: owner.LocationID}}
+	var scans errgroup.Group
+	scans.SetLimit(scansMax)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	for _, part := range p.partitions {
+		scans.Go(func() error {
+			err := r.scan(ctx, w, part)
+			if objstore.IsRetriable(err) {
+				cancel(err) // the store is down; other errors concern one partition
+			}
+			return err
+		})
+	}
+	err = scans.Wait()
+	r.learnFromManifests(p)
+	return err
+}
+
+// newPartitionPlan plans a partition as if the store had nothing new.
+func (r *Recovery) newPartitionPlan(t *topic, n int32) *partitionPlan {
+	part := &partitionPlan{tp: cluster.TopicPartition{Topic: t.ID.TopicID, Partition: n}, topic: t, summary: catalog.NewSummary(), tiered: t.TieredByDefault}
+	if v, set := t.Configs[image.TierKey]; set {
+		part.tiered = strings.EqualFold(strings.TrimSpace(v), "true")
+	}
+	if sum, known := r.cfg.Metadata.Catalog().Summary(part.tp); known {
+		part.summary, part.tiered = sum, true
+	}
+	if f, ok := r.survey.Folders[part.tp]; ok {
+		part.folder = f
+		part.bases, _ = f.Bases(r.cfg.FS) // opening the log reports the error
+	}
+	part.chain = link(part.summary, max(part.summary.LogStart, part.folder.LogStart), part.bases, nil)
+	return part
+}
+
+// scan plans one partition from its manifest and from the footers of later objects.
+func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionPlan) error {
+	sizes := map[string]int64{}
+	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(part.tp), "") {
+		if err != nil {
+			return err
+		}
+		sizes[info.Key] = info.Bytes
+	}
+	if sum := part.summary; len(sizes) == 0 {
+		if !part.tiered {
+			part.lost = nil // never tiered: the hole has nothing to do with the metadata
+		} else if r.behind && len(part.bases) == 0 && sum.LiveCount > 0 {
+			part.chain = chain{start: sum.RemoteEnd, lost: []locallog.Missing{{From: sum.LogStart, To: sum.RemoteEnd}}}
+		}
+		return nil
+	}
+	found := map[string]candidate{}
+	if err := r.readManifest(ctx, w, part, found); err != nil {
+		return err
+	}
+	if err := r.readFooters(ctx, w, part, sizes, found); err != nil {
+		return err
+	}
+	var usable []candidate
+	for key, c := range found {
+		ok, err := r.agreesWithLog(ctx, w.Store, part, c, sizes[key])
+		if err != nil {
+			return err
+		}
+		if ok {
+			usable = append(usable, c)
+		}
+	}
+	part.tiered, part.chain = true, link(part.summary, r.logStart(part), part.bases, usable)
+	return nil
+}
+
+func (r *Recovery) logStart(part *partitionPlan) cluster.Offset {
+	if part.manifest == nil {
+		return part.start
+	}
+	start := part.manifest.LogStart
+	if !r.behind && len(part.bases) > 0 {
+		// A copy of this broker may have written the manifest. It must not delete local records.
+		start = min(start, part.bases[0])
+	}
+	return max(start, part.start)
+}
+
+// readManifest adds the segments of the latest manifest that the catalog lacks.
+func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *partitionPlan, found map[string]candidate) (err error) {
+	if part.manifest, err = w.Latest(ctx, part.tp); part.manifest == nil {
+		return r.skipDamage(err)
+	}
+	for s, err := range w.Live(ctx, part.manifest) {
+		if err != nil {
+			return r.skipDamage(err)
+		}
+		if s.Base >= part.summary.RemoteEnd {
+			s.Key = w.Layout.Relocate(s.Key)
+			span := request.SegmentSpan{ID: s.ID, Base: s.Base, End: s.End, LeaderEpoch: s.LeaderEpoch, Location: w.Layout.Location, Key: s.Key}
+			found[s.Key] = candidate{request.RestoredSegment{SegmentSpan: span, Object: s.Object}, math.MaxInt64}
+		}
+	}
+	return nil
+}
+
+// readFooters adds the objects that neither the catalog nor the manifest covers.
+func (r *Recovery) readFooters(ctx context.Context, w manifest.Writer, part *partitionPlan, sizes map[string]int64, found map[string]candidate) error {
+	for key, size := range sizes {
+		base, isSegment := manifest.SegmentBase(key)
+		if _, named := found[key]; named || !isSegment || base < part.summary.RemoteEnd {
+			continue
+		}
+		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
+		if err != nil {
+			if err := r.skipDamage(err); err != nil {
+				return err
+			}
+			continue
+		}
+		if f := x.Footer(); key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment) {
+			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
+			found[key] = candidate{request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli()}
+		}
+	}
+	return nil
+}
+
+// skipDamage logs and drops an error about a damaged or missing object.
+func (r *Recovery) skipDamage(err error) error {
+	if errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
+		r.cfg.Logger.Warn("the repair skips a damaged or missing object", "err", err)
+		return nil
+	}
+	return err
+}
+
+// agreesWithLog is V3. A local segment is deleted once an object covers it, so that
+// object must not be missing or come from a copy of this broker with other records.
+func (r *Recovery) agreesWithLog(ctx context.Context, store objstore.Store, part *partitionPlan, c candidate, storedBytes int64) (bool, error) {
+	bases := part.bases
+	if len(bases) > 0 && c.End <= bases[0] {
+		return true, nil // if it is missing, reads name its key until it is restored
+	}
+	after, _ := slices.BinarySearch(bases, c.Base+1)
+	if storedBytes != c.Object.ObjectBytes || after < len(bases) && !slices.Contains(bases[after:], c.End) {
+		return false, nil
+	}
+	if after == 0 || bases[after-1] != c.Base {
+		return true, nil // no local file starts where the object does
+	}
+	file, err := r.cfg.FS.OpenReadOnly(path.Join(part.folder.Path, segment.Name(c.Base, segment.LogSuffix)))
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = file.Close() }()
+	size, err := file.Size()
+	if err != nil || size == 0 || size > c.Object.SegmentBytes {
+		return size == 0, err
+	}
+	n := min(size, compareBytes)
+	local := make([]byte, n)
+	if got, err := file.ReadAt(local, size-n); got < len(local) {
+		return false, err
+	}
+	remote, err := objstore.ReadRange(ctx, store, c.Key, size-n, n)
+	return bytes.Equal(local, remote), err
+}

@@ -1,0 +1,124 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+
+	"strandline/broker/locallog"
+	"strandline/metadata/cluster"
+)
+
+// plan is the wanted state of the metadata.
+type plan struct {
+	topics     map[string]*topic // by name; other topics are deleted
+	partitions []*partitionPlan  // those that may have remote segments
+	// local holds the topics that have a folder.
+	local map[cluster.TopicID]bool
+}
+
+func (p *plan) losses() []string {
+	var all []string
+	for _, part := range p.partitions {
+		for _, gone := range part.lost {
+			all = append(all, fmt.Sprintf("offsets %d to %d of %s-%d", gone.From, gone.To-1, part.topic.Name, part.tp.Partition))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// checkpointIsNewer reports whether the checkpoint knows more than the metadata.
+func (r *Recovery) checkpointIsNewer() bool { return r.saved.Index > r.cfg.FoundIndex }
+
+// planTopics merges three sources, oldest first: metadata, checkpoint and folders.
+func (r *Recovery) planTopics() *plan {
+	p := &plan{topics: map[string]*topic{}, local: map[cluster.TopicID]bool{}}
+	for tp := range r.survey.Folders {
+		p.local[tp.Topic] = true
+	}
+	for _, t := range checkpointOf(r.cfg.Metadata.Image(), r.self()).Topics {
+		if !r.checkpointIsNewer() || p.local[t.ID.TopicID] {
+			p.topics[t.Name] = &t
+		}
+	}
+	if r.checkpointIsNewer() {
+		for _, t := range r.saved.Topics {
+			p.topics[t.Name] = &t
+		}
+	}
+	if r.behind && !r.logsPredateRepair {
+		r.addFolders(p)
+	}
+	return p
+}
+
+// addFolders adds the topics and partitions that only their folders tell of.
+func (r *Recovery) addFolders(p *plan) {
+	folders, listedAt := r.survey.Folders, max(r.cfg.FoundIndex, r.saved.Index)
+	taken := map[cluster.TopicID]bool{}
+	for _, t := range p.topics {
+		taken[t.ID.TopicID] = true
+	}
+	for _, t := range r.cfg.Metadata.Catalog().DeletedTopics() {
+		taken[t.Topic] = true
+	}
+	oldestFirst := func(a, b cluster.TopicPartition) int { return cmp.Compare(folders[a].Index, folders[b].Index) }
+	for _, tp := range slices.SortedFunc(maps.Keys(folders), oldestFirst) {
+		f := folders[tp]
+		t := p.topics[f.Topic]
+		if t == nil || t.ID.TopicID != tp.Topic {
+			// Failed starts raise the metadata's index, so only the checkpoint or a
+			// successor of the same name proves that the topic was deleted.
+			if taken[tp.Topic] || f.Index <= r.saved.Index || t != nil && f.Index <= listedAt {
+				continue
+			}
+			t = r.guessTopic(f.Topic, tp.Topic)
+			p.topics[f.Topic], taken[tp.Topic] = t, true
+		}
+		t.Partitions = max(t.Partitions, tp.Partition+1)
+		if !t.guessed {
+			continue
+		}
+		if _, err := r.cfg.FS.Stat(path.Join(f.Path, locallog.CompactionName)); err == nil {
+			t.Configs["cleanup.policy"] = "compact"
+		}
+	}
+}
+
+// guessTopic gives a topic with unknown configs ones under which no record expires.
+func (r *Recovery) guessTopic(name string, id cluster.TopicID) *topic {
+	t := &topic{ID: topicID{id}, Name: name, guessed: true}
+	t.Configs = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	if cluster.InternalTopic(name) {
+		t.Configs = map[string]string{
+			"cleanup.policy": "compact", "compression.type": "producer", "flush.messages": "1",
+			"segment.bytes": strconv.Itoa(max(int(r.cfg.Broker.OffsetsTopic.SegmentBytes), 1<<20)),
+		}
+	}
+	return t
+}
+
+// learnFromManifests takes deletions and newer configs from the store.
+func (r *Recovery) learnFromManifests(p *plan) {
+	newest := map[*topic]int64{}
+	for _, part := range p.partitions {
+		t, m := part.topic, part.manifest
+		if t.guessed && (m != nil || len(part.segments) > 0) {
+			t.TieredByDefault = true
+		}
+		switch {
+		case m == nil:
+		case m.Deleted && r.behind && !p.local[t.ID.TopicID]:
+			delete(p.topics, t.Name)
+		case m.CreatedMs <= newest[t]:
+		case t.guessed || newest[t] > 0 || !r.checkpointIsNewer() && m.RemoteEnd > part.summary.RemoteEnd && len(part.segments) > 0:
+			t.Configs, t.Partitions, t.guessed = m.Configs, max(t.Partitions, m.PartitionCount), false
+			newest[t] = m.CreatedMs
+		}
+	}
+	p.partitions = slices.DeleteFunc(p.partitions, func(part *partitionPlan) bool { return p.topics[part.topic.Name] == nil })
+}
