@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"path"
@@ -12,9 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"strandline/metadata/config"
 	"strandline/metadata/disk"
 	"strandline/tiering/manifest"
+	"strandline/tiering/move"
 	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/drivers"
 )
 
 // storeRecord, in metadata.log.dir, says which store the live remote segments of
@@ -22,23 +26,12 @@ import (
 // store itself can match with an address.
 const storeRecord = "remote-store.json"
 
-// claimRecord, in metadata.log.dir, says which processes ran on this disk, so that
-// one started after a copy of the disk has run finds that out.
-const claimRecord = "remote-claim.json"
-
-// leaseConfig is how this process shows that it alone uses the store.
-func (n *Node) leaseConfig() manifest.LeaseConfig {
-	name := path.Join(n.cfg.Broker.MetadataLogDir, claimRecord)
-	return manifest.LeaseConfig{
-		Interval: n.cfg.Broker.TierManifestEvery, Broker: n.cfg.Broker.NodeID,
-		Load: func() ([]byte, error) {
-			data, err := disk.ReadFile(n.cfg.FS, name)
-			if errors.Is(err, os.ErrNotExist) {
-				return nil, nil
-			}
-			return data, err
-		},
-		Save: func(data []byte) error { return disk.WriteFileAtomic(n.ballast, name, data) },
+// DriverConfig translates the remote.store keys for the drivers. fs and logger may be nil.
+func DriverConfig(s config.Store, fs disk.FS, logger *slog.Logger) drivers.Config {
+	return drivers.Config{
+		URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
+		SecretAccessKey: s.SecretAccessKey, Checksum: s.Checksum, StorageClass: s.StorageClass, PartBytes: s.PartBytes,
+		RequestTimeout: s.RequestTimeout, FS: fs, Logger: logger,
 	}
 }
 
@@ -46,10 +39,8 @@ func (n *Node) leaseConfig() manifest.LeaseConfig {
 // say whether it is the one before.
 const storeLookMax = 5 * time.Second
 
-// checkStore refuses a start with live remote segments and another store than
-// they are in. What is recorded is compared, so that a store that does not
-// answer never delays a start; one under another address is asked, as it may be
-// the same behind a new name, or a directory that was moved.
+// checkStore refuses a store that lacks the live remote segments. It asks the store
+// only if its address differs from the recorded one.
 func (n *Node) checkStore(ctx context.Context) error {
 	here := n.store.Location()
 	if here.Scheme == objstore.SchemeMem {
@@ -119,7 +110,7 @@ func (n *Node) readStoreRecord(name string) (objstore.Location, error) {
 
 var errUnanswered = errors.New("the store does not answer")
 
-// compareStores fails where here is not the store that before names.
+// compareStores fails unless here is the store that before names, or a complete copy of it.
 func (n *Node) compareStores(ctx context.Context, before, here objstore.Location, live map[string]int64) error {
 	segments := int64(0)
 	for _, count := range live {
@@ -131,14 +122,18 @@ func (n *Node) compareStores(ctx context.Context, before, here objstore.Location
 	if renamed == here {
 		key, remedy = "remote.store.endpoint", fmt.Sprintf("set it to the address of %s again", before)
 	}
-	if before.Scheme == here.Scheme && before.Prefix == here.Prefix { // the catalog's keys hold the prefix
-		owner, found, err := n.ownership.Peek(ctx, storeLookMax)
-		if err != nil && renamed == here {
-			return fmt.Errorf("%w: %w", errUnanswered, err)
-		}
-		if _, known := live[owner.LocationID]; err == nil && found && known {
-			return nil
-		}
+	owner, found, err := n.ownership.Peek(ctx, storeLookMax)
+	if _, known := live[owner.LocationID]; err == nil && found && known {
+		return n.checkCopy(ctx, before, remedy)
+	}
+	switch {
+	case err != nil && renamed == here:
+		return fmt.Errorf("%w: %w", errUnanswered, err)
+	case err != nil:
+		remedy = fmt.Sprintf("the new store cannot be checked for a copy (%v); make it available, or %s", err, remedy)
+	case !found:
+		remedy = fmt.Sprintf("the new store has no copy of them, or an incomplete one without %s; copy them with %s, or %s",
+			manifest.OwnerPrefix(here), moveCommand(before, here), remedy)
 	}
 	configured := here.String()
 	if !n.cfg.Broker.Store.Explicit {
@@ -146,6 +141,26 @@ func (n *Node) compareStores(ctx context.Context, before, here objstore.Location
 	}
 	return fmt.Errorf("%s is %s, but %d live remote segments are in %s (location %s): %s, or delete their topics first, or give a new node log.dirs, metadata.log.dir and remote.cache.dir of its own",
 		key, configured, segments, before, strings.Join(slices.Sorted(maps.Keys(live)), ", "), remedy)
+}
+
+// checkCopy accepts a store with the right owner object if it has every live segment.
+func (n *Node) checkCopy(ctx context.Context, before objstore.Location, goBack string) error {
+	here := n.store.Location()
+	switch err := move.Check(ctx, n.store, n.meta.Catalog()); {
+	case err == nil:
+		n.cfg.Logger.Info("the tier has moved; the new store has every live remote segment", "from", before, "to", here)
+	case !errors.Is(err, move.ErrIncomplete):
+		return fmt.Errorf("remote.store.url is %s, and the copy there cannot be checked: %w; start again when the store works, or %s", here, err, goBack)
+	case n.acceptsLoss():
+		n.cfg.Logger.Error("the tier has moved without some segments; reads of them fail", "from", before, "to", here, "err", err)
+	default:
+		return n.orAcceptLoss(fmt.Errorf("remote.store.url is %s, but %w. Finish the copy with %s, or %s", here, err, moveCommand(before, here), goBack))
+	}
+	return nil
+}
+
+func moveCommand(from, to objstore.Location) string {
+	return fmt.Sprintf("`strandline tier move %s %s` (add this server's --config and --set flags)", storeURL(from), storeURL(to))
 }
 
 func storeURL(l objstore.Location) string {

@@ -31,9 +31,11 @@ import (
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
 	"strandline/tiering/manifest"
+	"strandline/tiering/move"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/drivers"
 	"strandline/tiering/rangecache"
+	"strandline/tiering/recovery"
 	"strandline/tiering/remotelog"
 	"strandline/tiering/sweep"
 )
@@ -71,6 +73,7 @@ type Node struct {
 
 	// In the order in which they start; they stop in the opposite one.
 	meta       *node.Node
+	recovery   *recovery.Recovery
 	views      *coordinator.Views
 	keyIndex   *keyindex.Index
 	dirs       *replicas.Dirs
@@ -125,7 +128,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}()
 	n.keepBallast(onDisk)
 	for _, part := range []func(context.Context) error{
-		n.openDirectories, n.listen, n.startMetadata, n.followConfig, n.openViews, n.openKeyIndex, n.startTier, n.startGroups, n.startReplicas, n.serve, n.register, n.startArchive,
+		n.openDirectories, n.listen, n.startMetadata, n.inspectMetadata, n.followConfig, n.openViews, n.openKeyIndex, n.startTier, n.startGroups,
+		n.startReplicas, n.followLogs, n.serve, n.register, n.startArchive,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err
@@ -230,8 +234,8 @@ func directoryOr(err error) error {
 	return err
 }
 
-// startTier opens the store. Nothing is sent to it: a store that does not
-// answer never delays a start.
+// startTier opens the store. A start waits for it only after a restore or a
+// change of its address.
 func (n *Node) startTier(ctx context.Context) error {
 	b, s := n.cfg.Broker, n.cfg.Broker.Store
 	n.store = n.cfg.Store
@@ -239,11 +243,7 @@ func (n *Node) startTier(ctx context.Context) error {
 		guard := objstore.DefaultGuard()
 		guard.Metrics, guard.Logger = objstore.NewMetrics(n.registry), n.cfg.Logger
 		guard.Concurrency[objstore.VerbGet] = int(b.TierReaders)
-		store, err := drivers.OpenGuarded(ctx, drivers.Config{
-			URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
-			SecretAccessKey: s.SecretAccessKey, Checksum: s.Checksum, StorageClass: s.StorageClass, PartBytes: s.PartBytes,
-			RequestTimeout: s.RequestTimeout, FS: n.cfg.FS, Logger: n.cfg.Logger,
-		}, guard)
+		store, err := drivers.OpenGuarded(ctx, DriverConfig(s, n.cfg.FS, n.cfg.Logger), guard)
 		if err != nil {
 			return &ExitError{Code: ExitConfig, Err: err}
 		}
@@ -254,11 +254,11 @@ func (n *Node) startTier(ctx context.Context) error {
 		Store: n.store, ClusterID: n.meta.ClusterID(), Logger: n.cfg.Logger, Expected: n.expectedLocation,
 		Lease: n.leaseConfig(),
 	})
-	if err := n.checkStore(ctx); err != nil {
+	if err := n.reconcileStore(ctx); err != nil {
 		return err
 	}
 	n.remote = remotelog.New(remotelog.Config{
-		Store: n.store, Catalog: n.meta.Catalog(), Submitter: n.meta, Cache: n.cache, ChunkBytes: b.Cache.ChunkBytes,
+		Store: n.store, Catalog: n.Catalog(), Submitter: n.meta, Cache: n.cache, ChunkBytes: b.Cache.ChunkBytes,
 		Location: n.ownership.Location, Logger: n.cfg.Logger,
 		TopicName: func(id cluster.TopicID) (string, bool) {
 			topic, ok := n.meta.Image().TopicByID(id)
@@ -477,7 +477,7 @@ func (n *Node) tierWord() string {
 func (n *Node) Image() *image.Image { return n.meta.Image() }
 
 // Catalog reads the remote segments of every partition.
-func (n *Node) Catalog() watch.Catalog { return n.meta.Catalog() }
+func (n *Node) Catalog() watch.Catalog { return move.Relocated(n.meta.Catalog(), n.store.Location()) }
 
 // Serve hands a request to the handler.
 func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {

@@ -207,7 +207,7 @@ func (n *Node) serveTierSegments(w http.ResponseWriter, r *http.Request) {
 		}
 		for p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(p)}
-			for s, err := range n.meta.Catalog().Segments(tp, 0) {
+			for s, err := range n.Catalog().Segments(tp, 0) {
 				if err != nil {
 					http.Error(w, err.Error(), http.StatusInternalServerError)
 					return

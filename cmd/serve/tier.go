@@ -20,7 +20,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.ownership.Start()
 	n.onClose("claim to the object store", n.ownership.Close) // after all who use it
 	n.archiver = archive.New(archive.Config{
-		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.meta.Catalog(),
+		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Replicas: n.archivable, Replica: n.archivableOne, Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
 		UploadDeadline: b.TierUploadDeadline, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
@@ -29,7 +29,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.offers.Store(n.archiver)
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
 	n.sweeper = sweep.New(sweep.Config{
-		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.meta.Catalog(),
+		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return n.meta.Image().TopicByID(id) },
 		Subscribe: n.meta.Subscribe, Replicas: n.sweepable, Responsible: func() bool { return true }, ClusterID: n.meta.ClusterID(),
 		Dropped: n.cache.Drop, Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,

@@ -28,6 +28,7 @@ func newTier(c *clientFlags) *cobra.Command {
 			Use: "ls [TOPIC]", Short: "List the segments in the object store", Args: atMostOneTopic,
 			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
 		})
+	cmd.AddCommand(newTierMove(c))
 	return cmd
 }
 

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/serve"
+	"strandline/tiering/move"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/drivers"
+)
+
+func newTierMove(c *clientFlags) *cobra.Command {
+	var files, sets, toSets []string
+	cmd := &cobra.Command{
+		Use:   "move [FROM-URL] TO-URL",
+		Short: "Copy the tier to another bucket or directory",
+		Long: "Copy the tier to another bucket or directory, and verify every object.\n\n" +
+			"The command reads the server's configuration (--config, environment, --set) and talks to the two\n" +
+			"stores, not to a broker. FROM-URL defaults to remote.store.url. The source is never changed.\n" +
+			"A second run copies only what is missing: run it once while the broker serves, stop the broker,\n" +
+			"run it again, and start the broker with the new remote.store.url.",
+		Example: "  strandline tier move s3://events/prod --set remote.store.endpoint=http://localhost:9000\n" +
+			"  strandline tier move s3://new/prod --config server.properties --to-set remote.store.region=eu-west-1",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 1 || len(args) > 2 {
+				return usagef("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s", counted(int64(len(args)), "argument"))
+			}
+			if slices.ContainsFunc([]string{"bootstrap-server", "admin", "command-config"}, cmd.Flags().Changed) {
+				return usagef("tier move does not talk to a broker; name the source with FROM-URL or with the server's --config file")
+			}
+			from := serve.Sources{Files: files, Environ: os.Environ(), Sets: sets}
+			to, toURL := from, args[len(args)-1]
+			to.Sets = slices.Concat(sets, toSets, []string{"remote.store.url=" + toURL})
+			if len(args) == 2 {
+				from.Sets = slices.Concat(sets, []string{"remote.store.url=" + args[0]})
+			}
+			return asExit(tierMove(cmd.Context(), c, from, to, toURL))
+		},
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&files, "config", nil, "the server's properties or YAML file; may be given several times")
+	f.StringArrayVar(&sets, "set", nil, "key=value for both stores; may be given several times")
+	f.StringArrayVar(&toSets, "to-set", nil, "key=value for the target alone, such as its endpoint or credentials")
+	return cmd
+}
+
+// openMoveStore opens the store that a server with this configuration would use.
+func openMoveStore(ctx context.Context, src serve.Sources, mustExist bool) (objstore.Store, error) {
+	b, _, _, err := serve.Parse(src)
+	if err != nil {
+		return nil, err
+	}
+	where, err := objstore.ParseURL(b.Store.URL)
+	if err == nil && where.Scheme == objstore.SchemeMem {
+		err = errors.New("mem: ends with its process; name a directory or a bucket")
+	}
+	if err != nil {
+		return nil, &serve.ExitError{Code: serve.ExitConfig, Err: err}
+	}
+	if mustExist && where.Scheme == objstore.SchemeFile {
+		if _, err := os.Stat(where.Bucket); err != nil {
+			return nil, fmt.Errorf("the source cannot be read: %w; name it with FROM-URL or --config", err)
+		}
+	}
+	return drivers.OpenGuarded(ctx, serve.DriverConfig(b.Store, nil, nil), objstore.DefaultGuard())
+}
+
+func tierMove(ctx context.Context, c *clientFlags, fromConfig, toConfig serve.Sources, toURL string) error {
+	from, err := openMoveStore(ctx, fromConfig, true)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = from.Close() }()
+	to, err := openMoveStore(ctx, toConfig, false)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = to.Close() }()
+	plan, err := move.Prepare(ctx, from, to, c.timeout)
+	if err != nil {
+		return err
+	}
+	bar := startProgress(os.Stderr, "object", plan.Bytes)
+	report, err := plan.Copy(ctx, func(bytes int64) { bar.add(1, bytes) })
+	bar.stop()
+	if err != nil {
+		return fmt.Errorf("the copy is incomplete; run the command again to continue: %w", err)
+	}
+	if c.output == "json" {
+		return json.NewEncoder(os.Stdout).Encode(struct {
+			move.Report
+			SourceInUse bool `json:"sourceInUse"`
+		}{report, plan.InUse})
+	}
+	fmt.Printf("Copied and verified %s (%s) from %s to %s; %d already there.\n",
+		counted(report.Copied, "object"), sizeText(report.CopiedBytes), from.Location(), to.Location(), report.Present)
+	if plan.InUse {
+		fmt.Println("The broker is running or did not stop cleanly. If it is running, stop it and run this command again.")
+	}
+	fmt.Printf("Next, start the broker with remote.store.url=%s and the target's other remote.store settings.\nThe source is unchanged. Delete it once the broker is ready.\n", toURL)
+	return nil
+}
