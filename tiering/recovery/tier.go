@@ -105,7 +105,7 @@ func (r *Recovery) newPartitionPlan(t *topic, n int32) *partitionPlan {
 		part.folder = f
 		part.bases, _ = f.Bases(r.cfg.FS) // opening the log reports the error
 	}
-	part.chain = link(part.summary, max(part.summary.LogStart, part.folder.LogStart), part.bases, nil)
+	part.chain = link(part.summary, r.logStart(part), part.bases, nil)
 	return part
 }
 
@@ -147,16 +147,18 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 	return nil
 }
 
+// logStart returns the highest log start offset of catalog, checkpoint and manifest.
 func (r *Recovery) logStart(part *partitionPlan) cluster.Offset {
-	if part.manifest == nil {
-		return part.start
+	start := part.folder.LogStart
+	if part.manifest != nil {
+		start = max(start, part.manifest.LogStart)
 	}
-	start := part.manifest.LogStart
 	if !r.behind && len(part.bases) > 0 {
-		// A copy of this broker may have written the manifest. It must not delete local records.
+		// The catalog may be current. A damaged checkpoint or the manifest of a copy of
+		// this broker must not delete local records.
 		start = min(start, part.bases[0])
 	}
-	return max(start, part.start)
+	return max(start, part.summary.LogStart)
 }
 
 // readManifest adds the segments of the latest manifest that the catalog lacks.
