@@ -28,6 +28,9 @@ type planEntry struct {
 	offset    int64
 }
 
+// slashComment matches a line that holds only a // comment.
+var slashComment = regexp.MustCompile(`(?m)^[ \t]*//.*`)
+
 var jsonStart = regexp.MustCompile(`^\s*(\{|\[\s*[{\]])`)
 
 // readPlan reads the offsets of a group from a table or from JSON. others counts
@@ -42,6 +45,7 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 	}
 	var entries []planEntry
 	text, err := plainText(data)
+	text = slashComment.ReplaceAllString(text, "")
 	switch {
 	case err != nil:
 	case strings.ContainsRune(text, 0):
@@ -239,6 +243,9 @@ func parseHeader(line string) *tableHeader {
 
 func (h *tableHeader) parseRow(line string) (planEntry, error) {
 	cells := splitCells(line, h.separator)
+	if cells == nil {
+		return planEntry{}, errors.New("the row has a stray quote, or a cell with a line break; remove it")
+	}
 	if len(cells) > h.width || len(cells) <= max(h.topic, h.partition, h.offset) {
 		return planEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes", counted(int64(len(cells)), "column"), h.width)
 	}

@@ -36,7 +36,7 @@ func TestOffsetFilesAsPeopleSaveThem(t *testing.T) {
 		"GROUP  TOPIC  PARTITION  CURRENT-OFFSET  LOG-END-OFFSET\ng      a      0          50   90\ng      a      1   6   90\n",
 		"topic  partition  old offset  new offset\na  0  -  50\na  1  3  6\n",
 		`{"version":1,"partitions":[{"topic":"a","partition":0,"offset":50},` + "\n" + `{"topic":"a","partition":1,"offset":6}]}`,
-		"[\n" + `{"Topic":"a","Partition":"0","Offset":"50"}, {"topic":"a","partition":1,"newOffset":6.0}` + "\n]\n",
+		"// saved by hand\n[\n" + `{"Topic":"a","Partition":"0","Offset":"50"}, {"topic":"a","partition":1,"newOffset":6.0}` + "\n]\n",
 	} {
 		for _, file := range savedForms(text) {
 			got, _, err := readPlan(strings.NewReader(file), "g")
@@ -48,6 +48,7 @@ func TestOffsetFilesAsPeopleSaveThem(t *testing.T) {
 
 func TestAmbiguousOffsetFiles(t *testing.T) {
 	for text, want := range map[string]string{
+		"topic,partition,offset\n\"a,0,1":   "stray quote",
 		"a;0;1.000":                         "thousands separators",
 		"a,0,1.23E+11":                      "exponents",
 		"topic,partition,offset\na,0,1,234": "line 2: the row has 4 columns",
