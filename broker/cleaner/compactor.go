@@ -183,6 +183,11 @@ func interrupted(err error) error {
 func (p *pass) state() (CompactionState, error) {
 	s := CompactionState{Now: p.now, Decided: p.src.Decided(), Indexed: p.index.Position().Offset}
 	err := p.step(func(l *locallog.Log) error {
+		if p.limits.MinLag > 0 {
+			if err := l.CheckTimes(); err != nil {
+				return err
+			}
+		}
 		start := l.StartOffset()
 		for _, seg := range l.Segments() {
 			if seg.Sealed && seg.Next <= start {

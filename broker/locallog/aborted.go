@@ -62,6 +62,9 @@ func (l *Log) abortedOf(row []*segment.Segment, i int, to cluster.Offset, check 
 		if err != nil {
 			return !seg.AbortedDamaged(err)
 		}
+		if seg.AbortedDoubted() {
+			return false
+		}
 		return !check || seg.AbortedKnown() || !seg.Info().Sealed
 	}
 	if usable() {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path"
 	"strconv"
@@ -30,8 +31,12 @@ type compaction struct {
 	durableBelow cluster.Offset
 }
 
-func (c compaction) encode() []byte {
-	return fmt.Appendf(nil, "version: 0\nremoved_below: %d\nrewritten_below: %d\n", c.removedBelow, c.durableBelow)
+const compactionSumKey = "checksum: "
+
+// encode writes the file. Its checksum covers the log's identity too.
+func (c compaction) encode(identity string) []byte {
+	text := fmt.Sprintf("version: 0\nremoved_below: %d\nrewritten_below: %d\n", c.removedBelow, c.durableBelow)
+	return fmt.Appendf(nil, "%s%s%d\n", text, compactionSumKey, crc32.ChecksumIEEE([]byte(identity+text)))
 }
 
 var errBadCompaction = errors.New("malformed " + CompactionName)
@@ -83,6 +88,9 @@ func (l *Log) loadCompaction(bases []cluster.Offset) error {
 		return err
 	}
 	c, err := parseCompaction(data)
+	if err == nil && bytes.Contains(data, []byte(compactionSumKey)) && !bytes.Equal(data, c.encode(l.config.Identity)) {
+		err = fmt.Errorf("%w: wrong checksum", errBadCompaction)
+	}
 	switch {
 	case errors.Is(err, errLaterCompaction):
 		return &segment.CorruptError{File: l.compactionName(), Cause: err}
@@ -130,7 +138,7 @@ func (l *Log) noteCompaction(change func(c *compaction)) error {
 	if change(&now); now == was {
 		return nil
 	}
-	if err := disk.WriteFileAtomic(l.config.FS, l.compactionName(), now.encode()); err != nil {
+	if err := disk.WriteFileAtomic(l.config.FS, l.compactionName(), now.encode(l.config.Identity)); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -34,7 +34,10 @@ type Config struct {
 	Dir string
 	// Partition is a name for messages.
 	Partition string
-	Settings  Settings
+	// Identity tells the partition from every other, also from an earlier one of
+	// the same name. Files that were written under another identity are not used.
+	Identity string
+	Settings Settings
 	// RecoveryPoint is the offset up to which (exclusive) everything is known to
 	// be durable: the last FlushedOffset that was persisted. After an unclean stop
 	// what lies past it is scanned. A log that ends below it does not open.

@@ -179,7 +179,7 @@ func (l *Log) syncSealed(u unsynced) error {
 		err = u.segment.SyncIndexes()
 	}
 	if err == nil {
-		if err = l.writeSnapshot(u.segment.Next(), u.snapshot); err != nil {
+		if err = l.writeSnapshot(u.segment.Next(), u.snapshot, u.segment); err != nil {
 			err = l.refused("sync: write producer snapshot", err)
 		}
 	}

@@ -24,6 +24,9 @@ func (l *Log) OffsetForTimestamp(ts int64, bound cluster.Offset) (Found, bool, e
 			if seg.Base() >= bound || ok {
 				return nil
 			}
+			if err := seg.CheckTimes(); err != nil {
+				return err
+			}
 			if seg.Info().MaxTimestamp < ts {
 				continue
 			}
@@ -72,6 +75,9 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 	start := l.StartOffset()
 	greatest := make([]int64, len(row)) // by the headers of the batches
 	for i, seg := range row {
+		if err := seg.CheckTimes(); err != nil {
+			return Found{}, false, err
+		}
 		ts, any, err := seg.MaxTimestamp(start, bound)
 		if err != nil {
 			return Found{}, false, err

@@ -295,7 +295,8 @@ func (l *Log) finish() error {
 	}
 	end := l.EndOffset()
 	if !l.attested(end) {
-		if err := l.writeSnapshot(end, l.producers.Snapshot()); err != nil {
+		s := l.segments.Load()
+		if err := l.writeSnapshot(end, l.producers.Snapshot(), s.row[s.at(end-1)]); err != nil {
 			return l.fail("close: write producer snapshot", err)
 		}
 	}

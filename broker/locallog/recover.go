@@ -33,9 +33,6 @@ func (l *Log) load(bases []cluster.Offset) (err error) {
 			if i+1 < len(bases) {
 				l.noteMissing(s.DataEnd(), bases[i+1])
 			}
-			if err := l.readEpochsIfLost(s); err != nil {
-				return err
-			}
 			continue
 		}
 		if !errors.Is(err, segment.ErrNeedsRecovery) {
@@ -111,9 +108,9 @@ func (l *Log) openOne(bases []cluster.Offset, i int) (*segment.Segment, error) {
 		return nil, errUnclean
 	}
 	if i+1 == len(bases) {
-		return segment.OpenActive(l.where, bases[i], interval)
+		return l.verified(segment.OpenActive(l.where, bases[i], interval))
 	}
-	return segment.OpenSealed(l.where, bases[i], bases[i+1], interval)
+	return l.verified(segment.OpenSealed(l.where, bases[i], bases[i+1], interval))
 }
 
 // recoverOne recovers bases[i], with what comes before it in row. last says that
@@ -159,7 +156,9 @@ func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) 
 			File: s.LogName(), Position: s.Bytes(),
 			Cause: fmt.Errorf("offsets up to %d, the next segment starts at %d: %w", r.Next-1, next, segment.ErrUnordered),
 		}
-	case r.Next < next && durable < next:
+	// A snapshot at next proves that the segment was synced (L7). A gap after whole
+	// batches is then left by compaction, even if every checkpoint is lost.
+	case r.Next < next && durable < next && (r.CutBytes > 0 || !l.hasSnapshot(next)):
 		return s, true, l.tearOff(bases[i+1:], r.Next)
 	}
 	l.noteMissing(r.Next, next)
@@ -185,7 +184,7 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 	s.Synced() // a sync opens the file again: with many logs they would be too many
 	l.producersEnd = next
 	if synced {
-		return l.writeSnapshot(next, l.producers.Snapshot())
+		return l.writeSnapshot(next, l.producers.Snapshot(), s)
 	}
 	l.mu.unsynced = append(l.mu.unsynced, unsynced{s, l.producers.Snapshot()})
 	return nil
@@ -275,46 +274,4 @@ func (l *Log) scannedEpoch(e cluster.LeaderEpoch, start cluster.Offset) error {
 	l.mu.epochsDirty = true
 	l.lastEpoch = e
 	return nil
-}
-
-// correctEpochs makes the epochs anew from the batch headers where a scan found
-// others than the file tells. Those below the first segment are kept where they do
-// not contradict it: nothing else here knows of them.
-func (l *Log) correctEpochs(row []*segment.Segment) error {
-	if !l.epochsLie {
-		return nil
-	}
-	l.logger().Warn("leader epochs contradict the log's batches and are read from those again")
-	l.mu.epochs.TruncateFromEnd(row[0].Base())
-	l.lastEpoch = latestOf(&l.mu.epochs)
-	l.mu.epochsDirty, l.epochsLost = true, true
-	latest := cluster.NoLeaderEpoch // the first one may contradict what is kept
-	for _, s := range row {
-		err := s.Headers(s.Base(), func(h segment.Header) bool {
-			if h.LeaderEpoch > latest {
-				l.mu.epochs.Assign(h.LeaderEpoch, h.Base)
-				latest = h.LeaderEpoch
-			}
-			return true
-		})
-		if err != nil {
-			return err
-		}
-	}
-	l.lastEpoch = latestOf(&l.mu.epochs)
-	return nil
-}
-
-// readEpochsIfLost fills the epochs from batch headers, where the file is lost.
-func (l *Log) readEpochsIfLost(s *segment.Segment) error {
-	if !l.epochsLost {
-		return nil
-	}
-	return s.Headers(s.Base(), func(h segment.Header) bool {
-		if h.LeaderEpoch > l.lastEpoch {
-			l.mu.epochs.Assign(h.LeaderEpoch, h.Base)
-			l.lastEpoch = h.LeaderEpoch
-		}
-		return true
-	})
 }

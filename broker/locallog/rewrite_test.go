@@ -514,7 +514,7 @@ func TestDamagedWordAboutARewrite(t *testing.T) {
 
 func TestCompactionCheckpoint(t *testing.T) {
 	c := compaction{known: true, removedBelow: 5, durableBelow: 9}
-	got, err := parseCompaction(c.encode())
+	got, err := parseCompaction(c.encode(""))
 	require.NoError(t, err)
 	require.Equal(t, c, got)
 	for _, bad := range []string{"", "version: 0\n", "version: 0\nremoved_below: -1\nrewritten_below: 2\n", "rubbish"} {
@@ -536,7 +536,7 @@ func TestCompactionCheckpoint(t *testing.T) {
 
 // A damaged file says nothing: what may have been is taken to have been.
 func TestDamagedCompactionCheckpoint(t *testing.T) {
-	for _, text := range []string{"", "rubbish", "version: 0\nremoved_below8 350\nrewritten_below: 400\n"} {
+	for _, text := range []string{"", "rubbish", string(compaction{}.encode("another log")), "version: 0\nremoved_below8 350\nrewritten_below: 400\n"} {
 		fs := disk.NewCrash(1)
 		cfg, l, _ := segmented(t, fs)
 		segments := l.Segments()

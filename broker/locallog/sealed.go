@@ -1,14 +1,11 @@
 package locallog
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 
 	"strandline/broker/leaderepoch"
-	"strandline/broker/producerstate"
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
@@ -59,6 +56,9 @@ func (l *Log) Sealed(base cluster.Offset) (*SealedView, error) {
 
 func (l *Log) view(s *segments, i int) (_ *SealedView, err error) {
 	seg := s.row[i]
+	if err := seg.CheckTimes(); err != nil {
+		return nil, err
+	}
 	v := &SealedView{SegmentInfo: infoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp}
 	if err = v.takeIndexes(seg); seg.IndexDamaged(err) {
 		if err = seg.Reindex(err); err == nil {
@@ -89,15 +89,6 @@ func (v *SealedView) takeIndexes(seg *segment.Segment) (err error) {
 // snapshotAt is the producer snapshot at o: the file, if it is usable, else one
 // that is made from an older one and the log.
 func (l *Log) snapshotAt(o cluster.Offset, row []*segment.Segment) ([]byte, error) {
-	data, err := disk.ReadFile(l.config.FS, l.snapshotName(o))
-	if err == nil {
-		if err = producerstate.New(l.config.Producers).Load(data, o, l.now()); err == nil {
-			return data, nil
-		}
-	}
-	if !errors.Is(err, os.ErrNotExist) && !errors.Is(err, producerstate.ErrCorruptSnapshot) {
-		return nil, err
-	}
 	m, err := l.producersAt(o, row)
 	if err != nil {
 		return nil, err

@@ -22,8 +22,9 @@ func (l *Log) snapshotName(o cluster.Offset) string {
 func (l *Log) Producers() *producerstate.Manager { return l.producers }
 
 // writeSnapshot makes data, the producer state at o, durable.
-func (l *Log) writeSnapshot(o cluster.Offset, data []byte) error {
-	if err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o), data); err != nil {
+// ending is the segment that ends there, or nil.
+func (l *Log) writeSnapshot(o cluster.Offset, data []byte, ending *segment.Segment) error {
+	if err := disk.WriteFileAtomic(l.config.FS, l.snapshotName(o), l.stamped(data, o, ending)); err != nil {
 		return err
 	}
 	l.noteSnapshot(o)
@@ -111,6 +112,9 @@ func (l *Log) producersFrom(o cluster.Offset, row []*segment.Segment) (m *produc
 func (l *Log) loadSnapshot(m *producerstate.Manager, at cluster.Offset) error {
 	data, err := disk.ReadFile(l.config.FS, l.snapshotName(at))
 	if err != nil {
+		return err
+	}
+	if err := l.checkSnapshot(data, at); err != nil {
 		return err
 	}
 	return m.Load(data, at, l.now())

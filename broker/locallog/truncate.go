@@ -64,6 +64,11 @@ func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error 
 	if err := l.removeBackwards(row[i+1:], l.now().Add(l.settings.Load().FileDeleteDelay)); err != nil {
 		return err
 	}
+	// The next segment must not return after a power loss: recovery would keep it
+	// behind the gap.
+	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
+		return err
+	}
 	if err := cut.TruncateFiles(position, end); err != nil {
 		return err
 	}
@@ -129,7 +134,7 @@ func (l *Log) removeBackwards(row []*segment.Segment, due time.Time) error {
 
 func (l *Log) reopenActive(base cluster.Offset, before []*segment.Segment) (*segment.Segment, error) {
 	interval := l.settings.Load().IndexIntervalBytes
-	active, err := segment.OpenActive(l.where, base, interval)
+	active, err := l.verified(segment.OpenActive(l.where, base, interval))
 	if !errors.Is(err, segment.ErrNeedsRecovery) {
 		return active, err
 	}
@@ -179,7 +184,7 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 		return err
 	}
 	l.producers = producers
-	if err := l.writeSnapshot(start, producers.Snapshot()); err != nil {
+	if err := l.writeSnapshot(start, producers.Snapshot(), nil); err != nil {
 		return err
 	}
 	text := epochs.Marshal()

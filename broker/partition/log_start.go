@@ -239,3 +239,13 @@ func (p *Partition) RemoveNow() error {
 	_, err := p.log.RunDeferred(p.cfg.Now().Add(p.settings.Load().FileDeleteDelay))
 	return p.storage(err)
 }
+
+// CheckTimes verifies the segments' greatest timestamps, which retention goes by.
+func (p *Partition) CheckTimes() error {
+	p.log.moving.RLock()
+	defer p.log.moving.RUnlock()
+	if p.online() != nil {
+		return nil
+	}
+	return p.storage(p.log.log.Load().CheckTimes())
+}

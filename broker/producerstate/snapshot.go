@@ -66,6 +66,14 @@ func (m *Manager) Snapshot() []byte {
 	return out
 }
 
+// WithTrailer returns a snapshot with bytes added that its checksum covers, and
+// that Load and Kafka ignore.
+func WithTrailer(snapshot, trailer []byte) []byte {
+	out := slices.Concat(snapshot, trailer)
+	binary.BigEndian.PutUint32(out[posSnapshotCRC:], crc32.Checksum(out[posSnapshotEntries:], castagnoli))
+	return out
+}
+
 func appendEntry(out []byte, p *producer) []byte {
 	last := batchMeta{lastSequence: recordbatch.NoSequence, lastOffset: cluster.NoOffset}
 	if p.batchesCount > 0 {

@@ -355,7 +355,7 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 // logConfig is what a replica's log is opened with, and its high watermark.
 func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallog.Config, cluster.Offset) {
 	cfg := locallog.Config{
-		FS: m.fs, Dir: f.path(), Partition: f.key.String(), Settings: partition.LogSettings(settings),
+		FS: m.fs, Dir: f.path(), Partition: f.key.String(), Identity: identity(f.meta.topic, f.key), Settings: partition.LogSettings(settings),
 		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.sync(m.fs) },
 		Producers: producerstate.Config{Expiration: settings.ProducerIDExpiration},
 		Handles:   m.handles, Recent: m.recent, Now: m.cfg.Now, Logger: m.cfg.Logger, Hook: m.cfg.Hook,

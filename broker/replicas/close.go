@@ -85,6 +85,10 @@ func (m *Manager) attest(d *dir) error {
 			m.raise(&d.marks, r, r.p.HighWatermark())
 		}
 	}
+	if !m.copiesRenewed {
+		d.starts.touch()
+		d.recovery.touch()
+	}
 	for _, file := range d.checkpoints() {
 		if err := file.writeChanges(); err != nil {
 			return fmt.Errorf("log directory %s: %w", d.path, err)

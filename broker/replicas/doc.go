@@ -31,6 +31,10 @@
 // partition.metadata. All in Kafka's formats but for the ballast, which says
 // nothing.
 //
+// The checkpoints of log starts and recovery points each have a checksummed copy
+// (`<name>.copy`), which corrects them at start. identifyFolder repairs a
+// partition.metadata before M2 applies.
+//
 // # Invariants
 //
 //   - M1 A replica leads only under an image that shows this incarnation of the

@@ -144,6 +144,10 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 						folder = path.Join("/data/other", "t-0")
 					}
 					c.damage(t, fs, folder)
+					// The stamp of another partition forbids a repair.
+					snapshot := segment.Name(10, segment.SnapshotSuffix)
+					sibling, _ := n.m.DirOf(cluster.TopicPartition{Topic: topic, Partition: 1})
+					require.NoError(t, fs.Rename(path.Join(sibling, "t-1", snapshot), path.Join(folder, snapshot)))
 					files := list(t, fs, folder)
 
 					ctl = ctl.fork(t)
@@ -203,7 +207,7 @@ func (w *lateWatch) Image() *image.Image {
 	return w.controller.Image()
 }
 
-// TestLostLogStarts: log starts that go back because their checkpoint is lost are
+// TestLostLogStarts: log starts that go back because checkpoint and copy are lost are
 // said once a directory, and nothing is said where none was lost.
 func TestLostLogStarts(t *testing.T) {
 	const dir = "/data/logs"
@@ -228,6 +232,7 @@ func TestLostLogStarts(t *testing.T) {
 				n.stop()
 				whole := fs.Clone(nil)
 				damage(t, fs)
+				require.NoError(t, fs.Remove(name+copySuffix))
 				later := ctl.fork(t)
 				again := startNode(t, fs, later, nil, dir)
 				again.activate()

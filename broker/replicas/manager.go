@@ -144,6 +144,8 @@ type Manager struct {
 	// that it has made flush.
 	sweeping []*replica
 	flushing []*partition.Partition
+	// copiesRenewed says that this run has rewritten the checkpoints' copies.
+	copiesRenewed bool
 
 	moves moves
 	// misplaced says that the controller may not know where each replica is.

@@ -82,6 +82,8 @@ func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
 type offsetFile struct {
 	fs   disk.FS
 	name string
+	// encodeCopy encodes the checksummed copy. It is nil where the file has none.
+	encodeCopy func(map[folderKey]cluster.Offset) []byte
 
 	mu      sync.Mutex
 	offsets map[folderKey]cluster.Offset
@@ -174,9 +176,14 @@ func (f *offsetFile) write(change uint64) error {
 		return nil
 	}
 	f.mu.Lock()
-	latest, data := f.changes, encodeOffsets(f.offsets)
+	latest, offsets := f.changes, maps.Clone(f.offsets)
 	f.mu.Unlock()
-	if err := disk.WriteFileAtomic(f.fs, f.name, data); err != nil {
+	if f.encodeCopy != nil {
+		if err := disk.WriteFileAtomic(f.fs, f.name+copySuffix, f.encodeCopy(offsets)); err != nil {
+			return err
+		}
+	}
+	if err := disk.WriteFileAtomic(f.fs, f.name, encodeOffsets(offsets)); err != nil {
 		return err
 	}
 	f.written = latest
@@ -197,4 +204,11 @@ func (f *offsetFile) writeChanges() error {
 	change := f.changes
 	f.mu.Unlock()
 	return f.write(change)
+}
+
+// touch makes the next writeChanges write the file.
+func (f *offsetFile) touch() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.changes++
 }

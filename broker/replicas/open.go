@@ -17,6 +17,9 @@ import (
 func (m *Manager) openAll(ctx context.Context) error {
 	var found []folder
 	for _, d := range m.cfg.Dirs.dirs {
+		if err := m.loadCheckpoints(d); err != nil {
+			return err
+		}
 		if d.clean && d.epoch >= 0 && uint64(d.epoch) > m.lastIndex() {
 			return m.metadataLost(d.path, "was closed", uint64(d.epoch))
 		}
@@ -89,16 +92,15 @@ func (m *Manager) metadataLost(name, what string, index uint64) error {
 	}
 }
 
-// openDir loads a directory's checkpoints, removes its clean-shutdown file (M3)
-// and lists its folders. It opens no log.
-func (m *Manager) openDir(d *dir) ([]folder, error) {
+// loadCheckpoints reads and verifies a directory's checkpoints. It writes nothing.
+func (m *Manager) loadCheckpoints(d *dir) error {
 	d.ballast = m.newBallast(d)
 	var startsLost error
 	d.recoveryLost = false
 	for file, name := range map[*offsetFile]string{&d.starts: logStartName, &d.recovery: recoveryName, &d.marks: replicationName} {
 		malformed, err := file.load(d.ballast, path.Join(d.path, name))
 		if err != nil {
-			return nil, &DirError{Dir: d.path, Reason: name + " cannot be read", Cause: err}
+			return &DirError{Dir: d.path, Reason: name + " cannot be read", Cause: err}
 		}
 		if malformed != nil && file == &d.starts {
 			startsLost = malformed
@@ -110,9 +112,19 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 	if startsLost == nil && d.starts.absent && d.wroteCheckpoints() {
 		startsLost = errMissingCheckpoint
 	}
-	if startsLost != nil {
+	certain, err := m.verifyCheckpoints(d)
+	if err != nil {
+		return err
+	}
+	if startsLost != nil && !certain {
 		m.cfg.Logger.Warn("log start offsets are lost: logs without a remote tier start at their first local segment again, and records below their former start may be read until retention or DeleteRecords removes them", "dir", d.path, "file", logStartName, "err", startsLost)
 	}
+	return nil
+}
+
+// openDir removes a directory's clean-shutdown file (M3) and lists its folders. It
+// opens no log.
+func (m *Manager) openDir(d *dir) ([]folder, error) {
 	if err := m.fs.Remove(path.Join(d.path, cleanName)); err == nil {
 		err = m.fs.SyncDir(d.path)
 		if err != nil {
@@ -138,7 +150,7 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 		if !ok {
 			continue
 		}
-		f, empty, err := readFolder(m.fs, d, k)
+		f, empty, err := m.identifyFolder(d, k)
 		if below, had := d.hadRecords(k); empty && had {
 			err = f.badPartitionMeta(fmt.Errorf("%w, and %s says that there were records below offset %d", errBadPartitionMeta, recoveryName, below))
 		}

@@ -67,6 +67,7 @@ func (m *Manager) runHousekeeping() {
 		case <-tick.C:
 		}
 		now := m.cfg.Now()
+		m.renewCopies()
 		m.measureSpace(now)
 		m.sweep(round)
 		m.removeDue(now)
@@ -185,6 +186,11 @@ func (m *Manager) retainOne(r *replica) (future int) {
 
 // retain runs one pass over one replica.
 func (m *Manager) retain(r *replica) (future int, err error) {
+	if r.p.Settings().CleanupPolicy.Delete() {
+		if err := r.p.CheckTimes(); err != nil {
+			return 0, err
+		}
+	}
 	plan, _ := m.plan(r, false)
 	if plan.Roll {
 		// Without room for a new segment the sealed ones must still go.

@@ -30,4 +30,6 @@
 //     opened or at the first lookup that meets it;
 //     an offset index never leads a lookup to a wrong batch, since that walks the
 //     headers from where the index points and compares the offset there.
+//   - S5 A lookup compares the time index entry that it uses with its batch. Verify
+//     and CheckTimes confirm the segment's maximum, which a cut index would lower.
 package segment

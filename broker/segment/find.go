@@ -124,7 +124,7 @@ func (v *view) table(name string, mem []byte, count, width int) (table, error) {
 	}
 	h, err := v.s.cached(name)
 	if err != nil {
-		return t, err
+		return t, indexError(name, err)
 	}
 	v.hold(h)
 	t.src = h.File()
@@ -144,9 +144,13 @@ func (v *view) lastEntry(guess float64, ok func(e OffsetEntry) bool) (OffsetEntr
 	}
 	e, place, err := t.lastWhere(guess, func(p []byte) bool { return ok(decodeOffsetEntry(p, v.s.base)) })
 	if err != nil || place < 0 {
-		return none, false, err
+		return none, false, indexError(v.s.indexName, err)
 	}
-	return decodeOffsetEntry(e[:], v.s.base), true, nil
+	entry := decodeOffsetEntry(e[:], v.s.base)
+	if entry.Position < 0 {
+		return none, false, &CorruptError{v.s.indexName, 0, errIndexLies}
+	}
+	return entry, true, nil
 }
 
 // start is the position of the first batch that reaches past from; false where
@@ -294,10 +298,14 @@ func (v *view) firstAtTime(ts int64, from, bound cluster.Offset) (recordbatch.Ba
 		}
 		e, place, err := t.lastWhere(0.5, func(p []byte) bool { return decodeTimeEntry(p, v.s.base).Timestamp < ts })
 		if err != nil {
-			return nil, err
+			return nil, indexError(v.s.timeName, err)
 		}
 		if place >= 0 {
-			from = max(from, decodeTimeEntry(e[:], v.s.base).Offset+1)
+			entry := decodeTimeEntry(e[:], v.s.base)
+			if err := v.believeTime(entry); err != nil {
+				return nil, err
+			}
+			from = max(from, entry.Offset+1)
 		}
 		h, ok, err := v.find(from)
 		if err != nil || !ok {
@@ -372,12 +380,12 @@ func (s *Segment) Aborted() ([]producerstate.AbortedTxn, error) {
 	}
 	h, err := s.cached(s.txnName)
 	if err != nil {
-		return nil, err
+		return nil, indexError(s.txnName, err)
 	}
 	defer h.Release()
 	data := make([]byte, st.txnCount*TxnEntryBytes)
 	if err := readFull(h.File(), data, 0); err != nil {
-		return nil, err
+		return nil, indexError(s.txnName, err)
 	}
 	return ParseTxnIndex(data, s.txnName)
 }
@@ -424,14 +432,12 @@ func (s *Segment) image(name string, mem []byte, bytes int, sealed bool) ([]byte
 	}
 	h, err := s.cached(name)
 	if err != nil {
-		return nil, err
+		return nil, indexError(name, err)
 	}
 	defer h.Release()
 	data := make([]byte, bytes)
-	if err := readFull(h.File(), data, 0); errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, &CorruptError{name, 0, err} // it was longer when it was opened
-	} else if err != nil {
-		return nil, err
+	if err := readFull(h.File(), data, 0); err != nil {
+		return nil, indexError(name, err)
 	}
 	return data, nil
 }

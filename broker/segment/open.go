@@ -80,6 +80,8 @@ func (s *Segment) checkIndexes(st *state, intervalBytes int) (OffsetEntry, error
 	} else if st.bytes > 0 && (st.sealed || st.indexCount > 0) {
 		return last, needsRecovery(s.timeName, "no entry for %d bytes of log", st.bytes)
 	}
+	s.openedWith = TimeEntry{st.maxTimestamp, st.offsetOfMaxTimestamp}
+	s.timesDoubted.Store(true)
 	if st.txnCount, err = s.txnIndexCount(); err != nil {
 		return last, err
 	}

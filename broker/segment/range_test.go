@@ -475,8 +475,8 @@ func TestReadsOfALookupByTime(t *testing.T) {
 			require.NoError(t, err)
 			require.True(t, ok)
 			require.EqualValues(t, records*i, b.BaseOffset())
-			// Two headers for where to start, those up to the batch, the batch.
-			want := 2 + (i-1)%3 + 1 + 1
+			// The time entry's header, two for where to start, those up to the batch, the batch.
+			want := 1 + 2 + (i-1)%3 + 1 + 1
 			if i <= 3 {
 				want = 1 + i + 1 + 1
 			}

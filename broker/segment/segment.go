@@ -57,6 +57,11 @@ type Segment struct {
 	// abortedKnown says that the transaction index came from the batches since the
 	// segment was opened, abortedRemade that its file holds another one.
 	abortedKnown, abortedRemade atomic.Bool
+	// timesDoubted and abortedDoubted say that an index file is not verified yet.
+	timesDoubted, abortedDoubted atomic.Bool
+	// openedWith is the last entry that the time index file had at opening.
+	openedWith    TimeEntry
+	checkingTimes sync.Mutex
 
 	// Of the writer alone: how much of the images is in the files, the bytes
 	// since the last index entry, and whether the indexes are to be synced.

@@ -1,0 +1,130 @@
+package segment
+
+import (
+	"errors"
+	"hash/crc32"
+	"io"
+	"os"
+
+	"strandline/metadata/cluster"
+)
+
+// Summary is what only a segment's indexes tell without a scan, and no single
+// lookup can verify. The log stores it apart from them.
+type Summary struct {
+	Base            cluster.Offset
+	Bytes           int64
+	Max             TimeEntry
+	AbortedChecksum uint32
+}
+
+// Summary summarises the segment. It is the zero value, which matches no segment
+// with batches, where the indexes are unverified or unreadable.
+func (s *Segment) Summary() Summary {
+	sum, err := s.summary()
+	if err != nil || s.timesDoubted.Load() || s.AbortedDoubted() {
+		return Summary{}
+	}
+	return sum
+}
+
+func (s *Segment) summary() (Summary, error) {
+	st := s.state()
+	txns, err := s.Aborted()
+	return Summary{s.base, st.bytes, TimeEntry{st.maxTimestamp, st.offsetOfMaxTimestamp}, crc32.ChecksumIEEE(encodeTxns(txns))}, err
+}
+
+var errTimesLie = errors.New("time index does not match the batches")
+
+// Verify compares a segment that was just opened with its stored summary. A
+// summary of other contents counts as none. A sealed segment repairs its indexes,
+// now or at their first use. An active one returns ErrNeedsRecovery.
+func (s *Segment) Verify(stored Summary) error {
+	got, err := s.summary()
+	if err != nil && !s.AbortedDamaged(err) {
+		return err
+	}
+	st := s.state()
+	known := got.Bytes > 0 && stored.Base == got.Base && stored.Bytes == got.Bytes
+	if !known {
+		stored = Summary{} // any aborted transaction is then in doubt
+	}
+	s.abortedDoubted.Store(err != nil || got.AbortedChecksum != stored.AbortedChecksum)
+	switch {
+	case !st.sealed && s.AbortedDoubted():
+		return needsRecovery(s.txnName, "no stored checksum confirms it")
+	case known && got.Max == stored.Max:
+		s.timesDoubted.Store(false)
+	case known:
+		return s.repairTimes()
+	case !st.sealed: // appends would build on a wrong maximum
+		return s.CheckTimes()
+	}
+	return nil
+}
+
+// AbortedDoubted reports whether the transaction index must be compared with the
+// batches before it is used.
+func (s *Segment) AbortedDoubted() bool { return s.abortedDoubted.Load() && !s.AbortedKnown() }
+
+// CheckTimes verifies the greatest timestamp of a segment that had no summary,
+// once. It reads the batch headers from the last time index entry on. Those are
+// few where timestamps rise.
+func (s *Segment) CheckTimes() error {
+	if !s.timesDoubted.Load() {
+		return nil
+	}
+	s.checkingTimes.Lock()
+	defer s.checkingTimes.Unlock()
+	if !s.timesDoubted.Load() {
+		return nil
+	}
+	last, greatest := s.openedWith, s.state().maxTimestamp
+	found, exceeded := last.Timestamp == noTimestamp, false
+	err := s.Headers(last.Offset, func(h Header) bool {
+		found = found || last.describes(h)
+		exceeded = h.MaxTimestamp > greatest
+		return found && !exceeded
+	})
+	if err == nil && (!found || exceeded) {
+		return s.repairTimes()
+	}
+	return s.timesChecked(err)
+}
+
+func (e TimeEntry) describes(h Header) bool { return e == TimeEntry{h.MaxTimestamp, h.Next - 1} }
+
+func (s *Segment) repairTimes() error {
+	if !s.state().sealed {
+		return needsRecovery(s.timeName, "%v", errTimesLie)
+	}
+	return s.timesChecked(s.Reindex(&CorruptError{s.timeName, 0, errTimesLie}))
+}
+
+// timesChecked ends a check. A damaged batch ends it for good: the readers of
+// that batch get the error, and retention must go on.
+func (s *Segment) timesChecked(err error) error {
+	if err != nil && !errors.As(err, new(*CorruptError)) {
+		return err
+	}
+	s.timesDoubted.Store(false)
+	return nil
+}
+
+// believeTime compares a time index entry with its batch (S2).
+func (v *view) believeTime(e TimeEntry) error {
+	h, ok, err := v.find(e.Offset)
+	if err == nil && (!ok || !e.describes(h)) {
+		return &CorruptError{v.s.timeName, 0, errTimesLie}
+	}
+	return err
+}
+
+// indexError reports an index that was cut or removed while the segment was open
+// as damage, so that it is rebuilt. Other errors are failures of the disk.
+func indexError(name string, err error) error {
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrNotExist) {
+		return &CorruptError{name, 0, err}
+	}
+	return err
+}
