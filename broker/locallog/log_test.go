@@ -304,7 +304,8 @@ func TestOnlySegmentsPastTheRecoveryPointAreScanned(t *testing.T) {
 	scanned := infos[len(infos)-1].Bytes + infos[len(infos)-2].Bytes
 	counted := cfg.FS.(*countReads).logBytes
 	require.GreaterOrEqual(t, counted, scanned)
-	require.Less(t, counted, scanned+2048, "no other segment, but for a few headers")
+	// The check of the epochs reads one chunk of the first segment, which here is all of it.
+	require.Less(t, counted, scanned+infos[0].Bytes+2048, "no other segment, but for a few headers")
 	requireBatches(t, want, readAll(t, l, 0, 1000))
 }
 

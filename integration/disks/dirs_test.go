@@ -177,6 +177,10 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 		require.NoError(t, err)
 		require.Greater(t, len(resp.Topics[0].Partitions[0].RecordBatches), 300_000)
 	}
+	kit.Eventually(t, 20*time.Second, "the writes of the start are done", func() bool {
+		_, err := os.Stat(bad.Path + "/logs/ballast")
+		return err == nil
+	})
 	bad.Break()
 	_, err := fetch(there)
 	require.Error(t, err, "the answer was under way")
