@@ -29,9 +29,11 @@ type (
 		DeletionErrors []string `json:"deletionErrors,omitempty"`
 	}
 	storeStatus struct {
-		OK        bool   `json:"ok"`
-		URL       string `json:"url"`
-		LastError string `json:"lastError"`
+		OK        bool     `json:"ok"`
+		URL       string   `json:"url"`
+		LastError string   `json:"lastError"`
+		Checksum  string   `json:"checksum,omitempty"`
+		Warnings  []string `json:"warnings,omitempty"`
 	}
 	cacheStatus struct {
 		Bytes      int64 `json:"bytes"`
@@ -110,6 +112,7 @@ func (n *Node) serveTierStatus(w http.ResponseWriter, r *http.Request) {
 	status := tierStatus{Partitions: []tierPartition{}, Deleting: []string{}}
 	store := n.archiver.Store()
 	status.Store = storeStatus{OK: store.OK, URL: n.cfg.Broker.Store.URL, LastError: store.LastError}
+	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, n.sweeper.Warnings()...)
 	cache := n.cache.Stats()
 	status.Cache = cacheStatus{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
 	sweeping := n.sweeper.Status().LastErrors

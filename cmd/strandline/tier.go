@@ -75,9 +75,10 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
 	}
 	var status struct {
 		Store struct {
-			OK        bool   `json:"ok"`
-			URL       string `json:"url"`
-			LastError string `json:"lastError"`
+			OK        bool     `json:"ok"`
+			URL       string   `json:"url"`
+			LastError string   `json:"lastError"`
+			Warnings  []string `json:"warnings"`
 		} `json:"store"`
 		Cache struct {
 			Bytes      int64 `json:"bytes"`
@@ -93,6 +94,9 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
 	state := "ok"
 	if !status.Store.OK {
 		state = "NOT OK: " + cmp.Or(status.Store.LastError, "it has not answered yet")
+	}
+	for _, warning := range status.Store.Warnings {
+		state += "\nwarning: " + warning
 	}
 	fmt.Printf("store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, sizeText(status.Cache.Bytes), sizeText(status.Cache.LimitBytes))
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)

@@ -146,6 +146,11 @@ func New(cfg Config) *Archiver {
 func (a *Archiver) Start() {
 	a.done.Go(a.schedule)
 	a.done.Go(func() { a.health.run(a.ctx) })
+	if a.health.guard != nil {
+		a.done.Go(func() { a.health.ping(a.ctx) })
+		a.done.Go(func() { a.health.watch(a.ctx) })
+		a.done.Go(func() { a.health.inspect(a.ctx) })
+	}
 	for range a.cfg.Workers {
 		a.done.Go(a.labour)
 	}

@@ -20,8 +20,8 @@
 //     worker back and tries again after a pause of its own, for ever.
 //   - A6 A store that does not answer delays nothing but uploads.
 //
-// Goroutines: a scheduler, Config.Workers workers, one that probes the store;
-// Close cancels them and waits.
+// Goroutines: a scheduler, Config.Workers workers, and four that probe, ping,
+// watch and inspect the store; Close cancels them and waits.
 //
 // Objects: segment objects, see tiering/segmentobject.
 //

@@ -15,15 +15,17 @@ import (
 // the store count as failing.
 const uploadFailureLasts = time.Minute
 
-// health is what is known of the store: it is asked now and then, more often
-// while it does not answer.
+// health tracks whether the store can be used. It probes the store at intervals,
+// and more often after a failure. monitor.go adds what the guard observes.
 type health struct {
 	ownership *manifest.Ownership
 	store     objstore.Store
 	every     time.Duration
 	logger    *slog.Logger
 	recovered func()
-	again     chan struct{} // ask now
+	again     chan struct{}   // probe now
+	guard     *objstore.Guard // the store; nil if it is a bare driver
+	usable    chan struct{}   // signalled by a probe that succeeds
 
 	mu       sync.Mutex
 	probed   bool
@@ -33,13 +35,19 @@ type health struct {
 	lastErr  error
 	lastAt   time.Time
 	down     bool // as logged
+	hanging  bool
+	logged   objstore.Traits
 }
 
 func newHealth(cfg Config, recovered func()) *health {
-	return &health{
+	h := &health{
 		ownership: cfg.Ownership, store: cfg.Store, every: cfg.ProbeInterval, logger: cfg.Logger,
-		recovered: recovered, again: make(chan struct{}, 1),
+		recovered: recovered, again: make(chan struct{}, 1), usable: make(chan struct{}, 1),
 	}
+	if guard, ok := cfg.Store.(*objstore.Guard); ok {
+		h.guard, h.logged.Checksum = guard, guard.Traits().Checksum
+	}
+	return h
 }
 
 // Err is why the store is not worth an upload now.
@@ -67,6 +75,7 @@ func (h *health) run(ctx context.Context) {
 			failures++
 		} else {
 			failures = 0
+			signal(h.usable)
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -104,10 +113,15 @@ func (h *health) putFailed(err error) {
 	h.noteLocked(err)
 	h.mu.Unlock()
 	if objstore.IsRetriable(err) {
-		select {
-		case h.again <- struct{}{}:
-		default:
-		}
+		signal(h.again)
+	}
+}
+
+// signal wakes the reader of a channel with room for one, and never blocks.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -119,7 +133,7 @@ func (h *health) uploaded() {
 }
 
 func (h *health) okLocked() bool {
-	return h.probed && h.probeErr == nil && (h.putErr == nil || time.Since(h.putAt) > uploadFailureLasts)
+	return h.probed && h.probeErr == nil && !h.hanging && (h.putErr == nil || time.Since(h.putAt) > uploadFailureLasts)
 }
 
 // noteLocked keeps the last error and logs when the store goes and comes back.
@@ -129,7 +143,7 @@ func (h *health) noteLocked(err error) {
 	}
 	where := h.store.Location()
 	switch ok := h.okLocked(); {
-	case errors.Is(err, manifest.ErrCopy): // has been said by whoever found it
+	case errors.Is(err, manifest.ErrCopy): // the lease has logged it
 		h.down = true
 	case err != nil && !h.down:
 		h.down = true

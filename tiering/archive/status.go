@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/metadata/cluster"
+	"strandline/tiering/objstore"
 )
 
 type counts struct{ segments, bytes, failures atomic.Int64 }
@@ -19,6 +20,7 @@ type StoreStatus struct {
 	// "" where there was none.
 	LastError   string
 	LastErrorAt time.Time
+	objstore.Traits
 }
 
 // PartitionStatus is the state of one partition's uploads.
@@ -40,6 +42,9 @@ func (a *Archiver) Store() StoreStatus {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := StoreStatus{OK: h.okLocked(), LastErrorAt: h.lastAt}
+	if h.guard != nil {
+		s.Traits = h.guard.Traits()
+	}
 	if h.lastErr != nil {
 		s.LastError = h.lastErr.Error()
 	}

@@ -140,7 +140,10 @@ func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallo
 		err = a.put(uploadCtx, in.span.Key, object)
 	}
 	if err != nil {
-		if uploadCtx.Err() != nil || errors.Is(err, objstore.ErrExists) || errors.Is(err, segmentobject.ErrCorrupt) {
+		// An upload left in the store can be aborted only under a key that never
+		// becomes live, so the next attempt takes a new one.
+		keySpent := errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrUploadLeft)
+		if uploadCtx.Err() != nil || keySpent || errors.Is(err, segmentobject.ErrCorrupt) {
 			a.abandon(ctx, t)
 		}
 		return fmt.Errorf("upload %q: %w", in.span.Key, err)

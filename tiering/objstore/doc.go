@@ -16,9 +16,11 @@
 //   - O1 An object is visible under its key only whole: a Put that fails leaves
 //     either nothing or the complete object.
 //   - O2 Put returns nil only after the store has the object durably, and has
-//     compared it with the checksum that was sent (ChecksumNone excepted).
+//     compared it with the checksum that was sent (unless the store or the
+//     configuration has none).
 //   - O3 Put with IfAbsent never replaces an object; of several concurrent ones
-//     for a key exactly one succeeds.
+//     for a key exactly one succeeds. A store without conditional writes keeps
+//     only the first half, and its Traits say so.
 //   - O4 Retries happen in Guard and nowhere else, so that their number is
 //     bounded in one place; a retried conditional Put that finds its own object
 //     is a success.
@@ -27,6 +29,8 @@
 //     kernel, as file on a dead disk, ends when the kernel lets it.)
 //   - O6 Keys are whole. A Store adds no prefix to a key and takes none away;
 //     Location().Prefix is for the caller to build keys with.
+//   - O7 Put never aborts an upload that may have been completed. Some stores
+//     delete the finished object with the abort.
 //
 // Goroutines: none that outlive a call; the parts of one upload go in parallel.
 //

@@ -13,6 +13,7 @@ var (
 	ErrNotFound    = errors.New("no such object")
 	ErrExists      = errors.New("the object exists already")
 	ErrAccess      = errors.New("access denied")
+	ErrArchived    = errors.New("the object is archived and cannot be read until it is restored")
 	ErrNoBucket    = errors.New("no such bucket")
 	ErrRange       = errors.New("range outside the object")
 	ErrInvalidKey  = errors.New("not a valid object key")

@@ -16,16 +16,18 @@ import (
 // GuardConfig. Put goes in parts above the driver's part size. The reader of Get
 // resumes after a retriable failure, on the ground that objects are immutable.
 type Guard struct {
-	inner Store
-	parts PartUploader // nil where the driver has none
-	cfg   GuardConfig
-	slots map[Verb]chan struct{}
+	inner  Store
+	parts  PartUploader // nil where the driver has none
+	cfg    GuardConfig
+	slots  map[Verb]chan struct{}
+	stalls stalls
 }
 
 // NewGuard returns the guarded store; closing it closes inner.
 func NewGuard(inner Store, cfg GuardConfig) *Guard {
 	cfg = cfg.withDefaults()
 	g := &Guard{inner: inner, cfg: cfg, slots: map[Verb]chan struct{}{}}
+	g.stalls = stalls{running: map[*attempt]struct{}{}, cut: map[Verb]stall{}}
 	g.parts, _ = inner.(PartUploader)
 	for _, v := range Verbs() {
 		n := cfg.Concurrency[v]
@@ -101,6 +103,7 @@ func (g *Guard) begin(ctx context.Context, verb Verb, key string, bytes int64) (
 	g.cfg.Metrics.inFlight.WithLabelValues(string(verb)).Inc()
 	a := &attempt{g: g, verb: verb, key: key, start: time.Now()}
 	ctx, a.dog = newWatchdog(ctx, g.cfg.RequestTimeout, g.deadline(bytes))
+	g.stalls.begin(a)
 	return ctx, a, nil
 }
 
@@ -122,6 +125,7 @@ func (a *attempt) outcome(err error) error {
 
 // end frees the slot and counts the request.
 func (a *attempt) end(err error) {
+	a.g.stalls.end(a, err)
 	a.dog.stop()
 	<-a.g.slots[a.verb]
 	m := a.g.cfg.Metrics
@@ -299,13 +303,6 @@ func (g *Guard) Location() Location { return g.inner.Location() }
 
 // Close implements Store.
 func (g *Guard) Close() error { return g.inner.Close() }
-
-func (g *Guard) abortStaleUploads(ctx context.Context, prefix string, before time.Time) (int, error) {
-	if g.parts == nil {
-		return 0, nil
-	}
-	return abortStaleUploads(ctx, g.parts, g.run, prefix, before)
-}
 
 // Get implements Store.
 func (g *Guard) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {

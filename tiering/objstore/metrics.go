@@ -73,6 +73,7 @@ func result(err error) string {
 		{ErrNotFound, "not_found"},
 		{ErrExists, "exists"},
 		{ErrAccess, "access"},
+		{ErrArchived, "archived"},
 		{ErrNoBucket, "no_bucket"},
 		{ErrRange, "range"},
 		{ErrChecksum, "checksum"},

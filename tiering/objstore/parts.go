@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,7 +37,19 @@ type Upload struct {
 	ID    string
 	Bytes int64 // of the whole object; 0 in ListUploads
 	Begun time.Time
+	// Checksum is the driver's note of what every step has to carry.
+	Checksum string
 }
+
+// These marks wrap the *Error of a failed upload in parts.
+var (
+	// ErrBeginAgain is set by a driver that has another checksum to try.
+	ErrBeginAgain = errors.New("the store refused this form of an upload in parts")
+	// ErrUploadLeft says that the upload was not aborted and may still become
+	// an object. The caller should give the key up, and later delete it and
+	// call AbortUploads.
+	ErrUploadLeft = errors.New("the unfinished upload stays in the store for now")
+)
 
 // Part is an uploaded part.
 type Part struct {
@@ -52,6 +65,10 @@ const (
 	partsInFlight = 4
 	// abortTimeout bounds the clean-up of a failed upload.
 	abortTimeout = 30 * time.Second
+	// abortGrace is how long the clean-up may outlast its caller's context.
+	abortGrace = 3 * time.Second
+	// beginsMax bounds the forms in which one upload is tried.
+	beginsMax = 3
 )
 
 // stepRunner runs one step of an upload: Guard's retries it, the plain one calls it.
@@ -76,62 +93,98 @@ func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, k
 		// sending everything in vain.
 		if _, err := s.Head(ctx, key); err == nil {
 			return Info{}, &Error{Op: VerbPut, Key: key, Bucket: s.Location().Bucket, Endpoint: s.Location().Endpoint, Class: ErrExists}
-		} else if !errors.Is(err, ErrNotFound) {
+		} else if IsRetriable(err) {
 			return Info{}, err
 		}
 	}
-	var u Upload
-	err := run(ctx, VerbBegin, key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
-		u, err = up.BeginUpload(ctx, key, body.Size(), o)
+	for i := 1; ; i++ {
+		info, err := (&partsUpload{store: s, up: up, run: run}).put(ctx, key, body, o)
+		if i == beginsMax || !errors.Is(err, ErrBeginAgain) || errors.Is(err, ErrUploadLeft) {
+			return info, err
+		}
+	}
+}
+
+// partsUpload is one upload in parts, from its begin to its completion or abort.
+type partsUpload struct {
+	store  Store
+	up     PartUploader
+	run    stepRunner
+	upload Upload
+}
+
+func (p *partsUpload) put(ctx context.Context, key string, body Body, o PutOptions) (Info, error) {
+	err := p.run(ctx, VerbBegin, key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
+		p.upload, err = p.up.BeginUpload(ctx, key, body.Size(), o)
 		return err
 	})
 	if err != nil {
 		return Info{}, err
 	}
-	info, err := sendAndComplete(ctx, s, up, run, u, body, o)
-	if err != nil {
-		err = errors.Join(err, abort(ctx, up, run, u))
-	}
-	return info, err
-}
-
-// abort cleans up after a failed upload, even where the caller's time is up.
-func abort(ctx context.Context, up PartUploader, run stepRunner, u Upload) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-	defer cancel()
-	err := run(ctx, VerbAbort, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error { return up.AbortUpload(ctx, u) })
-	if err != nil && !errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("the parts stay until stale uploads are removed: %w", err)
-	}
-	return nil
-}
-
-func sendAndComplete(ctx context.Context, s Store, up PartUploader, run stepRunner, u Upload, body Body, o PutOptions) (Info, error) {
-	parts, crc, err := sendParts(ctx, up, run, u, body)
-	if err != nil {
-		return Info{}, err
-	}
-	if o.HasCRC && o.CRC32C != crc {
-		return Info{}, &Error{
-			Op: VerbPut, Key: u.Key, Class: ErrChecksum,
+	parts, crc, err := sendParts(ctx, p.up, p.run, p.upload, body)
+	if err == nil && o.HasCRC && o.CRC32C != crc {
+		err = &Error{
+			Op: VerbPut, Key: key, Class: ErrChecksum,
 			Cause: fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc, o.CRC32C),
 		}
 	}
+	if err != nil {
+		return Info{}, p.abort(ctx, err)
+	}
 	o.CRC32C, o.HasCRC = crc, true
-	var info Info
-	var uncertain bool
-	err = run(ctx, VerbComplete, u.Key, 0, func(ctx context.Context, _ bodyWrapper) (err error) {
-		info, err = up.CompleteUpload(ctx, u, parts, o)
-		if uncertain && (errors.Is(err, ErrExists) || errors.Is(err, ErrNotFound)) {
-			// An earlier attempt may have completed it unheard.
-			if same, serr := SameObject(ctx, s, u.Key, u.Bytes, crc); serr == nil && same {
-				info, err = Info{Key: u.Key, Bytes: u.Bytes, CRC32C: crc, HasCRC: true}, nil
+	if err := p.complete(ctx, parts, o); err != nil {
+		return Info{}, err
+	}
+	return Info{Key: key, Bytes: body.Size(), CRC32C: crc, HasCRC: true}, nil
+}
+
+// complete joins the parts. It aborts the upload only if the store has refused
+// every attempt and the object is not there (O7).
+func (p *partsUpload) complete(ctx context.Context, parts []Part, o PutOptions) error {
+	u := p.upload
+	unknown := false // an attempt may have been carried out, or may still be
+	err := p.run(ctx, VerbComplete, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error {
+		if unknown {
+			if same, _ := SameObject(ctx, p.store, u.Key, u.Bytes, o.CRC32C); same {
+				return nil
 			}
 		}
-		uncertain = uncertain || err != nil
+		_, err := p.up.CompleteUpload(ctx, u, parts, o)
+		refused := errors.Is(err, ErrExists) || errors.Is(err, ErrAccess) || errors.Is(err, ErrInvalid)
+		unknown = unknown || !refused
 		return err
 	})
-	return info, err
+	if err == nil {
+		return nil
+	}
+	// Even a refusal may answer a proxy's repeat of a request that succeeded.
+	same, lookErr := SameObject(ctx, p.store, u.Key, u.Bytes, o.CRC32C)
+	switch {
+	case same && unknown:
+		return nil
+	case same, unknown, lookErr != nil && !errors.Is(lookErr, ErrNotFound):
+		return fmt.Errorf("%w; %w", err, ErrUploadLeft)
+	}
+	return p.abort(ctx, err)
+}
+
+// abort removes the parts of an upload that failed with cause, and returns cause.
+func (p *partsUpload) abort(caller context.Context, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), abortTimeout)
+	defer cancel()
+	defer context.AfterFunc(caller, func() { time.AfterFunc(abortGrace, cancel) })()
+	if err := abortUpload(ctx, p.up, p.run, p.upload); err != nil {
+		return fmt.Errorf("%w; %w: %w", cause, ErrUploadLeft, err)
+	}
+	return cause
+}
+
+func abortUpload(ctx context.Context, up PartUploader, run stepRunner, u Upload) error {
+	err := run(ctx, VerbAbort, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error { return up.AbortUpload(ctx, u) })
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
 }
 
 // sendParts uploads all parts and returns them with the checksum of the whole.
@@ -177,43 +230,39 @@ func sendParts(ctx context.Context, up PartUploader, run stepRunner, u Upload, b
 
 func newPartBody(body Body, off, n int64) Body { return NewReaderBody(body, off, n) }
 
-// AbortStaleUploads removes the parts of uploads under prefix that were begun
-// before the given time and never completed, and returns how many there were.
-// Stores without uploads in parts have none. MinIO finds them by their whole key
-// only, and removes them itself after a day.
-func AbortStaleUploads(ctx context.Context, s Store, prefix string, before time.Time) (int, error) {
-	up, ok := s.(PartUploader)
+// AbortUploads aborts the unfinished uploads under prefix whose keys are dead, and
+// returns their number. A key is dead only if its object may be lost: some stores
+// list a completed upload, and delete the object with the abort. Age proves
+// nothing. MinIO finds uploads only where prefix is their whole key.
+func AbortUploads(ctx context.Context, s Store, prefix string, dead func(key string) bool) (int, error) {
+	up, _ := s.(PartUploader)
+	run := stepRunner(runPlainly)
 	if g, guarded := s.(*Guard); guarded {
-		return g.abortStaleUploads(ctx, prefix, before)
+		up, run = g.parts, g.run
 	}
-	if !ok {
+	if up == nil {
 		return 0, nil
 	}
-	return abortStaleUploads(ctx, up, runPlainly, prefix, before)
-}
-
-func abortStaleUploads(ctx context.Context, up PartUploader, run stepRunner, prefix string, before time.Time) (int, error) {
-	var stale []Upload
-	err := run(ctx, VerbList, prefix, 0, func(ctx context.Context, _ bodyWrapper) error {
-		stale = stale[:0]
+	var found []Upload
+	err := run(ctx, VerbListUploads, prefix, 0, func(ctx context.Context, _ bodyWrapper) error {
+		found = found[:0]
 		for u, err := range up.ListUploads(ctx, prefix) {
 			if err != nil {
 				return err
 			}
-			if u.Begun.Before(before) {
-				stale = append(stale, u)
+			if strings.HasPrefix(u.Key, prefix) && dead(u.Key) { // some stores ignore the prefix
+				found = append(found, u)
 			}
 		}
 		return nil
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, ErrNotFound) {
 		return 0, err
 	}
-	for i, u := range stale {
-		err := run(ctx, VerbAbort, u.Key, 0, func(ctx context.Context, _ bodyWrapper) error { return up.AbortUpload(ctx, u) })
-		if err != nil && !errors.Is(err, ErrNotFound) {
+	for i, u := range found {
+		if err := abortUpload(ctx, up, run, u); err != nil {
 			return i, err
 		}
 	}
-	return len(stale), nil
+	return len(found), nil
 }

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -54,7 +53,7 @@ func (s *partStore) PartBytes() int64 { return s.partBytes }
 func (s *partStore) BeginUpload(_ context.Context, key string, size int64, _ objstore.PutOptions) (u objstore.Upload, err error) {
 	err = s.step(objstore.VerbBegin, 0, func() error {
 		s.next++
-		u = objstore.Upload{Key: key, ID: fmt.Sprint(s.next), Bytes: size, Begun: time.Now()}
+		u = objstore.Upload{Key: key, ID: fmt.Sprint(s.next), Bytes: size}
 		s.uploads[u.ID], s.begun[u.ID] = map[int][]byte{}, u
 		return nil
 	})
@@ -173,7 +172,7 @@ func TestFailedUploadLeavesNoParts(t *testing.T) {
 			s := newPartStore(100)
 			s.fail = func(v objstore.Verb, number int) (error, bool) {
 				if v == verb && (number == 0 || number == 7) {
-					return &objstore.Error{Op: v, Class: objstore.ErrUnavailable}, false
+					return &objstore.Error{Op: v, Class: objstore.ErrAccess}, false
 				}
 				return nil, false
 			}
@@ -181,7 +180,7 @@ func TestFailedUploadLeavesNoParts(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			_, err := g.Put(ctx, "k", objstore.NewBytesBody(randomBytes(1050)), objstore.PutOptions{IfAbsent: true})
-			require.ErrorIs(t, err, objstore.ErrUnavailable)
+			require.ErrorIs(t, err, objstore.ErrAccess)
 			require.Zero(t, s.pending())
 			_, err = g.Head(t.Context(), "k")
 			require.ErrorIs(t, err, objstore.ErrNotFound)
@@ -213,18 +212,34 @@ func TestUploadConditionAndChecksum(t *testing.T) {
 	require.Equal(t, 2, s.next)
 }
 
-func TestStaleUploadsAreAborted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newPartStore(100)
-		g := objstore.NewGuard(s, objstore.GuardConfig{})
-		_, err := s.BeginUpload(t.Context(), "old", 1000, objstore.PutOptions{})
-		require.NoError(t, err)
-		time.Sleep(time.Hour)
-		_, err = s.BeginUpload(t.Context(), "new", 1000, objstore.PutOptions{})
-		require.NoError(t, err)
-		n, err := objstore.AbortStaleUploads(t.Context(), g, "", time.Now().Add(-time.Minute))
-		require.NoError(t, err)
-		require.Equal(t, 1, n)
-		require.Equal(t, 1, s.pending())
-	})
+// O7: SeaweedFS deletes the finished object with the abort of its upload.
+func TestNoAbortAfterACompleteThatMayHaveWorked(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, later error // the answers to Complete
+		carriedOut   bool
+		want         error
+	}{
+		"no answer, not done yet":    {objstore.ErrUnavailable, objstore.ErrUnavailable, false, objstore.ErrUploadLeft},
+		"no answer, then refused":    {objstore.ErrStalled, objstore.ErrInvalid, false, objstore.ErrUploadLeft},
+		"done, every answer lost":    {objstore.ErrUnavailable, objstore.ErrUnavailable, true, nil},
+		"done, a proxy sent it anew": {objstore.ErrExists, objstore.ErrExists, true, objstore.ErrExists},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, completes := newPartStore(100), 0
+			s.fail = func(v objstore.Verb, _ int) (error, bool) {
+				require.NotEqual(t, objstore.VerbAbort, v, name)
+				if v != objstore.VerbComplete {
+					return nil, false
+				}
+				if completes++; completes == 1 {
+					return &objstore.Error{Op: v, Class: c.first}, c.carriedOut
+				}
+				require.False(t, c.carriedOut, "%s: repeated without a look", name)
+				return &objstore.Error{Op: v, Class: c.later}, false
+			}
+			g := objstore.NewGuard(s, objstore.GuardConfig{})
+			_, err := g.Put(t.Context(), "k", objstore.NewBytesBody(randomBytes(250)), objstore.PutOptions{IfAbsent: true})
+			require.ErrorIs(t, err, c.want, name)
+		})
+	}
 }

@@ -105,20 +105,21 @@ func (l Location) Key(parts ...string) string {
 // Verb names an operation in limits, metrics and errors.
 type Verb string
 
-// The verbs. The last four are the steps of an upload in parts.
+// The verbs. The last five belong to uploads in parts.
 const (
-	VerbPut      Verb = "put"
-	VerbGet      Verb = "get"
-	VerbHead     Verb = "head"
-	VerbDelete   Verb = "delete"
-	VerbList     Verb = "list"
-	VerbBegin    Verb = "upload_begin"
-	VerbPart     Verb = "upload_part"
-	VerbComplete Verb = "upload_complete"
-	VerbAbort    Verb = "upload_abort"
+	VerbPut         Verb = "put"
+	VerbGet         Verb = "get"
+	VerbHead        Verb = "head"
+	VerbDelete      Verb = "delete"
+	VerbList        Verb = "list"
+	VerbBegin       Verb = "upload_begin"
+	VerbPart        Verb = "upload_part"
+	VerbComplete    Verb = "upload_complete"
+	VerbAbort       Verb = "upload_abort"
+	VerbListUploads Verb = "upload_list"
 )
 
 // Verbs lists all verbs in a fixed order.
 func Verbs() []Verb {
-	return []Verb{VerbPut, VerbGet, VerbHead, VerbDelete, VerbList, VerbBegin, VerbPart, VerbComplete, VerbAbort}
+	return []Verb{VerbPut, VerbGet, VerbHead, VerbDelete, VerbList, VerbBegin, VerbPart, VerbComplete, VerbAbort, VerbListUploads}
 }

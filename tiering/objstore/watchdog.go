@@ -50,6 +50,16 @@ func (w *watchdog) progress() {
 	w.mu.Unlock()
 }
 
+// idle is the time since the last progress; 0 while the watchdog is paused.
+func (w *watchdog) idle() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.running && !w.fired.Load() {
+		return 0
+	}
+	return w.elapsedLocked() - time.Duration(w.last.Load())
+}
+
 // check runs when the timer fires, which may be early: progress does not touch
 // the timer.
 func (w *watchdog) check() {

@@ -1,6 +1,7 @@
 package remotelog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,14 +16,16 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// BadObject is the object of a live segment that was found damaged or missing and
-// has not been read well since.
+// BadObject is the object of a live segment that could not be read: it is damaged,
+// missing, archived or denied, or the store failed.
 type BadObject struct {
 	Partition cluster.TopicPartition
 	Segment   catalog.Segment
 	Err       error
 	// until is when it is read again.
 	until time.Time
+	// withheld: the store did not hand the object out, but it may be intact.
+	withheld bool
 }
 
 // position is where the damage is; -1: nowhere in particular.
@@ -36,9 +39,20 @@ func (b BadObject) position() int64 {
 
 // Remedy says what a person can do.
 func (b BadObject) Remedy() string {
+	if b.withheld { // Err carries the store's own remedy
+		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out", b.Segment.Base, b.Segment.End-1)
+	}
 	return fmt.Sprintf("put the object back from a copy of the bucket; it is read again by itself. "+
 		"If there is none, the records below offset %d are lost: kafka-delete-records with that offset goes on after them", b.Segment.End)
 }
+
+const (
+	// refusedFor is the pause after the store refused an object. It keeps a
+	// consumer's retries from becoming as many requests.
+	refusedFor = time.Second
+	// failureLasts is how long a passing failure is reported if no read follows.
+	failureLasts = time.Minute
+)
 
 // badLimit bounds the objects remembered as bad; past it the one nearest to its
 // end is forgotten early.
@@ -61,14 +75,17 @@ func (b *badObjects) get(id cluster.SegmentID) error {
 	return nil
 }
 
-// add remembers an object, and reports whether it was not bad before.
+// add remembers an object, and reports whether that is news.
 func (b *badObjects) add(bad BadObject) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.objects == nil {
 		b.objects = make(map[cluster.SegmentID]BadObject)
 	}
-	_, known := b.objects[bad.Segment.ID]
+	before, known := b.objects[bad.Segment.ID]
+	if known && objstore.IsRetriable(bad.Err) && !objstore.IsRetriable(before.Err) {
+		return false // an outage does not replace a lasting cause
+	}
 	b.objects[bad.Segment.ID] = bad
 	if len(b.objects) > badLimit {
 		var first cluster.SegmentID
@@ -79,7 +96,7 @@ func (b *badObjects) add(bad BadObject) bool {
 		}
 		delete(b.objects, first)
 	}
-	return !known
+	return !known || before.withheld != bad.withheld || objstore.IsRetriable(before.Err) != objstore.IsRetriable(bad.Err)
 }
 
 // well forgets an object if the damage was in [from, to), which was read well.
@@ -110,15 +127,19 @@ func (b *badObjects) all() []BadObject {
 	return all
 }
 
-// judge remembers an object whose bytes were wrong to the end, or that is not
-// there. It gives err back, with the object's key.
+// judge remembers and logs an object that could not be read. It returns err, with
+// the object's key.
 func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) error {
 	short := errors.Is(err, io.ErrUnexpectedEOF) && !objstore.IsRetriable(err)
 	if short && !errors.Is(err, segmentobject.ErrCorrupt) {
 		err = fmt.Errorf("object %q is shorter than the catalog says: %w", seg.Key, err)
 	}
 	bad := short || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, ErrMissingObject) || errors.Is(err, objstore.ErrRange)
-	if !bad || l.bad.get(seg.ID) != nil {
+	if err == nil || l.bad.get(seg.ID) != nil {
+		return err
+	}
+	if !bad {
+		l.noteWithheld(tp, seg, err)
 		return err
 	}
 	o := BadObject{Partition: tp, Segment: seg, Err: err, until: time.Now().Add(l.cfg.BadFor)}
@@ -130,19 +151,34 @@ func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) e
 	return err
 }
 
-// well is told of a range that was read and checked.
-func (l *Log) well(seg catalog.Segment, from, to int64) {
-	if l.bad.well(seg.ID, from, to) {
-		l.cfg.Logger.Info("a remote object that was damaged or missing can be read again", "key", seg.Key)
+// noteWithheld remembers and logs an object that the store refused or failed to send.
+func (l *Log) noteWithheld(tp cluster.TopicPartition, seg catalog.Segment, err error) {
+	if !errors.As(err, new(*objstore.Error)) || errors.Is(err, context.Canceled) || errors.Is(err, objstore.ErrClosed) {
+		return
+	}
+	o, log := BadObject{Partition: tp, Segment: seg, Err: err, until: time.Now(), withheld: true}, l.cfg.Logger.Warn
+	if !objstore.IsRetriable(err) {
+		o.until, log = o.until.Add(min(refusedFor, l.cfg.BadFor)), l.cfg.Logger.Error
+	}
+	if l.bad.add(o) {
+		log("a remote object cannot be read; fetches of its records fail until it can", "key", seg.Key,
+			"topic", l.nameOf(tp.Topic), "partition", tp.Partition, "base_offset", seg.Base, "end_offset", seg.End, "error", err, "remedy", objstore.Remedy(err))
 	}
 }
 
-// BadObjects returns the objects of live segments that were found damaged or
-// missing and have not been read well since, in the order of their keys.
+// well is told of a range that was read and checked.
+func (l *Log) well(seg catalog.Segment, from, to int64) {
+	if l.bad.well(seg.ID, from, to) {
+		l.cfg.Logger.Info("a remote object can be read again", "key", seg.Key)
+	}
+}
+
+// BadObjects returns the objects of live segments whose last read failed, in the
+// order of their keys.
 func (l *Log) BadObjects() []BadObject {
 	all := slices.DeleteFunc(l.bad.all(), func(o BadObject) bool {
 		seg, ok, err := l.cfg.Catalog.Find(o.Partition, o.Segment.ID)
-		gone := err == nil && (!ok || seg.State != catalog.Live)
+		gone := err == nil && (!ok || seg.State != catalog.Live) || objstore.IsRetriable(o.Err) && time.Since(o.until) > failureLasts
 		if gone {
 			l.bad.forget(o.Segment.ID)
 		}

@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,36 +88,68 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 		return err
 	}
 	var keys []string
-	var ids []cluster.SegmentID
 	var elsewhere error
-	unfinished := false
+	byKey := make(map[string]catalog.Segment, len(segments))
 	for _, seg := range segments {
 		if seg.Location != layout.Location {
 			elsewhere = fmt.Errorf("%q is in location %s, the store is %s: objects there are not deleted", seg.Key, seg.Location, layout.Location)
 			continue
 		}
-		keys, ids = append(keys, seg.Key), append(ids, seg.ID)
-		unfinished = unfinished || seg.State == catalog.Started
+		keys, byKey[seg.Key] = append(keys, seg.Key), seg
 	}
 	if len(keys) == 0 {
 		return elsewhere
 	}
-	if unfinished { // parts of uploads that were never completed
-		if err := s.abortUploads(ctx, layout.PartitionPrefix(tp), s.cfg.Now().Add(-s.cfg.DeleteDelay)); err != nil {
-			return fmt.Errorf("abort unfinished uploads: %w", err)
+	deleted, failure := s.deleteKeys(ctx, keys)
+	if failure != nil {
+		failure = fmt.Errorf("delete %d objects of segments that are not live: %w", len(keys)-len(deleted), failure)
+	}
+	if len(deleted) == 0 {
+		return failure
+	}
+	s.counts.deleted.Add(int64(len(deleted)))
+	var ids []cluster.SegmentID
+	for _, key := range deleted {
+		seg := byKey[key]
+		ids = append(ids, seg.ID)
+		s.cfg.Dropped(seg.ID)
+		if seg.State == catalog.Started {
+			s.parts.addKey(key)
 		}
-	}
-	if err := s.cfg.Ownership.Delete(ctx, keys...); err != nil {
-		return fmt.Errorf("delete %d objects of segments that are not live: %w", len(keys), err)
-	}
-	s.counts.deleted.Add(int64(len(keys)))
-	for _, id := range ids {
-		s.cfg.Dropped(id)
 	}
 	if err := s.submit(ctx, request.RemoveSegments{Partition: tp, LeaderEpoch: epoch, IDs: ids}); err != nil {
 		return fmt.Errorf("forget %d deleted segments: %w", len(ids), err)
 	}
-	return elsewhere
+	return errors.Join(failure, elsewhere)
+}
+
+// deniedMax is the number of denied objects after which a round assumes that the
+// store denies all.
+const deniedMax = 16
+
+// deleteKeys deletes objects and returns those that are known to be gone. If the
+// store denies the batch, the keys are tried singly, so that one protected object
+// does not keep the others.
+func (s *Sweeper) deleteKeys(ctx context.Context, keys []string) (deleted []string, failure error) {
+	err := s.cfg.Ownership.Delete(ctx, keys...)
+	if err == nil {
+		return keys, nil
+	}
+	if len(keys) == 1 || !errors.Is(err, objstore.ErrAccess) {
+		return nil, err
+	}
+	for i, key := range keys {
+		err := s.cfg.Ownership.Delete(ctx, key)
+		if err == nil {
+			deleted = append(deleted, key)
+			continue
+		}
+		failure = cmp.Or(failure, err)
+		if !errors.Is(err, objstore.ErrAccess) || i+1-len(deleted) == deniedMax {
+			break
+		}
+	}
+	return deleted, failure
 }
 
 // deleteTopic takes a deleted topic further: final manifests, then objects, then
@@ -166,6 +199,7 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	s.mu.Lock()
 	for n := range topic.Partitions {
 		tp := cluster.TopicPartition{Topic: topic.Topic, Partition: n}
+		s.parts.addPartition(layout, layout.PartitionPrefix(tp))
 		delete(s.finals, tp)
 		delete(s.manifests, tp)
 		delete(s.dirty, tp)
@@ -261,11 +295,8 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 	return since, nil
 }
 
-// emptyPrefix deletes everything under a prefix, unfinished uploads too.
+// emptyPrefix deletes everything under a prefix.
 func (s *Sweeper) emptyPrefix(ctx context.Context, prefix string) error {
-	if err := s.abortUploads(ctx, prefix, s.cfg.Now()); err != nil {
-		return fmt.Errorf("abort unfinished uploads under %q: %w", prefix, err)
-	}
 	var keys []string
 	for info, err := range s.cfg.Store.List(ctx, prefix, "") {
 		if err != nil {
@@ -282,13 +313,4 @@ func (s *Sweeper) emptyPrefix(ctx context.Context, prefix string) error {
 		return nil
 	}
 	return s.cfg.Ownership.Delete(ctx, keys...)
-}
-
-// abortUploads removes the parts of unfinished uploads under a prefix that were
-// begun before a time.
-func (s *Sweeper) abortUploads(ctx context.Context, prefix string, before time.Time) error {
-	return s.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error {
-		_, err := objstore.AbortStaleUploads(ctx, s.cfg.Store, prefix, before)
-		return err
-	})
 }

@@ -24,9 +24,11 @@
 //   - W7 Nothing is deleted and no manifest written unless this process
 //     certainly is the only one of its broker (manifest M5); while that is not
 //     so, retention is decided all the same.
+//   - W8 An unfinished upload is aborted only if its key belongs to a segment or
+//     topic whose objects have been deleted. No deletion waits for that.
 //
 // Goroutines: one for retention and deletion, one for manifests, one for the
-// scrubber; Close cancels them and waits.
+// scrubber, one for unfinished uploads; Close cancels them and waits.
 //
 // Objects: manifests and runs, see tiering/manifest.
 //

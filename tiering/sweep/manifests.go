@@ -13,6 +13,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
 )
 
 // published is what is known of a partition's manifests under one leader epoch.
@@ -77,22 +78,29 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	s.forgetOrphans(dirty)
 }
 
-// refreshManifest writes one manifest and reports whether that went well.
+// refreshManifest writes one manifest and reports whether the round should go on.
+// A denied or archived object may concern this partition alone.
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {
 	tp := r.TopicPartition()
 	s.mu.Lock()
 	delete(s.dirty, tp) // before the catalog is read: what changes now marks it again
 	s.mu.Unlock()
 	err := s.writeManifest(ctx, r, epoch)
+	s.mu.Lock()
+	failedBefore := s.manifestErrs[tp] != nil
+	if s.manifestErrs[tp] = err; err == nil {
+		delete(s.manifestErrs, tp)
+	}
+	s.mu.Unlock()
 	if err == nil {
 		return true
 	}
 	s.mark(tp)
 	s.counts.manifestFailures.Add(1)
-	if ctx.Err() == nil {
+	if ctx.Err() == nil && !failedBefore {
 		s.cfg.Logger.Warn("a manifest could not be written and is tried again", "topic", r.Topic(), "partition", tp.Partition, "error", err)
 	}
-	return false
+	return errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
 }
 
 // forgetOrphans drops marks of partitions that no one will write a manifest of:
@@ -262,15 +270,16 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition)
 	if _, err := s.cfg.Ownership.Check(ctx); err != nil {
 		return err
 	}
-	if err := s.cfg.Ownership.Delete(ctx, keys...); err != nil {
-		return fmt.Errorf("delete superseded manifests: %w", err)
+	keys, err := s.deleteKeys(ctx, keys)
+	if err != nil {
+		err = fmt.Errorf("delete superseded manifests: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.manifests[tp]; p != nil {
 		p.superseded = slices.DeleteFunc(slices.Clone(p.superseded), func(o supersededObject) bool { return slices.Contains(keys, o.key) })
 	}
-	return nil
+	return err
 }
 
 // omits tells since when the durable manifests of a partition have not named a

@@ -36,6 +36,9 @@ func (s *Sweeper) Status() Status {
 	withheld := s.cfg.Ownership.MayDelete()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for tp, err := range s.manifestErrs {
+		st.LastErrors[tp] = "write the manifest: " + err.Error()
+	}
 	for tp, p := range s.progress {
 		if p.lastErr != nil {
 			st.LastErrors[tp] = p.lastErr.Error()

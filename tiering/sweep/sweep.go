@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -110,6 +111,7 @@ type Sweeper struct {
 	done   sync.WaitGroup
 	stop   []func() // subscriptions
 	counts counts
+	parts  partsQueue
 
 	mu        sync.Mutex
 	progress  map[cluster.TopicPartition]*progress
@@ -118,6 +120,8 @@ type Sweeper struct {
 	finals    map[cluster.TopicPartition]time.Time // final manifests, by when they were durable
 	emptied   map[cluster.TopicID]bool             // deleted topics whose prefixes were emptied while uploads might still arrive
 	lastScrub ScrubReport
+	// manifestErrs holds the partitions whose last manifest could not be written.
+	manifestErrs map[cluster.TopicPartition]error
 }
 
 // New returns a Sweeper that does nothing before Start.
@@ -126,8 +130,9 @@ func New(cfg Config) *Sweeper {
 	s := &Sweeper{
 		cfg: cfg, progress: make(map[cluster.TopicPartition]*progress), dirty: make(map[cluster.TopicPartition]bool),
 		manifests: make(map[cluster.TopicPartition]*published), finals: make(map[cluster.TopicPartition]time.Time),
-		emptied: make(map[cluster.TopicID]bool),
+		emptied: make(map[cluster.TopicID]bool), manifestErrs: make(map[cluster.TopicPartition]error),
 	}
+	s.parts.todo = make(chan deadUploads, deadUploadsMax)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -143,6 +148,7 @@ func (s *Sweeper) Start() {
 	}
 	s.done.Go(func() { s.every(s.cfg.Interval, s.pass) })
 	s.done.Go(func() { s.every(s.cfg.ManifestInterval, s.writeManifests) })
+	s.done.Go(s.abortDeadUploads)
 	if s.cfg.ScrubInterval > 0 {
 		s.done.Go(func() { s.every(s.cfg.ScrubInterval, s.scrub) })
 	}
@@ -227,6 +233,7 @@ func (s *Sweeper) pass(ctx context.Context) {
 			delete(s.progress, tp)
 		}
 	}
+	maps.DeleteFunc(s.manifestErrs, func(tp cluster.TopicPartition, _ error) bool { return !hosted[tp] })
 }
 
 // Pauses after failures.

@@ -2,6 +2,7 @@ package drivers_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -59,12 +60,57 @@ func TestOnMinIO(t *testing.T) {
 	m := objstoretest.StartMinIO(t)
 	eachDriver(t, func(t *testing.T, d driver) {
 		onServer(t, m, d, quirks{deniesRaces: true, checksStorageClass: true}, true)
+		t.Run("Dialects", func(t *testing.T) { dialects(t, m, d) })
+		t.Run("VersionedBuckets", func(t *testing.T) { versionedBuckets(t, m, d) })
+		t.Run("ActionsAreThoseUsed", func(t *testing.T) { actionsAreThoseUsed(t, m, d) })
 	})
 }
 
 func TestOnVersity(t *testing.T) {
 	m := objstoretest.StartVersity(t)
 	eachDriver(t, func(t *testing.T, d driver) { onServer(t, m, d, quirks{}, os.Getenv("STRANDLINE_LONG") == "1") })
+}
+
+func TestOnSeaweedFS(t *testing.T) {
+	o := objstoretest.Options{Folders: true}
+	if os.Getenv("STRANDLINE_LONG") != "1" {
+		o.Except = []string{"OneOfManyConcurrentPuts"} // SeaweedFS takes seconds to decide each race
+	}
+	contract(t, objstoretest.StartSeaweedFS(t), "", o)
+}
+
+// Garage has no conditional writes, so it cannot decide a race.
+func TestOnGarage(t *testing.T) {
+	contract(t, objstoretest.StartGarage(t), "ignores conditional writes", objstoretest.Options{Except: []string{"OneOfManyConcurrentPuts"}})
+}
+
+// contract runs the suite and every checksum with each driver, after the
+// inspection that a broker makes at start.
+func contract(t *testing.T, m *objstoretest.Server, warning string, o objstoretest.Options) {
+	o.Large, o.Many = s3proto.MinPartBytes, 70
+	prefixes := 0
+	eachDriver(t, func(t *testing.T, d driver) {
+		open := func(t *testing.T, sum s3proto.Checksum) (bucket, *objstore.Guard) {
+			prefixes++
+			cfg := config(m, objstoretest.SharedBucket)
+			cfg.Prefix, cfg.Checksum, cfg.PageKeys = fmt.Sprint("tests/", prefixes), sum, 20
+			s := d.open(t, cfg)
+			g := objstore.NewGuard(s, objstore.GuardConfig{})
+			inspect(t, g)
+			return s, g
+		}
+		objstoretest.Run(t, o, func(t *testing.T) objstore.Store {
+			s, g := open(t, s3proto.ChecksumAuto)
+			requireWarning(t, g, warning)
+			return s
+		})
+		for _, sum := range []s3proto.Checksum{"crc32c", "sha256", "md5", "none"} {
+			t.Run(string(sum), func(t *testing.T) {
+				_, g := open(t, sum)
+				work(t, g, 100, len(twoParts))
+			})
+		}
+	})
 }
 
 // quirks are what tells one server from another.
@@ -91,7 +137,7 @@ func suite(t *testing.T, m *objstoretest.Server, d driver, q quirks, sums []s3pr
 		t.Run(string(sum), func(t *testing.T) {
 			o := objstoretest.Options{
 				Large: s3proto.MinPartBytes, DeniesRaces: q.deniesRaces, Many: 170, Brief: sum != s3proto.ChecksumAuto,
-				SkipChecksums: sum != s3proto.ChecksumAuto && sum != s3proto.ChecksumCRC32C,
+				SkipChecksums: sum == s3proto.ChecksumNone,
 			}
 			objstoretest.Run(t, o, func(t *testing.T) objstore.Store {
 				cfg := config(m, m.NewBucket(t))

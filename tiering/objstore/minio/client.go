@@ -2,10 +2,12 @@ package minio
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 
 	miniogo "github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -19,19 +21,23 @@ import (
 const awsEndpoint = "https://s3.amazonaws.com"
 
 // newClient makes minio-go's client with everything off that we do ourselves.
-func newClient(c s3proto.Config) (*miniogo.Core, http.RoundTripper, error) {
+func newClient(session *s3proto.Session) (*miniogo.Core, error) {
+	c := session.Config
 	endpoint := c.Endpoint
 	if endpoint == "" {
 		endpoint = awsEndpoint
 	}
 	u, err := url.Parse(endpoint)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	transport := c.Transport
 	if transport == nil {
 		t := http.DefaultTransport.(*http.Transport).Clone()
 		s3proto.Tune(t)
+		if t.TLSClientConfig.RootCAs, err = caBundle(); err != nil {
+			return nil, err
+		}
 		transport = t
 	}
 	lookup := miniogo.BucketLookupDNS
@@ -39,10 +45,30 @@ func newClient(c s3proto.Config) (*miniogo.Core, http.RoundTripper, error) {
 		lookup = miniogo.BucketLookupPath
 	}
 	client, err := miniogo.NewCore(u.Host, &miniogo.Options{
-		Creds: identity(c), Secure: u.Scheme == "https", Transport: transport,
+		Creds: identity(c), Secure: u.Scheme == "https", Transport: session.Observe(transport),
 		Region: c.Region, BucketLookup: lookup, MaxRetries: 1,
 	})
-	return client, transport, err
+	return client, err
+}
+
+// caBundle adds AWS_CA_BUNDLE to the machine's roots. Nil means those alone.
+func caBundle() (*x509.CertPool, error) {
+	name := os.Getenv("AWS_CA_BUNDLE")
+	if name == "" {
+		return nil, nil
+	}
+	pem, err := os.ReadFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s holds no certificate in PEM format", name)
+	}
+	return pool, nil
 }
 
 func identity(c s3proto.Config) *credentials.Credentials {

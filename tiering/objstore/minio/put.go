@@ -3,6 +3,7 @@ package minio
 import (
 	"context"
 	"iter"
+	"maps"
 	"net/http"
 
 	miniogo "github.com/minio/minio-go/v7"
@@ -22,14 +23,12 @@ const (
 )
 
 // options are what all uploads have in common.
-func (s *Store) options(o objstore.PutOptions) miniogo.PutObjectOptions {
+func (s *Store) options(contentType string, metadata map[string]string) miniogo.PutObjectOptions {
 	out := miniogo.PutObjectOptions{
-		ContentType: s3proto.ContentType(o), StorageClass: s.Config.StorageClass,
+		ContentType: contentType, StorageClass: s.Config.StorageClass,
 		UserMetadata: map[string]string{}, DisableContentSha256: true,
 	}
-	for name, value := range s.Metadata(o) {
-		out.UserMetadata[name] = value
-	}
+	maps.Copy(out.UserMetadata, metadata)
 	return out
 }
 
@@ -53,30 +52,18 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	if body.Size() > s.PartBytes() {
 		return objstore.PutInParts(ctx, s, s, key, body, o)
 	}
-	o, err := s.WithCRC(key, body, o)
-	if err != nil {
-		return objstore.Info{}, err
-	}
-	sums, err := s.Sums(objstore.VerbPut, key, body, o.CRC32C)
-	if err != nil {
-		return objstore.Info{}, err
-	}
-	opts := s.options(o)
-	for name, value := range sumHeaders(sums) {
-		opts.UserMetadata[name] = value
-	}
-	if o.IfAbsent {
+	return s.PutWhole(ctx, key, body, o)
+}
+
+func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
+	r := s3proto.NewReader(w.Body)
+	opts := s.options(w.ContentType, w.Metadata)
+	maps.Copy(opts.UserMetadata, sumHeaders(w.Sums))
+	if w.IfNoneMatch {
 		opts.SetMatchETagExcept("*")
 	}
-	r := s3proto.NewReader(body)
-	out, err := s.client.PutObject(ctx, s.Config.Bucket, key, r, body.Size(), sums.MD5, "", opts)
-	if err != nil {
-		return objstore.Info{}, s.FailPut(ctx, objstore.VerbPut, key, r, described(err), answer(err))
-	}
-	if err := s.CompareSum(objstore.VerbPut, key, out.ChecksumCRC32C, o.CRC32C); err != nil {
-		return objstore.Info{}, err
-	}
-	return objstore.Info{Key: key, Bytes: body.Size(), CRC32C: o.CRC32C, HasCRC: true}, nil
+	out, err := s.client.PutObject(ctx, s.Config.Bucket, w.Key, r, w.Body.Size(), w.Sums.MD5, "", opts)
+	return out.ChecksumCRC32C, s.FailPut(ctx, objstore.VerbPut, w.Key, r, described(err), answer(err))
 }
 
 // BeginUpload implements objstore.PartUploader.
@@ -87,18 +74,19 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	if err := s.CheckParts(key, size); err != nil {
 		return objstore.Upload{}, err
 	}
-	opts := s.options(o)
-	switch {
-	case s.SumsCRC():
-		opts.UserMetadata[headerAlgorithm], opts.UserMetadata[headerType] = "CRC32C", fullObject
-	case s.Config.Checksum == s3proto.ChecksumSHA256:
-		opts.UserMetadata[headerAlgorithm] = "SHA256"
+	sum := s.PartsChecksum()
+	opts := s.options(s3proto.ContentType(o), sum.Metadata(o))
+	if name := sum.Algorithm(); name != "" {
+		opts.UserMetadata[headerAlgorithm] = name
+	}
+	if sum == s3proto.ChecksumCRC32C {
+		opts.UserMetadata[headerType] = fullObject
 	}
 	id, err := s.client.NewMultipartUpload(ctx, s.Config.Bucket, key, opts)
 	if err != nil {
-		return objstore.Upload{}, s.fail(ctx, objstore.VerbBegin, key, err)
+		return objstore.Upload{}, s.StepFailed(sum, s.fail(ctx, objstore.VerbBegin, key, err))
 	}
-	return objstore.Upload{Key: key, ID: id, Bytes: size}, nil
+	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, nil
 }
 
 // PutPart implements objstore.PartUploader.
@@ -106,7 +94,8 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	if err := s.Check(ctx, objstore.VerbPart, u.Key); err != nil {
 		return objstore.Part{}, err
 	}
-	sums, err := s.Sums(objstore.VerbPart, u.Key, body, crc)
+	sum := s3proto.Checksum(u.Checksum)
+	sums, err := s.Sums(objstore.VerbPart, u.Key, sum, body, crc)
 	if err != nil {
 		return objstore.Part{}, err
 	}
@@ -118,9 +107,9 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	out, err := s.client.PutObjectPart(ctx, s.Config.Bucket, u.Key, u.ID, number, r, body.Size(),
 		miniogo.PutObjectPartOptions{Md5Base64: sums.MD5, CustomHeader: header, DisableContentSha256: true})
 	if err != nil {
-		return objstore.Part{}, s.FailPut(ctx, objstore.VerbPart, u.Key, r, described(err), answer(err))
+		return objstore.Part{}, s.StepFailed(sum, s.FailPut(ctx, objstore.VerbPart, u.Key, r, described(err), answer(err)))
 	}
-	if err := s.CompareSum(objstore.VerbPart, u.Key, out.ChecksumCRC32C, crc); err != nil {
+	if err := s.CompareSum(objstore.VerbPart, u.Key, sum, out.ChecksumCRC32C, crc); err != nil {
 		return objstore.Part{}, err
 	}
 	return objstore.Part{Number: number, Tag: out.ETag, Bytes: body.Size(), CRC32C: crc, Sum: sums.SHA256}, nil
@@ -131,26 +120,32 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 	if err := s.Check(ctx, objstore.VerbComplete, u.Key); err != nil {
 		return objstore.Info{}, err
 	}
+	sum := s3proto.Checksum(u.Checksum)
 	done := make([]miniogo.CompletePart, len(parts))
 	for i, p := range parts {
 		done[i] = miniogo.CompletePart{PartNumber: p.Number, ETag: p.Tag, ChecksumSHA256: p.Sum}
-		if s.SumsCRC() {
+		if sum.IsCRC() {
 			done[i].ChecksumCRC32C = s3proto.EncodeCRC(p.CRC32C)
 		}
 	}
 	opts := miniogo.PutObjectOptions{UserMetadata: map[string]string{}}
-	if s.SumsCRC() {
+	if sum == s3proto.ChecksumCRC32C {
 		opts.UserMetadata[headerCRC32C], opts.UserMetadata[headerType] = s3proto.EncodeCRC(o.CRC32C), fullObject
 	}
-	if o.IfAbsent {
-		opts.SetMatchETagExcept("*")
-	}
-	out, err := s.client.CompleteMultipartUpload(ctx, s.Config.Bucket, u.Key, u.ID, done, opts)
+	var out miniogo.UploadInfo
+	err := s.Complete(ctx, u, o, func(ifNoneMatch bool) (err error) {
+		sent := opts
+		if ifNoneMatch {
+			sent.SetMatchETagExcept("*")
+		}
+		out, err = s.client.CompleteMultipartUpload(ctx, s.Config.Bucket, u.Key, u.ID, done, sent)
+		return s.fail(ctx, objstore.VerbComplete, u.Key, err)
+	})
 	if err != nil {
-		return objstore.Info{}, s.fail(ctx, objstore.VerbComplete, u.Key, err)
+		return objstore.Info{}, err
 	}
 	if out.ChecksumMode == fullObject {
-		if err := s.CompareSum(objstore.VerbComplete, u.Key, out.ChecksumCRC32C, o.CRC32C); err != nil {
+		if err := s.CompareSum(objstore.VerbComplete, u.Key, sum, out.ChecksumCRC32C, o.CRC32C); err != nil {
 			return objstore.Info{}, err
 		}
 	}
@@ -170,13 +165,13 @@ func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objsto
 	return func(yield func(objstore.Upload, error) bool) {
 		var keyMarker, idMarker string
 		for {
-			if err := s.Check(ctx, objstore.VerbList); err != nil {
+			if err := s.Check(ctx, objstore.VerbListUploads); err != nil {
 				yield(objstore.Upload{}, err)
 				return
 			}
 			out, err := s.client.ListMultipartUploads(ctx, s.Config.Bucket, prefix, keyMarker, idMarker, "", 0)
 			if err != nil {
-				yield(objstore.Upload{}, s.fail(ctx, objstore.VerbList, prefix, err))
+				yield(objstore.Upload{}, s.fail(ctx, objstore.VerbListUploads, prefix, err))
 				return
 			}
 			for _, u := range out.Uploads {

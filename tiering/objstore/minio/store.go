@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 	"iter"
-	"slices"
-	"strings"
 
 	miniogo "github.com/minio/minio-go/v7"
 
@@ -25,12 +23,13 @@ func Open(_ context.Context, cfg s3proto.Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, transport, err := newClient(session.Config)
+	client, err := newClient(session)
 	if err != nil {
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
-	session.OnClose(transport)
-	return &Store{Session: session, client: client}, nil
+	s := &Store{Session: session, client: client}
+	session.Bind(s3proto.Requests{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioned})
+	return s, nil
 }
 
 // Get implements objstore.Store.
@@ -57,12 +56,8 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	return &s3proto.Response{Body: body, Left: info.Size, Fail: func(err error) error { return s.fail(ctx, objstore.VerbGet, key, err) }}, nil
 }
 
-// Head implements objstore.Store.
-func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
-	if err := s.Check(ctx, objstore.VerbHead, key); err != nil {
-		return objstore.Info{}, err
-	}
-	out, err := s.client.StatObject(ctx, s.Config.Bucket, key, miniogo.StatObjectOptions{Checksum: s.Config.Checksum != s3proto.ChecksumNone})
+func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objstore.Info, error) {
+	out, err := s.client.StatObject(ctx, s.Config.Bucket, key, miniogo.StatObjectOptions{Checksum: withChecksum})
 	if err != nil {
 		return objstore.Info{}, s.fail(ctx, objstore.VerbHead, key, err)
 	}
@@ -71,20 +66,9 @@ func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
 	return info, nil
 }
 
-// Delete implements objstore.Store.
-func (s *Store) Delete(ctx context.Context, keys ...string) error {
-	if err := s.Check(ctx, objstore.VerbDelete, keys...); err != nil {
-		return err
-	}
-	if len(keys) == 1 {
-		return s.deleteOne(ctx, keys[0])
-	}
-	for batch := range slices.Chunk(keys, s.Config.PageKeys) {
-		if err := s.deleteBatch(ctx, batch); err != nil {
-			return err
-		}
-	}
-	return nil
+func (s *Store) versioned(ctx context.Context) (bool, error) {
+	out, err := s.client.GetBucketVersioning(ctx, s.Config.Bucket)
+	return out.Enabled(), s.fail(ctx, objstore.VerbGet, "", err)
 }
 
 func (s *Store) deleteOne(ctx context.Context, key string) error {
@@ -92,9 +76,9 @@ func (s *Store) deleteOne(ctx context.Context, key string) error {
 	return s3proto.Gone(s.fail(ctx, objstore.VerbDelete, key, err))
 }
 
-// deleteBatch is one request, with a Content-MD5 always. minio-go keeps silent
+// deleteMany is one request, with a Content-MD5 always. minio-go keeps silent
 // about keys that the store refuses as "InvalidArgument"; ours are valid.
-func (s *Store) deleteBatch(ctx context.Context, keys []string) error {
+func (s *Store) deleteMany(ctx context.Context, keys []string, _ s3proto.Checksum) error {
 	objects := func(yield func(miniogo.ObjectInfo) bool) {
 		for _, key := range keys {
 			if !yield(miniogo.ObjectInfo{Key: key}) {
@@ -107,14 +91,6 @@ func (s *Store) deleteBatch(ctx context.Context, keys []string) error {
 		return s.fail(ctx, objstore.VerbDelete, "", err)
 	}
 	for r := range results {
-		if s3proto.DeletesSingly(answer(r.Err).Code) {
-			for _, key := range keys {
-				if err := s.deleteOne(ctx, key); err != nil {
-					return err
-				}
-			}
-			return nil
-		}
 		if err := s3proto.Gone(s.fail(ctx, objstore.VerbDelete, r.ObjectName, r.Err)); err != nil {
 			return err
 		}
@@ -125,7 +101,7 @@ func (s *Store) deleteBatch(ctx context.Context, keys []string) error {
 // List implements objstore.Store.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
-		o := miniogo.ListObjectsOptions{Prefix: prefix, StartAfter: after, Recursive: true, MaxKeys: s.Config.PageKeys, FetchOwner: new(bool)}
+		o := miniogo.ListObjectsOptions{Prefix: prefix, StartAfter: s3proto.StartAfter(prefix, after), Recursive: true, MaxKeys: s.Config.PageKeys, FetchOwner: new(bool)}
 		if err := s.Check(ctx, objstore.VerbList); err != nil {
 			yield(objstore.Info{}, err)
 			return
@@ -135,8 +111,8 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 				yield(objstore.Info{}, err)
 				return
 			}
-			if out.Key <= after || strings.HasSuffix(out.Key, "/") {
-				continue // as in the other driver
+			if !s3proto.Listed(out.Key, prefix, after) {
+				continue
 			}
 			if !yield(objstore.Info{Key: out.Key, Bytes: out.Size, Modified: out.LastModified}, nil) {
 				return

@@ -3,9 +3,9 @@ package objstoretest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os/exec"
 	"strings"
 	"sync"
@@ -32,38 +32,6 @@ type Server struct {
 	buckets atomic.Int64
 }
 
-// program is how a server is started on an address.
-type program struct {
-	name string
-	// args get the address and the folder, env the keys.
-	args func(address, dir string) []string
-	env  func(access, secret string) []string
-	// health is a path that answers 200 once the server is ready.
-	health string
-}
-
-var minioProgram = program{
-	name: "minio",
-	args: func(address, dir string) []string {
-		return []string{"server", "--quiet", "--address", address, "--console-address", "127.0.0.1:0", dir}
-	},
-	env: func(access, secret string) []string {
-		return []string{"MINIO_ROOT_USER=" + access, "MINIO_ROOT_PASSWORD=" + secret, "MINIO_BROWSER=off", "MINIO_CI_CD=1", "MINIO_UPDATE=off"}
-	},
-	health: "/minio/health/ready",
-}
-
-var versityProgram = program{
-	name: "versitygw",
-	args: func(address, dir string) []string {
-		return []string{"--port", address, "--health", "/-/health", "--quiet", "posix", dir}
-	},
-	env: func(access, secret string) []string {
-		return []string{"ROOT_ACCESS_KEY=" + access, "ROOT_SECRET_KEY=" + secret}
-	},
-	health: "/-/health",
-}
-
 // lockedBuffer keeps the output of a process.
 type lockedBuffer struct {
 	mu sync.Mutex
@@ -85,13 +53,6 @@ func (b *lockedBuffer) String() string {
 // startTimeout is long, for machines that do much else.
 const startTimeout = 60 * time.Second
 
-// StartMinIO starts a MinIO on a free port, waits until it is ready, and stops it
-// when the test ends. Where the binary is missing the test is skipped (Tool).
-func StartMinIO(t testing.TB) *Server { return start(t, minioProgram) }
-
-// StartVersity does the same with a versitygw over its posix backend.
-func StartVersity(t testing.TB) *Server { return start(t, versityProgram) }
-
 func start(t testing.TB, p program) *Server {
 	t.Helper()
 	binary := Tool(t, p.name)
@@ -106,16 +67,30 @@ func start(t testing.TB, p program) *Server {
 	return nil
 }
 
-func startOnce(t testing.TB, p program, binary string) (*Server, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
+// freePorts returns n different loopback ports that were free a moment ago.
+func freePorts(t testing.TB, n int) (ports []int) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer func() { _ = l.Close() }()
+		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
 	}
-	address := l.Addr().String()
-	_ = l.Close()
-	m := &Server{Endpoint: "http://" + address, AccessKey: "strandline-test", SecretKey: "strandline-test-secret", Dir: t.TempDir(), output: &lockedBuffer{}}
-	m.process = exec.Command(binary, p.args(address, m.Dir)...)
-	m.process.Env = append(append(m.process.Environ(), p.env(m.AccessKey, m.SecretKey)...), "HOME="+t.TempDir())
+	return ports
+}
+
+func startOnce(t testing.TB, p program, binary string) (*Server, error) {
+	ports := freePorts(t, 1+p.morePorts)
+	m := &Server{
+		Endpoint:  fmt.Sprint("http://127.0.0.1:", ports[0]),
+		AccessKey: "strandline-test", SecretKey: "strandline-test-secret", Dir: t.TempDir(), output: &lockedBuffer{},
+	}
+	args, env, err := p.command(m, ports)
+	require.NoError(t, err)
+	m.client, err = minio.New(m.Host(), &minio.Options{Creds: miniocreds.NewStaticV4(m.AccessKey, m.SecretKey, ""), Region: "us-east-1"})
+	require.NoError(t, err)
+	m.process = exec.Command(binary, args...)
+	m.process.Dir = t.TempDir()
+	m.process.Env = append(append(m.process.Environ(), env...), "HOME="+m.process.Dir, "AWS_EC2_METADATA_DISABLED=true")
 	m.process.Stdout, m.process.Stderr = m.output, m.output
 	if err := m.process.Start(); err != nil {
 		return nil, err
@@ -125,35 +100,61 @@ func startOnce(t testing.TB, p program, binary string) (*Server, error) {
 	stop := sync.OnceFunc(func() {
 		_ = m.process.Process.Kill()
 		<-exited
+		if p.cleanUp != nil {
+			p.cleanUp(ports)
+		}
 	})
 	if err := m.waitReady(p, exited); err != nil {
 		stop()
-		return nil, err
+		return nil, fmt.Errorf("%s: %w: %s", p.name, err, m.output)
 	}
 	t.Cleanup(stop)
-	m.client, err = minio.New(address, &minio.Options{Creds: miniocreds.NewStaticV4(m.AccessKey, m.SecretKey, "")})
-	return m, err
+	return m, nil
 }
 
+// SharedBucket exists on every server, for tests that keep to a prefix of their own.
+// SeaweedFS can take seconds for the first write to a new bucket.
+const SharedBucket = "shared"
+
+// waitReady returns once the server has stored an object. Health checks pass
+// earlier than that.
 func (m *Server) waitReady(p program, exited chan error) error {
-	deadline := time.NewTimer(startTimeout)
-	defer deadline.Stop()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	err := until(ctx, exited, func() error {
+		c, err := net.Dial("tcp", m.Host())
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	})
+	if err == nil && p.setUp != nil {
+		err = p.setUp(m)
+	}
+	if err != nil {
+		return err
+	}
+	return until(ctx, exited, func() error {
+		_ = m.client.MakeBucket(ctx, SharedBucket, minio.MakeBucketOptions{}) // it may exist from the last turn
+		_, err := m.client.PutObject(ctx, SharedBucket, "ready", strings.NewReader("x"), 1, minio.PutObjectOptions{DisableContentSha256: true})
+		return err
+	})
+}
+
+// until repeats try until it succeeds, the server exits or ctx ends.
+func until(ctx context.Context, exited chan error, try func() error) error {
 	for {
-		if r, err := http.Get(m.Endpoint + p.health); err == nil {
-			_ = r.Body.Close()
-			if r.StatusCode == http.StatusOK {
-				return nil
-			}
+		err := try()
+		if err == nil {
+			return nil
 		}
 		select {
-		case err := <-exited:
-			exited <- err
-			return fmt.Errorf("%s ended: %v: %s", p.name, err, m.output)
-		case <-deadline.C:
-			return fmt.Errorf("%s is not ready after %v: %s", p.name, startTimeout, m.output)
-		case <-tick.C:
+		case exit := <-exited:
+			exited <- exit
+			return errors.Join(errors.New("the server exited"), exit)
+		case <-ctx.Done():
+			return fmt.Errorf("not ready after %v: %w", startTimeout, err)
+		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -34,6 +34,11 @@ type Options struct {
 	// put that races with the delete of the last object in the same folder.
 	// Guard tries such a put again.
 	DeniesRaces bool
+	// Folders is for SeaweedFS, which keeps keys in a tree. It answers a GET of a
+	// folder, and lists a/b before a-b. The tier makes no keys where that matters.
+	Folders bool
+	// Except names the tests that this store is known to fail.
+	Except []string
 }
 
 // Run checks that stores made by open behave as objstore.Store says. open
@@ -71,7 +76,7 @@ func Run(t *testing.T, o Options, open func(t *testing.T) objstore.Store) {
 		"ClosedTwice":                testClose,
 		"ReadRangeAndReadAllHelpers": testReadHelpers,
 	} {
-		wanted := !o.Brief || slices.Contains(brief, name)
+		wanted := (!o.Brief || slices.Contains(brief, name)) && !slices.Contains(o.Except, name)
 		if wanted && !(name == "ChecksumIsVerified" && o.SkipChecksums) {
 			t.Run(name, func(t *testing.T) { test(t, o, open(t)) })
 		}
@@ -185,7 +190,7 @@ func testLarge(t *testing.T, o Options, s objstore.Store) {
 	}
 }
 
-func testMissing(t *testing.T, _ Options, s objstore.Store) {
+func testMissing(t *testing.T, o Options, s objstore.Store) {
 	k := key(s, "no", "such", "object")
 	_, err := s.Get(t.Context(), k, 0, -1)
 	require.ErrorIs(t, err, objstore.ErrNotFound)
@@ -194,6 +199,9 @@ func testMissing(t *testing.T, _ Options, s objstore.Store) {
 	require.ErrorIs(t, err, objstore.ErrNotFound)
 	_, err = s.Head(t.Context(), k)
 	require.ErrorIs(t, err, objstore.ErrNotFound)
+	if o.Folders {
+		return
+	}
 	put(t, s, key(s, "no", "other"), []byte("x"))
 	_, err = s.Head(t.Context(), key(s, "no"))
 	require.ErrorIs(t, err, objstore.ErrNotFound, "a folder is no object")
@@ -383,7 +391,7 @@ func testSameObject(t *testing.T, _ Options, s objstore.Store) {
 }
 
 func testStale(t *testing.T, _ Options, s objstore.Store) {
-	n, err := objstore.AbortStaleUploads(t.Context(), s, key(s, ""), time.Now().Add(time.Hour))
+	n, err := objstore.AbortUploads(t.Context(), s, key(s, ""), func(string) bool { return true })
 	require.NoError(t, err)
 	require.Zero(t, n)
 }

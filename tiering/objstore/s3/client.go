@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go"
 	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"strandline/tiering/objstore"
@@ -19,7 +20,8 @@ import (
 )
 
 // newClient makes the SDK's client with everything off that we do ourselves.
-func newClient(ctx context.Context, c s3proto.Config) (*s3.Client, http.RoundTripper, error) {
+func newClient(ctx context.Context, session *s3proto.Session) (*s3.Client, error) {
+	c := session.Config
 	// The SDK adds the CA bundle of its configuration to such a client only.
 	buildable := awshttp.NewBuildableClient().WithTransportOptions(s3proto.Tune)
 	opts := []func(*awsconfig.LoadOptions) error{
@@ -37,13 +39,13 @@ func newClient(ctx context.Context, c s3proto.Config) (*s3.Client, http.RoundTri
 	}
 	cfg, err := awsconfig.LoadDefaultConfig(ctx, opts...)
 	if err != nil {
-		return nil, nil, &objstore.Error{
+		return nil, &objstore.Error{
 			Bucket: c.Bucket, Endpoint: c.Endpoint, Class: objstore.ErrAccess, Cause: err,
 			Remedy: "check the AWS configuration in the environment and in ~/.aws",
 		}
 	}
 	if cfg.Region == "" {
-		return nil, nil, &objstore.Error{
+		return nil, &objstore.Error{
 			Bucket: c.Bucket, Endpoint: c.Endpoint, Class: objstore.ErrInvalid,
 			Remedy: "set remote.store.region to the region of the bucket, or remote.store.endpoint for a store other than AWS",
 		}
@@ -56,14 +58,22 @@ func newClient(ctx context.Context, c s3proto.Config) (*s3.Client, http.RoundTri
 		transport = buildable.GetTransport()
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
-		o.HTTPClient = &http.Client{Transport: transport, CheckRedirect: noRedirect}
+		o.HTTPClient = &http.Client{Transport: session.Observe(transport), CheckRedirect: noRedirect}
 		o.UsePathStyle = c.PathStyle
 		o.DisableS3ExpressSessionAuth = aws.Bool(true)
 		if c.Endpoint != "" {
 			o.BaseEndpoint = aws.String(c.Endpoint)
+			o.APIOptions = append(o.APIOptions, noAcceptEncoding)
 		}
 	})
-	return client, transport, nil
+	return client, nil
+}
+
+// noAcceptEncoding drops a header that the SDK signs and that proxies rewrite,
+// which breaks the signature. The transport asks for no compression anyway.
+func noAcceptEncoding(stack *middleware.Stack) error {
+	_, _ = stack.Finalize.Remove("DisableAcceptEncodingGzip") // fails only where it is absent
+	return nil
 }
 
 // noRedirect hands a redirect back as the answer: it means the wrong region, and

@@ -27,31 +27,28 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 	if body.Size() > s.PartBytes() {
 		return objstore.PutInParts(ctx, s, s, key, body, o)
 	}
-	o, err := s.WithCRC(key, body, o)
+	return s.PutWhole(ctx, key, body, o)
+}
+
+func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
+	r := s3proto.NewReader(w.Body)
+	out, err := s.client.PutObject(ctx, &s3.PutObjectInput{
+		Bucket: &s.Config.Bucket, Key: &w.Key, Body: r, ContentLength: aws.Int64(w.Body.Size()), ContentType: &w.ContentType,
+		ChecksumCRC32C: maybe(w.Sums.CRC32C), ChecksumSHA256: maybe(w.Sums.SHA256), ContentMD5: maybe(w.Sums.MD5),
+		StorageClass: types.StorageClass(s.Config.StorageClass), Metadata: w.Metadata, IfNoneMatch: condition(w.IfNoneMatch),
+	}, unsigned)
 	if err != nil {
-		return objstore.Info{}, err
+		return "", s.FailPut(ctx, objstore.VerbPut, w.Key, r, err, answer(err))
 	}
-	sums, err := s.Sums(objstore.VerbPut, key, body, o.CRC32C)
-	if err != nil {
-		return objstore.Info{}, err
+	return aws.ToString(out.ChecksumCRC32C), nil
+}
+
+// condition is the value of If-None-Match.
+func condition(ifNoneMatch bool) *string {
+	if ifNoneMatch {
+		return aws.String("*")
 	}
-	r := s3proto.NewReader(body)
-	in := &s3.PutObjectInput{
-		Bucket: &s.Config.Bucket, Key: &key, Body: r, ContentLength: aws.Int64(body.Size()), ContentType: aws.String(s3proto.ContentType(o)),
-		ChecksumCRC32C: maybe(sums.CRC32C), ChecksumSHA256: maybe(sums.SHA256), ContentMD5: maybe(sums.MD5),
-		StorageClass: types.StorageClass(s.Config.StorageClass), Metadata: s.Metadata(o),
-	}
-	if o.IfAbsent {
-		in.IfNoneMatch = aws.String("*")
-	}
-	out, err := s.client.PutObject(ctx, in, unsigned)
-	if err != nil {
-		return objstore.Info{}, s.FailPut(ctx, objstore.VerbPut, key, r, err, answer(err))
-	}
-	if err := s.CompareSum(objstore.VerbPut, key, aws.ToString(out.ChecksumCRC32C), o.CRC32C); err != nil {
-		return objstore.Info{}, err
-	}
-	return objstore.Info{Key: key, Bytes: body.Size(), CRC32C: o.CRC32C, HasCRC: true}, nil
+	return nil
 }
 
 // BeginUpload implements objstore.PartUploader.
@@ -62,21 +59,20 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	if err := s.CheckParts(key, size); err != nil {
 		return objstore.Upload{}, err
 	}
+	sum := s.PartsChecksum()
 	in := &s3.CreateMultipartUploadInput{
 		Bucket: &s.Config.Bucket, Key: &key, ContentType: aws.String(s3proto.ContentType(o)),
-		StorageClass: types.StorageClass(s.Config.StorageClass), Metadata: s.Metadata(o),
+		StorageClass: types.StorageClass(s.Config.StorageClass), Metadata: sum.Metadata(o),
+		ChecksumAlgorithm: types.ChecksumAlgorithm(sum.Algorithm()),
 	}
-	switch {
-	case s.SumsCRC():
-		in.ChecksumAlgorithm, in.ChecksumType = types.ChecksumAlgorithmCrc32c, types.ChecksumTypeFullObject
-	case s.Config.Checksum == s3proto.ChecksumSHA256:
-		in.ChecksumAlgorithm = types.ChecksumAlgorithmSha256
+	if sum == s3proto.ChecksumCRC32C {
+		in.ChecksumType = types.ChecksumTypeFullObject
 	}
 	out, err := s.client.CreateMultipartUpload(ctx, in)
 	if err != nil {
-		return objstore.Upload{}, s.fail(ctx, objstore.VerbBegin, key, err)
+		return objstore.Upload{}, s.StepFailed(sum, s.fail(ctx, objstore.VerbBegin, key, err))
 	}
-	return objstore.Upload{Key: key, ID: aws.ToString(out.UploadId), Bytes: size}, nil
+	return objstore.Upload{Key: key, ID: aws.ToString(out.UploadId), Bytes: size, Checksum: string(sum)}, nil
 }
 
 // PutPart implements objstore.PartUploader.
@@ -84,7 +80,8 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	if err := s.Check(ctx, objstore.VerbPart, u.Key); err != nil {
 		return objstore.Part{}, err
 	}
-	sums, err := s.Sums(objstore.VerbPart, u.Key, body, crc)
+	sum := s3proto.Checksum(u.Checksum)
+	sums, err := s.Sums(objstore.VerbPart, u.Key, sum, body, crc)
 	if err != nil {
 		return objstore.Part{}, err
 	}
@@ -95,9 +92,9 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 		ChecksumCRC32C: maybe(sums.CRC32C), ChecksumSHA256: maybe(sums.SHA256), ContentMD5: maybe(sums.MD5),
 	}, unsigned)
 	if err != nil {
-		return objstore.Part{}, s.FailPut(ctx, objstore.VerbPart, u.Key, r, err, answer(err))
+		return objstore.Part{}, s.StepFailed(sum, s.FailPut(ctx, objstore.VerbPart, u.Key, r, err, answer(err)))
 	}
-	if err := s.CompareSum(objstore.VerbPart, u.Key, aws.ToString(out.ChecksumCRC32C), crc); err != nil {
+	if err := s.CompareSum(objstore.VerbPart, u.Key, sum, aws.ToString(out.ChecksumCRC32C), crc); err != nil {
 		return objstore.Part{}, err
 	}
 	return objstore.Part{Number: number, Tag: aws.ToString(out.ETag), Bytes: body.Size(), CRC32C: crc, Sum: sums.SHA256}, nil
@@ -108,10 +105,11 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 	if err := s.Check(ctx, objstore.VerbComplete, u.Key); err != nil {
 		return objstore.Info{}, err
 	}
+	sum := s3proto.Checksum(u.Checksum)
 	done := make([]types.CompletedPart, len(parts))
 	for i, p := range parts {
 		done[i] = types.CompletedPart{PartNumber: aws.Int32(int32(p.Number)), ETag: aws.String(p.Tag), ChecksumSHA256: maybe(p.Sum)}
-		if s.SumsCRC() {
+		if sum.IsCRC() {
 			done[i].ChecksumCRC32C = aws.String(s3proto.EncodeCRC(p.CRC32C))
 		}
 	}
@@ -119,18 +117,20 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 		Bucket: &s.Config.Bucket, Key: &u.Key, UploadId: &u.ID,
 		MultipartUpload: &types.CompletedMultipartUpload{Parts: done},
 	}
-	if s.SumsCRC() {
+	if sum == s3proto.ChecksumCRC32C {
 		in.ChecksumCRC32C, in.ChecksumType = aws.String(s3proto.EncodeCRC(o.CRC32C)), types.ChecksumTypeFullObject
 	}
-	if o.IfAbsent {
-		in.IfNoneMatch = aws.String("*")
-	}
-	out, err := s.client.CompleteMultipartUpload(ctx, in)
+	var out *s3.CompleteMultipartUploadOutput
+	err := s.Complete(ctx, u, o, func(ifNoneMatch bool) (err error) {
+		in.IfNoneMatch = condition(ifNoneMatch)
+		out, err = s.client.CompleteMultipartUpload(ctx, in)
+		return s.fail(ctx, objstore.VerbComplete, u.Key, err)
+	})
 	if err != nil {
-		return objstore.Info{}, s.fail(ctx, objstore.VerbComplete, u.Key, err)
+		return objstore.Info{}, err
 	}
 	if out.ChecksumType == types.ChecksumTypeFullObject {
-		if err := s.CompareSum(objstore.VerbComplete, u.Key, aws.ToString(out.ChecksumCRC32C), o.CRC32C); err != nil {
+		if err := s.CompareSum(objstore.VerbComplete, u.Key, sum, aws.ToString(out.ChecksumCRC32C), o.CRC32C); err != nil {
 			return objstore.Info{}, err
 		}
 	}
@@ -151,19 +151,19 @@ func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objsto
 	return func(yield func(objstore.Upload, error) bool) {
 		in := &s3.ListMultipartUploadsInput{Bucket: &s.Config.Bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
 		for {
-			if err := s.Check(ctx, objstore.VerbList); err != nil {
+			if err := s.Check(ctx, objstore.VerbListUploads); err != nil {
 				yield(objstore.Upload{}, err)
 				return
 			}
 			out, err := s.client.ListMultipartUploads(ctx, in)
 			if err != nil {
-				yield(objstore.Upload{}, s.fail(ctx, objstore.VerbList, prefix, err))
+				yield(objstore.Upload{}, s.fail(ctx, objstore.VerbListUploads, prefix, err))
 				return
 			}
 			for _, u := range out.Uploads {
 				key, err := s3proto.DecodeKey(aws.ToString(u.Key), out.EncodingType == types.EncodingTypeUrl)
 				if err != nil {
-					yield(objstore.Upload{}, s.Classed(objstore.VerbList, prefix, objstore.ErrUnavailable, err))
+					yield(objstore.Upload{}, s.Classed(objstore.VerbListUploads, prefix, objstore.ErrUnavailable, err))
 					return
 				}
 				if !yield(objstore.Upload{Key: key, ID: aws.ToString(u.UploadId), Begun: aws.ToTime(u.Initiated)}, nil) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"iter"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -27,12 +26,13 @@ func Open(ctx context.Context, cfg s3proto.Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, transport, err := newClient(ctx, session.Config)
+	client, err := newClient(ctx, session)
 	if err != nil {
 		return nil, err
 	}
-	session.OnClose(transport)
-	return &Store{Session: session, client: client}, nil
+	s := &Store{Session: session, client: client}
+	session.Bind(s3proto.Requests{Put: s.put, Head: s.head, DeleteOne: s.deleteOne, DeleteMany: s.deleteMany, Versioned: s.versioned})
+	return s, nil
 }
 
 // Get implements objstore.Store.
@@ -59,13 +59,9 @@ func (s *Store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 	return &s3proto.Response{Body: out.Body, Left: left, Fail: func(err error) error { return s.fail(ctx, objstore.VerbGet, key, err) }}, nil
 }
 
-// Head implements objstore.Store.
-func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
-	if err := s.Check(ctx, objstore.VerbHead, key); err != nil {
-		return objstore.Info{}, err
-	}
+func (s *Store) head(ctx context.Context, key string, withChecksum bool) (objstore.Info, error) {
 	in := &s3.HeadObjectInput{Bucket: &s.Config.Bucket, Key: &key}
-	if s.Config.Checksum != s3proto.ChecksumNone {
+	if withChecksum {
 		in.ChecksumMode = types.ChecksumModeEnabled
 	}
 	out, err := s.client.HeadObject(ctx, in)
@@ -77,13 +73,16 @@ func (s *Store) Head(ctx context.Context, key string) (objstore.Info, error) {
 	return info, nil
 }
 
+func (s *Store) versioned(ctx context.Context) (bool, error) {
+	out, err := s.client.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &s.Config.Bucket})
+	return err == nil && out.Status == types.BucketVersioningStatusEnabled, s.fail(ctx, objstore.VerbGet, "", err)
+}
+
 // List implements objstore.Store.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
 		in := &s3.ListObjectsV2Input{Bucket: &s.Config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(int32(s.Config.PageKeys)), EncodingType: types.EncodingTypeUrl}
-		if after != "" {
-			in.StartAfter = &after
-		}
+		in.StartAfter = maybe(s3proto.StartAfter(prefix, after))
 		for {
 			if err := s.Check(ctx, objstore.VerbList); err != nil {
 				yield(objstore.Info{}, err)
@@ -100,9 +99,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 					yield(objstore.Info{}, s.Classed(objstore.VerbList, prefix, objstore.ErrUnavailable, err))
 					return
 				}
-				if key <= after || strings.HasSuffix(key, "/") {
-					// Some stores ignore StartAfter; a key that ends in a
-					// slash is a folder that a console has made.
+				if !s3proto.Listed(key, prefix, after) {
 					continue
 				}
 				if !yield(objstore.Info{Key: key, Bytes: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {

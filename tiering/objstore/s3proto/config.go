@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 )
 
 // Checksum says which checksum goes with an upload for the store to verify.
@@ -15,11 +14,13 @@ type Checksum string
 // The checksums. CRC32C costs no pass over a body whose checksum is known; SHA256
 // and MD5 need one of their own; None leaves verification to the network.
 const (
-	ChecksumAuto   Checksum = "auto" // CRC32C
+	ChecksumAuto   Checksum = "auto" // the first of CRC32C, MD5, SHA256 and None that the store takes
 	ChecksumCRC32C Checksum = "crc32c"
 	ChecksumSHA256 Checksum = "sha256"
 	ChecksumMD5    Checksum = "md5"
 	ChecksumNone   Checksum = "none"
+	// checksumPartCRC32C is a CRC32C for each part and none for the whole object.
+	checksumPartCRC32C Checksum = "crc32c-parts"
 )
 
 // Sizes of parts.
@@ -99,17 +100,4 @@ func (c Config) normalise() (Config, error) {
 		c.Region = "us-east-1"
 	}
 	return c, nil
-}
-
-// Tune sets the transport up: no deadlines beyond connecting, since the guard's
-// watchdog ends what makes no progress.
-func Tune(t *http.Transport) {
-	t.DialContext = (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext
-	t.TLSHandshakeTimeout = 10 * time.Second
-	t.ExpectContinueTimeout = time.Second
-	t.IdleConnTimeout = 90 * time.Second
-	t.MaxIdleConns, t.MaxIdleConnsPerHost = 128, 128
-	t.ReadBufferSize, t.WriteBufferSize = 64<<10, 64<<10
-	t.DisableCompression = true
-	t.ForceAttemptHTTP2 = false // S3 speaks 1.1
 }

@@ -3,7 +3,11 @@
 // transport, checksum headers, bodies that are read once, and the classes and
 // remedies of the errors of S3, MinIO, versitygw and others.
 //
+// A Session learns its store's dialect. If the store refuses the form of a request
+// (a checksum header, a condition, DeleteObjects), the session sends the next form
+// and keeps the one that works. A refused request had no effect, so that is safe.
+//
 // Owns: Config, Session, Sums. May not touch: files, client libraries.
 //
-// Goroutines: none. Errors: *objstore.Error.
+// Goroutines: none that outlive a call. Errors: *objstore.Error.
 package s3proto

@@ -21,10 +21,10 @@ type verdict struct {
 
 const (
 	checkKeys   = "check remote.store.access.key.id and remote.store.secret.access.key"
-	checkPolicy = "the credentials need s3:GetObject, PutObject, DeleteObject, ListBucket and AbortMultipartUpload on this bucket"
 	checkBucket = "create the bucket or correct remote.store.url"
 	checkRegion = "set remote.store.region to the region of the bucket"
-	checkSum    = "if the store does not know this checksum, set remote.store.checksum to md5, sha256 or none"
+	checkSum    = "if the store does not know this checksum, set remote.store.checksum to auto, or to md5, sha256 or none"
+	checkClass  = "restore the object and copy it to a storage class with immediate reads; keep lifecycle rules and remote.store.storage.class from archiving this prefix"
 )
 
 // byCode has the error codes of S3, MinIO and others.
@@ -41,6 +41,8 @@ var byCode = map[string]verdict{
 	"InvalidRange":                       {objstore.ErrRange, ""},
 	"AccessDenied":                       {objstore.ErrAccess, checkPolicy},
 	"AllAccessDisabled":                  {objstore.ErrAccess, checkPolicy},
+	"InvalidObjectState":                 {objstore.ErrArchived, checkClass},
+	"ObjectNotInActiveTierError":         {objstore.ErrArchived, checkClass},
 	"AccountProblem":                     {objstore.ErrAccess, "the account of the bucket has a problem at its provider"},
 	"InvalidAccessKeyId":                 {objstore.ErrAccess, checkKeys},
 	"XAdminUserNotFound":                 {objstore.ErrAccess, checkKeys}, // versitygw, with a 404
@@ -98,6 +100,8 @@ func byStatus(status int) (verdict, bool) {
 		return verdict{objstore.ErrThrottled, ""}, true
 	case status == http.StatusInsufficientStorage:
 		return verdict{objstore.ErrFull, "free space in the store"}, true
+	case status == http.StatusNotImplemented:
+		return verdict{objstore.ErrInvalid, checkSum}, true
 	case status == http.StatusRequestTimeout, status >= 500:
 		return verdict{objstore.ErrUnavailable, ""}, true
 	case status == http.StatusMovedPermanently, status == http.StatusTemporaryRedirect:
@@ -119,7 +123,7 @@ type Answer struct {
 
 func (a Answer) judge() (verdict, bool) {
 	v, ok := byCode[a.Code]
-	if !ok && a.Status == http.StatusBadRequest && strings.Contains(strings.ToLower(a.Message), "checksum") {
+	if !ok && a.Status == http.StatusBadRequest && a.namesChecksum() {
 		v, ok = verdict{objstore.ErrInvalid, checkSum}, true
 	}
 	if !ok {
@@ -140,12 +144,32 @@ func Gone(err error) error {
 	return err
 }
 
-// DeletesSingly tells whether the error code means a store that knows no DELETE
-// of several objects.
-func DeletesSingly(code string) bool { return code == "NotImplemented" || code == "MethodNotAllowed" }
+func (a Answer) namesChecksum() bool {
+	text := strings.ToLower(a.Code + " " + a.Message)
+	return strings.Contains(text, "checksum") || strings.Contains(text, "md5")
+}
 
-// judgeTransport judges errors that came without an answer.
-func judgeTransport(where string, err error) verdict {
+// refusesForm reports whether the same request may pass with other headers. Stores
+// word that in many ways, so every refusal counts that names no other cause.
+func (a Answer) refusesForm() bool {
+	v, _ := a.judge()
+	if errors.Is(v.class, objstore.ErrAccess) {
+		// A gateway that drops a header it does not know breaks the signature.
+		return a.Code == "SignatureDoesNotMatch" || a.namesChecksum()
+	}
+	return errors.Is(v.class, objstore.ErrInvalid) && (v.remedy == "" || v.remedy == checkSum)
+}
+
+// refusalError marks the error of an answer for which refusesForm holds.
+type refusalError struct{ error }
+
+func (r refusalError) Unwrap() error { return r.error }
+
+func refused(err error) bool { return errors.As(err, new(refusalError)) }
+
+// judgeTransport judges errors that came without an answer. mayBeTLS says that the
+// endpoint is http:// and has never answered.
+func judgeTransport(where string, err error, mayBeTLS bool) verdict {
 	if where == "" {
 		where = "AWS"
 	}
@@ -159,14 +183,22 @@ func judgeTransport(where string, err error) verdict {
 		send      *url.Error
 	)
 	switch {
-	case errors.As(err, &unknownCA), errors.As(err, &hostname), errors.As(err, &invalid):
-		return verdict{objstore.ErrAccess, "the certificate of " + where + " is not trusted here; install its CA, or use http:// in remote.store.endpoint"}
+	case errors.As(err, &unknownCA), errors.As(err, new(x509.SystemRootsError)):
+		return verdict{objstore.ErrAccess, "the certificate of " + where + " is not trusted here; install its CA on this machine, or name the CA's PEM file in AWS_CA_BUNDLE or SSL_CERT_FILE"}
+	case errors.As(err, &hostname):
+		return verdict{objstore.ErrAccess, "the certificate is not for " + hostname.Host + "; use one of its names in remote.store.endpoint, and set remote.store.path.style=true if it covers no bucket host names"}
+	case errors.As(err, &invalid):
+		return verdict{objstore.ErrAccess, "the certificate of " + where + " has expired or is not valid; renew it, and check the clock of this machine"}
+	case errors.Is(err, errWantsTLS), strings.Contains(err.Error(), `malformed HTTP response "\x15\x03`): // a TLS alert
+		return verdict{objstore.ErrInvalid, "the store at " + where + " expects TLS; write https:// in remote.store.endpoint"}
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return verdict{objstore.ErrInvalid, "the store at " + where + " does not speak TLS; write http:// in remote.store.endpoint"}
 	case strings.Contains(err.Error(), "get identity") || strings.Contains(err.Error(), "failed to refresh cached credentials"):
 		return verdict{objstore.ErrAccess, "no credentials found; set remote.store.access.key.id and remote.store.secret.access.key, or the AWS environment"}
 	case errors.As(err, &dns):
 		return verdict{objstore.ErrUnavailable, "the name " + dns.Name + " does not resolve; check remote.store.endpoint, and remote.store.path.style=true for stores without bucket host names"}
+	case mayBeTLS && (!errors.As(err, &op) || op.Op != "dial"):
+		return verdict{objstore.ErrUnavailable, "the store at " + where + " closed the connection without an answer; if that port speaks TLS, write https:// in remote.store.endpoint"}
 	case errors.As(err, &op), errors.As(err, &send), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 		return verdict{objstore.ErrUnavailable, "is the store at " + where + " running and reachable? the address is remote.store.endpoint"}
 	}

@@ -2,10 +2,10 @@ package s3proto
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"strandline/tiering/objstore"
@@ -19,6 +19,12 @@ type Session struct {
 	// idle ends idle connections; nil: there is nothing to end.
 	idle   func()
 	closed atomic.Bool
+	send   Requests
+	// answered: the endpoint has sent an HTTP response, so its scheme is right.
+	answered atomic.Bool
+
+	mu      sync.Mutex
+	dialect dialect
 }
 
 // NewSession checks the settings. Nothing is sent.
@@ -28,17 +34,14 @@ func NewSession(cfg Config) (*Session, error) {
 		return nil, &objstore.Error{Bucket: cfg.Bucket, Endpoint: cfg.Endpoint, Class: objstore.ErrInvalid, Cause: err}
 	}
 	s := &Session{Config: cfg, location: objstore.Location{Scheme: objstore.SchemeS3, Bucket: cfg.Bucket, Prefix: cfg.Prefix}}
+	s.dialect.checksum = cfg.Checksum
+	if cfg.Checksum == ChecksumAuto {
+		s.dialect.checksum = ChecksumCRC32C
+	}
 	if u, err := url.Parse(cfg.Endpoint); err == nil {
 		s.location.Endpoint = u.Host
 	}
 	return s, nil
-}
-
-// OnClose sets what ends idle connections, if transport can.
-func (s *Session) OnClose(transport any) {
-	if t, ok := transport.(interface{ CloseIdleConnections() }); ok {
-		s.idle = t.CloseIdleConnections
-	}
 }
 
 // Check is what every call begins with.
@@ -83,7 +86,13 @@ func (s *Session) Fail(ctx context.Context, op objstore.Verb, key string, err er
 	}
 	v, ok := a.judge()
 	if !ok {
-		v = judgeTransport(s.location.Endpoint, err)
+		v = judgeTransport(s.location.Endpoint, err, strings.HasPrefix(s.Config.Endpoint, "http://") && !s.answered.Load())
+	}
+	if a.refusesForm() {
+		e.Cause = refusalError{err}
+	}
+	if op == objstore.VerbListUploads && v.remedy == checkSum {
+		v.remedy = "" // the store lacks the call itself
 	}
 	e.Class, e.Remedy = v.class, v.remedy
 	return e
@@ -151,5 +160,18 @@ func DecodeKey(key string, encoded bool) (string, error) {
 	return url.QueryUnescape(key)
 }
 
-// errUnconfirmed: the answer to an upload has no checksum.
-var errUnconfirmed = errors.New("the store did not confirm the CRC32C")
+// StartAfter is the start-after parameter of a listing. Garage lists nothing if it
+// lies before the prefix, where it excludes no key anyway.
+func StartAfter(prefix, after string) string {
+	if after < prefix {
+		return ""
+	}
+	return after
+}
+
+// Listed reports whether a key in a store's answer belongs to the listing. Some
+// stores ignore start-after, SeaweedFS can stray from the prefix, and a key that
+// ends in a slash is a folder.
+func Listed(key, prefix, after string) bool {
+	return key > after && strings.HasPrefix(key, prefix) && !strings.HasSuffix(key, "/")
+}

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash"
+	"hash/crc32"
 	"io"
 
 	"strandline/tiering/objstore"
@@ -34,39 +35,50 @@ func DecodeCRC(s string) (uint32, bool) {
 // body; at most one is set.
 type Sums struct{ CRC32C, SHA256, MD5 string }
 
-// SumsCRC tells whether uploads carry a CRC32C.
-func (s *Session) SumsCRC() bool {
-	return s.Config.Checksum == ChecksumAuto || s.Config.Checksum == ChecksumCRC32C
+// IsCRC reports whether each body carries its CRC32C.
+func (c Checksum) IsCRC() bool { return c == ChecksumCRC32C || c == checksumPartCRC32C }
+
+// Algorithm is the checksum's name in x-amz-checksum-algorithm, or "".
+func (c Checksum) Algorithm() string {
+	switch {
+	case c.IsCRC():
+		return "CRC32C"
+	case c == ChecksumSHA256:
+		return "SHA256"
+	}
+	return ""
 }
 
-// Sums computes them for a body whose CRC32C is known; only sha256 and md5 read
-// it.
-func (s *Session) Sums(op objstore.Verb, key string, body objstore.Body, crc uint32) (c Sums, err error) {
-	switch s.Config.Checksum {
-	case ChecksumAuto, ChecksumCRC32C:
+// Sums computes the header for a body whose CRC32C is known. Only sha256 and md5
+// read the body.
+func (s *Session) Sums(op objstore.Verb, key string, sum Checksum, body objstore.Body, crc uint32) (c Sums, err error) {
+	switch {
+	case sum.IsCRC():
 		c.CRC32C = EncodeCRC(crc)
-	case ChecksumSHA256:
-		c.SHA256, err = sumBody(body, sha256.New())
-	case ChecksumMD5:
-		c.MD5, err = sumBody(body, md5.New())
+	case sum == ChecksumSHA256:
+		c.SHA256, err = s.sumBody(op, key, body, crc, sha256.New())
+	case sum == ChecksumMD5:
+		c.MD5, err = s.sumBody(op, key, body, crc, md5.New())
 	}
-	if err != nil {
-		return Sums{}, s.Classed(op, key, objstore.ErrInvalid, err)
-	}
-	return c, nil
+	return c, err
 }
 
-func sumBody(body objstore.Body, h hash.Hash) (string, error) {
-	n, err := io.Copy(h, io.NewSectionReader(body, 0, body.Size()))
-	if err == nil && n != body.Size() {
-		err = io.ErrUnexpectedEOF
+// sumBody hashes a body. It checks the CRC32C in the same pass, because the store
+// will not.
+func (s *Session) sumBody(op objstore.Verb, key string, body objstore.Body, want uint32, h hash.Hash) (string, error) {
+	crc := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	if _, err := io.Copy(io.MultiWriter(h, crc), NewReader(body)); err != nil {
+		return "", s.Classed(op, key, objstore.ErrInvalid, err)
 	}
-	return base64.StdEncoding.EncodeToString(h.Sum(nil)), err
+	if crc.Sum32() != want {
+		return "", s.Classed(op, key, objstore.ErrChecksum, fmt.Errorf("the body has CRC32C %08x, %08x was promised", crc.Sum32(), want))
+	}
+	return base64.StdEncoding.EncodeToString(h.Sum(nil)), nil
 }
 
-// WithCRC returns o with the CRC32C of the body set, reading it where it is not
+// withCRC returns o with the CRC32C of the body set, reading it where it is not
 // known.
-func (s *Session) WithCRC(key string, body objstore.Body, o objstore.PutOptions) (objstore.PutOptions, error) {
+func (s *Session) withCRC(key string, body objstore.Body, o objstore.PutOptions) (objstore.PutOptions, error) {
 	if o.HasCRC {
 		return o, nil
 	}
@@ -79,14 +91,19 @@ func (s *Session) WithCRC(key string, body objstore.Body, o objstore.PutOptions)
 }
 
 // CompareSum checks what the store says it has computed; got is "" where it says
-// nothing. With crc32c demanded, such a store has not verified anything.
-func (s *Session) CompareSum(op objstore.Verb, key, got string, want uint32) error {
+// nothing. Such a store has verified nothing: auto changes to MD5, and crc32c
+// gets a warning.
+func (s *Session) CompareSum(op objstore.Verb, key string, sent Checksum, got string, want uint32) error {
 	switch {
-	case !s.SumsCRC():
+	case !sent.IsCRC(), got == "" && op == objstore.VerbComplete: // each part was compared
 		return nil
-	case got == "" && s.Config.Checksum == ChecksumCRC32C:
-		return s.refuse(op, key, "set remote.store.checksum to md5 or sha256 for this store", errUnconfirmed)
 	case got == "":
+		s.learn(func(d *dialect) {
+			if s.Config.Checksum == ChecksumAuto && !d.crcIgnored {
+				d.checksum = ChecksumMD5
+			}
+			d.crcIgnored = true
+		})
 		return nil
 	}
 	if crc, ok := DecodeCRC(got); ok && crc != want {
@@ -96,8 +113,8 @@ func (s *Session) CompareSum(op objstore.Verb, key, got string, want uint32) err
 }
 
 // Metadata keeps the CRC32C where the store will not.
-func (s *Session) Metadata(o objstore.PutOptions) map[string]string {
-	if !o.HasCRC || s.SumsCRC() {
+func (c Checksum) Metadata(o objstore.PutOptions) map[string]string {
+	if !o.HasCRC || c == ChecksumCRC32C {
 		return nil
 	}
 	return map[string]string{CRCMetadata: EncodeCRC(o.CRC32C)}

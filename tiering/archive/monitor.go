@@ -1,0 +1,98 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/tiering/objstore"
+)
+
+const (
+	// pingEvery is the pause between the HEAD requests that show an outage
+	// while the broker has nothing else to ask.
+	pingEvery   = 3 * time.Second
+	pingTimeout = objstore.HeadPatience + time.Second
+	// watchEvery is how often the guard's findings are read. No request is sent.
+	watchEvery = 500 * time.Millisecond
+)
+
+// sleep waits, and reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// ping sends the cheapest request there is. The guard notices one that hangs. The
+// first one that fails starts a full probe, whose error names the cause.
+func (h *health) ping(ctx context.Context) {
+	for failing := false; sleep(ctx, pingEvery); {
+		bounded, cancel := context.WithTimeout(ctx, pingTimeout)
+		_, err := h.store.Head(bounded, h.ownership.OwnerKey())
+		cancel()
+		failed := err != nil && !errors.Is(err, context.DeadlineExceeded)
+		if failed && !failing {
+			signal(h.again)
+		}
+		failing = failed
+	}
+}
+
+// inspect tries the store's abilities once the location is known to be ours.
+// Uploads do not wait for it.
+func (h *health) inspect(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-h.usable:
+	}
+	for wait := time.Second; ; wait = min(2*wait, time.Hour) {
+		err := h.guard.InspectWith(ctx, h.ownership.OwnerKey())
+		h.logTraits()
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if wait == time.Second {
+			h.logger.Warn("the check for conditional writes and versioning in the object store failed and will be repeated", "error", err)
+		}
+		if !sleep(ctx, wait) {
+			return
+		}
+	}
+}
+
+// watch carries the guard's findings into the status and the log.
+func (h *health) watch(ctx context.Context) {
+	for sleep(ctx, watchEvery) {
+		err := h.guard.Hanging()
+		h.mu.Lock()
+		if err != nil || h.hanging {
+			h.hanging = err != nil
+			h.noteLocked(err)
+		}
+		h.mu.Unlock()
+		h.logTraits()
+	}
+}
+
+// logTraits logs each new warning, and each change of the checksum.
+func (h *health) logTraits() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now := h.guard.Traits()
+	if now.Checksum != h.logged.Checksum {
+		h.logger.Info("remote.store.checksum=auto chose another checksum for this store",
+			"store", h.store.Location(), "checksum", now.Checksum, "before", h.logged.Checksum)
+	}
+	for _, warning := range now.Warnings {
+		if !slices.Contains(h.logged.Warnings, warning) {
+			h.logger.Warn(warning, "store", h.store.Location())
+		}
+	}
+	h.logged = now
+}

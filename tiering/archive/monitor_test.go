@@ -1,0 +1,102 @@
+package archive_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
+)
+
+// guarded puts a guard and a source of faults in front of the world's store.
+func (w *world) guarded() (*faultstore.Store, *bytes.Buffer) {
+	faults, log := faultstore.New(w.store, 1), new(bytes.Buffer)
+	w.cfg.Store = objstore.NewGuard(faults, objstore.GuardConfig{})
+	w.cfg.Ownership = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.cfg.Store, ClusterID: "c"})
+	w.cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+	return faults, log
+}
+
+func TestAnOutageShowsWithinSeconds(t *testing.T) {
+	for name, c := range map[string]struct {
+		rule            faultstore.Rule
+		atStart, upload bool
+		within          time.Duration
+	}{
+		"hangs while idle":     {rule: faultstore.Rule{Hang: true}, within: 9 * time.Second},
+		"hangs from the start": {rule: faultstore.Rule{Hang: true}, atStart: true, within: 9 * time.Second},
+		"only uploads hang":    {rule: faultstore.Rule{Verb: objstore.VerbPut, Hang: true}, upload: true, within: 12 * time.Second},
+		"is gone while idle":   {rule: faultstore.Rule{Class: objstore.ErrUnavailable}, within: 7 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1)
+				faults, log := w.guarded()
+				if c.atStart {
+					faults.Add(c.rule)
+					w.start()
+				} else {
+					w.start()
+					w.pass(3 * time.Second)
+					require.True(t, w.a.Store().OK)
+					faults.Add(c.rule)
+				}
+				if c.upload {
+					w.replicas[0].AddSegment(3, 100)
+				}
+				w.pass(c.within)
+				for second := range 200 {
+					require.False(t, w.a.Store().OK, "second %d", second)
+					require.NotEmpty(t, w.a.Store().LastError)
+					w.pass(time.Second)
+				}
+				faults.Clear()
+				w.pass(45 * time.Second)
+				require.True(t, w.a.Store().OK)
+				require.Equal(t, 1, strings.Count(log.String(), "level=ERROR"), log.String())
+				require.Equal(t, 1, strings.Count(log.String(), "can be used again"))
+			})
+		})
+	}
+}
+
+func TestASlowStoreStaysOK(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		faults, log := w.guarded()
+		faults.Add(faultstore.Rule{Delay: 4 * time.Second})
+		w.replicas[0].AddSegment(3, 100)
+		w.start()
+		w.pass(5 * time.Minute)
+		require.True(t, w.a.Store().OK)
+		require.Empty(t, log.String())
+	})
+}
+
+func TestTheKeyOfAnUploadLeftBehindNeverBecomesLive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		left := ""
+		w.store.put = func(_ context.Context, key string) error {
+			if !strings.HasSuffix(key, manifest.SegmentSuffix) || left != "" {
+				return nil
+			}
+			left = key
+			return fmt.Errorf("%w; %w", unavailable(key), objstore.ErrUploadLeft)
+		}
+		w.replicas[0].AddSegment(3, 100)
+		w.start()
+		w.pass(time.Minute)
+		require.Len(t, w.live(w.replicas[0]), 1)
+		require.NotEqual(t, left, w.live(w.replicas[0])[0].Key)
+	})
+}

@@ -1,0 +1,65 @@
+package drivers_test
+
+import (
+	"crypto/tls"
+	"encoding/pem"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/s3proto"
+)
+
+func TestEndpointThatOffersHTTP2(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.Header.Get("Authorization"), "accept-encoding") {
+			answer(403, "SignatureDoesNotMatch")(w, r) // as behind a proxy that rewrites the header
+			return
+		}
+		_, _ = io.WriteString(w, "<ListBucketResult></ListBucketResult>")
+	}))
+	server.EnableHTTP2, server.TLS = true, &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	bundle := filepath.Join(t.TempDir(), "ca.pem")
+	require.NoError(t, os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+
+	eachDriver(t, func(t *testing.T, d driver) {
+		probe := func(endpoint string) error {
+			return objstore.Probe(t.Context(), d.open(t, s3proto.Config{Bucket: "bucket", Endpoint: endpoint, AccessKeyID: "key", SecretAccessKey: "secret"}))
+		}
+		require.Contains(t, objstore.Remedy(probe(server.URL)), "AWS_CA_BUNDLE")
+		t.Setenv("AWS_CA_BUNDLE", bundle)
+		require.NoError(t, probe(server.URL))
+		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "127.0.0.1", "localhost", 1))), "not for localhost")
+		require.Contains(t, objstore.Remedy(probe(strings.Replace(server.URL, "https", "http", 1))), "write https://")
+	})
+}
+
+func TestPlainHTTPToATLSPort(t *testing.T) {
+	for name, response := range map[string]string{
+		"nginx":     "HTTP/1.1 400 Bad Request\r\n\r\n<html><title>400 The plain HTTP request was sent to HTTPS port</title></html>",
+		"redirect":  "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://HOST/\r\n\r\n",
+		"TLS alert": "\x15\x03\x03\x00\x02\x02\x32",
+		"hang-up":   "",
+	} {
+		cfg, _ := stub(t, func(w http.ResponseWriter, r *http.Request) {
+			if c, _, err := http.NewResponseController(w).Hijack(); err == nil {
+				_, _ = io.WriteString(c, strings.Replace(response, "HOST", r.Host, 1))
+				_ = c.Close()
+			}
+		})
+		for _, d := range both {
+			require.Contains(t, objstore.Remedy(objstore.Probe(t.Context(), d.open(t, cfg))), "write https://", "%s, %s", name, d.name)
+		}
+	}
+}

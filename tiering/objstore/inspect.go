@@ -1,0 +1,48 @@
+package objstore
+
+import "context"
+
+// Inspector is a Store whose abilities depend on the server behind it.
+type Inspector interface {
+	// Inspect finds out whether the store honours conditional writes and
+	// whether it keeps versions. key must exist and hold content: a store
+	// without conditional writes stores the same bytes again.
+	Inspect(ctx context.Context, key string, content []byte, contentType string) error
+	// Traits returns what Inspect and all other requests have shown so far.
+	Traits() Traits
+}
+
+// Traits describe a store to its operator.
+type Traits struct {
+	// Checksum is the one that uploads carry; empty if the store has no choice.
+	Checksum string
+	// Warnings each name a shortcoming, its consequence and the remedy.
+	Warnings []string
+}
+
+// inspectedBytesMax bounds the object that InspectWith reads.
+const inspectedBytesMax = 1 << 20
+
+// InspectWith runs the driver's Inspect, if it has one, on a small JSON object
+// that never changes. Using an existing object leaves nothing to clean up.
+func (g *Guard) InspectWith(ctx context.Context, key string) error {
+	inspector, ok := g.inner.(Inspector)
+	if !ok {
+		return nil
+	}
+	content, err := ReadAll(ctx, g, key, inspectedBytesMax)
+	if err != nil {
+		return err
+	}
+	return g.once(ctx, VerbPut, key, 0, func(ctx context.Context, _ bodyWrapper) error {
+		return inspector.Inspect(ctx, key, content, "application/json")
+	})
+}
+
+// Traits returns the driver's traits, if it has any.
+func (g *Guard) Traits() Traits {
+	if inspector, ok := g.inner.(Inspector); ok {
+		return inspector.Traits()
+	}
+	return Traits{}
+}

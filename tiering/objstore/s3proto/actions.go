@@ -1,0 +1,35 @@
+package s3proto
+
+import "strings"
+
+// Action is a right that a bucket policy grants.
+type Action struct {
+	Name string
+	// OnBucket: the resource is the bucket, not the objects in it.
+	OnBucket bool
+	// Optional: the tier stores, reads and deletes segments without it.
+	Optional bool
+	Use      string
+}
+
+// Actions lists every right that the drivers use. Error messages are built from
+// it, and tests compare it with the requests sent and with docs/object-stores.md.
+var Actions = []Action{
+	{Name: "s3:GetObject", Use: "read segments and manifests"},
+	{Name: "s3:PutObject", Use: "upload segments, manifests and the claim"},
+	{Name: "s3:DeleteObject", Use: "apply retention and delete topics"},
+	{Name: "s3:ListBucket", OnBucket: true, Use: "find manifests and the claim"},
+	{Name: "s3:AbortMultipartUpload", Optional: true, Use: "remove the parts of a failed upload"},
+	{Name: "s3:ListBucketMultipartUploads", OnBucket: true, Optional: true, Use: "find the parts that a crash left"},
+	{Name: "s3:GetBucketVersioning", OnBucket: true, Optional: true, Use: "warn if the bucket keeps versions"},
+}
+
+// checkPolicy is the remedy for a denied request.
+var checkPolicy = func() string {
+	names := map[bool][]string{}
+	for _, a := range Actions {
+		names[a.Optional] = append(names[a.Optional], a.Name)
+	}
+	return "the credentials need " + strings.Join(names[false], ", ") +
+		" on this bucket and its objects, and should have " + strings.Join(names[true], ", ")
+}()

@@ -1,0 +1,119 @@
+package s3proto
+
+import (
+	"slices"
+	"strings"
+
+	"strandline/tiering/objstore"
+)
+
+// dialect is what a session has learned about its store from the answers so far.
+// The zero value of each field but checksum describes AWS.
+type dialect struct {
+	// checksum goes with uploads. It is never ChecksumAuto.
+	checksum Checksum
+	// crcIgnored: the store accepted a CRC32C and did not confirm it.
+	crcIgnored bool
+	// partsForm and deleteForm are positions in partsForms and deleteForms.
+	partsForm, deleteForm int
+	// plainHead: the store refuses a HEAD that asks for the checksum.
+	plainHead  bool
+	conditions conditions
+	versioning versioning
+	// versionIDs: the answer to an upload named a version. Garage does that
+	// without keeping any, so it counts only while versioning is unreadable.
+	versionIDs bool
+}
+
+// conditions says what a store does with If-None-Match, as a warning words it.
+type conditions string
+
+const (
+	conditionsWork    conditions = ""
+	conditionsIgnored conditions = "ignores"
+	conditionsRefused conditions = "refuses"
+)
+
+type versioning int8
+
+const (
+	versioningOff versioning = iota
+	versioningOn
+	versioningUnreadable
+)
+
+// putForm is one way to send a PUT.
+type putForm struct {
+	checksum    Checksum
+	conditional bool
+}
+
+// putForms lists the ways to send a PUT, in the order in which they are tried.
+// The first one is repeated before any that protects less, so that a single stray
+// refusal costs neither the checksum nor the condition.
+func (d dialect) putForms(configured Checksum, ifAbsent bool) []putForm {
+	sums := []Checksum{d.checksum, d.checksum}
+	if configured == ChecksumAuto {
+		others := slices.DeleteFunc([]Checksum{ChecksumCRC32C, ChecksumMD5, ChecksumSHA256}, func(c Checksum) bool { return c == d.checksum })
+		sums = append(slices.Insert(sums, 1, others...), ChecksumNone)
+	}
+	var forms []putForm
+	if ifAbsent && d.conditions != conditionsRefused {
+		for _, sum := range sums {
+			forms = append(forms, putForm{sum, true})
+		}
+	}
+	for _, sum := range slices.Compact(sums) {
+		forms = append(forms, putForm{sum, false})
+	}
+	return forms
+}
+
+// partsForms lists the checksums for an upload in parts. Many stores verify the
+// CRC32C of a PUT but not that of a whole object made of parts.
+func (d dialect) partsForms(configured Checksum) []Checksum {
+	switch {
+	case d.checksum != ChecksumCRC32C:
+		return []Checksum{d.checksum}
+	case configured == ChecksumAuto:
+		return []Checksum{ChecksumCRC32C, ChecksumMD5, checksumPartCRC32C}
+	}
+	return []Checksum{ChecksumCRC32C, checksumPartCRC32C}
+}
+
+// deleteForms lists the checksums for a DeleteObjects. S3 demands one, and many
+// stores take only Content-MD5 there.
+func deleteForms(configured Checksum) []Checksum {
+	switch configured {
+	case ChecksumAuto:
+		return []Checksum{ChecksumMD5, ChecksumCRC32C}
+	case ChecksumCRC32C, ChecksumSHA256:
+		return []Checksum{ChecksumMD5, configured}
+	}
+	return []Checksum{ChecksumMD5}
+}
+
+// traits puts the dialect into words for the operator.
+func (d dialect) traits(c Config) objstore.Traits {
+	t := objstore.Traits{Checksum: string(d.checksum)}
+	warn := func(applies bool, text string) {
+		if applies {
+			t.Warnings = append(t.Warnings, text)
+		}
+	}
+	warn(d.conditions != conditionsWork, "the store "+string(d.conditions)+" conditional writes (If-None-Match), "+
+		"so two brokers that claim this prefix at the same moment can both succeed; "+
+		"give each cluster its own prefix, and never start a copy of a broker's disks beside it")
+	warn(d.versioning == versioningOn || d.versioning == versioningUnreadable && d.versionIDs,
+		"the bucket keeps versions, so retention and deleted topics free no space in it; "+
+			"suspend versioning, or add a lifecycle rule that expires noncurrent versions and delete markers")
+	warn(c.Checksum == ChecksumAuto && (d.checksum == ChecksumNone || d.checksum == ChecksumCRC32C && d.crcIgnored),
+		"the store verifies no checksum, so damage to an upload is found only when the object is read; "+
+			"use an https:// endpoint, and set remote.store.checksum=none to accept this")
+	warn(c.Checksum == ChecksumCRC32C && d.crcIgnored,
+		"the store does not confirm the CRC32C of uploads and may not verify it; set remote.store.checksum to auto or md5")
+	warn(slices.Contains([]string{"GLACIER", "DEEP_ARCHIVE"}, strings.ToUpper(c.StorageClass)),
+		"remote.store.storage.class="+c.StorageClass+" archives objects, and the broker cannot read them until they are restored; "+
+			"choose a class with immediate reads, such as STANDARD_IA or GLACIER_IR")
+	return t
+}

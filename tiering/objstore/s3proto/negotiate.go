@@ -1,0 +1,250 @@
+package s3proto
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/tiering/objstore"
+)
+
+// Requests are the driver's calls whose form differs between stores. Each sends
+// one request and returns an error made by Session.Fail. The session chooses the
+// form, and tries another after a refusal.
+type Requests struct {
+	// Put returns the CRC32C header of the answer.
+	Put       func(ctx context.Context, w Write) (crc string, err error)
+	Head      func(ctx context.Context, key string, withChecksum bool) (objstore.Info, error)
+	DeleteOne func(ctx context.Context, key string) error
+	// DeleteMany sends sum with the list of keys, if its library can.
+	DeleteMany func(ctx context.Context, keys []string, sum Checksum) error
+	Versioned  func(ctx context.Context) (bool, error)
+}
+
+// Write is one PUT.
+type Write struct {
+	Key         string
+	Body        objstore.Body
+	Sums        Sums
+	ContentType string
+	Metadata    map[string]string
+	IfNoneMatch bool
+}
+
+// Bind gives the session its driver. Open calls it once.
+func (s *Session) Bind(r Requests) { s.send = r }
+
+func (s *Session) known() dialect {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.dialect
+}
+
+func (s *Session) learn(change func(*dialect)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.dialect)
+}
+
+// PutWhole uploads a body with a single PUT, in the first form that the store takes.
+func (s *Session) PutWhole(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
+	o, err := s.withCRC(key, body, o)
+	if err != nil {
+		return objstore.Info{}, err
+	}
+	known := s.known()
+	var first error
+	for _, form := range known.putForms(s.Config.Checksum, o.IfAbsent) {
+		if o.IfAbsent && (!form.conditional || known.conditions == conditionsIgnored) {
+			if err := s.absent(ctx, key); err != nil {
+				return objstore.Info{}, err
+			}
+		}
+		switch err := s.put(ctx, key, body, o, form, first != nil); {
+		case err == nil:
+			return objstore.Info{Key: key, Bytes: body.Size(), CRC32C: o.CRC32C, HasCRC: true}, nil
+		case !refused(err):
+			return objstore.Info{}, err
+		default:
+			first = cmp.Or(first, err)
+		}
+	}
+	return objstore.Info{}, first
+}
+
+// put sends one PUT. A form that succeeds after a refusal is kept for later ones.
+func (s *Session) put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions, form putForm, afterRefusal bool) error {
+	sums, err := s.Sums(objstore.VerbPut, key, form.checksum, body, o.CRC32C)
+	if err != nil {
+		return err
+	}
+	crc, err := s.send.Put(ctx, Write{
+		Key: key, Body: body, Sums: sums, ContentType: ContentType(o), Metadata: form.checksum.Metadata(o), IfNoneMatch: form.conditional,
+	})
+	if err != nil {
+		return err
+	}
+	if afterRefusal {
+		s.learn(func(d *dialect) {
+			d.checksum = form.checksum
+			if o.IfAbsent && !form.conditional {
+				d.conditions = conditionsRefused
+			}
+		})
+	}
+	return s.CompareSum(objstore.VerbPut, key, form.checksum, crc, o.CRC32C)
+}
+
+// absent stands in for If-None-Match. It protects an object that is there
+// already, but does not decide a race.
+func (s *Session) absent(ctx context.Context, key string) error {
+	if _, err := s.Head(ctx, key); err != nil {
+		return Gone(err)
+	}
+	return s.Classed(objstore.VerbPut, key, objstore.ErrExists, nil)
+}
+
+// PartsChecksum is the checksum for an upload in parts that begins now.
+func (s *Session) PartsChecksum() Checksum {
+	d := s.known()
+	forms := d.partsForms(s.Config.Checksum)
+	return forms[d.partsForm%len(forms)]
+}
+
+// StepFailed takes the error of a step of an upload in parts. After a refusal the
+// next upload uses another checksum, and the error asks for that upload.
+func (s *Session) StepFailed(used Checksum, err error) error {
+	if !refused(err) {
+		return err
+	}
+	s.learn(func(d *dialect) { d.partsForm = slices.Index(d.partsForms(s.Config.Checksum), used) + 1 })
+	if s.PartsChecksum() == used {
+		return err
+	}
+	return fmt.Errorf("%w: %w", objstore.ErrBeginAgain, err)
+}
+
+// Complete runs a driver's CompleteMultipartUpload. Some stores take a condition
+// on a PUT and refuse it here.
+func (s *Session) Complete(ctx context.Context, u objstore.Upload, o objstore.PutOptions, send func(ifNoneMatch bool) error) error {
+	if o.IfAbsent && s.known().conditions == conditionsWork {
+		if err := send(true); !refused(err) {
+			return err
+		}
+	}
+	if o.IfAbsent {
+		if err := s.absent(ctx, u.Key); err != nil {
+			return err
+		}
+	}
+	return s.StepFailed(Checksum(u.Checksum), send(false))
+}
+
+// Head implements objstore.Store.
+func (s *Session) Head(ctx context.Context, key string) (objstore.Info, error) {
+	if err := s.Check(ctx, objstore.VerbHead, key); err != nil {
+		return objstore.Info{}, err
+	}
+	known := s.known()
+	withChecksum := known.checksum == ChecksumCRC32C && !known.plainHead
+	info, err := s.send.Head(ctx, key, withChecksum)
+	// The checksum of an object under a KMS key takes rights of its own.
+	if withChecksum && (refused(err) || errors.Is(err, objstore.ErrAccess)) {
+		if info, err = s.send.Head(ctx, key, false); Gone(err) == nil {
+			s.learn(func(d *dialect) { d.plainHead = true })
+		}
+	}
+	return info, err
+}
+
+// Delete implements objstore.Store.
+func (s *Session) Delete(ctx context.Context, keys ...string) error {
+	if err := s.Check(ctx, objstore.VerbDelete, keys...); err != nil {
+		return err
+	}
+	if len(keys) == 1 {
+		return s.send.DeleteOne(ctx, keys[0])
+	}
+	for batch := range slices.Chunk(keys, s.Config.PageKeys) {
+		if err := s.deleteBatch(ctx, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteBatch tries each form of DeleteObjects, and last a DELETE for each key.
+func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
+	forms, i := deleteForms(s.Config.Checksum), s.known().deleteForm
+	for ; i < len(forms); i++ {
+		if err = s.send.DeleteMany(ctx, keys, forms[i]); !refused(err) {
+			break
+		}
+	}
+	if i == len(forms) {
+		err = s.deleteEach(ctx, keys)
+	}
+	if err == nil {
+		s.learn(func(d *dialect) { d.deleteForm = i })
+	}
+	return err
+}
+
+// deletesInFlight lets a batch of single DELETEs fit the deadline of one request.
+const deletesInFlight = 16
+
+func (s *Session) deleteEach(ctx context.Context, keys []string) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(deletesInFlight)
+	for _, key := range keys {
+		g.Go(func() error { return s.send.DeleteOne(ctx, key) })
+	}
+	return g.Wait()
+}
+
+// Inspect implements objstore.Inspector.
+func (s *Session) Inspect(ctx context.Context, key string, content []byte, contentType string) error {
+	if err := s.Check(ctx, objstore.VerbPut, key); err != nil {
+		return err
+	}
+	o := objstore.PutOptions{IfAbsent: true, CRC32C: objstore.CRC32C(content), HasCRC: true, ContentType: contentType}
+	return cmp.Or(s.inspectConditions(ctx, key, objstore.NewBytesBody(content), o), s.inspectVersioning(ctx))
+}
+
+// inspectConditions sends a conditional PUT that has to fail.
+func (s *Session) inspectConditions(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (err error) {
+	for i, form := range s.known().putForms(s.Config.Checksum, true) {
+		err = s.put(ctx, key, body, o, form, i > 0)
+		if err == nil && form.conditional {
+			s.learn(func(d *dialect) { d.conditions = conditionsIgnored })
+		}
+		if !refused(err) {
+			break
+		}
+	}
+	if errors.Is(err, objstore.ErrExists) {
+		return nil
+	}
+	return err
+}
+
+func (s *Session) inspectVersioning(ctx context.Context) error {
+	switch on, err := s.send.Versioned(ctx); {
+	case objstore.IsRetriable(err):
+		return err
+	case err != nil:
+		s.learn(func(d *dialect) { d.versioning = cmp.Or(d.versioning, versioningUnreadable) })
+	case on:
+		s.learn(func(d *dialect) { d.versioning = versioningOn })
+	}
+	return nil
+}
+
+// Traits implements objstore.Inspector.
+func (s *Session) Traits() objstore.Traits { return s.known().traits(s.Config) }
+
+var _ objstore.Inspector = (*Session)(nil)

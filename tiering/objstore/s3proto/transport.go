@@ -1,0 +1,94 @@
+package s3proto
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// Tune sets the transport up. It sets no deadline beyond connecting, because the
+// guard's watchdog ends requests that make no progress.
+func Tune(t *http.Transport) {
+	t.DialContext = (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 15 * time.Second}).DialContext
+	t.TLSHandshakeTimeout = 10 * time.Second
+	t.ExpectContinueTimeout = time.Second
+	t.IdleConnTimeout = 90 * time.Second
+	t.MaxIdleConns, t.MaxIdleConnsPerHost = 128, 128
+	t.ReadBufferSize, t.WriteBufferSize = 64<<10, 64<<10
+	t.DisableCompression = true
+
+	// HTTP/1.1 gives each transfer its own connection, so a stalled one delays
+	// no other. A cloned transport still offers "h2" in its TLS handshake, and
+	// an endpoint that accepted the offer would answer in the wrong protocol.
+	t.ForceAttemptHTTP2, t.TLSNextProto = false, nil
+	t.Protocols = new(http.Protocols)
+	t.Protocols.SetHTTP1(true)
+	if t.TLSClientConfig == nil {
+		t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	t.TLSClientConfig.NextProtos = []string{"http/1.1"}
+}
+
+// Observe wraps the driver's transport, so that the session sees the parts of an
+// answer that client libraries drop. Close ends the transport's idle connections.
+func (s *Session) Observe(transport http.RoundTripper) http.RoundTripper {
+	if t, ok := transport.(interface{ CloseIdleConnections() }); ok {
+		s.idle = t.CloseIdleConnections
+	}
+	return observer{s, transport}
+}
+
+type observer struct {
+	session *Session
+	next    http.RoundTripper
+}
+
+var errWantsTLS = errors.New("the endpoint takes no plain HTTP")
+
+func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := o.next.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	if r.URL.Scheme == "http" && wantsTLS(resp) {
+		_ = resp.Body.Close()
+		return nil, errWantsTLS
+	}
+	o.session.answered.Store(true)
+	if id := resp.Header.Get("X-Amz-Version-Id"); id != "" && id != "null" {
+		o.session.learn(func(d *dialect) {
+			d.versionIDs = d.versionIDs || r.Method == http.MethodPut
+			if r.Method == http.MethodDelete && resp.Header.Get("X-Amz-Delete-Marker") == "true" {
+				d.versioning = versioningOn
+			}
+		})
+	}
+	return resp, nil
+}
+
+// plainToTLS matches what Go, nginx, Apache httpd and Tomcat answer to plain HTTP
+// on a TLS port.
+var plainToTLS = regexp.MustCompile(`(?i)to (an )?HTTPS (server|port)|SSL-enabled server|requires TLS`)
+
+// wantsTLS reports whether the answer to a plain request asks for HTTPS. The body
+// stays readable.
+func wantsTLS(resp *http.Response) bool {
+	if resp.StatusCode/100 == 3 {
+		return strings.HasPrefix(resp.Header.Get("Location"), "https://")
+	}
+	if resp.StatusCode != http.StatusBadRequest {
+		return false
+	}
+	head, _ := io.ReadAll(io.LimitReader(resp.Body, 1024)) // the next read repeats an error
+	resp.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(head), resp.Body), resp.Body}
+	return plainToTLS.Match(head)
+}

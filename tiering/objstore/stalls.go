@@ -1,0 +1,97 @@
+package objstore
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// A request counts as hanging after this long without progress. It goes on until
+// the request timeout all the same.
+const (
+	// HeadPatience is for a HEAD, which costs a store next to nothing.
+	HeadPatience = 5 * time.Second
+	patience     = 10 * time.Second
+	// stallLasts is how long a request counts after it was cut. It bridges
+	// the time until the retry counts.
+	stallLasts = 2 * patience
+)
+
+// stalls tracks the requests that the store leaves unanswered.
+type stalls struct {
+	mu      sync.Mutex
+	running map[*attempt]struct{}
+	cut     map[Verb]stall // the last one of each verb
+}
+
+type stall struct {
+	key  string
+	idle time.Duration
+	at   time.Time
+}
+
+// hanging returns how long an attempt has made no progress, and whether that is
+// too long.
+func (a *attempt) hanging() (time.Duration, bool) {
+	idle := a.dog.idle()
+	return idle, idle >= patience || a.verb == VerbHead && idle >= HeadPatience
+}
+
+func (s *stalls) begin(a *attempt) {
+	// A sound store may take long to join parts, and cleaning is optional.
+	if a.verb == VerbComplete || a.verb == VerbAbort || a.verb == VerbListUploads {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running[a] = struct{}{}
+}
+
+func (s *stalls) end(a *attempt, err error) {
+	idle, hung := a.hanging()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, tracked := s.running[a]; !tracked {
+		return
+	}
+	delete(s.running, a)
+	last, wasCut := s.cut[a.verb]
+	switch {
+	case errors.Is(err, ErrStalled), hung && errors.Is(err, ErrUnavailable):
+		s.cut[a.verb] = stall{key: a.key, idle: idle, at: time.Now()}
+	case wasCut && last.key == a.key && !errors.Is(err, ErrUnavailable):
+		// The store answers again. Requests that still hang on connections
+		// from before say nothing about it.
+		clear(s.cut)
+		clear(s.running)
+	}
+}
+
+// Hanging returns an ErrStalled while the store leaves a request unanswered. It
+// tells that within seconds, long before the request's last attempt fails.
+func (g *Guard) Hanging() error {
+	s := &g.stalls
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for a := range s.running {
+		if idle, hung := a.hanging(); hung {
+			return g.unanswered(a.verb, a.key, idle)
+		}
+	}
+	for verb, c := range s.cut {
+		if time.Since(c.at) < stallLasts {
+			return g.unanswered(verb, c.key, c.idle)
+		}
+	}
+	return nil
+}
+
+func (g *Guard) unanswered(verb Verb, key string, idle time.Duration) error {
+	loc := g.Location()
+	return &Error{
+		Op: verb, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: ErrStalled,
+		Cause:  fmt.Errorf("no answer for %v", idle.Round(100*time.Millisecond)),
+		Remedy: "the store hangs or is overloaded; check it, and the network and proxies on the way to remote.store.endpoint",
+	}
+}

@@ -1,0 +1,48 @@
+package remotelog_test
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/tiering/objstore"
+	"strandline/tiering/remotelog"
+)
+
+func TestAnObjectThatTheStoreWithholdsIsReported(t *testing.T) {
+	for _, class := range []error{objstore.ErrArchived, objstore.ErrAccess, objstore.ErrInvalid, objstore.ErrUnavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			var log bytes.Buffer
+			w := newWorld(t, 16<<20, func(c *remotelog.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+			r := w.replica(0, 2, 2, 16)
+			seg := w.live(r)[0]
+			var mended atomic.Bool
+			w.store.before = func(key string, _, _ int64) error {
+				if key == seg.Key && !mended.Load() {
+					return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: class, Remedy: "mend it"}
+				}
+				return nil
+			}
+			for range 3 {
+				_, err := w.read(r, seg.Base, 1<<20)
+				require.ErrorIs(t, err, class)
+				time.Sleep(2 * time.Second) // on the fake clock
+			}
+			require.Equal(t, local(r, seg.End), w.readAll(r, seg.End, 1<<20))
+			require.Len(t, w.log.BadObjects(), 1)
+			require.NotContains(t, w.log.BadObjects()[0].Remedy(), "lost")
+			require.Equal(t, 1, strings.Count(log.String(), "\n"), log.String())
+			require.Contains(t, log.String(), seg.Key)
+			require.Contains(t, log.String(), "mend it")
+			mended.Store(true)
+			require.Equal(t, local(r, seg.Base), w.readAll(r, seg.Base, 1<<20))
+			require.Empty(t, w.log.BadObjects())
+		})
+	}
+}
