@@ -28,18 +28,21 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/metadata/cluster"
+	"strandline/tiering/objstore/objstoretest"
 )
 
 // size is the scale of the main job: the full form, or the short one.
 type size struct {
 	totalBytes, segmentBytes, localBytes, cacheBytes, diskLimit int64
+	// java adds the Java consumer, which costs a JVM for each partition.
+	java bool
 }
 
 func mainJobSize() size {
 	if kit.Long() {
-		return size{2 << 30, 16 << 20, 64 << 20, 16 << 20, 128 << 20}
+		return size{2 << 30, 16 << 20, 64 << 20, 16 << 20, 128 << 20, true}
 	}
-	return size{256 << 20, 4 << 20, 16 << 20, 16 << 20, 56 << 20}
+	return size{256 << 20, 4 << 20, 16 << 20, 16 << 20, 56 << 20, true}
 }
 
 // line is one record value: printable, so that every tool can carry it.
@@ -277,9 +280,9 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 			}
 		}
 	})
-	kit.Eventually(t, 3*time.Minute, "every sealed segment is in the tier", func() bool {
+	kit.Eventually(t, 3*time.Minute, "every sealed segment is in the tier, and local retention has run", func() bool {
 		for _, p := range status(t, s).Partitions {
-			if p.PendingSegments > 0 {
+			if p.PendingSegments > 0 || p.LocalStartOffset == 0 || sz.localBytes == 1 && p.LocalStartOffset < p.RemoteEndOffset {
 				return false
 			}
 		}
@@ -287,7 +290,7 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	})
 	kit.Eventually(t, time.Minute, "the tier frees the disk", func() bool { return diskBytes(t, dirs...) < sz.diskLimit })
 	for p := range partitions {
-		checkPartition(t, s, int32(p), want[p])
+		checkPartition(t, s, int32(p), want[p], sz.java && (p == 0 || kit.Long()))
 	}
 	require.Less(t, diskBytes(t, dirs...), sz.diskLimit, "the cache kept its limit")
 	got := s.Metric("strandline_remote_bytes_total", `verb="get"`)
@@ -312,29 +315,37 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	}
 }
 
-// checkPartition reads a partition from 0 with three clients and compares what
+// checkPartition reads a partition from 0 with several clients and compares what
 // they saw with what was written.
-func checkPartition(t *testing.T, s *kit.Server, partition int32, want digest) {
+func checkPartition(t *testing.T, s *kit.Server, partition int32, want digest, java bool) {
 	t.Helper()
 	require.Positive(t, listOffset(t, s.Addr, "tiered", partition, -4), "the local log start moved")
 	require.Zero(t, listOffset(t, s.Addr, "tiered", partition, -2))
 	end := listOffset(t, s.Addr, "tiered", partition, -1)
 	require.Equal(t, want, franzDigest(t, s.Addr, "tiered", partition, end), "franz-go")
 	require.Equal(t, want, kcatDigest(t, s.Addr, "tiered", partition), "kcat")
-	require.Equal(t, want, javaDigest(t, s.Addr, "tiered", partition, end), "Java")
+	if java {
+		require.Equal(t, want, javaDigest(t, s.Addr, "tiered", partition, end), "Java")
+	}
 }
 
 func TestMainJobOnePartition(t *testing.T) { mainJob(t, minioBucket(t), mainJobSize(), 1) }
 
 func TestMainJobEightPartitions(t *testing.T) { mainJob(t, minioBucket(t), mainJobSize(), 8) }
 
-// TestMainJobOnVersity is the same on a versitygw, with each driver.
-func TestMainJobOnVersity(t *testing.T) {
-	sz := size{totalBytes: 64 << 20, segmentBytes: 2 << 20, localBytes: 8 << 20, cacheBytes: 16 << 20, diskLimit: 48 << 20}
+func TestMainJobOnVersity(t *testing.T) { mainJobOn(t, objstoretest.StartVersity(t)) }
+
+func TestMainJobOnSeaweedFS(t *testing.T) { mainJobOn(t, objstoretest.StartSeaweedFS(t)) }
+
+func TestMainJobOnGarage(t *testing.T) { mainJobOn(t, objstoretest.StartGarage(t)) }
+
+// mainJobOn runs the job with each driver. Each segment is uploaded in two parts.
+func mainJobOn(t *testing.T, server *objstoretest.Server) {
+	sz, partitions := size{totalBytes: 40 << 20, segmentBytes: 7 << 20, localBytes: 1, cacheBytes: 8 << 20, diskLimit: 40 << 20}, 1
 	if kit.Long() {
-		sz = mainJobSize()
+		sz, partitions = mainJobSize(), 2
 	}
 	for _, driver := range []string{"aws", "minio"} {
-		t.Run(driver, func(t *testing.T) { mainJob(t, versityBucket(t, driver), sz, 2) })
+		t.Run(driver, func(t *testing.T) { mainJob(t, bucketOf(t, server, driver), sz, partitions) })
 	}
 }

@@ -30,16 +30,15 @@ func minioBucket(t *testing.T) bucket {
 	return bucket{keys: func() []string { return m.Keys("") }, set: m.Properties(prefix)}
 }
 
-// versityBucket is one of a versitygw, spoken to with a driver.
-func versityBucket(t *testing.T, driver string) bucket {
-	v := objstoretest.StartVersity(t)
-	name := v.NewBucket(t)
+// bucketOf is a prefix in a server's shared bucket, used through a driver.
+func bucketOf(t *testing.T, v *objstoretest.Server, driver string) bucket {
 	return bucket{
-		keys: func() []string { return v.Keys(t, name, "") },
+		keys: func() []string { return v.Keys(t, objstoretest.SharedBucket, driver+"/") },
 		set: map[string]string{
-			"remote.store.url": "s3://" + name + "/" + prefix, "remote.store.driver": driver,
+			"remote.store.url": "s3://" + objstoretest.SharedBucket + "/" + driver, "remote.store.driver": driver,
 			"remote.store.endpoint": v.Endpoint, "remote.store.region": "us-east-1", "remote.store.path.style": "true",
 			"remote.store.access.key.id": v.AccessKey, "remote.store.secret.access.key": v.SecretKey,
+			"remote.store.part.size.bytes": "5242880",
 		},
 	}
 }
