@@ -98,7 +98,8 @@ var tierRows = map[string]func(t *testing.T){
 	},
 	"remote.chunk.size.bytes": func(t *testing.T) {
 		n, b := bucketed(t, "remote.chunk.size.bytes=2097152")
-		n.fetch(n.onlyRemote(10, 900_000), 0, 1)
+		topic := n.onlyRemote(10, 900_000)
+		n.eventually("the remote data arrives", func() bool { return len(n.fetch(topic, 0, 1)) > 0 })
 		require.Contains(t, b.ranges(), "bytes=0-2097151")
 	},
 	"remote.manifest.interval.ms": func(t *testing.T) {
