@@ -112,10 +112,6 @@ func banner(out io.Writer, command, version string, line readyLine) {
 	if bootstrap != "localhost:9092" {
 		flag = " -b " + bootstrap
 	}
-	admin := ""
-	if line.Admin != "http://localhost:9644" {
-		admin = " --admin " + line.Admin
-	}
 	fmt.Fprintf(out, `strandline %s is ready
   clients    %s
   admin      %s
@@ -125,6 +121,6 @@ func banner(out io.Writer, command, version string, line readyLine) {
 Try, in another terminal:
   echo hello | %[6]s produce greetings%[7]s
   %[6]s consume greetings --exit-at-end%[7]s
-  %[6]s tier status%[8]s
-`, version, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag, admin)
+  %[6]s tier status%[7]s
+`, version, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag)
 }
