@@ -45,8 +45,7 @@ func (d *Dirs) Survey() Survey {
 	moves := map[cluster.TopicPartition]uint64{}
 	for _, one := range d.dirs {
 		s.StopEpoch = max(s.StopEpoch, one.epoch)
-		var starts offsetFile
-		_, _ = starts.load(d.cfg.FS, path.Join(one.path, logStartName))
+		starts := d.logStarts(one)
 		for _, f := range d.readableFolders(one) {
 			if f.meta.moves < moves[f.tp()] {
 				continue // left behind by a move (M7)
@@ -55,11 +54,28 @@ func (d *Dirs) Survey() Survey {
 			if f.meta.index != indexUnknown {
 				found.Index = f.meta.index
 			}
-			found.LogStart, _ = starts.get(f.key)
+			found.LogStart = starts[f.key]
 			s.Folders[f.tp()], moves[f.tp()] = found, f.meta.moves
 		}
 	}
 	return s
+}
+
+// logStarts returns the checkpointed log start offsets. Where the checkpoint and its
+// checksummed copy disagree, the lower offset counts: a higher one would delete records.
+func (d *Dirs) logStarts(one *dir) map[folderKey]cluster.Offset {
+	data, _ := disk.ReadFile(d.cfg.FS, path.Join(one.path, logStartName))
+	starts, err := parseOffsets(data)
+	data, _ = disk.ReadFile(d.cfg.FS, path.Join(one.path, logStartName+copySuffix))
+	if c, ok := parseCopy(data, one.id.String()+logStartName+copySuffix); ok {
+		if err != nil {
+			return c.offsets
+		}
+		for k, o := range starts {
+			starts[k] = min(o, c.offsets[k])
+		}
+	}
+	return starts
 }
 
 func (d *Dirs) readableFolders(one *dir) []folder {
