@@ -210,9 +210,9 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 	m, err := e.classicSender(req.MemberID, req.InstanceID, req.Generation)
 	if err == nil {
 		m.session = e.arm(now.Add(m.classic.sessionTimeout))
-		// Where nobody speaks the newer protocol, nobody else would see that
-		// there are other topics or members now.
-		e.bump(e.refreshRegexes(""))
+		// A group may have only classic members, so their heartbeats also look
+		// for changed topics and members.
+		e.bump(false)
 		e.retarget()
 		if m.epoch < g.target.epoch || m.state == unrevoked || m.state == unreleased && !e.waits(m) {
 			e.expectJoin(m)

@@ -78,7 +78,8 @@ func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHea
 	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && e.members[e.instances[req.InstanceID]] == old {
 		m = e.replace(old, strings.Clone(req.MemberID))
 	}
-	had := m.assigned
+	// The expression that the member drops now still counts as recently matched.
+	had, mayMatch := m.assigned, e.mayMatch()
 	m, subscribed := e.describe(m, about)
 	e.retarget()
 	e.reconcile(m, req.Owned, subscribed)
@@ -88,6 +89,9 @@ func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHea
 	full := req.RebalanceTimeout >= 0 && (req.SubscribedTopics != nil || req.SubscribedRegex != nil) && req.Owned != nil
 	if req.MemberEpoch == group.JoinEpoch || full || !had.equal(m.assigned) {
 		resp.HasAssignment, resp.Assignment = true, m.assigned.assignment().list()
+	}
+	if mayMatch {
+		e.refreshRegexes()
 	}
 	return resp, nil
 }
@@ -257,22 +261,26 @@ func (e *event) forget(m *member) {
 	e.put(kindMember, m.id, nil)
 }
 
-// describe records what a member says of itself, brings the group's regular
-// expressions up to date, and begins a new epoch where anything has changed that
-// the target assignment depends on. subscribed: the member reads other topics
-// than before.
+// describe records a member's settings and subscription. It begins a new epoch
+// if the target assignment depends on what changed. A new expression begins one
+// only when it is matched. subscribed reports a changed subscription.
 func (e *event) describe(m *member, about memberValue) (_ *member, subscribed bool) {
-	old, changed := m.memberValue, false
+	old, changed, first := m.memberValue, false, e.Empty()
 	if e.members[m.id] == nil || !about.equal(old) {
 		assignor := e.preferred(e.Config)
 		e.put(kindMember, m.id, about.clone())
 		m = e.members[m.id]
 		changed = assignor != e.preferred(e.Config)
 	}
-	subscribed = !slices.Equal(old.topics, about.topics) || text(old.regex) != text(about.regex)
-	matched := e.refreshRegexes(text(old.regex))
-	e.bump(subscribed || matched || changed)
-	return m, subscribed
+	newNames, newRegex := !slices.Equal(old.topics, about.topics), text(old.regex) != text(about.regex)
+	_, matched := e.regexes[text(about.regex)]
+	e.dropRegex(text(old.regex))
+	e.bump(changed || newNames || newRegex && (matched || text(about.regex) == ""))
+	if first && e.epoch == firstEpoch {
+		// The coordinator finds a stored group by this record.
+		e.put(kindGroup, "", groupValue{epoch: e.epoch, hash: e.hash})
+	}
+	return m, newNames || newRegex
 }
 
 // bump begins a new epoch: in any case, or if the topics that the group reads

@@ -32,32 +32,52 @@ func (e *event) checkRegex(expression string) error {
 	return nil
 }
 
-// refreshRegexes matches the expressions that were not matched yet, and the
-// others where topics were created since, or long ago, and tells whether any
-// matches other topics than before. It deletes what is known of left, where no
-// member has that expression any more.
-func (e *event) refreshRegexes(left string) (changed bool) {
-	e.dropRegex(left)
-	if len(e.regexMembers) == 0 {
-		return false
-	}
-	var due []string
-	all := e.regexesAreDue()
-	for _, expression := range sortedKeys(e.regexMembers) {
-		if _, ok := e.regexes[expression]; !ok || all {
-			due = append(due, expression)
+// mayMatch reports whether the group's last matching is old enough for another.
+func (e *event) mayMatch() bool {
+	for _, v := range e.regexes {
+		// A time in the future means that the clock was set back.
+		if age := e.now.Sub(v.at); age >= 0 && age < regexRefreshMin {
+			return false
 		}
 	}
-	if len(due) == 0 {
-		return false
+	return true
+}
+
+// refreshRegexes matches all of the group's expressions if that is due, and
+// begins a new epoch if the result changes what the members read.
+//
+// A heartbeat calls it after computing its answer, so the next heartbeat assigns
+// the matched topics. Apache Kafka matches in the background with the same
+// effect, and clients rely on that order.
+func (e *event) refreshRegexes() {
+	if !e.regexesAreDue() {
+		return
 	}
-	matched := match(e.Topics, due)
-	for _, expression := range due {
+	expressions := sortedKeys(e.regexMembers)
+	matched, changed := match(e.Topics, expressions), false
+	for _, expression := range expressions {
 		next := regexValue{topics: matched[expression], version: e.Topics.Version(), at: inMillis(e.now)}
 		changed = changed || !slices.Equal(e.regexes[expression].topics, next.topics)
 		e.put(kindRegex, expression, next)
 	}
-	return changed
+	e.bump(changed || e.targetIsStale())
+}
+
+// targetIsStale reports whether the current target gives a member a topic that
+// it no longer reads. That happens when its new expression matches nothing.
+func (e *event) targetIsStale() bool {
+	if e.target.epoch < e.epoch {
+		return false // a new target is due anyway
+	}
+	topics := remember(e.Topics)
+	for id, m := range e.members {
+		for _, t := range e.targets[id].list() {
+			if !e.reads(topics, m, t.Topic) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // dropRegex deletes what is known of an expression that no member has.
@@ -67,14 +87,12 @@ func (e *event) dropRegex(expression string) {
 	}
 }
 
-// regexesAreDue tells whether what the expressions matched is to be looked at
-// again.
+// regexesAreDue reports whether an expression is new, a topic was created since
+// the last matching, or the refresh interval has passed.
 func (e *event) regexesAreDue() bool {
-	for _, v := range e.regexes {
-		if e.now.Before(v.at.Add(regexRefreshMin)) {
-			continue
-		}
-		if v.version < e.Topics.CreatedVersion() || !e.now.Before(v.at.Add(e.Config.RegexRefreshInterval)) {
+	for expression := range e.regexMembers {
+		v, matched := e.regexes[expression]
+		if !matched || v.version < e.Topics.CreatedVersion() || !e.now.Before(v.at.Add(e.Config.RegexRefreshInterval)) {
 			return true
 		}
 	}
