@@ -110,7 +110,7 @@ func (h *Handler) describeAsked(img *image.Image, c *Conn, req *kmsg.MetadataReq
 			continue
 		}
 		if h.creating(*asked.Topic) {
-			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, codeUnknownTopicOrPartition))
+			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, h.beingCreated()))
 			continue
 		}
 		if t, ok := img.Topic(*asked.Topic); ok {
@@ -119,7 +119,7 @@ func (h *Handler) describeAsked(img *image.Image, c *Conn, req *kmsg.MetadataReq
 		}
 		m := missingTopic(asked.Topic, [16]byte{}, h.missing(*asked.Topic, req))
 		m.IsInternal = cluster.InternalTopic(*asked.Topic)
-		if req.IncludeTopicAuthorizedOperations && (m.ErrorCode == codeUnknownTopicOrPartition || m.ErrorCode == codeInvalidTopic) {
+		if req.IncludeTopicAuthorizedOperations {
 			m.AuthorizedOperations = topicOperations
 		}
 		resp.Topics = append(resp.Topics, m)
@@ -135,6 +135,16 @@ func (h *Handler) missing(name string, req *kmsg.MetadataRequest) int16 {
 	}
 	if h.cfg.Broker.AutoCreateTopics && !cluster.InternalTopic(name) && (req.Version < 4 || req.AllowAutoTopicCreation) {
 		h.autoCreate(name)
+		return h.beingCreated()
+	}
+	return codeUnknownTopicOrPartition
+}
+
+// beingCreated is the code for a topic whose creation has started. Old brokers
+// answered LEADER_NOT_AVAILABLE, and their clients give up on Kafka 4's answer.
+func (h *Handler) beingCreated() int16 {
+	if h.cfg.Broker.LegacyClients {
+		return codeLeaderNotAvailable
 	}
 	return codeUnknownTopicOrPartition
 }
