@@ -101,6 +101,8 @@ var codes = []struct {
 	{partition.ErrOffsetOutOfRange, codeOffsetOutOfRange},
 	{partition.ErrOffsetNotAvailable, codeOffsetNotAvailable},
 	{partition.ErrCorruptBatch, codeCorruptMessage},
+	// Apache Kafka's answer. Clients would retry CORRUPT_MESSAGE in vain.
+	{partition.ErrBadCompression, codeUnknownServerError},
 	{partition.ErrUnsupportedMagic, codeInvalidRecord},
 	{partition.ErrUnsupportedCompression, codeUnsupportedCompressionType},
 	{partition.ErrMessageTooLarge, codeMessageTooLarge},

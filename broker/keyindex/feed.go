@@ -108,6 +108,12 @@ func (p *Partition) tally(s *Segment, d *recordbatch.Decoder, b recordbatch.Batc
 	}
 	tombstones := false
 	for r, err := range d.Keys(b) {
+		if errors.Is(err, recordbatch.ErrUnreadable) {
+			// Compaction keeps the batch whole, and its keys replace no others.
+			s.Records += int64(b.RecordCount())
+			s.RecordBytes += int64(len(b))
+			return 0, nil
+		}
 		if err != nil {
 			return records, err
 		}

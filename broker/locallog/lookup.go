@@ -19,24 +19,28 @@ func (l *Log) OffsetForTimestamp(ts int64, bound cluster.Offset) (Found, bool, e
 	var found Found
 	var ok bool
 	err := l.consistently(func(s *segments) (err error) {
-		found, ok = Found{}, false
-		for _, seg := range s.row {
-			if seg.Base() >= bound || ok {
-				return nil
-			}
-			if err := seg.CheckTimes(); err != nil {
-				return err
-			}
-			if seg.Info().MaxTimestamp < ts {
-				continue
-			}
-			if found, ok, err = l.searchTimestamp(seg, ts, bound); err != nil {
-				return err
-			}
-		}
-		return nil
+		found, ok, err = l.searchSegments(s.row, ts, bound)
+		return err
 	})
 	return found, ok, err
+}
+
+func (l *Log) searchSegments(row []*segment.Segment, ts int64, bound cluster.Offset) (Found, bool, error) {
+	for _, seg := range row {
+		if seg.Base() >= bound {
+			break
+		}
+		if err := seg.CheckTimes(); err != nil {
+			return Found{}, false, err
+		}
+		if seg.Info().MaxTimestamp < ts {
+			continue
+		}
+		if found, ok, err := l.searchTimestamp(seg, ts, bound); err != nil || ok {
+			return found, ok, err
+		}
+	}
+	return Found{}, false, nil
 }
 
 // searchTimestamp goes through the batches whose headers promise the timestamp:
@@ -98,8 +102,11 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 			return Found{}, false, nil
 		}
 		found, ok, err := firstAt(row[i], greatest[i], start, bound)
-		if err != nil || ok || counted[i] {
+		if err != nil || ok {
 			return found, ok, err
+		}
+		if counted[i] {
+			return l.bisectMaxTimestamp(row, greatest[i], bound)
 		}
 		// Compaction has left nothing but the header of the batch that had it.
 		counted[i] = true
@@ -111,6 +118,28 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 			greatest[i] = recordbatch.NoTimestamp
 		}
 	}
+}
+
+// bisectMaxTimestamp finds the greatest timestamp up to high by lookups. It is
+// needed when a header claims a timestamp that no readable record has: earlier
+// builds stored compressed batches unchecked.
+func (l *Log) bisectMaxTimestamp(row []*segment.Segment, high int64, bound cluster.Offset) (Found, bool, error) {
+	best, ok, err := l.searchSegments(row, 0, bound)
+	if err != nil || !ok {
+		return Found{}, false, err
+	}
+	for best.Timestamp < high {
+		middle := high - (high-best.Timestamp)/2
+		switch found, ok, err := l.searchSegments(row, middle, bound); {
+		case err != nil:
+			return Found{}, false, err
+		case ok:
+			best = found
+		default:
+			high = middle - 1
+		}
+	}
+	return best, true, nil
 }
 
 // firstAt finds the first record with a segment's greatest timestamp.

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 
@@ -37,17 +38,17 @@ type conformed struct {
 	upgraded, recompressed int // records
 }
 
-// conform checks each batch and brings it into the form in which it is stored:
-// message sets of the old formats become batches, and a batch whose codec is not
-// the topic's is compressed anew. Whatever needs neither is left where it is. The
-// result is valid until the scratch is freed.
+// conform checks each batch and brings it into its stored form. Message sets of
+// the old formats become batches. A batch is compressed anew if it is irregular
+// or the topic wants another codec. Other batches are not copied. The result is
+// valid until the scratch is freed.
 func (p *Partition) conform(req AppendRequest, settings *config.Topic, s *scratch) (conformed, error) {
-	s.decoder.SetLimit(int(settings.MaxDecompressedBytes))
 	rules := recordbatch.Rules{
 		KeysRequired:    settings.CleanupPolicy.Compact(),
 		LogAppendTime:   settings.TimestampType == config.LogAppendTime,
 		CheckTimestamps: true, Now: p.cfg.Now(),
 		TimestampBefore: settings.TimestampBeforeMax, TimestampAfter: settings.TimestampAfterMax,
+		RecordBytesMax: int(settings.MaxDecompressedBytes),
 	}
 	var (
 		out conformed
@@ -97,31 +98,25 @@ func (p *Partition) examine(records []byte, settings *config.Topic, rules *recor
 	if len(rest) > 0 {
 		return conformed{}, fmt.Errorf("%s: %w: more than one batch for a partition", p.name, ErrInvalidRecord)
 	}
-	codec, level := target(settings, b.Compression())
-	if codec == b.Compression() {
-		if err := examineOne(b, rules, &s.decoder); err != nil {
-			return conformed{}, p.refusal(err)
-		}
-		return conformed{records: records}, nil
+	found, err := examineOne(b, rules)
+	if errors.Is(err, recordbatch.ErrBadCompression) {
+		return conformed{}, p.wrap(ErrBadCompression, err)
 	}
-	if b.Compression() != recordbatch.None {
-		if err := b.Verify(); err != nil {
-			return conformed{}, p.refusal(err)
-		}
-		if s.plain, err = b.AppendUncompressed(s.plain[:0], s.decoder.Limit()); err != nil {
-			return conformed{}, p.refusal(fmt.Errorf("%w: %w", recordbatch.ErrInvalid, err))
-		}
-		b = recordbatch.Batch(s.plain)
-	}
-	if err := examineOne(b, rules, &s.decoder); err != nil {
+	if err != nil {
 		return conformed{}, p.refusal(err)
 	}
-	stored := []byte(b)
-	if codec != recordbatch.None {
-		s.stored = b.AppendCompressed(s.stored[:0], codec, level)
-		stored = s.stored
+	codec, level := target(settings, b.Compression())
+	// Apache Kafka renumbers records only when it changes their codec.
+	if codec == b.Compression() && found.Misnumbered {
+		return conformed{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on", p.name, ErrBadCompression)
 	}
-	return conformed{records: stored, recompressed: int(b.RecordCount())}, p.tooLarge(len(stored), settings)
+	if codec == b.Compression() && !found.Irregular {
+		return conformed{records: records}, nil
+	}
+	if s.stored, err = b.AppendRewritten(s.stored[:0], found, codec, level); err != nil {
+		return conformed{}, p.refusal(err)
+	}
+	return conformed{records: s.stored, recompressed: int(b.RecordCount())}, p.tooLarge(len(s.stored), settings)
 }
 
 // upgrade makes batches of a message set, with the set's codec where the topic
@@ -131,6 +126,7 @@ func (p *Partition) upgrade(set []byte, settings *config.Topic, rules *recordbat
 		up  recordbatch.Upgraded
 		err error
 	)
+	s.decoder.SetLimit(int(settings.MaxDecompressedBytes))
 	s.plain, up, err = s.decoder.AppendUpgraded(s.plain[:0], set, int(settings.MaxMessageBytes))
 	if err != nil {
 		return conformed{}, p.refusal(err)
@@ -144,7 +140,7 @@ func (p *Partition) upgrade(set []byte, settings *config.Topic, rules *recordbat
 	for rest := s.plain; len(rest) > 0; {
 		var b recordbatch.Batch
 		if b, rest, err = recordbatch.First(rest); err == nil {
-			err = examineOne(b, rules, &s.decoder)
+			_, err = examineOne(b, rules)
 		}
 		if err != nil {
 			return conformed{}, p.refusal(err)
@@ -197,10 +193,10 @@ func (p *Partition) tooLarge(bytes int, settings *config.Topic) error {
 
 // examineOne checks a batch and, for CreateTime, corrects a header that claims
 // another highest timestamp than the records have.
-func examineOne(b recordbatch.Batch, rules *recordbatch.Rules, d *recordbatch.Decoder) error {
-	found, err := b.Examine(*rules, d)
-	if err == nil && !rules.LogAppendTime && (found.Walked || b.LogAppendTime()) {
+func examineOne(b recordbatch.Batch, rules *recordbatch.Rules) (recordbatch.Findings, error) {
+	found, err := b.Examine(*rules)
+	if err == nil && !rules.LogAppendTime {
 		b.SetCreateTime(found.MaxTimestamp)
 	}
-	return err
+	return found, err
 }

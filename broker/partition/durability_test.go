@@ -267,10 +267,11 @@ func (f *fixture) exercise() int {
 	return acked
 }
 
-func TestDecompressionBombStaysOnline(t *testing.T) {
+// A batch of junk is refused. Lookups get past one that an earlier build stored.
+func TestBatchThatDoesNotDecompress(t *testing.T) {
 	f := leadAlone(t, testSettings())
 	b := recordbatch.NewBuilder(recordbatch.Options{Codec: recordbatch.Zstd})
-	b.Add(startTime.UnixMilli(), []byte("k"), make([]byte, 1000))
+	b.Add(startTime.UnixMilli()+500, []byte("k"), make([]byte, 1000))
 	batch := b.Build()
 	// Claims to be compressed, is not: the header and checksum are right.
 	junk := append(append([]byte(nil), batch[:recordbatch.HeaderBytes]...), "this is not zstd"...)
@@ -279,17 +280,27 @@ func TestDecompressionBombStaysOnline(t *testing.T) {
 	bad[8], bad[9], bad[10] = 0, 0, byte((len(junk)-recordbatch.PrefixBytes)>>8)
 	crc := bad.ComputeCRC()
 	bad[17], bad[18], bad[19], bad[20] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
-	f.append(bad)
-	_, err := f.p.ListOffset(context.Background(), ListOffsetRequest{Timestamp: startTime.UnixMilli(), Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
-	require.ErrorIs(t, err, ErrCorruptBatch)
-	f.append(f.batch(1))
+	_, err := f.try(bad, -1)
+	require.ErrorIs(t, err, ErrBadCompression)
+
+	_, _, err = f.p.Append(AppendRequest{Records: bad, Origin: FromCoordinator, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+	require.NoError(t, err)
+	b.Reset(recordbatch.Options{})
+	for _, later := range []int64{1, 7, 3} {
+		b.Add(startTime.UnixMilli()+later, nil, nil)
+	}
+	f.append(b.Build())
+	for ts, want := range map[int64]cluster.Offset{startTime.UnixMilli(): 1, MaxTimestamp: 2} {
+		found, err := f.p.ListOffset(context.Background(), ListOffsetRequest{Timestamp: ts, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch})
+		require.NoError(t, err)
+		require.Equal(t, want, found.Offset)
+	}
 }
 
 func TestBatchesThatGrowTooMuchAreRefused(t *testing.T) {
 	b := recordbatch.NewBuilder(recordbatch.Options{Codec: recordbatch.Zstd})
 	b.Add(startTime.UnixMilli(), []byte("k"), make([]byte, 100_000))
 	settings := testSettings()
-	settings.CleanupPolicy = config.CleanupCompact // the keys must be looked at
 	settings.MaxDecompressedBytes = 101_000
 	f := leadAlone(t, settings)
 	f.append(b.Build())

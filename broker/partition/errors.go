@@ -23,6 +23,9 @@ var (
 	ErrUnsupportedTimestamp = errors.New("unsupported special timestamp")
 	// ErrCorruptBatch: length, CRC or framing of a produced batch is wrong.
 	ErrCorruptBatch = errors.New("corrupt record batch")
+	// ErrBadCompression: the records of a produced batch do not decompress, or
+	// decompress with wrong offset deltas.
+	ErrBadCompression = errors.New("invalid compressed batch")
 	// ErrUnsupportedMagic: a message format that this log does not take.
 	ErrUnsupportedMagic = errors.New("unsupported record batch format")
 	// ErrUnsupportedCompression: an unknown codec.

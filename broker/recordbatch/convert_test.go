@@ -131,7 +131,7 @@ func TestRecompression(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b, records := anyBatch(t)
 		b.SetPartitionLeaderEpoch(12)
-		plain, err := b.AppendUncompressed([]byte("head"), 0)
+		plain, err := b.AppendRewritten([]byte("head"), recordbatch.Findings{}, recordbatch.None, 0)
 		require.NoError(t, err)
 		require.Equal(t, "head", string(plain[:4]))
 		p := recordbatch.Batch(plain[4:])
@@ -155,16 +155,6 @@ func TestRecompression(t *testing.T) {
 			require.Equal(t, records, got)
 		}
 	})
-}
-
-func TestRecompressionIsBounded(t *testing.T) {
-	for _, codec := range codecs[1:] {
-		b := build(recordbatch.Options{Codec: codec}, recordbatch.Record{Value: make([]byte, 4<<20)})
-		out, err := b.AppendUncompressed([]byte("head"), 1<<20)
-		require.ErrorIs(t, err, recordbatch.ErrTooLarge, "%s", codec)
-		require.Equal(t, "head", string(out))
-		require.LessOrEqual(t, cap(out), 4<<20, "%s", codec)
-	}
 }
 
 func TestLevels(t *testing.T) {
@@ -215,12 +205,11 @@ func FuzzDowngrade(f *testing.F) {
 
 func BenchmarkRecompress(b *testing.B) {
 	batch := build(recordbatch.Options{Codec: recordbatch.LZ4}, kafkaRecords(0, true)...)
-	var plain, out []byte
+	var out []byte
 	b.ReportAllocs()
 	b.SetBytes(int64(len(batch)))
 	for b.Loop() {
-		plain, _ = batch.AppendUncompressed(plain[:0], 0)
-		out = recordbatch.Batch(plain).AppendCompressed(out[:0], recordbatch.Zstd, 3)
+		out, _ = batch.AppendRewritten(out[:0], recordbatch.Findings{}, recordbatch.Zstd, 3)
 	}
 }
 

@@ -1,6 +1,7 @@
 package recordbatch
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 
@@ -55,11 +56,39 @@ func (d *Decoder) Payload(b Batch) ([]byte, error) {
 		d.buf = nil
 	}
 	buf, err := codec.Decompress(d.buf[:0], b.Payload(), d.Limit())
+	if errors.Is(err, ErrBadCompression) {
+		// Examine accepts a few framings that Go's libraries refuse.
+		err = withRecords(b, func(records []byte) (err error) {
+			buf, err = None.Decompress(d.buf[:0], records, d.Limit())
+			return err
+		})
+	}
 	if err != nil {
 		return nil, err
 	}
 	d.buf = buf
 	return buf, nil
+}
+
+// checkedPayload is Payload for callers that must use all records or none. It
+// parses compressed records first, and returns ErrUnreadable if that fails
+// although the checksum is right.
+func (d *Decoder) checkedPayload(b Batch) ([]byte, error) {
+	p, err := d.Payload(b)
+	if b.Compression() == None {
+		return p, err
+	}
+	if err == nil {
+		w := newWalk(b, p)
+		for more := true; more; {
+			more = w.next()
+		}
+		err = w.err
+	}
+	if err != nil && b.Verify() == nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
+	return p, err
 }
 
 // Records yields the records of a batch in order. It yields one error, as the
@@ -108,18 +137,15 @@ type walk struct {
 	count int32
 	err   error
 
-	firstTimestamp int64
-	maxTimestamp   int64
-	logAppendTime  bool
-	lastDelta      int32
-	lastDeltaMax   int32
+	times        recordTimes
+	lastDelta    int32
+	lastDeltaMax int32
 }
 
 func newWalk(b Batch, payload []byte) walk {
 	return walk{
 		b: b, c: cursor{p: payload}, index: -1, count: b.RecordCount(),
-		firstTimestamp: b.FirstTimestamp(), maxTimestamp: b.MaxTimestamp(),
-		logAppendTime: b.LogAppendTime(), lastDelta: -1, lastDeltaMax: b.LastOffsetDelta(),
+		times: timesOf(b), lastDelta: -1, lastDeltaMax: b.LastOffsetDelta(),
 	}
 }
 
@@ -127,17 +153,17 @@ func newWalk(b Batch, payload []byte) walk {
 func (w *walk) next() bool {
 	if w.index+1 >= w.count {
 		if w.c.pos != len(w.c.p) {
-			w.err = fmt.Errorf("%w: %d bytes after the last of %d records", ErrBadCount, len(w.c.p)-w.c.pos, w.count)
+			w.err = tooManyRecords(w.count)
 		}
 		return false
 	}
 	if w.c.pos == len(w.c.p) {
-		w.err = fmt.Errorf("%w: %d records, the header says %d", ErrBadCount, w.index+1, w.count)
+		w.err = tooFewRecords(w.index+1, w.count)
 		return false
 	}
 	start := w.c.pos
 	if !w.c.next() {
-		w.err = fmt.Errorf("%w: index %d at byte %d of the records", ErrBadRecord, w.index+1, start)
+		w.err = badRecord(w.index+1, start)
 		return false
 	}
 	w.index++
@@ -151,9 +177,4 @@ func (w *walk) next() bool {
 
 func (w *walk) offset() cluster.Offset { return w.b.BaseOffset() + cluster.Offset(w.c.offsetDelta) }
 
-func (w *walk) timestamp() int64 {
-	if w.logAppendTime {
-		return w.maxTimestamp
-	}
-	return addTimestamp(w.firstTimestamp, w.c.timestampDelta)
-}
+func (w *walk) timestamp() int64 { return w.times.at(w.c.timestampDelta) }

@@ -13,13 +13,16 @@
 //   - B1 First never returns a batch whose bytes are not all there, whose
 //     magic is not 2, or that is shorter than its header; so every accessor of
 //     a Batch that came from First is within bounds.
-//   - B2 Verify allocates nothing.
+//   - B2 Verify allocates nothing. Neither does Examine for a valid batch of up
+//     to 16 MiB of records, once its pooled buffers have grown.
 //   - B3 SetBaseOffset and SetPartitionLeaderEpoch leave the checksum valid
 //     because the checksum does not cover them. SetLogAppendTime and
 //     SetCreateTime compute it again.
 //   - B4 Decompression never yields more bytes than it was allowed.
 //   - B5 A record read and added to a Builder again is the same record: offset,
 //     timestamp, key, value and headers, null told from empty.
+//   - B6 The memory that Examine uses depends neither on how far a batch
+//     expands nor on the number of callers.
 //
 // # Errors
 //

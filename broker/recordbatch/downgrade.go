@@ -97,7 +97,7 @@ func (g *Downgrader) Append(dst []byte, b Batch, magic int8, from cluster.Offset
 
 // flags are the attributes of a message without its codec.
 func (w *walk) flags(magic int8) byte {
-	if magic > 0 && w.logAppendTime {
+	if magic > 0 && w.times.logAppendTime {
 		return attrLogAppendTime
 	}
 	return 0

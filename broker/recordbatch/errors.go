@@ -31,6 +31,11 @@ var (
 	ErrUnknownCodec = fmt.Errorf("%w: unknown compression type", ErrCorrupt)
 )
 
+// ErrUnreadable marks a stored, compressed batch whose checksum is right but
+// whose records are malformed or too large for a Decoder. The disk is not at
+// fault: earlier builds stored compressed batches without reading them.
+var ErrUnreadable = errors.New("batch was stored with unreadable records")
+
 // ErrInvalid is matched by what VerifyProduced and Examine refuse although the
 // checksum is right (Kafka: INVALID_RECORD). An error may match ErrCorrupt too;
 // then ErrInvalid decides.
@@ -70,3 +75,15 @@ func (e *RejectedError) Error() string {
 func (e *RejectedError) Unwrap() error { return e.Reason }
 
 func invalid(err error) error { return fmt.Errorf("%w: %w", ErrInvalid, err) }
+
+func tooFewRecords(found, count int32) error {
+	return fmt.Errorf("%w: %d records, the header says %d", ErrBadCount, found, count)
+}
+
+func tooManyRecords(count int32) error {
+	return fmt.Errorf("%w: more bytes after the last of %d records", ErrBadCount, count)
+}
+
+func badRecord(index int32, position int) error {
+	return fmt.Errorf("%w: index %d at byte %d of the records", ErrBadRecord, index, position)
+}

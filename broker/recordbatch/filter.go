@@ -2,6 +2,7 @@ package recordbatch
 
 import (
 	"encoding/binary"
+	"errors"
 )
 
 // Filter says what compaction leaves of a batch.
@@ -32,10 +33,14 @@ func (f Filtered) Unchanged() bool { return f.Dropped == 0 && !f.Stamped }
 // no record stays, the very same bytes where all do and no horizon is stamped,
 // else a batch with the same offsets, codec, epochs, producer and sequence, of
 // which the records that stay are as they were (B5). The decompressed records of
-// one batch and those that stay are in memory at a time.
+// one batch and those that stay are in memory at a time. An unreadable batch
+// (ErrUnreadable) is kept whole, and the filter sees none of its records.
 func (d *Decoder) AppendFiltered(dst []byte, b Batch, filter Filter) ([]byte, Filtered, error) {
 	var f Filtered
-	payload, err := d.Payload(b)
+	payload, err := d.checkedPayload(b)
+	if errors.Is(err, ErrUnreadable) {
+		return append(dst, b...), Filtered{Kept: int(b.RecordCount()), KeptBytes: int64(len(b))}, nil
+	}
 	if err != nil {
 		return dst, f, err
 	}

@@ -18,10 +18,10 @@ type KeyedRecord struct {
 }
 
 // Keys yields the records of a batch in order, without their values and headers.
-// Errors are those of Records.
+// Errors are those of Records. ErrUnreadable comes before any record.
 func (d *Decoder) Keys(b Batch) iter.Seq2[KeyedRecord, error] {
 	return func(yield func(KeyedRecord, error) bool) {
-		p, err := d.Payload(b)
+		p, err := d.checkedPayload(b)
 		if err != nil {
 			yield(KeyedRecord{}, err)
 			return

@@ -9,10 +9,7 @@ import (
 // The clients that wrote format v0 computed the checksum of an LZ4 frame's
 // descriptor over the four bytes before it too. Their readers expect it so, and
 // no LZ4 library does; in formats v1 and v2 it is as the LZ4 frame format says.
-const (
-	lz4MagicBytes = 4
-	lz4FlagSize   = 0x08 // the descriptor has the content's size
-)
+const lz4MagicBytes = 4
 
 // lz4DescriptorEnd is the position of the descriptor's checksum; 0 where the
 // frame is too short to have one.
@@ -50,10 +47,10 @@ func breakLZ4(frame []byte) {
 	}
 }
 
-func descriptorSum(b []byte) byte { return byte(shortXXH32(b) >> 8) }
+func descriptorSum(b []byte) byte { return byte(xxh32(b) >> 8) }
 
-// shortXXH32 is the XXH32 hash, with seed 0, of fewer than 16 bytes.
-func shortXXH32(b []byte) uint32 {
+// xxh32 is the XXH32 hash with seed 0. The LZ4 library does not export its own.
+func xxh32(b []byte) uint32 {
 	const (
 		prime1 = 2654435761
 		prime2 = 2246822519
@@ -61,7 +58,17 @@ func shortXXH32(b []byte) uint32 {
 		prime4 = 668265263
 		prime5 = 374761393
 	)
-	h := uint32(prime5) + uint32(len(b))
+	h, size := uint32(prime5), uint32(len(b))
+	if len(b) >= 16 {
+		v := [4]uint32{(prime1 + prime2) % (1 << 32), prime2, 0, 1<<32 - prime1}
+		for ; len(b) >= 16; b = b[16:] {
+			for i := range v {
+				v[i] = bits.RotateLeft32(v[i]+binary.LittleEndian.Uint32(b[4*i:])*prime2, 13) * prime1
+			}
+		}
+		h = bits.RotateLeft32(v[0], 1) + bits.RotateLeft32(v[1], 7) + bits.RotateLeft32(v[2], 12) + bits.RotateLeft32(v[3], 18)
+	}
+	h += size
 	for ; len(b) >= 4; b = b[4:] {
 		h = bits.RotateLeft32(h+binary.LittleEndian.Uint32(b)*prime3, 17) * prime4
 	}

@@ -35,9 +35,10 @@ func TestLZ4FramesOfV0(t *testing.T) {
 	}
 }
 
-func TestShortXXH32(t *testing.T) {
+func TestXXH32(t *testing.T) {
 	// As published with the hash.
-	require.Equal(t, uint32(0x02cc5d05), shortXXH32(nil))
-	require.Equal(t, uint32(0x550d7456), shortXXH32([]byte("a")))
-	require.Equal(t, uint32(0x32d153ff), shortXXH32([]byte("abc")))
+	require.Equal(t, uint32(0x02cc5d05), xxh32(nil))
+	require.Equal(t, uint32(0x550d7456), xxh32([]byte("a")))
+	require.Equal(t, uint32(0x32d153ff), xxh32([]byte("abc")))
+	require.Equal(t, uint32(0xe85ea4de), xxh32([]byte("The quick brown fox jumps over the lazy dog")))
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"time"
-
-	"strandline/metadata/cluster"
 )
 
 // Rules are what a topic asks of the records that clients send. The zero value
@@ -23,100 +21,137 @@ type Rules struct {
 	// timestamp may be (message.timestamp.before.max.ms, .after.max.ms). The
 	// highest Duration is no bound.
 	TimestampBefore, TimestampAfter time.Duration
+	// RecordBytesMax bounds each record of a compressed batch
+	// (max.decompressed.message.bytes). Zero is no bound.
+	RecordBytesMax int
 }
 
-// Findings are what Examine learned on the way.
+// Findings are what Examine learned about a batch.
 type Findings struct {
-	// MaxTimestamp is the highest timestamp of the records where Walked, else
-	// what the header claims.
+	// MaxTimestamp is the highest timestamp of the records.
 	MaxTimestamp int64
-	// Walked says that the records themselves were looked at.
-	Walked bool
+	// Irregular means that the compressed framing has a flaw that Java overlooks
+	// but other consumers may not. AppendRewritten repairs it.
+	Irregular bool
+	// Misnumbered means that the offset deltas of the compressed records are not
+	// 0, 1, 2 ... The caller must refuse the batch or use AppendRewritten.
+	Misnumbered bool
 }
 
-// VerifyProduced checks what a leader checks of every batch that a client sent,
-// whatever the topic: Examine without a topic's rules.
+// VerifyProduced is Examine without a topic's rules.
 func (b Batch) VerifyProduced() error {
-	_, err := b.examine(nil, nil)
+	_, err := b.Examine(Rules{})
 	return err
 }
 
-// Examine checks a batch that a client sent, in one pass over its records, and
-// allocates nothing where all is well and the batch is not decompressed. It is
-// Verify, and then, as ErrInvalid:
+// Examine checks a batch that a client sent, and reads every record (B2, B6).
+// It returns the errors of Verify, and ErrInvalid unless all of this holds:
 //
-//   - the base offset is 0, there is at least one record, and the last offset
-//     delta is one less than their count;
-//   - no control batch, and a sequence number where there is a producer id;
-//   - the records parse, are as many as the header says, fill the batch, and
-//     have the offset deltas 0, 1, 2 ... (Apache Kafka stores uncompressed
-//     batches with others as they are);
+//   - The base offset is 0, there is at least one record, and the last offset
+//     delta is one less than their count.
+//   - The batch is no control batch, and has a sequence number if it has a
+//     producer id.
+//   - Kafka's Java client can decompress the records. If not, the error also
+//     matches ErrBadCompression.
+//   - The records parse, are as many as the header says, and fill the batch.
+//   - Uncompressed records have the offset deltas 0, 1, 2 ...
 //
-// and as *RejectedError: null keys against Rules.KeysRequired and timestamps
-// out of bounds.
-//
-// Compressed records are decompressed by d only if KeysRequired, or if the
-// header's first or highest timestamp is out of bounds, to name the records.
-// So a compressed batch whose header hides an older record in the middle
-// passes, where Apache Kafka would look at each record; for a client that
-// writes true headers only TimestampBefore can tell the difference.
-func (b Batch) Examine(rules Rules, d *Decoder) (Findings, error) {
-	return b.examine(&rules, d)
-}
-
-func (b Batch) examine(rules *Rules, d *Decoder) (Findings, error) {
-	found := Findings{MaxTimestamp: NoTimestamp}
+// Keys and timestamps that break the rules give a *RejectedError.
+func (b Batch) Examine(rules Rules) (Findings, error) {
 	if err := b.Verify(); err != nil {
-		return found, err
+		return Findings{}, err
 	}
 	if err := b.verifyProducedHeader(); err != nil {
-		return found, invalid(err)
+		return Findings{}, invalid(err)
 	}
-	found.MaxTimestamp = b.MaxTimestamp()
-	bounds := newTimestampBounds(b, rules)
-	keysRequired := rules != nil && rules.KeysRequired
+	e := examination{
+		Findings: Findings{MaxTimestamp: NoTimestamp}, times: timesOf(b),
+		bounds: newTimestampBounds(b, &rules), keysRequired: rules.KeysRequired,
+	}
+	var err error
 	if b.Compression() != None {
-		suspect := bounds.refuses(b.FirstTimestamp()) || bounds.refuses(b.MaxTimestamp())
-		if !keysRequired && !suspect {
-			return found, nil
-		}
-		if d == nil {
-			d = &Decoder{}
-		}
+		err = e.compressed(b, rules.RecordBytesMax)
+	} else if err = e.records(b.Payload(), b.RecordCount()); err == nil && e.Misnumbered {
+		err = fmt.Errorf("%w: the offset deltas are not 0, 1, 2 and so on", ErrBadRecord)
 	}
-	payload := b.Payload()
-	if b.Compression() != None {
-		var err error
-		if payload, err = d.Payload(b); err != nil {
-			return found, invalid(err)
-		}
+	switch {
+	case err != nil:
+		return Findings{}, invalid(err)
+	case e.rejected != nil:
+		return Findings{}, e.rejected
 	}
-	found.Walked = true
-	found.MaxTimestamp = NoTimestamp
-	var rejected *RejectedError
-	w := newWalk(b, payload)
-	for w.next() {
-		if w.c.offsetDelta != w.index {
-			return found, invalid(fmt.Errorf("%w: index %d has offset delta %d", ErrBadRecord, w.index, w.c.offsetDelta))
+	return e.Findings, nil
+}
+
+// examination is the state of Examine while it reads the records.
+type examination struct {
+	Findings
+	times        recordTimes
+	bounds       timestampBounds
+	keysRequired bool
+	largestBytes int
+	rejected     *RejectedError
+}
+
+func (e *examination) compressed(b Batch, recordBytesMax int) error {
+	err := e.inMemory(b)
+	if errors.Is(err, ErrTooLarge) {
+		bytesMax := streamBytesMax
+		if e.keysRequired {
+			bytesMax = DecodedBytesMax // compaction holds a whole batch in memory
 		}
-		ts := w.timestamp()
-		if ts > found.MaxTimestamp {
-			found.MaxTimestamp = ts
+		err = streamRecords(b, bytesMax, e.record)
+	}
+	if err == nil && recordBytesMax > 0 && e.largestBytes > recordBytesMax {
+		return fmt.Errorf("%w: a record has %d bytes, max.decompressed.message.bytes is %d", ErrTooLarge, e.largestBytes, recordBytesMax)
+	}
+	return err
+}
+
+func (e *examination) inMemory(b Batch) error {
+	w := acquireWorkspace(usualSlots)
+	defer w.release(usualSlots)
+	records, irregular, err := w.records(b, workspaceBytesMax)
+	if err != nil {
+		return err
+	}
+	e.Irregular = irregular
+	return e.records(records, b.RecordCount())
+}
+
+func (e *examination) records(p []byte, count int32) error {
+	c := cursor{p: p}
+	for index := range count {
+		start := c.pos
+		if start == len(p) {
+			return tooFewRecords(index, count)
 		}
-		switch {
-		case keysRequired && w.c.keyBytes < 0:
-			rejected = rejected.add(ErrInvalid, w.index, "Compacted topic cannot accept message without key")
-		case bounds.refuses(ts):
-			rejected = rejected.add(ErrInvalidTimestamp, w.index, bounds.message(ts))
+		if !c.next() {
+			return badRecord(index, start)
 		}
+		e.record(index, outline{timestampDelta: c.timestampDelta, bytes: c.bytes, offsetDelta: c.offsetDelta, keyed: c.keyBytes >= 0})
 	}
-	if w.err != nil {
-		return found, invalid(w.err)
+	if c.pos != len(p) {
+		return tooManyRecords(count)
 	}
-	if rejected != nil {
-		return found, rejected
+	return nil
+}
+
+func (e *examination) record(index int32, r outline) {
+	ts := e.times.at(r.timestampDelta)
+	e.MaxTimestamp, e.largestBytes = max(e.MaxTimestamp, ts), max(e.largestBytes, r.bytes)
+	if r.offsetDelta != index {
+		e.Misnumbered = true
 	}
-	return found, nil
+	switch {
+	case e.keysRequired && !r.keyed:
+		e.rejected = e.rejected.add(ErrInvalid, index, "Compacted topic cannot accept message without key")
+	case !e.bounds.refuses(ts):
+	case e.rejected != nil && len(e.rejected.Records) == RecordErrorsMax:
+		e.rejected.Reason = ErrInvalidTimestamp // the list is full, so no message is formatted
+	default:
+		e.rejected = e.rejected.add(ErrInvalidTimestamp, index, e.bounds.message(ts))
+	}
 }
 
 func (b Batch) verifyProducedHeader() error {
@@ -155,9 +190,6 @@ type timestampBounds struct {
 
 func newTimestampBounds(b Batch, rules *Rules) timestampBounds {
 	t := timestampBounds{low: math.MinInt64, high: math.MaxInt64}
-	if rules == nil {
-		return t
-	}
 	t.brokerOnly = b.LogAppendTime()
 	if rules.LogAppendTime || !rules.CheckTimestamps {
 		t.brokerOnly = t.brokerOnly && rules.LogAppendTime
@@ -202,63 +234,4 @@ func NullKeys(b Batch, d *Decoder, max int) ([]int32, error) {
 		}
 	}
 	return indexes, w.err
-}
-
-// TimestampRange is the lowest and highest timestamp of the records of a batch,
-// both NoTimestamp where it has none.
-func TimestampRange(b Batch, d *Decoder) (low, high int64, err error) {
-	low, high = NoTimestamp, NoTimestamp
-	p, err := d.Payload(b)
-	if err != nil {
-		return low, high, err
-	}
-	w := newWalk(b, p)
-	for w.next() {
-		ts := w.timestamp()
-		if w.index == 0 {
-			low, high = ts, ts
-		}
-		low, high = min(low, ts), max(high, ts)
-	}
-	return low, high, w.err
-}
-
-// OffsetForTimestamp is the first record of the batch whose timestamp is ts or
-// later; ok is false where there is none. With LogAppendTime that is the first
-// record, at the batch's timestamp.
-func OffsetForTimestamp(b Batch, ts int64, d *Decoder) (o cluster.Offset, timestamp int64, ok bool, err error) {
-	return OffsetForTimestampFrom(b, ts, b.BaseOffset(), d)
-}
-
-// OffsetForTimestampFrom is OffsetForTimestamp among the records at from or
-// above, for a log that starts within the batch.
-func OffsetForTimestampFrom(b Batch, ts int64, from cluster.Offset, d *Decoder) (o cluster.Offset, timestamp int64, ok bool, err error) {
-	if b.MaxTimestamp() < ts || b.LastOffset() < from {
-		return cluster.NoOffset, NoTimestamp, false, nil
-	}
-	// A batch that lost no record to compaction need not be decompressed.
-	if b.LogAppendTime() && b.RecordCount() > 0 && b.RecordCount()-1 == b.LastOffsetDelta() {
-		return max(from, b.BaseOffset()), b.MaxTimestamp(), true, nil
-	}
-	p, err := d.Payload(b)
-	if err != nil {
-		return cluster.NoOffset, NoTimestamp, false, err
-	}
-	w := newWalk(b, p)
-	for w.next() {
-		if t := w.timestamp(); t >= ts && w.offset() >= from {
-			return w.offset(), t, true, nil
-		}
-	}
-	return cluster.NoOffset, NoTimestamp, false, w.err
-}
-
-// OffsetOfMaxTimestamp is the first record of the batch that has its highest
-// timestamp; ok is false where there is none.
-func OffsetOfMaxTimestamp(b Batch, d *Decoder) (o cluster.Offset, ok bool, err error) {
-	if b.MaxTimestamp() == NoTimestamp {
-		return cluster.NoOffset, false, nil
-	}
-	o, _, ok, err = OffsetForTimestamp(b, b.MaxTimestamp(), d)
-	return o, ok, err
 }

@@ -69,7 +69,7 @@ func TestVerifyProducedRefusesWhatKafkaRefuses(t *testing.T) {
 			}
 			err := b.VerifyProduced()
 			require.ErrorIs(t, err, c.want)
-			_, examined := b.Examine(recordbatch.Rules{}, nil)
+			_, examined := b.Examine(recordbatch.Rules{})
 			require.Equal(t, err, examined)
 		})
 	}
@@ -101,15 +101,13 @@ func TestCompactedTopicNamesTheRecordsWithoutAKey(t *testing.T) {
 		builder.Add(5, nil, nil)
 		b := builder.Build()
 
-		found, err := b.Examine(recordbatch.Rules{}, nil)
+		found, err := b.Examine(recordbatch.Rules{})
 		require.NoError(t, err)
-		require.Equal(t, codec == recordbatch.None, found.Walked)
 		require.EqualValues(t, 5, found.MaxTimestamp)
 
-		found, err = b.Examine(recordbatch.Rules{KeysRequired: true}, &recordbatch.Decoder{})
+		_, err = b.Examine(recordbatch.Rules{KeysRequired: true})
 		require.ErrorIs(t, err, recordbatch.ErrInvalid)
 		require.NotErrorIs(t, err, recordbatch.ErrInvalidTimestamp)
-		require.True(t, found.Walked)
 		var rejected *recordbatch.RejectedError
 		require.ErrorAs(t, err, &rejected)
 		require.Len(t, rejected.Records, 2)
@@ -131,19 +129,19 @@ func TestTimestampBounds(t *testing.T) {
 	rules := recordbatch.Rules{CheckTimestamps: true, Now: now, TimestampBefore: 1000 * time.Millisecond, TimestampAfter: 500 * time.Millisecond}
 	for _, codec := range codecs {
 		o := recordbatch.Options{Codec: codec}
-		_, err := build(o, stamped(999_000, 1_000_500, 1_000_000, -1)...).Examine(rules, nil)
+		_, err := build(o, stamped(999_000, 1_000_500, 1_000_000, -1)...).Examine(rules)
 		require.NoError(t, err, "the bounds themselves, and no timestamp, are taken")
 
-		_, err = build(o, stamped(998_999, 1_000_000, 1_000_501)...).Examine(rules, nil)
+		_, err = build(o, stamped(998_999, 1_000_000, 1_000_501)...).Examine(rules)
 		requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0, 2)
 
 		unbounded := rules
 		unbounded.TimestampBefore, unbounded.TimestampAfter = math.MaxInt64, math.MaxInt64
-		_, err = build(o, stamped(0, math.MaxInt64)...).Examine(unbounded, nil)
+		_, err = build(o, stamped(0, math.MaxInt64)...).Examine(unbounded)
 		require.NoError(t, err)
 
 		unbounded.LogAppendTime = true
-		_, err = build(o, stamped(0, 5)...).Examine(unbounded, nil)
+		_, err = build(o, stamped(0, 5)...).Examine(unbounded)
 		require.NoError(t, err, "the client's timestamps do not matter then")
 	}
 
@@ -153,19 +151,18 @@ func TestTimestampBounds(t *testing.T) {
 	builder := recordbatch.NewBuilder(recordbatch.Options{})
 	builder.Add(1_000_000, nil, nil)
 	builder.Add(1, []byte("k"), nil)
-	_, err := builder.Build().Examine(both, nil)
+	_, err := builder.Build().Examine(both)
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0, 1)
 }
 
-func TestHiddenTimestampOfACompressedBatchIsTrusted(t *testing.T) {
+func TestHiddenTimestampOfACompressedBatchIsFound(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	rules := recordbatch.Rules{CheckTimestamps: true, Now: now, TimestampBefore: time.Second, TimestampAfter: time.Second}
 	records := stamped(1_000_000, 5, 1_000_000)
-	_, err := build(recordbatch.Options{}, records...).Examine(rules, nil)
+	_, err := build(recordbatch.Options{}, records...).Examine(rules)
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 1)
-	found, err := build(recordbatch.Options{Codec: recordbatch.Gzip}, records...).Examine(rules, nil)
-	require.NoError(t, err)
-	require.False(t, found.Walked)
+	_, err = build(recordbatch.Options{Codec: recordbatch.Gzip}, records...).Examine(rules)
+	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 1)
 
 	low, high, err := recordbatch.TimestampRange(build(recordbatch.Options{Codec: recordbatch.Gzip}, records...), &recordbatch.Decoder{})
 	require.NoError(t, err)
@@ -175,19 +172,19 @@ func TestHiddenTimestampOfACompressedBatchIsTrusted(t *testing.T) {
 
 func TestClientsMayNotSetLogAppendTime(t *testing.T) {
 	b := build(recordbatch.Options{LogAppendTime: true, AppendTimestamp: 7}, stamped(1, 2)...)
-	_, err := b.Examine(recordbatch.Rules{LogAppendTime: true}, nil)
+	_, err := b.Examine(recordbatch.Rules{LogAppendTime: true})
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0, 1)
 
 	require.ErrorContains(t, err, "LogAppendTime")
 	none := build(recordbatch.Options{LogAppendTime: true, AppendTimestamp: recordbatch.NoTimestamp}, stamped(1)...)
-	_, err = none.Examine(recordbatch.Rules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64}, nil)
+	_, err = none.Examine(recordbatch.Rules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 0)
 	require.ErrorContains(t, err, "LogAppendTime")
-	_, err = b.Examine(recordbatch.Rules{}, nil)
+	_, err = b.Examine(recordbatch.Rules{})
 	require.NoError(t, err, "nothing is asked of timestamps")
 
 	// Kafka takes it where the topic has create times, and clears the flag.
-	found, err := b.Examine(recordbatch.Rules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64}, nil)
+	found, err := b.Examine(recordbatch.Rules{CheckTimestamps: true, TimestampBefore: math.MaxInt64, TimestampAfter: math.MaxInt64})
 	require.NoError(t, err)
 	b.SetCreateTime(found.MaxTimestamp)
 	require.NoError(t, b.Verify())
@@ -200,7 +197,7 @@ func TestExamineCorrectsTheHighestTimestamp(t *testing.T) {
 	for _, claimed := range []uint64{1, 10} {
 		binary.BigEndian.PutUint64(b[35:], claimed)
 		seal(b)
-		found, err := b.Examine(recordbatch.Rules{}, nil)
+		found, err := b.Examine(recordbatch.Rules{})
 		require.NoError(t, err)
 		require.EqualValues(t, 9, found.MaxTimestamp)
 		b.SetCreateTime(found.MaxTimestamp)
@@ -208,28 +205,12 @@ func TestExamineCorrectsTheHighestTimestamp(t *testing.T) {
 	}
 }
 
-// Either end of a compressed batch out of bounds is enough to look within.
-func TestOneBoundOfACompressedBatchIsEnough(t *testing.T) {
-	rules := recordbatch.Rules{CheckTimestamps: true, Now: time.UnixMilli(10_000), TimestampBefore: time.Second, TimestampAfter: time.Second}
-	for _, c := range []struct {
-		stamps []int64
-		bad    int32
-	}{{[]int64{8_999, 10_000}, 0}, {[]int64{10_000, 11_001}, 1}} {
-		b := build(recordbatch.Options{Codec: recordbatch.Gzip}, stamped(c.stamps...)...)
-		_, err := b.Examine(rules, nil)
-		requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, c.bad)
-	}
-	found, err := build(recordbatch.Options{Codec: recordbatch.Gzip}, stamped(9_000, 11_000)...).Examine(rules, nil)
-	require.NoError(t, err)
-	require.False(t, found.Walked)
-}
-
 func TestRejectedRecordsAreBounded(t *testing.T) {
 	builder := recordbatch.NewBuilder(recordbatch.Options{})
 	for range recordbatch.RecordErrorsMax + 10 {
 		builder.Add(1, nil, nil)
 	}
-	_, err := builder.Build().Examine(recordbatch.Rules{KeysRequired: true}, nil)
+	_, err := builder.Build().Examine(recordbatch.Rules{KeysRequired: true})
 	var rejected *recordbatch.RejectedError
 	require.ErrorAs(t, err, &rejected)
 	require.Len(t, rejected.Records, recordbatch.RecordErrorsMax)
@@ -266,10 +247,10 @@ func FuzzVerifyProduced(f *testing.F) {
 			t.Fatalf("a sealed batch: %v", err)
 		}
 		d := recordbatch.NewDecoder(1 << 20)
-		_, _ = b.Examine(recordbatch.Rules{KeysRequired: true, CheckTimestamps: true}, d)
+		_, _ = b.Examine(recordbatch.Rules{KeysRequired: true, CheckTimestamps: true})
 		_, _, _ = b.Marker()
 		_, _, _, _ = recordbatch.OffsetForTimestamp(b, b.MaxTimestamp(), d)
-		if b.VerifyProduced() != nil || b.Compression() != recordbatch.None {
+		if found, err := b.Examine(recordbatch.Rules{}); err != nil || found.Irregular || found.Misnumbered {
 			for range d.Records(b) {
 			}
 			return

@@ -2,21 +2,40 @@ package recordbatch
 
 import "encoding/binary"
 
-// AppendUncompressed appends the batch to dst without compression, everything
-// but codec, length and checksum as it is. It decompresses at most bytesMax
-// bytes (B4), or DecodedBytesMax where that is 0.
-func (b Batch) AppendUncompressed(dst []byte, bytesMax int) ([]byte, error) {
-	if bytesMax <= 0 {
-		bytesMax = DecodedBytesMax
-	}
+// AppendRewritten appends a batch that passed Examine to dst, compressed anew
+// with the given codec. The records of a misnumbered batch get the offset deltas
+// 0, 1, 2 ... Records of more than DecodedBytesMax give ErrInvalid.
+func (b Batch) AppendRewritten(dst []byte, found Findings, c Codec, level int) ([]byte, error) {
 	at := len(dst)
-	dst = append(dst, b[:HeaderBytes]...)
-	dst, err := b.Compression().Decompress(dst, b.Payload(), bytesMax)
+	err := withRecords(b, func(records []byte) error {
+		if found.Misnumbered {
+			records = renumber(records)
+		}
+		dst = c.CompressAt(level, append(dst, b[:HeaderBytes]...), records)
+		return nil
+	})
 	if err != nil {
-		return dst[:at], err
+		return dst, invalid(err)
 	}
-	Batch(dst[at:]).setCodec(None)
+	Batch(dst[at:]).setCodec(c)
 	return dst, nil
+}
+
+// renumber copies well-formed records with the offset deltas 0, 1, 2 ...
+func renumber(records []byte) []byte {
+	out := make([]byte, 0, len(records))
+	for index := int64(0); len(records) > 0; index++ {
+		size, at := varint(records, 0)
+		body := records[at : at+int(size)]
+		records = records[at+int(size):]
+		_, deltaStart := varlong(body, 1)
+		_, deltaEnd := varint(body, deltaStart)
+		out = binary.AppendVarint(out, int64(deltaStart+varlongBytes(index)+len(body)-deltaEnd))
+		out = append(out, body[:deltaStart]...)
+		out = binary.AppendVarint(out, index)
+		out = append(out, body[deltaEnd:]...)
+	}
+	return out
 }
 
 // AppendCompressed appends an uncompressed batch to dst with another codec,

@@ -37,6 +37,7 @@ type cursor struct {
 
 	// The record that next stopped at: its bytes are p[...:end].
 	end            int
+	bytes          int // without the length field
 	timestampDelta int64
 	offsetDelta    int32
 	attributes     int8
@@ -102,7 +103,7 @@ func (c *cursor) next() bool {
 	}
 	c.valuePos, c.valueBytes = at, n
 	pos = at + max(n, 0)
-	c.pos, c.end = end, end
+	c.pos, c.end, c.bytes = end, end, size
 	if pos == end-1 && p[pos] == 0 {
 		c.headerCount = 0
 		return true

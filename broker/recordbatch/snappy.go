@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"io"
 
+	"github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
 )
 
@@ -85,3 +87,56 @@ func decodeSnappyBlock(dst, block []byte, start, bytesMax int) ([]byte, error) {
 	}
 	return dst[:at+n], nil
 }
+
+// snappyRatioMax bounds how far a block expands: 3 bytes copy at most 64.
+const snappyRatioMax = 22
+
+// snappyBlocks reads a bare block or Java's framing by the rules of Java's
+// library. It does not use the s2 decoder, which accepts extensions of the
+// format that Java cannot read.
+type snappyBlocks struct {
+	rest    []byte
+	headers int // 0 for a bare block
+}
+
+func (f *snappyBlocks) open(src []byte) error {
+	*f = snappyBlocks{rest: src}
+	if len(src) == 0 {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+
+func (f *snappyBlocks) next(dst []byte) (int, error) {
+	for bytes.HasPrefix(f.rest, xerialMagic) {
+		if len(f.rest) < xerialHeaderBytes {
+			return 0, errXerialHeader
+		}
+		f.rest, f.headers = f.rest[xerialHeaderBytes:], f.headers+1
+	}
+	block, rest := f.rest, []byte(nil)
+	if len(block) == 0 || f.headers > 0 && len(block) < 4 {
+		return 0, io.EOF
+	}
+	if f.headers > 0 {
+		size := binary.BigEndian.Uint32(block)
+		if uint64(size) > uint64(len(block)-4) {
+			return 0, errXerialBlock
+		}
+		block, rest = block[4:4+size], block[4+size:]
+	}
+	n, err := snappy.DecodedLen(block)
+	if err != nil || n/snappyRatioMax > len(block) {
+		return 0, snappy.ErrCorrupt
+	}
+	if n > len(dst) {
+		return 0, io.ErrShortBuffer
+	}
+	if _, err := snappy.Decode(dst, block); err != nil {
+		return 0, err
+	}
+	f.rest = rest
+	return n, nil
+}
+
+func (f *snappyBlocks) irregular() bool { return len(f.rest) > 0 || f.headers > 1 }

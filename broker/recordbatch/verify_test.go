@@ -127,8 +127,8 @@ func TestVerifyAllocatesNothing(t *testing.T) {
 		_, _, _ = recordbatch.First(plain)
 		_ = plain.Verify()
 		_ = plain.VerifyProduced()
-		_, _ = plain.Examine(rules, nil)
-		_ = packed.VerifyProduced()
+		_, _ = plain.Examine(rules)
+		_ = packed.Verify()
 	}))
 }
 

@@ -83,7 +83,7 @@ func topicKeys() []Key {
 		def("max.compaction.lag.ms", Long, maxInt64, atLeast(1), "Maximum time that a record stays uncompacted. The active segment is also sealed at this age.").
 			synonyms("log.cleaner.max.compaction.lag.ms"),
 		def("max.decompressed.message.bytes", Int, "2147483639", within{1, 2147483639},
-			"The most that a batch may decompress to where the broker has to look inside; 134217728 at most, whatever is set.").
+			"The largest size of one record of a compressed batch, after decompression.").
 			synonyms("max.decompressed.message.bytes"),
 		def("max.message.bytes", Int, "1048588", atLeast(0), "Maximum size of a batch, after compression.").
 			synonyms("message.max.bytes"),

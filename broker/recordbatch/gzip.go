@@ -1,0 +1,77 @@
+package recordbatch
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+)
+
+// The layout of a gzip member (RFC 1952).
+const (
+	gzipMagic        = "\x1f\x8b\x08"
+	gzipHeaderBytes  = 10
+	gzipTrailerBytes = 8
+
+	gzipFlagChecksum  = 0x02
+	gzipFlagExtra     = 0x04
+	gzipFlagName      = 0x08
+	gzipFlagComment   = 0x10
+	gzipFlagsReserved = 0xe0
+)
+
+var (
+	errGzipHeader  = errors.New("invalid header")
+	errGzipTrailer = errors.New("wrong or missing checksum or size")
+)
+
+// gunzip decompresses gzip members into w.buf. Like Java, it stops at bytes
+// that start no further member.
+func (w *workspace) gunzip(src []byte) (size int, irregular bool, err error) {
+	body, ok := gzipBody(src)
+	if !ok {
+		return 0, false, errGzipHeader
+	}
+	for ; ok; body, ok = gzipBody(src) {
+		// Some clients read only the first member, or refuse reserved flags.
+		irregular = irregular || size > 0 || src[3]&gzipFlagsReserved != 0
+		n, read, err := w.inflater.Decode(w.buf[size:], body)
+		if err != nil {
+			return 0, false, err
+		}
+		trailer := uint64(n)<<32 | uint64(crc32.ChecksumIEEE(w.buf[size:size+n]))
+		if len(body)-read < gzipTrailerBytes || binary.LittleEndian.Uint64(body[read:]) != trailer {
+			return 0, false, errGzipTrailer
+		}
+		size, src = size+n, body[read+gzipTrailerBytes:]
+	}
+	return size, irregular || len(src) > 0, nil
+}
+
+// gzipBody returns what follows the header of a member.
+func gzipBody(member []byte) (body []byte, ok bool) {
+	if len(member) < gzipHeaderBytes || string(member[:len(gzipMagic)]) != gzipMagic {
+		return nil, false
+	}
+	flags, body := member[3], member[gzipHeaderBytes:]
+	if flags&gzipFlagExtra != 0 {
+		if len(body) < 2 || len(body)-2 < int(binary.LittleEndian.Uint16(body)) {
+			return nil, false
+		}
+		body = body[2:][binary.LittleEndian.Uint16(body):]
+	}
+	for _, text := range [...]byte{gzipFlagName, gzipFlagComment} {
+		if flags&text != 0 {
+			if _, body, ok = bytes.Cut(body, []byte{0}); !ok {
+				return nil, false
+			}
+		}
+	}
+	if flags&gzipFlagChecksum != 0 {
+		if len(body) < 2 || binary.LittleEndian.Uint16(body) != uint16(crc32.ChecksumIEEE(member[:len(member)-len(body)])) {
+			return nil, false
+		}
+		body = body[2:]
+	}
+	return body, true
+}

@@ -1,0 +1,107 @@
+package recordbatch
+
+import (
+	"errors"
+
+	"strandline/metadata/cluster"
+)
+
+// recordTimes turns the timestamp deltas of a batch's records into timestamps.
+type recordTimes struct {
+	first, max    int64
+	logAppendTime bool
+}
+
+func timesOf(b Batch) recordTimes {
+	return recordTimes{first: b.FirstTimestamp(), max: b.MaxTimestamp(), logAppendTime: b.LogAppendTime()}
+}
+
+func (t recordTimes) at(delta int64) int64 {
+	if t.logAppendTime {
+		return t.max
+	}
+	return addTimestamp(t.first, delta)
+}
+
+// TimestampRange is the lowest and highest timestamp of the records of a batch,
+// both NoTimestamp where it has none.
+func TimestampRange(b Batch, d *Decoder) (low, high int64, err error) {
+	low, high = NoTimestamp, NoTimestamp
+	p, err := d.Payload(b)
+	if err != nil {
+		return low, high, err
+	}
+	w := newWalk(b, p)
+	for w.next() {
+		ts := w.timestamp()
+		if w.index == 0 {
+			low, high = ts, ts
+		}
+		low, high = min(low, ts), max(high, ts)
+	}
+	return low, high, w.err
+}
+
+// OffsetForTimestamp is the first record of the batch whose timestamp is ts or
+// later; ok is false where there is none. With LogAppendTime that is the first
+// record, at the batch's timestamp.
+func OffsetForTimestamp(b Batch, ts int64, d *Decoder) (o cluster.Offset, timestamp int64, ok bool, err error) {
+	return OffsetForTimestampFrom(b, ts, b.BaseOffset(), d)
+}
+
+// OffsetForTimestampFrom is OffsetForTimestamp among the records at from or
+// above, for a log that starts within the batch.
+//
+// A batch that was stored with malformed compressed records matches nothing, so
+// a lookup continues behind it. Damage that breaks the checksum is an error.
+func OffsetForTimestampFrom(b Batch, ts int64, from cluster.Offset, d *Decoder) (o cluster.Offset, timestamp int64, ok bool, err error) {
+	if b.MaxTimestamp() < ts || b.LastOffset() < from {
+		return cluster.NoOffset, NoTimestamp, false, nil
+	}
+	// A batch that lost no record to compaction need not be decompressed.
+	if b.LogAppendTime() && b.RecordCount() > 0 && b.RecordCount()-1 == b.LastOffsetDelta() {
+		return max(from, b.BaseOffset()), b.MaxTimestamp(), true, nil
+	}
+	p, err := d.checkedPayload(b)
+	if errors.Is(err, ErrUnreadable) {
+		o, timestamp, ok = searchStream(b, ts, from)
+		return o, timestamp, ok, nil
+	}
+	if err != nil {
+		return cluster.NoOffset, NoTimestamp, false, err
+	}
+	w := newWalk(b, p)
+	for w.next() {
+		if t := w.timestamp(); t >= ts && w.offset() >= from {
+			return w.offset(), t, true, nil
+		}
+	}
+	return cluster.NoOffset, NoTimestamp, false, w.err
+}
+
+// searchStream searches a batch that a Decoder cannot read. Consumers can still
+// read it if it is only huge, or has wrong offset deltas. Compaction never
+// removes records from such a batch, so a record's index gives its offset.
+func searchStream(b Batch, ts int64, from cluster.Offset) (o cluster.Offset, timestamp int64, ok bool) {
+	times := timesOf(b)
+	err := streamRecords(b, streamBytesMax, func(index int32, r outline) {
+		if !ok {
+			o, timestamp = b.BaseOffset()+cluster.Offset(index), times.at(r.timestampDelta)
+			ok = o >= from && timestamp >= ts
+		}
+	})
+	if err != nil || !ok {
+		return cluster.NoOffset, NoTimestamp, false
+	}
+	return o, timestamp, true
+}
+
+// OffsetOfMaxTimestamp is the first record of the batch that has its highest
+// timestamp; ok is false where there is none.
+func OffsetOfMaxTimestamp(b Batch, d *Decoder) (o cluster.Offset, ok bool, err error) {
+	if b.MaxTimestamp() == NoTimestamp {
+		return cluster.NoOffset, false, nil
+	}
+	o, _, ok, err = OffsetForTimestamp(b, b.MaxTimestamp(), d)
+	return o, ok, err
+}

@@ -1,0 +1,176 @@
+package recordbatch
+
+import (
+	"errors"
+	"io"
+	"runtime"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+
+	"strandline/broker/recordbatch/inflate"
+)
+
+const (
+	// A workspace's buffer starts at workspaceBytesMin and grows on demand. A
+	// batch that expands beyond workspaceBytesMax is read as a stream.
+	workspaceBytesMin = 256 << 10
+	workspaceBytesMax = 16 << 20
+
+	// zstdWindowBytesMax is the largest window that Java's library accepts.
+	zstdWindowBytesMax = 128 << 20
+)
+
+// The slots bound the memory for produced batches, however many connections
+// send them (B6). A caller waits for a free slot and holds it only while it
+// computes. Huge batches have their own slot, so they never block the others.
+var (
+	usualSlots = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
+	hugeSlot   = make(chan struct{}, 1)
+
+	workspaces = sync.Pool{New: func() any { return new(workspace) }}
+)
+
+// workspace decompresses the batches that clients send. It accepts the framings
+// that Kafka's Java client reads, which are fewer than Codec.Decompress accepts.
+type workspace struct {
+	buf      []byte
+	inflater inflate.Decoder
+	zstd     *zstd.Decoder
+	lz4      lz4Blocks
+	snappy   snappyBlocks
+}
+
+func acquireWorkspace(slots chan struct{}) *workspace {
+	slots <- struct{}{}
+	return workspaces.Get().(*workspace)
+}
+
+func (w *workspace) release(slots chan struct{}) {
+	if len(w.buf) > workspaceBytesMax {
+		w.buf = nil
+	}
+	w.lz4.rest, w.snappy.rest = nil, nil
+	workspaces.Put(w)
+	<-slots
+}
+
+// withRecords calls use with a batch's records, decompressed to at most
+// DecodedBytesMax. They are valid during the call.
+func withRecords(b Batch, use func(records []byte) error) error {
+	try := func(slots chan struct{}, bytesMax int) error {
+		w := acquireWorkspace(slots)
+		defer w.release(slots)
+		records, _, err := w.records(b, bytesMax)
+		if err != nil {
+			return err
+		}
+		return use(records)
+	}
+	if err := try(usualSlots, workspaceBytesMax); !errors.Is(err, ErrTooLarge) {
+		return err
+	}
+	return try(hugeSlot, DecodedBytesMax)
+}
+
+// grow replaces the buffer with a larger one, unless it has bytesMax already.
+func (w *workspace) grow(bytesMax int) bool {
+	if len(w.buf) >= bytesMax {
+		return false
+	}
+	w.buf = make([]byte, min(max(4*len(w.buf), workspaceBytesMin), bytesMax))
+	return true
+}
+
+// records returns a batch's decompressed records, valid until release. Irregular
+// means that Java reads the framing but other clients may not. The errors are
+// ErrTooLarge and ErrBadCompression.
+func (w *workspace) records(b Batch, bytesMax int) (records []byte, irregular bool, err error) {
+	codec := b.Compression()
+	if codec == None {
+		return b.Payload(), false, nil
+	}
+	w.grow(workspaceBytesMin)
+	for {
+		n, irregular, err := w.decompress(codec, b.Payload())
+		switch {
+		case err == nil:
+			return w.buf[:n], irregular, nil
+		case !errors.Is(err, io.ErrShortBuffer):
+			return nil, false, badCompression(codec, err)
+		case !w.grow(bytesMax):
+			return nil, false, tooLarge(bytesMax)
+		}
+	}
+}
+
+// decompress fills w.buf, or returns io.ErrShortBuffer.
+func (w *workspace) decompress(codec Codec, src []byte) (size int, irregular bool, err error) {
+	switch codec {
+	case Gzip:
+		return w.gunzip(src)
+	case Zstd:
+		size, err = w.unzstd(src)
+		return size, false, err
+	}
+	f := w.blocks(codec)
+	if err := f.open(src); err != nil {
+		return 0, false, err
+	}
+	size, err = readBlocks(f, w.buf)
+	return size, f.irregular(), err
+}
+
+func (w *workspace) unzstd(src []byte) (size int, err error) {
+	if w.zstd == nil {
+		w.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false),
+			zstd.WithDecoderMaxWindow(zstdWindowBytesMax), zstd.WithDecodeAllCapLimit(true))
+		if err != nil {
+			return 0, err
+		}
+	}
+	out, err := w.zstd.DecodeAll(src, w.buf[:0])
+	switch {
+	case errors.Is(err, zstd.ErrDecoderSizeExceeded), len(out) > len(w.buf):
+		return 0, io.ErrShortBuffer
+	case err != nil && len(w.buf)-len(out) < zstdBlockBytes:
+		// A block that does not fit can fail with other errors too.
+		return 0, io.ErrShortBuffer
+	case err == nil && len(out) > 0 && &out[0] != &w.buf[0]:
+		copy(w.buf, out) // the decoder moved to a buffer with more slack
+	}
+	return len(out), err
+}
+
+// zstdBlockBytes is the most that one zstd block decompresses to.
+const zstdBlockBytes = 128 << 10
+
+// blocks is a framing whose blocks decompress independently: snappy or lz4.
+type blocks interface {
+	open(src []byte) error
+	// next decompresses one block into dst. It returns io.EOF after the last
+	// block. After io.ErrShortBuffer it may be called again with more room.
+	next(dst []byte) (int, error)
+	// irregular reports, after io.EOF, whether the framing had a flaw that Java
+	// overlooks.
+	irregular() bool
+}
+
+func (w *workspace) blocks(codec Codec) blocks {
+	if codec == LZ4 {
+		return &w.lz4
+	}
+	return &w.snappy
+}
+
+func readBlocks(f blocks, dst []byte) (size int, err error) {
+	for err == nil {
+		var n int
+		n, err = f.next(dst[size:])
+		size += n
+	}
+	if errors.Is(err, io.EOF) {
+		return size, nil
+	}
+	return 0, err
+}
