@@ -29,6 +29,7 @@ type production struct {
 	resp    kmsg.ProduceResponse
 	waiting []waiting
 	failed  bool
+	errors  *ErrorCounts
 	// Of a response that waits:
 	header   wire.Request
 	deadline time.Time
@@ -71,18 +72,22 @@ func (h *Handler) produce(ctx context.Context, c *Conn, q *wire.Request, out *wi
 		p.free()
 		return nil, err
 	}
+	p.errors = h.cfg.Errors
 	held := h.appendAll(p, c.holds.retry())
 	if p.req.Acks == 0 {
 		defer p.free()
 		for i := range held { // the client does not wait, so neither do they
 			h.cfg.Refusals.lackedSpace(held[i].cause)
+			p.errors.add(wire.KeyProduce, codeNotEnoughReplicas)
 		}
 		if p.failed || len(held) > 0 {
+			p.errors.addProduce(&p.resp)
 			return nil, ErrNoAnswer
 		}
 		return nil, nil
 	}
 	if len(p.waiting) == 0 && len(held) == 0 {
+		p.errors.addProduce(&p.resp)
 		respond(out, q, &p.resp)
 		p.free()
 		return nil, nil
@@ -340,6 +345,7 @@ func (p *production) Complete(ctx context.Context, out *wire.Out) error {
 			return ctx.Err()
 		}
 	}
+	p.errors.addProduce(&p.resp)
 	respond(out, &p.header, &p.resp)
 	p.free()
 	return nil

@@ -23,6 +23,7 @@ func (f *fetching) write(out *wire.Out) {
 		e.int32(id)
 	}
 	if f.code != codeNone {
+		f.h.cfg.Errors.add(wire.KeyFetch, f.code)
 		f.release()
 		f.parts = nil
 	}
@@ -94,6 +95,7 @@ func (e *fetchEncoder) part(index int32, p *fetchPart) {
 		p.code = codeKafkaStorageError
 	}
 	p.result.Release()
+	e.f.h.cfg.Errors.add(wire.KeyFetch, p.code)
 	e.int32(index)
 	e.int16(p.code)
 	e.int64(-1)

@@ -43,7 +43,7 @@ func (h *Handler) offsetFetch(ctx context.Context, req *kmsg.OffsetFetchRequest)
 	g := h.fetchGroup(ctx, img, req.Version, &asked, req.RequireStable)
 	resp.ErrorCode, resp.Topics = g.ErrorCode, []kmsg.OffsetFetchResponseTopic{}
 	if g.ErrorCode != codeNone && req.Version < 2 {
-		g.Topics = failedTopics(asked.Topics, g.ErrorCode)
+		resp.ErrorCode, g.Topics = codeNone, failedTopics(asked.Topics, g.ErrorCode)
 	}
 	for i := range g.Topics {
 		t := kmsg.NewOffsetFetchResponseTopic()

@@ -25,6 +25,7 @@ func (h *Handler) apiVersions(q *wire.Request, out *wire.Out) error {
 		old.Version = 0
 		resp.ErrorCode = codeUnsupportedVersion
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: api.Key, MinVersion: api.Advertised(h.cfg.Broker.LegacyClients), MaxVersion: api.Max}}
+		h.cfg.Errors.add(q.Key, resp.ErrorCode)
 		respond(out, &old, resp)
 		return nil
 	}
@@ -39,6 +40,7 @@ func (h *Handler) apiVersions(q *wire.Request, out *wire.Out) error {
 	if resp.ErrorCode == codeNone {
 		h.describeVersions(resp)
 	}
+	h.cfg.Errors.add(q.Key, resp.ErrorCode)
 	respond(out, q, resp)
 	return nil
 }

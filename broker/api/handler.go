@@ -49,6 +49,8 @@ type Config struct {
 	BrokerEpoch func() cluster.BrokerEpoch
 	// Conversions counts converted records; nil: nobody counts.
 	Conversions *Conversions
+	// Errors counts the error codes in responses. It may be nil.
+	Errors *ErrorCounts
 	// LimitHit counts a hit of a limit; nil: nobody counts.
 	LimitHit func(limit string)
 	Logger   *slog.Logger
@@ -211,7 +213,9 @@ func serve[Q kmsg.Request, R kmsg.Response](ctx context.Context, h *Handler, q *
 	if err := h.decode(q, req, false); err != nil {
 		return err
 	}
-	respond(out, q, fn(ctx, req))
+	resp := fn(ctx, req)
+	h.cfg.Errors.addResponse(resp)
+	respond(out, q, resp)
 	return nil
 }
 

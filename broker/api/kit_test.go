@@ -80,7 +80,7 @@ func newKit(t testing.TB, change func(*config.Broker)) *kit {
 	k.broker = broker
 	k.registry = prometheus.NewRegistry()
 	k.metrics = server.NewMetrics(k.registry)
-	k.handler = api.New(api.Config{Cluster: k, Replicas: k, Refusals: api.NewRefusals(k.registry), Groups: &k.groups, GroupAdmin: &k.groups, Broker: broker, LimitHit: k.metrics.LimitHit, Conversions: api.NewConversions(k.registry)})
+	k.handler = api.New(api.Config{Cluster: k, Replicas: k, Refusals: api.NewRefusals(k.registry), Groups: &k.groups, GroupAdmin: &k.groups, Broker: broker, LimitHit: k.metrics.LimitHit, Conversions: api.NewConversions(k.registry), Errors: api.NewErrorCounts(k.registry)})
 	k.server = server.New(server.Config{Handler: k.handler, Metrics: k.metrics, Dirs: []string{k.dir}})
 	port, err := k.server.Listen("PLAINTEXT", "127.0.0.1", 0)
 	require.NoError(t, err)

@@ -115,6 +115,7 @@ func describeMetrics() ([]metricDesc, error) {
 	server.NewMetrics(r)
 	objstore.NewMetrics(r)
 	api.NewConversions(r)
+	api.NewErrorCounts(r)
 	r.MustRegister((&Node{}).fetchSessionCollectors()...)
 	r.MustRegister(nodeCollector{}, viewsCollector{}, compactionCollector{}, groupsCollector{}, lagCollector{}, prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "strandline_build_info", Help: "1, with the version and commit of the binary.", ConstLabels: prometheus.Labels{"version": "", "commit": ""},

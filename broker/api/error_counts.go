@@ -1,0 +1,99 @@
+package api
+
+import (
+	"reflect"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/wire"
+)
+
+// ErrorCounts counts the error codes in responses. Nil counts nothing.
+type ErrorCounts struct {
+	total  *prometheus.CounterVec
+	fields map[int16][]codeField // by API key
+}
+
+// NewErrorCounts makes the collector and registers it.
+func NewErrorCounts(reg prometheus.Registerer) *ErrorCounts {
+	c := &ErrorCounts{
+		total: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "strandline_request_errors_total",
+			Help: "Errors answered to clients, by API and Kafka's error name. Each failed partition, topic or group of a request counts once, also with acks=0.",
+		}, []string{"api", "error"}),
+		fields: map[int16][]codeField{},
+	}
+	for _, api := range wire.Supported() {
+		c.fields[api.Key] = codeFields(reflect.TypeOf(kmsg.ResponseForKey(api.Key)).Elem())
+	}
+	reg.MustRegister(c.total)
+	return c
+}
+
+// add counts one code, unless it is codeNone.
+func (c *ErrorCounts) add(key, code int16) {
+	if c == nil || code == codeNone {
+		return
+	}
+	if api, ok := wire.Lookup(key); ok {
+		c.total.WithLabelValues(api.Name, kerr.TypedErrorForCode(code).Message).Inc()
+	}
+}
+
+// addProduce is addResponse for the hot path, without reflection.
+func (c *ErrorCounts) addProduce(resp *kmsg.ProduceResponse) {
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			if code := resp.Topics[i].Partitions[j].ErrorCode; code != codeNone {
+				c.add(wire.KeyProduce, code)
+			}
+		}
+	}
+}
+
+// addResponse counts every code of a response. It allocates nothing if there is
+// no error.
+func (c *ErrorCounts) addResponse(resp kmsg.Response) {
+	if c != nil {
+		c.addFields(resp.Key(), reflect.ValueOf(resp).Elem(), c.fields[resp.Key()])
+	}
+}
+
+func (c *ErrorCounts) addFields(key int16, v reflect.Value, fields []codeField) {
+	for _, f := range fields {
+		field := v.Field(f.index)
+		if f.inner == nil {
+			c.add(key, int16(field.Int()))
+			continue
+		}
+		for i := range field.Len() {
+			c.addFields(key, field.Index(i), f.inner)
+		}
+	}
+}
+
+// codeField is a struct field that is an error code, or a list of structs that
+// hold error codes.
+type codeField struct {
+	index int
+	inner []codeField // nil for a code
+}
+
+// codeFields finds the error codes in a response type, so that a new API is
+// counted without further code.
+func codeFields(t reflect.Type) []codeField {
+	var fields []codeField
+	for i := range t.NumField() {
+		switch f := t.Field(i); {
+		case f.Name == "ErrorCode":
+			fields = append(fields, codeField{index: i})
+		case f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct:
+			if inner := codeFields(f.Type.Elem()); inner != nil {
+				fields = append(fields, codeField{index: i, inner: inner})
+			}
+		}
+	}
+	return fields
+}

@@ -1,0 +1,24 @@
+package api
+
+import (
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/wire"
+)
+
+func TestEveryAPIAndCodeCanBeCounted(t *testing.T) {
+	counts := NewErrorCounts(prometheus.NewRegistry())
+	for _, api := range wire.Supported() {
+		require.NotEmpty(t, counts.fields[api.Key], api.Name)
+	}
+	for _, c := range codes {
+		require.Equal(t, c.code, kerr.TypedErrorForCode(c.code).Code)
+	}
+	good := &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{{Partitions: make([]kmsg.MetadataResponseTopicPartition, 9)}}}
+	require.Zero(t, testing.AllocsPerRun(100, func() { counts.addResponse(good) }))
+}
