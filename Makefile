@@ -54,6 +54,7 @@ test-long: test-long-kill test-long-power test-long-tier test-long-metamorphic t
 
 test-long-kill: ## kill -9 at named steps and at random, under load
 	$(LONG) -timeout 60m -run 'TestKill|TestCommitsSurviveKills|TestCrowd|TestDamagedFiles|TestHostile|TestOffsetsAreLinearizable' ./integration/cases
+	$(LONG) -timeout 10m -run TestCompressedBatches ./integration/conformance
 
 test-long-power: ## power losses at random and directed points, on the disk in memory
 	$(LONG) -timeout 60m -run Power ./integration/cases ./broker/locallog

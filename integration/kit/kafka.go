@@ -9,6 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Kafka is a running Apache Kafka: one node, controller and broker in one.
@@ -83,6 +86,23 @@ func (k *Kafka) Spawn() {
 		_ = cmd.Wait()
 		close(exited)
 	}()
+}
+
+// Start starts the process, waits until it lists itself as a broker, and returns
+// a connection to it.
+func (k *Kafka) Start() *Raw {
+	k.t.Helper()
+	k.Spawn()
+	Eventually(k.t, 3*time.Minute, "Apache Kafka answers", func() bool {
+		conn, err := TryDial(k.t, k.Addr)
+		if err != nil {
+			return false
+		}
+		defer conn.Close()
+		resp, err := conn.Try(&kmsg.MetadataRequest{Version: 9})
+		return err == nil && len(resp.(*kmsg.MetadataResponse).Brokers) > 0
+	})
+	return Dial(k.t, k.Addr)
 }
 
 // Pid returns the process id.
