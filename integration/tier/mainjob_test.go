@@ -341,6 +341,7 @@ func TestMainJobOnGarage(t *testing.T) { mainJobOn(t, objstoretest.StartGarage(t
 
 // mainJobOn runs the job with each driver. Each segment is uploaded in two parts.
 func mainJobOn(t *testing.T, server *objstoretest.Server) {
+	t.Parallel() // the server warms up meanwhile
 	sz, partitions := size{totalBytes: 40 << 20, segmentBytes: 7 << 20, localBytes: 1, cacheBytes: 8 << 20, diskLimit: 40 << 20}, 1
 	if kit.Long() {
 		sz, partitions = mainJobSize(), 2

@@ -53,6 +53,17 @@ func (d driver) open(t testing.TB, cfg s3proto.Config) bucket {
 	return s
 }
 
+// TestOnSeaweedFS comes first, so that its server warms up during the other tests.
+func TestOnSeaweedFS(t *testing.T) {
+	o := objstoretest.Options{Folders: true}
+	if os.Getenv("STRANDLINE_LONG") != "1" {
+		o.Except = []string{"OneOfManyConcurrentPuts"} // SeaweedFS takes seconds to decide each race
+	}
+	m := objstoretest.StartSeaweedFS(t)
+	t.Parallel()
+	contract(t, m, "", o)
+}
+
 // TestOnMinIO and TestOnVersity run what needs a real store against one server
 // each. (versitygw checks conditions and checksums as MinIO does, and takes any
 // storage class.)
@@ -69,14 +80,6 @@ func TestOnMinIO(t *testing.T) {
 func TestOnVersity(t *testing.T) {
 	m := objstoretest.StartVersity(t)
 	eachDriver(t, func(t *testing.T, d driver) { onServer(t, m, d, quirks{}, os.Getenv("STRANDLINE_LONG") == "1") })
-}
-
-func TestOnSeaweedFS(t *testing.T) {
-	o := objstoretest.Options{Folders: true}
-	if os.Getenv("STRANDLINE_LONG") != "1" {
-		o.Except = []string{"OneOfManyConcurrentPuts"} // SeaweedFS takes seconds to decide each race
-	}
-	contract(t, objstoretest.StartSeaweedFS(t), "", o)
 }
 
 // Garage has no conditional writes, so it cannot decide a race.
@@ -126,6 +129,11 @@ func onServer(t *testing.T, m *objstoretest.Server, d driver, q quirks, everythi
 		t.Run("UploadMemory", func(t *testing.T) { uploadMemory(t, m, d) })
 	}
 	t.Run("Suite", func(t *testing.T) { suite(t, m, d, q, sums) })
+	t.Run("LacksNothing", func(t *testing.T) {
+		g := objstore.NewGuard(d.open(t, config(m, m.NewBucket(t))), objstore.GuardConfig{})
+		inspect(t, g)
+		require.Equal(t, objstore.Traits{Checksum: "crc32c"}, g.Traits())
+	})
 	t.Run("BodyIsReadOnce", func(t *testing.T) { bodyIsReadOnce(t, m, d) })
 	t.Run("FaultsOnTheWay", func(t *testing.T) { faultsOnTheWay(t, m, d) })
 	t.Run("InterruptedUploads", func(t *testing.T) { interruptedUploads(t, m, d) })

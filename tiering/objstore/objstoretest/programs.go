@@ -18,7 +18,9 @@ func StartVersity(t testing.TB) *Server {
 	return start(t, program{name: "versitygw", command: versityCommand})
 }
 
-// StartSeaweedFS does the same with all parts of SeaweedFS in one process.
+// StartSeaweedFS does the same with all parts of SeaweedFS in one process. Its
+// master holds further writes back for the first 15 seconds. A test that calls
+// t.Parallel after the start lets other tests use that time.
 func StartSeaweedFS(t testing.TB) *Server {
 	return start(t, program{name: "weed", morePorts: len(seaweedPorts), command: seaweedCommand, cleanUp: removeSeaweedSockets})
 }

@@ -113,7 +113,6 @@ func startOnce(t testing.TB, p program, binary string) (*Server, error) {
 }
 
 // SharedBucket exists on every server, for tests that keep to a prefix of their own.
-// SeaweedFS can take seconds for the first write to a new bucket.
 const SharedBucket = "shared"
 
 // waitReady returns once the server has stored an object. Health checks pass
