@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
 .PHONY: help build install run test test-all tools lint bench docs clean \
-  test-long test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-scale fuzz
+  test-long test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-seeds test-long-scale fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -50,7 +50,7 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction fuzz ## the full forms of what make test runs short; each part is a target
+test-long: test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-seeds fuzz ## the full forms of what make test runs short; each part is a target
 
 test-long-kill: ## kill -9 at named steps and at random, under load
 	$(LONG) -timeout 60m -run 'TestKill|TestCommitsSurviveKills|TestCrowd|TestDamagedFiles|TestHostile|TestOffsetsAreLinearizable' ./integration/cases
@@ -75,6 +75,10 @@ test-long-groups: ## every client's group with the server killed ten times, and 
 test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, every client from every offset
 	$(LONG) -timeout 60m ./broker/cleaner ./integration/compaction
 	$(LONG) -timeout 30m -run CompactedLogs ./integration/clients
+
+test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
+	$(GO) test -count=1 -race -timeout 60m ./broker/... ./metadata/... ./tiering/...
+	$(LONG) -timeout 60m -run 'TestEveryCallMayFail|TestDiskErrors' ./tiering/sweep ./integration/cases
 
 test-long-scale: ## 5,000 partitions, 100,000 groups and 100,000 remote segments, beside Apache Kafka; half an hour
 	$(LONG) -timeout 60m ./integration/scale

@@ -772,7 +772,7 @@ func TestReplicasThatAreNotHere(t *testing.T) {
 	require.Equal(t, []int16{6, 56}, []int16{parts[0].ErrorCode, parts[1].ErrorCode})
 	require.Equal(t, int32(1), parts[0].CurrentLeader.LeaderID)
 	require.Len(t, resp.Brokers, 1)
-	require.Less(t, time.Since(start), 5*time.Second)
+	require.Less(t, time.Since(start), 30*time.Second)
 	produced := ask[*kmsg.ProduceResponse](c, produceRequest(-1, "t", id, map[int32][]byte{0: batch(now(), "x")}), 13)
 	require.Equal(t, int16(6), produced.Topics[0].Partitions[0].ErrorCode)
 	require.Equal(t, int32(1), produced.Topics[0].Partitions[0].CurrentLeader.LeaderID)

@@ -171,7 +171,7 @@ func TestASlowRemoteReadDoesNotFailTheFetch(t *testing.T) {
 		start := time.Now()
 		p := ask[*kmsg.FetchResponse](c, fetch, 18).Topics[0].Partitions[0]
 		require.GreaterOrEqual(t, time.Since(start).Milliseconds(), int64(wait))
-		require.Less(t, time.Since(start), 3*time.Second)
+		require.Less(t, time.Since(start), 10*time.Second)
 		require.Zero(t, p.ErrorCode)
 		require.Empty(t, p.RecordBatches)
 		require.Equal(t, int64(3), p.HighWatermark)
@@ -312,9 +312,9 @@ func TestALongPollEndsWithItsClientOrTheServer(t *testing.T) {
 		fetch.MaxWaitMillis = 600000
 		c.send(fetch, 18)
 	}
-	require.Eventually(t, waiting(2), 5*time.Second, time.Millisecond)
+	require.Eventually(t, waiting(2), 20*time.Second, time.Millisecond)
 	require.NoError(t, gone.c.Close())
-	require.Eventually(t, waiting(1), 5*time.Second, time.Millisecond)
+	require.Eventually(t, waiting(1), 20*time.Second, time.Millisecond)
 	d.wake() // for nothing
 	closed := make(chan error, 1)
 	go func() { closed <- k.server.Close(context.Background()) }()

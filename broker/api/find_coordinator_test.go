@@ -19,13 +19,23 @@ func findCoordinator(kind int8, keys ...string) *kmsg.FindCoordinatorRequest {
 	return req
 }
 
+// pollUntil calls done on the test's goroutine, so done may use require.
+func pollUntil(t testing.TB, done func() bool) {
+	t.Helper()
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(time.Minute); !done(); <-tick.C {
+		require.True(t, time.Now().Before(deadline), "the condition was not met within a minute")
+	}
+}
+
 // awaitCreated waits until the topic's creation for a client is over.
 func (k *kit) awaitCreated(c *client, name string) {
 	k.t.Helper()
 	require.Equal(k.t, name, <-k.created)
-	require.Eventually(k.t, func() bool {
+	pollUntil(k.t, func() bool {
 		return ask[*kmsg.FindCoordinatorResponse](c, findCoordinator(0, "g"), 4).Coordinators[0].ErrorCode != 15
-	}, 5*time.Second, time.Millisecond)
+	})
 }
 
 // TestFindCoordinatorNamesThePartitionsLeader holds the answers against those of
@@ -40,9 +50,9 @@ func TestFindCoordinatorNamesThePartitionsLeader(t *testing.T) {
 		}
 		_ = resp
 	}
-	require.Eventually(t, func() bool {
+	pollUntil(t, func() bool {
 		return ask[*kmsg.FindCoordinatorResponse](c, findCoordinator(0, "g"), 0).ErrorCode == 0
-	}, 5*time.Second, time.Millisecond)
+	})
 
 	topic, ok := k.Image().Topic("__consumer_offsets")
 	require.True(t, ok)

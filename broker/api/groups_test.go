@@ -601,7 +601,7 @@ func TestABrokerWithoutGroups(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, srv.Serve())
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
 		require.NoError(t, srv.Close(ctx))
 		require.NoError(t, handler.Close())

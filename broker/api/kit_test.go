@@ -96,7 +96,7 @@ func newKit(t testing.TB, change func(*config.Broker)) *kit {
 }
 
 func (k *kit) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	require.NoError(k.t, k.server.Close(ctx))
 	require.NoError(k.t, k.handler.Close())

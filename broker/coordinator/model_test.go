@@ -22,6 +22,9 @@ func seedsOr(n int) int {
 	if s, err := strconv.Atoi(os.Getenv("STRANDLINE_SEEDS")); err == nil && s > 0 {
 		return s
 	}
+	if testing.Short() {
+		return max(1, n/3)
+	}
 	return n
 }
 

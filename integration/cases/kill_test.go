@@ -188,6 +188,10 @@ func TestKill(t *testing.T) {
 	for _, l := range ledgers {
 		l.check(t, s)
 	}
+	for round := rounds; len(gone) == 0 && round < rounds+10; round++ { // no deletion was answered in time
+		deleteATopic(t, addr, fmt.Sprintf("doomed-%d", round), gone)
+		s.Restart(true)
+	}
 	s.Restart(false)
 	for _, l := range ledgers {
 		l.check(t, s)

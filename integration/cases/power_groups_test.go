@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -277,8 +278,9 @@ func TestCommitsSurvivePowerLoss(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(seedOf(t), 11))
 	total := map[string]int{}
-	for done := 0; done < clones; {
-		n := min(10, clones-done)
+	// On a busy machine it takes more runs until every kind of change has happened.
+	for done := 0; done < clones || done < 4*clones && slices.Contains(slices.Collect(maps.Values(total)), 0); {
+		const n = 10
 		groupsRun(t, rand.New(rand.NewPCG(r.Uint64(), 1)), n, total)
 		done += n
 	}

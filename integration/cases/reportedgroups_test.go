@@ -146,7 +146,7 @@ var reportedOfGroups = []reported{
 	{name: "a client that was given an id and is not heard from", from: "KAFKA-9752", play: func(s *transcript) {
 		id := s.theGroup("g")
 		pending := s.join("first", id, "", func(r *kmsg.JoinGroupRequest) { r.Version = 4; r.SessionTimeoutMillis = 500 })
-		pause(1200 * time.Millisecond)
+		pause(2 * time.Second) // no request shows that a pending id has expired without using it
 		s.join("again", id, pending.MemberID, func(r *kmsg.JoinGroupRequest) { r.Version = 4 })
 		s.describe(id)
 		s.listed(id)
@@ -173,15 +173,15 @@ var reportedOfGroups = []reported{
 		b1 := b.ends().(*kmsg.JoinGroupResponse)
 		s.sync("a syncs", id, a, a.MemberID, b1.MemberID)
 		s.sync("b syncs", id, b1)
+		began := time.Now()
 		c := s.begin("c", joinReq(id, "", short)).waits()
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		s.beat("b beats", id, b1.MemberID, b1.Generation)
 		s.describe(id)
 		again := s.begin("b again", joinReq(id, b1.MemberID, short)).waits()
-		began := time.Now()
 		again.ends()
 		c.ends()
-		s.note("after the rebalance timeout: %t", time.Since(began) > 500*time.Millisecond)
+		s.note("after the rebalance timeout: %t", time.Since(began) > 2500*time.Millisecond)
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		s.join("a again", id, a.MemberID, short)
 		s.describe(id)
@@ -344,9 +344,11 @@ var reportedOfGroups = []reported{
 	}},
 	{name: "a session ends", from: "kafka-python #571, #582, aiokafka #727", play: func(s *transcript) {
 		id := s.theGroup("g")
-		a := s.join("a", id, "", func(r *kmsg.JoinGroupRequest) { r.SessionTimeoutMillis = 600 })
+		a := s.join("a", id, "", func(r *kmsg.JoinGroupRequest) { r.SessionTimeoutMillis = 2000 })
 		s.sync("a syncs", id, a, a.MemberID)
-		pause(1300 * time.Millisecond)
+		s.await(func() bool {
+			return ask[*kmsg.DescribeGroupsResponse](s.c, &kmsg.DescribeGroupsRequest{Version: 5, Groups: []string{id}}).Groups[0].State == "Empty"
+		})
 		s.beat("a beats", id, a.MemberID, a.Generation)
 		s.describe(id)
 		s.listed(id)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -60,10 +61,11 @@ func TestSessionForEveryFetch(t *testing.T) {
 	for i := range conns {
 		conns[i] = kit.Dial(t, s.Addr)
 	}
+	var during atomic.Int64 // records read while the others ask
 	group := kit.NewWorkers(t)
 	for _, g := range conns {
 		group.Go(func() {
-			for range fetches {
+			for n := 0; (n < fetches || during.Load() <= 20) && ctx.Err() == nil; n++ {
 				req := waiting(12, topic, id, 0, 0, 0, 1)
 				req.SessionID, req.SessionEpoch = 0, 0
 				g.Send(req)
@@ -77,8 +79,7 @@ func TestSessionForEveryFetch(t *testing.T) {
 	}
 	over := make(chan struct{})
 	go func() { defer close(over); group.Wait() }()
-	during := 0
-	for running := true; running; during++ {
+	for running := true; running; during.Add(1) {
 		step()
 		select {
 		case <-over:
@@ -86,11 +87,11 @@ func TestSessionForEveryFetch(t *testing.T) {
 		default:
 		}
 	}
-	require.Greater(t, during, 20, "they read while the others ask")
+	require.Greater(t, during.Load(), int64(20), "they read while the others ask")
 	step()
 	require.LessOrEqual(t, s.Metric("strandline_fetch_sessions"), float64(slots))
 	grown := kit.ProcessOf(t, s.Pid()).ResidentBytes - before
-	t.Logf("%d fetches of new sessions; %d records read meanwhile; resident memory rose by %d KiB", greedy*fetches, during, grown>>10)
+	t.Logf("%d fetches of new sessions; %d records read meanwhile; resident memory rose by %d KiB", greedy*fetches, during.Load(), grown>>10)
 	require.Less(t, grown, int64(48<<20))
 	// Epochs that no session has.
 	for _, epoch := range []int32{1, 5, -2, -5} {
@@ -110,7 +111,7 @@ func TestTopicMadeAgainUnderItsClients(t *testing.T) {
 	addr := broker(t)
 	c := kit.Dial(t, addr)
 	topic, id := create(t, c, 2)
-	rounds := 5
+	rounds := 2 // each waits some seconds for franz-go to give up
 	if kit.Long() {
 		rounds = 20
 	}

@@ -508,7 +508,7 @@ func (w *world) await(done func() bool) bool {
 	if done() {
 		return true
 	}
-	late := time.After(5 * time.Second)
+	late := time.After(30 * time.Second)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {

@@ -24,7 +24,7 @@ func TestEveryClientWaitsForAFullDisk(t *testing.T) {
 	raw := kit.Dial(t, s.Addr)
 	createTopic(t, raw, "filler")
 	createTopic(t, raw, "waits")
-	java := kit.JavaProgram(t, "testdata/SendLine.java", s.Addr, "waits")
+	java := kit.JavaClient(t, "testdata/SendLine.java", s.Addr, "waits")
 	drivers := map[string]driver{}
 	for _, c := range table {
 		drivers[c.name] = c.start(t, s.Addr)

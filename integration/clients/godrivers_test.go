@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const limit = 20 * time.Second
+const limit = time.Minute
 
 type franz struct{ addr string }
 

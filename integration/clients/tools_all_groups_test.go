@@ -130,8 +130,9 @@ func TestOldKafkaTools(t *testing.T) {
 	kit.Eventually(t, 20*time.Second, "its member has left", func() bool {
 		return slices.Contains(strings.Fields(groupTool(t, s, "--list", "--state", "empty")), "old")
 	})
-	require.ElementsMatch(t, []string{"c", "d", "h", "old"}, strings.Fields(groups("--list")))
-	require.ElementsMatch(t, strings.Fields(groupTool(t, s, "--list")), strings.Fields(groups("--list")), "as Apache Kafka 4.4's says")
+	listed := strings.Fields(groups("--list"))
+	require.ElementsMatch(t, []string{"c", "d", "h", "old"}, listed)
+	require.ElementsMatch(t, strings.Fields(groupTool(t, s, "--list")), listed, "as Apache Kafka 4.4's says")
 	states := groups("--list", "--state")
 	require.Regexp(t, `(?m)^old\s+Empty\s*$`, states)
 	require.Regexp(t, `(?m)^h\s+Stable\s*$`, states)

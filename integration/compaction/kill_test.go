@@ -102,7 +102,7 @@ func TestKilledWhileCompacting(t *testing.T) {
 			compare(t, a, topic, last[topic], doubtful[topic], kill)
 		}
 	}
-	require.Positive(t, s.Metric("strandline_compaction_passes_total"))
+	kit.Eventually(t, time.Minute, "a pass has run", func() bool { return s.Metric("strandline_compaction_passes_total") > 0 })
 	require.Zero(t, s.Metric("strandline_compaction_failures_total"))
 }
 

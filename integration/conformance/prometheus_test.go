@@ -44,7 +44,7 @@ func busy(t *testing.T) *kit.Server {
 	}
 	_, _, code := s.CLI("", "topic", "describe", "nowhere")
 	require.NotZero(t, code)
-	kit.Eventually(t, 20*time.Second, "something is uploaded", func() bool { return s.Metric("strandline_remote_bytes_total") > 0 })
+	kit.Eventually(t, time.Minute, "something is uploaded", func() bool { return s.Metric("strandline_remote_bytes_total") > 0 })
 	return s
 }
 
@@ -62,7 +62,7 @@ func TestPrometheusScrapes(t *testing.T) {
 		}
 		return got[0]
 	}
-	kit.Eventually(t, 20*time.Second, "it is scraped", func() bool { return one(`up{job="strandline"}`) == 1 })
+	kit.Eventually(t, time.Minute, "it is scraped", func() bool { return one(`up{job="strandline"}`) == 1 })
 	require.Equal(t, 1.0, one("strandline_build_info"))
 	require.Greater(t, one("scrape_samples_scraped"), 100.0)
 	require.Equal(t, one("scrape_samples_scraped"), one("scrape_samples_post_metric_relabeling"))
@@ -72,10 +72,10 @@ func TestPrometheusScrapes(t *testing.T) {
 	require.Positive(t, before)
 	_, errOut, code := s.CLI("", "consume", "m", "--partition", "0", "--offset", "earliest", "--count", "4000")
 	require.Zero(t, code, errOut)
-	kit.Eventually(t, 20*time.Second, "the counter has risen", func() bool { return one(sum) > before })
+	kit.Eventually(t, time.Minute, "the counter has risen", func() bool { return one(sum) > before })
 	quantile := one(`histogram_quantile(0.99, sum by (le) (strandline_request_duration_seconds_bucket{api="Fetch"}))`)
 	require.Positive(t, quantile)
 	require.Less(t, quantile, 60.0)
 	s.Kill()
-	kit.Eventually(t, 20*time.Second, "it is told to be down", func() bool { return one(`up{job="strandline"}`) == 0 })
+	kit.Eventually(t, time.Minute, "it is told to be down", func() bool { return one(`up{job="strandline"}`) == 0 })
 }

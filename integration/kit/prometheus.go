@@ -27,13 +27,13 @@ func prometheusProgram(t testing.TB, name string) string {
 // Prometheus is a running Prometheus server.
 type Prometheus struct{ url string }
 
-// StartPrometheus starts a Prometheus that scrapes a target (host:port) several
-// times a second.
+// StartPrometheus starts a Prometheus that scrapes a target (host:port) every two
+// seconds. The interval is also the timeout, and a scrape that times out hides every series.
 func StartPrometheus(t testing.TB, target string) *Prometheus {
 	t.Helper()
 	program, dir, addr := prometheusProgram(t, "prometheus"), t.TempDir(), FreeAddr(t)
 	file := filepath.Join(dir, "prometheus.yml")
-	text := fmt.Sprintf("scrape_configs:\n- job_name: strandline\n  scrape_interval: 250ms\n  scrape_timeout: 250ms\n  static_configs:\n  - targets: [%q]\n", target)
+	text := fmt.Sprintf("scrape_configs:\n- job_name: strandline\n  scrape_interval: 2s\n  scrape_timeout: 2s\n  static_configs:\n  - targets: [%q]\n", target)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

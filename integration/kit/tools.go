@@ -124,6 +124,7 @@ func KafkaTool(t testing.TB, stdin, class string, args ...string) (stdout, stder
 	t.Helper()
 	libs := kafkaLibs(t)
 	java := Tool(t, "java")
+	args = patient(class, args)
 	if stdin == "" {
 		if out, errOut, code, ok := shared(java, libs, t.TempDir(), class, args); ok {
 			return out, errOut, code
@@ -132,10 +133,19 @@ func KafkaTool(t testing.TB, stdin, class string, args ...string) (stdout, stder
 	return run(stdin, java, slices.Concat(javaFlags, []string{"-Dlog4j2.configurationFile=" + filepath.Join(libs, "log4j2.yaml"), "-cp", libs + "/*", class}, args)...)
 }
 
+// patient raises the timeout of kafka-consumer-groups. On a busy machine, loading
+// its classes takes longer than the default of five seconds.
+func patient(class string, args []string) []string {
+	if !strings.HasSuffix(class, ".ConsumerGroupCommand") || slices.Contains(args, "--timeout") {
+		return args
+	}
+	return slices.Concat(args, []string{"--timeout", "60000"})
+}
+
 // OldKafkaTool runs one of the command-line classes of Apache Kafka 2.8, e.g.
 // "kafka.admin.ConsumerGroupCommand".
 func OldKafkaTool(t testing.TB, class string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	jars := installed(t, "kafka-2", "")
-	return run("", Tool(t, "java"), slices.Concat(javaFlags, []string{"-cp", filepath.Join(jars, "*"), class}, args)...)
+	return run("", Tool(t, "java"), slices.Concat(javaFlags, []string{"-cp", filepath.Join(jars, "*"), class}, patient(class, args))...)
 }

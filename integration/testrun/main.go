@@ -73,7 +73,9 @@ func testProduct(t *tally, flags, packages []string) bool {
 	// By default the race detector sleeps for a second at the end of each package.
 	env := []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0 " + os.Getenv("GORACE")}
 	// Without -trimpath the build cache is the one that a plain go test -race uses.
-	return t.test(env, append([]string{"-race", "-trimpath=false"}, flags...), packages)
+	// -short cuts the seeded loops, which the detector slows down most; make
+	// test-long-seeds runs them whole.
+	return t.test(env, append([]string{"-race", "-short", "-trimpath=false"}, flags...), packages)
 }
 
 // longest are the packages that start first, so that none of them runs alone at

@@ -23,11 +23,12 @@ func small(c *quorum.Config) {
 func TestLoneVoter(t *testing.T) {
 	noLeak(t)
 	fs := disk.NewCrash(1)
-	began := time.Now()
-	q, _ := mustStart(t, fs, nil)
+	// A lone voter leads without waiting for a timeout: these are longer than lead waits.
+	q, _ := mustStart(t, fs, func(c *quorum.Config) {
+		c.Timers = quorum.DefaultTimers
+		c.Timers.Heartbeat, c.Timers.Election = time.Hour, time.Hour
+	})
 	require.NoError(t, lead(q))
-	// Waiting for a timeout would take 250 ms or more.
-	require.Less(t, time.Since(began), 200*time.Millisecond)
 
 	tenure, _ := q.Tenure()
 	require.Equal(t, "1-a", q.Leader())

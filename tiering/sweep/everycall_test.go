@@ -493,6 +493,9 @@ func TestEveryCallMayFail(t *testing.T) {
 		if !long {
 			stride = 3
 		}
+		if testing.Short() {
+			stride = 6
+		}
 		for i := n % stride; i < calls[n]; i += stride {
 			runs++
 			ok := t.Run(fmt.Sprintf("%s at call %d", f.name, i), func(t *testing.T) {

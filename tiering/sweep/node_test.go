@@ -168,7 +168,12 @@ func (b *broker) create(name string, partitions int32, configs map[string]string
 
 func (b *broker) eventually(what string, cond func() bool) {
 	b.t.Helper()
-	require.Eventually(b.t, cond, 30*time.Second, 10*time.Millisecond, what)
+	// cond runs on the test's goroutine, so it may use require.
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(time.Minute); !cond(); <-tick.C {
+		require.True(b.t, time.Now().Before(deadline), what)
+	}
 }
 
 // leader returns a partition once it leads.

@@ -3,6 +3,7 @@ package classic
 import (
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -134,7 +135,13 @@ func TestManyProtocols(t *testing.T) {
 	for i := range names {
 		names[i].Name = strconv.Itoa(i)
 	}
-	began := time.Now()
+	// Processor time, unlike wall time, does not grow on a busy machine.
+	used := func() time.Duration {
+		var u syscall.Rusage
+		require.NoError(t, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+		return time.Duration(u.Utime.Nano())
+	}
+	before := used()
 	for token, id := range []string{"m1", "m2", "m3"} {
 		req := request(group.Token(token+1), id)
 		req.Protocols = names
@@ -142,5 +149,5 @@ func TestManyProtocols(t *testing.T) {
 	}
 	g.Tick(start)
 	require.Equal(t, "0", g.Protocol())
-	require.Less(t, time.Since(began), 10*time.Second)
+	require.Less(t, used()-before, 20*time.Second)
 }

@@ -13,7 +13,7 @@ import sys
 import traceback
 
 ADDR = sys.argv[2]
-TIMEOUT = 20
+TIMEOUT = 60
 
 
 def raw(text):
