@@ -159,10 +159,12 @@ func (c *chaos) run(t *testing.T) {
 func (c *chaos) load(t *testing.T, addr string) {
 	conn := kit.Dial(t, addr)
 	defer conn.Close()
-	for n := 0; n < 250 && !c.fatal.Load(); n++ {
+	refusals := 0
+	for n := 0; n < 250 && refusals < 10 && !c.fatal.Load(); n++ {
 		b := recordbatch.NewBuilder(recordbatch.Options{})
 		b.Add(time.Now().UnixMilli(), nil, numberedValue(c.acked))
 		req := kit.Produce(9, "flushed", 0, b.Build())
+		req.TimeoutMillis = 200 // a full disk holds the request that long
 		conn.Send(req)
 		resp, err := conn.Receive(req)
 		if err != nil {
@@ -171,9 +173,15 @@ func (c *chaos) load(t *testing.T, addr string) {
 		}
 		got := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 		c.note(t, "produce", got.ErrorCode)
-		if got.ErrorCode == 0 {
+		switch got.ErrorCode {
+		case 0:
 			require.Equal(t, c.acked, got.BaseOffset, "the log is as it was told to be")
 			c.acked++
+		case kerr.NotEnoughReplicas.Code:
+			refusals++
+			c.read(t, addr, c.acked, false)
+		case kerr.RequestTimedOut.Code:
+			return // the record may be stored, so the next offset is unknown
 		}
 		if n%25 == 24 {
 			c.read(t, addr, c.acked, false)
@@ -188,6 +196,7 @@ func (c *chaos) note(t *testing.T, what string, code int16) {
 		require.Contains(t, []int16{
 			kerr.KafkaStorageError.Code, kerr.NotLeaderForPartition.Code, kerr.LeaderNotAvailable.Code,
 			kerr.UnknownTopicOrPartition.Code, kerr.RequestTimedOut.Code,
+			kerr.NotEnoughReplicas.Code, kerr.NotEnoughReplicasAfterAppend.Code, // a full disk
 		}, code, "%s", name)
 	}
 	c.codes[name]++

@@ -3,7 +3,6 @@ package kit
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"os/exec"
 	"syscall"
@@ -33,7 +32,7 @@ type MinIO struct {
 // StartMinIO starts a MinIO on a fresh folder, or skips where it is missing.
 func StartMinIO(t testing.TB, bucket string) *MinIO {
 	t.Helper()
-	m := &MinIO{Addr: freeAddr(t), Bucket: bucket, Dir: t.TempDir(), t: t}
+	m := &MinIO{Addr: FreeAddr(t), Bucket: bucket, Dir: t.TempDir(), t: t}
 	Tool(t, "minio")
 	m.Start()
 	t.Cleanup(m.Kill)
@@ -105,14 +104,4 @@ func (m *MinIO) Properties(prefix string) map[string]string {
 		"remote.store.access.key.id":     MinIOUser,
 		"remote.store.secret.access.key": MinIOPassword,
 	}
-}
-
-func freeAddr(t testing.TB) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	return ln.Addr().String()
 }

@@ -1,7 +1,6 @@
 package tier
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/integration/kit"
 )
@@ -76,16 +74,6 @@ func (b *broker) requireRefused() {
 	})
 }
 
-// dropRecords deletes the records of partition 0 below an offset.
-func (b *broker) dropRecords(topic string, below int64) {
-	b.t.Helper()
-	o := kadm.Offsets{}
-	o.Add(kadm.Offset{Topic: topic, At: below})
-	r, err := b.admin.DeleteRecords(context.Background(), o)
-	require.NoError(b.t, err)
-	require.NoError(b.t, r.Error())
-}
-
 // writeSmall makes a topic whose first segments are only in the store.
 func (b *broker) writeSmall(topic string) {
 	b.t.Helper()
@@ -119,7 +107,7 @@ func TestCopyBesideItsOriginalDeletesNothing(t *testing.T) {
 			c.requireRefused()
 			shared, shorter := b.objects(store, b.id("shared")), b.objects(store, b.id("shorter"))
 			c.remove("shared")
-			c.dropRecords("shorter", 45)
+			c.trim("shorter", 45)
 			b.awaitDeletes(store, "between")
 			b.awaitDeletes(store, "after")
 			require.Equal(t, shared, b.objects(store, b.id("shared")))

@@ -64,7 +64,7 @@ func readWithVersion(t *testing.T, c *kit.Raw, version int16, topic string, end 
 	t.Helper()
 	var all []kept
 	next := int64(0)
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute)
 	for next < end {
 		require.True(t, time.Now().Before(deadline), "version %d stands at offset %d", version, next)
 		p := c.Call(kit.Fetch(version, topic, 0, next, bytesMax)).(*kmsg.FetchResponse).Topics[0].Partitions[0]

@@ -42,7 +42,7 @@ func TestMoveFromDirectoryToBucketToBucket(t *testing.T) {
 		require.Equal(t, 1, code)
 		require.Contains(t, errOut, "a broker has already started on")
 	}
-	b.dropRecords("t", 80)
+	b.trim("t", 80)
 	kit.Eventually(t, settled, "moved objects expire", func() bool { return len(segments(m.Keys("second"))) == 1 })
 	require.Len(t, segments(m.Keys("first")), 8, "the source is unchanged")
 	require.NotContains(t, b.Log(), "level=ERROR")

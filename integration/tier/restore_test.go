@@ -134,7 +134,7 @@ func TestOlderMetadataIsRepaired(t *testing.T) {
 			b.offload("empty", 0, 50)
 			b.offload("grown", 20, 50)
 			b.offload("trimmed", 20, 50)
-			b.dropRecords("trimmed", 25)
+			b.trim("trimmed", 25)
 			offsets := kadm.Offsets{}
 			offsets.AddOffset("grown", 0, 33, -1)
 			require.NoError(t, b.admin.CommitAllOffsets(t.Context(), "g", offsets))
@@ -311,7 +311,7 @@ func TestLostLocalSegmentsAreNeverOutOfRange(t *testing.T) {
 	b.create("local", 1, small(tenRecords, "remote.storage.enable", "false"))
 	b.fill("uploaded", 0, 50)
 	b.fill("local", 0, 50)
-	b.dropRecords("local", 2)
+	b.trim("local", 2)
 	b.tiered("uploaded", 0, 4)
 	require.Zero(t, b.Stop())
 	b.removeFiles("logs/*-0/000000000000000000[03]0.*")
