@@ -28,7 +28,7 @@ var (
 // MaxConnections bounds the requests that are answered at once.
 const MaxConnections = 64
 
-// Readiness is what /readyz says.
+// Readiness is the response of /readyz.
 type Readiness struct {
 	Ready   bool     `json:"ready"`
 	Reasons []string `json:"reasons"` // why not; never null
@@ -39,7 +39,7 @@ type Readiness struct {
 type Config struct {
 	// Ready answers /readyz; it must not block.
 	Ready func() Readiness
-	// Metrics is what /metrics shows; nil: nothing.
+	// Metrics, if set, supplies /metrics.
 	Metrics prometheus.Gatherer
 	// Handlers are further paths, e.g. "/tier/status".
 	Handlers map[string]http.Handler
@@ -125,8 +125,8 @@ func WriteJSON(w http.ResponseWriter, status int, v any) {
 	_, _ = w.Write(append(b, '\n'))
 }
 
-// limit answers 503 to what comes while MaxConnections requests are under way,
-// but for probes, which cost nothing.
+// limit responds with 503 while MaxConnections requests are in progress. Health
+// probes are exempt, because they are cheap.
 func (s *Server) limit(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/livez" || r.URL.Path == "/readyz" {

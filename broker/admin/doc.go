@@ -2,12 +2,13 @@
 // profiles, and whatever status handlers it is given.
 //
 // Owns: the admin listeners and the paths /livez, /readyz, /metrics and
-// /debug/pprof/. May not touch: anything of ours; what it shows is handed in.
+// /debug/pprof/. May not touch: any other package of this project. The caller
+// supplies the content.
 //
 // Goroutines: one per listener and those of net/http; Close ends them.
 //
-// Errors: ErrListen where an address cannot be bound, ErrAddress where a URL of
-// admin.listeners is none.
+// Errors: ErrListen if an address cannot be bound, ErrAddress if a URL in
+// admin.listeners is invalid.
 //
 // Limits: MaxConnections requests at once, a header of 64 KiB, headers within
 // 10 s, idle connections for 2 minutes. Responses have no deadline, since a

@@ -30,7 +30,7 @@ type production struct {
 	waiting []waiting
 	failed  bool
 	errors  *ErrorCounts
-	// Of a response that waits:
+	// Set only for a deferred response.
 	header   wire.Request
 	deadline time.Time
 	// Of a request with batches that wait for disk space:
@@ -46,17 +46,17 @@ type waiting struct {
 
 var productions = sync.Pool{New: func() any { return new(production) }}
 
-// keepTopics bounds what a production keeps for its next request.
+// keepTopics bounds the slice capacity that a pooled production keeps.
 const keepTopics = 64
 
 func (p *production) free() {
 	if cap(p.req.Topics) > keepTopics || cap(p.waiting) > keepTopics {
-		return // for the collector
+		return // too large to pool
 	}
 	clear(p.waiting)
 	p.waiting = p.waiting[:0]
 	p.failed, p.conn = false, nil
-	// The request's records and strings are views of a frame that is gone.
+	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID = nil
 	p.header = wire.Request{}
@@ -168,7 +168,7 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 	}
 	old := p.req.Version < 3
 	if old && len(records) == 0 {
-		return nil, nil // as Apache Kafka answered it: nothing was asked for
+		return nil, nil // an empty request, answered as Apache Kafka does
 	}
 	set := old && isMessageSet(records)
 	if !set {
@@ -218,8 +218,8 @@ var logStart = partition.ListOffsetRequest{
 	Timestamp: partition.EarliestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
 }
 
-// saysLogStart tells whether a refusal names the log's start, from which
-// clients see whether records were deleted meanwhile.
+// saysLogStart reports whether this error response carries the log start offset.
+// Clients use it to detect deleted records.
 func saysLogStart(code int16) bool {
 	switch code {
 	case codeInvalidRecord, codeInvalidTimestamp, codeOutOfOrderSequence, codeInvalidProducerEpoch:
@@ -228,17 +228,18 @@ func saysLogStart(code int16) bool {
 	return false
 }
 
-// magicAt is where every format of records says which it is.
+// magicAt is the position of the magic byte in every record format.
 const magicAt = 16
 
-// isMessageSet tells whether records are of format v0 or v1, or too few to say.
+// isMessageSet reports whether records have format v0 or v1, or are too short to
+// tell.
 func isMessageSet(records []byte) bool { return len(records) <= magicAt || records[magicAt] < 2 }
 
-// checkProduced applies what a produce request of any version must keep to,
-// before the partition looks at the batch: exactly one batch, of format 2.
+// checkProduced requires exactly one v2 batch. It runs before the partition
+// validates the batch.
 func checkProduced(records []byte, version int16) outcome {
 	if len(records) <= magicAt {
-		return outcome{code: codeInvalidRecord} // nothing that could be a batch
+		return outcome{code: codeInvalidRecord} // too short for a batch
 	}
 	switch magic := records[magicAt]; {
 	case magic < 2:
@@ -257,7 +258,7 @@ func checkProduced(records []byte, version int16) outcome {
 	case version < 7 && batch.Compression() == recordbatch.Zstd:
 		return refused(codeUnsupportedCompressionType, "Produce requests before version 7 are not allowed to use ZStandard compression")
 	case batch.IsTransactional():
-		// There is no coordinator to have begun a transaction with.
+		// There is no transaction coordinator.
 		return refused(codeInvalidTxnState, "Transactions are not served")
 	}
 	return outcome{}
@@ -285,7 +286,8 @@ func (h *Handler) refuse(result *kmsg.ProduceResponseTopicPartition, err error) 
 	result.ErrorMessage = kmsg.StringPtr(err.Error())
 }
 
-// nameLeader tells a client that asked the wrong broker which one it is.
+// nameLeader adds the current leader to the response for a client that asked the
+// wrong broker.
 func (h *Handler) nameLeader(p *production, img *image.Image, topic *image.Topic, result *kmsg.ProduceResponseTopicPartition) {
 	if p.req.Version < 10 || result.ErrorCode != codeNotLeaderOrFollower && result.ErrorCode != codeFencedLeaderEpoch {
 		return
@@ -375,7 +377,8 @@ func (p *production) Abandon() {
 	p.free()
 }
 
-// resize returns a slice of n elements that keeps what the elements of s own.
+// resize returns a slice of n elements, reusing the elements of s and their
+// buffers.
 func resize[T any](s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]

@@ -16,11 +16,11 @@ import (
 	"strandline/metadata/image"
 )
 
-// remoteGrace is how long a fetch that could be answered already waits for what
-// the remote tier may have in its cache.
+// remoteGrace is how long a fetch that already has enough data waits for cached
+// remote data.
 const remoteGrace = 10 * time.Millisecond
 
-// fetching is one fetch request under way. It is reused.
+// fetching is one fetch request in progress. It is pooled.
 //
 // Versions: 4 to 12 name topics, later ones by id (13); 5 adds the log start
 // offset, 7 sessions, 9 leader epochs, 11 racks, 12 tags and diverging epochs,
@@ -44,8 +44,8 @@ type fetching struct {
 
 var fetchings = sync.Pool{New: func() any { return new(fetching) }}
 
-// free ends a fetch that is answered or abandoned. It keeps only the memory of
-// its lists, and that only where they are short.
+// free returns a finished fetch to the pool. It keeps only short slices for
+// reuse.
 func (f *fetching) free() {
 	parts, topics := f.parts, f.req.Topics
 	if cap(parts) > keepTopics {
@@ -61,7 +61,7 @@ func (f *fetching) free() {
 	fetchings.Put(f)
 }
 
-// fetchPart is one partition of it.
+// fetchPart is one partition of a fetch.
 type fetchPart struct {
 	key       fetchsession.Key // as the request names it
 	cached    *fetchsession.Part
@@ -72,7 +72,7 @@ type fetchPart struct {
 	result    partition.ReadResult
 	code      int16
 	known     bool // result has offsets
-	left      bool // out of the answer: the client knows it all
+	left      bool // omitted from the response: unchanged in this session
 }
 
 func (h *Handler) fetch(c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
@@ -90,7 +90,7 @@ func (h *Handler) fetch(c *Conn, q *wire.Request, out *wire.Out) (Deferred, erro
 		return nil, nil
 	}
 	if _, old := f.oldFormat(); old {
-		return f, nil // conversion is not for the goroutine that reads the connection
+		return f, nil // keep conversion off the connection's reader goroutine
 	}
 	f.readLocal()
 	if !f.remote && f.enough(time.Now()) {
@@ -102,7 +102,7 @@ func (h *Handler) fetch(c *Conn, q *wire.Request, out *wire.Out) (Deferred, erro
 	return f, nil
 }
 
-// prepare finds what the request asks for.
+// prepare resolves the request's session, limits and partitions.
 func (f *fetching) prepare() {
 	req := &f.req
 	if req.IsolationLevel < 0 || req.IsolationLevel > 1 {
@@ -181,13 +181,13 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, index int32) {
 	f.failed = f.failed || p.code != codeNone
 }
 
-// consumerOr is the broker that asks; whatever is no broker id is a consumer.
+// consumerOr returns the requesting broker's id, or NoBroker for a consumer.
 func consumerOr(replica int32) cluster.BrokerID {
 	return max(cluster.BrokerID(replica), cluster.NoBroker)
 }
 
-// readLocal reads every partition in order within the budget. For parts that
-// the remote tier has it sets aside what they may take.
+// readLocal reads every partition in order within the budget. It reserves budget
+// for the parts that need a remote read.
 func (f *fetching) readLocal() {
 	f.bytes, f.remote = 0, false
 	budget, first := f.maxBytes, true
@@ -224,7 +224,7 @@ func (f *fetching) codeOfRead(err error) int16 {
 	return code
 }
 
-// enough tells whether the response need not wait any longer.
+// enough reports whether the fetch can be answered now.
 func (f *fetching) enough(now time.Time) bool {
 	if f.bytes >= f.minBytes || f.failed || !now.Before(f.deadline) {
 		return true
@@ -237,7 +237,7 @@ func (f *fetching) enough(now time.Time) bool {
 	return !f.waits()
 }
 
-// waits tells whether there is a partition that could have more one day.
+// waits reports whether any partition could still yield data.
 func (f *fetching) waits() bool {
 	for i := range f.parts {
 		if p := &f.parts[i]; p.partition != nil && p.code == codeNone {
@@ -247,7 +247,7 @@ func (f *fetching) waits() bool {
 	return false
 }
 
-// release gives back what was read, to read again later.
+// release releases the regions read so far, before another attempt.
 func (f *fetching) release() {
 	for i := range f.parts {
 		f.parts[i].result.Release()
@@ -255,7 +255,7 @@ func (f *fetching) release() {
 	f.bytes = 0
 }
 
-// Complete waits until there is enough to answer, or the client's time is over.
+// Complete waits until there is enough data or the client's maximum wait ends.
 func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 	defer f.free()
 	waiter := partition.NewWaiter()
@@ -286,7 +286,7 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 		select {
 		case <-waiter.C:
 		case <-timer.C:
-			f.deadline = time.Time{} // whatever there is now
+			f.deadline = time.Time{} // answer with the data at hand
 		case <-f.draining:
 			f.deadline = time.Time{}
 		case <-ctx.Done():
@@ -297,12 +297,11 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 	return nil
 }
 
-// Abandon has nothing to give back: nothing is held while it is queued.
+// Abandon frees the fetch. A queued fetch holds no regions.
 func (f *fetching) Abandon() { f.free() }
 
-// readRemote reads all remote parts at once, within what readLocal set aside for
-// each. It returns when all have answered or when the client's time is over;
-// where there is enough without them, soon.
+// readRemote reads all remote parts in parallel, within the budget that readLocal
+// reserved. It returns when all are done or timeForRemote has passed.
 func (f *fetching) readRemote(parent context.Context) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
@@ -354,8 +353,8 @@ func (f *fetching) timeForRemote() time.Duration {
 	return max(left, remoteGrace)
 }
 
-// takeRemote merges the answer of the remote tier; a read that was not done in
-// time leaves the partition empty, and goes on into the cache.
+// takeRemote merges a remote result. A read that timed out leaves the partition
+// empty and continues to fill the cache.
 func (f *fetching) takeRemote(p *fetchPart, result partition.ReadResult, err error) {
 	switch {
 	case err == nil:
@@ -368,8 +367,8 @@ func (f *fetching) takeRemote(p *fetchPart, result partition.ReadResult, err err
 	}
 }
 
-// trim drops, from the end, what the limit does not allow next to the first
-// batch, which may have been larger than what was set aside for it (A3).
+// trim drops results that exceed the response limit. This is needed when the
+// first batch was larger than its reserved budget (A3).
 func (f *fetching) trim() {
 	total := 0
 	for i := range f.parts {
@@ -387,9 +386,8 @@ func (f *fetching) trim() {
 	}
 }
 
-// rereadLocal looks at the local parts again where the remote ones, which had
-// come first, brought nothing: a batch larger than its limits must not wait
-// behind a slow store for ever.
+// rereadLocal rereads the local parts after earlier remote parts returned
+// nothing. Otherwise a slow store could starve an oversized local batch.
 func (f *fetching) rereadLocal() {
 	for i := range f.parts {
 		p := &f.parts[i]

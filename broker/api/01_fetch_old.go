@@ -64,11 +64,11 @@ func (f *fetching) oldFormat() (magic int8, old bool) {
 	return 2, false
 }
 
-// downgrade converts what was read, within the limits of the request and of the
-// broker. The partitions take turns at being first, so that one that always has
-// data does not keep the others from being answered. Up to version 2 each
-// partition yields at least a message, whatever its limit, and from then on the
-// first that has one: a limit smaller than a message stops no client.
+// downgrade converts the fetched batches within the request's and the broker's
+// limits. Partitions take turns to be first, so a busy one cannot starve the
+// others. A limit smaller than one message must not stall a client. Up to version
+// 2 every partition therefore yields at least one message; in version 3 the first
+// partition with data does.
 func (f *fetching) downgrade(ctx context.Context) {
 	d := f.h.downgrades
 	room := 0
@@ -171,7 +171,7 @@ func (t *downgradeTools) convert(regions []disk.Region, magic int8, from cluster
 		var done recordbatch.Downgraded
 		if set, done, err = t.downgrader.Append(set, b, magic, from, room-len(set), one && len(set) == 0); err != nil {
 			if len(set) > 0 {
-				return set, nil // the client meets it at the next fetch
+				return set, nil // the next fetch reports the error
 			}
 			return nil, err
 		}
@@ -231,14 +231,13 @@ func (r *regionReader) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// reserve is what an answer may still take of the bytes of all answers.
+// reserve is one response's remaining share of the conversion memory.
 type reserve struct {
 	bytes *semaphore.Weighted
 	left  int64
 }
 
-// region makes a region of bytes in memory. Its last release gives the bytes
-// back.
+// region wraps b in a region. Its last release returns the memory to the budget.
 func (r *reserve) region(b []byte) disk.Region {
 	share := min(int64(len(b)), r.left)
 	r.left -= share
@@ -249,9 +248,9 @@ func (r *reserve) region(b []byte) disk.Region {
 
 func (r *reserve) release() { r.bytes.Release(r.left) }
 
-// converted is a file of bytes in memory that nobody writes to.
+// converted is a read-only file in memory.
 type converted struct {
-	disk.File // nil: what is not here is not called
+	disk.File // nil: the other methods are never called
 	b         []byte
 }
 

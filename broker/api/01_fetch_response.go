@@ -37,8 +37,8 @@ func (f *fetching) write(out *wire.Out) {
 	out.End()
 }
 
-// ofOneTopic takes the next partitions of one topic that are in the answer; nothing
-// where none are left.
+// ofOneTopic splits off the next run of included partitions that share a topic.
+// The run is empty at the end.
 func ofOneTopic(parts []fetchPart) (topic, rest []fetchPart) {
 	for len(parts) > 0 && parts[0].left {
 		parts = parts[1:]
@@ -113,7 +113,7 @@ func (e *fetchEncoder) part(index int32, p *fetchPart) {
 	e.leaderTag(p)
 }
 
-// found encodes a partition that was read; false where a region could not be.
+// found encodes a partition's data. It returns false if a region cannot be read.
 func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 	r := &p.result
 	e.int32(index)
@@ -166,8 +166,8 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 	return true
 }
 
-// aborted encodes the aborted transactions; null for a reader of everything and
-// where there is an error.
+// aborted encodes the aborted transactions, or null for read_uncommitted and for
+// errors.
 func (e *fetchEncoder) aborted(txns []producerstate.AbortedTxn, committed bool) {
 	if e.version < 4 {
 		return
@@ -188,7 +188,7 @@ func (e *fetchEncoder) aborted(txns []producerstate.AbortedTxn, committed bool) 
 	}
 }
 
-// leaderTag names the present leader to whoever asked the wrong broker.
+// leaderTag encodes the current leader for a client that asked the wrong broker.
 func (e *fetchEncoder) leaderTag(p *fetchPart) {
 	if !e.flexible {
 		return

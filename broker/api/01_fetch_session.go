@@ -12,11 +12,11 @@ import (
 type fetchSession struct {
 	head        fetchsession.Head
 	turn        fetchsession.Turn
-	incremental bool // the turn is this fetch's
+	incremental bool // this fetch holds the session's turn
 }
 
-// openSession finds the session of an incremental request and tells it what has
-// changed; the code is that of the whole request.
+// openSession applies an incremental request's changes to its session. It returns
+// the request's top-level error code.
 func (f *fetching) openSession(replica cluster.BrokerID) int16 {
 	req, s := &f.req, &f.session
 	_, isBroker := f.img.Broker(replica)
@@ -48,9 +48,9 @@ func (f *fetching) openSession(replica cluster.BrokerID) int16 {
 	return codeOf(err)
 }
 
-// addCached adds a partition of the session. A topic that was there once and is
-// gone is unknown by its name; where another has its name, the id is the wrong
-// one, so that the client asks for metadata.
+// addCached adds a partition from the session. A deleted topic is reported as
+// unknown. A recreated one gets INCONSISTENT_TOPIC_ID, so the client refreshes
+// its metadata.
 func (f *fetching) addCached(p *fetchsession.Part, replica cluster.BrokerID) {
 	var topic *image.Topic
 	var code int16
@@ -67,8 +67,8 @@ func (f *fetching) addCached(p *fetchsession.Part, replica cluster.BrokerID) {
 	f.parts[len(f.parts)-1].cached = p
 }
 
-// answerSession marks what the client knows already, or makes the session that
-// the client asks for, and returns the session's id.
+// answerSession marks unchanged partitions for omission, or creates a session if
+// the client asked for one. It returns the session id.
 func (f *fetching) answerSession() int32 {
 	s := &f.session
 	switch {

@@ -23,7 +23,7 @@ const lookupsAtOnce = 8
 func (h *Handler) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	wait := req.TimeoutMillis
 	if req.Version < 10 {
-		wait = 0 // the client cannot say: what is decoded is the protocol's default
+		wait = 0 // this version has no timeout field; ignore the decoder's default
 	}
 	img := h.cfg.Cluster.Image()
 	ctx, cancel := timeoutOr(ctx, wait, h.layers(img, nil).DynamicDuration("remote.list.offsets.request.timeout.ms", h.cfg.Broker.RemoteListTimeout))

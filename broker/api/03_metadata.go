@@ -257,9 +257,9 @@ func (h *Handler) createSoon(topic request.NewTopic) {
 	go h.createNow(topic)
 }
 
-// creating tells whether a topic's creation for a client is under way. Until its
-// partitions can be written nobody is told of a leader: a client that does not
-// try again would fail with its first record.
+// creating reports whether a topic is being created automatically. Metadata names
+// no leader until its partitions accept writes, because a client without retries
+// would lose its first record.
 func (h *Handler) creating(name string) bool {
 	h.create.mu.Lock()
 	defer h.create.mu.Unlock()

@@ -29,8 +29,8 @@ const (
 )
 
 // findCoordinator names the broker that coordinates a group: the leader of the
-// partition that keeps it, as clients of the same listener see it. The first one
-// who asks has the topic of groups created.
+// partition that keeps it, as clients of the same listener see it. The first
+// request creates the offsets topic.
 //
 // Versions: 1 asks for a transactional id too, 4 for many keys, 6 for share
 // groups. Transactions and share groups are not there yet.
@@ -103,8 +103,8 @@ func (h *Handler) coordinatorOf(img *image.Image, listener string, kind int8, ke
 	return e, codeNone
 }
 
-// groupsTopicFor is how the topic of groups is created. Where nobody said how
-// many replicas it shall have, a cluster of fewer brokers does with those.
+// groupsTopicFor describes the offsets topic to create. The default replication
+// factor is capped at the number of brokers.
 func groupsTopicFor(img *image.Image, b config.Broker) request.NewTopic {
 	replication := b.OffsetsTopic.Replication
 	if !b.OffsetsTopic.ReplicationSet {
@@ -112,7 +112,7 @@ func groupsTopicFor(img *image.Image, b config.Broker) request.NewTopic {
 	}
 	configs := map[string]string{
 		"cleanup.policy": "compact", "compression.type": "producer",
-		// What was acknowledged to a group survives a loss of power.
+		// Acknowledged commits must survive a power loss.
 		"flush.messages": "1",
 	}
 	segment := "segment.bytes"

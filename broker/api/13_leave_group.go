@@ -25,7 +25,7 @@ func (h *Handler) leaveGroup(ctx context.Context, req *kmsg.LeaveGroupRequest) *
 	resp := kmsg.NewPtrLeaveGroupResponse()
 	res, err := h.cfg.Groups.Leave(ctx, req.Group, leave)
 	if errors.Is(err, group.ErrUnknownMember) {
-		// There is no such group: nobody is in it.
+		// The group does not exist, so every member is unknown.
 		res, err = group.LeaveResponse{}, nil
 		for _, m := range leave.Members {
 			res.Members = append(res.Members, group.LeaveResult{MemberID: m.MemberID, InstanceID: m.InstanceID, Err: group.ErrUnknownMember})

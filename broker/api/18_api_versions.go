@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// softwareName is what a client may call itself (KIP-511).
+// softwareName matches a valid client software name (KIP-511).
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 // apiVersions answers with the version table. A version from the future is
@@ -91,7 +91,7 @@ type namedRange struct {
 	request.FeatureRange
 }
 
-// supportedFeatures is what the broker registered with.
+// supportedFeatures returns the feature ranges that the broker registered with.
 func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedRange {
 	b, ok := img.Broker(id)
 	if !ok {

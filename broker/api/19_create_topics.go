@@ -16,8 +16,8 @@ import (
 // createTopics creates topics, each on its own; with validate_only it only says
 // what would happen.
 //
-// Versions: 4 takes -1 for the defaults of counts, 5 answers with what the topic
-// has become, 7 with its id.
+// Versions: 4 takes -1 for the defaults of counts, 5 returns the topic's
+// settings, 7 its id.
 func (h *Handler) createTopics(ctx context.Context, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
@@ -77,7 +77,7 @@ func setCreated(out *kmsg.CreateTopicsResponseTopic, o outcome) {
 	out.ErrorCode, out.ErrorMessage = o.code, o.text
 }
 
-// newTopic checks what only the request's form can be wrong about.
+// newTopic converts a requested topic and validates its form.
 func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 	n := request.NewTopic{Name: t.Topic, Partitions: t.NumPartitions, Replication: t.ReplicationFactor, Configs: map[string]string{}}
 	if bad := invalidTopicName(t.Topic); bad != "" {
@@ -113,7 +113,7 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) (request.NewTopic, outcome) {
 	return n, outcome{}
 }
 
-// describeCreated answers what the topic has become, or would.
+// describeCreated fills in the settings of a created or validated topic.
 func (h *Handler) describeCreated(img *image.Image, out *kmsg.CreateTopicsResponseTopic, asked request.NewTopic, made request.CreatedTopic) {
 	out.TopicID = made.ID
 	out.NumPartitions, out.ReplicationFactor = made.Partitions, made.Replication

@@ -76,7 +76,7 @@ func (h *Handler) deleteTopics(ctx context.Context, req *kmsg.DeleteTopicsReques
 			o = refused(o.code, textUnknownTopicID)
 		}
 		setDeleted(out, o)
-		// What is not there has only what the client called it.
+		// For an unknown topic, echo only the name or id from the request.
 		out.TopicID = asked[i].ID
 		if asked[i].Name == "" {
 			out.Topic = nil

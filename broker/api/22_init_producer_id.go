@@ -47,7 +47,7 @@ func (h *Handler) initProducerID(ctx context.Context, req *kmsg.InitProducerIDRe
 }
 
 // newProducerID takes the next id. The lock is held while a block is asked for,
-// so that one request serves all who wait.
+// so that one request serves all waiting callers.
 func (h *Handler) newProducerID(ctx context.Context) (cluster.ProducerID, error) {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()

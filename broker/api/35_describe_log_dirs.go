@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// describeLogDirs tells what lies in each log directory; what is only in the
-// remote tier is in none.
+// describeLogDirs lists the replicas in each log directory. Sizes exclude
+// remote-only data.
 //
 // Versions: 3 has a code for the whole, 4 the size of the file systems, 5 whether
 // a directory takes new replicas, which all of ours do.

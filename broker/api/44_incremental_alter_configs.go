@@ -27,7 +27,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, req *kmsg.Increme
 	return resp
 }
 
-// configEdit checks what only the request's form can be wrong about.
+// configEdit converts a requested change and validates its form.
 func (h *Handler) configEdit(r *kmsg.IncrementalAlterConfigsRequestResource) configChange {
 	c := h.configResource(r.ResourceType, r.ResourceName)
 	seen := map[string]bool{}

@@ -9,8 +9,8 @@ import (
 	"strandline/metadata/watch"
 )
 
-// metadataTopic is what Apache Kafka calls the log of its quorum. Here it is the
-// log of another one, and can be neither read nor written by its name.
+// metadataTopic is Apache Kafka's name for its quorum log. Here it stands for the
+// Raft log, which clients cannot read or write.
 const metadataTopic = "__cluster_metadata"
 
 // describeQuorum describes the metadata quorum.

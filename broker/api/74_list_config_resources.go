@@ -12,7 +12,7 @@ import (
 // its order. Here client metrics and loggers have none.
 var resourceKinds = []int8{int8(request.GroupResource), 16, 8, int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeTopic)}
 
-// listConfigResources lists what has configurations.
+// listConfigResources lists the resources that have configurations.
 //
 // Versions: 0 asks for client metrics.
 func (h *Handler) listConfigResources(_ context.Context, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {

@@ -65,8 +65,8 @@ func (h *Handler) describeTopicPartitions(_ context.Context, req *kmsg.DescribeT
 	return resp
 }
 
-// addPage adds what is left of the page; false once it is full and the cursor
-// says where to go on.
+// addPage fills the rest of the page; false once it is full and the cursor says
+// where to go on.
 func addPage(img *image.Image, resp *kmsg.DescribeTopicPartitionsResponse, name string, t *image.Topic, start int32, left *int) bool {
 	if *left == 0 {
 		resp.NextCursor = cursorAt(name, 0)

@@ -169,7 +169,7 @@ func TestTopicsAreCreatedWhenAClientAsksForThem(t *testing.T) {
 		require.Len(t, resp.Topics, 1)
 		require.Equal(t, int16(3), resp.Topics[0].ErrorCode)
 		require.Equal(t, name, <-k.created)
-		for { // until the creation has been answered nobody is told of a leader
+		for { // Metadata names no leader until the creation has finished
 			if resp = ask[*kmsg.MetadataResponse](c, metadataRequest(true, name), 12); resp.Topics[0].ErrorCode == 0 {
 				break
 			}
@@ -753,7 +753,7 @@ func TestOffsetForLeaderEpoch(t *testing.T) {
 	}
 }
 
-// What is not hosted, or offline, sends the client elsewhere.
+// A missing or offline replica sends the client elsewhere.
 func TestReplicasThatAreNotHere(t *testing.T) {
 	k := newKit(t, nil)
 	id := k.topic("t", 2)

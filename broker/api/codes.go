@@ -231,8 +231,8 @@ func (h *Handler) groupCode(key int16, groupID string, err error) int16 {
 // groupShown is how much of a group's id the log repeats, in bytes.
 const groupShown = 200
 
-// groupText is the sentence that goes with an error of a group: what the error
-// says more than its kind, or the kind.
+// groupText returns the message for a group error, without the sentinel's prefix
+// if there is more detail.
 func groupText(err error) *string {
 	text := err.Error()
 	for _, c := range codes {

@@ -10,8 +10,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// configChange is what a request wants of one resource, and what is wrong with
-// its form.
+// configChange holds the requested changes to one resource and any error in their
+// form.
 type configChange struct {
 	request.AlterConfig
 	resource configResource
@@ -26,7 +26,7 @@ type configResource struct {
 // groupResource is the kind of resource that a consumer group is.
 const groupResource = kmsg.ConfigResourceType(request.GroupResource)
 
-// configResource finds what a change is for: a topic, a consumer group, this
+// configResource finds the target of a change: a topic, a consumer group, this
 // broker, or all brokers.
 func (h *Handler) configResource(kind kmsg.ConfigResourceType, name string) configChange {
 	c := configChange{AlterConfig: request.AlterConfig{Name: name}, resource: configResource{kind, name}}

@@ -8,9 +8,9 @@
 // May not touch: sockets, files, the log's format beyond the header of a
 // produced batch, the controller's rules.
 //
-// Goroutines: those of one fetch that reads several remote partitions at once;
-// Deferred.Complete waits for them. Those of automatic topic creation, bounded
-// by AutoCreateMax; Handler.Close waits for them.
+// Goroutines: a fetch reads several remote partitions in parallel, and
+// Deferred.Complete waits for them. Up to AutoCreateMax goroutines create topics
+// automatically, and Handler.Close waits for them.
 //
 // Errors: Serve returns an error only where the connection must be closed, as
 // Apache Kafka does: a request that cannot be decoded, or one that failed and
@@ -20,16 +20,14 @@
 //
 //	A1  Every region that a partition gave out is placed in an Out, or
 //	    released, on every path.
-//	A2  A response answers what its request names, in the request's order; no
-//	    field of it is a placeholder where the error is 0, other than the value
-//	    by which the protocol says that there is none (-1, null, an id of
-//	    zeros). What is named twice is answered as Apache Kafka answers it:
-//	    once (Metadata), or refused once where it stands first (a partition of
-//	    ListOffsets, a topic that is to be made, grown or deleted); elsewhere it
-//	    is answered twice (docs/divergence.md). Three have an order of their
-//	    own: a fetch in a session, with what is new in the session's turn;
-//	    pages of DescribeTopicPartitions, by name and up to their limit;
-//	    DescribeLogDirs and AlterReplicaLogDirs, by directory and by topic.
+//	A2  A response lists the requested items in request order. A successful item
+//	    has no placeholder fields, except the protocol's own values for "none" (-1,
+//	    null, a zero id). As in Apache Kafka, a duplicate item is answered once by
+//	    Metadata, and refused once by ListOffsets and by requests that create, grow
+//	    or delete topics. Other APIs answer it twice. Some responses have their own
+//	    order: a session fetch uses the session's, DescribeTopicPartitions sorts by
+//	    name, and DescribeLogDirs and AlterReplicaLogDirs group by directory and
+//	    topic.
 //	A3  The bytes of a fetch response's records are at most the larger of
 //	    max_bytes and the first batch returned.
 package api

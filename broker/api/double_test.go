@@ -27,7 +27,7 @@ type double struct {
 	count   int // batches
 	remote  bool
 	waiters map[*partition.Waiter]bool
-	// fill is what a remote read waits for: closed, it is in the cache.
+	// fill blocks remote reads. Closing it means that the data is cached.
 	fill    chan struct{}
 	asked   chan partition.ReadRequest // receives remote reads, where set
 	failure error
@@ -222,8 +222,7 @@ func TestRemotePartitionsShareTheLimit(t *testing.T) {
 	sum, _ = total(40<<20, 4<<20)
 	require.Equal(t, 5*len(ds[0].batch), sum)
 
-	// A mixture: what is local comes behind a remote batch that is larger than
-	// what was set aside for it.
+	// Local data follows a remote batch that exceeds its reserved budget.
 	for _, d := range []*double{ds[1], ds[3]} {
 		d.mu.Lock()
 		d.remote = false

@@ -42,7 +42,8 @@ func endpointOn(b *image.Broker, listener string) (endpoint, bool) {
 	return endpoint{}, false
 }
 
-// clientOf is who sent a request, its address in the form that Java writes.
+// clientOf identifies a request's sender, with the address formatted as Java
+// does.
 func clientOf(c *Conn, q *wire.Request) group.Client {
 	host, _, err := net.SplitHostPort(c.Remote)
 	if err != nil {

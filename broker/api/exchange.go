@@ -6,15 +6,15 @@ import (
 	"strandline/broker/wire"
 )
 
-// Conn is what handlers know of a connection, and keep for it. One goroutine
-// uses it at a time: the one that reads the connection.
+// Conn is the handlers' state for one connection. Only the connection's reader
+// goroutine uses it.
 type Conn struct {
 	// Listener is the name of the listener that accepted the connection.
 	Listener string
 	// Remote is the address of the client.
 	Remote string
-	// Draining is closed when the server stops: what waits for more data
-	// answers with what it has.
+	// Draining is closed when the server stops. Waiting fetches then return the
+	// data that they have.
 	Draining <-chan struct{}
 
 	// holds has its own lock: deferred responses use it too.

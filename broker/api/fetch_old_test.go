@@ -128,8 +128,8 @@ func TestOldAnswersTogetherAreBounded(t *testing.T) {
 	}
 }
 
-// Markers of transactions are not for old clients, however many there are: what
-// follows is served, and at the end nothing.
+// Old clients never see transaction markers. They get the records after the
+// markers, or nothing at the log's end.
 func TestControlBatchesAreSkippedForOldClients(t *testing.T) {
 	k := newKit(t, legacy)
 	id := k.topic("t", 1)

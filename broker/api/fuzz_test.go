@@ -20,7 +20,7 @@ import (
 	"strandline/metadata/watch"
 )
 
-// nobody is a cluster without topics whose controller refuses everything.
+// emptyCluster has no topics, and its controller refuses every request.
 type nobody struct{}
 
 func (nobody) Image() *image.Image { return image.Empty() }

@@ -7,9 +7,9 @@ import (
 	"strandline/broker/group/consumer"
 )
 
-// Groups serves the members of consumer groups. A call waits for its answer: the
-// log has what it promises. Where ctx ends first, what was asked for may happen
-// all the same. Tokens of requests are not looked at.
+// Groups serves the members of consumer groups. A call returns once its records
+// are committed. If ctx ends first, the request may still take effect. Tokens in
+// requests are ignored.
 //
 // Besides the errors of package group that each request can have, every method
 // has ErrInvalidGroupID, ErrNotCoordinator, ErrCoordinatorLoading,

@@ -23,7 +23,7 @@ import (
 // connection is the only way to tell the client.
 var ErrNoAnswer = errors.New("request failed and expects no answer")
 
-// Limits that LimitHit is told.
+// Limit names passed to LimitHit.
 const (
 	LimitAutoCreate    = "auto_create_topics"
 	LimitFetchSessions = "fetch.sessions"
@@ -32,7 +32,7 @@ const (
 // AutoCreateMax bounds the topics being created because a client asked for them.
 const AutoCreateMax = 256
 
-// Config is what a Handler is made of.
+// Config configures a Handler.
 type Config struct {
 	Cluster  Cluster
 	Replicas Replicas
@@ -47,11 +47,11 @@ type Config struct {
 	// BrokerEpoch is the present registration's epoch, for requests to the
 	// controller that carry it.
 	BrokerEpoch func() cluster.BrokerEpoch
-	// Conversions counts converted records; nil: nobody counts.
+	// Conversions, if set, counts converted records.
 	Conversions *Conversions
 	// Errors counts the error codes in responses. It may be nil.
 	Errors *ErrorCounts
-	// LimitHit counts a hit of a limit; nil: nobody counts.
+	// LimitHit, if set, is called when a limit is reached.
 	LimitHit func(limit string)
 	Logger   *slog.Logger
 }
@@ -69,7 +69,7 @@ type Handler struct {
 	wg     sync.WaitGroup
 }
 
-// New returns a handler; Close ends what it started.
+// New returns a handler; Close ends its goroutines.
 func New(cfg Config) *Handler {
 	if cfg.LogDirs == nil {
 		cfg.LogDirs = noLogDirs{}

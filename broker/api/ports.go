@@ -27,7 +27,7 @@ type LogDirs interface {
 	// partition.ErrStorage where that or the replica is offline, and with
 	// ErrReplicaNotAvailable where there is none here.
 	Move(tp cluster.TopicPartition, dir string) error
-	// Describe tells what lies where, a directory's replicas by topic.
+	// Describe lists each directory's replicas by topic.
 	Describe() []LogDir
 }
 
@@ -58,8 +58,8 @@ type PendingAck interface {
 	Err() error // the outcome, once Done is closed
 }
 
-// Partition is what the handlers need of a hosted replica; see
-// partition.Partition, which Hosted makes one of these.
+// Partition is the handlers' interface to a hosted replica. Hosted adapts a
+// partition.Partition to it.
 type Partition interface {
 	Append(req partition.AppendRequest) (partition.AppendResult, PendingAck, error)
 	Read(req partition.ReadRequest) (partition.ReadResult, error)

@@ -25,8 +25,8 @@ import (
 //
 // age and first are how old the newest and the oldest timestamp are, filtered how
 // long ago the segment was filtered, horizon how long ago (negative: ahead) the
-// earliest delete horizon is. Every record has 100 bytes. The answer is what is
-// dirty, then the rewrites of a pass up to the bound.
+// earliest delete horizon is. Every record has 100 bytes. The output is the
+// dirtiness, then the rewrites of a pass up to the bound.
 func TestCompactionRules(t *testing.T) {
 	datadriven.Walk(t, "testdata/compaction", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {

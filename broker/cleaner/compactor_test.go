@@ -262,8 +262,8 @@ func TestIndexIsMadeAnewWhereTheLogDisagrees(t *testing.T) {
 	}
 }
 
-// TestDeadRecordsOfALogThatWasCut: what a record that was cut off had made dead is
-// the latest of its key again, however far the log has grown since.
+// TestDeadRecordsOfALogThatWasCut: a record superseded by a truncated one is the
+// latest of its key again, however far the log has grown since.
 func TestDeadRecordsOfALogThatWasCut(t *testing.T) {
 	b := newBench(t, disk.NewCrash(1))
 	defer b.close(false)
@@ -360,9 +360,8 @@ func TestSmallSegmentsAreJoined(t *testing.T) {
 	require.Equal(t, []string{"33 a=1", "34 b=2", "35 c=3"}, values(recordsOf(t, b.batches(0))))
 }
 
-// TestJoinedSegmentsKeepTheirSize: what stays of batches that were compressed well
-// together is larger than its share of them; no segment gets larger than
-// segment.bytes for it.
+// TestJoinedSegmentsKeepTheirSize: surviving records may compress worse than
+// their original batches. Segments must still stay within segment.bytes.
 func TestJoinedSegmentsKeepTheirSize(t *testing.T) {
 	b := newBench(t, disk.NewCrash(1))
 	defer b.close(false)
@@ -469,8 +468,8 @@ func TestHugeKeys(t *testing.T) {
 	require.Equal(t, map[string]string{huge + "1": "2", huge + "2": "2", "k": huge}, fold(recordsOf(t, b.batches(0))))
 }
 
-// TestWrongTransactionIndex: what says of committed records that their transaction
-// was aborted does not remove them.
+// TestWrongTransactionIndex: an index that wrongly lists committed records as
+// aborted does not remove them.
 func TestWrongTransactionIndex(t *testing.T) {
 	b := newBench(t, disk.NewCrash(1))
 	p := recordbatch.Producer{ID: 7}

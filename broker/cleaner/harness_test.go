@@ -40,11 +40,11 @@ type bench struct {
 	index    *keyindex.Index
 	indexDir string
 	c        *Compactor
-	holds    cluster.Offset // what is not decided, where above 0
+	holds    cluster.Offset // first undecided offset, if above 0
 	serial   int
 	onStep   func() // before each step of a pass
 	onCommit func() error
-	// afterCommit is what Commit says once all is done.
+	// afterCommit supplies the result of a completed install.
 	afterCommit func() error
 	changes     int64
 }

@@ -59,9 +59,9 @@ func (w *written) check(where string) {
 	require.Equal(w.t, w.want(start, w.log.EndOffset()), fold(got), where)
 }
 
-// TestLogChangesAtEachStepOfAPass lets something else happen to a log at each step
-// of a pass over it, in turn: what readers get is right at once, and after the
-// next pass, whose end the log reaches.
+// TestLogChangesAtEachStepOfAPass lets something else happen to a log at each
+// step of a pass over it, in turn: reads are correct at once, and after the next
+// pass, whose end the log reaches.
 func TestLogChangesAtEachStepOfAPass(t *testing.T) {
 	for name, change := range map[string]func(w *written){
 		"records are deleted": func(w *written) { w.log.SetStartOffset(31) },
@@ -154,9 +154,9 @@ func changedAt(t *testing.T, change func(w *written), at int) (hit bool) {
 	return hit
 }
 
-// TestPowerLossAtNamedSteps loses power, and stops, whenever a pass is at one of the
-// named steps of a rewrite: what was written before is all there then, and the next
-// pass leaves what one without a stop leaves.
+// TestPowerLossAtNamedSteps loses power, and stops, whenever a pass is at one of
+// the named steps of a rewrite: all earlier writes survive, and the next pass
+// gives the same result as an uninterrupted one.
 func TestPowerLossAtNamedSteps(t *testing.T) {
 	times := map[string]int{}
 	for at := 0; ; at++ {

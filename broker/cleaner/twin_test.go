@@ -437,7 +437,7 @@ func crashDuring(h *history, fs *disk.Crash) (after *disk.Crash) {
 		}
 		return nil
 	})
-	// What the log does to the disk is what matters.
+	// Inject faults into the log's disk calls.
 	h.close(true)
 	h.cfg.FS, h.fs = fault, fault
 	require.NoError(h.t, h.open())

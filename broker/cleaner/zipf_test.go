@@ -87,7 +87,7 @@ func TestManyKeys(t *testing.T) {
 	checkLatest(t, b, latest)
 }
 
-// keyBytesMax is what a key in a table may cost at most, by the way it is counted.
+// keyBytesMax bounds the memory accounted to one key in a table.
 const keyBytesMax = 171
 
 func heapBytes() uint64 {
@@ -117,8 +117,8 @@ func watchHeap() (highest func() uint64, stop func()) {
 	return most.Load, func() { close(done); <-ended }
 }
 
-// checkLatest reads the whole log: of each key the last record is what was written
-// last, and nothing else is left of it.
+// checkLatest reads the whole log and checks that only each key's last written
+// record is left.
 func checkLatest(t *testing.T, b *bench, latest []int32) {
 	t.Helper()
 	left := 0

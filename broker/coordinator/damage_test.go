@@ -216,7 +216,7 @@ func TestAnEntryThatNobodyWroteIsDamage(t *testing.T) {
 				_, err := k.tryRead(0)
 				require.ErrorContains(t, err, "malformed")
 			} else {
-				log.lead(2) // what is pending is read when a tenure begins
+				log.lead(2) // a new leader loads the pending records
 			}
 			time.Sleep(3 * retryEvery)
 			synctest.Wait()

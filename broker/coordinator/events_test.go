@@ -271,9 +271,9 @@ func (*stuck) Deadline() time.Time          { return time.Unix(1, 0) }
 func (m *stuck) Tick(time.Time, *Tx)        { m.ticks.Add(1) }
 func (*stuck) Unload(error)                 {}
 
-// TestLeadershipIsLostInTheMiddle holds C5 and C6: what is in flight fails in
-// order, what is queued runs once and fails, the machine is unloaded last, and the
-// next tenure begins with what the log says.
+// TestLeadershipIsLostInTheMiddle holds C5 and C6: appends in flight fail in
+// order, queued events run once and fail, the machine is unloaded last, and the
+// next tenure loads from the log.
 func TestLeadershipIsLostInTheMiddle(t *testing.T) {
 	for _, how := range []string{"follower", "led again", "offline", "unhosted", "closed"} {
 		t.Run(how, func(t *testing.T) {
@@ -322,7 +322,7 @@ func TestLeadershipIsLostInTheMiddle(t *testing.T) {
 				}
 				require.Equal(t, []error{want}, k.machine(0).ended)
 				switch how {
-				case "led again": // what was in flight is in the log, and decided later
+				case "led again": // the in-flight batches are in the log, and are decided later
 					require.ErrorIs(t, k.r.Do(0, nil), ErrLoading)
 					log.commit(-1)
 					synctest.Wait()

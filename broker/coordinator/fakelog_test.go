@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// fakeLog is a Partition in memory. What a test wants of it, it sets: nothing
-// becomes decided but by commit, unless auto is set.
+// fakeLog is an in-memory Partition that the test controls. Only commit advances
+// the high watermark, unless auto is set.
 type fakeLog struct {
 	tp cluster.TopicPartition
 
@@ -25,9 +25,9 @@ type fakeLog struct {
 	epoch   cluster.LeaderEpoch
 	leading bool
 	offline error
-	auto    bool // what is appended is decided at once
+	auto    bool // appends are decided at once
 	max     int
-	// compacted is what compaction has removed.
+	// compacted is the offset below which compaction has removed tombstones.
 	compacted cluster.Offset
 	refuse    error // answer of appends
 	readErr   error
@@ -273,7 +273,7 @@ func (l *fakeLog) wakeLocked() {
 	}
 }
 
-// reopened is the same log after a restart: what was decided may be forgotten.
+// reopened is the same log after a restart, possibly with a lower high watermark.
 func (l *fakeLog) reopened(mark cluster.Offset) *fakeLog {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -285,8 +285,7 @@ func (l *fakeLog) reopened(mark cluster.Offset) *fakeLog {
 	return out
 }
 
-// folded is what the log says below an offset: the latest value of each key, of
-// what counts, by the rules of transactions, computed in the dullest way.
+// folded naively computes each key's latest committed value below an offset.
 func (l *fakeLog) folded(below cluster.Offset) map[string]string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

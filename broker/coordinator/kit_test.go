@@ -210,7 +210,7 @@ func (k *kit) made() []*ledger {
 	return slices.Clone(k.machines)
 }
 
-// outcome is what became of a put.
+// outcome is the result of a put.
 type outcome struct {
 	mu   sync.Mutex
 	errs []error

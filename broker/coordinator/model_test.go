@@ -264,7 +264,7 @@ func (s *sim) crash() {
 	s.what += fmt.Sprint(" kind ", kind)
 	switch kind {
 	case 0:
-		next = s.fs.Clone(s.rng) // power loss: what was not synced may be lost or torn
+		next = s.fs.Clone(s.rng) // power loss: unsynced data may be lost or torn
 	case 1:
 		next = s.fs.Kill() // the process alone
 	case 2: // in order
@@ -302,7 +302,7 @@ func (s *sim) check() {
 			require.Contains(s.t, []error{ErrLoading, ErrNotCoordinator}, err, s.step)
 			continue
 		}
-		// What was decided once is, though the log may have forgotten that it was.
+		// Decided records stay decided, even if the high watermark was lost.
 		at := s.k.applied(l.tp)
 		if at < l.LogState().HighWatermark {
 			require.Empty(s.t, l.between(at), "%s: all that is decided is in the view", s.step)
@@ -357,8 +357,8 @@ func (s *sim) remember(l *simLog) {
 	l.all = append([]recordbatch.Batch(nil), kept...)
 }
 
-// agree compares pairs with what the log says below an offset. What the log says
-// only below its start may be there or not.
+// agree compares pairs with the log below an offset. Keys written only below the
+// log start may be absent.
 func (s *sim) agree(l *simLog, below cluster.Offset, pairs map[string]string, what string) {
 	l.mu.Lock()
 	start := l.start

@@ -53,8 +53,7 @@ func lead(t testing.TB, p *partition.Partition, epoch cluster.LeaderEpoch) {
 
 // TestAcknowledgedPairsSurvivePowerLosses runs the runtime over a real replica of
 // a topic as it is created, on one disk with its views, and cuts the power at
-// random moments: what was acknowledged is there, from whatever was left of log and
-// views.
+// random moments: every acknowledged pair survives.
 func TestAcknowledgedPairsSurvivePowerLosses(t *testing.T) {
 	for seed := range seedsOr(15) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {

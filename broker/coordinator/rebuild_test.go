@@ -306,7 +306,8 @@ func TestALogThatContradictsItselfIsNotReadForEver(t *testing.T) {
 }
 
 // TestAViewIsBuiltFromACompactedLog begins a view after compaction has taken
-// deletions, stops halfway, and goes on: what it never had it does not miss.
+// deletions, stops halfway, and goes on: deletions of records that the view never
+// held cause no rebuild.
 func TestAViewIsBuiltFromACompactedLog(t *testing.T) {
 	bubble(t, func(t *testing.T, fs *disk.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits.ApplyBytes = 1 })

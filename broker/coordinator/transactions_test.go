@@ -49,7 +49,7 @@ func (k *kit) transactional(producer cluster.ProducerID, key, value string) *out
 	return o
 }
 
-// TestTransactionsAreDecidedByTheirMarkers holds C2: what a transaction wrote is
+// TestTransactionsAreDecidedByTheirMarkers holds C2: a transactional record is
 // pending, through restarts, until its marker; then it counts by its own offset,
 // or not at all.
 func TestTransactionsAreDecidedByTheirMarkers(t *testing.T) {

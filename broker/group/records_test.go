@@ -190,7 +190,7 @@ func FuzzParseValues(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// What is read is what is written, but for what the written version cannot say.
+		// Values round-trip, except for fields that the written version lacks.
 		if o, err := ParseOffset(b); err == nil {
 			again, err := ParseOffset(OffsetRecord("g", "t", 0, o).Value)
 			require.NoError(t, err)

@@ -36,10 +36,10 @@ func (Schema) SetBytes(viewKey []byte) int {
 	return group.ViewPrefixBytes(viewKey)
 }
 
-// Config is what Groups are made of.
+// Config configures Groups.
 type Config struct {
 	Watch Watch
-	// Groups is what the broker's keys say.
+	// Groups holds the broker's group settings.
 	Groups config.Groups
 	// Node is this broker, for its dynamic overrides.
 	Node   cluster.BrokerID
@@ -99,7 +99,7 @@ func (g *Groups) Start(r Runtime) {
 }
 
 // Close ends the subscription to the image. The runtime, which is closed by its
-// owner, answers whoever waits.
+// owner, answers the waiting requests.
 func (g *Groups) Close() error {
 	if g.cancel != nil {
 		g.cancel()
@@ -107,7 +107,7 @@ func (g *Groups) Close() error {
 	return nil
 }
 
-// env is what an event of a KIP-848 group finds around it.
+// env returns the settings and topic metadata for a KIP-848 group.
 func (g *Groups) env(groupID string) consumer.Env {
 	topics := g.topics.Load()
 	return consumer.Env{Config: g.consumerConfig(topics.img, groupID), Topics: topics}

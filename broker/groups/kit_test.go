@@ -292,7 +292,7 @@ func (k *kit) pass() {
 	synctest.Wait()
 }
 
-// later is what a call in the background comes to.
+// later is the result of a background call.
 type later[R any] struct {
 	done chan struct{}
 	res  R
@@ -402,14 +402,14 @@ func (k *kit) list(states ...group.State) map[string]group.Listed {
 	return out
 }
 
-// assigned is what a leader of consumers gives to one of them.
+// assigned encodes a leader's assignment for one consumer.
 func assigned(topic string, partitions ...int32) []byte {
 	a := kmsg.NewConsumerMemberAssignment()
 	a.Topics = []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}
 	return a.AppendTo(nil)
 }
 
-// subscription is what a consumer without anything else to say sends.
+// subscription encodes a minimal consumer subscription.
 func subscription(topics ...string) []byte {
 	b := binary.BigEndian.AppendUint32([]byte{0, 0}, uint32(len(topics)))
 	for _, t := range topics {

@@ -50,7 +50,8 @@ func TestCommitsWithoutMembersReadNothing(t *testing.T) {
 		}
 		require.Zero(t, k.reads("simple"))
 
-		// What had members is known at once, after a restart and after a pass.
+		// A group that had members is known at once, after a restart and after a
+		// pass.
 		j := k.stable("had", "t")
 		_, err := k.groups.Leave(t.Context(), "had", group.LeaveRequest{Members: []group.LeavingMember{{MemberID: j.MemberID}}})
 		require.NoError(t, err)

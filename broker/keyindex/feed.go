@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// Of a feed's memory 1/tableShare is the table at its fullest, which takes half as
-	// much again while it grows, and 1/deadShare the dead offsets that wait. Half is
-	// for what the process holds until it collects its garbage.
+	// The full table takes 1/tableShare of a feed's memory, and half as much again
+	// while it grows. Pending dead offsets take 1/deadShare. Half of the memory is
+	// headroom for the garbage collector.
 	tableShare, deadShare = 4, 8
 	// yieldEvery is after how many keys or records others may have the processor:
 	// some tens of microseconds.
@@ -39,15 +39,15 @@ type Feed struct {
 	stats    FeedStats
 }
 
-// FeedStats counts what a feed did.
+// FeedStats counts a feed's work.
 type FeedStats struct {
 	Records int64
 	Merges  int64 // of the table into the database
 	KeysMax int   // of one
 }
 
-// Feed begins to feed the index, with about that much memory at most, or what the
-// keys of one batch take.
+// Feed starts a feed limited to about memoryBytes, or to one batch's keys if they
+// need more.
 func (p *Partition) Feed(memoryBytes int64) *Feed {
 	slots := max(memoryBytes/tableShare/slotBytes, 1)
 	slots = 1 << (bits.Len64(uint64(slots)) - 1)
@@ -68,8 +68,8 @@ func (f *Feed) Segment(base, next cluster.Offset, bytes int64) {
 	f.changed[base] = struct{}{}
 }
 
-// Add takes a batch that is decided in; aborted says that it belongs to a
-// transaction that was aborted. One below the position counts for nothing.
+// Add indexes a decided batch. aborted marks a batch of an aborted transaction.
+// Batches below the position are ignored.
 func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	if b.NextOffset() <= f.position.Offset {
 		return nil
@@ -169,8 +169,8 @@ func (s *Segment) kill(l latest) {
 	}
 }
 
-// Commit merges what is in memory. The position is then the given one where that
-// is further than what was fed: a segment may end in a hole.
+// Commit merges the table into the database. It advances the position to at if
+// that is further, since a segment may end in an offset gap.
 func (f *Feed) Commit(at Position) (FeedStats, error) {
 	if at.Offset > f.position.Offset {
 		f.position = at
@@ -184,7 +184,7 @@ const bulkKeys = 1 << 15
 
 // target is where a merge goes to.
 type target interface {
-	// Table begins what is in the order of its keys.
+	// Table starts a run of writes in key order.
 	Table()
 	Set(key, value []byte)
 	// Commit makes all of it happen at once.

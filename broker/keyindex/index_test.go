@@ -154,7 +154,7 @@ func TestAgainstATwin(t *testing.T) {
 			switch rng.IntN(3) {
 			case 0:
 				require.NoError(t, x.Close())
-			case 1: // what was not synced is lost, from the end
+			case 1: // the newest unsynced writes are lost
 				lost := fs.Clone(rng)
 				require.NoError(t, x.Close())
 				fs = lost

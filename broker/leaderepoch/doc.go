@@ -1,6 +1,6 @@
-// Package leaderepoch is the list of a partition's leader epochs and the
-// offsets at which they started, from which a follower or a consumer learns
-// where its history ends to agree with the leader's (KIP-101, KIP-279).
+// Package leaderepoch is the list of a partition's leader epochs and the offsets
+// at which they started, from which a follower or a consumer learns where its
+// history diverges from the leader's (KIP-101, KIP-279).
 //
 // It is pure: it reads and writes no file and starts no goroutine, though it
 // has the codec of Kafka's leader-epoch-checkpoint file. A List is not safe for

@@ -81,7 +81,7 @@ func (l *List) Len() int { return len(l.entries) }
 //
 //   - The latest epoch ends at logEnd.
 //   - An epoch below all entries is answered with itself and the first entry's
-//     start: its records are gone, and whoever asks goes on from there.
+//     start: its records are gone, and the client continues from there.
 //   - NoLeaderEpoch, an epoch above all entries and an empty list give
 //     (NoLeaderEpoch, NoOffset, false).
 func (l *List) EndOffset(epoch cluster.LeaderEpoch, logEnd cluster.Offset) (found cluster.LeaderEpoch, end cluster.Offset, ok bool) {
@@ -124,9 +124,9 @@ func (l *List) TruncateFromEnd(end cluster.Offset) bool {
 	return true
 }
 
-// TruncateFromStart forgets what is below start, the new log start, and reports
-// whether that changed the list. The epoch of the record at start stays and
-// starts there from now on.
+// TruncateFromStart forgets the epochs below start, the new log start, and
+// reports whether that changed the list. The epoch of the record at start stays
+// and starts there from now on.
 func (l *List) TruncateFromStart(start cluster.Offset) bool {
 	past := sort.Search(len(l.entries), func(i int) bool { return l.entries[i].Start > start })
 	if past == 0 || past == 1 && l.entries[0].Start == start {

@@ -19,9 +19,9 @@ func (l *Log) AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, 
 	return l.abortedTxns(from, to, false)
 }
 
-// CheckedAbortedTxns is AbortedTxns for what is kept elsewhere: a transaction index
-// that this process has not made, which may be readable and wrong, is compared with
-// the batches once, and made anew where it is. Not that of the active segment.
+// CheckedAbortedTxns is AbortedTxns for archiving. A sealed segment's transaction
+// index from an earlier process may be readable but wrong. It is checked against
+// the batches once, and rebuilt if it differs.
 func (l *Log) CheckedAbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
 	return l.abortedTxns(from, to, true)
 }
@@ -86,9 +86,9 @@ func (l *Log) abortedOf(row []*segment.Segment, i int, to cluster.Offset, check 
 	return made, first < to, nil
 }
 
-// abortedByBatches is what a segment's transaction index must be, by the producer
-// state at its base and its batches. firstOpen is where the first transaction
-// starts that is open at its end, or its end.
+// abortedByBatches computes a segment's transaction index from the producer state
+// at its base and its batches. firstOpen is where the first transaction starts
+// that is open at its end, or its end.
 func (l *Log) abortedByBatches(row []*segment.Segment, i int) (txns []producerstate.AbortedTxn, firstOpen cluster.Offset, err error) {
 	seg := row[i]
 	m, err := l.producersAt(seg.Base(), row[:i])

@@ -27,7 +27,7 @@ type AppendInfo struct {
 	OffsetOfMax  cluster.Offset
 	// LeaderEpoch is the last batch's.
 	LeaderEpoch cluster.LeaderEpoch
-	// Batches is how many there were.
+	// Batches is the number of batches appended.
 	Batches int
 	// Rolled says that the append began a new segment: a sealed one may wait for
 	// a Flush and for the archive.
@@ -128,13 +128,13 @@ func (l *Log) mustRoll(active *segment.Segment, info AppendInfo, bytes int, s *S
 	return s.SegmentAge > 0 && age > s.SegmentAge-l.jitter
 }
 
-// millis is a difference of timestamps as a duration, which has less room.
+// millis converts milliseconds to a duration, clamping on overflow.
 func millis(ms int64) time.Duration {
 	return time.Duration(min(max(ms, math.MinInt64/int64(time.Millisecond)), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
-// refused is the error of a write besides the batches' own: the log is as it
-// was, and goes on where only room or a file descriptor was missing.
+// refused classifies a failed write that left the log unchanged. Lack of space or
+// descriptors is retriable. Any other error takes the log offline.
 func (l *Log) refused(doing string, err error) error {
 	switch {
 	case noSpace(err):
@@ -145,9 +145,9 @@ func (l *Log) refused(doing string, err error) error {
 	return l.fail(doing, err)
 }
 
-// writeFailed cuts off what the write may have left. Where that works and only
-// room was missing the log goes on; all else takes it offline, since the
-// file's content is unknown.
+// writeFailed truncates a partial write. The log stays online if that succeeds
+// and the cause is retriable. Otherwise the file's contents are unknown, and the
+// log goes offline.
 func (l *Log) writeFailed(active *segment.Segment, err error) error {
 	if cut := active.Restore(); cut != nil {
 		return l.fail("append", errors.Join(err, cut))
@@ -155,7 +155,8 @@ func (l *Log) writeFailed(active *segment.Segment, err error) error {
 	return l.refused("append", err)
 }
 
-// follow updates what derives from the batches: epochs, producers, transactions.
+// follow updates the state derived from the batches: epochs, producers,
+// transactions.
 func (l *Log) follow(active *segment.Segment, batches []byte, now time.Time) {
 	for rest := batches; len(rest) > 0; {
 		var b recordbatch.Batch
@@ -173,7 +174,7 @@ func (l *Log) follow(active *segment.Segment, batches []byte, now time.Time) {
 	}
 }
 
-// appended moves the end offset: from here on others see the batches.
+// appended advances the end offset, which makes the batches visible to readers.
 func (l *Log) appended(end cluster.Offset, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,7 +185,7 @@ func (l *Log) appended(end cluster.Offset, now time.Time) {
 }
 
 // Roll seals the active segment and begins the next, unless the active one is
-// empty. It syncs no data: Flush does, with what was sealed.
+// empty. The next Flush syncs the sealed segment.
 func (l *Log) Roll() (bool, error) {
 	if err := l.usable(); err != nil {
 		return false, err

@@ -16,11 +16,11 @@ import (
 	"strandline/metadata/disk"
 )
 
-// CompactionName is the file of a log directory that tells what compaction has
-// done to it. There is none before the first time.
+// CompactionName is the name of a log's compaction checkpoint. The first
+// compaction creates it.
 const CompactionName = "compaction-checkpoint"
 
-// compaction is what is known of the log's compaction.
+// compaction is the content of the compaction checkpoint.
 type compaction struct {
 	known bool // there was one
 	// removedBelow is one past the highest offset of a tombstone or transaction
@@ -75,10 +75,10 @@ func (l *Log) compactionName() string { return path.Join(l.config.Dir, Compactio
 // errLaterCompaction is a file of a version to come.
 var errLaterCompaction = errors.New("later version of " + CompactionName)
 
-// loadCompaction reads what compaction has left of a log with segments at bases.
-// Where the file is damaged everything but the last segment may have been
-// rewritten, and deletions removed from it: whoever follows the log begins again,
-// and no hole is taken for a torn end.
+// loadCompaction reads the compaction checkpoint of a log with segments at bases.
+// If the file is damaged, it assumes that every sealed segment was rewritten and
+// lost tombstones. Tailing readers then start over, and recovery does not mistake
+// an offset gap for a torn write.
 func (l *Log) loadCompaction(bases []cluster.Offset) error {
 	data, err := disk.ReadFile(l.config.FS, l.compactionName())
 	if errors.Is(err, os.ErrNotExist) {
@@ -106,15 +106,15 @@ func (l *Log) loadCompaction(bases []cluster.Offset) error {
 	return nil
 }
 
-// durableBelow is the bound (exclusive) of what is known to be durable at an open.
+// durableBelow is the exclusive end of the records known to be durable at Open.
 func (l *Log) durableBelow() cluster.Offset {
 	return max(l.config.RecoveryPoint, l.mu.compaction.durableBelow)
 }
 
 // CompactedTombstonesBelow is one past the highest offset of a tombstone or
 // transaction marker that compaction may have removed from this log, 0 where it
-// has removed none. Whoever follows the log and has read it up to an offset below
-// that may have missed a deletion: it begins again at the log's start.
+// has removed none. A tailing reader below this offset may have missed a deletion
+// and must restart at the log's start.
 func (l *Log) CompactedTombstonesBelow() cluster.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,8 +128,8 @@ func (l *Log) Compacted() bool {
 	return l.mu.compaction.known
 }
 
-// noteCompaction makes what change makes of the compaction's state durable, where
-// it makes a difference.
+// noteCompaction applies change to the compaction state and persists the result
+// if it differs.
 func (l *Log) noteCompaction(change func(c *compaction)) error {
 	l.mu.Lock()
 	was := l.mu.compaction

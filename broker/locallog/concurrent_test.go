@@ -102,8 +102,8 @@ func TestReadersBesideTheWriter(t *testing.T) {
 	l := openLog(t, config(disk.NewCrash(1)))
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
-	// Even while nothing is being truncated; what a truncation cuts off and later
-	// appends write over is no concern of whoever reads below a high watermark.
+	// truncations is even while no truncation runs. Reads that overlap one are not
+	// checked: real readers stay below the high watermark.
 	var truncations atomic.Int64
 	read := func(id cluster.Offset) {
 		for from := id; ; from += 7 {

@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/disk"
 )
 
-// Names of the steps that Config.Hook is told of.
+// Step names passed to Config.Hook.
 const (
 	// StepAppend: the batches are written, nothing else knows of them yet.
 	StepAppend = "append"
@@ -27,7 +27,7 @@ const (
 	StepRewriteReplace = "rewrite-replace"
 )
 
-// Config says where a log is and what is known about it.
+// Config holds a log's location and its checkpointed state.
 type Config struct {
 	FS disk.FS
 	// Dir is the partition's folder, <topic>-<partition>.
@@ -40,7 +40,7 @@ type Config struct {
 	Settings Settings
 	// RecoveryPoint is the offset up to which (exclusive) everything is known to
 	// be durable: the last FlushedOffset that was persisted. After an unclean stop
-	// what lies past it is scanned. A log that ends below it does not open.
+	// the log past it is scanned. A log that ends below it does not open.
 	RecoveryPoint cluster.Offset
 	// CleanStop says that the log was closed with Close(true) and that everything
 	// has been synced since.
@@ -58,8 +58,8 @@ type Config struct {
 	// RemoteEnd is one past the last offset that is known to be in the remote tier,
 	// or 0.
 	RemoteEnd cluster.Offset
-	// FolderSync makes durable what a new folder needs besides the log's own
-	// files, before anything in it counts as durable. Nil: nothing.
+	// FolderSync, if set, syncs a new folder's other files before any record in it
+	// counts as durable.
 	FolderSync func() error
 	// Producers configures the producer state.
 	Producers producerstate.Config
@@ -72,12 +72,12 @@ type Config struct {
 	// Now is the clock; nil means time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger
-	// Hook is told of named steps (Step...) while they are half done, so that a
-	// test can stop the process there. Nil in production.
+	// Hook is called in the middle of named steps (Step...), so that a test can
+	// stop the process there. Nil in production.
 	Hook func(step string)
 }
 
-// Settings are what may change while the log is open.
+// Settings can change while the log is open.
 type Settings struct {
 	// SegmentBytes is the size at which the active segment is sealed. A larger
 	// append gets a segment of its own.

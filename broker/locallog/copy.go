@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// ErrOvertaken: what a copy would go on with is not in this log any more. The
-// copy begins again.
+// ErrOvertaken: the log no longer has the records that a copy needs next. The
+// copy starts over.
 var ErrOvertaken = errors.New("the log went past its copy")
 
 // SourceError is an error of the log that is read, where a copy fails; any other
@@ -18,11 +18,11 @@ type SourceError struct{ Err error }
 func (e *SourceError) Error() string { return "read what is to be copied: " + e.Err.Error() }
 func (e *SourceError) Unwrap() error { return e.Err }
 
-// BeginCopy makes dst an empty log that can take what this one holds locally,
-// with the epochs and the producer state of that offset.
+// BeginCopy makes dst an empty log that can take this log's local records, with
+// the epochs and the producer state of that offset.
 func (l *Log) BeginCopy(dst *Log) error {
 	s := l.segments.Load()
-	base := s.row[s.at(l.StartOffset())].Base() // what lies before is only not removed yet
+	base := s.row[s.at(l.StartOffset())].Base() // earlier segments only await removal
 	producers, err := l.producersAt(base, nil)
 	if err != nil {
 		return &SourceError{err}
@@ -89,9 +89,9 @@ func (l *Log) readOne(row *segments, at cluster.Offset, maxBytes int) (slice Sli
 	return slice, begins, nil
 }
 
-// EndCopy makes dst, which CopyOn has brought to the end, this log's equal in
-// what does not follow from the batches, and closes it, durably. Nothing may be
-// appended to this log meanwhile.
+// EndCopy copies the state that is not derived from batches to dst, which CopyOn
+// has completed. It then syncs and closes dst. This log must take no appends
+// meanwhile.
 func (l *Log) EndCopy(dst *Log) error {
 	end := l.EndOffset()
 	if dst.EndOffset() != end {

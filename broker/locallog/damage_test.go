@@ -143,9 +143,9 @@ func TestEveryDamagedByteOfAnIndex(t *testing.T) {
 }
 
 // TestArchiveOfASegmentWithADamagedIndex: damage in the middle of an index, which
-// opening does not see, is found by whoever needs the index, who makes it anew;
-// after an orderly stop the file is whole again. Where the log is damaged too, that
-// is the error.
+// opening does not see, is found and repaired when the index is used; after an
+// orderly stop the file is whole again. Where the log is damaged too, that is the
+// error.
 func TestArchiveOfASegmentWithADamagedIndex(t *testing.T) {
 	for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix} {
 		t.Run(suffix, func(t *testing.T) {
@@ -255,9 +255,9 @@ func TestLookupsMakeADamagedIndexAnew(t *testing.T) {
 }
 
 // TestTransactionIndexesThatAreWrong: a transaction index that is damaged where
-// opening does not look is made anew by whoever reads it; one that is readable and
-// wrong, or gone, by whoever takes it elsewhere. After an orderly stop the file is
-// what it was.
+// opening does not look is rebuilt when it is read; one that is readable and
+// wrong, or gone, when it is archived. After an orderly stop the file is what it
+// was.
 func TestTransactionIndexesThatAreWrong(t *testing.T) {
 	fs := disk.NewCrash(1)
 	cfg := config(fs)

@@ -146,7 +146,7 @@ func (r *errorRun) flush() {
 	require.Equal(r.t, r.log.EndOffset(), r.flushed, r.where)
 }
 
-// reopen is what follows where the log went offline, with the disk good again.
+// reopen opens an offline log again on a healthy disk.
 func (r *errorRun) reopen() {
 	r.t.Helper()
 	flushed := r.log.FlushedOffset()

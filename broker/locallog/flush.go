@@ -59,12 +59,12 @@ func (l *Log) Flush(ctx context.Context) error {
 	}
 }
 
-// board returns a flight of the caller's own, which it must land, or the one
-// that is under way, or neither where nothing is left to do for target.
+// board returns own if the caller must sync and then call land. It returns other
+// if a sync is already running, and neither if target is already durable.
 func (l *Log) board(target cluster.Offset) (own, other *flight) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// A truncation may have taken away what the target stood for.
+	// A truncation may have moved the end below target.
 	if l.FlushedOffset() >= min(target, l.EndOffset()) && len(l.mu.unsynced) == 0 {
 		return nil, nil
 	}
@@ -75,8 +75,8 @@ func (l *Log) board(target cluster.Offset) (own, other *flight) {
 	return l.mu.flight, nil
 }
 
-// claim waits until no sync is under way and keeps others from starting, for
-// what may not overlap one. The caller must land the flight.
+// claim waits for any running sync and blocks new ones until the caller calls
+// land.
 func (l *Log) claim() *flight {
 	for {
 		l.mu.Lock()
@@ -148,8 +148,7 @@ func (l *Log) sync() error {
 	return nil
 }
 
-// syncFolder makes the names of the log's files durable, and what else a new
-// folder needs, where an open has left that to the first sync.
+// syncFolder runs the folder syncs that Open deferred to the first sync.
 func (l *Log) syncFolder() error {
 	l.mu.Lock()
 	behind := l.mu.folderBehind
@@ -196,7 +195,7 @@ func (l *Log) forgetUnsyncedLocked(gone func(s *segment.Segment) bool) {
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(u unsynced) bool { return gone(u.segment) })
 }
 
-// syncIfMany keeps the sealed segments without a sync few (unsyncedMax).
+// syncIfMany flushes when unsyncedMax sealed segments are unsynced.
 func (l *Log) syncIfMany() error {
 	l.mu.Lock()
 	n := len(l.mu.unsynced)

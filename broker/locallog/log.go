@@ -27,7 +27,7 @@ type Log struct {
 	recent     *Recent
 	settings   atomic.Pointer[Settings]
 
-	// missing is what Open found.
+	// missing holds the gaps that Open found.
 	missing []Missing
 	// segments is replaced as a whole, so that readers need no lock.
 	segments atomic.Pointer[segments]
@@ -140,7 +140,8 @@ func (l *Log) LocalStartOffset() cluster.Offset {
 // EndOffset is the next offset to be written (exclusive).
 func (l *Log) EndOffset() cluster.Offset { return cluster.Offset(l.end.Load()) }
 
-// FlushedOffset is the bound (exclusive) of what survives a power loss (L2).
+// FlushedOffset is the exclusive end of the records that survive a power loss
+// (L2).
 func (l *Log) FlushedOffset() cluster.Offset { return cluster.Offset(l.flushed.Load()) }
 
 // ActiveBase is the base offset of the segment being written.
@@ -236,7 +237,8 @@ func (l *Log) Bytes() int64 {
 	return n
 }
 
-// Recent knows how much of what was written last is certainly in the page cache.
+// Recent tracks the latest written bytes, which are assumed to be in the page
+// cache.
 type Recent struct {
 	windowBytes int64
 	total       atomic.Int64
@@ -257,5 +259,5 @@ func NewRecent(windowBytes int64) *Recent {
 // add counts bytes written and returns the count before.
 func (r *Recent) add(n int) int64 { return r.total.Add(int64(n)) - int64(n) }
 
-// since is the count from which on what was written is resident.
+// since returns the byte count after which written data counts as resident.
 func (r *Recent) since() int64 { return r.total.Load() - r.windowBytes }

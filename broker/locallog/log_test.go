@@ -19,7 +19,7 @@ import (
 
 const testDir = "/logs/topic-0"
 
-// startTime is what the tests' clock and records start at.
+// startTime is the initial time of the tests' clock and records.
 var startTime = time.UnixMilli(1_700_000_000_000)
 
 // config is a log with small segments on a file system of the test's own.
@@ -402,7 +402,7 @@ func TestTrim(t *testing.T) {
 	_, err = l.Read(0, l.EndOffset(), 1000, true)
 	require.ErrorIs(t, err, ErrOffsetOutOfRange)
 
-	// L5: what was given out is still there, also without its name.
+	// L5: an acquired file stays readable after its removal.
 	next, err := l.RunDeferred(startTime)
 	require.NoError(t, err)
 	require.Equal(t, startTime.Add(time.Minute), next)

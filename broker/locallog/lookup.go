@@ -43,8 +43,8 @@ func (l *Log) searchSegments(row []*segment.Segment, ts int64, bound cluster.Off
 	return Found{}, false, nil
 }
 
-// searchTimestamp goes through the batches whose headers promise the timestamp:
-// what they promise may lie below the log start.
+// searchTimestamp searches each batch whose header reaches the timestamp. It may
+// need several, because a match may be below the log start.
 func (l *Log) searchTimestamp(seg *segment.Segment, ts int64, bound cluster.Offset) (Found, bool, error) {
 	var d recordbatch.Decoder
 	start := l.StartOffset()

@@ -49,8 +49,8 @@ func (m *midway) watch(n int, do func()) {
 }
 
 // TestPowerLossMidway loses power before each change of the disk that an
-// operation on several files makes. What had been flushed, and the operation
-// keeps, is there, without a gap.
+// operation on several files makes. Flushed records that the operation keeps must
+// survive without a gap.
 func TestPowerLossMidway(t *testing.T) {
 	seeds := uint64(1)
 	if os.Getenv("STRANDLINE_LONG") == "1" {
@@ -58,7 +58,7 @@ func TestPowerLossMidway(t *testing.T) {
 	}
 	type keeps struct {
 		from, to cluster.Offset // flushed and neither trimmed nor truncated
-		recovery cluster.Offset // the recovery point, as whoever keeps it has persisted it
+		recovery cluster.Offset // the persisted recovery point
 	}
 	for name, c := range map[string]struct {
 		remote bool
@@ -94,7 +94,7 @@ func TestPowerLossMidway(t *testing.T) {
 		}},
 		"reset above the end": {remote: true, do: func(t *testing.T, l *Log, end cluster.Offset) keeps {
 			require.NoError(t, l.Reset(end+500, []leaderepoch.Entry{{Epoch: 1, Start: 0}}, nil))
-			return keeps{end, end, end} // what was there may go: the tier has it
+			return keeps{end, end, end} // the old records may be lost: the tier has them
 		}},
 		"rolls and flushes": {do: func(t *testing.T, l *Log, end cluster.Offset) keeps {
 			fill(t, l, end+200)

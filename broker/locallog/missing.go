@@ -12,7 +12,7 @@ import (
 type Missing struct{ From, To cluster.Offset } // To is exclusive
 
 // Missing returns the ranges between two segments that Open found without
-// batches: what compaction leaves, or a file that somebody removed.
+// batches: gaps left by compaction or by a removed file.
 func (l *Log) Missing() []Missing { return l.missing }
 
 func (l *Log) noteMissing(end, next cluster.Offset) {

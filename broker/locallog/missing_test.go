@@ -45,8 +45,8 @@ func logFile(dir string, base cluster.Offset) string {
 	return path.Join(dir, segment.Name(base, segment.LogSuffix))
 }
 
-// TestLogThatLostItsEnd: what was durable and is gone is said, however the stop
-// was, and its offsets are not given to other records.
+// TestLogThatLostItsEnd: the loss of durable records is reported after any kind
+// of stop, and their offsets are not reused.
 func TestLogThatLostItsEnd(t *testing.T) {
 	for name, change := range map[string]func(dir string, bases []cluster.Offset){
 		"last segment removed": func(dir string, bases []cluster.Offset) {

@@ -103,8 +103,8 @@ func (l *Log) first() error {
 	return err
 }
 
-// tidy removes leftovers, settles what rewrites have left, and returns the base
-// offsets of the segments.
+// tidy removes leftovers, finishes or undoes interrupted rewrites, and returns
+// the base offsets of the segments.
 func (l *Log) tidy() ([]cluster.Offset, error) {
 	fs, dir := l.config.FS, l.config.Dir
 	names, err := fs.List(dir)
@@ -197,7 +197,7 @@ func (l *Log) loadEpochs() error {
 	return nil
 }
 
-// setBounds fits start, end and the rest to what was loaded.
+// setBounds sets the log's offsets from the loaded segments.
 func (l *Log) setBounds() error {
 	s := l.segments.Load()
 	first, end := s.first().Base(), s.active().Next()
@@ -272,8 +272,8 @@ func (l *Log) Close(clean bool) error {
 	return l.closeErr
 }
 
-// finish writes what is not on the disk yet. A log that did not change since it
-// was opened costs no sync.
+// finish writes all unsaved state. A log that did not change since it was opened
+// costs no sync.
 func (l *Log) finish() error {
 	if err := l.Flush(context.Background()); err != nil {
 		return err

@@ -58,8 +58,8 @@ func (l *Log) Read(from, bound cluster.Offset, maxBytes int, minOne bool) (Slice
 	return slice, err
 }
 
-// consistently runs fn with the segments, and again where those were replaced
-// while it ran and it failed because of that.
+// consistently runs fn on the current segments. It retries if fn failed because
+// they were replaced meanwhile.
 func (l *Log) consistently(fn func(s *segments) error) error {
 	for attempt := 1; ; attempt++ {
 		if err := l.usable(); err != nil {
@@ -83,9 +83,9 @@ func (l *Log) consistently(fn func(s *segments) error) error {
 	}
 }
 
-// changed says whether segments were replaced or removed, and waits until their
-// successors are there: whoever removes one publishes a row without it, or fails
-// the log, which publishes too.
+// changed reports whether the segment list is out of date. If a segment was
+// removed, it waits for the new list. Every removal publishes one, even if it
+// fails the log.
 func (l *Log) changed(s *segments) bool {
 	for _, seg := range s.row {
 		if seg.Removed() {
@@ -136,7 +136,7 @@ func (l *Log) readFrom(s *segments, lim segment.Limits, slice *Slice) error {
 	return nil
 }
 
-// BatchInfo is where the batch lies that holds an offset.
+// BatchInfo locates the batch that holds an offset.
 type BatchInfo struct {
 	Base, Next   cluster.Offset // Next is exclusive
 	SegmentBase  cluster.Offset

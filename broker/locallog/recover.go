@@ -113,9 +113,8 @@ func (l *Log) openOne(bases []cluster.Offset, i int) (*segment.Segment, error) {
 	return l.verified(segment.OpenSealed(l.where, bases[i], bases[i+1], interval))
 }
 
-// recoverOne recovers bases[i], with what comes before it in row. last says that
-// the log ends with it and that the segments after it were removed: the stop tore
-// it off before them.
+// recoverOne recovers bases[i]; row holds the earlier segments. last means that
+// the log was torn here and the later segments were removed.
 func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) (_ *segment.Segment, last bool, err error) {
 	base := bases[i]
 	if l.producers == nil || l.producersEnd != base {
@@ -169,8 +168,8 @@ func (l *Log) recoverOne(bases []cluster.Offset, i int, row []*segment.Segment) 
 	return s, false, nil
 }
 
-// mayDefer says whether what a recovered segment holds may wait for the next
-// sync: it lies past the recovery point, and few enough wait already.
+// mayDefer reports whether a recovered segment may wait for the next sync: it
+// lies past the recovery point, and few enough wait already.
 func (l *Log) mayDefer(next cluster.Offset, last bool) bool {
 	return last || next > l.durableBelow() && len(l.mu.unsynced) < unsyncedMax
 }
@@ -250,7 +249,7 @@ func (l *Log) scanAfter(row []*segment.Segment) error {
 }
 
 // compareEpoch compares a batch's epoch with the list's, which begins at the log
-// start and knows nothing of what a segment still holds below it.
+// start and does not cover batches below it.
 func (l *Log) compareEpoch(e cluster.LeaderEpoch, start cluster.Offset) {
 	if known, ok := l.mu.epochs.EpochAt(start); ok && known != e && e != cluster.NoLeaderEpoch {
 		l.epochsLie = true

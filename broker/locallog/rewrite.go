@@ -17,13 +17,14 @@ import (
 )
 
 // Rewrite is a run of adjacent sealed segments that is being written anew, with
-// some of its batches, and those perhaps with fewer records. Nobody sees it before
-// Publish. One goroutine at a time calls its methods, in this order: Append and
-// AddAborted, Prepare, Publish, Finish. Abort gives it up, up to Prepare's success.
+// some of its batches, and those perhaps with fewer records. It is invisible
+// before Publish. One goroutine at a time calls its methods, in this order:
+// Append and AddAborted, Prepare, Publish, Finish. Abort cancels it until Prepare
+// has succeeded.
 //
 // Prepare and Finish wait for the disk; Publish does not, and is for the log's
-// writer. From the beginning of Prepare to the end of Finish nobody may call
-// TruncateTo, Reset, DeleteSealedBelow or Close.
+// writer. From the beginning of Prepare to the end of Finish the owner must not
+// call TruncateTo, Reset, DeleteSealedBelow or Close.
 //
 // # Steps on the disk
 //
@@ -34,8 +35,8 @@ import (
 //  5. The old files are renamed to end in .deleted, the new ones to their names.
 //  6. The folder is synced, and the .replaced file removed.
 //
-// An open that finds the first .log still named .cleaned undoes all; else, where
-// the .replaced file is there, it does what is left of 5.
+// Open rolls back if the first .log is still named .cleaned. Otherwise, if the
+// .replaced file exists, it finishes step 5.
 type Rewrite struct {
 	log         *Log
 	first, next cluster.Offset
@@ -45,7 +46,7 @@ type Rewrite struct {
 	prepared    bool
 }
 
-// replacedSuffix is that of the file which says what a rewrite replaces.
+// replacedSuffix marks the file that lists the range that a rewrite replaces.
 const replacedSuffix = ".replaced"
 
 // BeginRewrite begins to rewrite the sealed segments from the one with the base
@@ -175,8 +176,7 @@ func (rw *Rewrite) Bytes() int64 {
 	return n
 }
 
-// SyncSome makes what was appended so far durable, so that there is never much
-// for a later sync.
+// SyncSome syncs the output so far, to keep later syncs short.
 func (rw *Rewrite) SyncSome() error {
 	if _, err := rw.outs[len(rw.outs)-1].SyncLog(); err != nil {
 		return rw.log.trouble("rewrite: sync", err)
@@ -275,8 +275,8 @@ func (rw *Rewrite) swap() error {
 	return fs.SyncDir(l.config.Dir)
 }
 
-// Publish puts the new segments in the place of the old ones. Who reads the old
-// ones goes on doing so; their files go after FileDeleteDelay.
+// Publish replaces the old segments with the new ones. Reads in progress continue
+// on the old files, which are removed after FileDeleteDelay.
 func (rw *Rewrite) Publish() error {
 	l := rw.log
 	if err := l.usable(); err != nil {
@@ -423,7 +423,7 @@ func (l *Log) undoRewrite(replaced string) error {
 	return fs.SyncDir(dir)
 }
 
-// finishRewrite removes what a rewrite replaces, and gives the new files their
+// finishRewrite removes the replaced segments and gives the new files their
 // names.
 func (l *Log) finishRewrite(replaced string, names []string) error {
 	fs, dir := l.config.FS, l.config.Dir
@@ -450,7 +450,7 @@ func (l *Log) finishRewrite(replaced string, names []string) error {
 			continue
 		}
 		if slices.Contains(outs, base) && !slices.Contains(names, segment.Name(base, segment.LogSuffix)+segment.SwapSuffix) {
-			continue // it has its name already; what indexes lack theirs replace the old ones
+			continue // already renamed; any remaining indexes replace the old ones
 		}
 		if err := fs.Remove(path.Join(dir, name)); err != nil {
 			return err

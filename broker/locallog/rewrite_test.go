@@ -170,7 +170,8 @@ func TestRewriteOfSegments(t *testing.T) {
 	check(openLog(t, cfg))
 	cfg.CleanStop, cfg.FS = false, killed
 	check(openLog(t, cfg))
-	// What was rewritten was durable: nothing of it is scanned, whatever was persisted.
+	// Rewritten segments are durable and are not scanned, whatever the recovery
+	// point.
 	cfg.FS = killed.Clone(rand.New(rand.NewPCG(1, 1)))
 	again := openLog(t, cfg)
 	require.Equal(t, want[:5], readAll(t, again, 0, 700)[:5])
@@ -309,7 +310,7 @@ func TestErrorAtEveryCallOfARewrite(t *testing.T) {
 	}
 }
 
-// TestRewriteOvertaken: what is trimmed or truncated under a rewrite ends it.
+// TestRewriteOvertaken: trimming or truncating its source ends a rewrite.
 func TestRewriteOvertaken(t *testing.T) {
 	for _, change := range []func(l *Log, at cluster.Offset) error{
 		func(l *Log, at cluster.Offset) error { _, _, err := l.DeleteSealedBelow(l.ActiveBase()); return err },
@@ -400,7 +401,7 @@ func TestRewriteKeepsToSegmentBytes(t *testing.T) {
 	require.NoError(t, l.Close(false))
 }
 
-// TestRewriteSplits: what does not fit one segment's index becomes several.
+// TestRewriteSplits: output that overflows one segment's index is split.
 func TestRewriteSplits(t *testing.T) {
 	crash := disk.NewCrash(3)
 	cfg, l, batches := segmented(t, crash)
@@ -534,7 +535,7 @@ func TestCompactionCheckpoint(t *testing.T) {
 	require.ErrorAs(t, err, &corrupt, "it is this log, not its disk")
 }
 
-// A damaged file says nothing: what may have been is taken to have been.
+// With a damaged checkpoint, the log assumes that it was compacted.
 func TestDamagedCompactionCheckpoint(t *testing.T) {
 	for _, text := range []string{"", "rubbish", string(compaction{}.encode("another log")), "version: 0\nremoved_below8 350\nrewritten_below: 400\n"} {
 		fs := disk.NewCrash(1)
@@ -557,8 +558,8 @@ func TestDamagedCompactionCheckpoint(t *testing.T) {
 	}
 }
 
-// TestTruncationOfARewrittenLog: what was rewritten and cut off is no longer
-// known to be durable.
+// TestTruncationOfARewrittenLog: a rewritten range that was truncated is no
+// longer known to be durable.
 func TestTruncationOfARewrittenLog(t *testing.T) {
 	fs := disk.NewCrash(1)
 	cfg, l, _ := segmented(t, fs)

@@ -15,7 +15,7 @@ import (
 // TruncateTo removes everything from end on; a batch that end cuts goes too.
 // EndOffset is then one past the last batch that is left. Below the first local
 // segment it is Reset(end) with the epochs up to there. It is durable before it
-// returns. Whoever persists the recovery point lowers it to end before, and to
+// returns. The caller lowers the persisted recovery point to end first, and to
 // EndOffset before the next append. A leader assigns its epoch again.
 func (l *Log) TruncateTo(end cluster.Offset) error {
 	if err := l.usable(); err != nil {
@@ -47,8 +47,8 @@ func (l *Log) TruncateTo(end cluster.Offset) error {
 	return nil
 }
 
-// truncate cuts row[i] at end and removes what follows it. From the first change
-// on readers wait for the new row.
+// truncate cuts row[i] at end and removes the later segments. From the first
+// change on readers wait for the new row.
 func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error {
 	cut, before := row[i], row[:i]
 	position := cut.Bytes()
@@ -90,7 +90,7 @@ func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error 
 	return nil
 }
 
-// forgetFrom removes, durably, what else tells of offsets at end or above. The
+// forgetFrom removes, durably, all other state about offsets at end or above. The
 // log ends with its last batch: a hole after it would not outlive a restart.
 func (l *Log) forgetFrom(end cluster.Offset, gone []*segment.Segment) error {
 	l.setEnd(end, end)
@@ -117,7 +117,7 @@ func (l *Log) setEnd(end, flushed cluster.Offset) {
 }
 
 // removeBackwards removes segments from the last one, each durably before the
-// next, so that what is left at any time, after a power loss too, is a prefix.
+// next, so that the remaining log, after a power loss too, is a prefix.
 func (l *Log) removeBackwards(row []*segment.Segment, due time.Time) error {
 	for i := len(row) - 1; i >= 0; i-- {
 		if i < len(row)-1 {

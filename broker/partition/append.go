@@ -93,7 +93,7 @@ func (p *Partition) fence(r *role, epoch cluster.LeaderEpoch) error {
 	return fmt.Errorf("%s: %w: %d, here %d", p.name, ErrUnknownLeaderEpoch, epoch, r.LeaderEpoch)
 }
 
-// admit decides what does not depend on the records.
+// admit runs the checks that do not depend on the records.
 func (p *Partition) admit(req AppendRequest, r *role, settings *config.Topic) error {
 	if need := settings.MinISR(len(r.Replicas)); req.RequiredAcks < 0 && len(r.ISR) < need {
 		return fmt.Errorf("%s: %w: %d in sync, %d needed", p.name, ErrNotEnoughReplicas, len(r.ISR), need)
@@ -104,7 +104,7 @@ func (p *Partition) admit(req AppendRequest, r *role, settings *config.Topic) er
 	return nil
 }
 
-// refusal names a batch's error in this package's words.
+// refusal maps a recordbatch error to this package's errors.
 func (p *Partition) refusal(err error) error {
 	var rejected *recordbatch.RejectedError
 	switch {

@@ -6,8 +6,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// LastOfProducers describes what every producer that the log remembers has
-// written last, whoever leads: compaction must keep that of it.
+// LastOfProducers returns each known producer's last write, on leaders and
+// followers. Compaction must keep those batches.
 func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -22,10 +22,9 @@ func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entr
 	return out, nil
 }
 
-// InstallRewrite puts a rewrite of sealed segments in the place of what it was made
-// from. Only the exchange itself makes appends wait, not the disk. Where it fails
-// and the log is as it was, the rewrite can be aborted; else the replica is
-// offline.
+// InstallRewrite replaces sealed segments with their rewrite. Appends wait only
+// for the swap, not for disk I/O. After an error that left the log unchanged, the
+// caller can abort the rewrite. Any other error takes the replica offline.
 func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
@@ -46,7 +45,7 @@ func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Of
 	return p.rewriteError(err)
 }
 
-// rewriteError takes the replica offline where the log is.
+// rewriteError takes the replica offline if the log has failed.
 func (p *Partition) rewriteError(err error) error {
 	if err == nil || p.log.Err() == nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// scratch is what one append needs besides its records. It is reused.
+// scratch holds the pooled buffers of one append.
 type scratch struct {
 	decoder recordbatch.Decoder
 	plain   []byte // batches without compression
@@ -31,8 +31,7 @@ func (s *scratch) free() {
 	scratches.Put(s)
 }
 
-// conformed is what an append becomes: checked, with the format and the codec
-// that the log wants.
+// conformed is a validated append in the format and codec to be stored.
 type conformed struct {
 	records                []byte
 	upgraded, recompressed int // records
@@ -83,8 +82,8 @@ func (p *Partition) verify(records []byte) (conformed, error) {
 	return conformed{records: records}, nil
 }
 
-// examine checks the one batch that a client sent. Its size counts as it came
-// and as it will be stored.
+// examine checks the one batch that a client sent. The size limit applies both
+// before and after recompression.
 func (p *Partition) examine(records []byte, settings *config.Topic, rules *recordbatch.Rules, s *scratch) (conformed, error) {
 	if size, err := recordbatch.PeekBytes(records); err == nil {
 		if err := p.tooLarge(size, settings); err != nil {

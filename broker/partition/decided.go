@@ -8,7 +8,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// LogState is what a reader that follows the log goes by.
+// LogState is the state of the log as a tailing reader needs it.
 type LogState struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Leading     bool // this replica leads under LeaderEpoch
@@ -18,12 +18,12 @@ type LogState struct {
 	HighWatermark  cluster.Offset
 	LogEndOffset   cluster.Offset
 	// CompactedTombstonesBelow is one past the highest offset of a tombstone or
-	// transaction marker that compaction may have removed: who has read only up
-	// to an offset below it may have missed a deletion. 0: none was.
+	// transaction marker that compaction may have removed, or 0. A reader below
+	// this offset may have missed a deletion.
 	CompactedTombstonesBelow cluster.Offset
 	// MaxMessageBytes is the topic's max.message.bytes.
 	MaxMessageBytes int
-	Offline         error // why nothing can be read or written; nil: it can
+	Offline         error // why the replica is offline, or nil
 }
 
 // LogState describes the log for a reader that follows it.

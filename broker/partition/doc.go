@@ -12,13 +12,12 @@
 //
 // # Locks
 //
-// writeMu is held by whoever changes the log (append, roll, truncate, change of
-// role) and, alone of all locks here, over a write to the file: it is what makes
-// the log's single-writer rule hold. mu guards the watermarks, the waiters and
-// the pending acks and is never held over I/O. Order: writeMu, then mu. Reads take
-// neither: role, settings and offsets are loaded atomically. structure is taken
-// before writeMu by what removes, cuts or exchanges segments, which is rare: so a
-// rewrite waits for the disk in peace while appends go on.
+// writeMu serialises changes to the log: append, roll, truncate and role changes.
+// It is held during the file write. mu guards the watermarks, the waiters and the
+// pending acks, and is never held over I/O. Reads take neither lock; they load
+// role, settings and offsets atomically. structure serialises the rare operations
+// that remove, truncate or replace segments, so a rewrite can wait for the disk
+// without blocking appends. Order: structure, writeMu, mu.
 //
 // # Goroutines
 //
@@ -39,7 +38,7 @@
 //     it checked, and the epoch is in the epoch list before anything is served.
 //   - P4 (I4) No local segment at or above LogStartOffset is removed unless it
 //     lies below RemoteEndOffset as the catalog last published it.
-//   - P5 (I6) What is offered to the archive lies below the last stable and the
+//   - P5 (I6) Segments offered to the archive lie below the last stable and the
 //     flushed offset of a leader.
 //   - P6 (I8) A read in range returns a batch that reaches past its offset, or
 //     nothing because the offset is at the bound of what the reader may see.

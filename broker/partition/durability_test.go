@@ -310,8 +310,8 @@ func TestBatchesThatGrowTooMuchAreRefused(t *testing.T) {
 	require.ErrorIs(t, err, ErrInvalidRecord)
 }
 
-// TestAppendsThatAreFlushedLater leave the sync to FlushAppended, which does it on
-// its caller's goroutine, or leaves it to whoever is at it.
+// TestAppendsThatAreFlushedLater leave the sync to FlushAppended, which does it
+// on its caller's goroutine, or leaves it to a running flusher.
 func TestAppendsThatAreFlushedLater(t *testing.T) {
 	settings := testSettings()
 	settings.FlushMessages = 1

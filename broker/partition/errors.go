@@ -19,7 +19,7 @@ var (
 	// ErrOffsetNotAvailable: the high watermark has not reached this leader's
 	// first offset yet.
 	ErrOffsetNotAvailable = errors.New("offset not available yet")
-	// ErrUnsupportedTimestamp: a special timestamp that nobody defined.
+	// ErrUnsupportedTimestamp: an undefined special timestamp.
 	ErrUnsupportedTimestamp = errors.New("unsupported special timestamp")
 	// ErrCorruptBatch: length, CRC or framing of a produced batch is wrong.
 	ErrCorruptBatch = errors.New("corrupt record batch")

@@ -7,8 +7,8 @@ func (p *Partition) FlushSoon() {
 	p.flushLocked()
 }
 
-// flushLocked starts the flusher; one that runs already syncs again, since what
-// it is asked for may have come too late for the sync under way.
+// flushLocked starts the flusher. A running flusher syncs once more, because its
+// current sync may have begun before this append.
 func (p *Partition) flushLocked() { p.dueLocked(true) }
 
 // dueLocked records that a sync is due. With start it starts the flusher. Without,

@@ -30,7 +30,7 @@ const (
 
 var testTP = cluster.TopicPartition{Topic: cluster.TopicID{1}}
 
-// startTime is what the fixtures' clocks show at first.
+// startTime is the initial time of the fixtures' clocks.
 var startTime = time.UnixMilli(1_700_000_000_000)
 
 func testSettings() config.Topic {

@@ -41,7 +41,7 @@ func (p *Partition) Become(ctx context.Context, l Leadership) error {
 	return p.lead(l, state)
 }
 
-// lead begins a tenure of this replica.
+// lead makes this replica the leader under a new epoch.
 func (p *Partition) lead(l Leadership, state RemoteState) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
@@ -60,10 +60,9 @@ func (p *Partition) lead(l Leadership, state RemoteState) error {
 	return nil
 }
 
-// setRole stores a role; writeMu is held. With reset the tenure is another: what
-// waits for the former one fails and nothing is known of the followers. What the
-// role decides is there before the role is seen: a leader that is alone is never
-// found below its end.
+// setRole stores a role; writeMu is held. With reset, it fails pending acks and
+// forgets the followers' progress. The watermarks advance before the role is
+// published, so a sole leader is never seen with a stale high watermark.
 func (p *Partition) setRole(r *role, reset bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,8 +75,7 @@ func (p *Partition) setRole(r *role, reset bool) {
 	p.wakeLocked()
 }
 
-// Resign gives the role up without another one; readers and writers are told to
-// look for the leader elsewhere.
+// Resign gives up leadership. Reads and writes then fail with ErrNotLeader.
 func (p *Partition) Resign() {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -136,8 +134,8 @@ func (p *Partition) reachRemoteEnd(state RemoteState) error {
 	return nil
 }
 
-// reachLogStart starts the log again at start where it ends before it: what lay
-// between was deleted by a decision that outlived it.
+// reachLogStart restarts the log at start if it ends before that. The records in
+// between were durably deleted.
 func (p *Partition) reachLogStart(start cluster.Offset) error {
 	if start > p.log.EndOffset() {
 		p.cfg.Logger.Warn("log ends before its log start offset: it starts again there",

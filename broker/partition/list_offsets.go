@@ -92,8 +92,8 @@ func (p *Partition) at(o cluster.Offset) ListOffsetResult {
 }
 
 // newest finds the first record below bound with the highest timestamp of all.
-// Stamps may go back, so it may be remote: from the highest local stamp on, later
-// ones are looked for in growing steps and then halved ones.
+// Timestamps are not monotonic, so the record may be remote. The search starts at
+// the highest local timestamp, with doubling steps and then bisection.
 func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (TimestampOffset, bool, error) {
 	here, ok, err := p.log.MaxTimestamp(bound)
 	if err != nil || p.cfg.Remote == nil || p.log.StartOffset() >= p.localFrom() {

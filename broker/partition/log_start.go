@@ -58,9 +58,9 @@ func (p *Partition) AdvanceLogStart(ctx context.Context, to cluster.Offset) (clu
 	return p.advanceLogStart(ctx, r, to)
 }
 
-// advanceLogStart persists first and shows afterwards: what a client saw gone
-// never comes back. The log itself is synced up to the offset before, so that a
-// power loss cannot leave it ending below its start.
+// advanceLogStart persists the new start before it publishes it, so deleted
+// records never reappear. It first syncs the log up to that offset, so a power
+// loss cannot leave the end below the start.
 func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Offset) (cluster.Offset, error) {
 	if start := p.log.StartOffset(); to <= start {
 		return start, nil
@@ -101,8 +101,8 @@ func (p *Partition) persistLogStart(ctx context.Context, r *role, to *cluster.Of
 	return nil
 }
 
-// tiered says that the catalog holds the log start offset: the tier is on, or
-// was and has left something.
+// tiered reports whether the catalog holds the log start offset. It does if the
+// topic is tiered or still has a catalog entry.
 func (p *Partition) tiered() bool {
 	if p.cfg.Keeper == nil || p.cfg.Remote == nil {
 		return false
@@ -114,7 +114,7 @@ func (p *Partition) tiered() bool {
 	return known
 }
 
-// showLogStart raises the log's start and tells waiters.
+// showLogStart raises the log's start and wakes waiters.
 func (p *Partition) showLogStart(to cluster.Offset) cluster.Offset {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -127,8 +127,8 @@ func (p *Partition) showLogStart(to cluster.Offset) cluster.Offset {
 	return p.log.StartOffset()
 }
 
-// refreshLogStart takes the log start offset from the catalog and returns what
-// holds then.
+// refreshLogStart adopts the catalog's log start offset if it is higher, and
+// returns the result.
 func (p *Partition) refreshLogStart() cluster.Offset {
 	if p.cfg.Remote != nil {
 		if start, known := p.cfg.Remote.LogStartOffset(p.cfg.TopicPartition); known && start > p.log.StartOffset() {

@@ -15,8 +15,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// Config is what a replica is made of. Log, Self, TopicPartition, Topic and
-// Settings are needed, the rest may be absent.
+// Config configures a replica. Log, Self, TopicPartition, Topic and Settings are
+// required.
 type Config struct {
 	TopicPartition cluster.TopicPartition
 	Topic          string // the topic's name
@@ -39,14 +39,14 @@ type Config struct {
 	DiskFull func() bool
 	// Shortage says what the full log directory lacks. It may be nil.
 	Shortage func() Shortage
-	// OnNoSpace is told that the disk had no room for a write, whatever the
-	// reserve. It must not block. Nil: nobody.
+	// OnNoSpace, if set, is called when a write finds the disk full. It must not
+	// block.
 	OnNoSpace func(error)
-	// OnOffline is told once why the replica went offline. It must not block
-	// and must not call back.
+	// OnOffline is called once with the reason why the replica went offline. It
+	// must not block and must not call back.
 	OnOffline func(error)
-	// OnOffer is told, after a segment was sealed, that Archivable may offer
-	// it: what it holds is flushed. It must not block. Nil: nobody.
+	// OnOffer, if set, is called when a sealed segment has been flushed and
+	// Archivable may return it. It must not block.
 	OnOffer func()
 	// Now is the clock; nil: time.Now.
 	Now    func() time.Time
@@ -72,8 +72,8 @@ type Partition struct {
 	highWatermark atomic.Int64
 	lastStable    atomic.Int64
 
-	// structure is held, before writeMu, by whoever takes segments away or puts
-	// others in their place; see the package comment.
+	// structure serialises the removal and replacement of segments. It is taken
+	// before writeMu.
 	structure sync.Mutex
 	// writeMu is the single-writer rule of the log; see the package comment.
 	writeMu sync.Mutex
@@ -96,13 +96,13 @@ type Partition struct {
 		flush      ackQueue // appends that wait for FlushedOffset
 		replicated ackQueue // appends that wait for HighWatermark
 		flushing   bool
-		// flushAgain: somebody asked since the flusher's last sync began.
+		// flushAgain is set if a sync was requested after the last one began.
 		flushAgain bool
 		closed     bool
 	}
 }
 
-// role is what the replica is; immutable once stored.
+// role is the replica's leadership state. It is immutable once stored.
 type role struct {
 	Leadership
 	leading    bool
@@ -111,7 +111,7 @@ type role struct {
 
 type offlineError struct{ err error }
 
-// New makes a replica without a role of an open log. Become gives it one.
+// New wraps an open log in a replica. The replica has no role until Become.
 func New(cfg Config) *Partition {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -127,7 +127,7 @@ func New(cfg Config) *Partition {
 	p.settings.Store(&settings)
 	p.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})
 	if cfg.Remote != nil {
-		// What the catalog does not know cannot be remote.
+		// Without a catalog entry, the partition has no remote data.
 		if _, known := cfg.Remote.LogStartOffset(cfg.TopicPartition); !known {
 			p.log.SetStartOffset(p.log.LocalStartOffset())
 		}
@@ -207,8 +207,7 @@ func (p *Partition) online() error {
 	return nil
 }
 
-// fail takes the replica offline for good: what waits fails, and so does
-// everything that comes.
+// fail takes the replica offline permanently. Pending and later requests fail.
 func (p *Partition) fail(cause error) error {
 	err := p.wrap(ErrStorage, cause)
 	if !p.offline.CompareAndSwap(nil, &offlineError{err}) {
@@ -255,9 +254,9 @@ func (p *Partition) wrap(kind, cause error) error {
 	return fmt.Errorf("%s: %w: %w", p.name, kind, cause)
 }
 
-// Close ends the replica: it serves nothing any more, what waits fails, and the
-// log is closed. With clean the log is synced, so that the next start need not
-// scan it; an error means that it must. Idempotent.
+// Close stops serving, fails pending requests and closes the log. With clean it
+// syncs the log, so the next start needs no scan unless Close fails. It is
+// idempotent.
 func (p *Partition) Close(clean bool) error {
 	p.offline.CompareAndSwap(nil, &offlineError{p.wrap(ErrClosed, nil)})
 	p.mu.Lock()
@@ -274,6 +273,6 @@ func (p *Partition) Close(clean bool) error {
 	return p.log.Close(clean)
 }
 
-// TakeOffline takes the replica offline because of something around it, such as
-// a failure of its log directory.
+// TakeOffline takes the replica offline for an external cause, such as a failure
+// of its log directory.
 func (p *Partition) TakeOffline(cause error) { _ = p.fail(cause) }

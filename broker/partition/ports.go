@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/disk"
 )
 
-// RemoteLog is what the data plane needs of a remote tier. All methods may be
+// RemoteLog is the data plane's interface to a remote tier. All methods may be
 // called from several goroutines at once. Methods without a context answer from
 // memory and never block; the others may read an object, and end with the
 // context's error when it ends.
@@ -45,7 +45,7 @@ type RemoteRead struct {
 	MinOneBatch bool // return the first batch even where it is larger than MaxBytes
 }
 
-// RemoteSlice is what a remote read found. The caller owns the regions and
+// RemoteSlice is the result of a remote read. The caller owns the regions and
 // releases each of them once.
 type RemoteSlice struct {
 	Regions    []disk.Region
@@ -60,7 +60,7 @@ type TimestampOffset struct {
 	LeaderEpoch cluster.LeaderEpoch
 }
 
-// RemoteState is what the last remote segment says of the partition at End.
+// RemoteState is the partition's state at End, from the last remote segment.
 type RemoteState struct {
 	Epochs           []leaderepoch.Entry
 	ProducerSnapshot []byte // in the format of broker/producerstate

@@ -9,9 +9,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// bounds are the offsets that one read goes by, taken in an order that keeps
-// P1 whatever happens in between: each was at most the next when it was taken,
-// and all of them only rise.
+// bounds are the offsets that one read uses. They are loaded from lowest to
+// highest and only rise, so they satisfy P1 without a lock.
 type bounds struct {
 	start, stable, mark, end cluster.Offset
 }

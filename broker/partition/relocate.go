@@ -12,20 +12,18 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// movable is the replica's log, which may be exchanged for one in another
-// directory that has the same batches. What only looks at offsets takes no lock;
-// what touches files holds moving for reading, so that no file is renamed under
-// it. What writes is under Partition.writeMu, which an exchange holds as well.
+// movable holds the replica's log, which can be swapped for a copy in another
+// directory. Reading offsets takes no lock. Reading files holds moving for
+// reading, which blocks renames. Writes and the swap hold Partition.writeMu.
 type movable struct {
 	*current
 	moving sync.RWMutex
 }
 
-// current forwards what needs no lock.
+// current forwards the calls that need no lock.
 type current struct {
 	log atomic.Pointer[locallog.Log]
-	// changes counts what a copy of the log does not follow: truncations, and
-	// starts at another offset.
+	// changes counts truncations and resets, which invalidate a copy in progress.
 	changes atomic.Int64
 }
 
@@ -142,8 +140,8 @@ func (m *movable) Sealed(base cluster.Offset) (*locallog.SealedView, error) {
 	return m.log.Load().Sealed(base)
 }
 
-// Copying calls step with the log, for one step of a copy of it; changes counts
-// what such a copy does not follow. The log's files keep their names during it.
+// Copying runs one step of a copy of the log, during which no file is renamed. It
+// returns the count of truncations and resets, for Exchange.
 func (p *Partition) Copying(step func(log *locallog.Log) error) (changes int64, err error) {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()

@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/disk"
 )
 
-// Origin tells who appends.
+// Origin is the source of an append.
 type Origin int8
 
 // Origins of an append.
@@ -78,7 +78,7 @@ type ReadRequest struct {
 	Replica            cluster.BrokerID    // NoBroker: a consumer
 }
 
-// ReadResult is what a read found. Offsets are always set where the error is
+// ReadResult is the result of a read. Offsets are always set where the error is
 // nil. The caller owns the regions and releases each of them once.
 type ReadResult struct {
 	Regions          []disk.Region
@@ -145,7 +145,7 @@ type Waiter struct{ C chan struct{} }
 // NewWaiter returns a waiter.
 func NewWaiter() *Waiter { return &Waiter{C: make(chan struct{}, 1)} }
 
-// Leadership is what the image says of the partition.
+// Leadership is the partition's leader and replicas according to the image.
 type Leadership struct {
 	Leader         cluster.BrokerID // NoBroker: none
 	LeaderEpoch    cluster.LeaderEpoch

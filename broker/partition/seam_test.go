@@ -257,8 +257,8 @@ func TestSlowRemoteReadTimesOut(t *testing.T) {
 	require.NotZero(t, r.Bytes)
 	r.Release()
 
-	// What has expired in the catalog meanwhile is out of range, not an error
-	// of the tier.
+	// An offset that has expired in the catalog meanwhile is out of range, not an
+	// error of the tier.
 	f.remote.start = 4
 	_, err = f.p.ReadRemote(context.Background(), consumer(0))
 	require.ErrorIs(t, err, ErrOffsetOutOfRange)

@@ -11,8 +11,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// TestALeaderThatIsAloneHasItsEndAtOnce: whoever finds it leading finds its high
-// watermark where the log ends, as there is nobody to wait for.
+// TestALeaderThatIsAloneHasItsEndAtOnce: a leader without followers is never seen
+// with its high watermark below its log end.
 func TestALeaderThatIsAloneHasItsEndAtOnce(t *testing.T) {
 	f := leadAlone(t, testSettings())
 	f.append(f.batch(3))

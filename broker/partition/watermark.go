@@ -7,7 +7,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// progress is what the high watermark follows from.
+// progress holds the inputs of the high watermark.
 type progress struct {
 	end     cluster.Offset // of the leader's log
 	flushed cluster.Offset
@@ -147,7 +147,7 @@ func (p *Partition) wakeLocked() {
 	for w := range p.mu.waiters {
 		select {
 		case w.C <- struct{}{}:
-		default: // it has not looked since it was last woken
+		default: // a wake-up is already pending
 		}
 	}
 }

@@ -1,7 +1,7 @@
-// Package producerstate is what a partition knows of the idempotent and
-// transactional producers that write to it: their epochs and last sequence
-// numbers, so that a batch sent twice is stored once, and their open
-// transactions, which bound what a read-committed consumer may see (KIP-98).
+// Package producerstate tracks the idempotent and transactional producers that
+// write to a partition: their epochs and last sequence numbers, so that a batch
+// sent twice is stored once, and their open transactions, which bound what a
+// read-committed consumer may see (KIP-98).
 //
 // It is pure: no file, no clock, no goroutine; time is passed in. It has the
 // codec of Kafka's .snapshot files (SNAPSHOT.md). A Manager is not safe for

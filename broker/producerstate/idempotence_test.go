@@ -103,7 +103,7 @@ func TestExpiryCountsFromTheLastBatchNotItsTimestamps(t *testing.T) {
 	require.Equal(t, 1, l.m.Expire(l.now))
 }
 
-// Whoever is known expires in the end, in whatever order they wrote.
+// Every producer eventually expires, whatever the order of their writes.
 func TestNobodyIsLeftOutOfExpiry(t *testing.T) {
 	l := newLog(t, producerstate.Config{Expiration: time.Minute})
 	for id := cluster.ProducerID(1); id <= 3; id++ {
@@ -184,7 +184,7 @@ func TestBatchesWithoutProducerOnlyMoveTheEnd(t *testing.T) {
 	require.EqualValues(t, 4, l.m.MapEnd())
 }
 
-// A follower does not judge: what the leader took is a fact.
+// A follower does not validate batches that the leader accepted.
 func TestUpdateTakesWhatCheckRefuses(t *testing.T) {
 	l := newLog(t, producerstate.Config{})
 	l.store(batch(7, 5, 0, 1, false))

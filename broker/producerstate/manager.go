@@ -59,7 +59,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Verdict is what Check says of a batch that is not refused.
+// Verdict is the result of Check for an accepted batch.
 type Verdict struct {
 	// Duplicate: the batch is in the log already, there. It must not be
 	// appended again, and is answered with these.
@@ -75,8 +75,9 @@ type EndedTxn struct {
 	// First is the offset of its first batch, Last that of the marker.
 	First, Last cluster.Offset
 	Aborted     bool
-	// LastStableOffset is what the log's was as the marker was written: the
-	// first offset of another open transaction, else one past the marker.
+	// LastStableOffset is the log's last stable offset when the marker was
+	// written: the first offset of another open transaction, else one past the
+	// marker.
 	LastStableOffset cluster.Offset
 }
 
@@ -142,8 +143,8 @@ func (m *Manager) Reset(start cluster.Offset) {
 	m.mapEnd = start
 }
 
-// MapEnd is one past the last offset that Update saw: what a snapshot is named
-// after.
+// MapEnd is one past the last offset that Update saw. Snapshots are named after
+// it.
 func (m *Manager) MapEnd() cluster.Offset { return m.mapEnd }
 
 // Len is the number of producers.
@@ -219,9 +220,9 @@ func (m *Manager) checkMarker(p *producer, b recordbatch.Batch) error {
 }
 
 // Update takes in a batch that has been appended at the offsets it carries, at
-// the time now. It returns the transaction that the batch ended, if any. It
-// judges nothing: what a leader has accepted is a fact. An error means that a
-// marker cannot be read; the batch then counts for nothing but MapEnd.
+// the time now. It returns the transaction that the batch ended, if any. It does
+// not validate, because the leader already accepted the batch. An error means
+// that a marker cannot be read; the batch then counts for nothing but MapEnd.
 func (m *Manager) Update(b recordbatch.Batch, now time.Time) (EndedTxn, bool, error) {
 	m.mapEnd = b.NextOffset()
 	if !b.HasProducerID() {

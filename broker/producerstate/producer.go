@@ -9,8 +9,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// batchMeta is what is remembered of a batch: enough to find it again and to
-// answer for it.
+// batchMeta holds enough of a batch to detect and answer a duplicate.
 type batchMeta struct {
 	lastOffset   cluster.Offset
 	timestamp    int64

@@ -25,7 +25,7 @@ func newLog(t require.TestingT, c producerstate.Config) *log {
 	return &log{t: t, m: producerstate.New(c), now: start}
 }
 
-// batch is what a client would send.
+// batch builds a batch as a client would.
 func batch(id cluster.ProducerID, epoch cluster.ProducerEpoch, sequence int32, count int, transactional bool) recordbatch.Batch {
 	b := recordbatch.NewBuilder(recordbatch.Options{
 		Producer:      &recordbatch.Producer{ID: id, Epoch: epoch, BaseSequence: sequence},
@@ -42,7 +42,7 @@ func marker(id cluster.ProducerID, epoch cluster.ProducerEpoch, coordinator int3
 		start.UnixMilli(), recordbatch.Marker{Type: kind, CoordinatorEpoch: coordinator})
 }
 
-// append is what a leader does: check, assign, append, update.
+// append acts as a leader: check, assign, append, update.
 func (l *log) append(b recordbatch.Batch) (producerstate.Verdict, error) {
 	v, err := l.m.Check(b)
 	if err != nil || v.Duplicate {
@@ -52,7 +52,7 @@ func (l *log) append(b recordbatch.Batch) (producerstate.Verdict, error) {
 	return v, nil
 }
 
-// store is what a follower does.
+// store appends as a follower does.
 func (l *log) store(b recordbatch.Batch) (producerstate.EndedTxn, bool) {
 	b.SetBaseOffset(l.end)
 	ended, ok, err := l.m.Update(b, l.now)

@@ -187,7 +187,7 @@ func TestSnapshotIsInOrderOfIDs(t *testing.T) {
 	}
 }
 
-// FuzzLoad: no bytes panic; what loads is written and loaded as the same.
+// FuzzLoad: no input panics, and a loaded snapshot round-trips.
 func FuzzLoad(f *testing.F) {
 	for _, name := range []string{"kafka", "history"} {
 		data, err := os.ReadFile("testdata/" + name + ".snapshot")

@@ -166,7 +166,7 @@ func TestMarkersCountAsWriting(t *testing.T) {
 	require.Equal(t, 1, l.m.Expire(l.now.Add(time.Minute)))
 }
 
-// What is unstable, against the list of all transactions.
+// The first unstable offset agrees with a list of all transactions.
 func TestStableOffsetAgreesWithTheListOfTransactions(t *testing.T) {
 	type txn struct{ first, marker cluster.Offset }
 	rapid.Check(t, func(t *rapid.T) {

@@ -11,8 +11,8 @@ import (
 const (
 	// HeaderBytes is the size of everything before the records.
 	HeaderBytes = 61
-	// PrefixBytes is the size of the base offset and the length, which the
-	// length does not count: what must be read to know a batch's size.
+	// PrefixBytes is the size of the base offset and the length, which the length
+	// does not count. These bytes give a batch's size.
 	PrefixBytes = 12
 
 	magicV2 = 2
@@ -93,7 +93,7 @@ func (b Batch) Attributes() int16 { return b.int16At(posAttributes) }
 // LastOffsetDelta is LastOffset minus BaseOffset.
 func (b Batch) LastOffsetDelta() int32 { return b.int32At(posLastOffsetDelta) }
 
-// FirstTimestamp is what the records' timestamp deltas add to, in ms; with
+// FirstTimestamp is the base of the records' timestamp deltas, in ms; with
 // HasDeleteHorizon it is that horizon.
 func (b Batch) FirstTimestamp() int64 { return b.int64At(posFirstTimestamp) }
 
@@ -144,7 +144,7 @@ func (b Batch) LogAppendTime() bool { return b.Attributes()&attrLogAppendTime !=
 // tombstones or markers in it may go.
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&attrDeleteHorizon != 0 }
 
-// Payload is what follows the header: the records, compressed or not.
+// Payload returns the bytes after the header: the records, compressed or not.
 func (b Batch) Payload() []byte { return b[HeaderBytes:] }
 
 // SetBaseOffset moves the batch to another offset (B3).

@@ -54,8 +54,8 @@ func NewBuilder(o Options) *Builder {
 	return b
 }
 
-// Reset starts another batch and keeps the buffer; what Build returned before
-// stays as it is.
+// Reset starts another batch and keeps the buffer. Batches from earlier Build
+// calls stay valid.
 func (b *Builder) Reset(o Options) {
 	*b = Builder{options: o, records: b.records[:0], lastDelta: -1, firstTimestamp: NoTimestamp, maxTimestamp: NoTimestamp}
 	if o.DeleteHorizon != 0 {

@@ -58,7 +58,7 @@ func TestDecompressionBombCostsNoMoreThanItsBound(t *testing.T) {
 	for _, codec := range codecs[1:] {
 		limit := 512 << 10
 		if codec == recordbatch.Zstd {
-			limit = 8 << 20 // what any zstd decoder may need for its window
+			limit = 8 << 20 // the window that any zstd decoder may need
 		}
 		bomb := codec.Compress(nil, make([]byte, 4*limit))
 		var before, after runtime.MemStats

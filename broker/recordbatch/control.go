@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// ControlType says what a control record means.
+// ControlType is the type of a control record.
 type ControlType int16
 
 // The markers that end a transaction. Other types exist, in logs that hold no

@@ -8,17 +8,17 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// DecodedBytesMax bounds what a Decoder decompresses from one batch where it
-// was given no bound.
+// DecodedBytesMax is a Decoder's default limit on the decompressed size of a
+// batch.
 const DecodedBytesMax = 128 << 20
 
 // retainedBytesMax is the largest buffer that a Decoder keeps for the next
 // batch.
 const retainedBytesMax = 8 << 20
 
-// Decoder reads the records of one batch after the other and keeps its buffers
-// in between. The zero value is ready and bounded by DecodedBytesMax. It is for
-// one goroutine at a time; what it returned is valid until its next call.
+// Decoder reads the records of one batch after the other and keeps its buffers in
+// between. The zero value is ready and bounded by DecodedBytesMax. It is for one
+// goroutine at a time; its results are valid until its next call.
 type Decoder struct {
 	bytesMax int
 	buf      []byte

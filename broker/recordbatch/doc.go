@@ -5,8 +5,8 @@
 //
 // It owns the bytes of one batch and nothing else: it opens no file, knows no
 // partition, starts no goroutine and keeps no state between calls but pools of
-// compressors. A Batch is a view of somebody else's bytes; what may change them
-// is named Set. The layout is drawn in FORMAT.md.
+// compressors. A Batch is a view of the caller's bytes; only the methods named
+// Set... change them. The layout is drawn in FORMAT.md.
 //
 // # Invariants
 //

@@ -15,7 +15,7 @@ type Downgrader struct {
 	inner []byte
 }
 
-// Downgraded says what Downgrader.Append made.
+// Downgraded is the result of Downgrader.Append.
 type Downgraded struct {
 	Messages int
 	// Full says that the batch has records that had no room.

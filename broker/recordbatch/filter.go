@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// Filter says what compaction leaves of a batch.
+// Filter selects the records of a batch that compaction keeps.
 type Filter struct {
 	// Keep says whether a record stays. It is asked once for each, in order.
 	Keep func(r KeyedRecord) bool
@@ -15,7 +15,7 @@ type Filter struct {
 	DeleteHorizon int64
 }
 
-// Filtered says what a Filter did to a batch.
+// Filtered is the result of applying a Filter to a batch.
 type Filtered struct {
 	Kept, Dropped int // records
 	// KeptBytes is the size of the records that stayed, without compression.
@@ -113,8 +113,8 @@ func rebase(dst, records []byte, by int64) []byte {
 	return dst
 }
 
-// AppendEmptied appends the batch to dst without its records: what keeps its
-// offsets, and its producer's place in the sequence, once all records are gone.
+// AppendEmptied appends the batch to dst without its records. The empty batch
+// preserves its offsets and its producer's sequence.
 func (b Batch) AppendEmptied(dst []byte) []byte {
 	at := len(dst)
 	dst = append(dst, b[:HeaderBytes]...)

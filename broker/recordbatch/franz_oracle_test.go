@@ -14,8 +14,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// franz-go is another implementation of the same format: what it writes we
-// read, and what we write it reads.
+// franz-go is another implementation of the same format. Each must read the
+// other's batches.
 
 func drawBytes(t *rapid.T, label string) []byte {
 	if rapid.Bool().Draw(t, label+" is null") {
@@ -162,7 +162,7 @@ func TestFranzGoReadsWhatWeWrite(t *testing.T) {
 	})
 }
 
-// CO-05: what is decoded and built again is what was produced: key, value,
+// CO-05: a decoded and rebuilt record equals the produced one: key, value,
 // headers, timestamp and offset, null told from empty, whatever was dropped.
 func TestSurvivorsOfARewriteAreWhatWasProduced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -268,8 +268,8 @@ func TestDecoderForgetsNothingBetweenBatches(t *testing.T) {
 	}
 }
 
-// FuzzFirst: no bytes panic; what is cut off is a prefix that cuts off again as
-// the same batch, and the rest is the rest.
+// FuzzFirst: no input panics. The batch is a prefix that parses again to itself,
+// and the remainder is untouched.
 func FuzzFirst(f *testing.F) {
 	for _, codec := range codecs {
 		f.Add([]byte(build(recordbatch.Options{Codec: codec}, kafkaRecords(0, false)...)))

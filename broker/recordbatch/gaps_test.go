@@ -101,7 +101,7 @@ func TestOffsetsWithinABatchRise(t *testing.T) {
 }
 
 // Lengths and offsets that need one byte, two, and so on to five, at the bounds
-// between them; the attributes that nobody uses are kept.
+// between them; unused attributes are kept.
 func TestNumbersOfEveryLength(t *testing.T) {
 	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 7})
 	var want []recordbatch.Record
@@ -119,7 +119,7 @@ func TestNumbersOfEveryLength(t *testing.T) {
 	require.ErrorIs(t, recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 7}).SetLastOffset(6), recordbatch.ErrBadOffset)
 }
 
-// Whoever wrote it: a marker may be compressed.
+// A compressed marker is readable.
 func TestMarkersMayBeCompressed(t *testing.T) {
 	b := recordbatch.NewBuilder(recordbatch.Options{
 		Codec: recordbatch.Gzip, Control: true, Transactional: true, Producer: &recordbatch.Producer{ID: 1, BaseSequence: recordbatch.NoSequence},

@@ -6,7 +6,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// KeyedRecord is what compaction needs to know of a record.
+// KeyedRecord holds the fields of a record that compaction needs.
 type KeyedRecord struct {
 	Offset cluster.Offset
 	// Key is nil where it is null. It is a view, valid until the next step.

@@ -15,8 +15,7 @@ const (
 	zstdLevelDefault = 3
 )
 
-// Compressors by what they make of a level: each keeps its tables for the next
-// batch.
+// Compressor pools by effective level. Each compressor reuses its tables.
 var (
 	gzipWriters [gzip.BestCompression + 2]sync.Pool
 	lz4Writers  [lz4LevelDefault + 1]sync.Pool
@@ -69,8 +68,8 @@ var lz4Levels = [...]lz4.CompressionLevel{
 
 func newLZ4Writer(level int) *lz4.Writer {
 	w := lz4.NewWriter(nil)
-	// What Kafka's clients write: independent blocks of 64 KiB and no checksum
-	// of the whole, the batch having its own.
+	// Match Kafka's clients: independent 64 KiB blocks and no content checksum,
+	// since the batch has its own.
 	err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1),
 		lz4.CompressionLevelOption(lz4Levels[lz4Slot(level)]))
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 
 	// msgBytesMin is a message of v0 with neither key nor value.
 	msgBytesMin = 26
-	// stampBytes is what a message of v1 has more.
+	// stampBytes is the size of the timestamp that v1 adds to a message.
 	stampBytes = 8
 )
 
@@ -42,11 +42,11 @@ type Message struct {
 var ErrNested = fmt.Errorf("%w: compressed message within a compressed message", ErrCorrupt)
 
 // Messages yields the messages of a set of format v0 or v1, those of compressed
-// messages included, with absolute offsets: in v1 they are counted back from
-// the compressed message's own offset. Every checksum is verified. It yields one
-// error, as the last pair: ErrTruncated, ErrBadLength, ErrBadMagic, ErrBadCRC
-// and the errors of decompression say that the bytes are not what was sent; what
-// also matches ErrInvalid was sent so. All compressed messages of the set
+// messages included, with absolute offsets: in v1 they are counted back from the
+// compressed message's own offset. Every checksum is verified. It yields one
+// error, as the last pair: ErrTruncated, ErrBadLength, ErrBadMagic, ErrBadCRC and
+// the errors of decompression indicate corruption. Errors that also match
+// ErrInvalid indicate a client's mistake. All compressed messages of the set
 // together decompress to at most the decoder's limit (B4).
 func (d *Decoder) Messages(set []byte) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
@@ -213,8 +213,8 @@ func inside(wrapper message, inner []byte, yield func(Message, error) bool) bool
 	return true
 }
 
-// innerBase checks the messages within a compressed one and returns what their
-// offsets add to.
+// innerBase checks the messages within a compressed one and returns the base of
+// their offsets.
 func innerBase(wrapper message, inner []byte) (cluster.Offset, error) {
 	if len(inner) == 0 {
 		return 0, invalid(fmt.Errorf("%w: compressed message of no messages", ErrBadCount))

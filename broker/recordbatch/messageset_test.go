@@ -39,7 +39,7 @@ func formatOf(t testing.TB, name string) (magic int8, codec recordbatch.Codec) {
 	return int8(parts[len(parts)-2][1] - '0'), codec
 }
 
-// clientMessages are what was sent: three without a key, one without a value.
+// clientMessages are the messages sent: three without a key, one without a value.
 func clientMessages(magic int8, codec recordbatch.Codec) []recordbatch.Message {
 	var all []recordbatch.Message
 	for i := range 7 {
@@ -96,7 +96,7 @@ func TestMessageSetsOfClients(t *testing.T) {
 				}, r)
 			}
 
-			// What a client wrote is what another reads.
+			// One client's messages reach another unchanged.
 			var g recordbatch.Downgrader
 			stored := recordbatch.Batch(batch.AppendCompressed(nil, codec, codec.DefaultLevel()))
 			stored.SetBaseOffset(100)

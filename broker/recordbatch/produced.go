@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Rules are what a topic asks of the records that clients send. The zero value
-// asks nothing of keys, and of timestamps that they are not the broker's.
+// Rules are a topic's requirements for produced records. The zero value allows
+// missing keys and only refuses timestamps marked as the broker's.
 type Rules struct {
 	// KeysRequired refuses null keys: the topic is compacted.
 	KeysRequired bool

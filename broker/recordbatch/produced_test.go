@@ -229,7 +229,7 @@ func requireIndexes(t *testing.T, err error, reason error, indexes ...int32) {
 }
 
 // FuzzVerifyProduced: whatever a client sends under a right checksum, nothing
-// panics; what is accepted uncompressed decodes to as many records as it says,
+// panics; an accepted uncompressed batch decodes to as many records as it says,
 // and builds to a batch that is accepted again with the same records.
 func FuzzVerifyProduced(f *testing.F) {
 	for _, codec := range codecs {

@@ -29,8 +29,8 @@ func (r *idleReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestReadAllEndsWithItsReader: at the end, at an error, at too much, or where the
-// reader yields nothing for too long; what was in the buffer before stays.
+// TestReadAllEndsWithItsReader: at the end, at an error, at too much, or where
+// the reader yields nothing for too long; the buffer's earlier contents stay.
 func TestReadAllEndsWithItsReader(t *testing.T) {
 	data := bytes.Repeat([]byte("x"), 3*growBytes)
 	for _, c := range []struct {

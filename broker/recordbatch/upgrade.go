@@ -1,6 +1,6 @@
 package recordbatch
 
-// Upgraded says what AppendUpgraded made.
+// Upgraded is the result of AppendUpgraded.
 type Upgraded struct {
 	Messages int
 	// Codec is that of the last compressed message, None where there was none.
@@ -10,8 +10,8 @@ type Upgraded struct {
 // AppendUpgraded appends the messages of a set of format v0 or v1 to dst as
 // uncompressed v2 batches from offset 0 on, in the set's order; their offsets in
 // the set do not matter. A batch ends before it would be larger than bytesMax,
-// one message always fitting. Messages without a timestamp have NoTimestamp.
-// The errors are those of Messages, dst then being what it was.
+// one message always fitting. Messages without a timestamp have NoTimestamp. The
+// errors are those of Messages; dst is then unchanged.
 func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, Upgraded, error) {
 	var (
 		done Upgraded
@@ -28,7 +28,7 @@ func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, Upgrade
 			b.Reset(Options{})
 		}
 		if m.LogAppendTime {
-			// The flag stays, for whoever looks at what a client may not set.
+			// Keep the flag, so that validation sees that the client set it.
 			b.options.LogAppendTime = true
 			b.options.AppendTimestamp = max(b.options.AppendTimestamp, m.Timestamp)
 		}
@@ -44,7 +44,7 @@ func (d *Decoder) AppendUpgraded(dst, set []byte, bytesMax int) ([]byte, Upgrade
 	return dst, done, nil
 }
 
-// nextBytes is what a message would add to the batch.
+// nextBytes is the number of bytes that a message would add to the batch.
 func (b *Builder) nextBytes(m Message) int {
 	n := recordBytes(m.Timestamp-b.firstTimestamp, b.lastDelta+1, m.Key, m.Value, nil)
 	return n + varlongBytes(int64(n))

@@ -41,10 +41,9 @@ func First(b []byte) (batch Batch, rest []byte, err error) {
 	return Batch(b[:size:size]), b[size:], nil
 }
 
-// Verify checks what must hold of every batch, wherever it comes from: its
-// length, magic, CRC-32C and codec, and that offsets and counts are possible.
-// It does not look at the records, and allocates nothing where all is well
-// (B2).
+// Verify checks the rules for every batch, wherever it comes from: its length,
+// magic, CRC-32C and codec, and that offsets and counts are possible. It does not
+// look at the records, and allocates nothing where all is well (B2).
 func (b Batch) Verify() error {
 	if len(b) < HeaderBytes {
 		return ErrTruncated

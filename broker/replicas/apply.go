@@ -19,7 +19,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// retryEvery is how long the applier waits before it tries again what failed,
+// retryEvery is how long the applier waits before it retries a failed replica,
 // such as a leader that needs an object of a store that is down.
 const retryEvery = time.Second
 
@@ -48,7 +48,7 @@ func (m *Manager) runApplier() {
 	}
 }
 
-// apply brings what is hosted in line with the image.
+// apply brings the hosted replicas in line with the image.
 func (m *Manager) apply(w work) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -82,8 +82,8 @@ func (m *Manager) apply(w work) {
 	m.applied.Store(applied)
 }
 
-// latest returns the newest image at hand: what is hosted must never be compared
-// with an older image than the one before, which could lack its topic.
+// latest returns the newest available image. An older one could lack the topic of
+// a replica that is already hosted.
 func (m *Manager) latest(img *image.Image) *image.Image {
 	for _, other := range []*image.Image{m.cfg.Watch.Image(), m.last} {
 		if img == nil || other != nil && other.Index() > img.Index() {
@@ -99,7 +99,7 @@ func (m *Manager) mayLead(img *image.Image) bool {
 	return ok && m.epoch.Load() >= 0 && int64(b.Epoch) == m.epoch.Load() && !b.Fenced
 }
 
-// todo is what an image asks for.
+// todo lists the replica changes that an image requires.
 type todo struct {
 	remove []*replica
 	host   []wanted
@@ -216,7 +216,7 @@ func parallel(n, atOnce int, fn func(int)) {
 	wg.Wait()
 }
 
-// host makes one replica be what the image says. Errors are worth another try.
+// host brings one replica in line with the image. Its errors are retriable.
 func (m *Manager) host(img *image.Image, w wanted) error {
 	r := m.lookup(w.tp)
 	if r == nil {
@@ -276,8 +276,8 @@ func (m *Manager) takeRole(p *partition.Partition, want *image.Partition) error 
 // opening says where a replica's log comes from.
 type opening struct {
 	made bool // the folder is new and no checkpoint is about it
-	// again: it failed in this process. What was known of it then is as good as
-	// the checkpoints; NoOffset where nothing was.
+	// again marks a replica that failed in this process. Its last known offsets
+	// are as reliable as checkpoints. NoOffset means unknown.
 	again                bool
 	flushed, start, mark cluster.Offset
 }
@@ -327,7 +327,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	return r
 }
 
-// openRemedy says what a person can do about a log that does not open.
+// openRemedy returns the operator's remedy for a log that does not open.
 func openRemedy(f folder, err error) string {
 	switch {
 	case noSpace(err):
@@ -352,7 +352,8 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 	}
 }
 
-// logConfig is what a replica's log is opened with, and its high watermark.
+// logConfig returns the configuration and the high watermark for opening a
+// replica's log.
 func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallog.Config, cluster.Offset) {
 	cfg := locallog.Config{
 		FS: m.fs, Dir: f.path(), Partition: f.key.String(), Identity: identity(f.meta.topic, f.key), Settings: partition.LogSettings(settings),

@@ -32,7 +32,7 @@ const (
 	compactPauseMax = time.Second
 )
 
-// CompactionStats counts what compaction did.
+// CompactionStats counts compaction's work.
 type CompactionStats struct {
 	Passes, Failures, RecordsRemoved int64
 	BytesRead, BytesWritten          int64
@@ -57,7 +57,7 @@ type compactions struct {
 		later map[cluster.TopicPartition]time.Time // not before
 		// idle are those that had nothing to do when they were last looked at.
 		idle map[cluster.TopicPartition]idle
-		// seen is what each was like when it was last looked at.
+		// seen holds each partition's last measured dirtiness.
 		seen map[cluster.TopicPartition]cleaner.Dirt
 	}
 	passes, failures, records, read, written, reclaimed atomic.Int64
@@ -70,15 +70,15 @@ type stuck struct {
 	err      error
 }
 
-// CompactionOutlook is what the cleaner knows of a compacted replica.
+// CompactionOutlook is the compaction status of a replica.
 type CompactionOutlook struct {
 	// Threads is how many partitions may be compacted at once; 0: none is.
 	Threads int32
 	Running bool
 	// Failed is why a pass failed for good, nil where none has.
 	Failed error
-	// Dirt is what was there to compact when the cleaner last looked, which it does
-	// every log.cleaner.backoff.ms; Seen is false where it has not yet.
+	// Dirt is the last measurement, taken every log.cleaner.backoff.ms. Seen is
+	// false before the first.
 	Dirt cleaner.Dirt
 	Seen bool
 }
@@ -133,7 +133,7 @@ func (m *Manager) CompactionStats() CompactionStats {
 	}
 }
 
-// cleanerConfig is what holds of the cleaner's keys now.
+// cleanerConfig returns the cleaner's current settings.
 func (m *Manager) cleanerConfig() config.Cleaner {
 	img := m.cfg.Watch.Image()
 	return config.EffectiveCleaner(config.Layers{
@@ -244,7 +244,7 @@ func (m *Manager) stillIdle(tp cluster.TopicPartition, r *replica, during time.D
 	return ok && len(c.mu.idle) > idleMany && m.cfg.Now().Sub(was.at) < during && was.activeBase == r.p.ActiveBase() && was.settings == r.p.Settings()
 }
 
-// note keeps what a partition was like when it was looked at.
+// note records a partition's measured dirtiness.
 func (m *Manager) note(tp cluster.TopicPartition, r *replica, d cleaner.Dirt) {
 	c := &m.compactions
 	c.mu.Lock()
@@ -309,7 +309,7 @@ const quietBytes = 1 << 20
 // stepBytesMin is how much is read at a time at least.
 const stepBytesMin = 16 << 10
 
-// budget is what one pass may use.
+// budget holds the resource limits of one pass.
 type budget struct {
 	memoryBytes int64
 	stepBytes   int
@@ -378,10 +378,9 @@ func (m *Manager) compactOne(r *replica, b budget) {
 	}
 }
 
-// compactionFailed says what a failed pass means: nothing where the replica left,
-// another try where the log changed or there was no room, the index made anew
-// where that is corrupt. Else the partition is not compacted any more, and the
-// others are.
+// compactionFailed handles a failed pass. It ignores a removed replica, retries
+// after a log change or a full disk, and rebuilds a corrupt index. Any other
+// error stops compaction of this partition only.
 func (m *Manager) compactionFailed(r *replica, err error) {
 	switch {
 	case m.ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage), errors.Is(err, locallog.ErrClosed),
@@ -496,5 +495,5 @@ func (p *pace) owe(now time.Time, bytes, perSecond float64) time.Duration {
 	return time.Duration(min(p.debt/perSecond, paceMost.Seconds()) * float64(time.Second))
 }
 
-// paceMost is what a debt is taken for at most.
+// paceMost caps a throttling delay.
 const paceMost = time.Hour

@@ -323,7 +323,7 @@ func TestCompactionAndMoves(t *testing.T) {
 	})
 }
 
-// outlook is what is told of the compaction of a topic's only partition.
+// outlook returns the compaction status of a topic's only partition.
 func (n *node) outlook(topic cluster.TopicID) *CompactionOutlook {
 	n.t.Helper()
 	o, err := n.m.Outlook(cluster.TopicPartition{Topic: topic})
@@ -431,8 +431,8 @@ func TestTopicIsDeletedDuringAPass(t *testing.T) {
 	}
 }
 
-// TestCompactionLeavesTheDiskRoom: what takes room before it gives some back waits
-// where there is little, which is said, and is done once there is.
+// TestCompactionLeavesTheDiskRoom: a pass needs temporary space. With too little
+// it logs that and waits until there is room.
 func TestCompactionLeavesTheDiskRoom(t *testing.T) {
 	leavesRoom(t, 500_100, true)
 	leavesRoom(t, 499_999, false) // not even the key index grows

@@ -20,8 +20,7 @@ import (
 	"strandline/metadata/disk"
 )
 
-// promises is what clients were told: it must hold after any power loss that
-// comes later.
+// promises records acknowledgements, which must survive any later power loss.
 type promises struct {
 	ends   map[cluster.TopicPartition]cluster.Offset // acknowledged with flush.messages=1
 	starts map[cluster.TopicPartition]cluster.Offset // answered by DeleteRecords
@@ -81,7 +80,7 @@ var flushedTopic = map[string]string{"flush.messages": "1", "internal.segment.by
 
 // TestPowerLoss runs topics through appends, deletions of records and of topics,
 // cuts the power at random steps, the ones of the recovery included, and checks
-// every promise (LO-03 and design section 3, I2).
+// every promise (I2 in docs/architecture.md).
 func TestPowerLoss(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// damagedFolder is a folder with data that does not say whose it is. It stays
-// where it is: where the cluster has a partition of its name here that partition
-// is offline, since to begin anew would give up what was acknowledged.
+// damagedFolder is a folder with data but no readable topic id. It is left in
+// place and its partition stays offline, because a fresh log would discard
+// acknowledged records.
 type damagedFolder struct {
 	folder
 	err error

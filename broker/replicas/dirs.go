@@ -48,7 +48,7 @@ type dir struct {
 	epoch   cluster.BrokerEpoch
 	offline atomic.Pointer[offlineReason]
 	room    headroom
-	ballast *disk.Ballast // what the directory's own files are written through
+	ballast *disk.Ballast // file system for the directory's own files
 	// As last measured.
 	freeBytes, totalBytes atomic.Int64
 
@@ -167,7 +167,7 @@ func missing(name string) error {
 	}
 }
 
-// check reads what the directory says of itself.
+// check reads and validates the directory's meta.properties.
 func (d *Dirs) check(one *dir, id string, known bool) error {
 	data, err := disk.ReadFile(d.cfg.FS, path.Join(one.path, metaName))
 	switch {

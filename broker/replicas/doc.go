@@ -12,12 +12,11 @@
 //
 // # Goroutines
 //
-// One applies image changes, one runs retention, one chooses what is compacted and
-// has one more for each log that is, up to log.cleaner.threads; one the short periodic duties
-// (free space, checkpoints, files that are due), one tells the controller where
-// replicas lie; one for each replica that moves to another directory, of which
-// few copy at a time; recovery at start uses a bounded number more, which end
-// with it. Close ends all of them.
+// One each: applies image changes; runs retention; schedules compaction; runs
+// short periodic tasks (free space, checkpoints, delayed deletions); reports
+// replica directories to the controller. Compaction adds one per log, up to
+// log.cleaner.threads. Each replica move adds one, though only a few copy at a
+// time. Recovery at start uses a bounded, temporary pool. Close stops them all.
 //
 // # Files
 //
@@ -42,8 +41,8 @@
 //
 //   - M2 A folder is removed only once it is named -delete and that name is
 //     durable; a folder that the image does not know is renamed -stray and kept.
-//     One that has records and does not say of which topic is kept as it is, and the
-//     partition of its name is offline.
+//     A folder with records but no topic id is left alone, and its partition is
+//     offline.
 //
 //   - M3 The clean-shutdown file of a directory is written after all its logs
 //     were synced and closed and all its checkpoints are durable, and removed,
@@ -54,9 +53,9 @@
 //   - M5 DeleteRecords of a partition without a tier is answered after
 //     log-start-offset-checkpoint holds the offset durably.
 //
-//   - M7 A replica that moves has, from when its copy takes its name on, that copy
-//     as its only truth: it holds everything, durably, and a higher number of
-//     moves than the former folder, which a stop in between may leave.
+//   - M7 Once the copy of a moving replica takes the replica's name, it is
+//     authoritative. It is complete and durable, and has a higher move count than
+//     the old folder, which a crash may leave behind.
 //
 //   - M6 Nothing is opened, and no folder taken for one of a deleted topic, under
 //     metadata that went back in time: the indexes in partition.metadata and in

@@ -204,11 +204,10 @@ func (f folder) aSegment(fs disk.FS) (string, error) {
 // errOccupied: another topic's replica lies where one is to be made.
 var errOccupied = errors.New("folder holds the replica of another topic")
 
-// makeFolder makes a replica's folder. It is durable once sync was called, as the
-// log in it does before anything there counts as durable: until then a power loss
-// takes nothing that was promised, and many are made without waiting for a disk.
-// It fails with errOccupied where that of an older topic of the name, deleted
-// while nobody looked, is not set aside yet (M2).
+// makeFolder creates a replica's folder without syncing, so creating many is
+// fast. The log syncs the folder before any record counts as durable. makeFolder
+// returns errOccupied if the folder of a deleted topic with the same name has not
+// been set aside yet (M2).
 func makeFolder(fs disk.FS, f folder) error {
 	switch old, _, err := readFolder(fs, f.dir, f.key); {
 	case err == nil && !old.meta.topic.IsZero() && old.meta.topic != f.meta.topic:

@@ -50,8 +50,7 @@ func newController(t testing.TB) *controller {
 	return c
 }
 
-// fork is the same state without the subscribers: what a node that restarts
-// finds in its metadata.
+// fork copies the state without its subscribers, as a restarted node finds it.
 func (c *controller) fork(t testing.TB) *controller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -135,10 +134,10 @@ type node struct {
 	m        *Manager
 	epoch    cluster.BrokerEpoch
 	log      logText
-	compacts []bool // what OnCompaction was told
+	compacts []bool // arguments of OnCompaction
 }
 
-// logText is what the node has logged so far.
+// logText collects the node's log output.
 type logText struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -212,7 +211,7 @@ func (n *node) stop() {
 	require.NoError(n.t, n.m.Close(context.Background()))
 }
 
-// kill ends the process without a word: what it wrote stays as it is.
+// kill stops the node without a clean shutdown.
 func (n *node) kill() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

@@ -7,8 +7,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// inbox gathers what changed until the applier takes it. Its size is bounded by
-// the number of topics and partitions: changes of one thing merge.
+// inbox gathers changes until the applier takes them. Its size is bounded by the
+// number of topics and partitions: changes of one thing merge.
 type inbox struct {
 	kick chan struct{} // cap 1
 
@@ -26,7 +26,7 @@ type failure struct {
 	err error
 }
 
-// work is what the applier takes at once.
+// work is one batch of changes for the applier.
 type work struct {
 	img     *image.Image // nil: no new one
 	all     bool

@@ -292,9 +292,8 @@ func TestFailedDirectory(t *testing.T) {
 	})
 }
 
-// TestDiskThatFailsUnderAnAnswer: what is met while a file is sent, when no answer
-// can tell it any more, counts like a read that fails; a file that ends early, as
-// it does where a log is cut, does not.
+// TestDiskThatFailsUnderAnAnswer: a disk error during a send counts as a failed
+// read. A short file, as after a truncation, does not.
 func TestDiskThatFailsUnderAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startNode(t, disk.NewCrash(1), newController(t), nil, twoDirs...)

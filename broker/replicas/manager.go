@@ -20,7 +20,7 @@ import (
 	"strandline/metadata/watch"
 )
 
-// Config is what a Manager is made of.
+// Config configures a Manager.
 type Config struct {
 	FS   disk.FS
 	Dirs *Dirs // after Init; the manager owns it from Start on
@@ -38,34 +38,35 @@ type Config struct {
 	Handles *disk.HandleCache
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger     // nil: none
-	// OnOffer is told of partitions that have a sealed segment to offer to the
-	// tier, after it was flushed. It must not block. Nil: nobody.
+	// OnOffer, if set, is called when a partition has a flushed, sealed segment
+	// for the tier. It must not block.
 	OnOffer func(tp cluster.TopicPartition)
 	// Ballast says that every log directory keeps some room for its own files, so
 	// that log starts rise when its disk is full. Disks in memory need none.
 	Ballast bool
-	// Assign tells the controller in which directories replicas lie. Nil: nobody.
+	// Assign, if set, reports the replicas' directories to the controller.
 	Assign func(ctx context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID) error
-	// OnDirOffline is told that a log directory failed, Failed that the last one
-	// did: nothing can be served any more. Neither may block. Nil: nobody.
+	// OnDirOffline is called when a log directory fails, and Failed when the last
+	// one does. Both are optional and must not block.
 	OnDirOffline func()
 	Failed       func(error)
-	// Hosting is told of the replicas hosted here. Nil: nobody.
+	// Hosting, if set, is notified of the replicas hosted here.
 	Hosting HostingListener
 	// Index is the key index of compaction. Nil: nothing is compacted.
 	Index *keyindex.Index
-	// OnCompaction is told when logs begin to be compacted, and when none is being
-	// compacted any more, in turn; before Close returns in any case. It must not
-	// block. Nil: nobody.
+	// OnCompaction, if set, is called with true when compaction starts and with
+	// false when all of it has ended, at the latest before Close returns. It must
+	// not block.
 	OnCompaction func(busy bool)
-	// Hook is told of named steps while they are half done (locallog's Step
-	// names, StepTopicDeletion, StepStartupRecovery). Nil in production.
+	// Hook is called in the middle of named steps (locallog's Step names,
+	// StepTopicDeletion, StepStartupRecovery). Nil in production.
 	Hook func(step string)
 }
 
-// HostingListener is told which replicas are hosted here; whether one leads, it
-// tells itself (partition.Waiter). Calls about one partition come one after the
-// other, those about several may overlap. None may block or call the manager.
+// HostingListener is notified of the replicas hosted here. Each replica signals
+// its own leadership changes (partition.Waiter). Calls about one partition come
+// one after the other, those about several may overlap. None may block or call
+// the manager.
 type HostingListener interface {
 	// Hosted: the replica's log is open. It takes the place of a former one of
 	// the same partition, which has failed.
@@ -83,7 +84,7 @@ type Watch interface {
 	Catalog() watch.Catalog // nil: no tier
 }
 
-// Steps that Config.Hook is told of, beside those of locallog.
+// Step names passed to Config.Hook, in addition to locallog's.
 const (
 	// StepTopicDeletion: a replica's folder is renamed, its files lie there.
 	StepTopicDeletion = "topic-deletion"
@@ -98,8 +99,8 @@ const (
 	// openersMax bounds the logs that are created at once.
 	openersMax = 8
 	// closersMax bounds the logs that are closed at once. Each waits for the disk
-	// most of the time, and a file system commits together what waits together: an
-	// orderly stop of thousands has only seconds.
+	// most of the time, and a file system batches concurrent syncs: an orderly
+	// stop of thousands has only seconds.
 	closersMax = 64
 )
 
@@ -123,7 +124,7 @@ type Manager struct {
 	unsub   []func()
 
 	inbox inbox
-	// Under applying: what only the applier, Start and Close touch.
+	// applying guards these fields, which only the applier, Start and Close use.
 	applying sync.Mutex
 	unknown  []folder        // found at start, of topics that the image did not have
 	damaged  []damagedFolder // found at start, until unknown is settled

@@ -19,7 +19,7 @@ import (
 	"strandline/metadata/disk"
 )
 
-// Steps of a move that Config.Hook is told of.
+// Step names of a move, passed to Config.Hook.
 const (
 	// StepMoveCopied: the copy is whole and closed under its future name.
 	StepMoveCopied = "move-copied"
@@ -29,7 +29,7 @@ const (
 
 const (
 	futureSuffix = "-future"
-	// moveBytes is what one step of a copy takes.
+	// moveBytes is the size of one copy step.
 	moveBytes = 1 << 20
 	// movesMax bounds the copies that run at once; others wait.
 	movesMax = 2
@@ -248,8 +248,8 @@ func (m *Manager) copyAll(ctx context.Context, r *replica, mv *move, log *locall
 
 // exchange puts the copy in the place of the replica's log. Appends wait
 // meanwhile. From the moment that the copy has its name it is the replica: it has
-// everything, durably, and a higher number of moves than what a stop in between
-// leaves of the former folder.
+// everything, durably, and a higher number of moves than the old folder, which a
+// crash may leave behind.
 func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, future string, log *locallog.Log, changes int64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -291,7 +291,7 @@ func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, 
 }
 
 // takePlace gives the copy its name and opens it. Where that fails the former
-// folder stays what it was.
+// folder is unchanged.
 func (m *Manager) takePlace(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
 	start := old.StartOffset()
 	if o, ok := r.dir.starts.get(r.key); ok {
@@ -316,7 +316,7 @@ func (m *Manager) takePlace(r *replica, f folder, future string, old *locallog.L
 			return fresh, nil
 		}
 	}
-	// What has the name counts at the next start: it must not stay.
+	// Undo the rename, or the next start would use this copy.
 	undo := m.fs.Rename(f.path(), future)
 	if undo == nil {
 		undo = m.fs.SyncDir(f.dir.path)

@@ -78,7 +78,7 @@ func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
 	return offsets, lines.Err()
 }
 
-// offsetFile is a checkpoint file and what it holds. Offsets never fall.
+// offsetFile is a checkpoint file and its contents. Offsets never fall.
 type offsetFile struct {
 	fs   disk.FS
 	name string
@@ -122,18 +122,17 @@ func (f *offsetFile) get(k folderKey) (cluster.Offset, bool) {
 	return o, ok
 }
 
-// all returns a copy of what the file holds.
+// all returns a copy of the offsets.
 func (f *offsetFile) all() map[folderKey]cluster.Offset {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.offsets)
 }
 
-// raise enters an offset of a replica that is hosted; a lower one than the
-// present one is ignored. It returns the change that a write must cover. One that
-// was deleted meanwhile is left out (false): its entry would be taken for that of
-// a partition made later under the same name. Whoever deletes one takes it from
-// the hosted ones before it calls keep.
+// raise records a hosted replica's offset, unless it is lower than the current
+// one. It returns the change number that a write must cover. It returns false for
+// a deleted replica, whose entry a later partition of the same name would
+// inherit. Deletion removes a replica from the hosted set before it calls keep.
 func (f *offsetFile) raise(k folderKey, o cluster.Offset, hosted func() bool) (change uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

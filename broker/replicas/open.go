@@ -180,9 +180,9 @@ func (d *dir) wroteCheckpoints() bool {
 	return d.clean && recovery > 0 || recovery > 0 && marks > 0
 }
 
-// unique finds what a stop at the end of a move left: of two folders of one
-// replica the one that moved more often is whole, the former one goes. Two that
-// no move explains are refused.
+// unique resolves duplicate folders left by a stop at the end of a move. The
+// folder with the higher move count is complete and is kept. Other duplicates are
+// refused.
 func unique(found []folder) (kept, former []folder, err error) {
 	at := map[cluster.TopicPartition]int{}
 	for _, f := range found {

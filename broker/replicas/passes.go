@@ -29,7 +29,7 @@ const (
 // stepMax bounds one step of a retention pass that waits for the controller.
 const stepMax = 10 * time.Second
 
-// Stats counts what the passes did.
+// Stats counts the work of the passes.
 type Stats struct {
 	RetentionPasses   int64
 	SegmentsRemoved   int64
@@ -101,9 +101,9 @@ func (s *schedule) due(now time.Time) bool {
 	return true
 }
 
-// sweep does the logs' periodic duties. Only what failed says so: the replica is
-// then offline and has logged it. Where there are many replicas they are listed
-// once a round of sweepRounds calls, of which each does its part.
+// sweep does the logs' periodic duties. A replica that fails goes offline and
+// logs the error itself. Where there are many replicas they are listed once a
+// round of sweepRounds calls, of which each does its part.
 func (m *Manager) sweep(round int) {
 	m.flushing = slices.DeleteFunc(m.flushing, func(p *partition.Partition) bool { return !p.Flushing() })
 	n := round % sweepRounds
@@ -166,8 +166,8 @@ func (m *Manager) runRetention() {
 	}
 }
 
-// retainOne runs one pass over one replica and says what failed, but not where
-// the replica was deleted meanwhile.
+// retainOne runs one pass over one replica and logs a failure, unless the replica
+// was deleted meanwhile.
 func (m *Manager) retainOne(r *replica) (future int) {
 	if r.p == nil {
 		return 0
@@ -249,7 +249,7 @@ func Limits(t config.Topic) cleaner.Limits {
 	return l
 }
 
-// Outlook is what retention will do to a replica.
+// Outlook is a replica's status and retention plan.
 type Outlook struct {
 	Status   partition.Status
 	Settings config.Topic

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// assignEvery is how often the controller is told of replicas that lie
-	// elsewhere than it knows, where there are any.
+	// assignEvery is how often changed replica directories are reported to the
+	// controller.
 	assignEvery = time.Second
-	// assignMax bounds what it is told at once.
+	// assignMax bounds the replicas in one report.
 	assignMax = 1000
 )
 
@@ -96,7 +96,7 @@ type ReplicaSize struct {
 	Future    bool  // a copy
 }
 
-// DirSizes is one log directory with what it holds.
+// DirSizes is one log directory with the sizes of its replicas.
 type DirSizes struct {
 	Path                    string // absolute
 	Offline                 error  // why it holds nothing

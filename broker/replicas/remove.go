@@ -101,8 +101,8 @@ func (d *dir) forgotten() error {
 
 func (d *dir) checkpoints() []*offsetFile { return []*offsetFile{&d.starts, &d.recovery, &d.marks} }
 
-// removeDue removes the folders whose delay has passed; what fails is tried
-// again.
+// removeDue removes the folders whose delay has passed. Failed removals are
+// retried.
 func (m *Manager) removeDue(now time.Time) {
 	m.applying.Lock()
 	var due, rest []removal
@@ -132,7 +132,7 @@ func (m *Manager) removeDue(now time.Time) {
 
 // resolveUnknown decides about the folders of topics that the image did not have
 // at start, once it has caught up with this incarnation's registration: hosted
-// after all, deleted while nobody looked, or a stray that is kept (M2).
+// after all, deleted while the broker was down, or a stray that is kept (M2).
 func (m *Manager) resolveUnknown(img *image.Image) {
 	if m.settled || m.epoch.Load() < 0 || img.Index() < uint64(m.epoch.Load()) {
 		return

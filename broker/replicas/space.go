@@ -19,11 +19,11 @@ import (
 const (
 	// spaceSaidEvery is how often a full directory is named in the log.
 	spaceSaidEvery = time.Minute
-	// relieveEvery is how often what may leave a full directory is looked for.
+	// relieveEvery is how often a full directory is searched for removable files.
 	relieveEvery = time.Second
-	// nearBytes above the reserve a write looks at the free space itself, where nobody
-	// did for nearEvery: between two looks of the housekeeping a fast disk takes more
-	// than the reserve may have.
+	// Within nearBytes of the reserve, a write checks free space itself if the
+	// last check is older than nearEvery. A fast disk could use up the reserve
+	// between two housekeeping checks.
 	nearBytes = 1 << 30
 	nearEvery = 5 * time.Millisecond
 	// sealBytesMin is how large an active segment is sealed, so that it can leave
@@ -43,10 +43,10 @@ func noSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// headroom compares the free space of one file system with the reserve. Below
-// the reserve, or once a write found no room, clients are refused until there is
-// an eighth more than the reserve; below one and a half times the reserve what is
-// in the tier leaves.
+// headroom compares the free space of one file system with the reserve. Below the
+// reserve, or once a write found no room, clients are refused until there is an
+// eighth more than the reserve; below one and a half times the reserve uploaded
+// segments are removed.
 type headroom struct {
 	full    atomic.Bool  // clients are refused
 	refused atomic.Bool  // the disk itself had no room since it was last not full
@@ -110,8 +110,8 @@ func (m *Manager) diskFull(d *dir) bool {
 	return true
 }
 
-// newBallast keeps room for a directory's checkpoints: the start of a log has to
-// rise on a full disk too, where that is what makes room.
+// newBallast reserves space for a directory's checkpoints. On a full disk,
+// freeing space may first require writing a new log start offset.
 func (m *Manager) newBallast(d *dir) *disk.Ballast {
 	return disk.NewBallast(m.fs, disk.BallastConfig{
 		Name: path.Join(d.path, ballastName), MaxBytes: ballastMaxBytes, Logger: m.cfg.Logger, OnRelease: d.hadNoSpace,
@@ -171,7 +171,7 @@ func (m *Manager) measure(d *dir) (disk.Usage, error) {
 	return usage, nil
 }
 
-// sayFull tells a person what to do.
+// sayFull logs a full directory with the remedy.
 func (m *Manager) sayFull(d *dir, u disk.Usage, reserve int64) {
 	name, bytes := m.largestTopic(d)
 	attrs := []any{
@@ -201,11 +201,10 @@ func (m *Manager) largestTopic(d *dir) (string, int64) {
 	return name, most
 }
 
-// relieve frees space in a directory that has too little, in the order of what
-// is lost by it: files that only wait for their delay; what retention removes
-// anyway; and then, oldest first and no more than needed, local segments that
-// are in the tier. Where that is not enough active segments are sealed, so that
-// they can follow.
+// relieve frees space in a full directory, cheapest loss first. It removes files
+// that await their delay, then expired segments, then as many uploaded segments
+// as needed, oldest first. If that is not enough, it seals active segments so
+// that they can be uploaded.
 func (m *Manager) relieve(d *dir) {
 	m.hasten(d)
 	var here []*replica
@@ -259,7 +258,8 @@ type leaver struct {
 	age     time.Time
 }
 
-// leaving lists what may leave, the oldest first; of one replica in its order.
+// leaving lists the removable segments, oldest first and in log order within a
+// replica.
 func (m *Manager) leaving(here []*replica) []leaver {
 	var all []leaver
 	for _, r := range here {

@@ -6,8 +6,8 @@ import "strandline/metadata/cluster"
 // that follow one another's fetches, and those at the tail, ask for few others.
 const boundariesKept = 16
 
-// boundaries remembers which offsets a batch was last seen to end before, and
-// where: a ring. What it says stays true while the file is only appended to.
+// boundaries is a ring of recently seen batch ends, by offset and position.
+// Entries stay valid while the file is only appended to.
 type boundaries struct {
 	ring []boundary
 	at   int

@@ -45,7 +45,7 @@ func TestResidentIsWhatWasWrittenLast(t *testing.T) {
 	require.False(t, s.Resident(oldest, 2*oldest+1), "written before")
 	last := int64(appends-1) * batchBytes
 	for _, position := range []int64{oldest, oldest + 1, oldest + writeMarkBytes - 1, oldest + writeMarkBytes, last, last + 1<<30} {
-		// What lies behind a mark was written at it or later.
+		// Bytes after a mark were written at that mark or later.
 		at := min(position/writeMarkBytes*writeMarkBytes, last/writeMarkBytes*writeMarkBytes)
 		require.True(t, s.Resident(position, 2*at), "position %d", position)
 		require.False(t, s.Resident(position, 2*at+1), "position %d", position)

@@ -7,8 +7,8 @@
 // and re-indexing of one segment, and Dump, which reads any file of a log
 // directory for a person.
 //
-// May not touch: what lies between segments: rolling, epochs, producer state,
-// the log's bounds. A Segment syncs only when told to.
+// May not touch: state that spans segments: rolling, epochs, producer state, the
+// log's bounds. A Segment syncs only when told to.
 //
 // Goroutines: none.
 //

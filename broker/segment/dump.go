@@ -349,8 +349,8 @@ func sizeOf(p []byte) int {
 	return len(p)
 }
 
-// oneLine is text as it is, or quoted where it would end the line or steer a
-// terminal: headers are what clients made them.
+// oneLine quotes text that has unprintable characters. Headers come from clients
+// and could contain newlines or terminal escapes.
 func oneLine(text string) string {
 	if utf8.ValidString(text) && strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
 		return text

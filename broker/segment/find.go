@@ -76,7 +76,7 @@ func (s *Segment) rangeIndexed(from cluster.Offset, lim Limits, useIndex bool) (
 	return r, err
 }
 
-// view is what a lookup needs of a segment, held still.
+// view is a snapshot of a segment for one lookup.
 type view struct {
 	s *Segment
 	state

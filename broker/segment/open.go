@@ -13,14 +13,14 @@ import (
 )
 
 // ErrNeedsRecovery: an index is missing, short or inconsistent with the log. It
-// is wrapped with what is wrong; Recover makes it good.
+// is wrapped with the cause. Recover repairs the segment.
 var ErrNeedsRecovery = errors.New("segment needs recovery")
 
 func needsRecovery(name, format string, args ...any) error {
 	return fmt.Errorf("%w: %s: %s", ErrNeedsRecovery, name, fmt.Sprintf(format, args...))
 }
 
-// indexFile is what can be told of an index without reading it.
+// indexFile holds an index's entry count and last entry.
 type indexFile struct {
 	count int
 	last  [TimeEntryBytes]byte
@@ -282,7 +282,7 @@ func (st *state) datedBy(firstTimestamp int64) {
 	}
 }
 
-// walkError is what the end of a walk over the log means for opening it.
+// walkError turns corruption found by a walk into ErrNeedsRecovery.
 func (s *Segment) walkError(err error) error {
 	if errors.As(err, new(*CorruptError)) {
 		return needsRecovery(s.logName, "%v", err)
@@ -290,7 +290,7 @@ func (s *Segment) walkError(err error) error {
 	return err
 }
 
-// RecoverOptions say what Recover may do.
+// RecoverOptions configures Recover.
 type RecoverOptions struct {
 	// Rewrite writes the batches from DurableBelow on again. After a failed sync the
 	// kernel treats pages as written that never reached the disk.
@@ -311,7 +311,7 @@ type RecoverOptions struct {
 	Visit func(b Located) (*producerstate.AbortedTxn, error)
 }
 
-// Recovered says what Recover found.
+// Recovered is the result of Recover.
 type Recovered struct {
 	Next   cluster.Offset // one past the last good batch
 	Synced bool           // all of it is durable
@@ -320,9 +320,9 @@ type Recovered struct {
 	Cause    error
 }
 
-// Recover reads a whole segment, cuts it at the first bad batch, makes its
-// indexes what they must be, and all that durable. The segment that it returns is open
-// to be written, or sealed. It allocates a bounded buffer, and the indexes.
+// Recover reads a whole segment, cuts it at the first bad batch, rebuilds its
+// indexes and syncs the result. The segment that it returns is open to be
+// written, or sealed. It allocates a bounded buffer, and the indexes.
 func Recover(w Where, base cluster.Offset, o RecoverOptions) (_ *Segment, r Recovered, err error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Open(s.logName)
@@ -427,7 +427,8 @@ func (s *Segment) scan(f disk.File, size int64, st *state, o RecoverOptions) (ca
 	return nil, nil
 }
 
-// rewriteIndexes makes the index files what the images are, with sync durably.
+// rewriteIndexes writes the in-memory indexes to their files, and syncs them if
+// sync is set.
 func (s *Segment) rewriteIndexes(st *state, sync bool) error {
 	s.addTimeEntry(st)
 	s.indexesBehind.Store(!sync)
@@ -526,8 +527,8 @@ func (s *Segment) truncateLog(position int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// Retire marks a segment that another object of the same files replaces, or
-// none: lookups end with ErrRemoved, what was given out stays readable.
+// Retire marks a segment that another object of the same files replaces, or none:
+// lookups end with ErrRemoved, and existing handles stay readable.
 func (s *Segment) Retire() {
 	s.removed.Store(true)
 	s.Close()

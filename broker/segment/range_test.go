@@ -511,7 +511,7 @@ func TestLookupByTimeVerifiesWhatItAnswers(t *testing.T) {
 	require.False(t, ok)
 }
 
-// TestRemovedSegmentsAreNotRead: whoever looks into one that went away is told.
+// TestRemovedSegmentsAreNotRead: lookups in a removed segment fail.
 func TestRemovedSegmentsAreNotRead(t *testing.T) {
 	w := testWhere(t)
 	files := &openFiles{FS: w.FS}

@@ -20,8 +20,8 @@ func (s *Segment) IndexDamaged(err error) bool {
 
 // Reindex makes the offset and time index of a sealed segment anew from the
 // headers of its batches, in memory: the files follow with SaveIndexes. cause is
-// what was found wrong, for Where.Reindexed. Its error is a *CorruptError where
-// the log itself is damaged. Concurrent calls, and lookups meanwhile, are right.
+// passed to Where.Reindexed. Its error is a *CorruptError where the log itself is
+// damaged. Concurrent calls, and lookups meanwhile, are safe.
 func (s *Segment) Reindex(cause error) error {
 	h, err := s.Acquire()
 	if err != nil {
@@ -71,14 +71,14 @@ func (s *Segment) AbortedDamaged(err error) bool {
 	return errors.As(err, &corrupt) && corrupt.File == s.txnName
 }
 
-// AbortedKnown says whether Aborted is what the batches say, as far as is known,
-// and not only what the file of the transaction index said when it was opened.
+// AbortedKnown reports whether Aborted was derived from the batches, rather than
+// only read from the index file.
 func (s *Segment) AbortedKnown() bool { return s.abortedKnown.Load() }
 
-// SetAborted takes what the batches of a sealed segment, and of those before it,
-// say of aborted transactions. Where that is another list than the file's, cause is
-// what is wrong with that, for Where.Reindexed, and the file follows with
-// SaveIndexes; nil: the file is right. Calls must not overlap; lookups may.
+// SetAborted records the aborted transactions computed from a sealed segment's
+// batches. A nil cause means that the index file agrees. Otherwise cause goes to
+// Where.Reindexed, and SaveIndexes rewrites the file. Calls must not overlap;
+// lookups may.
 func (s *Segment) SetAborted(txns []producerstate.AbortedTxn, cause error) {
 	if cause != nil {
 		s.mu.Lock()
@@ -93,7 +93,7 @@ func (s *Segment) SetAborted(txns []producerstate.AbortedTxn, cause error) {
 }
 
 // SaveIndexes writes the indexes that Reindex and SetAborted made to their files,
-// durably, where there are any. Only whoever writes the log may call it.
+// durably, where there are any. Only the log's writer may call it.
 func (s *Segment) SaveIndexes() error {
 	st := s.state()
 	if !st.sealed {

@@ -66,8 +66,8 @@ func (s *Segment) RemoveCleaned() error {
 }
 
 // Rewritten is the sealed segment whose files the finished rewrite s has become:
-// they have the names of a segment's. It ends at next, and was created and last
-// written when what it was made of was. s is closed.
+// they have the names of a segment's. It ends at next, and inherits the creation
+// and modification times of its sources. s is closed.
 func (s *Segment) Rewritten(next cluster.Offset, created, modified time.Time) *Segment {
 	st := s.state()
 	s.Close()

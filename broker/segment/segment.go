@@ -34,8 +34,7 @@ type Where struct {
 	Dir string
 	// Handles keeps the files of sealed segments open.
 	Handles *disk.HandleCache
-	// Reindexed is told that the indexes of the segment with that base were damaged
-	// and made anew. May be nil.
+	// Reindexed, if set, is called after a segment's damaged indexes were rebuilt.
 	Reindexed func(base cluster.Offset, cause error)
 }
 
@@ -67,7 +66,7 @@ type Segment struct {
 	// since the last index entry, and whether the indexes are to be synced.
 	indexWritten, timeWritten, txnWritten int
 	sinceEntryBytes                       int64
-	// indexesBehind says that an index file holds what no sync covers.
+	// indexesBehind is set while an index file has unsynced writes.
 	indexesBehind atomic.Bool
 
 	mu struct {
@@ -78,7 +77,7 @@ type Segment struct {
 	}
 }
 
-// state is what a reader copies under the lock and then works with.
+// state holds the fields that a reader copies under the lock.
 type state struct {
 	// handle is the open .log file; nil once sealed and synced.
 	handle *disk.Handle
@@ -118,8 +117,8 @@ func newSegmentNamed(w Where, base cluster.Offset, suffix string) *Segment {
 	return s
 }
 
-// Create makes the files of a new segment, to be written. They are durable
-// after the folder was synced. What it made it removes again on an error.
+// Create makes the files of a new segment, to be written. They are durable after
+// the folder was synced. On an error it removes the files again.
 func Create(w Where, base cluster.Offset, now time.Time) (*Segment, error) {
 	s := newSegment(w, base)
 	f, err := w.FS.Create(s.logName)
@@ -223,9 +222,9 @@ func (s *Segment) Created() (time.Time, bool) {
 	return s.mu.created, s.mu.bytes > 0
 }
 
-// Acquire returns the .log file's handle with a reference; ErrRemoved where the
-// segment went away, so that whoever asked looks again which segment it wants; EIO
-// where the disk failed while the file was being sent, which nobody else was told.
+// Acquire returns a reference to the .log file's handle. After ErrRemoved the
+// caller looks up the segment again. EIO reports a disk failure during an earlier
+// send, which could not report it.
 func (s *Segment) Acquire() (*disk.Handle, error) {
 	h := s.open()
 	if h == nil {
@@ -297,7 +296,7 @@ func (s *Segment) Write(batches []byte) error {
 	return err
 }
 
-// Restore cuts off what a failed Write may have left.
+// Restore truncates any bytes left by a failed Write.
 func (s *Segment) Restore() error {
 	s.mu.RLock()
 	h, at := s.mu.handle, s.mu.bytes
@@ -373,8 +372,8 @@ func (s *Segment) AddAborted(t producerstate.AbortedTxn) {
 	s.mu.txnCount++
 }
 
-// WriteIndexes writes what of the indexes is in memory only: with all set
-// everything, else only what has become much.
+// WriteIndexes writes buffered index entries: always if all is set, otherwise
+// only once many have accumulated.
 func (s *Segment) WriteIndexes(all bool) error {
 	st := s.state()
 	if all || len(st.index)-s.indexWritten >= indexWriteBytes {
@@ -449,8 +448,8 @@ func (s *Segment) Seal(next cluster.Offset) error {
 	return nil
 }
 
-// SyncLog makes what was written to the .log file durable, up to the end that
-// it returns. It may overlap anything.
+// SyncLog syncs the .log file and returns the durable end offset. It may run
+// concurrently with any other method.
 func (s *Segment) SyncLog() (cluster.Offset, error) {
 	s.mu.RLock()
 	next := s.mu.next

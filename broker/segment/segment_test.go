@@ -381,7 +381,7 @@ func FuzzIndexes(f *testing.F) {
 	})
 }
 
-// requireRoundTrip: what was parsed encodes to the same bytes, and the rest is
+// requireRoundTrip: the parsed entries encode to the same bytes, and the rest is
 // zeroes or an error names where it starts.
 func requireRoundTrip(t *testing.T, data, again []byte, width int, err error) {
 	require.True(t, bytes.HasPrefix(data, again))

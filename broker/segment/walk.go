@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Header is what a walk over a .log file tells of a batch.
+// Header describes one batch found by a walk over a .log file.
 type Header struct {
 	Position     int64
 	Bytes        int64
@@ -95,8 +95,8 @@ func (w *headerWalk) next() bool {
 	return true
 }
 
-// inOrder says what is wrong with the offsets of a batch that may have those in
-// [from, past). No checksum covers the base offset.
+// inOrder checks that a batch's offsets are within [from, past). No checksum
+// covers the base offset.
 func inOrder(base, next, from, past cluster.Offset) error {
 	if base < from || next <= base || next > past {
 		return fmt.Errorf("offsets %d to %d, want from %d, below %d: %w", base, next-1, from, past, ErrUnordered)

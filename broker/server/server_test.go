@@ -515,8 +515,8 @@ func TestWhatCannotBeServedClosesItsConnection(t *testing.T) {
 	})
 }
 
-// TestWarningsAreBounded: who sends what cannot be understood gets one line in a
-// while, with the number of those that were left out.
+// TestWarningsAreBounded: malformed requests are logged at a limited rate, with a
+// count of the omitted lines.
 func TestWarningsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

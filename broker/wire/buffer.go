@@ -12,7 +12,7 @@ var classBytes = [...]int{
 var pools [len(classBytes)]sync.Pool
 
 // Buffer is a byte slice from a size-classed pool. B may be appended to and
-// resliced; Free gives the memory back, whatever it has become.
+// resliced; Free returns it to the pool that fits its final capacity.
 type Buffer struct{ B []byte }
 
 // GetBuffer returns a buffer of length zero that holds at least n bytes without

@@ -4,12 +4,12 @@
 // messages themselves are encoded and decoded by kmsg.
 //
 // Owns: pooled buffers (Buffer), frames read from a stream (Reader), headers
-// (Request), the version table (Supported), bounds on what a request may make
-// its decoder allocate (CheckShape), responses (Out) and the way that they reach
-// a socket (Sender, Gate).
+// (Request), the version table (Supported), bounds on a request's decoding
+// allocations (CheckShape), responses (Out) and the way that they reach a socket
+// (Sender, Gate).
 //
-// May not touch: anything of ours but metadata/disk. It knows no topic, no
-// partition and no error code.
+// May not touch: any package of this project except metadata/disk. It knows no
+// topic, no partition and no error code.
 //
 // Goroutines: none.
 //

@@ -45,8 +45,8 @@ func NewReader(src io.Reader, maxBytes int) *Reader {
 }
 
 // Next returns the next frame without its length. io.EOF means that the stream
-// ended between two frames. The frame is valid until the next call of Next,
-// Buffered included in between or not, or of Close.
+// ended between two frames. The frame is valid until the next call of Next or
+// Close.
 func (f *Reader) Next() ([]byte, error) {
 	f.freeLarge()
 	if f.buf == nil {
@@ -84,7 +84,7 @@ func (f *Reader) Buffered() bool {
 // Partial tells whether part of a frame has arrived.
 func (f *Reader) Partial() bool { return f.w > f.r }
 
-// Close gives the buffers back.
+// Close returns the buffers to their pools.
 func (f *Reader) Close() {
 	f.freeLarge()
 	if f.buf != nil {

@@ -11,15 +11,15 @@ import (
 const ColdReadsPerDir = 8
 
 // Gate bounds, per directory, the reads that may block on a disk: each of them
-// holds a thread while it does. Whoever comes when it is full waits.
+// holds a thread while it does. Further reads wait for a slot.
 type Gate struct {
 	dirs  []string
 	slots []chan struct{} // one more than dirs: files that are in none of them
 	full  func()
 }
 
-// NewGate returns a gate for the directories below which files lie. full is told
-// of every read that finds its directory's slots taken; it may be nil.
+// NewGate returns a gate with one set of slots per directory. full, if not nil,
+// is called whenever a read has to wait.
 func NewGate(dirs []string, full func()) *Gate {
 	if full == nil {
 		full = func() {}
@@ -34,7 +34,7 @@ func NewGate(dirs []string, full func()) *Gate {
 	return g
 }
 
-// enter takes a slot and returns what gives it back.
+// enter takes a slot and returns the function that releases it.
 func (g *Gate) enter(r disk.Region) (leave func()) {
 	slot := g.slots[g.index(r.Handle.File().Name())]
 	select {

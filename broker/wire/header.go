@@ -49,8 +49,8 @@ func ParseRequest(frame []byte) (Request, error) {
 	return q, nil
 }
 
-// cursor walks over encoded bytes; bad is set at the first thing that does not
-// fit, and everything after reads as nothing.
+// cursor walks over encoded bytes. The first invalid field sets bad, and later
+// reads return zero values.
 type cursor struct {
 	b    []byte
 	bad  bool

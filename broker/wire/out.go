@@ -14,8 +14,8 @@ import (
 // more at 32 KiB.
 const CopyBelowBytes = 20 << 10
 
-// copyMostBytes bounds what a response's buffer takes in: past it even small
-// regions are sent from their files, so that a fetch of thousands of small
+// copyMostBytes bounds the bytes copied into a response's buffer. Beyond it, even
+// small regions are sent from their files, so that a fetch of thousands of small
 // partitions does not hold its records in memory.
 const copyMostBytes = 256 << 10
 
@@ -28,9 +28,9 @@ const (
 	RemoteTier
 )
 
-// Out is what is to be written to a connection: the frames of one or more
-// responses, as bytes with file regions in between. Handlers append to Buf
-// between Begin and End. An Out is used by one goroutine at a time.
+// Out is a connection's pending output: the frames of one or more responses, as
+// bytes with file regions in between. Handlers append to Buf between Begin and
+// End. An Out is used by one goroutine at a time.
 type Out struct {
 	// Buf holds the encoded bytes; a handler may append to it, no more.
 	Buf []byte
@@ -64,7 +64,7 @@ func (s *Sender) NewOut() *Out {
 // keepBytes is the largest buffer that an Out keeps for its next use.
 const keepBytes = 64 << 10
 
-// Free releases whatever was not sent and gives the Out back.
+// Free releases unsent regions and returns the Out to its pool.
 func (o *Out) Free() {
 	o.reset()
 	if cap(o.Buf) > keepBytes {

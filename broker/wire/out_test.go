@@ -174,8 +174,8 @@ func TestAFileThatEndsEarlyEndsTheConnection(t *testing.T) {
 	}
 }
 
-// TestADiskThatFailsIsRemembered: whatever is sent and however, who acquires the
-// file next can know that the disk failed under it.
+// TestADiskThatFailsIsRemembered: on every send path, a disk error is recorded
+// for the file's next reader.
 func TestADiskThatFailsIsRemembered(t *testing.T) {
 	for name, bytes := range map[string]int{"read into the buffer": 10, "copied": CopyBelowBytes} {
 		t.Run(name, func(t *testing.T) {

@@ -33,9 +33,9 @@ func (s *Stats) add(tier Tier, path Path, n int64) { s.bytes[tier][path].Add(n) 
 func (s *Stats) Bytes(tier Tier, path Path) int64 { return s.bytes[tier][path].Load() }
 
 const (
-	residentBytes = 1 << 20   // most that one sendfile moves
-	coldBytes     = 256 << 10 // most that one moves where the disk is involved
-	copyBytes     = 256 << 10 // buffer where sendfile is not to be had
+	residentBytes = 1 << 20   // bytes per sendfile call from the page cache
+	coldBytes     = 256 << 10 // bytes per sendfile call from disk
+	copyBytes     = 256 << 10 // buffer size without sendfile
 )
 
 // Sender writes Outs to one connection: by sendfile where the system and the
@@ -59,8 +59,8 @@ type Sender struct {
 }
 
 // NewSender returns a Sender. gate bounds the reads that may block on a disk;
-// stats counts; progress rises whenever bytes have been taken by the
-// connection, so that whoever watches it can tell a slow reader from a dead one.
+// stats counts; progress rises whenever the connection accepts bytes, which lets
+// the server tell a slow client from a dead one.
 func NewSender(conn net.Conn, gate *Gate, stats *Stats, progress *atomic.Uint64) *Sender {
 	s := &Sender{conn: conn, gate: gate, stats: stats, progress: progress}
 	if canSendfile {
@@ -147,8 +147,8 @@ func (s *Sender) copyRegion(p *placed) error {
 	return nil
 }
 
-// readRegion fills b from the region's off on; what may block on a disk takes
-// its turn at the gate.
+// readRegion fills b from offset off of the region. A read that may block on the
+// disk takes a gate slot.
 func (s *Sender) readRegion(r disk.Region, b []byte, off int64) error {
 	if !r.Resident && !isResident(r, off, int64(len(b))) {
 		defer s.gate.enter(r)()
@@ -160,7 +160,8 @@ func (s *Sender) readRegion(r disk.Region, b []byte, off int64) error {
 	if err == nil || errors.Is(err, io.EOF) {
 		err = ErrShortRegion
 	}
-	// The answer under way can no longer say so: who reads the file next does.
+	// This response can no longer carry the error. Record it for the file's next
+	// reader.
 	r.Handle.Fail(err)
 	return err
 }

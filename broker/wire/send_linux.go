@@ -108,8 +108,8 @@ func (s *Sender) sendfile(fd, file int, r disk.Region, n int64, cold bool) (int6
 	return int64(m), err
 }
 
-// resident tells whether the next n bytes of the region lie in the page cache;
-// what was found so is not asked again when the socket was full in between.
+// resident reports whether the next n bytes of the region are in the page cache.
+// A positive result is reused after a wait for the socket.
 func (s *Sender) resident(r disk.Region, n int64) bool {
 	if s.sentRegion+n <= s.checked {
 		return true

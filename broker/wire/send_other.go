@@ -8,5 +8,5 @@ const canSendfile = false
 
 func (s *Sender) step(uintptr) bool { return true }
 
-// isResident cannot be asked here: reads count as those of a disk.
+// isResident has no kernel support here, so every read counts as a disk read.
 func isResident(disk.Region, int64, int64) bool { return false }

@@ -47,12 +47,12 @@ type API struct {
 	Name string
 	// Min and Max are the versions that are decoded and answered.
 	Min, Max int16
-	// AdvertisedMin is lower than Min where clients must see a version that
-	// is nevertheless refused: old librdkafka does not compress without
-	// Produce 0, and neither it nor Apache Kafka 4 means it.
+	// AdvertisedMin is lower than Min where clients must see a version that is
+	// nevertheless refused: old librdkafka does not compress without Produce 0.
+	// Apache Kafka 4 does the same.
 	AdvertisedMin int16
-	// Older is how many versions below Min are decoded too. They are served,
-	// and advertised, where clients older than Apache Kafka 4 knows are.
+	// Older is how many versions below Min are decoded too. They are served and
+	// advertised only with compat.legacy.clients.
 	Older int16
 	// Flexible is the first version with tagged fields.
 	Flexible int16

@@ -12,8 +12,8 @@ import (
 // keyIndexName is the folder in metadata.log.dir of the key index.
 const keyIndexName = "keyindex"
 
-// openKeyIndex opens the key index of compaction. It is a view of the logs: what
-// is wrong with it is no reason not to start.
+// openKeyIndex opens the key index of compaction. It is a view of the logs, so
+// damage to it does not prevent a start.
 func (n *Node) openKeyIndex(context.Context) (err error) {
 	n.keyIndex, err = keyindex.Open(keyindex.Config{
 		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, keyIndexName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,

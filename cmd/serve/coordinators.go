@@ -16,8 +16,8 @@ import (
 // viewsName is the folder in metadata.log.dir of the coordinators' views.
 const viewsName = "views"
 
-// openViews opens the coordinators' views. They are a cache: what is wrong with
-// them is no reason not to start.
+// openViews opens the coordinators' views. They are a cache, so damage to them
+// does not prevent a start.
 func (n *Node) openViews(context.Context) (err error) {
 	n.views, err = coordinator.OpenViews(coordinator.ViewsConfig{
 		FS: n.ballast, Dir: path.Join(n.cfg.Broker.MetadataLogDir, viewsName), Logger: n.cfg.Logger, Fatal: n.cfg.Failed,

@@ -11,5 +11,5 @@
 //
 // Files: the ready file. Everything else belongs to the parts.
 //
-// Errors: ExitError carries the exit code that the contract names.
+// Errors: ExitError carries an exit code listed in docs/operations.md.
 package serve

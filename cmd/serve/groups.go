@@ -15,8 +15,8 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// startGroups makes the coordinator of consumer groups. It is there before the
-// replicas, of which it is told.
+// startGroups creates the group coordinator. It must exist before the replicas
+// open, because they notify it.
 func (n *Node) startGroups(context.Context) error {
 	n.groups = groups.New(groups.Config{Watch: n.meta, Node: cluster.BrokerID(n.cfg.Broker.NodeID), Groups: n.cfg.Broker.Groups, Now: n.cfg.Now, Logger: n.cfg.Logger})
 	runtime := coordinator.New(coordinator.Config{
@@ -30,8 +30,8 @@ func (n *Node) startGroups(context.Context) error {
 	return nil
 }
 
-// closeGroups answers whoever waits for a group, and ends its coordinator. It may
-// be called more than once.
+// closeGroups answers waiting group requests and stops the coordinator. It may be
+// called more than once.
 func (n *Node) closeGroups(context.Context) error {
 	return errors.Join(n.groups.Close(), n.coordinated[groups.Topic].Close())
 }

@@ -40,7 +40,7 @@ import (
 	"strandline/tiering/sweep"
 )
 
-// Config is what a Node is made of.
+// Config configures a Node.
 type Config struct {
 	Broker  config.Broker
 	Version string
@@ -50,9 +50,9 @@ type Config struct {
 	Logger  *slog.Logger
 	// Store replaces the one that Broker.Store names, for tests.
 	Store objstore.Store
-	// Hook is told of named steps, for tests.
+	// Hook is called at named steps, for tests.
 	Hook func(step string)
-	// Failed is told once where the node can not go on.
+	// Failed is called once on a fatal error.
 	Failed func(error)
 }
 
@@ -317,7 +317,8 @@ func (n *Node) serve(context.Context) error {
 }
 
 // settleMax bounds how long the answer to a creation waits for this broker's own
-// replicas; what is not there by then is a retriable code to the client.
+// replicas. After that, clients get a retriable error until the replicas are
+// open.
 const settleMax = time.Second
 
 // servingCluster is the cluster as the handlers see it: a creation is answered once
@@ -427,7 +428,7 @@ func (n *Node) register(ctx context.Context) error {
 	return nil
 }
 
-// failed tells whoever runs the node that it cannot go on.
+// failed reports a fatal error to Config.Failed.
 func (n *Node) failed(err error) {
 	if n.cfg.Failed != nil {
 		n.cfg.Failed(err)

@@ -10,9 +10,10 @@ import (
 // spareProcessors are how many more processors the Go scheduler has while logs are
 // compacted: one for a pass, one for the key index's own work.
 //
-// Where all of the scheduler's processors are busy nobody looks what came from the
-// network, for up to ten milliseconds. With some to spare there is always a thread
-// that waits for it, and the system gives a thread that has waited its turn at once.
+// Where all of the scheduler's processors are busy the runtime does not poll the
+// network for up to ten milliseconds. With some to spare there is always a thread
+// that waits for it, and the system gives a thread that has waited its turn at
+// once.
 const spareProcessors = 2
 
 // garbagePercent is how much garbage there may be while logs are compacted, of what

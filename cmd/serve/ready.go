@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// readyLine is what the ready line and the ready file say.
+// readyLine is the content of the ready log line and the ready file.
 type readyLine struct {
 	NodeID    int32    `json:"node.id"`
 	ClusterID string   `json:"cluster.id"`

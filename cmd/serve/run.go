@@ -13,13 +13,13 @@ import (
 	"strandline/metadata/node"
 )
 
-// closeMax is how long an orderly stop may take before what is left is cut. The
-// contract allows 10 s in all.
+// closeMax bounds a clean shutdown, so that the process exits within 10 s of the
+// signal.
 const closeMax = 8 * time.Second
 
-// Process is what a server has of its process.
+// Process holds the server's process environment.
 type Process struct {
-	Command         string // how it was called, for what the banner suggests
+	Command         string // the program's name, for the commands in the banner
 	Version, Commit string
 	Stdout, Stderr  io.Writer
 	Stop            <-chan struct{} // closed by the first signal
@@ -59,7 +59,7 @@ func Run(src Sources, p Process) error {
 		case errStopped:
 			return nil
 		default:
-			return cause // what made the start end: err only says that it did
+			return cause // err only reports that the start was interrupted
 		}
 	}
 	if err := announce(p, broker.ReadyFile, n.line); err != nil {
@@ -93,16 +93,15 @@ const (
 	failedCloseMax = 5 * time.Second
 )
 
-// closeFailed closes what still can be of a node that cannot go on. A part that
-// waits for the one that failed never ends: whoever starts the process again must
-// not wait for it.
+// closeFailed closes a failed node under a time limit. A part that waits for the
+// failed one may never stop, and must not delay a restart.
 func closeFailed(logger *slog.Logger, n *Node) {
 	stop, stopped := context.WithTimeout(context.Background(), handOverMax)
 	defer stopped()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = n.Close(stop) // why it failed is told
+		_ = n.Close(stop) // the original failure is reported instead
 	}()
 	select {
 	case <-ended:
@@ -111,8 +110,8 @@ func closeFailed(logger *slog.Logger, n *Node) {
 	}
 }
 
-// announce tells scripts and people that the broker serves: the ready file
-// first, so that who has read the banner finds it.
+// announce writes the ready file and then prints the banner, so the file exists
+// once the banner appears.
 func announce(p Process, readyFile string, line readyLine) error {
 	if readyFile != "" {
 		if err := writeReadyFile(readyFile, line); err != nil {

@@ -18,7 +18,7 @@ import (
 	"strandline/tiering/archive"
 )
 
-// The answers of the admin listener; field names are part of the contract.
+// Responses of the admin listener. Scripts rely on the field names.
 type (
 	tierStatus struct {
 		Store      storeStatus     `json:"store"`

@@ -4,7 +4,7 @@ package serve
 
 import "strandline/broker/partition"
 
-// stepHook is nil in a release: nobody pauses at named steps.
+// stepHook is nil in a release build, which never pauses at named steps.
 func stepHook() func(step string) { return nil }
 
 // plant returns the remote log as it is.

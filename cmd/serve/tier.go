@@ -18,7 +18,7 @@ import (
 func (n *Node) startArchive(context.Context) error {
 	b := n.cfg.Broker
 	n.ownership.Start()
-	n.onClose("claim to the object store", n.ownership.Close) // after all who use it
+	n.onClose("claim to the object store", n.ownership.Close) // closes after its users
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Replicas: n.archivable, Replica: n.archivableOne, Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,

@@ -49,7 +49,7 @@ func candidates(k config.Key) []string {
 		"upgrade", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x")
 }
 
-// base is what the other keys need to be of interest.
+// base holds the settings that other keys need in order to have an effect.
 var base = map[string]string{"remote.store.access.key.id": "a", "remote.store.secret.access.key": "b"}
 
 // fieldsOf lists the typed values that a key decides about: names of fields of

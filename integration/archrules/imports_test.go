@@ -15,12 +15,12 @@ import (
 
 const module = "strandline/"
 
-// anyone may be imported by every package of the three planes: values only.
+// universal lists the value-only packages that every package may import.
 var anyone = []string{"metadata/cluster", "metadata/config"}
 
-// table says which of our packages each package may import, besides anyone and
-// the packages in its own folder's subfolders. A package that is not listed
-// fails the test: it gets a row before it gets a second user.
+// table says which of our packages each package may import, besides universal and
+// the packages in its own folder's subfolders. A package that is not listed fails
+// the test: it gets a row before it gets a second user.
 var table = map[string][]string{
 	"metadata/disk":       {"metadata/background"},
 	"metadata/background": {},

@@ -43,7 +43,7 @@ func own(t *testing.T, set map[string]string) *kit.Server {
 
 var topics atomic.Int64
 
-// fresh is a topic name that nobody has used.
+// fresh returns an unused topic name.
 func fresh(prefix string) string {
 	return fmt.Sprintf("%s-%d-%x", prefix, topics.Add(1), time.Now().UnixNano())
 }

@@ -16,7 +16,7 @@ import (
 	"strandline/integration/kit"
 )
 
-// damages are what can happen to a file.
+// damages lists the ways to damage a file.
 var damages = map[string]func(t *testing.T, r *rand.Rand, name string){
 	"flipped": func(t *testing.T, r *rand.Rand, name string) {
 		data, err := os.ReadFile(name)

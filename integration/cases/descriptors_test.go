@@ -12,8 +12,8 @@ import (
 	"strandline/integration/kit"
 )
 
-// OP-01 with file descriptors in place of disk space: what needs one is refused
-// in a way that clients retry, everything else goes on, and nothing stays
+// OP-01 with file descriptors in place of disk space: a request that needs one is
+// refused in a way that clients retry, everything else goes on, and nothing stays
 // offline afterwards.
 func TestOutOfFileDescriptors(t *testing.T) {
 	t.Parallel()

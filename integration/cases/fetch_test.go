@@ -173,7 +173,7 @@ func leastBytes(t *testing.T, addr string) {
 		total += len(p.RecordBatches)
 	}
 	require.Greater(t, total, 3000)
-	// Too little, and the wait is over: what there is.
+	// When the wait ends below the minimum, the fetch returns the available data.
 	req = waiting(12, topic, id, 1, 0, 200*time.Millisecond, 1<<20)
 	start := time.Now()
 	resp := ask[*kmsg.FetchResponse](fetcher, req)

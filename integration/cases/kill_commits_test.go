@@ -25,8 +25,8 @@ type offsetKey struct {
 	partition    int32
 }
 
-// commitLedger is what those who commit were told. Each place has one who
-// commits, and commits rising offsets.
+// commitLedger records sent and acknowledged commits. Each place has one
+// committer, whose offsets rise.
 type commitLedger struct {
 	mu    sync.Mutex
 	acked map[offsetKey]int64 // the last acknowledged offset
@@ -68,8 +68,8 @@ func (l *commitLedger) sentNow() map[offsetKey]int64 {
 	return maps.Clone(l.sent)
 }
 
-// check asks for every place, and for every deleted group. What was acknowledged
-// before it asks is a lower bound of the answer, what was sent by then an upper one.
+// check asks for every place, and for every deleted group. Each offset must be
+// between the last acknowledged one and the last one sent.
 func (l *commitLedger) check(t *testing.T, addr, when string) {
 	t.Helper()
 	cl := groupClient(t, addr)
@@ -133,8 +133,8 @@ type topicRef struct {
 	id   [16]byte
 }
 
-// commitOffset commits one offset for several partitions of a topic, as somebody who is
-// no member. It returns what was refused or not answered.
+// commitOffset commits one offset for several partitions of a topic, without
+// joining the group. It returns what was refused or not answered.
 func commitOffset(ctx context.Context, cl *kgo.Client, group string, topic topicRef, at int64, partitions ...int32) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation = group, -1
@@ -187,7 +187,7 @@ func (l *commitLedger) commitRising(ctx context.Context, t *testing.T, addr, gro
 	}
 }
 
-// down says whether an error is what a broker that is down or loading may cause.
+// down reports whether a stopped or loading broker can cause this error.
 func down(err error) bool {
 	return kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) || errors.Is(err, context.DeadlineExceeded) ||
 		errors.As(err, new(interface{ Timeout() bool })) || errors.Is(err, kgo.ErrClientClosed)

@@ -20,9 +20,9 @@ import (
 )
 
 // TestALogCutBelowItsView takes the end of the log of groups away, below what
-// their view has: the view is built again from what the log still has, and
-// groups go on from there (I10). Where the log was known to be on the disk it is
-// refused first, until somebody says that it may go on without its end.
+// their view has: the view is built again from what the log still has, and groups
+// go on from there (I10). Where the log was known to be on the disk it is refused
+// first, until the operator accepts the loss.
 func TestALogCutBelowItsView(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -23,7 +23,7 @@ import (
 // nothing is the value of an offset that is not committed.
 const nothing = -1
 
-// offsetOp is what a client asks of one committed offset.
+// offsetOp is a client's operation on one committed offset.
 type offsetOp struct {
 	place offsetKey
 	write bool
@@ -65,7 +65,8 @@ var offsetModel = porcupine.Model{
 	},
 }
 
-// TestTheModelOfOffsets: what the next test relies on can say no.
+// TestTheModelOfOffsets: the model used by the next test rejects invalid
+// histories.
 func TestTheModelOfOffsets(t *testing.T) {
 	t.Parallel()
 	place := offsetKey{"g", "t", 0}
@@ -96,7 +97,7 @@ func TestTheModelOfOffsets(t *testing.T) {
 	}
 }
 
-// offsetHistory is what several clients asked and were told.
+// offsetHistory records several clients' requests and responses.
 type offsetHistory struct {
 	start   time.Time
 	next    atomic.Int64 // the next value: each is committed once
@@ -131,7 +132,7 @@ func (h *offsetHistory) run(ctx context.Context, t *testing.T, r *rand.Rand, add
 		if conn == nil {
 			c, err := kit.TryDial(t, addr)
 			if err != nil {
-				continue // nobody is there yet
+				continue // the server is not listening yet
 			}
 			conn = c
 		}
@@ -232,9 +233,9 @@ func askOffset(c *kit.Raw, op offsetOp) (value int64, code int16, err error) {
 
 // TestOffsetsAreLinearizable has several clients commit, delete and fetch the
 // same offsets while the server is stopped, killed and started: there is one
-// order of what they did, within the times of their requests, in which every
-// fetch found the last commit. What was not answered may have been done at any
-// time after it was asked, or never.
+// order of their operations, within the times of their requests, in which every
+// fetch found the last commit. An unanswered request may take effect at any time
+// after it was asked, or never.
 func TestOffsetsAreLinearizable(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -33,7 +33,7 @@ type crowd struct {
 	mu   sync.Mutex
 	sent [crowdPartitions]int64             // one past the last record that was acknowledged
 	read map[string]*[crowdPartitions]int64 // by group: one past the last record that any member has read
-	// acked is what was answered to commits, seen what was found later.
+	// acked holds acknowledged commits, and seen the offsets fetched later.
 	acked, seen map[string]*[crowdPartitions]int64
 	owners      map[string]string // of partitions in a generation of a classic group
 }
@@ -42,7 +42,7 @@ type crowd struct {
 type place struct {
 	group, instance string
 	opts            []kgo.Opt
-	leave           func() // nil: nobody is there
+	leave           func() // nil: no member is running
 }
 
 // crowdPlaces are groups of each protocol, of members that are static and that

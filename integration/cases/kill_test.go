@@ -26,7 +26,7 @@ var steps = []string{"append", "roll", "upload", "publish", "local-trim", "start
 
 var ledgerPad = strings.Repeat("p", 400)
 
-// ledger is what an idempotent producer of one partition was told.
+// ledger records the acknowledgements to one partition's idempotent producer.
 type ledger struct {
 	topic     string
 	partition int32

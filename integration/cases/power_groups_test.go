@@ -25,7 +25,7 @@ import (
 	"strandline/metadata/disk"
 )
 
-// groupPromise is what had been acknowledged of consumer groups. Each group has
+// groupPromise holds the acknowledged state of consumer groups. Each group has
 // one writer.
 type groupPromise struct {
 	offsets map[offsetKey]int64 // at least
@@ -179,8 +179,8 @@ func checkGroupsMoment(t *testing.T, i int, fs *disk.Crash, topic topicRef, was 
 	checkGroups(t, i, addrOf(node), topic, was)
 }
 
-// checkGroups looks for everything that was acknowledged of groups, and for
-// what nobody asked for; then the groups must go on.
+// checkGroups checks that every acknowledged group change is present, that no
+// unrequested one is, and that the groups still work.
 func checkGroups(t *testing.T, i int, addr string, topic topicRef, was groupPromise) {
 	t.Helper()
 	cl := groupClient(t, addr)

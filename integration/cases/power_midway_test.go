@@ -58,8 +58,8 @@ func (m *midwayDisk) ack(topic string, records int) {
 }
 
 // TestPowerLossMidway loses power before any change of the disk during a first
-// start, a topic's life, an orderly stop and a second start: what is left always
-// starts, and has what was acknowledged.
+// start, a topic's life, an orderly stop and a second start: the node always
+// starts again and has all acknowledged data.
 func TestPowerLossMidway(t *testing.T) {
 	t.Parallel()
 	rounds, odds := 1, 25

@@ -37,7 +37,7 @@ func powerConfig(t *testing.T, fs disk.FS) serve.Config {
 	return serve.Config{Broker: b, FS: fs, Version: "test", Commit: "test"}
 }
 
-// promise is what had been acknowledged at some moment.
+// promise holds the acknowledged state at one moment.
 type promise struct {
 	topics  map[string]bool
 	config  map[string]int64 // retention.ms of a topic
@@ -48,7 +48,7 @@ type promise struct {
 	gone       map[string]bool  // topics whose deletion was answered
 	partitions map[string]int32 // of topics that were given more
 	next       int32            // sequence after the last acknowledged one of "once", and its offset
-	producer   int64            // who writes "once"
+	producer   int64            // id of the producer of "once"
 	plain      int64            // acknowledged records of "plain", which is never flushed
 	stopped    bool             // an orderly stop has ended
 }

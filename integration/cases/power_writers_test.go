@@ -148,8 +148,8 @@ func checkTopics(t *testing.T, i int, node *serve.Node, was promise) {
 	}
 }
 
-// checkPlain: what was never flushed is there up to somewhere, without a gap and
-// as it was written; after an orderly stop all of it is.
+// checkPlain checks that an intact prefix of the unflushed records survives, and
+// all of them after a clean shutdown.
 func checkPlain(t *testing.T, i int, addr string, was promise) {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"plain": {0: kgo.NewOffset().At(0)}}))
@@ -181,9 +181,10 @@ func checkPlain(t *testing.T, i int, addr string, was promise) {
 	}
 }
 
-// checkOnce: what was acknowledged is there; the last batch, sent again, is a
-// duplicate, and the next one is new. More may have been written, and acknowledged,
-// between the promise and the clone of the disk: a broker knows the last five alone.
+// checkOnce: acknowledged records survive; the last batch, sent again, is a
+// duplicate, and the next one is new. More may have been written, and
+// acknowledged, between the promise and the clone of the disk: a broker knows the
+// last five alone.
 func checkOnce(t *testing.T, i int, addr string, was promise) {
 	t.Helper()
 	if was.next == 0 {

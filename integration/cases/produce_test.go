@@ -486,7 +486,7 @@ func messageBytesLive(t *testing.T, addr string) {
 	until("the default is back", 1_100_000, kerr.MessageTooLarge.Code)
 	same(t, nil, alter(c, topic, set("max.message.bytes", "0")).ErrorCode)
 	until("nothing is small enough", 1, kerr.MessageTooLarge.Code)
-	// What was stored under another limit stays readable.
+	// Batches stored under another limit stay readable.
 	last := end(t, c, topic, 0)
 	for offset := int64(0); offset < last; {
 		got := fetchOne(c, topic, 0, offset)

@@ -19,9 +19,8 @@ import (
 	"strandline/integration/kit"
 )
 
-// transcript is what a few clients ask a broker, and what it answers: compared
-// line by line with what Apache Kafka answered to the same. Names, ids and
-// addresses read the same in both.
+// transcript records requests and responses, for comparison with Apache Kafka's
+// line by line. Names, ids and addresses read the same in both.
 type transcript struct {
 	*world
 	lines []string

@@ -64,8 +64,8 @@ func (s *transcript) append(topic string, batch []byte) {
 	s.note("produced: %d at %d", p.ErrorCode, p.BaseOffset)
 }
 
-// holds reads all of a topic until it is what is wanted, or some seconds have gone
-// by, and notes it.
+// holds rereads a topic for a few seconds until it equals want, and records the
+// result.
 func (s *transcript) holds(topic, want string) {
 	var got string
 	s.await(func() bool {

@@ -221,8 +221,8 @@ func TestNothingElseIsSetOnATopic(t *testing.T) {
 	}
 }
 
-// WI-07: what is advertised is meant: a version whose rules need a feature is
-// served by the old rules as long as the feature is not finalised.
+// WI-07: advertised versions work: a version whose rules need a feature is served
+// by the old rules as long as the feature is not finalised.
 func TestVersionsAndFeaturesAgree(t *testing.T) {
 	t.Parallel()
 	addr := broker(t)

@@ -37,15 +37,15 @@ type scenario struct {
 	// encoding. mean, if any, takes away what versions may say differently.
 	ask  func(w *world, version int16) kmsg.Request
 	mean func(w *world, resp kmsg.Response)
-	// after, if any, is what the request has brought about.
+	// after, if set, observes the request's effect.
 	after func(w *world) any
 	// alone: old versions mean something else; only the reference's answer to
 	// the same version counts.
 	alone bool
 }
 
-// world is what one request of one version finds: names of its own, which read
-// the same in every world.
+// world is the fixture for one request version: names of its own, which read the
+// same in every world.
 type world struct {
 	t       *testing.T
 	c       *kit.Raw
@@ -107,8 +107,8 @@ func TestWalk(t *testing.T) {
 	walkOver(t, addr, false)
 }
 
-// walked is what the walk has set, and the reference too: groups do not wait for
-// more members.
+// walked holds the settings of both the walk and the reference broker: groups do
+// not wait for more members.
 var walked = map[string]string{"group.initial.rebalance.delay.ms": "0"}
 
 // TestWalkForOldClients is the same with the versions that only brokers for 0.8

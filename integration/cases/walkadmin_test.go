@@ -120,7 +120,7 @@ func deleting(change func(w *world, v int16) kmsg.DeleteTopicsRequestTopic) func
 	}
 }
 
-// gone is what describing the first topic says once it was deleted.
+// gone describes the first topic after its deletion.
 func gone(w *world) any {
 	w.await(func() bool { return notCreated(w) == any(int16(3)) })
 	return notCreated(w)

@@ -85,7 +85,8 @@ func committing(id string, m membership, topic string, tid [16]byte, partition i
 
 var nobody = membership{generation: -1}
 
-// committed is what the world's group has; old versions have no leader epochs.
+// committed returns the offsets of the world's group; old versions have no leader
+// epochs.
 func committed(w *world) any {
 	var out []any
 	for _, t := range w.offsets(w.groupName()).Topics {

@@ -14,8 +14,8 @@ import (
 	"strandline/broker/recordbatch"
 )
 
-// readable is one line a record: what every format has, then @ and what old
-// ones lack.
+// readable prints one line per record: the fields of all formats, then @ and the
+// fields that old formats lack.
 func readable(t *testing.T, b []byte) string {
 	t.Helper()
 	var out []string
@@ -110,7 +110,7 @@ func produceTo(w *world, name string, id [16]byte, partition int32, batch []byte
 	return req
 }
 
-// contents is what lies in partition 1 of the world's first topic.
+// contents returns the records of partition 1 of the world's first topic.
 func contents(w *world) any {
 	got := fetchOne(w.c, w.names[0], 1, 0)
 	return []any{got.HighWatermark, common(readable(w.t, got.RecordBatches))}

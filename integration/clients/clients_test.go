@@ -37,12 +37,12 @@ type field struct {
 	Value []byte
 }
 
-// driver is one client. What it cannot do it answers with an error; the table
-// says what it can.
+// driver is one client. Unsupported operations return an error; the table lists
+// the supported ones.
 type driver interface {
 	produce(topic, codec string, idempotent bool, records []record) error
-	// consume reads count records of a partition from an offset on, in a group
-	// of nobody.
+	// consume reads count records of a partition from an offset on, without
+	// joining a group.
 	consume(topic string, partition int32, offset int64, count int) ([]record, error)
 	// offsets looks up a partition's first and next offset and the first one
 	// that is not older than a timestamp; -1 is none.
@@ -232,8 +232,8 @@ func equal(t *testing.T, want, got []record) {
 	}
 }
 
-// planOf is what a client writes to partition 1: nulls, empties, headers that
-// are there twice, bytes that are no text, one record that is large.
+// planOf returns the records that a client writes to partition 1: nulls, empties,
+// headers that are there twice, bytes that are no text, one record that is large.
 func planOf(name string) []record {
 	now := time.Now().Add(-time.Minute).UnixMilli()
 	noise := make([]byte, 3000)

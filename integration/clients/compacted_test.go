@@ -89,10 +89,10 @@ func leftOf(t *testing.T, raw *kit.Raw, topic string) []record {
 	}
 }
 
-// TestEveryClientReadsCompactedLogs is CO-03: from whatever offset a client starts,
-// one that compaction removed or not, it comes to the end and gets every record
-// that is left, as it was written. kafka-go takes the header of what follows a
-// batch without records for a record, whoever leaves such batches; Apache Kafka does
+// TestEveryClientReadsCompactedLogs is CO-03: from whatever offset a client
+// starts, one that compaction removed or not, it comes to the end and gets every
+// record that is left, as it was written. kafka-go takes the header of what
+// follows a batch without records for a record. Apache Kafka leaves such batches
 // in the same places (integration/compaction).
 func TestEveryClientReadsCompactedLogs(t *testing.T) {
 	t.Parallel()

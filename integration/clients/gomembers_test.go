@@ -28,7 +28,7 @@ var goMembers = map[string]func(ctx context.Context, m *voice) error{
 	"franz-go": franzMember, "sarama": saramaMember, "kafka-go": kafkaGoMember,
 }
 
-// voice is what a member knows of itself, and how it says what member.py says.
+// voice holds a member's settings and reports events in member.py's format.
 type voice struct {
 	addr, group, topic, protocol, instance string
 	session                                time.Duration
@@ -136,7 +136,7 @@ func franzMember(ctx context.Context, v *voice) error {
 			uncommitted = uncommitted || len(p.Records) > 0
 			sayRead(v, p.Partition, p.Records, func(r *kgo.Record) int64 { return r.Offset })
 		})
-		if uncommitted { // what it keeps through a rebalance it does not read again
+		if uncommitted { // partitions kept through a rebalance are not reread
 			err := cl.CommitUncommittedOffsets(ctx)
 			if uncommitted = err != nil; uncommitted {
 				v.say("uncommitted", err)

@@ -122,8 +122,8 @@ func (g *group) committed() (offsets [groupPartitions]int64) {
 	return offsets
 }
 
-// caughtUp waits until all records are read and committed. What is committed has
-// been read, at every time.
+// caughtUp waits until all records are read and committed. Commits must never be
+// ahead of reads.
 func (g *group) caughtUp() {
 	g.t.Helper()
 	ends, err := g.admin.ListEndOffsets(g.context(), g.topic)
@@ -300,7 +300,7 @@ func (g *group) evict(instance string) {
 }
 
 // TestAMemberComesInOneRebalance (GR-01): each member that joins, and one that
-// crashes, costs one generation, and nobody who lives is told that he is unknown.
+// crashes, costs one generation, and no live member gets UNKNOWN_MEMBER_ID.
 func TestAMemberComesInOneRebalance(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, "franz-go", "eager", 3*time.Second)
@@ -381,8 +381,8 @@ func TestMembersSubscribeByExpression(t *testing.T) {
 }
 
 // TestProtocolsChangeUnderMembers: a member of KIP-848 joins one of the classic
-// protocol, whose group is upgraded; one of the classic protocol joins it, and stays
-// in a group that is downgraded. Nobody stops reading.
+// protocol, whose group is upgraded; one of the classic protocol joins it, and
+// stays in a group that is downgraded. No member stops reading.
 func TestProtocolsChangeUnderMembers(t *testing.T) {
 	t.Parallel()
 	for client, classic := range map[string]string{"java": "cooperative", "confluent": "eager"} {

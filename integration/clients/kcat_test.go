@@ -33,7 +33,7 @@ func runKcat(t *testing.T, s *kit.Server, stdin string, args ...string) string {
 	return out
 }
 
-// dumpedBatches is what `segment dump` says of a file's batches.
+// dumpedBatches returns the output of `segment dump` for a file's batches.
 func dumpedBatches(t *testing.T, s *kit.Server, file string) []string {
 	t.Helper()
 	out, errOut, code := s.CLI("", "segment", "dump", "--deep", file)

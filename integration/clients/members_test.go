@@ -129,7 +129,7 @@ func (g *group) end() {
 	g.readers.Wait()
 }
 
-// rebalanced is what kcat says where others say "hold".
+// rebalanced matches kcat's equivalent of the "hold" line.
 var rebalanced = regexp.MustCompile(`rebalanced \(.*\): (assigned|revoked): ?(.*)`)
 
 // hear takes a line of a member.
@@ -186,7 +186,7 @@ func numbers(text string) []int {
 	return all
 }
 
-// holds is what the member has been told that it holds.
+// holds returns the member's assigned partitions.
 func (m *member) holds() []int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -221,7 +221,7 @@ func (m *member) isFenced() bool {
 	return m.fenced
 }
 
-// heard is what the member has said of what befell it.
+// heard returns the events that the member has reported.
 func (m *member) heard() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -29,8 +29,7 @@ func groupTool(t *testing.T, s *kit.Server, args ...string) string {
 // groupRow is a line of kafka-consumer-groups --describe --offsets.
 var groupRow = regexp.MustCompile(`(?m)^(\S+)\s+(\S+)\s+(\d)\s+(\S+)\s+(\d+)\s+(\S+)\s+(\S+)\s+(\S+)\s+(\S+)\s*$`)
 
-// offsetsOf is what --describe says of a group: what is committed, by topic and
-// partition, and the lag in all.
+// offsetsOf parses --describe into a group's committed offsets and total lag.
 func offsetsOf(t *testing.T, s *kit.Server, name string) (committed map[string]string, lag int) {
 	t.Helper()
 	committed = map[string]string{}
@@ -187,7 +186,7 @@ func (h signals) ConsumeClaim(s sarama.ConsumerGroupSession, _ sarama.ConsumerGr
 }
 
 // TestKafkaVerifiableClients runs verifiable-producer and verifiable-consumer:
-// what the one says was acknowledged, the other says it has read and committed.
+// the consumer must read and commit every acknowledged record.
 func TestKafkaVerifiableClients(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3"})

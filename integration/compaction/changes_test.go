@@ -20,7 +20,7 @@ import (
 	"strandline/integration/kit"
 )
 
-// twin is what was acknowledged of a topic of one partition.
+// twin holds the acknowledged records of a topic of one partition.
 type twin struct {
 	t     *testing.T
 	addr  string
@@ -30,7 +30,7 @@ type twin struct {
 	records map[int64]string // by offset, all of a record that must stay as it is
 	latest  map[string]int64 // by key, its last offset
 	deleted map[int64]bool   // offsets of tombstones
-	start   int64            // what was deleted ends there
+	start   int64            // end of the deleted records
 	end     int64            // one past the last record
 }
 
@@ -94,7 +94,8 @@ func (w *twin) acknowledged(r *kgo.Record) {
 	w.end = max(w.end, r.Offset+1)
 }
 
-// check reads from an offset on and compares. quiet: nobody writes.
+// check reads from an offset on and compares. quiet means that no producer is
+// running.
 func (w *twin) check(from int64, quiet bool, when string) {
 	w.t.Helper()
 	w.mu.Lock()
@@ -148,12 +149,12 @@ func (w *twin) deletedKeysStay(when string) {
 	}
 }
 
-// TestChangesWhileCompacting kills and pauses a server that compacts all the time,
-// moves its logs between directories, changes their policy and the size of their
-// segments, and deletes from one of them, while producers of all codecs write.
-// What is read, from any offset, is what was written, with offsets, timestamps and
-// headers; the latest record of each key is there; no deleted key comes back; the
-// end of no log goes back.
+// TestChangesWhileCompacting kills and pauses a server that compacts all the
+// time, moves its logs between directories, changes their policy and the size of
+// their segments, and deletes from one of them, while producers of all codecs
+// write. Reads from any offset return the written records, with offsets,
+// timestamps and headers; the latest record of each key is there; no deleted key
+// comes back; the end of no log goes back.
 func TestChangesWhileCompacting(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

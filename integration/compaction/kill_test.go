@@ -124,7 +124,7 @@ func writes(rng *rand.Rand, serial *int) ([]byte, map[string]string) {
 	return b.Build(), wrote
 }
 
-// compare reads a topic from its start. What was under way at the kill may be
+// compare reads a topic from its start. A write in flight at the kill may be
 // there or not, as a whole.
 func compare(t *testing.T, a at, topic string, last, doubtful map[string]string, kill int) {
 	t.Helper()
@@ -152,8 +152,8 @@ func compare(t *testing.T, a at, topic string, last, doubtful map[string]string,
 	}
 }
 
-// TestKilledWhileKeysAreMerged kills the server over and over in the first passes over
-// a log with more keys than go to the index at once: what is left is the same.
+// TestKilledWhileKeysAreMerged kills the server over and over in the first passes
+// over a log with more keys than go to the index at once: the result is the same.
 func TestKilledWhileKeysAreMerged(t *testing.T) {
 	t.Parallel()
 	keys, kills := 100_000, 5

@@ -29,7 +29,7 @@ type subject struct {
 	logs string // its log directory
 }
 
-// figures are what was measured of one.
+// figures holds one broker's measurements.
 type figures struct {
 	load, clean          time.Duration
 	before, after        int64 // bytes of the log

@@ -102,7 +102,7 @@ func (a at) append(c *kit.Raw, batch []byte, want error) int64 {
 	return resp.BaseOffset
 }
 
-// old fetches in an old version: what comes are the records from the offset on,
+// old fetches in an old version: the response has the records from the offset on,
 // in the format of that time.
 func (a at) old(c *kit.Raw, version int16, from int64, records []recordbatch.Record) {
 	a.t.Helper()

@@ -105,7 +105,7 @@ func deleteRetention(w way) {
 	}
 	tick := 0
 	w.eventually("the tombstone goes", func() bool {
-		// What makes the log dirty has other keys.
+		// Dirty the log with other keys.
 		tick++
 		b := recordbatch.NewBuilder(recordbatch.Options{})
 		b.Add(time.Now().UnixMilli(), fmt.Append(nil, "key-", tick), make([]byte, 60))
@@ -120,8 +120,7 @@ func deleteRetention(w way) {
 	require.Equal(w.t, 1, tombstones)
 }
 
-// TestCleanerKeysWhileItRuns: what the cleaner's keys say holds from the next
-// moment on.
+// TestCleanerKeysWhileItRuns: changes to the cleaner's keys apply at once.
 func TestCleanerKeysWhileItRuns(t *testing.T) {
 	t.Parallel()
 	n := start(t, map[string]string{"log.cleaner.backoff.ms": "3600000", "log.cleaner.threads": "0"})

@@ -124,8 +124,9 @@ func uncleanElection(w way) {
 	kit.Eventually(w.t, patience, "the replica that was behind leads", func() bool { return p.partition().Leader == 2 })
 }
 
-// minInsyncReplicas needs a second replica: who leaves the in-sync replicas below
-// the minimum stays eligible, since nothing is acknowledged until it is back.
+// minInsyncReplicas needs a second replica: a replica whose departure takes the
+// ISR below the minimum stays eligible, since nothing is acknowledged until it is
+// back.
 func minInsyncReplicas(w way) {
 	p := newPlane(w.t, nil)
 	p.pair()

@@ -211,7 +211,7 @@ func TestKeysWithoutEffect(t *testing.T) {
 	for _, k := range config.BrokerKeys() {
 		switch k.Effect {
 		case config.Ignored:
-			// A key without a default is set to something, for nothing is what it has.
+			// A key without a default needs an explicit value.
 			if set[k.Name], reasons[k.Name] = k.Default, k.Reason; !k.HasDefault && k.Type != config.Int && k.Type != config.Long {
 				set[k.Name] = "PLAINTEXT"
 			} else if !k.HasDefault {

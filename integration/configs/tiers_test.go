@@ -120,7 +120,7 @@ var tierRows = map[string]func(t *testing.T){
 	"remote.object.delete.delay.ms": objectsStay("remote.object.delete.delay.ms=3600000"),
 	"remote.recovery.window.ms":     objectsStay("remote.recovery.window.ms=3600000"),
 	"remote.log.manager.task.interval.ms": func(t *testing.T) {
-		// What is put off is looked at again at the next round, which is half a
+		// A delayed upload is reconsidered at the next round, which is half a
 		// minute away by default.
 		n := with(t)
 		topic := n.create(1, "remote.storage.enable=true", "internal.segment.bytes=200", "remote.copy.lag.ms=300", "remote.copy.lag.bytes=-1")
@@ -184,7 +184,7 @@ type bucket struct {
 	hanging int
 }
 
-// ranges are what was read of segments.
+// ranges returns the ranges read from segment objects.
 func (b *bucket) ranges() (out []string) {
 	for _, r := range b.all() {
 		if r.Method == "GET" && strings.HasSuffix(r.URL.Path, ".seg") {

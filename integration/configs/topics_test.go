@@ -202,7 +202,7 @@ func fileDeleteDelay(w way) {
 	require.NotEmpty(w.t, w.files(first, 0, ".deleted"), "what was deleted before keeps its time")
 }
 
-// recovered is a partition's recovery point: what is on disk for certain.
+// recovered returns a partition's recovery point.
 func (n *running) recovered(topic string) int64 {
 	n.t.Helper()
 	b, err := os.ReadFile(filepath.Join(n.Dir, "logs", "recovery-point-offset-checkpoint"))

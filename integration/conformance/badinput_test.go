@@ -82,7 +82,7 @@ func TestVersionsFromTheFuture(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
 	c := kit.Dial(t, s.Addr)
-	// ApiVersions 99: header v2 with no tags, then a body nobody knows.
+	// ApiVersions 99: header v2 with no tags, then an arbitrary body.
 	frame := []byte{0, 18, 0, 99, 0, 0, 0, 9, 0, 3, 'r', 'a', 'w', 0, 5, 1, 2, 3}
 	_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 	require.NoError(t, err)

@@ -199,7 +199,7 @@ func TestCommandLine(t *testing.T) {
 
 func itoa(n int) string { b, _ := json.Marshal(n); return string(b) }
 
-// mistakes are what people do; each is answered with what to do instead.
+// mistakes checks that common user errors get a remedy.
 func mistakes(s shell) {
 	down := deadAddr(s.t)
 	foreign := otherCluster(s.t)

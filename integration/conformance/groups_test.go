@@ -36,7 +36,7 @@ func groupShell(t *testing.T) (s shell, prefix string) {
 	return shell{kit.Start(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "4"}), t}, ""
 }
 
-// group is what group describe says of one group in JSON.
+// group is the JSON output of group describe.
 type group struct {
 	Group, Type, State, ProtocolType, Assignor string
 	Epoch, AssignmentEpoch                     *int32
@@ -241,7 +241,7 @@ func twoMembers(s shell, topic, name string) {
 	require.Contains(s.t, s.does("", "group", "list", "--state", "stable", "--type", "classic"), name)
 	require.NotContains(s.t, s.does("", "group", "list", "--state", "Empty,Dead"), name)
 
-	// While somebody reads, nothing can be changed from outside.
+	// A group with members refuses resets and deletions.
 	for _, args := range [][]string{
 		{"reset-offsets", name, "--topic", topic, "--to", "earliest"}, {"reset-offsets", name, "--all-topics", "--to", "0", "--execute"}, {"delete", name},
 	} {
@@ -250,7 +250,7 @@ func twoMembers(s shell, topic, name string) {
 	s.fails(1, "", []string{"group", "delete-offsets", name, "--topic", topic + ":0,2"}, "topic "+topic+" partition 0, 2", "GROUP_SUBSCRIBED_TO_TOPIC", "stop them first")
 	require.Equal(s.t, int64(200), s.group(name).committed())
 
-	// Two that end at the end print what there is once, whoever reads it.
+	// Two members with --exit-at-end together print each record once.
 	a.stop(s.t)
 	b.stop(s.t)
 	s.feed(topic, 4, 50, 100)
@@ -288,7 +288,7 @@ type partition struct {
 	id    int32
 }
 
-// plan is what group reset-offsets says.
+// plan parses the output of group reset-offsets.
 func (s shell) plan(name string, args ...string) (offsets map[partition]int64, notes map[partition]string) {
 	s.t.Helper()
 	offsets, notes = map[partition]int64{}, map[partition]string{}
@@ -312,7 +312,7 @@ func (s shell) plan(name string, args ...string) (offsets map[partition]int64, n
 
 const kafkaGroups = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 
-// kafkaPlan is what Apache Kafka's tool would reset to.
+// kafkaPlan returns the offsets that Apache Kafka's tool would reset to.
 func (s shell) kafkaPlan(name string, args ...string) map[partition]int64 {
 	s.t.Helper()
 	out, errOut, code := kit.KafkaTool(s.t, "", kafkaGroups, append([]string{"--bootstrap-server", s.Addr, "--reset-offsets", "--group", name, "--export", "--dry-run"}, args...)...)

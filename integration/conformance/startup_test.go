@@ -199,7 +199,7 @@ func TestReadyLineAndFile(t *testing.T) {
 	require.Contains(t, page, "strandline_build_info")
 }
 
-// TestOnlyLogDirectoryFailsAtTheStart: the last word is what failed.
+// TestOnlyLogDirectoryFailsAtTheStart: the final message names the failure.
 func TestOnlyLogDirectoryFailsAtTheStart(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)
@@ -216,8 +216,8 @@ func TestOnlyLogDirectoryFailsAtTheStart(t *testing.T) {
 	require.NotContains(t, last, "canceled")
 }
 
-// TestOnePartitionThatCannotBeOpened: what is damaged keeps neither the others
-// from being served nor itself from being deleted; ready is said after that.
+// TestOnePartitionThatCannotBeOpened: a damaged partition does not block the
+// others and can be deleted. The broker is then ready.
 func TestOnePartitionThatCannotBeOpened(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, nil)

@@ -120,7 +120,7 @@ func (w *writer) check(t *testing.T, s *kit.Server) {
 	}
 }
 
-// term sends SIGTERM and wants the stop that the contract promises.
+// term sends SIGTERM and expects a clean shutdown within 10 s.
 func term(t *testing.T, s *kit.Server) time.Duration {
 	t.Helper()
 	began := time.Now()

@@ -54,7 +54,7 @@ type allocated struct{ count, bytes float64 }
 
 func (a allocated) sub(b allocated) allocated { return allocated{a.count - b.count, a.bytes - b.bytes} }
 
-// allocated is what the server's process has allocated so far.
+// allocated returns the server's allocations so far.
 func (b *bench) allocated() (a allocated) {
 	_, page := b.srv.Get("/metrics")
 	for line := range strings.Lines(page) {
@@ -71,7 +71,7 @@ func (b *bench) allocated() (a allocated) {
 	return a
 }
 
-// reading is what reading the counters allocates itself, on average.
+// reading returns the average allocations of reading the counters.
 func (b *bench) reading() allocated {
 	const times = 10
 	first := b.allocated()

@@ -27,8 +27,8 @@ var waiting = []string{
 	"madvise", "mmap", "munmap", "clone", "clone3", "gettid", "sigaltstack", "rseq", "set_robust_list",
 }
 
-// spare is what the server's own duties, and wake-ups of a busy machine, may add
-// to a request's calls: more than nothing, less than one call a request.
+// spare is the allowance, in calls per request, for background work and wake-ups
+// on a busy machine.
 const spare = 0.4
 
 // TestSystemCalls bounds the system calls that a request makes, by kind.

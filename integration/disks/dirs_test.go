@@ -105,7 +105,7 @@ func TestDirectoryFails(t *testing.T) {
 	}
 	require.Equal(t, pid, b.Pid())
 	require.Zero(t, b.Stop())
-	bad.Repair() // what was not synced is gone, as after a power loss
+	bad.Repair() // unsynced data is gone, as after a power loss
 	b.MustStart()
 	b.connect()
 	for _, p := range b.metadata("t") {
@@ -144,10 +144,10 @@ func TestDirectoryFails(t *testing.T) {
 	require.NoError(t, os.Rename(dirs[1]+"-away", dirs[1]))
 }
 
-// TestDirectoryFailsUnderAReader: the disk of a log directory fails and nothing but
-// the sending of what lies there meets it. The reader's connection ends, since no
-// answer can say so any more; what it asks next is answered with
-// KAFKA_STORAGE_ERROR, and the directory is offline.
+// TestDirectoryFailsUnderAReader: the disk of a log directory fails and only a
+// send hits the error. The reader's connection ends, since no answer can say so
+// any more; its next request is answered with KAFKA_STORAGE_ERROR, and the
+// directory is offline.
 func TestDirectoryFailsUnderAReader(t *testing.T) {
 	t.Parallel()
 	bad := kit.NewDisk(t, 64*mib)

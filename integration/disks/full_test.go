@@ -22,7 +22,7 @@ func sizes() (total, reserve int64) {
 
 // TestDiskFullWithTheStoreDown (OP-01): a file system fills up while the object
 // store is down. Clients get a code that they retry, everything else goes on,
-// also when someone else takes the rest of the disk, and writes resume by
+// also when another process takes the rest of the disk, and writes resume by
 // themselves: after a topic is deleted, after records are, and when the store is
 // back.
 func TestDiskFullWithTheStoreDown(t *testing.T) {

@@ -134,8 +134,8 @@ func (b *broker) resumes(topic string, within time.Duration, bytes int) {
 	})
 }
 
-// readBack consumes a partition from an offset on and compares it with what was
-// acknowledged from there. What was refused must not be there.
+// readBack consumes a partition from an offset on and compares it with the
+// acknowledged records. Refused records must be absent.
 func (b *broker) readBack(topic string, partition int32, from int64) {
 	b.t.Helper()
 	var end kadm.ListedOffset

@@ -12,9 +12,8 @@ import (
 )
 
 // TestMetadataDirectoryFails: without its metadata a broker can do nothing, and
-// whoever watches it is to start it again. It ends, although there are parts of it
-// that the failure keeps from ending; with the disk good again everything is
-// there.
+// its supervisor must restart it. It ends, although there are parts of it that
+// the failure keeps from ending; with the disk good again everything is there.
 func TestMetadataDirectoryFails(t *testing.T) {
 	t.Parallel()
 	bad := kit.NewDisk(t, 64*mib)

@@ -12,8 +12,8 @@ import (
 
 const golden = "../../broker/group/consumer/testdata/kafka.golden"
 
-// The golden file of package consumer is what Apache Kafka's classes say. With
-// STRANDLINE_RECORD=1 it is written anew.
+// The golden file of package consumer matches the output of Apache Kafka's
+// classes. With STRANDLINE_RECORD=1 it is written anew.
 func TestGoldenFileIsApacheKafkas(t *testing.T) {
 	java := kit.JavaProgram(t, "testdata/Golden.java")
 	var said strings.Builder

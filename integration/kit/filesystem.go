@@ -63,7 +63,7 @@ func (d *Disk) Break() {
 	}
 }
 
-// Repair mounts a broken disk again, once nobody has a file open there.
+// Repair mounts a broken disk again, once all its files are closed.
 func (d *Disk) Repair() {
 	d.t.Helper()
 	d.unmount()
@@ -88,7 +88,7 @@ func mountLoop(image, at string, bytes int64) bool {
 	if f.Truncate(bytes) != nil {
 		return false
 	}
-	// No blocks are kept back for root, who runs this.
+	// Reserve no blocks for root, since the test runs as root.
 	for _, args := range [][]string{
 		{"mkfs.ext4", "-q", "-F", "-m", "0", image},
 		{"mount", "-o", "loop", image, at},

@@ -28,9 +28,9 @@ type Kafka struct {
 	exited chan struct{}
 }
 
-// NewKafka formats a node's directories without starting it. set adds
-// properties; heap is what -Xms and -Xmx are given, such as 1G. Where Kafka is
-// not installed the test is skipped.
+// NewKafka formats a node's directories without starting it. set adds properties;
+// heap is the value of -Xms and -Xmx, such as 1G. Where Kafka is not installed
+// the test is skipped.
 func NewKafka(t testing.TB, dir, heap string, set map[string]string) *Kafka {
 	t.Helper()
 	addr, controller := FreeAddr(t), FreeAddr(t)

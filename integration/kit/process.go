@@ -12,7 +12,7 @@ import (
 // clockTicks are those of a second in /proc/PID/stat: 100 wherever Go runs.
 const clockTicks = 100
 
-// Process is what a process has used so far, and holds now.
+// Process holds a process's resource usage.
 type Process struct {
 	CPU           time.Duration // user and system
 	ResidentBytes int64

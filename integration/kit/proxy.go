@@ -28,7 +28,7 @@ type Proxy struct {
 	gets, puts atomic.Int64 // requests that arrived
 }
 
-// Fault is what happens to one request.
+// Fault is the failure to inject into one request.
 type Fault struct {
 	Status   int           // answer this status at once; 0: pass on
 	Code     string        // of that answer; SlowDown where it is empty
@@ -37,7 +37,7 @@ type Fault struct {
 	Drop     bool          // close the connection without an answer
 	Flip     bool          // turn a bit of the answer's body around
 	// LoseAnswer passes the request on and closes the connection instead of
-	// answering: the store has done it, nobody is told.
+	// answering: the request takes effect, but the client sees a failure.
 	LoseAnswer bool
 }
 

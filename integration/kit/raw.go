@@ -31,7 +31,8 @@ func Dial(t testing.TB, addr string) *Raw {
 	return r
 }
 
-// TryDial opens a raw connection to where perhaps nobody listens yet.
+// TryDial opens a raw connection, or returns an error if the server is not
+// listening yet.
 func TryDial(t testing.TB, addr string) (*Raw, error) {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", addr, 5*time.Second)

@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// Talk is a program that a test talks with by lines: what it is told, and what
-// it says by itself.
+// Talk is a program that exchanges lines of text with a test.
 type Talk struct {
 	t     testing.TB
 	name  string
@@ -94,7 +93,7 @@ func (p *Talk) Say(format string, args ...any) {
 	}
 }
 
-// Lines is what it says; closed when it has ended.
+// Lines yields the program's output and is closed when it ends.
 func (p *Talk) Lines() <-chan string { return p.lines }
 
 // Hear returns its next line, or fails the test when there is none in time.

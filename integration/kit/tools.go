@@ -90,7 +90,7 @@ func openToolbox(java, libs string) error {
 	if err := os.WriteFile(source, toolsSource, 0o600); err != nil {
 		return err
 	}
-	// What is logged belongs to the tool that runs.
+	// Log output goes to the running tool's standard error.
 	text := "Configuration:\n  Appenders: {Console: {name: ERR, target: SYSTEM_ERR, follow: true, PatternLayout: {pattern: \"%m%n\"}}}\n  Loggers: {Root: {level: warn, AppenderRef: {ref: ERR}}}\n"
 	if err := os.WriteFile(log, []byte(text), 0o600); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"strandline/integration/kit"
 )
 
-// Group is what a client sees of a consumer group.
+// Group is a client's view of a consumer group.
 type Group struct {
 	Type    string            `json:"type"`
 	State   string            `json:"state"`
@@ -26,7 +26,7 @@ type Group struct {
 	Configs map[string]string `json:"configs"` // those that the group sets itself
 }
 
-// Member is what a client sees of a member.
+// Member is a client's view of a member.
 type Member struct {
 	ID         string `json:"id"`
 	Epoch      int32  `json:"epoch"` // -1: of the classic protocol
@@ -83,8 +83,8 @@ func fillKeys(t *testing.T, s *kit.Server) {
 	kit.Eventually(t, 30*time.Second, "logs are compacted", func() bool { return s.Metric("strandline_compaction_records_removed_total") > 1000 })
 }
 
-// commit commits an offset of a group as a member, or as nobody. The first one waits
-// for the coordinator.
+// commit commits an offset of a group as a member, or without membership. The
+// first one waits for the coordinator.
 func commit(t *testing.T, cl *kgo.Client, group string, member *kmsg.OffsetCommitRequest, o kadm.Offset) {
 	t.Helper()
 	topics, err := kadm.NewClient(cl).ListTopics(t.Context(), o.Topic)

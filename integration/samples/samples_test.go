@@ -29,21 +29,22 @@ import (
 
 func TestMain(m *testing.M) { kit.Main(m) }
 
-// Expected is what a client sees of a sample.
+// Expected is a client's view of a sample.
 type Expected struct {
 	Topics map[string]Topic `json:"topics"`
 	Groups map[string]Group `json:"groups,omitempty"`
 }
 
-// Topic is what a client sees of a topic.
+// Topic is a client's view of a topic.
 type Topic struct {
 	ID         string            `json:"id"`
 	Configs    map[string]string `json:"configs"` // those that the topic sets itself
 	Partitions []Partition       `json:"partitions"`
 }
 
-// Partition is what a client reads from a partition. Of a compacted topic that is
-// the last record of each key, where it has a value: the others may go at any time.
+// Partition holds the records that a client reads from a partition. Of a
+// compacted topic that is the last record of each key, where it has a value: the
+// others may go at any time.
 type Partition struct {
 	Start   int64  `json:"start"`
 	End     int64  `json:"end"`

@@ -30,7 +30,7 @@ func catalogSize() (partitions, each int) {
 func metadataNode(t *testing.T, dir string) *node.Node {
 	broker, _, err := config.ParseBroker(map[string]string{
 		"node.id": "1", "metadata.log.dir": dir, "log.dirs": dir + "-logs",
-		"broker.session.timeout.ms": "3600000", // nobody sends heartbeats meanwhile
+		"broker.session.timeout.ms": "3600000", // the test sends no heartbeats
 	})
 	require.NoError(t, err)
 	n, err := node.Open(node.Config{FS: disk.OS(), Dir: dir, Broker: broker})
@@ -47,7 +47,7 @@ func submit[R request.Result](t *testing.T, n *node.Node, req request.Request) R
 	return result.(R)
 }
 
-// heap is what the process keeps.
+// heap returns the size of the live heap.
 func heap() int64 {
 	runtime.GC()
 	var m runtime.MemStats

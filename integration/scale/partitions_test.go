@@ -58,14 +58,14 @@ func (l *load) allLed() {
 	}
 }
 
-// cost is what a step took.
+// cost is a step's wall and CPU time.
 type cost struct{ wall, cpu time.Duration }
 
 type meter struct{ began time.Time }
 
 func measure() meter { return meter{time.Now()} }
 
-// since reads the costs; cpu is what the process had used before.
+// since reads the costs; cpu is the process's earlier CPU time.
 func (m meter) since(t testing.TB, pid int, cpu time.Duration) cost {
 	wall := time.Since(m.began)
 	return cost{wall, kit.ProcessOf(t, pid).CPU - cpu}
@@ -91,7 +91,7 @@ func TestManyPartitions(t *testing.T) {
 	l.allLed()
 	l.fill()
 	l.readBack()
-	// What sealed segments asked to be flushed ends by itself.
+	// The flushers of sealed segments end by themselves.
 	rest := func() {
 		kit.Eventually(t, time.Minute, "goroutines do not grow with partitions", func() bool { return goroutines()-before < float64(z.all())/10 })
 	}

@@ -218,7 +218,7 @@ func configured(r kadm.ResourceConfig, key string) string {
 	return ""
 }
 
-// counts is what the application has written, read again from the start each time.
+// counts is the application's output, read again from the start each time.
 type counts struct {
 	t    *testing.T
 	addr string

@@ -141,8 +141,8 @@ func TestSnapshotOfARunningBrokerDeletesNothing(t *testing.T) {
 	require.Zero(t, b.errorsOfCopies(), b.Log())
 }
 
-// Who was started on the store last, after the other one had stopped, has it; the
-// other one refuses at its next start, until a person says that it is the one.
+// A copy started after the original stopped takes the store. The original then
+// refuses the store until the operator chooses it.
 func TestCopyTakesTheStoreOfAStoppedOriginal(t *testing.T) {
 	t.Parallel()
 	store := t.TempDir()

@@ -413,8 +413,8 @@ func corruptObject(f *faults) {
 	f.tiered("hurt", 0, 10)
 }
 
-// logged waits until the log says something: whoever says it may be at work
-// beside the request that failed.
+// logged waits for a log line, which another goroutine may write after the
+// request has failed.
 func (f *faults) logged(text, what string) {
 	f.t.Helper()
 	kit.Eventually(f.t, 20*time.Second, what, func() bool { return strings.Contains(f.Log(), text) })

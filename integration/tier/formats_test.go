@@ -12,7 +12,7 @@ import (
 	"strandline/integration/kit"
 )
 
-// kept is what a reader should see of one record; timestamp -1 is none.
+// kept is the expected form of one record; timestamp -1 is none.
 type kept struct {
 	offset, timestamp int64
 	value             string

@@ -123,7 +123,7 @@ func (b *broker) id(topic string) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// value is what record number n of a partition holds.
+// value returns the value of a partition's record n.
 func value(topic string, partition int32, n int64, size int) []byte {
 	v := fmt.Appendf(nil, "%s/%d %08d ", topic, partition, n)
 	for len(v) < size {
@@ -254,7 +254,7 @@ func (b *broker) localOnlyTail(topic string, partition int32) {
 	})
 }
 
-// liveKeys is what the catalog names.
+// liveKeys returns the object keys in the catalog.
 func (b *broker) liveKeys() []string {
 	b.t.Helper()
 	out, errOut, code := b.CLI("", "tier", "ls", "--admin", b.Admin, "-o", "json")

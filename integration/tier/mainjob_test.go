@@ -220,7 +220,7 @@ func status(t *testing.T, s *kit.Server) tierStatus {
 	return st
 }
 
-// catalogKeys is what `tier ls` says is live.
+// catalogKeys returns the live keys according to `tier ls`.
 func catalogKeys(t *testing.T, s *kit.Server) []string {
 	t.Helper()
 	out, errOut, code := s.CLI("", "tier", "ls", "--admin", s.Admin, "-o", "json")

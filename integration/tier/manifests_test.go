@@ -55,7 +55,7 @@ func (b bucket) segmentKeys() []string {
 	return keys
 }
 
-// manifestKeys is what the latest manifests in the bucket say is live.
+// manifestKeys returns the live keys according to the latest manifests.
 func (b bucket) manifestKeys(t *testing.T, clusterID string, topic cluster.TopicID, partitions int) []string {
 	t.Helper()
 	ctx := context.Background()

@@ -17,8 +17,8 @@ import (
 )
 
 // The same seeded workload runs against servers that differ in nothing that a
-// client may see: tier on or off, segment size, restarts. What is fetched must
-// be the same batches, byte for byte, partitionLeaderEpoch apart.
+// client may see: tier on or off, segment size, restarts. Fetches must return the
+// same batches, byte for byte, partitionLeaderEpoch apart.
 
 // operation is one step of the workload.
 type operation struct {
@@ -67,8 +67,8 @@ type variant struct {
 	plant        string
 }
 
-// seen is what a client sees of a partition: everything that can be fetched, and
-// the answers to lookups by time.
+// seen is a client's view of a partition: everything that can be fetched, and the
+// answers to lookups by time.
 type seen struct {
 	batches []byte
 	lookups []string

@@ -15,8 +15,8 @@ import (
 	"strandline/integration/kit"
 )
 
-// topicState is what a driver knows of one topic: what was acknowledged, and
-// which changes have no known outcome.
+// topicState holds one topic's acknowledged changes and those with an unknown
+// outcome.
 type topicState struct {
 	exists, existsUnknown bool
 	retention             string

@@ -228,7 +228,7 @@ func refusedForAWhile(f *faults) {
 		kit.Eventually(f.t, 20*time.Second, "the refusal is seen: "+bad.Code, func() bool { return !f.status().Store.OK })
 		p := f.partition("refused", 0)
 		require.LessOrEqual(f.t, p.LocalStartOffset, p.RemoteEndOffset, bad.Code)
-		f.check("refused", 0, n-40, n, size) // what was written since cannot have left
+		f.check("refused", 0, n-40, n, size) // the newer records must still be local
 		f.proxy.Set(nil)
 		kit.Eventually(f.t, 40*time.Second, "uploads go on after "+bad.Code, func() bool {
 			return f.status().Store.OK && f.partition("refused", 0).RemoteEndOffset >= n-15

@@ -283,8 +283,8 @@ func (b *broker) followSeam(ctx context.Context, behind int64, size int) error {
 	return nil
 }
 
-// What is kept of configs that stop uploads: nothing local goes before it is
-// remote, and uploads go on where they stopped.
+// While uploads are disabled, no local segment is removed before it is remote,
+// and uploads go on where they stopped.
 func TestCopyDisabledAndEnabledAgain(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())

@@ -1,6 +1,6 @@
 package background
 
-// Do runs f on a thread that gives way, and returns once it has.
+// Do runs f on a low-priority thread and waits for it.
 func Do(f func()) {
 	done := make(chan struct{})
 	go func() {

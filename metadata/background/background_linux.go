@@ -13,9 +13,10 @@ const (
 	// waits for them.
 	nice    = 10
 	niceMax = 19
-	// slice is the longest that there is (Linux 6.12 and later): whoever wakes with a
-	// shorter one, as by default, is given the processor at once. With a short one the
-	// nice thread's turn would end first, and others would wait for that.
+	// slice is the longest time slice that Linux (6.12 and later) allows. A waking
+	// thread with the shorter default slice preempts it at once. With a short
+	// slice, the background thread would have the earliest deadline and delay the
+	// others.
 	slice = 100 * time.Millisecond
 )
 
@@ -41,8 +42,7 @@ func Enter() {
 	_ = unix.SchedSetAttr(0, attr, 0)
 }
 
-// Yield lets others have the processor that wait for it. The system looks whether
-// anybody does when a thread is woken, and may leave the processor to whom it has
-// until its next tick, milliseconds later. It costs half a microsecond where nobody
-// waits.
+// Yield gives the processor to waiting threads. Without it, the kernel may keep
+// running this thread until the next tick, milliseconds later. It costs half a
+// microsecond if no thread is waiting.
 func Yield() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestOnlyItsOwnThreadIsNicer: what runs in the background takes no priority from
-// anything else.
+// TestOnlyItsOwnThreadIsNicer: background work lowers the priority of no other
+// thread.
 func TestOnlyItsOwnThreadIsNicer(t *testing.T) {
 	type thread struct {
 		nice  int32

@@ -1,4 +1,4 @@
-// Package background gives work that has time threads that give way.
+// Package background runs non-urgent work on low-priority threads.
 //
 // It owns the priority of those threads. May not touch: the rest of the process,
 // whose threads stay as they are.

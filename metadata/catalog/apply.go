@@ -7,19 +7,18 @@ import (
 	"strandline/metadata/request"
 )
 
-// Bounds of what one partition may pile up and one event may name.
+// Limits per partition and per event.
 const (
 	MaxStarted    = 1024 // unfinished uploads of a partition
 	MaxRemovedIDs = 4096 // ids of one RemovedEvent
 )
 
-// Apply judges one event against a partition and gives what to store. It reads
-// through r and changes nothing. A refused event answers one of the sentinels
-// of package request; any other error comes from r.
+// Apply validates one event against a partition and returns the resulting writes.
+// It reads through r and changes nothing. A refused event answers one of the
+// sentinels of package request; any other error comes from r.
 //
-// Starting, publishing, giving up and removing once more what already is so
-// changes nothing and is no error: a leader that never heard the answer may ask
-// again.
+// Starting, publishing, abandoning and removing are idempotent, so a leader can
+// retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 	if err := checkEpoch(ctx, epochOf(ev)); err != nil {
 		return Edit{}, err

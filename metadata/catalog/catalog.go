@@ -69,7 +69,8 @@ func (s Segment) Removable(now time.Time) bool {
 	return false
 }
 
-// Summary is what is known of a partition without reading its segments.
+// Summary holds a partition's offsets and totals, available without reading its
+// segments.
 type Summary struct {
 	LogStart  cluster.Offset // first readable offset, inclusive
 	RemoteEnd cluster.Offset // one past the last published offset
@@ -108,9 +109,9 @@ type Reader interface {
 	LiveFrom(o cluster.Offset) iter.Seq2[Segment, error]
 }
 
-// Edit is the outcome of an event: what to store. Put holds whole segments; a
-// segment that is put as not live leaves the live ones (its base offset stays
-// the same), and Delete names segments, none of them live, to forget.
+// Edit holds the writes that result from an event. Put holds whole segments; a
+// segment that is put as not live leaves the live ones (its base offset stays the
+// same), and Delete names segments, none of them live, to forget.
 type Edit struct {
 	Summary Summary
 	Put     []Segment
@@ -119,8 +120,7 @@ type Edit struct {
 	Changed bool
 }
 
-// Event is one of the types below. Each is what a command says of one
-// partition.
+// Event is one of the types below. Each is a command's change to one partition.
 type Event interface{ isEvent() }
 
 // StartedEvent announces an upload.
@@ -143,7 +143,7 @@ type AbandonedEvent struct {
 	ID          cluster.SegmentID
 }
 
-// LogStartEvent moves the log start forward and expires what lies below it.
+// LogStartEvent moves the log start forward and expires the segments below it.
 type LogStartEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Offset      cluster.Offset
@@ -162,7 +162,7 @@ func (AbandonedEvent) isEvent() {}
 func (LogStartEvent) isEvent()  {}
 func (RemovedEvent) isEvent()   {}
 
-// Context is what an event is judged against besides the partition itself.
+// Context holds the state outside the partition that validates an event.
 type Context struct {
 	// LeaderEpoch is the partition's current one in the image.
 	LeaderEpoch cluster.LeaderEpoch
@@ -173,7 +173,7 @@ type Context struct {
 	NowMs int64
 }
 
-// DeletedTopic is what stays of a deleted topic until its objects are gone.
+// DeletedTopic tracks a deleted topic until its objects are gone.
 type DeletedTopic struct {
 	Topic      cluster.TopicID
 	Name       string

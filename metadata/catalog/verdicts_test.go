@@ -211,7 +211,7 @@ func TestRemovedTwiceInOneEventCountsOnce(t *testing.T) {
 	require.Zero(t, table.Summary.DeadBytes)
 }
 
-// What compaction will replace goes as what has expired does.
+// Replaced segments are removed in the same way as expired ones.
 func TestReplacedSegmentsAreRemoved(t *testing.T) {
 	table := NewTable()
 	table.Commit(Edit{
@@ -297,7 +297,7 @@ func (f *failing) LiveFrom(o cluster.Offset) iter.Seq2[Segment, error] {
 	return f.Reader.LiveFrom(o)
 }
 
-// A reader's error is what the caller gets, at whichever of the calls.
+// A reader's error reaches the caller from every call.
 func TestReaderErrorsArePassedOn(t *testing.T) {
 	table := verdictTable(t)
 	sum := table.Summary

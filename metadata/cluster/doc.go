@@ -19,10 +19,11 @@
 //     below HighWatermark.
 //   - RemoteEndOffset: one past the last offset published in the catalog.
 //   - LeaderEpoch, BrokerEpoch, ProducerEpoch, ControllerEpoch, PartitionEpoch:
-//     which tenure; never a bare "epoch".
+//     counters that fence out stale holders of a role or state. Never write a
+//     bare "epoch".
 //   - Segment: a log file from its base offset; the active one is being
 //     written, a sealed one is immutable.
 //   - Object, ObjectKey: a thing in an object store, and its name.
-//   - Catalog: the truth about remote segments. Manifest: the copy of a
-//     partition's part of it that lies in the bucket.
+//   - Catalog: the authoritative list of remote segments. Manifest: a copy of one
+//     partition's list, stored in the bucket.
 package cluster

@@ -16,14 +16,14 @@ const NoBroker BrokerID = -1
 // Offset is the position of a record in a partition.
 type Offset int64
 
-// NoOffset is what the protocol answers where no offset is known.
+// NoOffset is the protocol's value for an unknown offset.
 const NoOffset Offset = -1
 
 // LeaderEpoch counts the tenures of a partition's leaders; it rises at each
 // election and at each restart of the leader.
 type LeaderEpoch int32
 
-// NoLeaderEpoch is what the protocol sends where no leader epoch is known.
+// NoLeaderEpoch is the protocol's value for an unknown leader epoch.
 const NoLeaderEpoch LeaderEpoch = -1
 
 // PartitionEpoch counts the changes of a partition's record in the image.

@@ -17,7 +17,7 @@ const (
 	// recordVersion is the version of every payload so far.
 	recordVersion = 1
 	crcBytes      = 4
-	// overheadBytes bounds what the envelope adds to its records.
+	// overheadBytes bounds the size of the envelope.
 	overheadBytes = 1 + 5*binary.MaxVarintLen64 + crcBytes
 )
 

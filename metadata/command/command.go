@@ -82,8 +82,8 @@ type BrokerRegistered struct {
 	Unclean bool
 }
 
-// BrokerState changes what a registered broker may do. It holds for that broker
-// epoch only.
+// BrokerState changes a registered broker's state. It holds for that broker epoch
+// only.
 type BrokerState struct {
 	ID           cluster.BrokerID
 	Epoch        cluster.BrokerEpoch
@@ -105,8 +105,8 @@ type TopicCreated struct {
 	Name       string
 	Partitions int32
 	Configs    map[string]string
-	// TieredByDefault freezes what remote.storage.enable is for this topic
-	// where it does not say.
+	// TieredByDefault is the topic's default for remote.storage.enable, fixed at
+	// creation.
 	TieredByDefault bool
 	Internal        bool
 	CreatedMs       int64

@@ -1,5 +1,5 @@
-// Package command is the codec of what the quorum orders: commands, each an
-// envelope with the records that change the image and the catalog.
+// Package command encodes and decodes Raft entries. Each is a command: an
+// envelope of records that change the image and the catalog.
 //
 // Owns: the record types and their bytes. May not touch: files, sockets, Raft.
 // Goroutines: none. Files: none; the bytes are entries of the Raft log.
@@ -12,10 +12,10 @@
 //	record:  kind uvarint | version uvarint | length uvarint | payload
 //
 // Numbers are varints (signed ones zigzag), identifiers 16 bytes, strings and
-// lists are led by their length. A payload of a newer version is another
-// payload, not a longer one: a reader branches on the version, and a kind or
-// version that it does not know is an *UnknownRecordError naming the metadata
-// level needed, which stops the broker.
+// lists are led by their length. A new version may change a payload's whole
+// layout, so readers branch on the version. An unknown kind or version gives an
+// *UnknownRecordError, which names the required metadata level and stops the
+// broker.
 //
 // # Invariants
 //

@@ -153,8 +153,8 @@ func refused(kind error, err error) error {
 	return request.Refuse(kind, "%v", err)
 }
 
-// clearELR forgets who else has everything: what that means changes with
-// min.insync.replicas.
+// clearELR clears a topic's eligible leader replicas, because eligibility depends
+// on min.insync.replicas.
 func (c *Controller) clearELR(t *image.Topic) []command.Record {
 	pack := packer{limits: c.limits}
 	for n, p := range t.Partitions {
@@ -229,7 +229,7 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 	return records, nil
 }
 
-// alterGroup changes what holds for a consumer group, which need not be there.
+// alterGroup changes a consumer group's configuration. The group need not exist.
 func (c *Controller) alterGroup(a request.AlterConfig) ([]command.Record, error) {
 	switch {
 	case a.Name == "":
@@ -254,8 +254,8 @@ func (c *Controller) alterGroup(a request.AlterConfig) ([]command.Record, error)
 	return []command.Record{rec}, nil
 }
 
-// apply carries out the operations on a copy of the overrides, and gives the
-// outcome with what differs, by key.
+// apply carries out the operations on a copy of the overrides, and returns the
+// result and the changed keys.
 func apply(
 	before map[string]string, a request.AlterConfig, find func(string) (config.Key, bool),
 ) (after map[string]string, diff []command.ConfigChange, err error) {

@@ -17,12 +17,13 @@ import (
 // TickInterval is how often Tick wants to be called.
 const TickInterval = 100 * time.Millisecond
 
-// limits bound what one call and one command hold. Tests make them small.
+// limits bound the size of one call's output and of one command. Tests make them
+// small.
 type limits struct {
 	recordsBytes int // of a command's records
 	changesBytes int // of one PartitionsChanged record, so that commands fill well
-	// reconcileBytes bounds what one call adds for unfinished work; the rest
-	// follows with the next call.
+	// reconcileBytes bounds the records that one call proposes for unfinished
+	// work. The next call continues.
 	reconcileBytes int
 }
 
@@ -40,7 +41,7 @@ type Catalog interface {
 	Deleted(topic cluster.TopicID) (catalog.DeletedTopic, bool, error)
 }
 
-// Config is what a controller is made of.
+// Config configures a Controller.
 type Config struct {
 	Node   cluster.BrokerID
 	Broker config.Broker // this node's static configuration
@@ -52,12 +53,13 @@ type Config struct {
 	Logger    *slog.Logger           // nil: none
 }
 
-// Output is what a call asks of the node. Commands may be empty.
+// Output holds the commands and the reply that result from a call. Commands may
+// be empty.
 type Output struct {
 	// Commands are to be proposed in this order, each on its own.
 	Commands []command.Command
-	// Reply gives the answer once every command is applied, at once where
-	// there are none. It is nil where nobody asked.
+	// Reply gives the answer once every command is applied, at once where there
+	// are none. It is nil if no request caused the output.
 	Reply func(img *image.Image) (request.Result, error)
 }
 
@@ -153,7 +155,7 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 	}
 }
 
-// Committed tells of a newer committed image. The output continues work that
+// Committed receives a newer committed image. The output continues work that
 // waited for it; it has no Reply.
 func (c *Controller) Committed(img *image.Image, now time.Time) Output {
 	if !c.active || img.ControllerEpoch() != c.epoch {

@@ -110,7 +110,7 @@ func (r *randomRun) step(n int) {
 		}
 	case 8, 9:
 		r.isr()
-	case 10: // the controller changes; what is held is lost
+	case 10: // the controller changes; held commands are lost
 		r.start()
 	case 11: // a command is lost, and the node drops everything in flight
 		if len(r.w.held) > 0 {

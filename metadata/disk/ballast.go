@@ -16,8 +16,8 @@ func NoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// NoDescriptor says that an error means that there was no file descriptor left:
-// what was to be opened is as it was.
+// NoDescriptor reports whether err means that file descriptors ran out. The file
+// is then unchanged.
 func NoDescriptor(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
@@ -25,14 +25,14 @@ func NoDescriptor(err error) bool {
 // ballastPart is the part of a file system that a ballast takes at most.
 const ballastPart = 16
 
-// BallastConfig says where a ballast lies and what it is for.
+// BallastConfig configures a Ballast.
 type BallastConfig struct {
 	// Name is the file, which lies in the folder that it serves.
 	Name string
 	// MaxBytes bounds it; it takes a sixteenth of the file system at most.
 	MaxBytes int64
-	// Of is what the folder is called in the log, and Effect what follows when
-	// the room is used: both as parts of a sentence.
+	// Of and Effect are phrases for the log message: the folder's name, and the
+	// consequence of releasing the ballast.
 	Of, Effect string
 	// OnRelease, if set, is called when the room is given up. It must not block.
 	// Its owner reports the full disk, so the ballast logs only a warning.
@@ -40,10 +40,9 @@ type BallastConfig struct {
 	Logger    *slog.Logger
 }
 
-// Ballast is a file system with room of its own: a file in one folder takes it
-// while there is plenty, and is removed when a write finds none, which is then
-// tried again. What goes through it does not fail on a full disk until the
-// ballast is used up.
+// Ballast wraps a file system and reserves space in a file. When a write finds
+// the disk full, Ballast removes that file and retries. Writes through it succeed
+// until the reserved space is used up.
 type Ballast struct {
 	FS
 	cfg BallastConfig
@@ -69,8 +68,8 @@ func NewBallast(fs FS, cfg BallastConfig) *Ballast {
 // Held says that there is room left for when the disk is full.
 func (b *Ballast) Held() bool { return b.held.Load() }
 
-// Tend makes the file where it is missing and the file system has its size, and
-// beside it what others are to have free. It is to be called now and then.
+// Tend creates the ballast file if it is missing and othersBytes would stay free.
+// Call it periodically.
 func (b *Ballast) Tend(othersBytes int64) error {
 	if b.held.Load() {
 		return nil
@@ -128,7 +127,7 @@ func (b *Ballast) release(made int64, cause error) (again bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.held.Load() {
-		return b.made.Load() == made && made > 0 // someone has just released it
+		return b.made.Load() == made && made > 0 // another write has just released it
 	}
 	b.held.Store(false)
 	if err := b.remove(); err != nil {
@@ -197,7 +196,7 @@ func (b *Ballast) Lock(name string) (c io.Closer, err error) {
 }
 
 // ballastFile is a file that may use the ballast. A failed SyncData is not tried
-// again: what it leaves on the disk is unknown.
+// again: the contents of the disk are then unknown.
 type ballastFile struct {
 	File
 	b *Ballast

@@ -74,7 +74,7 @@ func TestBallast(t *testing.T) {
 	mine := make([]byte, 1<<10)
 	_, err = f.WriteAt(mine, 0)
 	require.NoError(t, err)
-	inner.used.Store(inner.limit.Load()) // someone else fills the disk
+	inner.used.Store(inner.limit.Load()) // another process fills the disk
 	_, err = inner.Create("/m/other")
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	for i := range int64(100) {

@@ -98,8 +98,8 @@ func (c *Crash) Clone(rng *rand.Rand) *Crash {
 	if rng == nil {
 		rng = c.mu.rng
 	}
-	// How much of what was not synced survives varies from crash to crash:
-	// often nothing or everything, else a share of it.
+	// How much unsynced data survives varies from crash to crash: often nothing or
+	// everything, else a share of it.
 	keep := 0.0
 	switch rng.IntN(4) {
 	case 0:

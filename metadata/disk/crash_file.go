@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// sectorBytes is what a disk writes as a whole.
+// sectorBytes is the unit that a disk writes atomically.
 const sectorBytes = 512
 
 // fileData is a file's contents now and after a power loss in which everything

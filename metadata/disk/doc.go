@@ -1,13 +1,14 @@
-// Package disk is the one seam through which the project touches files.
+// Package disk is the interface for all of the project's file access.
 //
-// Owns: the FS and File ports; Handle and Region, the reference-counted views
-// of files that responses are made of; OS, the real implementation; Crash, a
-// file system in memory that can be cloned as it would be after a power loss
-// (unsynced data torn or lost, unsynced folder entries lost or kept); Fault, a
-// wrapper that fails the i-th call that matches; Ballast, a wrapper that has room
-// of its own for when the disk is full.
+// Owns: the FS and File ports; Handle and Region, the reference-counted views of
+// files that responses are made of; OS, the real implementation; Crash, a file
+// system in memory that can be cloned as it would be after a power loss (unsynced
+// data torn or lost, unsynced folder entries lost or kept); Fault, a wrapper that
+// fails the i-th call that matches; Ballast, a wrapper that reserves space to
+// release when the disk is full.
 //
-// May not touch: anything of ours. It knows no log, no segment, no metadata.
+// May not touch: any other package of this project. It knows no log, no segment,
+// no metadata.
 //
 // Goroutines: none.
 //

@@ -56,7 +56,7 @@ type Op struct {
 type Injector func(op Op) error
 
 var (
-	// ErrInjected is what the injectors of this package answer.
+	// ErrInjected is the error that this package's injectors return.
 	ErrInjected = errors.New("injected fault")
 	// ErrTorn, wrapped by an injected error of a write, makes the first half
 	// of the bytes reach the file.

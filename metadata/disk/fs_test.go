@@ -268,7 +268,7 @@ func TestHandleThatFailed(t *testing.T) {
 	write(t, fs, "/f", "0123456789")
 	for name, c := range map[string]struct {
 		fail func(r disk.Region)
-		want error // nil: whoever read was told
+		want error // nil: the reader got the error
 	}{
 		"sending": {func(r disk.Region) {
 			r.Handle.Fail(syscall.EIO)
@@ -362,7 +362,7 @@ func TestFault(t *testing.T) {
 	require.False(t, disk.OpStat.Mutates())
 }
 
-// TestLargeFileIsRemoved, whoever still reads it.
+// TestLargeFileIsRemoved removes a large file that is still in use.
 func TestLargeFileIsRemoved(t *testing.T) {
 	each(t, func(t *testing.T, fs disk.FS, dir string) {
 		name, link := path.Join(dir, "large"), path.Join(dir, "link")

@@ -43,9 +43,8 @@ func NewHandleCache(fs FS, limit int) *HandleCache {
 // The file is opened without the cache's lock held.
 func (c *HandleCache) Get(name string) (*Handle, error) { return c.GetAs(name, name) }
 
-// GetAs is Get of a file that the cache knows by another name: where a file
-// takes another's place, who still opens the former one cannot be mistaken for
-// who wants the new one.
+// GetAs is Get with a cache key that differs from the file name. It keeps a
+// replaced file and its replacement apart.
 func (c *HandleCache) GetAs(key, name string) (*Handle, error) {
 	if h := c.lookup(key); h != nil {
 		return h, nil

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// LockedError is what FS.Lock answers where the lock is held: it matches
-// ErrLocked and names the holder.
+// LockedError is returned by FS.Lock if the lock is held: it matches ErrLocked
+// and names the holder.
 type LockedError struct {
 	Name string
 	// PID is the holder's process id as it wrote it into the lock file, 0

@@ -47,8 +47,8 @@ func (h *Handle) Acquire() bool {
 // ErrUnreadable tells that a file that was shared could not be read.
 var ErrUnreadable = errors.New("the file could not be read")
 
-// Fail says that bytes of the file that should be there could not be read, and
-// why, where nobody can be told any more; the first cause stays.
+// Fail records a read error that cannot be returned to a client any more. The
+// first cause is kept.
 func (h *Handle) Fail(cause error) {
 	h.unreadable.Store(true)
 	h.failed.CompareAndSwap(nil, &cause)
@@ -78,8 +78,8 @@ func (h *Handle) Release() {
 	}
 }
 
-// Region is a range of a shared file. Whoever holds a Region owns one reference
-// of its Handle and must call Release exactly once.
+// Region is a range of a shared file. Its holder owns one reference of its Handle
+// and must call Release exactly once.
 type Region struct {
 	Handle   *Handle
 	Position int64

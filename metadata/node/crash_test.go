@@ -18,7 +18,7 @@ import (
 	"strandline/metadata/request"
 )
 
-// ledger is what was asked and what was acknowledged, by topic name.
+// ledger records requested and acknowledged changes by topic name.
 type ledger struct {
 	mu sync.Mutex
 	ledgerState
@@ -223,8 +223,8 @@ func TestSegmentsSurvive(t *testing.T) {
 	require.NoError(t, n.Close())
 }
 
-// Whatever call to the disk fails: what was acknowledged is there after a power
-// loss, and the node starts again.
+// Whatever call to the disk fails: acknowledged changes survive a power loss, and
+// the node starts again.
 func TestEveryCallFails(t *testing.T) {
 	failed := 0
 	for step := int64(0); ; step += 9 {

@@ -21,7 +21,7 @@ import (
 const (
 	// inFlightMax bounds the items in flight beyond which no request is taken.
 	inFlightMax = 1024
-	// queueItems is room for those and for what one more call adds.
+	// queueItems is room for those and for the items of one more call.
 	queueItems = 4 * inFlightMax
 )
 
@@ -139,7 +139,7 @@ func (l *loop) run() {
 	}
 }
 
-// drain waits for what is in flight, so that Raft may be stopped.
+// drain waits for the proposals in flight, so that Raft may be stopped.
 func (l *loop) drain() {
 	for l.inFlight > 0 || l.beginning {
 		select {
@@ -248,7 +248,7 @@ func (l *loop) finish(it *item) {
 	l.answer(it)
 }
 
-// errForgotten is the outcome of what followed a failure.
+// errForgotten fails the proposals that followed a failed one.
 var errForgotten = errors.New("an earlier change failed")
 
 // fail forgets everything in flight.

@@ -22,17 +22,17 @@ import (
 	"strandline/metadata/watch"
 )
 
-// Config is what a Node is made of.
+// Config configures a Node.
 type Config struct {
 	FS     disk.FS
 	Dir    string        // metadata.log.dir
-	Broker config.Broker // node id, voters, and what the controller goes by
+	Broker config.Broker // node id, voters and controller settings
 	// LogDirs are named in refusals.
 	LogDirs []string
 	Logger  *slog.Logger
 	Now     func() time.Time // nil: time.Now
-	// Fatal is told once why the node cannot go on. Nil ends the process with
-	// status 1. Where it returns, the node answers nothing more (D5).
+	// Fatal is called once on a fatal error. Nil ends the process with status 1.
+	// Where it returns, the node answers nothing more (D5).
 	Fatal func(err error)
 	// Limits bound the Raft log; quorum.DefaultLimits where zero.
 	Limits quorum.Limits
@@ -92,10 +92,10 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// Start opens the state and the quorum, begins a new cluster where everything
-// is new, and returns once this node's image is up to date and Submit works.
-// logDirsClusterID is what the log directories say of their cluster, "" where
-// all of them are new. After an error the node must be closed.
+// Start opens the state and the quorum, begins a new cluster where everything is
+// new, and returns once this node's image is up to date and Submit works.
+// logDirsClusterID is the cluster id in the log directories, "" where all of them
+// are new. After an error the node must be closed.
 func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 	if err := n.dir.found(n.id, n.cfg.LogDirs, logDirsClusterID); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (n *Node) open(logDirsClusterID string) (err error) {
 	return n.quorum.Bootstrap([]quorum.Server{{ID: serverID, Voter: true}})
 }
 
-// unreadable makes an error of what lies in the directory a *DirError.
+// unreadable wraps an error about the directory's contents in a *DirError.
 func (n *Node) unreadable(err error) error {
 	cause := err
 	if errors.Is(err, state.ErrNewerFormat) {
@@ -176,7 +176,8 @@ func (n *Node) applied(c state.Change) {
 	}
 }
 
-// fatal is what store and state are told to call, nil where nobody listens.
+// fatal returns the failure callback for store and state, or nil without
+// Config.Fatal.
 func (n *Node) fatal() func(error) {
 	if n.cfg.Fatal == nil {
 		return nil
@@ -295,7 +296,7 @@ func (n *Node) shut() error {
 		}()
 		select {
 		case <-stopped:
-		case <-n.gone: // the rest would wait for what has died
+		case <-n.gone: // closing the rest would wait for the failed part
 			return n.dir.lock.Close()
 		}
 	}

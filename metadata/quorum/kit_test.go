@@ -17,8 +17,8 @@ import (
 	"strandline/metadata/quorum"
 )
 
-// counter is a machine that keeps the commands it applied. What it holds in
-// memory is as lost at a restart as a state whose last batches were not synced.
+// counter is a machine that keeps the commands it applied. A restart loses its
+// memory, like a state's unsynced batches.
 type counter struct {
 	fs   disk.FS
 	file string

@@ -164,7 +164,7 @@ func TestDamagedSnapshotIsReported(t *testing.T) {
 	}
 }
 
-// What was acknowledged survives a power loss at any moment.
+// Acknowledged commands survive a power loss at any moment.
 func TestPowerLoss(t *testing.T) {
 	noLeak(t)
 	rng := rand.New(rand.NewPCG(5, 6))
@@ -192,8 +192,8 @@ func TestPowerLoss(t *testing.T) {
 	require.NoError(t, q.Close())
 }
 
-// Whatever call to the disk fails: what was acknowledged is there, and the
-// quorum opens again.
+// Whatever call to the disk fails: acknowledged commands survive, and the quorum
+// opens again.
 func TestEveryCallFails(t *testing.T) {
 	var failures int
 	stride := int64(2) // a call in two: their order varies from run to run

@@ -144,7 +144,7 @@ type MorePartitions struct {
 	Assignment [][]cluster.BrokerID // of the new partitions; nil: placed by the controller
 }
 
-// ConfigResourceKind tells what a config belongs to.
+// ConfigResourceKind is the kind of resource that a config belongs to.
 type ConfigResourceKind int8
 
 // Kinds of config resources, with Kafka's numbers.
@@ -154,7 +154,7 @@ const (
 	GroupResource  ConfigResourceKind = 32
 )
 
-// ConfigOpKind is what to do with a key, with Kafka's numbers.
+// ConfigOpKind is an operation on a key, with Kafka's numbers.
 type ConfigOpKind int8
 
 // Operations of an incremental config change.
@@ -228,7 +228,7 @@ type ProducerIDBlock struct {
 	Count int32
 }
 
-// SegmentSpan is what an intent to upload says of a segment.
+// SegmentSpan describes the segment in an upload intent.
 type SegmentSpan struct {
 	ID          cluster.SegmentID
 	Base        cluster.Offset // inclusive
@@ -258,7 +258,7 @@ type PublishSegment struct {
 	Object      ObjectSummary
 }
 
-// ObjectSummary is what the catalog keeps of a complete object, so that a
+// ObjectSummary is the catalog's description of a complete object, so that a
 // reader needs neither HEAD nor footer.
 type ObjectSummary struct {
 	ObjectBytes  int64 // whole object

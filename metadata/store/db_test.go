@@ -153,8 +153,8 @@ func bulk(t *testing.T, db *store.DB, pairs ...string) {
 	require.NoError(t, b.Close())
 }
 
-// TestBulk: what it writes lies over everything before, in whatever form, and below
-// what comes after; what was not committed leaves nothing.
+// TestBulk: bulk writes override earlier writes and are overridden by later ones.
+// Uncommitted ones leave no trace.
 func TestBulk(t *testing.T) {
 	noLeak(t)
 	for _, background := range []bool{false, true} {

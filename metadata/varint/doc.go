@@ -1,6 +1,6 @@
-// Package varint is the byte-level vocabulary of the metadata codecs: append
-// functions for numbers, strings, identifiers and lists, and a Reader that
-// never panics and never allocates more than its input pays for.
+// Package varint holds the primitives of the metadata codecs: append functions
+// for numbers, strings, identifiers and lists, and a Reader that never panics and
+// allocates only in proportion to its input.
 //
 // Owns: nothing but bytes. May not touch: files, sockets. Goroutines: none.
 //

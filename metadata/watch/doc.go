@@ -1,6 +1,6 @@
-// Package watch is what the rest of a node holds of the metadata plane: the
-// latest image, the catalog of remote segments, notifications of changes, and a
-// way to ask the controller for one.
+// Package watch is a node's interface to the metadata plane: the latest image,
+// the catalog of remote segments, notifications of changes, and a way to submit
+// requests to the controller.
 //
 // Owns: the interfaces below, nothing else. metadata/node implements them. May
 // not touch: files, sockets, the controller. Goroutines: none.
@@ -14,7 +14,6 @@
 //   - W3 Images and everything reachable from them never change; hold them as
 //     long as you like.
 //
-// Errors: refused requests answer the sentinels of metadata/request. Catalog
-// reads answer catalog corruption and store failures as they are; neither is
-// worth a retry.
+// Errors: refused requests return the sentinels of metadata/request. Catalog
+// reads return corruption and store errors unchanged; neither is retriable.
 package watch

@@ -42,7 +42,7 @@ type Quorum struct {
 	Replicas  []QuorumReplica
 }
 
-// QuorumReplica is one member of it. What is not known is -1.
+// QuorumReplica is one member of the quorum. Unknown values are -1.
 type QuorumReplica struct {
 	Node       cluster.BrokerID
 	Directory  cluster.DirectoryID

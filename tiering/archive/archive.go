@@ -20,7 +20,7 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// Replica is what the archive needs of a hosted partition.
+// Replica is the archiver's interface to a hosted partition.
 type Replica interface {
 	TopicPartition() cluster.TopicPartition
 	Topic() string
@@ -38,11 +38,12 @@ type Replica interface {
 	Status() partition.Status
 }
 
-// Steps that Config.Hook is told of, while they are half done.
+// Step names passed to Config.Hook in the middle of each step.
 const (
 	// StepUpload: the object is complete, the catalog does not say so yet.
 	StepUpload = "upload"
-	// StepPublish: the catalog says so, nobody here has acted on it yet.
+	// StepPublish: the segment is published in the catalog, and the archiver has
+	// not yet acted on that.
 	StepPublish = "publish"
 )
 
@@ -54,7 +55,7 @@ const (
 	DefaultProbeInterval  = 30 * time.Second
 )
 
-// Config is what an Archiver is made of.
+// Config configures an Archiver.
 type Config struct {
 	Store     objstore.Store
 	Ownership *manifest.Ownership
@@ -72,7 +73,7 @@ type Config struct {
 	UploadDeadline time.Duration
 	// ProbeInterval is how often the store is asked whether it is there.
 	ProbeInterval time.Duration
-	// Hook is told of named steps; nil in production.
+	// Hook is called at named steps; nil in production.
 	Hook   func(step string)
 	Logger *slog.Logger
 	Now    func() time.Time
@@ -103,7 +104,7 @@ func (c *Config) setDefaults() {
 }
 
 // task is the work on one partition. Its fields are guarded by Archiver.mu,
-// intent by whoever runs it.
+// except intent, which belongs to the running worker.
 type task struct {
 	tp       cluster.TopicPartition
 	queued   bool
@@ -156,7 +157,7 @@ func (a *Archiver) Start() {
 	}
 }
 
-// Close cancels what is under way and waits for it. Intents stay in the catalog.
+// Close cancels running uploads and waits for them. Intents stay in the catalog.
 func (a *Archiver) Close() error {
 	a.cancel()
 	a.mu.Lock()
@@ -207,8 +208,8 @@ func (a *Archiver) enqueueLocked(t *task) {
 	}
 }
 
-// schedule looks at all partitions every Interval: what no wake told of is found
-// here.
+// schedule checks all partitions every Interval, to find work that caused no
+// wake-up.
 func (a *Archiver) schedule() {
 	ticker := time.NewTicker(a.cfg.Interval)
 	defer ticker.Stop()

@@ -13,7 +13,7 @@ import (
 // ErrGap means that RemoteEndOffset is not a batch boundary of the local log.
 var ErrGap = errors.New("local segments do not continue the remote ones")
 
-// situation is what a decision is made from.
+// situation holds the inputs of an upload decision.
 type situation struct {
 	now      time.Time
 	settings config.Topic
@@ -25,7 +25,7 @@ type situation struct {
 	tailBytes int64
 }
 
-// action is what to do next for a partition.
+// action is the next step for a partition.
 type action int8
 
 const (

@@ -1,9 +1,9 @@
 // Package archive copies sealed segments of the partitions that this broker
 // leads to the object store and has them published in the catalog.
 //
-// Owns: which segment goes next and when, intents, uploads, publishing, and what
-// is known of the store's health. May not touch: local files other than through
-// the partition; retention; objects other than the ones it uploads.
+// Owns: upload scheduling, intents, uploads, publishing, and the store's health
+// status. May not touch: local files other than through the partition; retention;
+// objects other than the ones it uploads.
 //
 // Invariants:
 //
@@ -12,12 +12,12 @@
 //     only after the store has the object and has verified its checksum.
 //   - A2 (I4) An upload starts exactly at RemoteEndOffset, at the start of a
 //     batch or of a range of lost offsets.
-//   - A3 (I6) Only what the partition offers leaves: below the last stable offset
-//     and the flushed offset.
+//   - A3 (I6) Only segments that the partition offers are uploaded: below the
+//     last stable offset and the flushed offset.
 //   - A4 (I3) Every command names the leader epoch under which the segment was
 //     offered.
-//   - A5 No partition waits for another one's failures: a failed upload gives its
-//     worker back and tries again after a pause of its own, for ever.
+//   - A5 One partition's failures never delay another. A failed upload releases
+//     its worker and retries indefinitely with its own backoff.
 //   - A6 A store that does not answer delays nothing but uploads.
 //
 // Goroutines: a scheduler, Config.Workers workers, and four that probe, ping,

@@ -103,10 +103,10 @@ func (h *health) probe(err error) {
 	}
 }
 
-// failed is told of an ownership check that failed elsewhere.
+// failed records an ownership check that failed elsewhere.
 func (h *health) failed(err error) { h.probe(err) }
 
-// putFailed is told of an upload that the store failed.
+// putFailed records an upload that the store failed.
 func (h *health) putFailed(err error) {
 	h.mu.Lock()
 	h.putErr, h.putAt = err, time.Now()

@@ -12,7 +12,7 @@ import (
 
 type counts struct{ segments, bytes, failures atomic.Int64 }
 
-// StoreStatus is what is known of the object store.
+// StoreStatus is the last known state of the object store.
 type StoreStatus struct {
 	// OK is false until the store has answered, and while it does not.
 	OK bool
@@ -76,7 +76,7 @@ func (a *Archiver) Status() []PartitionStatus {
 	return out
 }
 
-// Pending sums up what waits for upload.
+// Pending sums up the segments that wait for upload.
 func (a *Archiver) Pending() (segments int, bytes int64, oldest time.Duration) {
 	for _, p := range a.Status() {
 		segments += p.PendingSegments
@@ -88,7 +88,7 @@ func (a *Archiver) Pending() (segments int, bytes int64, oldest time.Duration) {
 	return segments, bytes, oldest
 }
 
-// Collectors are the metrics, to be registered by whoever owns the registry.
+// Collectors returns the metrics for the caller to register.
 func (a *Archiver) Collectors() []prometheus.Collector {
 	counter := func(name, help string, v *atomic.Int64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(v.Load()) })

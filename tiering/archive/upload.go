@@ -67,9 +67,8 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	return false, nil
 }
 
-// overtaken tells that what was to be uploaded from an offset on need not be any
-// more: it was deleted since that was decided, as records or with the replica, or
-// was published though the answer was lost.
+// overtaken reports whether a planned upload has become unnecessary. Its records
+// or replica were deleted, or it was published and the response was lost.
 func (a *Archiver) overtaken(tp cluster.TopicPartition, from cluster.Offset) bool {
 	if _, hosted := a.cfg.Replica(tp); !hosted {
 		return true

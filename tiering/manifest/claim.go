@@ -16,8 +16,8 @@ var ErrCopy = errors.New("a copy of this broker's disks uses the object store")
 // not any more. It passes by itself.
 var ErrUnsettled = errors.New("it is not certain that this broker alone uses the object store")
 
-// Claim is what a claim object says: that a process of a broker uses the
-// location.
+// Claim is the content of a claim object. It states that a process of a broker
+// uses the location.
 type Claim struct {
 	Format    int    `json:"format"`
 	ClusterID string `json:"clusterId"`
@@ -56,9 +56,9 @@ func DecodeClaim(key string, b []byte) (Claim, error) {
 // knownIncarnations bounds the incarnations that a record keeps.
 const knownIncarnations = 16
 
-// claimRecord is what a broker's own disk knows of its claims, by location id:
-// the incarnations that ran on it, the latest last. One is recorded before it
-// claims anything.
+// claimRecord is a broker's on-disk record of its claims, by location id: the
+// incarnations that ran on it, the latest last. One is recorded before it claims
+// anything.
 type claimRecord struct {
 	Format       int                 `json:"format"`
 	Incarnations map[string][]string `json:"incarnations"`
@@ -110,11 +110,11 @@ func MergeClaimRecords(record, mirror []byte) []byte {
 	return merged
 }
 
-// verdict is what to do about the claim that counts.
+// verdict is the reaction to the highest claim.
 type verdict int8
 
 const (
-	takeNow   verdict = iota // nobody uses the location
+	takeNow   verdict = iota // no process uses the location
 	keepWatch                // its process may be running
 	takenOver                // a process that never ran on this disk has it
 	isRunning                // its process was seen to run
@@ -141,7 +141,7 @@ func judgeClaim(last *Claim, known []string) verdict {
 // process that was killed may have left one request that arrives late.
 const renewalsSeen = 2
 
-// watching is what a start has seen of a claim that is not released.
+// watching holds a starting process's observations of an unreleased claim.
 type watching struct {
 	seen    Claim
 	changes int

@@ -115,7 +115,7 @@ func parseManifestKey(name string) (Version, bool) {
 	return Version{cluster.LeaderEpoch(e), s}, true
 }
 
-// ObjectKind is what a key below Root is of.
+// ObjectKind is the kind of an object below Root.
 type ObjectKind int8
 
 // Kinds of objects.
@@ -126,8 +126,8 @@ const (
 	RunObject
 )
 
-// ParseKey tells which partition a key below Root belongs to, and what it is of;
-// false for keys that this layout would not make.
+// ParseKey returns the partition and kind of a key below Root, or false if the
+// key does not fit this layout.
 func (l Layout) ParseKey(key string) (cluster.TopicPartition, ObjectKind, bool) {
 	var tp cluster.TopicPartition
 	rest, ok := strings.CutPrefix(key, l.Root())

@@ -37,8 +37,8 @@ type LeaseConfig struct {
 	// lease, for programs that only look.
 	Interval time.Duration
 	Broker   int32
-	// Load returns what Save was last given, on this broker's own disk; nil
-	// where there is nothing. Save is durable when it returns.
+	// Load returns the bytes last saved on this broker's own disk; nil where there
+	// is nothing. Save is durable when it returns.
 	Load func() ([]byte, error)
 	Save func([]byte) error
 }
@@ -62,7 +62,7 @@ type lease struct {
 	done        sync.WaitGroup
 	lost        chan struct{} // closed once lostErr is set
 
-	// The next ones belong to whoever has the turn.
+	// Only the goroutine that holds the turn uses these fields.
 	mine  Claim
 	watch watching
 
@@ -118,9 +118,9 @@ func (o *Ownership) Start() {
 	})
 }
 
-// Close ends the renewals and says in the store that this process has stopped,
-// so that the next start need not wait. Whoever writes or deletes must have
-// stopped before. It waits no longer than ctx and two seconds.
+// Close stops the renewals and releases the claim, so the next start need not
+// wait. Uploads and deletions must have stopped first. It waits at most two
+// seconds, or until ctx ends.
 func (o *Ownership) Close(ctx context.Context) error {
 	l := o.lease
 	l.cancel()
@@ -177,8 +177,8 @@ func (l *lease) valid(now time.Time) (time.Duration, error) {
 	return l.hold() - age, nil
 }
 
-// Delete deletes objects as Store.Delete does, while MayDelete is nil; what is
-// under way when that ends is cancelled.
+// Delete deletes objects as Store.Delete does, while MayDelete is nil. Requests
+// in flight are cancelled when the lease ends.
 func (o *Ownership) Delete(ctx context.Context, keys ...string) error {
 	return o.WhileOwner(ctx, func(ctx context.Context) error { return o.cfg.Store.Delete(ctx, keys...) })
 }
@@ -223,8 +223,8 @@ func (o *Ownership) WhileOwner(ctx context.Context, f func(ctx context.Context) 
 	return err
 }
 
-// checkLease fails where the location is another process's. Until that is known
-// uploads go on: an object that nobody names harms nobody.
+// checkLease fails if another process holds the location. Uploads continue until
+// that is certain, because an unreferenced object is harmless.
 func (o *Ownership) checkLease(ctx context.Context, location string) error {
 	l := o.lease
 	if l.cfg.Interval > 0 && l.now() == leaseUnknown {
@@ -403,7 +403,7 @@ func (o *Ownership) extend(ctx context.Context) error {
 	return nil
 }
 
-// claimsKept is how many claims stay for whoever looks into what happened.
+// claimsKept is how many old claims are kept for diagnosis.
 const claimsKept = 16
 
 // dropOldClaims deletes claims that ended long ago, as far as that works.
@@ -436,8 +436,8 @@ func (o *Ownership) setState(s leaseState) {
 	o.lease.mu.Unlock()
 }
 
-// lose ends the use of the location until a person has seen to it. It is the one
-// place that says so.
+// lose stops using the location until an operator intervenes. Only lose logs
+// this.
 func (o *Ownership) lose(v verdict, other *Claim) {
 	l, where := o.lease, o.cfg.Store.Location()
 	how := "was taken over"

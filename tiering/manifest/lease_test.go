@@ -355,8 +355,7 @@ func TestOutageHoldsDeletionsUpOnly(t *testing.T) {
 	})
 }
 
-// What is under way when the lease ends is cancelled; what takes longer than a
-// lease that is renewed is not.
+// A deletion is cancelled when the lease ends, but not while it is being renewed.
 func TestDeletionsEndWithTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		flaky := &pausedStore{Store: mem.New()}

@@ -30,7 +30,7 @@ func (e *CorruptError) Error() string {
 // Is makes errors.Is(err, ErrCorrupt) true.
 func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
-// Manifest is what one manifest object says of a partition.
+// Manifest is the content of a partition's manifest object.
 type Manifest struct {
 	ClusterID, Location string
 	TopicName           string
@@ -77,7 +77,7 @@ type Segment struct {
 	Object      request.ObjectSummary
 }
 
-// FromCatalog is what a manifest says of a segment of the catalog.
+// FromCatalog converts a catalog segment to a manifest entry.
 func FromCatalog(s catalog.Segment) Segment {
 	return Segment{ID: s.ID, Base: s.Base, End: s.End, LeaderEpoch: s.LeaderEpoch, Key: s.Key, Object: s.Object}
 }

@@ -115,7 +115,7 @@ func TestDamageIsFound(t *testing.T) {
 	require.ErrorIs(t, err, ErrVersion)
 }
 
-// What decodes encodes to the same bytes.
+// Any input that decodes encodes to the same bytes.
 func FuzzDecode(f *testing.F) {
 	f.Add(sample().Encode())
 	f.Add((&Manifest{Deleted: true}).Encode())
@@ -292,8 +292,8 @@ func TestOwnership(t *testing.T) {
 	})
 }
 
-// A store that someone emptied is the same location as before, to a running
-// broker and to one that starts with a catalog.
+// An emptied store is the same location as before, to a running broker and to one
+// that starts with a catalog.
 func TestEmptiedStoreIsClaimedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := context.Background()

@@ -21,7 +21,7 @@ var ErrForeign = errors.New("the store's location belongs to another cluster")
 // ownerBytesMax bounds an owner object.
 const ownerBytesMax = 64 << 10
 
-// Owner is what an owner object says.
+// Owner is the content of an owner object.
 type Owner struct {
 	Format     int    `json:"format"`
 	ClusterID  string `json:"clusterId"`
@@ -46,7 +46,7 @@ func DecodeOwner(key string, b []byte) (Owner, error) {
 	return o, nil
 }
 
-// OwnershipConfig is what an Ownership is made of.
+// OwnershipConfig configures an Ownership.
 type OwnershipConfig struct {
 	Store     objstore.Store
 	ClusterID string
@@ -75,7 +75,7 @@ type Ownership struct {
 	turn    chan struct{} // one check at a time
 }
 
-// NewOwnership returns a claim that nobody has looked at yet.
+// NewOwnership returns an Ownership that has not contacted the store yet.
 func NewOwnership(cfg OwnershipConfig) *Ownership {
 	if cfg.ValidFor <= 0 {
 		cfg.ValidFor = 30 * time.Second
@@ -97,8 +97,8 @@ func (o *Ownership) Location() (string, bool) {
 }
 
 // Check returns the layout of the location if this process may upload to it (M3,
-// M5), claiming it if it is nobody's; MayDelete says more. The store is asked only
-// where the last check is too old.
+// M5), claiming it if it has no owner. Deleting also needs MayDelete. The store
+// is asked only where the last check is too old.
 func (o *Ownership) Check(ctx context.Context) (Layout, error) {
 	layout, err := o.checkOwner(ctx)
 	if err != nil {
@@ -161,7 +161,7 @@ func (o *Ownership) look(ctx context.Context) (Owner, error) {
 			if err != nil && (attempt > 0 || !errors.Is(err, objstore.ErrExists)) {
 				return Owner{}, err
 			}
-			continue // read what counts now: someone else may have been first
+			continue // reread the owner: another process may have claimed first
 		}
 		b, err := objstore.ReadAll(ctx, o.cfg.Store, key, ownerBytesMax)
 		if err != nil {
@@ -171,8 +171,8 @@ func (o *Ownership) look(ctx context.Context) (Owner, error) {
 	}
 }
 
-// claim is what to claim a store as that nobody owns: as what it was, where its
-// owner object is lost.
+// claim returns the owner record for an unowned store. If the owner object was
+// lost, it reuses the previous identity.
 func (o *Ownership) claim() Owner {
 	o.mu.Lock()
 	before := o.owner
@@ -190,8 +190,8 @@ func (o *Ownership) claim() Owner {
 	return claim
 }
 
-// Peek reads who owns the store, without claiming it; found is false where nobody
-// does. It waits no longer than limit.
+// Peek reads the store's owner without claiming it; found is false if there is
+// none. It waits no longer than limit.
 func (o *Ownership) Peek(ctx context.Context, limit time.Duration) (owner Owner, found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

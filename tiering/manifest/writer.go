@@ -18,7 +18,7 @@ var ErrSuperseded = errors.New("a later manifest exists")
 // DefaultRunSegments is how many segments go into a run.
 const DefaultRunSegments = 1024
 
-// manifestBytesMax bounds what is read as a manifest or a run.
+// manifestBytesMax bounds the size of a manifest or a run.
 const manifestBytesMax = 64 << 20
 
 // Writer writes manifests of one location.

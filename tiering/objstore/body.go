@@ -5,9 +5,9 @@ import (
 	"io"
 )
 
-// Body is what is uploaded: bytes at positions, so that parts go in parallel
-// and a retry starts again, without anything being buffered. ReadAt must be
-// safe for concurrent use and return the same bytes each time.
+// Body is the content of an upload. Positional reads allow parallel parts and
+// retries without buffering. ReadAt must be safe for concurrent use and return
+// the same bytes each time.
 type Body interface {
 	io.ReaderAt
 	Size() int64

@@ -12,7 +12,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // CRC32C returns the Castagnoli checksum of b.
 func CRC32C(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// UpdateCRC32C returns the checksum of what crc covers followed by b.
+// UpdateCRC32C extends the checksum crc with b.
 func UpdateCRC32C(crc uint32, b []byte) uint32 { return crc32.Update(crc, castagnoli, b) }
 
 // CombineCRC32C returns the checksum of A followed by B, given those of A and

@@ -28,7 +28,7 @@ var (
 	ErrInvalidURL  = errors.New("not a valid store URL")
 )
 
-// Error is a failed operation, with what a person needs to act on it.
+// Error is a failed operation, with the details that an operator needs.
 type Error struct {
 	Op       Verb
 	Key      string // empty where the operation has none or many
@@ -36,7 +36,7 @@ type Error struct {
 	Bucket   string
 	// Class is one of the sentinels above.
 	Class error
-	// Cause is what the driver saw; may be nil.
+	// Cause is the driver's error, or nil.
 	Cause error
 	// Remedy is a sentence that says what to do; may be empty.
 	Remedy string
@@ -72,8 +72,8 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Class, e.Cause}
 }
 
-// IsRetriable reports whether the same call may succeed later with nothing
-// changed by a person. A call that its own caller cancelled is not.
+// IsRetriable reports whether the same call may succeed later without operator
+// action. A call that its own caller cancelled is not.
 func IsRetriable(err error) bool {
 	var e *Error
 	if !errors.As(err, &e) {
@@ -86,7 +86,7 @@ func IsRetriable(err error) bool {
 	return false
 }
 
-// Remedy returns what a person can do about err, or "".
+// Remedy returns the operator's remedy for err, or "".
 func Remedy(err error) string {
 	var e *Error
 	if errors.As(err, &e) {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// GuardConfig bounds what callers may ask of a store. Zero fields take the
-// value of DefaultGuard.
+// GuardConfig holds the limits on calls to a store. Zero fields take the value of
+// DefaultGuard.
 type GuardConfig struct {
 	// RequestTimeout is the deadline of an attempt that moves no body, and
 	// the longest time in which none of a body's bytes moves.

@@ -13,7 +13,7 @@ type guardReader struct {
 	g   *Guard
 	ctx context.Context
 	key string
-	// off and n are what is still to be read; n < 0: to the end.
+	// off and n are the remaining range; n < 0: to the end.
 	off, n int64
 
 	attempts int

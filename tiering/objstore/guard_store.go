@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// Guard is a Store that bounds what it passes on to another one (O4, O5): see
-// GuardConfig. Put goes in parts above the driver's part size. The reader of Get
-// resumes after a retriable failure, on the ground that objects are immutable.
+// Guard is a Store that adds limits, deadlines and retries to another one (O4,
+// O5): see GuardConfig. Put goes in parts above the driver's part size. The
+// reader of Get resumes after a retriable failure, on the ground that objects are
+// immutable.
 type Guard struct {
 	inner  Store
 	parts  PartUploader // nil where the driver has none

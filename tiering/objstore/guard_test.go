@@ -160,7 +160,7 @@ func TestRetriedConditionalPutRecognisesItsObject(t *testing.T) {
 		require.Equal(t, 2, fault.Calls(objstore.VerbPut))
 		require.Equal(t, 1, fault.Calls(objstore.VerbHead), "HEAD and compare")
 
-		// Somebody else's object of the same size is no success.
+		// A different object of the same size does not count as success.
 		require.NoError(t, g.Delete(t.Context(), "k"))
 		fault.Clear()
 		fault.Add(faultstore.Rule{Verb: objstore.VerbPut, Count: 1, Class: objstore.ErrUnavailable})

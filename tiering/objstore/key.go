@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// Limits of keys: what S3 and ordinary file systems both accept.
+// Key limits that suit both S3 and ordinary file systems.
 const (
 	MaxKeyBytes       = 1024
 	MaxComponentBytes = 200

@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// PartUploader is what a driver offers besides Store where large objects are
-// uploaded in parts. The steps are separate so that each of them is retried,
-// limited and counted by itself.
+// PartUploader is a driver's optional interface for multipart uploads. The steps
+// are separate so that each of them is retried, limited and counted by itself.
 type PartUploader interface {
 	// PartBytes is the size of a part, and of the largest body of a plain Put.
 	PartBytes() int64

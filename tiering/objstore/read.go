@@ -86,7 +86,7 @@ func readCRC(ctx context.Context, s Store, key string) (uint32, error) {
 }
 
 // Probe checks that the store answers and lets us list: one request. Its error
-// carries the remedy for a person.
+// carries the operator's remedy.
 func Probe(ctx context.Context, s Store) error {
 	prefix := s.Location().Prefix
 	if prefix != "" {

@@ -124,7 +124,7 @@ func (b watchedBody) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// RangeCRC32C keeps what the inner body knows.
+// RangeCRC32C forwards to the inner body, if that supports it.
 func (b watchedBody) RangeCRC32C(off, n int64) (uint32, bool) {
 	if rs, ok := b.Body.(RangeSummer); ok {
 		return rs.RangeCRC32C(off, n)

@@ -122,7 +122,7 @@ func take(t *testing.T, c *Cache, o *object, keys []Key) int {
 	return len(regions)
 }
 
-// dirBytes is what a look at the directory finds: files and their names.
+// dirBytes measures the directory's files and their names.
 func dirBytes(fs disk.FS) int64 {
 	names, err := fs.List(testDir)
 	if err != nil {

@@ -81,8 +81,8 @@ func (s *sharedDisk) Usage(dir string) (disk.Usage, error) {
 	return disk.Usage{FreeBytes: s.total - used, TotalBytes: s.total}, nil
 }
 
-// TestReservedSpace (C8): the cache leaves what the disk keeps free, gives way when
-// others take more, and its readers go on without it.
+// TestReservedSpace (C8): the cache leaves the reserve free, shrinks when other
+// files take more, and its readers go on without it.
 func TestReservedSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserved = 10 * chunk

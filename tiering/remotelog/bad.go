@@ -37,7 +37,7 @@ func (b BadObject) position() int64 {
 	return -1
 }
 
-// Remedy says what a person can do.
+// Remedy returns the operator's remedy.
 func (b BadObject) Remedy() string {
 	if b.withheld { // Err carries the store's own remedy
 		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out", b.Segment.Base, b.Segment.End-1)
@@ -166,7 +166,7 @@ func (l *Log) noteWithheld(tp cluster.TopicPartition, seg catalog.Segment, err e
 	}
 }
 
-// well is told of a range that was read and checked.
+// well records a range that was read and checked.
 func (l *Log) well(seg catalog.Segment, from, to int64) {
 	if l.bad.well(seg.ID, from, to) {
 		l.cfg.Logger.Info("a remote object can be read again", "key", seg.Key)

@@ -42,8 +42,8 @@ func (w *world) whole(seg catalog.Segment) []byte {
 	return b
 }
 
-// requireRefused reads with an object damaged: what is served is right, nothing
-// else is, the object is named, and once it is whole again so is the log.
+// requireRefused reads with an object damaged: only correct bytes are served, the
+// object is named, and once it is whole again so is the log.
 func (w *world) requireRefused(r *tiertest.Replica, seg catalog.Segment, whole, bad []byte, what string, at int) {
 	w.t.Helper()
 	restore := w.damaged(seg, whole, bad)

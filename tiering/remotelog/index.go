@@ -81,8 +81,7 @@ func (l *Log) index(ctx context.Context, seg catalog.Segment) (*segmentobject.In
 	return x, nil
 }
 
-// errDamagedCache tells that a cached range was thrown away because it turned
-// out not to be what the store had given.
+// errDamagedCache means that a cached range was discarded as corrupt.
 var errDamagedCache = errors.New("the cached copy of a remote range is damaged")
 
 // acquire is how ranges are had: Cache.Acquire or Cache.Bypass.

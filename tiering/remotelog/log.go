@@ -36,15 +36,14 @@ const (
 	DefaultIndexTimeout   = time.Minute
 )
 
-// Config is what a Log is made of. Store, Catalog, Submitter and Cache are
-// required.
+// Config configures a Log. Store, Catalog, Submitter and Cache are required.
 type Config struct {
 	Store     objstore.Store
 	Catalog   watch.Catalog
 	Submitter watch.Submitter
 	Cache     *rangecache.Cache
-	// CatchUp returns once this node knows what the controller knew when it was
-	// called; nil: the catalog is always up to date.
+	// CatchUp returns once this node has applied all changes committed before the
+	// call; nil: the catalog is always up to date.
 	CatchUp func(ctx context.Context) error
 	// Location is the id of the store's location, false while it is not known
 	// because the store could not be asked yet. Nil: not compared.
@@ -68,7 +67,7 @@ type Config struct {
 	TopicName func(id cluster.TopicID) (name string, ok bool)
 }
 
-// nameOf is what a log line calls a topic: its name, or its id.
+// nameOf returns a topic's name for log lines, or its id.
 func (l *Log) nameOf(id cluster.TopicID) string {
 	if l.cfg.TopicName != nil {
 		if name, ok := l.cfg.TopicName(id); ok {
@@ -183,8 +182,8 @@ func (l *Log) Advance(ctx context.Context, tp cluster.TopicPartition, epoch clus
 	return start.Offset, nil
 }
 
-// remoteError wraps what the tier is to blame for; the context's own errors and
-// those of the data plane stay as they are.
+// remoteError wraps failures of the tier; the context's own errors and those of
+// the data plane stay as they are.
 func remoteError(ctx context.Context, err error) error {
 	switch {
 	case err == nil, errors.Is(err, partition.ErrOffsetOutOfRange), errors.Is(err, partition.ErrRemote):

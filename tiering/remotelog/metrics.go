@@ -35,7 +35,7 @@ func (l *Log) Stats() Stats {
 	}
 }
 
-// Collectors are the metrics, to be registered by whoever owns the registry.
+// Collectors returns the metrics for the caller to register.
 func (l *Log) Collectors() []prometheus.Collector {
 	counter := func(name, help string, v *atomic.Int64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(v.Load()) })

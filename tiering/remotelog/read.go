@@ -128,7 +128,7 @@ type reading struct {
 	v   view
 	// from is the start of the last view, seen its end; both outlive it.
 	from, seen int64
-	// final: what is damaged now was fetched anew a moment ago.
+	// final is set once damaged data has already been downloaded again.
 	final bool
 }
 
@@ -137,8 +137,8 @@ func (l *Log) newReading(ctx context.Context, seg catalog.Segment, x *segmentobj
 }
 
 // slice returns the batches from the one that reaches past rd.Offset on, and the
-// position after them. The walk begins at start. What lies before reach is
-// brought in with the first chunk, even where MaxBytes asks for less.
+// position after them. The walk begins at start. Bytes before reach are
+// downloaded with the first chunk, even where MaxBytes asks for less.
 func (r *reading) slice(start, reach int64, rd partition.RemoteRead, sequential bool) (partition.RemoteSlice, int64, error) {
 	chunk := r.log.cfg.ChunkBytes
 	chunks := int64(randomChunks)

@@ -12,7 +12,7 @@ import (
 // been idle longest starts again without reading ahead.
 const readersLimit = 4096
 
-// reader is what is known of someone who reads on where a read had ended.
+// reader tracks one sequential reader.
 type reader struct {
 	// segment and position say where the offset is that the reader waits at;
 	// a zero segment is the one that starts there.
@@ -81,7 +81,7 @@ func (r *readers) removeLocked(e *list.Element) waitingReader {
 	return w
 }
 
-// goOn moves the reader to the end of what it was given, and reads ahead of it.
+// goOn advances the reader to end and reads ahead.
 func (rd *reader) goOn(l *Log, tp cluster.TopicPartition, r *reading, end int64, sequential bool) {
 	if sequential {
 		rd.window = min(max(2*l.cfg.ChunkBytes, 2*rd.window), l.cfg.ReadAheadBytes)
@@ -158,7 +158,8 @@ func (l *Log) openAhead(tp cluster.TopicPartition, o cluster.Offset, bytes int64
 	})
 }
 
-// startOpening reports whether nobody is opening the segment yet.
+// startOpening marks a segment as being opened. It returns false if it already
+// was.
 func (r *readers) startOpening(id cluster.SegmentID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

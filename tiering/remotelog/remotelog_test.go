@@ -182,7 +182,7 @@ type wholeLog struct {
 
 var wholeLogs sync.Map // *tiertest.Replica to *wholeLog
 
-// local is what a replica's log holds from the batch with the offset on.
+// local returns a replica's log bytes from the batch with the offset on.
 func local(r *tiertest.Replica, o cluster.Offset) []byte {
 	batches := r.Batches()
 	v, ok := wholeLogs.Load(r)
@@ -219,7 +219,7 @@ func (w *world) readAll(r *tiertest.Replica, o cluster.Offset, maxBytes int) []b
 	return out
 }
 
-// I7, I8: what is read remotely is what was written, whatever the sizes.
+// I7, I8: remote reads return the written bytes, whatever the sizes.
 func TestReadsEqualTheLocalLog(t *testing.T) {
 	for _, c := range []struct {
 		batches, valueBytes, maxBytes int

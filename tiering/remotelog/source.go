@@ -40,9 +40,9 @@ func (s *source) Check(position int64, data []byte) error {
 	return err
 }
 
-// Retriable implements rangecache.Source. The store retries by itself; what is
-// left is a body that broke off, and wrong bytes, which may have been damaged on
-// the way, once.
+// Retriable implements rangecache.Source. The store handles most retries. This
+// retries a truncated body, and retries a checksum mismatch once in case the
+// damage happened in transit.
 func (s *source) Retriable(err error) bool {
 	if errors.Is(err, segmentobject.ErrCorrupt) {
 		return s.corrupt.Add(1) == 1

@@ -77,7 +77,7 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	return nil
 }
 
-// batch is what a batch's header says.
+// batch holds a batch's position and header fields.
 type batch struct {
 	position, bytes int64
 	base, next      cluster.Offset

@@ -146,8 +146,8 @@ func TestVerifyChunksTakesWholeChunksOnly(t *testing.T) {
 
 var rewrite = flag.Bool("rewrite", false, "write the golden object again")
 
-// TestGoldenObject keeps the bytes of version 1: what is in buckets must stay
-// readable, and Build must not change what it writes unnoticed.
+// TestGoldenObject keeps the bytes of version 1: existing objects must stay
+// readable, and Build must not change its output unnoticed.
 func TestGoldenObject(t *testing.T) {
 	b1 := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 40, LeaderEpoch: 2})
 	b1.Add(1_600_000_000_000, []byte("key"), []byte("value"), recordbatch.Header{Key: "h", Value: []byte("1")})

@@ -39,7 +39,7 @@ func (s *Sweeper) due(seg catalog.Segment, omitted func(catalog.Segment) (time.T
 	return ok && now.Sub(since) >= s.cfg.RecoveryWindow
 }
 
-// deleteDead deletes what is due of a partition that this broker leads.
+// deleteDead deletes the expired objects of a partition that this broker leads.
 func (s *Sweeper) deleteDead(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount

@@ -1,10 +1,9 @@
-// Package sweep keeps the store as the catalog says: it applies total retention
-// to what is remote, writes manifests, deletes the objects of segments that are
-// not live any more, empties the part of deleted topics, and compares bucket and
-// catalog.
+// Package sweep keeps the store in line with the catalog. It applies total
+// retention to remote segments, writes manifests, deletes the objects of dead
+// segments and deleted topics, and compares bucket and catalog.
 //
-// Owns: when and in which order that happens. May not touch: local segments;
-// live objects.
+// Owns: the timing and order of these tasks. May not touch: local segments; live
+// objects.
 //
 // Invariants:
 //
@@ -18,12 +17,11 @@
 //     grace time, so a late one leaves nothing behind.
 //   - W4 Nothing is written or deleted in a location of another cluster
 //     (manifest M3).
-//   - W5 Every failure is tried again for ever, with a pause that grows to a
-//     bound, and is visible in Status.
-//   - W6 What the scrubber finds is reported, never repaired by itself.
-//   - W7 Nothing is deleted and no manifest written unless this process
-//     certainly is the only one of its broker (manifest M5); while that is not
-//     so, retention is decided all the same.
+//   - W5 Every failure is shown in Status and retried indefinitely with bounded
+//     backoff.
+//   - W6 The scrubber reports differences and never repairs them.
+//   - W7 Deletions and manifest writes require this process to hold the broker's
+//     claim (manifest M5). Retention decisions do not.
 //   - W8 An unfinished upload is aborted only if its key belongs to a segment or
 //     topic whose objects have been deleted. No deletion waits for that.
 //

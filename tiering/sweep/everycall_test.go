@@ -38,7 +38,7 @@ import (
 
 // tier is every part of the tier over doubles that can fail at any call: an
 // archiver, a sweeper and a reader of two topics of one partition each, on a fake
-// clock. There is no guard before the store: what it would retry fails here.
+// clock. There is no guard before the store, so no request is retried.
 type tier struct {
 	t       *testing.T
 	store   *faultstore.Store
@@ -50,7 +50,7 @@ type tier struct {
 	// carried out.
 	submit func(i int64, done bool) error
 
-	objects objstore.Store // what store hides
+	objects objstore.Store // the store behind the fault injector
 	own     *manifest.Ownership
 	kept    *tiertest.Replica
 	deleted *tiertest.Replica

@@ -16,12 +16,12 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// published is what is known of a partition's manifests under one leader epoch.
+// published tracks a partition's manifests under one leader epoch.
 type published struct {
 	latest *manifest.Manifest
 	at     time.Time // when latest was durable
-	// summary is what the catalog said when latest was written: while neither
-	// it nor the topic changes, the next manifest would say the same.
+	// summary is the catalog's summary when latest was written. No new manifest is
+	// needed until it or the topic changes.
 	summary    catalog.Summary
 	superseded []supersededObject
 	// unsure is set after a failed put, which the store may have carried out.
@@ -83,7 +83,7 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {
 	tp := r.TopicPartition()
 	s.mu.Lock()
-	delete(s.dirty, tp) // before the catalog is read: what changes now marks it again
+	delete(s.dirty, tp) // before the catalog is read, so a later change marks it again
 	s.mu.Unlock()
 	err := s.writeManifest(ctx, r, epoch)
 	s.mu.Lock()
@@ -157,7 +157,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	written, err := w.Write(ctx, p.latest, m, s.live(tp))
 	if errors.Is(err, manifest.ErrSuperseded) {
 		s.mu.Lock()
-		delete(s.manifests, tp) // look again at what is there
+		delete(s.manifests, tp) // list the manifests again
 		s.mu.Unlock()
 	}
 	if err != nil {
@@ -180,7 +180,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	return nil
 }
 
-// says tells whether the latest manifest already says what m would.
+// says reports whether the latest manifest already matches m.
 func (p *published) says(m manifest.Manifest, sum catalog.Summary) bool {
 	l := p.latest
 	return l != nil && l.LeaderEpoch == m.LeaderEpoch && l.LiveStart == m.LiveStart &&
@@ -224,7 +224,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	return p, err
 }
 
-// describe fills in what is known of a partition apart from its segments.
+// describe fills in a partition's manifest apart from its segments.
 func (s *Sweeper) describe(topic string, tp cluster.TopicPartition, sum catalog.Summary) manifest.Manifest {
 	m := manifest.Manifest{
 		ClusterID: s.cfg.ClusterID, TopicName: topic, Partition: tp, CreatedMs: s.cfg.Now().UnixMilli(),
@@ -251,8 +251,8 @@ func (s *Sweeper) live(tp cluster.TopicPartition) func(from cluster.Offset) iter
 	}
 }
 
-// dropSuperseded deletes the manifests and runs of a partition that nobody may
-// need any more.
+// dropSuperseded deletes the manifests and runs of a partition that were
+// superseded before the recovery window.
 func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition) error {
 	var keys []string
 	s.mu.Lock()

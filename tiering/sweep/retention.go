@@ -10,7 +10,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// holdings is what a partition has, as retention sees it.
+// holdings holds the inputs of a partition's retention decision.
 type holdings struct {
 	now      time.Time
 	settings config.Topic
@@ -57,8 +57,8 @@ func expire(h holdings) (start cluster.Offset, futureStamped int, err error) {
 	return start, futureStamped, nil
 }
 
-// retain applies total retention to one partition. What is local only is the
-// business of the broker's own retention.
+// retain applies total retention to one partition. The broker's own retention
+// handles local-only data.
 func (s *Sweeper) retain(ctx context.Context, r Replica) error {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
@@ -77,8 +77,8 @@ func (s *Sweeper) retain(ctx context.Context, r Replica) error {
 	start, future, err := expire(h)
 	s.counts.futureStamped.Add(int64(future))
 	if h.settings.TierDeleteAllowed && !h.settings.Tiered {
-		// The tier was turned off with what it holds: only what is local too
-		// remains, until total retention removes it.
+		// The tier was turned off with deletion. Only records that are also local
+		// remain, until total retention removes them.
 		start = max(start, min(r.Status().LocalLogStartOffset, sum.RemoteEnd))
 	}
 	if err != nil || start <= sum.LogStart {

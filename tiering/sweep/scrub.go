@@ -13,7 +13,7 @@ import (
 // scrubSamples bounds the keys that a report names of each kind.
 const scrubSamples = 20
 
-// ScrubReport is what comparing bucket and catalog found.
+// ScrubReport is the result of comparing bucket and catalog.
 type ScrubReport struct {
 	At      time.Time
 	Objects int64
@@ -25,7 +25,7 @@ type ScrubReport struct {
 	// Missing are live segments whose objects are not there, WrongSize those
 	// with another size.
 	Missing, WrongSize int64
-	// Samples are some of the keys, each with what is the matter.
+	// Samples are some of the keys, each with its problem.
 	Samples []string
 }
 
@@ -149,8 +149,8 @@ func (c *comparison) turnTo(tp cluster.TopicPartition, valid bool) error {
 	return nil
 }
 
-// missing reports what should have been seen. The catalog is asked once more:
-// it may have changed while the bucket was listed.
+// missing reports live objects that the listing lacked. The catalog is asked once
+// more: it may have changed while the bucket was listed.
 func (c *comparison) missing() {
 	if len(c.live) == 0 {
 		return

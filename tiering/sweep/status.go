@@ -14,7 +14,7 @@ type counts struct {
 	futureStamped               atomic.Int64
 }
 
-// Status is what sweeping has to say.
+// Status is the sweeper's current state.
 type Status struct {
 	// LastErrors are the partitions whose last round failed. Those of deleted
 	// topics come under partition -1.
@@ -46,7 +46,7 @@ func (s *Sweeper) Status() Status {
 	}
 	for _, d := range s.cfg.Catalog.DeletedTopics() {
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
-		if withheld != nil && st.LastErrors[deletion] == "" { // W7: nobody tries
+		if withheld != nil && st.LastErrors[deletion] == "" { // W7: no deletion is attempted
 			st.LastErrors[deletion] = withheld.Error()
 		}
 	}
@@ -54,7 +54,7 @@ func (s *Sweeper) Status() Status {
 	return st
 }
 
-// Collectors are the metrics, to be registered by whoever owns the registry.
+// Collectors returns the metrics for the caller to register.
 func (s *Sweeper) Collectors() []prometheus.Collector {
 	counter := func(name, help string, v *atomic.Int64) prometheus.Collector {
 		return prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(v.Load()) })

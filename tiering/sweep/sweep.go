@@ -20,7 +20,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Replica is what sweeping needs of a hosted partition.
+// Replica is the sweeper's interface to a hosted partition.
 type Replica interface {
 	TopicPartition() cluster.TopicPartition
 	Topic() string
@@ -38,7 +38,7 @@ const (
 	DefaultScrubInterval    = 24 * time.Hour
 )
 
-// Config is what a Sweeper is made of.
+// Config configures a Sweeper.
 type Config struct {
 	Store     objstore.Store
 	Ownership *manifest.Ownership
@@ -55,7 +55,7 @@ type Config struct {
 	// one of the cluster at a time.
 	Responsible func() bool
 	ClusterID   string
-	// Dropped is told of segments whose objects were deleted; may be nil.
+	// Dropped, if set, is called for each segment whose object was deleted.
 	Dropped func(id cluster.SegmentID)
 
 	Interval         time.Duration // remote.log.manager.task.interval.ms
@@ -95,8 +95,8 @@ func (c *Config) setDefaults() {
 // grace is how long an object stays after nothing names it any more.
 func (c *Config) grace() time.Duration { return max(c.DeleteDelay, c.RecoveryWindow) }
 
-// progress is what is known of one partition's sweeping. It belongs to the
-// goroutine of the loop that its field is for; lastErr is guarded by Sweeper.mu.
+// progress tracks one partition's sweeping. It belongs to the goroutine of the
+// loop that its field is for; lastErr is guarded by Sweeper.mu.
 type progress struct {
 	failures int
 	notUntil time.Time
@@ -154,7 +154,7 @@ func (s *Sweeper) Start() {
 	}
 }
 
-// Close cancels what is under way and waits for it.
+// Close cancels running work and waits for it.
 func (s *Sweeper) Close() error {
 	s.cancel()
 	for _, stop := range s.stop {

@@ -296,8 +296,8 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// The tier turned off with remote.log.delete.on.disable: what is only remote goes
-// at once, what is local too stays readable.
+// The tier turned off with remote.log.delete.on.disable: remote-only records are
+// deleted at once, and local ones stay readable.
 func TestTierTurnedOffWithItsData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
@@ -396,7 +396,7 @@ func TestRecoveryWindow(t *testing.T) {
 	})
 }
 
-// TI-13: what failed uploads left is cleaned up, and nothing else is.
+// TI-13: only the leftovers of failed uploads are cleaned up.
 func TestUnfinishedUploadsAreSwept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)

@@ -66,8 +66,8 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 	}
 	m, subscribed := e.describe(m, about)
 	if known && !was && e.mayDowngrade(nil) {
-		// The last one that spoke the newer protocol. Where the group cannot
-		// become a classic one all the same, it goes on as it is.
+		// This was the last KIP-848 member. If the downgrade fails, the group keeps
+		// its protocol.
 		if resp, err := e.joinLast(m, said, subscribed); err == nil {
 			return resp, nil
 		}
@@ -88,19 +88,19 @@ func (m *member) joined() group.JoinResponse {
 	}
 }
 
-// joinLast is a join after which nobody speaks the newer protocol any more: the
-// group becomes a classic one.
+// joinLast handles a join that leaves no KIP-848 member. It downgrades the group
+// to a classic one.
 func (e *event) joinLast(m *member, said embedded, subscribed bool) (group.JoinResponse, error) {
 	if e.target.epoch == e.epoch {
 		e.reconcile(m, said.owned, subscribed)
 	}
-	// Where all have what they are to have, nobody need join again.
+	// No rebalance is needed if every member has its target assignment.
 	resp, again := m.joined(), e.State() != group.Stable
 	return resp, e.downgrade(nil, again, "the last member that spoke the consumer protocol speaks the classic one")
 }
 
-// checkJoin tells what is wrong with a join whoever it is from, and reads what
-// the member says.
+// checkJoin runs the checks common to all joins and decodes the embedded
+// subscription.
 func (e *event) checkJoin(id string, req group.JoinRequest) (embedded, error) {
 	c := e.Config
 	if c.Migration == MigrationDisabled {
@@ -150,9 +150,9 @@ func (e *event) joiner(id string, req group.JoinRequest) (*member, error) {
 	return static, nil
 }
 
-// Sync tells a member of the classic protocol what it has been assigned. Errors:
-// ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
-// ErrInconsistentProtocol, ErrRebalanceInProgress (join again).
+// Sync returns a classic member's assignment. Errors: ErrUnknownMember,
+// ErrFencedInstance, ErrIllegalGeneration, ErrInconsistentProtocol,
+// ErrRebalanceInProgress (join again).
 func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
 	m, err := e.classicSender(req.MemberID, req.InstanceID, req.Generation)
@@ -195,7 +195,7 @@ func (e *event) classicSender(memberID, instanceID string, generation int32) (*m
 	return m, nil
 }
 
-// expectJoin gives a member that is told to join its time for it.
+// expectJoin starts the rejoin timer of a member, unless it is running.
 func (e *event) expectJoin(m *member) {
 	if m.join.IsZero() {
 		m.join = e.arm(e.now.Add(max(m.rebalanceTimeout, 0)))

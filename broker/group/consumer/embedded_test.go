@@ -9,7 +9,7 @@ import (
 	"strandline/broker/group"
 )
 
-// What consumers of the classic protocol say is read in every version.
+// Every version of a classic consumer's subscription decodes.
 func TestReadEmbedded(t *testing.T) {
 	w := newWorld()
 	w.set("a", 3, nil)

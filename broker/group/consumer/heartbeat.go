@@ -11,13 +11,13 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Heartbeat joins a member, keeps it or takes it out, and tells it where it
-// stands. A request of version 0 that joins without a member id must have been
-// given one. No memory of req is kept.
+// Heartbeat adds, refreshes or removes a member, and returns its epoch and
+// assignment. A request of version 0 that joins without a member id must have
+// been given one. No memory of req is kept.
 //
 // Errors: ErrInvalidRequest, ErrUnsupportedAssignor, ErrInvalidRegex,
 // ErrGroupMaxSize, ErrUnknownMember, ErrFencedMemberEpoch (the member gives up
-// what it has and joins again), ErrUnreleasedInstance, ErrFencedInstance.
+// its partitions and joins again), ErrUnreleasedInstance, ErrFencedInstance.
 func (g *Group) Heartbeat(now time.Time, env Env, req group.ConsumerHeartbeatRequest) group.Effects {
 	e := &event{Group: g, Env: env, now: now}
 	var resp group.ConsumerHeartbeatResponse
@@ -35,7 +35,7 @@ func (g *Group) Heartbeat(now time.Time, env Env, req group.ConsumerHeartbeatReq
 	return e.reply(group.Reply{Token: req.Token, ConsumerHeartbeat: &resp})
 }
 
-// checkHeartbeat tells what is wrong with a request whatever the group is.
+// checkHeartbeat runs the checks that do not depend on the group.
 func checkHeartbeat(c Config, req group.ConsumerHeartbeatRequest) error {
 	blank := func(s string) bool { return strings.TrimSpace(s) == "" }
 	invalid := func(what string) error { return fmt.Errorf("%w: %s", group.ErrInvalidRequest, what) }
@@ -144,9 +144,8 @@ func (e *event) checkSize(memberID, instanceID string) error {
 	return fmt.Errorf("%w: it has the %d members that it may have", group.ErrGroupMaxSize, e.Config.MaxSize)
 }
 
-// checkEpoch tells whether the member may go on. It may be one epoch behind,
-// where the answer that told it of the present one was lost: it has nothing
-// then that it was not given.
+// checkEpoch validates a member's epoch. The previous epoch is accepted after a
+// lost response, provided that the member owns only assigned partitions.
 func checkEpoch(m *member, req group.ConsumerHeartbeatRequest) error {
 	if req.MemberEpoch == m.epoch {
 		return nil
@@ -168,7 +167,7 @@ func ownsOnly(owned []group.TopicPartitions, assigned holding) bool {
 	return true
 }
 
-// changed is what m says of itself after req.
+// changed returns m's metadata updated by req.
 func changed(m *member, req group.ConsumerHeartbeatRequest) memberValue {
 	v := m.memberValue
 	v.clientID, v.clientHost, v.classic = req.Client.ID, req.Client.Host, nil
@@ -254,7 +253,7 @@ func (e *event) replace(old *member, id string) *member {
 	return e.members[id]
 }
 
-// forget deletes what is recorded of a member.
+// forget deletes a member's records.
 func (e *event) forget(m *member) {
 	e.put(kindCurrent, m.id, nil)
 	e.put(kindTargetMember, m.id, nil)
@@ -333,7 +332,8 @@ func (e *event) retarget() {
 	e.put(kindTarget, "", targetValue{epoch: e.epoch, at: inMillis(e.now)})
 }
 
-// reconcile leads a member towards its target. owned is what it says it has.
+// reconcile moves a member towards its target. owned lists the partitions that it
+// reports.
 func (e *event) reconcile(m *member, owned []group.TopicPartitions, subscribed bool) {
 	// While the target is that of an older epoch, it may hold topics that the
 	// member has left since.

@@ -21,8 +21,8 @@ import (
 type client struct {
 	id, instance string
 	epoch        int32
-	// topics, regex and assignor are what it asks for; said is false until the
-	// group has answered to them.
+	// topics, regex and assignor are the client's subscription; said is false
+	// until the group has answered to them.
 	topics   []string
 	regex    string
 	assignor string
@@ -115,7 +115,7 @@ func (s *scene) heartbeat(c *client, lost bool) {
 	c.take(next)
 }
 
-// take is what a client does with what it is assigned.
+// take applies an assignment as a client would.
 func (c *client) take(next assignment) {
 	before := c.has()
 	c.releasing = assignment{}
@@ -189,7 +189,7 @@ func (s *scene) settled(c *client, fx group.Effects) bool {
 	}
 }
 
-// has is what a client still has, also what it is about to give up.
+// has returns a client's partitions, including those that it is about to release.
 func (c *client) has() assignment {
 	all := assignment{}
 	for _, a := range []assignment{c.owned, c.releasing} {

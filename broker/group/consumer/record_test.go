@@ -16,8 +16,8 @@ import (
 	"strandline/broker/group/classic"
 )
 
-// What is decoded from any bytes is encoded to bytes that mean the same, and no
-// value takes more memory than its bytes allow.
+// Every decoded value round-trips, and no value takes more memory than its bytes
+// allow.
 func FuzzDecodeValue(f *testing.F) {
 	for _, s := range samples() {
 		if s.v != nil {
@@ -187,7 +187,7 @@ func TestLoadRefusesOtherGroups(t *testing.T) {
 	require.Equal(t, int32(1), g.epoch)
 }
 
-// What Apache Kafka 4.0 kept of topics is deleted with the next epoch.
+// Apache Kafka 4.0's topic metadata record is deleted with the next epoch.
 func TestOldPartitionsRecordGoes(t *testing.T) {
 	w := newWorld()
 	env := Env{Config: DefaultConfig(), Topics: w}
@@ -288,7 +288,7 @@ func TestOddValues(t *testing.T) {
 	require.Equal(t, holding{id: {1: 7}}, v.(currentValue).assigned)
 }
 
-// What a member that joins says of itself is recorded as Apache Kafka does.
+// A joining member's metadata is recorded as Apache Kafka does.
 func TestAJoinIsRecordedAsApacheKafkaDoes(t *testing.T) {
 	w := newWorld()
 	fx := New("gruppe-ä").Heartbeat(time.UnixMilli(1), Env{Config: DefaultConfig(), Topics: w}, group.ConsumerHeartbeatRequest{

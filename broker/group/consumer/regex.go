@@ -80,7 +80,7 @@ func (e *event) targetIsStale() bool {
 	return false
 }
 
-// dropRegex deletes what is known of an expression that no member has.
+// dropRegex deletes the matches of an expression that no member uses.
 func (e *event) dropRegex(expression string) {
 	if _, ok := e.regexes[expression]; ok && e.regexMembers[expression] == 0 {
 		e.put(kindRegex, expression, nil)

@@ -11,7 +11,7 @@ import (
 	"strandline/broker/group"
 )
 
-// What an expression costs is bounded before it is compiled, and an error repeats
+// An expression's cost is bounded before it is compiled, and an error repeats
 // little of it.
 func TestExpressionsAreBounded(t *testing.T) {
 	names := make([]string, 200)
@@ -45,7 +45,7 @@ func TestExpressionsAreBounded(t *testing.T) {
 	}
 }
 
-// What is counted is about what an expression compiles to.
+// The estimated instruction count is close to the compiled size.
 func TestInstructionsAreCounted(t *testing.T) {
 	for _, expression := range []string{"", "abc", "a|bc|[d-f]+", "(a{2,5}){3,7}x*", "(?:ab?){1,50}", "a{3,}b{0,100}", `(?i)k.*[^a]\z`} {
 		re, err := syntax.Parse(expression, syntax.Perl)

@@ -23,7 +23,7 @@ var zeroTime time.Time
 //	config [max=N] [session=D] [heartbeat=D] [interval=D] [refresh=D] [assignors=(a,b)] [migration=P] [classic-max=N]
 //	topic NAME N [racks=(a/b,b/c)]   creates a topic, or changes it
 //	delete-topic NAME
-//	hide NAME                        nobody may describe it
+//	hide NAME                        no client may describe it
 //	pass D                           lets time go by
 //	heartbeat MEMBER [epoch=N] [instance=I] [rack=R] [rebalance=D] [topics=(a,b)] [regex=E] [assignor=A] [owned=(a:0-3,b:1)]
 //	                                 the epoch is the one that the member was told, unless it is said

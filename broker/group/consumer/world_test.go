@@ -77,7 +77,7 @@ func (w *world) Names() iter.Seq[string] {
 // nameOf is the name that idOf was given.
 func nameOf(id cluster.TopicID) string { return strings.TrimRight(string(id[:15]), "\x00") }
 
-// view is what the log says of a group: the latest record of each key.
+// view holds the latest record of each of a group's keys.
 type view map[string]group.Record
 
 func (v view) add(t require.TestingT, records []group.Record) {

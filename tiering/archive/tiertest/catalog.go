@@ -65,7 +65,7 @@ func (c *Catalog) DeleteTopic(id cluster.TopicID, name string, partitions int32)
 	c.notify(changed...)
 }
 
-// Requests returns what was submitted, refused or not.
+// Requests returns all submitted requests, refused or not.
 func (c *Catalog) Requests() []request.Request {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -32,14 +32,14 @@ type Segment struct {
 	file    string
 }
 
-// Replica is a partition made of generated segments: what archive and sweep need
-// of one.
+// Replica is a partition made of generated segments, for tests of archive and
+// sweep.
 type Replica struct {
 	FS      disk.FS
 	Catalog *Catalog
 	TP      cluster.TopicPartition
 	Name    string
-	// Aborted is what AbortedTxns answers with.
+	// Aborted is the result of AbortedTxns.
 	Aborted []producerstate.AbortedTxn
 	// Opened is called before a segment is opened; may be nil.
 	Opened func(base cluster.Offset) error
@@ -140,7 +140,7 @@ func (r *Replica) SetLeader(e cluster.LeaderEpoch, leading bool) {
 	}
 }
 
-// SetStable sets the bound of what may leave.
+// SetStable sets the offset below which segments may be uploaded.
 func (r *Replica) SetStable(o cluster.Offset) { r.set(func() { r.stable = o }) }
 
 // SetStart moves the log start offset, without telling the catalog.

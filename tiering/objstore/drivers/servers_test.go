@@ -116,7 +116,7 @@ func contract(t *testing.T, m *objstoretest.Server, warning string, o objstorete
 	})
 }
 
-// quirks are what tells one server from another.
+// quirks lists the differences between servers.
 type quirks struct {
 	deniesRaces, checksStorageClass bool
 }

@@ -16,7 +16,7 @@ import (
 // ErrInjected is matched by every error that comes from here.
 var ErrInjected = errors.New("injected")
 
-// Rule says what happens to the calls that it matches.
+// Rule describes a fault and the calls that it applies to.
 type Rule struct {
 	// Verb to match; empty: all.
 	Verb objstore.Verb
@@ -161,7 +161,7 @@ func (s *Store) fail(op objstore.Verb, key string, class error, cause error) err
 	return &objstore.Error{Op: op, Key: key, Endpoint: loc.Endpoint, Bucket: loc.Bucket, Class: class, Cause: cause}
 }
 
-// before does what a rule says before the call; an error replaces the call.
+// before applies a rule before the call; an error replaces the call.
 func (s *Store) before(ctx context.Context, r *Rule, op objstore.Verb, key string) error {
 	if r == nil {
 		return nil

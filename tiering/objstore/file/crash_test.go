@@ -30,7 +30,7 @@ func data(i int) []byte {
 	return b
 }
 
-// history is what was answered before a power loss.
+// history records the results returned before a power loss.
 type history struct {
 	// present must be there, absent must not, maybe may be either; whole in
 	// any case.
@@ -67,8 +67,8 @@ func (h *history) check(t *testing.T, s objstore.Store) {
 	}
 }
 
-// leftovers are what an open store's folder holds besides objects, its own
-// temporary folder apart.
+// leftovers lists the files that an open store's folder holds besides objects,
+// its own temporary folder apart.
 func leftovers(t *testing.T, fs disk.FS) (out []string) {
 	t.Helper()
 	var walk func(dir string) int
@@ -99,8 +99,8 @@ func leftovers(t *testing.T, fs disk.FS) (out []string) {
 	return out
 }
 
-// TestPowerLossAtAnyPoint: what Put and Delete have answered survives, and
-// nothing half-written is ever visible (F1, F2, O1, O2).
+// TestPowerLossAtAnyPoint: completed puts and deletes survive, and nothing
+// half-written is ever visible (F1, F2, O1, O2).
 func TestPowerLossAtAnyPoint(t *testing.T) {
 	ops := []func(ctx context.Context, s objstore.Store, h *history) error{}
 	put := func(key string, i int, ifAbsent bool) {

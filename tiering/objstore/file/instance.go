@@ -27,7 +27,7 @@ type instance struct {
 	lock io.Closer
 }
 
-// newInstance makes a temporary folder under a name that nobody has used.
+// newInstance makes a temporary folder under an unused name.
 func newInstance(fs disk.FS, root string) (i *instance, err error) {
 	for range 3 {
 		i, err = tryInstance(fs, root)
@@ -75,8 +75,8 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// removeDeadInstances removes the temporary folders whose lock nobody holds,
-// and reports whether there were any.
+// removeDeadInstances removes the temporary folders that are not locked, and
+// reports whether there were any.
 func removeDeadInstances(fs disk.FS, root string) (bool, error) {
 	tmp := path.Join(root, tmpFolder)
 	names, err := fs.List(tmp)

@@ -132,7 +132,7 @@ func (s *Store) publish(tmp, key string, ifAbsent bool) error {
 		return s.fail(objstore.VerbPut, key, err)
 	}
 	if ifAbsent {
-		// The object is safe; the next Open removes what stays here.
+		// The object is safe; the next Open removes any leftover file.
 		_ = s.fs.Remove(tmp)
 	}
 	return nil

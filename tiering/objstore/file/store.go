@@ -38,9 +38,9 @@ type Store struct {
 	err    error // of closing
 }
 
-// Open opens the store, making its root where it is missing, and removes what
-// instances that are no more have left behind. A folder that cannot be used is
-// an error of each call until it can.
+// Open opens the store, making its root where it is missing, and removes the
+// leftovers of dead instances. A folder that cannot be used is an error of each
+// call until it can.
 func Open(cfg Config) *Store {
 	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir)}
 	_ = s.start(objstore.VerbList)
@@ -123,7 +123,7 @@ func (s *Store) classed(op objstore.Verb, key string, class, cause error) error 
 	return &objstore.Error{Op: op, Key: key, Bucket: s.root, Class: class, Cause: cause}
 }
 
-// check is what every call begins with.
+// check runs the checks common to all calls.
 func (s *Store) check(ctx context.Context, op objstore.Verb, keys ...string) error {
 	if s.closed.Load() {
 		return s.classed(op, "", objstore.ErrClosed, nil)

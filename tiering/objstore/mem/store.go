@@ -37,7 +37,7 @@ func fail(op objstore.Verb, key string, class, cause error) error {
 	return &objstore.Error{Op: op, Key: key, Class: class, Cause: cause}
 }
 
-// check covers what every call with a key begins with.
+// check runs the checks common to all calls with a key.
 func (s *Store) check(ctx context.Context, op objstore.Verb, key string) error {
 	if err := ctx.Err(); err != nil {
 		return fail(op, key, objstore.ErrUnavailable, err)

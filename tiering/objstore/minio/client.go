@@ -80,7 +80,7 @@ func identity(c s3proto.Config) *credentials.Credentials {
 	})
 }
 
-// answer takes from an error of minio-go what the store has said.
+// answer extracts the store's response from a minio-go error.
 func answer(err error) s3proto.Answer {
 	var e miniogo.ErrorResponse
 	if !errors.As(err, &e) {

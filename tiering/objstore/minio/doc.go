@@ -1,6 +1,6 @@
-// Package minio is the object store driver for MinIO and what speaks S3's
-// protocol, on minio-go. It does what the driver on the AWS SDK does, for people
-// who want a second, independent client.
+// Package minio is the object store driver for MinIO and other S3-compatible
+// stores, on minio-go. It is an independent alternative to the AWS SDK driver,
+// with the same behaviour.
 //
 // Owns: the client and its connections. May not touch: files. It retries nothing
 // (the guard does) and buffers no body: a body with a known checksum is read

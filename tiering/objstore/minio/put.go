@@ -12,7 +12,7 @@ import (
 	"strandline/tiering/objstore/s3proto"
 )
 
-// What headers and answers call checksums.
+// Checksum names in requests and responses.
 const (
 	headerCRC32C    = "x-amz-checksum-crc32c"
 	headerSHA256    = "x-amz-checksum-sha256"
@@ -22,7 +22,7 @@ const (
 	composite       = "COMPOSITE"
 )
 
-// options are what all uploads have in common.
+// options returns the options common to all uploads.
 func (s *Store) options(contentType string, metadata map[string]string) miniogo.PutObjectOptions {
 	out := miniogo.PutObjectOptions{
 		ContentType: contentType, StorageClass: s.Config.StorageClass,

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Fault is what a Proxy does to a request instead of passing it on.
+// Fault is a failure that a Proxy injects instead of forwarding a request.
 type Fault struct {
 	// Status answers with this status and an S3 error body with Code.
 	Status int
@@ -62,8 +62,8 @@ func NewProxy(t testing.TB, target string) *Proxy {
 	return p
 }
 
-// SetFault sets what decides the fault of each request, nil for none; it runs
-// one request at a time.
+// SetFault sets the function that chooses the fault of each request, nil for
+// none; it runs one request at a time.
 func (p *Proxy) SetFault(fault func(*http.Request) *Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Options say what the store under test is.
+// Options describes the store under test.
 type Options struct {
 	// Large is a body size above the store's part size; 0: 1 MiB.
 	Large int64
@@ -28,7 +28,7 @@ type Options struct {
 	// Many is a number of objects above the store's limits of pages and
 	// batches; 0: 1030.
 	Many int
-	// Brief runs only what depends on how bodies and conditions are sent.
+	// Brief runs only the tests that depend on how bodies and conditions are sent.
 	Brief bool
 	// DeniesRaces is for MinIO on one drive: it answers "access denied" to a
 	// put that races with the delete of the last object in the same folder.

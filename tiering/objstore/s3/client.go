@@ -80,7 +80,7 @@ func noAcceptEncoding(stack *middleware.Stack) error {
 // a signed request cannot follow it.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// answer takes from an error of the SDK what the store has said.
+// answer extracts the store's response from an SDK error.
 func answer(err error) (a s3proto.Answer) {
 	var response *smithyhttp.ResponseError
 	if errors.As(err, &response) {

@@ -1,5 +1,5 @@
-// Package s3 is the object store driver for AWS S3 and what speaks its protocol,
-// on aws-sdk-go-v2.
+// Package s3 is the object store driver for AWS S3 and compatible stores, on
+// aws-sdk-go-v2.
 //
 // Owns: the client and its connections; checksum headers; the classes and
 // remedies of S3's errors. May not touch: files. It retries nothing (the guard

@@ -7,9 +7,9 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Reader is what a client library sends: seekable, so that it asks for the length
-// without reading, and nothing else, so that it is read in one pass. It remembers
-// why reading failed.
+// Reader is the request body given to a client library: seekable, so that it asks
+// for the length without reading, and nothing else, so that it is read in one
+// pass. It remembers why reading failed.
 type Reader struct {
 	io.ReadSeeker
 	size, read int64
@@ -33,7 +33,7 @@ func (r *Reader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Response is the body of a Get: it turns what breaks off into an error.
+// Response is the body of a Get: it turns a truncated body into an error.
 type Response struct {
 	Body io.ReadCloser
 	// Left is how many bytes are to come; -1: not said.

@@ -25,7 +25,7 @@ const (
 
 // Sizes of parts.
 const (
-	// DefaultPartBytes is a multiple of what segment checksums come in.
+	// DefaultPartBytes is a multiple of the segment checksum chunk size.
 	DefaultPartBytes = 64 << 20
 	// MinPartBytes is S3's lower limit.
 	MinPartBytes = 5 << 20
@@ -58,7 +58,7 @@ type Config struct {
 	Transport http.RoundTripper
 }
 
-// normalise fills in defaults and refuses what cannot work.
+// normalise fills in defaults and refuses invalid settings.
 func (c Config) normalise() (Config, error) {
 	switch c.Checksum {
 	case "":

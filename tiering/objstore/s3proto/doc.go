@@ -1,7 +1,7 @@
-// Package s3proto is what every driver of the S3 protocol shares, whatever
-// client library it is made on: the settings of a bucket and their checks, the
-// transport, checksum headers, bodies that are read once, and the classes and
-// remedies of the errors of S3, MinIO, versitygw and others.
+// Package s3proto holds the code that the S3 drivers share: the settings of a
+// bucket and their checks, the transport, checksum headers, bodies that are read
+// once, and the classes and remedies of the errors of S3, MinIO, versitygw and
+// others.
 //
 // A Session learns its store's dialect. If the store refuses the form of a request
 // (a checksum header, a condition, DeleteObjects), the session sends the next form

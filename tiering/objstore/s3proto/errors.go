@@ -112,8 +112,8 @@ func byStatus(status int) (verdict, bool) {
 	return verdict{}, false
 }
 
-// Answer is what of a store's answer tells why a request failed; zero where none
-// came.
+// Answer holds the error fields of a store's response. It is zero if none
+// arrived.
 type Answer struct {
 	Status        int
 	Code, Message string

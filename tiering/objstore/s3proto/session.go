@@ -11,8 +11,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Session is what a driver knows of its bucket besides the client: it is embedded
-// in the driver's Store.
+// Session holds a driver's bucket state, apart from the client. It is embedded in
+// the driver's Store.
 type Session struct {
 	Config   Config
 	location objstore.Location
@@ -44,7 +44,7 @@ func NewSession(cfg Config) (*Session, error) {
 	return s, nil
 }
 
-// Check is what every call begins with.
+// Check runs the checks common to all calls.
 func (s *Session) Check(ctx context.Context, op objstore.Verb, keys ...string) error {
 	if s.closed.Load() {
 		return s.Classed(op, "", objstore.ErrClosed, nil)
@@ -65,7 +65,7 @@ func (s *Session) Classed(op objstore.Verb, key string, class, cause error) erro
 	return &objstore.Error{Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket, Class: class, Cause: cause}
 }
 
-// refuse is an error that says what to set.
+// refuse returns an ErrInvalid error with a remedy.
 func (s *Session) refuse(op objstore.Verb, key, remedy string, cause error) error {
 	return &objstore.Error{
 		Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket,
@@ -129,8 +129,8 @@ func (s *Session) Range(key string, off, n int64) (string, error) {
 	return "", nil
 }
 
-// CheckRange compares the Content-Range of an answer with what was asked: a store
-// or proxy that ignores ranges would hand out other bytes.
+// CheckRange compares the Content-Range of an answer with the requested range: a
+// store or proxy that ignores ranges would hand out other bytes.
 func (s *Session) CheckRange(key, asked string, off int64, got string) error {
 	if asked == "" || strings.HasPrefix(got, fmt.Sprintf("bytes %d-", off)) {
 		return nil
