@@ -22,7 +22,7 @@ func NewConversions(reg prometheus.Registerer) *Conversions {
 	c := &Conversions{}
 	records := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_converted_records_total",
-		Help: "Records that were converted: up, produced in message format v0 or v1; down, fetched in one of them; codec, compressed anew for compression.type.",
+		Help: "Converted records by kind: up (produced in message format v0 or v1), down (fetched in v0 or v1), codec (recompressed for compression.type).",
 	}, []string{"kind"})
 	for kind, label := range []string{"up", "down", "codec"} {
 		c.records[kind] = records.WithLabelValues(label)

@@ -72,7 +72,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		for path, way := range map[wire.Path]string{wire.SendfilePath: "sendfile", wire.CopyPath: "copy"} {
 			reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 				Name:        "strandline_fetch_bytes_total",
-				Help:        "Bytes of records sent to consumers, by the tier they were read from and the path they took.",
+				Help:        "Bytes of records sent to consumers, by tier (local or remote) and path (sendfile or copy).",
 				ConstLabels: prometheus.Labels{"tier": name, "path": way},
 			}, func() float64 { return float64(m.stats.Bytes(tier, path)) }))
 		}

@@ -27,7 +27,7 @@ func (n *Node) openKeyIndex(context.Context) (err error) {
 
 var (
 	compactionPasses   = prometheus.NewDesc("strandline_compaction_passes_total", "Compaction passes over a partition.", nil, nil)
-	compactionFailures = prometheus.NewDesc("strandline_compaction_failures_total", "Compaction passes that failed for good: the partition is not compacted any more.", nil, nil)
+	compactionFailures = prometheus.NewDesc("strandline_compaction_failures_total", "Compaction passes whose failure stopped compaction of their partition.", nil, nil)
 	compactionRecords  = prometheus.NewDesc("strandline_compaction_records_removed_total", "Records removed by compaction.", nil, nil)
 	compactionRead     = prometheus.NewDesc("strandline_compaction_read_bytes_total", "Bytes of logs read by compaction.", nil, nil)
 	compactionWritten  = prometheus.NewDesc("strandline_compaction_written_bytes_total", "Bytes of logs written by compaction.", nil, nil)

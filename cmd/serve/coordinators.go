@@ -97,11 +97,11 @@ var (
 	viewsDisk = prometheus.NewDesc("strandline_coordinator_views_disk_bytes", "Bytes on disk of the views of all coordinators together.", nil, nil)
 
 	coordinatorPartitions = prometheus.NewDesc("strandline_coordinator_partitions",
-		"Partitions of an internal topic by what this broker does with them: follow, load, or lead.", []string{"topic", "state"}, nil)
+		"Partitions of an internal topic by this broker's role: follow, load, or lead.", []string{"topic", "state"}, nil)
 	coordinatorLag = prometheus.NewDesc("strandline_coordinator_view_lag_offsets",
-		"Offsets that are decided in the logs of an internal topic and not yet in its views.", []string{"topic"}, nil)
+		"Offsets below the high watermark of an internal topic that its views have not applied yet.", []string{"topic"}, nil)
 	coordinatorRebuilt = prometheus.NewDesc("strandline_coordinator_views_rebuilt_total",
-		"Views of an internal topic's partitions that were dropped and built again because their log said otherwise.", []string{"topic"}, nil)
+		"Views of an internal topic's partitions that were rebuilt because they no longer matched the log.", []string{"topic"}, nil)
 )
 
 // viewsCollector reads what the coordinators count for themselves.

@@ -18,7 +18,7 @@ func newRegistry(version, commit string) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "strandline_build_info", Help: "1, with the version and commit of the binary.",
+		Name: "strandline_build_info", Help: "Always 1. The labels give the binary's version and commit.",
 		ConstLabels: prometheus.Labels{"version": version, "commit": commit},
 	})
 	info.Set(1)
@@ -36,17 +36,17 @@ var (
 	retentionSegments = prometheus.NewDesc("strandline_retention_segments_removed_total", "Local segments removed by retention.", nil, nil)
 	retentionBytes    = prometheus.NewDesc("strandline_retention_bytes_removed_total", "Bytes of local segments removed by retention.", nil, nil)
 	retentionFailures = prometheus.NewDesc("strandline_retention_failures_total", "Retention passes over a partition that failed.", nil, nil)
-	futureSegments    = prometheus.NewDesc("strandline_future_timestamp_segments", "Segments whose largest timestamp lies in the future, which retention by time keeps.", nil, nil)
+	futureSegments    = prometheus.NewDesc("strandline_future_timestamp_segments", "Segments whose largest timestamp is in the future. Retention ages them by their last write or by the next segment.", nil, nil)
 )
 
 // fetchSessionCollectors read what the handlers keep for incremental fetches.
 func (n *Node) fetchSessionCollectors() []prometheus.Collector {
 	return []prometheus.Collector{
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "strandline_fetch_sessions", Help: "Fetch sessions that are kept."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "strandline_fetch_sessions", Help: "Open fetch sessions."},
 			func() float64 { return float64(n.handler.FetchSessions().Sessions) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "strandline_fetch_session_partitions", Help: "Partitions of all fetch sessions together."},
 			func() float64 { return float64(n.handler.FetchSessions().Partitions) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "strandline_fetch_sessions_evicted_total", Help: "Fetch sessions that made room for others."},
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "strandline_fetch_sessions_evicted_total", Help: "Fetch sessions evicted to make room for new ones."},
 			func() float64 { return float64(n.handler.FetchSessions().Evicted) }),
 	}
 }
@@ -118,7 +118,7 @@ func describeMetrics() ([]metricDesc, error) {
 	api.NewErrorCounts(r)
 	r.MustRegister((&Node{}).fetchSessionCollectors()...)
 	r.MustRegister(nodeCollector{}, viewsCollector{}, compactionCollector{}, groupsCollector{}, lagCollector{}, prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "strandline_build_info", Help: "1, with the version and commit of the binary.", ConstLabels: prometheus.Labels{"version": "", "commit": ""},
+		Name: "strandline_build_info", Help: "Always 1. The labels give the binary's version and commit.", ConstLabels: prometheus.Labels{"version": "", "commit": ""},
 	}))
 	api.NewRefusals(r)
 	r.MustRegister(topicCollector{})

@@ -105,7 +105,7 @@ func (a *Archiver) Collectors() []prometheus.Collector {
 			_, _, oldest := a.Pending()
 			return oldest.Seconds()
 		}),
-		gauge("strandline_remote_store_up", "1 where the object store answered last.", func() float64 {
+		gauge("strandline_remote_store_up", "1 if the object store is healthy, else 0.", func() float64 {
 			if a.Store().OK {
 				return 1
 			}

@@ -36,11 +36,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, verb),
 		retries: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "strandline_remote_retries_total",
-			Help: "Attempts at an object store request after the first one.",
+			Help: "Retries of object store requests.",
 		}, verb),
 		inFlight: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "strandline_remote_requests_in_flight",
-			Help: "Requests to the object store under way.",
+			Help: "Requests to the object store in progress.",
 		}, verb),
 		limited: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "strandline_remote_limited_total",

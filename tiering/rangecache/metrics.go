@@ -62,7 +62,7 @@ func (c *Cache) Collectors() []prometheus.Collector {
 		counter("strandline_cache_hits_total", "Ranges of remote objects found in the cache.", &c.counts.hits),
 		counter("strandline_cache_misses_total", "Ranges of remote objects that had to be fetched.", &c.counts.misses),
 		counter("strandline_cache_evictions_total", "Ranges of remote objects evicted from the cache.", &c.counts.evictions),
-		counter("strandline_cache_full_total", "Times that a range found no room in the cache at once.", &c.counts.full),
+		counter("strandline_cache_full_total", "Times that the cache had no immediate room for a range.", &c.counts.full),
 		counter("strandline_cache_fill_errors_total", "Fetches of ranges that failed.", &c.counts.fillErrors),
 		counter("strandline_cache_bypasses_total", "Remote reads kept in memory because the cache could not hold them.", &c.counts.bypasses),
 		counter("strandline_cache_storage_errors_total", "Failures of the cache's own disk.", &c.counts.storageErrors),
