@@ -21,18 +21,20 @@ import (
 )
 
 // emptyCluster has no topics, and its controller refuses every request.
-type nobody struct{}
+type emptyCluster struct{}
 
-func (nobody) Image() *image.Image { return image.Empty() }
-func (nobody) Get(cluster.TopicPartition) (api.Partition, error) {
+func (emptyCluster) Image() *image.Image { return image.Empty() }
+func (emptyCluster) Get(cluster.TopicPartition) (api.Partition, error) {
 	return nil, errors.New("none")
 }
 
-func (nobody) Submit(context.Context, request.Request) (request.Result, error) {
+func (emptyCluster) Submit(context.Context, request.Request) (request.Result, error) {
 	return nil, request.ErrNotController
 }
 
-func (nobody) Quorum() (watch.Quorum, error) { return watch.Quorum{Leader: cluster.NoBroker}, nil }
+func (emptyCluster) Quorum() (watch.Quorum, error) {
+	return watch.Quorum{Leader: cluster.NoBroker}, nil
+}
 
 // FuzzServe: whatever a body holds, the handler answers with whole frames, says
 // nothing, or closes the connection.
@@ -58,7 +60,7 @@ func FuzzServe(f *testing.F) {
 		if !ok || version < a.Lowest() || version > a.Max {
 			return
 		}
-		h := api.New(api.Config{Cluster: nobody{}, Replicas: nobody{}, Broker: config.Broker{LegacyClients: true}})
+		h := api.New(api.Config{Cluster: emptyCluster{}, Replicas: emptyCluster{}, Broker: config.Broker{LegacyClients: true}})
 		defer func() { _ = h.Close() }()
 		out := wire.NewSender(nil, wire.NewGate(nil, nil), &wire.Stats{}, &atomic.Uint64{}).NewOut()
 		defer out.Free()

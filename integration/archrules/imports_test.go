@@ -16,7 +16,7 @@ import (
 const module = "strandline/"
 
 // universal lists the value-only packages that every package may import.
-var anyone = []string{"metadata/cluster", "metadata/config"}
+var universal = []string{"metadata/cluster", "metadata/config"}
 
 // table says which of our packages each package may import, besides universal and
 // the packages in its own folder's subfolders. A package that is not listed fails
@@ -128,7 +128,7 @@ func sources(t *testing.T) []sourceFile {
 }
 
 func allowed(pkg, imported string) bool {
-	if slices.Contains(anyone, imported) || strings.HasPrefix(imported, pkg+"/") {
+	if slices.Contains(universal, imported) || strings.HasPrefix(imported, pkg+"/") {
 		return true
 	}
 	return slices.ContainsFunc(table[row(pkg)], func(a string) bool {
