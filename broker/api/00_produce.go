@@ -279,11 +279,23 @@ func (h *Handler) refuse(result *kmsg.ProduceResponseTopicPartition, err error) 
 	}
 	switch result.ErrorCode {
 	case codeUnknownServerError:
-		h.cfg.Logger.Error("produce failed", "error", err)
+		h.logFailedProduce(err)
 	case codeNotLeaderOrFollower, codeFencedLeaderEpoch:
 		return
 	}
 	result.ErrorMessage = kmsg.StringPtr(err.Error())
+}
+
+// logFailedProduce logs the cause of an UNKNOWN_SERVER_ERROR, which many clients
+// do not show. A malformed batch is the client's fault and only gets a warning.
+func (h *Handler) logFailedProduce(err error) {
+	if !errors.Is(err, partition.ErrBadCompression) {
+		h.cfg.Logger.Error("produce failed", "error", err)
+		return
+	}
+	if minute := time.Now().Unix() / 60; h.badBatchMinute.Swap(minute) != minute {
+		h.cfg.Logger.Warn("refused a malformed batch; check the producer's compression library (logged once a minute)", "error", err)
+	}
 }
 
 // nameLeader adds the current leader to the response for a client that asked the

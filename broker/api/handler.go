@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,6 +64,8 @@ type Handler struct {
 	fetches    *fetchsession.Cache
 	create     creations
 	downgrades *downgrades
+	// badBatchMinute is when a malformed batch was last logged, in Unix minutes.
+	badBatchMinute atomic.Int64
 
 	ctx    context.Context
 	cancel context.CancelFunc

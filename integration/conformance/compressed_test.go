@@ -201,6 +201,7 @@ func TestCompressedBatchesAreChecked(t *testing.T) {
 			require.Equal(t, p.HighWatermark-3+int64(i), r.Offset, name)
 		}
 	})
+	require.Contains(t, srv.Log(), "refused a malformed batch")
 	require.NotContains(t, srv.Log(), "level=ERROR", "a client's mistake is not the operator's")
 
 	if kit.Long() { // confirms that the expected codes are Apache Kafka's
