@@ -30,6 +30,7 @@ type topicFlags struct {
 	wait        bool
 	forever     bool // --timeout was not given, so --wait has no limit
 	namesOnly   bool
+	long        bool
 }
 
 func newTopic(c *clientFlags) *cobra.Command {
@@ -47,7 +48,8 @@ func newTopic(c *clientFlags) *cobra.Command {
 		Use: "list", Short: "List the topics with their partitions and sizes", Args: exactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.list(cmd.Context()) },
 	}
-	list.Flags().BoolVarP(&f.namesOnly, "names", "q", false, "print only the names, one per line")
+	list.Flags().BoolVarP(&f.namesOnly, "names", "q", false, "print only the names, one per line (the default in a pipe)")
+	list.Flags().BoolVarP(&f.long, "long", "l", false, "print partitions and sizes too (the default on a terminal)")
 	describe := &cobra.Command{
 		Use: "describe NAME", Short: "Show a topic's retention settings, offsets and sizes", Args: exactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.describe(cmd.Context(), args[0]) },

@@ -22,9 +22,11 @@ type listedTopic struct {
 
 // list prints the topics. Sizes that cannot be read are a warning, not a failure.
 func (f *topicFlags) list(ctx context.Context) error {
-	if f.namesOnly && f.json() {
-		return usagef("give --names or -o json, not both")
+	if f.namesOnly && (f.json() || f.long) {
+		return usagef("--names cannot be combined with --long or -o json")
 	}
+	// Scripts read one name a line.
+	f.namesOnly = f.namesOnly || !f.long && !f.json() && terminalColumns(os.Stdout) == 0
 	var topics kadm.TopicDetails
 	var local, remote map[string]int64
 	var localErr, remoteErr error

@@ -45,7 +45,7 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 	bare := shell{kit.Start(t, map[string]string{"admin.listeners": ""}), t}
 	bare.fails(1, "", []string{"tier", "ls"}, "no admin listener", "admin.listeners")
 	bare.does("", "topic", "create", "t")
-	require.Regexp(t, `\nt +1 +0 B +-\n`, bare.does("", "topic", "list"))
+	require.Regexp(t, `\nt +1 +0 B +-\n`, bare.does("", "topic", "list", "--long"))
 
 	t.Setenv("STRANDLINE_ADMIN", far.Admin)
 	near.fails(1, "", []string{"tier", "ls"}, far.Admin, "same cluster")

@@ -79,7 +79,7 @@ func TestCommandLine(t *testing.T) {
 		s := shell{server, t}
 		made := keysOf(t, s.does("", "topic", "create", "a", "--partitions", "2", "--config", "retention.ms=3600000", "-o", "json"))
 		require.Equal(t, "created topic b with 1 partition\n", s.does("", "topic", "create", "b"))
-		require.Equal(t, "a\nb\n", s.does("", "topic", "list", "--names"))
+		require.Equal(t, "a\nb\n", s.does("", "topic", "list"), "a pipe gets the names alone")
 		listed := lines(s.does("", "topic", "list", "-o", "json"))
 		require.Len(t, listed, 2)
 		described := keysOf(t, s.does("", "topic", "describe", "a", "--admin", s.Admin, "-o", "json"))
@@ -171,7 +171,7 @@ func TestCommandLine(t *testing.T) {
 			require.Contains(t, p, k)
 		}
 		kit.Eventually(t, 10*time.Second, "topic list shows both sizes", func() bool {
-			return regexp.MustCompile(`(?m)^b +1 +[1-9]\d* B +[1-9]\d* B$`).MatchString(s.does("", "topic", "list"))
+			return regexp.MustCompile(`(?m)^b +1 +[1-9]\d* B +[1-9]\d* B$`).MatchString(s.does("", "topic", "list", "--long"))
 		})
 		require.Equal(t, "deleted topic b\n", s.does("", "topic", "delete", "b", "--wait", "--admin", s.Admin))
 		require.NoFileExists(t, filepath.Join(tier, filepath.FromSlash(ls["key"].(string))), "--wait waits for the objects")
