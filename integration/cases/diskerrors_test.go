@@ -140,7 +140,7 @@ func (c *chaos) run(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	_ = node.Close(ctx)
-	require.Less(t, time.Since(began), 10*time.Second, "the stop is in time")
+	require.Less(t, time.Since(began), patience+10*time.Second, "the stop heeds its deadline")
 	fs.SetInjector(nil)
 	after := inner.Kill()
 	if c.rng.IntN(2) == 0 {

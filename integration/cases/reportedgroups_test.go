@@ -867,7 +867,12 @@ var reportedOfExpiry = []reported{
 			req := commitOf(3, id, "", -1, topic, tid, 1)
 			req.RetentionTimeMillis = ms
 			s.tell("commit", req)
-			s.untilGone(id)
+			if ms < 1<<40 {
+				s.untilGone(id)
+			} else {
+				pause(2 * time.Second) // several passes must leave it alone
+				s.tell("its offsets", &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: id, MemberEpoch: -1}}})
+			}
 			s.listed(id)
 		}
 	}},
