@@ -18,7 +18,7 @@
 //
 // An Effective key is implemented. An Ignored key is accepted with one warning.
 // An Unsafe key (security, quotas) stops the server from starting unless it has
-// its default value.
+// its default value, or no listener would use it (see unusedSecurityKey).
 //
 // # Invariants
 //

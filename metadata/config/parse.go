@@ -119,6 +119,10 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 		case err != nil:
 			errs = append(errs, err)
 		case k.Effect == Unsafe && text != k.Default && text != "":
+			if reason := unusedSecurityKey(k, text, props); reason != "" {
+				warnings = append(warnings, noEffect(name, reason))
+				continue
+			}
 			errs = append(errs, keyErr(name, "%s: %s, and ignoring this setting would be unsafe; remove the line", name, k.Reason))
 		case k.Effect == Ignored:
 			set[name] = text

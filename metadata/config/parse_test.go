@@ -70,6 +70,8 @@ func TestParseRefuses(t *testing.T) {
 	}{
 		{m("log.retension.ms", "5"), "log.retension.ms", "did you mean log.retention.ms?"},
 		{m("retention.ms", "5"), "retention.ms", "the broker's default for it is log.retention.ms"},
+		{m("port", "1"), "port", "use listeners="},
+		{m("advertised.host.name", "h"), "advertised.host.name", "use advertised.listeners="},
 		{m("zookeeper.connect", "x"), "zookeeper.connect", "there is no ZooKeeper"},
 		{m("qqqqqqqqqqqqqqqqqqqqq", "5"), "qqqqqqqqqqqqqqqqqqqqq", "is not a known key"},
 		{m("ssl.keystore.location", "x"), "ssl.keystore.location", "TLS is not implemented yet"},

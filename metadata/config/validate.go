@@ -126,6 +126,12 @@ func TopicWarnings(overrides map[string]string) []Warning {
 func TierOf(l Layers, byDefault bool) bool { return byDefault && !cleanup(l).Compact() }
 
 func unknownKey(name string) error {
+	switch name {
+	case "port", "host.name":
+		return keyErr(name, "%s is a key of older Kafka versions; use listeners=PLAINTEXT://HOST:PORT", name)
+	case "advertised.port", "advertised.host.name":
+		return keyErr(name, "%s is a key of older Kafka versions; use advertised.listeners=PLAINTEXT://HOST:PORT", name)
+	}
 	if k, ok := topicTable.byName[name]; ok {
 		if len(k.Synonyms) > 0 {
 			return keyErr(name, "%s is a key of topics; the broker's default for it is %s", name, k.Synonyms[0])

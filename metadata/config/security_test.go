@@ -1,0 +1,33 @@
+package config
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSecurityKeysBesidePlaintextListeners(t *testing.T) {
+	const plain = "PLAINTEXT://h:1"
+	for key, value := range m(
+		"sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256", "ssl.keystore.password", "hunter2", "super.users", "User:a",
+		"listener.name.x.plain.sasl.jaas.config", "hunter2", "allow.everyone.if.no.acl.found", "true",
+	) {
+		b, warnings, err := ParseBroker(m("listeners", plain, key, value))
+		require.NoError(t, err)
+		require.Len(t, warnings, 1)
+		require.Equal(t, key, warnings[0].Key)
+		require.NotContains(t, b.Static, key)
+
+		_, _, err = ParseBroker(m("listeners", plain+",SASL_SSL://h:2", key, value))
+		require.ErrorContains(t, err, "wants SASL_SSL")
+		_, _, err = ParseBroker(m("listeners", plain, "listener.security.protocol.map", "PLAINTEXT:SSL", key, value))
+		require.ErrorContains(t, err, "wants SSL")
+	}
+	for key, value := range m(
+		"ssl.client.auth", "REQUIRED", "listener.name.plaintext.ssl.client.auth", "required", "authorizer.class.name", "x",
+		"security.inter.broker.protocol", "SSL", "allow.everyone.if.no.acl.found", "false",
+	) {
+		_, _, err := ParseBroker(m("listeners", plain, key, value))
+		require.ErrorContains(t, err, key)
+	}
+}
