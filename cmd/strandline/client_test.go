@@ -54,20 +54,36 @@ func TestBootstrapPrecedence(t *testing.T) {
 
 func TestCommandConfigRefusals(t *testing.T) {
 	for file, want := range map[string]string{
-		"bootstrap.server=a:1":                 "did you mean bootstrap.servers?",
-		"KAFKA_BOOTSTRAP_SERVERS=a:1":          "unknown key KAFKA_BOOTSTRAP_SERVERS",
-		`{"bootstrap.servers": "a:1"}`:         "unknown key",
-		"bootstrap.servers=":                   "host:port",
-		"bootstrap.servers=SSL://a:1":          "PLAINTEXT",
-		"\uFEFFsecurity.protocol: SASL_SSL":    "only PLAINTEXT",
-		"securty.protocol=SSL":                 "only PLAINTEXT",
-		"consumer.ssl.key.password=hunter2":    "consumer.ssl.key.password",
-		"request.timeout.ms=5s":                "whole number",
-		"group.id=g\nenable.auto.commit=false": "--group",
+		"bootstrap.server=a:1":              "did you mean bootstrap.servers?",
+		"KAFKA_BOOTSTRAP_SERVERS=a:1":       "unknown key KAFKA_BOOTSTRAP_SERVERS",
+		`{"bootstrap.servers": "a:1"}`:      "unknown key",
+		"bootstrap.servers=":                "host:port",
+		"bootstrap.servers=SSL://a:1":       "PLAINTEXT",
+		"\uFEFFsecurity.protocol: SASL_SSL": "only PLAINTEXT",
+		"securty.protocol=SSL":              "only PLAINTEXT",
+		"consumer.ssl.key.password=hunter2": "consumer.ssl.key.password",
+		"request.timeout.ms=5s":             "whole number",
+		"sasl.jaas.config=hunter2":          "only PLAINTEXT",
 	} {
 		r := resolveWith(t, newConsume, file)
 		require.ErrorContains(t, r.err, want, file)
 		require.NotContains(t, r.err.Error()+r.warnings, "hunter2")
+	}
+}
+
+func TestCommandConfigWarnsOfUnusedKeys(t *testing.T) {
+	for file, key := range map[string]string{
+		"group.id=g\nenable.auto.commit=false":                  "group.id",
+		"auto.offset.reset=none":                                "auto.offset.reset",
+		"auto.offset.reset=by_duration:PT1H":                    "auto.offset.reset",
+		"ssl.endpoint.identification.algorithm=":                "ssl.endpoint",
+		"security.protocol=PLAINTEXT\nsasl.jaas.config=hunter2": "sasl.jaas.config",
+	} {
+		r := resolveWith(t, newConsume, file)
+		require.NoError(t, r.err, file)
+		require.Contains(t, r.warnings, key)
+		require.NotContains(t, r.warnings, "hunter2")
+		require.Empty(t, r.cmd.Flag("group").Value.String())
 	}
 }
 
@@ -88,6 +104,7 @@ func TestCommandConfigTakesEffect(t *testing.T) {
 
 	r = resolveWith(t, newConsume, file, "--timeout", "1s")
 	require.Equal(t, "g", r.cmd.Flag("group").Value.String())
+	require.Contains(t, r.warnings, "joining group g")
 	require.Equal(t, "latest", r.cmd.Flag("offset").Value.String())
 	require.Equal(t, time.Second, r.timeout)
 }

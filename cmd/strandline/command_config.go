@@ -129,18 +129,15 @@ func (c *clientFlags) loadCommandConfig(cmd *cobra.Command) error {
 	// The order lets delivery.timeout.ms override default.api.timeout.ms.
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		switch apply := clientKeys[key]; {
+		case unusedKey(key, values):
+			ineffective = append(ineffective, shown(key))
 		case apply != nil:
 			if err := apply(c, cmd, values[key]); err != nil {
 				return fmt.Errorf("%s=%s: %w", key, shown(values[key]), err)
 			}
-		case slices.Contains(ineffectiveKeys, key), strings.HasPrefix(key, "schema.registry."):
-			ineffective = append(ineffective, shown(key))
 		default:
 			unknown = append(unknown, key)
 		}
-	}
-	if g := cmd.Flags().Lookup("group"); g != nil && !g.Changed && g.Value.String() != "" && strings.EqualFold(values["enable.auto.commit"], "false") {
-		return errors.New("enable.auto.commit=false, but consume commits the records that it prints; give --group NAME to commit, or --group '' to read without group.id")
 	}
 	for _, key := range unknown {
 		err = errors.Join(err, c.unknownKey(key))
@@ -149,6 +146,20 @@ func (c *clientFlags) loadCommandConfig(cmd *cobra.Command) error {
 		c.notef("warning: %s: no effect on this command: %s", c.commandConfig, strings.Join(ineffective, ", "))
 	}
 	return err
+}
+
+// unusedKey reports whether a known key has no effect, given the file's other values.
+func unusedKey(key string, values map[string]string) bool {
+	switch {
+	case key == "group.id": // consume always commits when it is in a group
+		return strings.EqualFold(values["enable.auto.commit"], "false")
+	case key == "auto.offset.reset":
+		policy, _, _ := strings.Cut(strings.ToLower(values[key]), ":")
+		return policy == "none" || policy == "error" || policy == "by_duration"
+	case strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl."):
+		return values[key] == "" || strings.EqualFold(values["security.protocol"], "PLAINTEXT")
+	}
+	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, "schema.registry.")
 }
 
 // unknownKey warns about a key or rejects it. It never prints the value, which may
@@ -194,6 +205,9 @@ func setGroup(c *clientFlags, cmd *cobra.Command, value string) error {
 	if cmd.Flags().Changed("partition") || cmd.Flags().Changed("last") {
 		c.notef("warning: %s: group.id has no effect with --partition or --last", c.commandConfig)
 		return nil
+	}
+	if value != "" && !cmd.Flags().Changed("group") {
+		c.notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group", c.commandConfig, shown(value))
 	}
 	return setDefault(cmd, "group", value)
 }

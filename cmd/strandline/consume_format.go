@@ -27,11 +27,15 @@ func (f *consumeFlags) parseFormat() (err error) {
 	case !strings.Contains(f.format, "%"):
 		return usagef(`--format %s prints no part of a record; want a format such as '%%k=%%v\n'`, shellWord(f.format))
 	}
-	// %s and a bare %h are kcat's spellings.
+	// %s, %S, %T and a bare %h are kcat's spellings.
 	layout := formatVerb.ReplaceAllStringFunc(f.format, func(verb string) string {
 		switch verb {
 		case "%s":
 			return "%v"
+		case "%S":
+			return "%V"
+		case "%T":
+			return "%d"
 		case "%h":
 			return "%h{%k=%v;}"
 		}

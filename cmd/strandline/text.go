@@ -79,8 +79,18 @@ func unknownCommand(parent *cobra.Command, name string) error {
 	return usagef("unknown command %q for `%s`%s; `%s --help` lists them", name, parent.CommandPath(), hint, parent.CommandPath())
 }
 
+// kafkaFlags maps flags of Apache Kafka's tools to their equivalents here.
+var kafkaFlags = map[string]string{
+	"from-beginning": "offset beginning", "max-messages": "count", "broker-list": "bootstrap-server",
+	"consumer.config": "command-config", "producer.config": "command-config",
+	"to-earliest": "to earliest", "to-latest": "to latest", "to-offset": "to",
+}
+
 // unknownFlag returns a hint with the closest flag, or "" if none is close.
 func unknownFlag(cmd *cobra.Command, name string) string {
+	if flag, _, _ := strings.Cut(kafkaFlags[name], " "); cmd.Flag(flag) != nil {
+		return " (did you mean --" + kafkaFlags[name] + "?)"
+	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {

@@ -105,3 +105,8 @@ func TestVersionWithoutLinkerFlags(t *testing.T) {
 	require.Equal(t, devVersion+"+0123456789ab-dirty 0123456789ab",
 		of("v0.0.0-20260101000000-0123456789ab+dirty", revision, debug.BuildSetting{Key: "vcs.modified", Value: "true"}))
 }
+
+func TestKafkaFlagsGetAHint(t *testing.T) {
+	require.Contains(t, unknownFlag(newConsume(&clientFlags{}), "from-beginning"), "--offset beginning")
+	require.Empty(t, unknownFlag(newProduce(&clientFlags{}), "from-beginning"))
+}

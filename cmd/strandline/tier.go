@@ -17,7 +17,7 @@ import (
 )
 
 func newTier(c *clientFlags) *cobra.Command {
-	cmd := parentOf(&cobra.Command{Use: "tier", Short: "Look at the object-storage tier"})
+	cmd := parentOf(&cobra.Command{Use: "tier", Short: "Inspect and move the object-storage tier"})
 	c.add(cmd)
 	cmd.AddCommand(
 		&cobra.Command{
@@ -161,9 +161,9 @@ func tierList(ctx context.Context, c *clientFlags, args []string) error {
 		return nil
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "topic\tpartition\tfirst\tlast\tsize\tstate\tkey")
+	fmt.Fprintln(w, "topic\tpartition\tfirst\tlast\tbytes\tstate\tkey")
 	for _, s := range segments {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%s\t%s\n", s.Topic, s.Partition, s.BaseOffset, s.LastOffset, sizeText(s.Bytes), s.State, s.Key)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", s.Topic, s.Partition, s.BaseOffset, s.LastOffset, s.Bytes, s.State, s.Key)
 	}
 	return w.Flush()
 }

@@ -160,6 +160,7 @@ func TestCommandLine(t *testing.T) {
 			require.Contains(t, ls, k)
 		}
 		require.Contains(t, s.does("", "tier", "ls", "--admin", s.Admin), ls["key"])
+		require.Equal(t, ls["key"], strings.Fields(lines(s.does("", "tier", "ls", "b"))[1])[6], "scripts take the key from the seventh column")
 		status := keysOf(t, s.does("", "tier", "status", "b", "--admin", s.Admin, "-o", "json"))
 		require.Contains(t, status["store"], "lastError")
 		require.Contains(t, status["cache"], "limitBytes")
