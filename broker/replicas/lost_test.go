@@ -207,17 +207,22 @@ func (w *lateWatch) Image() *image.Image {
 	return w.controller.Image()
 }
 
-// TestLostLogStarts: log starts that go back because checkpoint and copy are lost are
-// said once a directory, and nothing is said where none was lost.
+// TestLostLogStarts: a damaged checkpoint without its copy neither revives nor deletes
+// records. The start is refused until the file is restored or reset.
 func TestLostLogStarts(t *testing.T) {
 	const dir = "/data/logs"
-	const warning = "log start offsets are lost"
+	const warning = "log start offsets are missing"
 	name := path.Join(dir, logStartName)
-	for how, damage := range map[string]func(t *testing.T, fs disk.FS){
-		"missing": func(t *testing.T, fs disk.FS) { require.NoError(t, fs.Remove(name)) },
-		"damaged": func(t *testing.T, fs disk.FS) {
-			require.NoError(t, disk.WriteFileUnsynced(fs, name, []byte("0\n2\nt 0")))
-		},
+	for how, c := range map[string]struct {
+		text string
+		stop func(*node)
+	}{
+		"missing":             {"", (*node).stop},
+		"cut in a line":       {"0\n2\nt 0", (*node).stop},
+		"cut in the offset":   {"0\n1\nt 0 1", (*node).kill},
+		"count too low":       {"0\n0\nt 0 17\n", (*node).kill},
+		"past the end":        {"0\n1\nt 0 21\n", (*node).stop},
+		"past the end, dirty": {"0\n1\nt 0 21\n", (*node).kill},
 	} {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -226,29 +231,30 @@ func TestLostLogStarts(t *testing.T) {
 				n.activate()
 				topic := ctl.create("t", 2, nil)
 				synctest.Wait()
-				n.produce(topic, 0, 10)
-				_, err := n.get(topic, 0).DeleteRecords(context.Background(), 7)
+				n.produce(topic, 0, 20)
+				_, err := n.get(topic, 0).DeleteRecords(context.Background(), 17)
 				require.NoError(t, err)
-				n.stop()
-				whole := fs.Clone(nil)
-				damage(t, fs)
+				c.stop(n)
 				require.NoError(t, fs.Remove(name+copySuffix))
-				later := ctl.fork(t)
-				again := startNode(t, fs, later, nil, dir)
-				again.activate()
-				require.Equal(t, cluster.Offset(0), again.get(topic, 0).LogStartOffset())
-				require.Equal(t, 1, strings.Count(again.log.String(), warning))
-				require.Regexp(t, `level=WARN msg="`+warning, again.log.String())
-				again.stop()
-				third := startNode(t, fs, later.fork(t), nil, dir)
-				require.NotContains(t, third.log.String(), warning, "only once")
-				third.kill()
-
-				well := startNode(t, whole, ctl.fork(t), nil, dir)
-				well.activate()
-				require.Equal(t, cluster.Offset(7), well.get(topic, 0).LogStartOffset())
-				require.NotContains(t, well.log.String(), warning)
-				well.kill()
+				require.NoError(t, fs.Remove(name))
+				if c.text != "" {
+					require.NoError(t, disk.WriteFileUnsynced(fs, name, []byte(c.text)))
+				}
+				for range 2 {
+					_, err = tryNode(t, fs, ctl.fork(t), nil, nil, dir)
+					var refusal *DirError
+					require.ErrorAs(t, err, &refusal)
+					require.Contains(t, refusal.Reason, logStartName)
+				}
+				for text, start := range map[string]cluster.Offset{"0\n0\n": 0, "0\n1\nt 0 17\n": 17, "0\n1\nt 0 20\n": 20} {
+					mended := fs.Kill()
+					require.NoError(t, disk.WriteFileUnsynced(mended, name, []byte(text)))
+					again := startNode(t, mended, ctl.fork(t), nil, dir)
+					again.activate()
+					require.Equal(t, start, again.get(topic, 0).LogStartOffset())
+					require.EqualValues(t, 20, again.get(topic, 0).LogEndOffset())
+					again.kill()
+				}
 			})
 		})
 	}

@@ -75,6 +75,10 @@ func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
 		}
 		offsets[folderKey{fields[0], int32(partition)}] = cluster.Offset(offset)
 	}
+	// A cut may have shortened the last offset, and a wrong count hides entries.
+	if !bytes.HasSuffix(data, []byte("\n")) || line() != "" {
+		return nil, bad()
+	}
 	return offsets, lines.Err()
 }
 
@@ -95,8 +99,7 @@ type offsetFile struct {
 	written uint64     // changes that are durable; under writing
 }
 
-// load reads the file; one that is missing or malformed counts as empty, which
-// costs a scan, or for log starts the space that is freed again.
+// load reads the file. One that is missing or malformed counts as empty.
 func (f *offsetFile) load(fs disk.FS, name string) (malformed error, err error) {
 	f.fs, f.name, f.offsets = fs, name, map[folderKey]cluster.Offset{}
 	data, err := disk.ReadFile(fs, name)

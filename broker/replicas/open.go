@@ -116,10 +116,10 @@ func (m *Manager) loadCheckpoints(d *dir) error {
 	if err != nil {
 		return err
 	}
-	if startsLost != nil && !certain {
-		m.cfg.Logger.Warn("log start offsets are lost: logs without a remote tier start at their first local segment again, and records below their former start may be read until retention or DeleteRecords removes them", "dir", d.path, "file", logStartName, "err", startsLost)
+	if certain {
+		return nil
 	}
-	return nil
+	return m.checkLogStarts(d, startsLost)
 }
 
 // openDir removes a directory's clean-shutdown file (M3) and lists its folders. It
