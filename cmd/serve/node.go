@@ -234,7 +234,7 @@ func directoryOr(err error) error {
 	return err
 }
 
-// startTier opens the store. A start waits for it only after a restore or a
+// startTier opens the store. A start depends on it only after a restore or a
 // change of its address.
 func (n *Node) startTier(ctx context.Context) error {
 	b, s := n.cfg.Broker, n.cfg.Broker.Store

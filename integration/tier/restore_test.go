@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -296,12 +297,46 @@ func TestDisksOlderThanTheStore(t *testing.T) {
 	require.Zero(t, b.Stop())
 	logs()
 	metadata()
+	store := b.backUp("tier")
+	b.removeFiles("tier/*/*/*/0/00000000000000000010-*.seg") // hides that the store is ahead
 	b.resume()
 	b.write("t", 0, 15, 2, 500, time.Time{})
 	require.Zero(t, b.Stop())
+	store()
 	b.removeFiles("metadata/remote-claim.json")
 	b.resume()
 	b.check("t", 0, 15, 17, 500)
+}
+
+// A snapshot of a running broker knows the store's claim, so only the objects show
+// that it is old. Their offsets must not be used again.
+func TestRestoredSnapshotFindsLaterUploads(t *testing.T) {
+	t.Parallel()
+	b := start(t, fast())
+	b.create("t", 1, small(tenRecords))
+	b.offload("t", 0, 20)
+	b.Freeze()
+	logs, metadata := b.backUp("logs"), b.backUp("metadata")
+	b.Signal(syscall.SIGCONT)
+	b.offload("t", 20, 50)
+	b.Kill()
+	logs()
+	metadata()
+	b.resume()
+	b.offload("t", 40, 60)
+	b.check("t", 0, 0, 60, 1000)
+}
+
+func TestDamagedClaimRecordDoesNotStopUploads(t *testing.T) {
+	t.Parallel()
+	b := start(t, fast())
+	b.create("t", 1, small(tenRecords))
+	b.offload("t", 0, 20)
+	b.Kill()
+	require.NoError(t, os.Truncate(filepath.Join(b.Dir, "metadata", "remote-claim.json"), 20))
+	b.resume()
+	b.offload("t", 20, 30)
+	require.NotContains(t, b.Log(), "may be older", "a kill needs no repair")
 }
 
 func TestLostLocalSegmentsAreNeverOutOfRange(t *testing.T) {

@@ -92,10 +92,14 @@ func (r claimRecord) with(location, incarnation string) claimRecord {
 }
 
 // MergeClaimRecords adds the incarnations in mirror to record. Both are values that
-// LeaseConfig.Save was given. If either is unreadable, record is returned unchanged.
+// LeaseConfig.Save was given. The mirror replaces a damaged record. An unreadable
+// mirror is ignored.
 func MergeClaimRecords(record, mirror []byte) []byte {
 	r, err := decodeClaimRecord(record)
 	m, merr := decodeClaimRecord(mirror)
+	if !json.Valid(record) && merr == nil && len(mirror) > 0 {
+		return mirror
+	}
 	if err != nil || merr != nil {
 		return record
 	}

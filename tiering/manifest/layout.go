@@ -35,9 +35,14 @@ func (l Layout) PartitionPrefix(tp cluster.TopicPartition) string {
 	return l.Store.Key(l.Location, shard(tp), tp.Topic.String(), strconv.Itoa(int(tp.Partition))) + "/"
 }
 
+// SegmentPrefix is the prefix of every upload of the segment at base.
+func (l Layout) SegmentPrefix(tp cluster.TopicPartition, base cluster.Offset) string {
+	return fmt.Sprintf("%s%020d-", l.PartitionPrefix(tp), base)
+}
+
 // SegmentKey is the key for an upload.
 func (l Layout) SegmentKey(tp cluster.TopicPartition, base cluster.Offset, id cluster.SegmentID) string {
-	return fmt.Sprintf("%s%020d-%s%s", l.PartitionPrefix(tp), base, id, SegmentSuffix)
+	return l.SegmentPrefix(tp, base) + id.String() + SegmentSuffix
 }
 
 // ManifestPrefix is the prefix of a partition's manifests.

@@ -104,14 +104,14 @@ func (r *Recovery) writeNumber(name string, n uint64) error {
 }
 
 // Run repairs the metadata if necessary, and reports whether it was out of date.
-// An ordinary start sends no request to the store.
+// An ordinary start takes a short look at the store and goes on without an answer.
 func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (repaired bool, err error) {
 	defer func() { r.survey, r.saved.Topics = replicas.Survey{}, nil }() // the Checkpointer keeps r alive
 	holes := r.hasHoles()
-	if !r.behind && !holes && !o.Rescan {
+	if !r.behind && !holes && !o.Rescan && !r.storeIsAhead(ctx, store) {
 		return false, nil
 	}
-	r.cfg.Logger.Warn("metadata.log.dir may be older than the logs; comparing it with the log directories and the object store",
+	r.cfg.Logger.Warn("metadata.log.dir may be older than the logs or the object store; comparing it with both",
 		"dir", r.cfg.Broker.MetadataLogDir, "index", r.cfg.FoundIndex)
 	p := r.planTopics()
 	storeErr := r.planTier(ctx, store, p)

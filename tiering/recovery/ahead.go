@@ -1,0 +1,77 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+const (
+	// probeWaitMax is how long a store that is down delays a start.
+	probeWaitMax = time.Second
+	// probeTimeMax bounds the listings once the store has answered.
+	probeTimeMax = 2 * time.Second
+	// probesMax bounds the partitions that a start looks up in the store.
+	probesMax = 64
+)
+
+var errStoreAhead = errors.New("the store has a segment that is still active on disk")
+
+type activeSegment struct {
+	tp   cluster.TopicPartition
+	base cluster.Offset
+}
+
+// activeSegments returns active segments that the catalog does not cover, from the
+// tiered logs with the highest offsets.
+func (r *Recovery) activeSegments() []activeSegment {
+	img := r.cfg.Metadata.Image()
+	var all []activeSegment
+	for tp, f := range r.survey.Folders {
+		if t, _, exists := img.Partition(tp); !exists || !t.Tiered {
+			continue
+		}
+		sum, _ := r.cfg.Metadata.Catalog().Summary(tp)
+		if bases, _ := f.Bases(r.cfg.FS); len(bases) > 0 && slices.Max(bases) >= sum.RemoteEnd {
+			all = append(all, activeSegment{tp, slices.Max(bases)})
+		}
+	}
+	slices.SortFunc(all, func(a, b activeSegment) int { return cmp.Compare(b.base, a.base) })
+	return all[:min(len(all), probesMax)]
+}
+
+// storeIsAhead reports whether logs and metadata are both older than the store. Only
+// sealed segments are uploaded, so an object for an active segment shows that. A
+// store that fails or is slow counts as not ahead: an ordinary start must go on.
+func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool {
+	active := r.activeSegments()
+	if len(active) == 0 {
+		return false
+	}
+	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: store}).Peek(ctx, probeWaitMax)
+	if err != nil || !found {
+		return false
+	}
+	layout := manifest.Layout{Store: store.Location(), Location: owner.LocationID}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeMax)
+	defer cancel()
+	probes, ctx := errgroup.WithContext(ctx)
+	probes.SetLimit(scansMax)
+	for _, s := range active {
+		probes.Go(func() error {
+			for _, err := range store.List(ctx, layout.SegmentPrefix(s.tp, s.base), "") {
+				return cmp.Or(err, errStoreAhead)
+			}
+			return nil
+		})
+	}
+	return errors.Is(probes.Wait(), errStoreAhead)
+}
