@@ -327,6 +327,28 @@ func TestRestoredSnapshotFindsLaterUploads(t *testing.T) {
 	b.check("t", 0, 0, 60, 1000)
 }
 
+func TestDisksOlderThanTheStoresLogStart(t *testing.T) {
+	t.Parallel()
+	b := start(t, fast())
+	b.create("t", 1, small(tenRecords))
+	b.offload("t", 0, 20)
+	require.Zero(t, b.Stop())
+	logs, metadata := b.backUp("logs"), b.backUp("metadata")
+	b.resume()
+	b.offload("t", 20, 60)
+	b.trim("t", 30)
+	kit.Eventually(t, settled, "the trimmed objects are gone", func() bool { return b.objects(filepath.Join(b.Dir, "tier"), b.id("t")) == 2 })
+	require.Zero(t, b.Stop())
+	logs()
+	metadata()
+	b.removeFiles("metadata/remote-claim.json")
+	b.refusesToStart("move these folders", "t-0")
+	b.removeFiles("logs/t-0")
+	b.resume()
+	b.fill("t", 50, 52)
+	b.check("t", 0, 30, 52, 1000)
+}
+
 func TestDamagedClaimRecordDoesNotStopUploads(t *testing.T) {
 	t.Parallel()
 	b := start(t, fast())

@@ -75,3 +75,17 @@ func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool 
 	}
 	return errors.Is(probes.Wait(), errStoreAhead)
 }
+
+// outrunFolders returns the folders whose later objects cannot be linked, because the
+// store has deleted the segments in between. The operator has to choose: the folder
+// is either an old backup or holds other records than the store.
+func (p *plan) outrunFolders() []string {
+	var folders []string
+	for _, part := range p.partitions {
+		if part.manifest != nil && len(part.segments) == 0 && part.manifest.LogStart > max(part.start, part.summary.RemoteEnd) {
+			folders = append(folders, part.folder.Path)
+		}
+	}
+	slices.Sort(folders)
+	return folders
+}
