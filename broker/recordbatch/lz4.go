@@ -91,6 +91,9 @@ func (f *lz4Blocks) decode(dst, block []byte, stored bool) (int, error) {
 		}
 		return copy(dst, block), nil
 	}
+	if len(dst) == 0 {
+		return 0, io.ErrShortBuffer // the library's assembly faults on a nil buffer
+	}
 	n, err := lz4.UncompressBlock(block, dst)
 	switch {
 	case err != nil && len(dst) < f.blockBytes: // the library has one error for both causes

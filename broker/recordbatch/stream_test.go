@@ -3,6 +3,7 @@ package recordbatch
 import (
 	"bytes"
 	"encoding/binary"
+	"io"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -42,6 +43,21 @@ func TestStreamAndMemoryGiveTheSameVerdict(t *testing.T) {
 		stream := memory
 		require.Equal(t, memory.inMemory(b), streamRecords(b, streamBytesMax, stream.record))
 		require.Equal(t, memory, stream)
+	}
+}
+
+// A workspace that is new from the pool has no buffer yet.
+func TestStreamFromANewWorkspace(t *testing.T) {
+	for _, codec := range compressing {
+		b := batchAt(codec, make([]byte, 100), 1, 2, 3, 4, 5, 6, 7, 8)
+		want, err := new(Decoder).Payload(b)
+		require.NoError(t, err)
+		r, err := new(workspace).reader(codec, b.Payload())
+		require.NoError(t, err)
+		got, err := io.ReadAll(r)
+		require.NoError(t, err)
+		require.NoError(t, r.Close())
+		require.Equal(t, want, got, codec)
 	}
 }
 
