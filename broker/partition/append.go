@@ -59,6 +59,8 @@ func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled b
 	}
 	if due && unflushed > 0 || rolled {
 		p.dueLocked(!req.FlushLater)
+	} else {
+		p.syncEarlyLocked(len(req.Records))
 	}
 	if err := p.online(); err != nil { // went offline after the write
 		p.failAcksLocked(err)

@@ -21,7 +21,7 @@
 //
 // # Goroutines
 //
-// One flusher while there are appends that wait for the disk; it ends by itself
+// One flusher while a sync is due, an early one included. It ends by itself
 // when nothing waits, and Close waits for it. No other.
 //
 // # Files

@@ -23,6 +23,31 @@ func (p *Partition) dueLocked(start bool) {
 	}
 }
 
+// earlySyncBytes is how much is appended before a sync starts that no setting asks for.
+// Left alone, the kernel and the disk's cache collect hundreds of megabytes, and appends
+// wait for the file system's locks while those are written. Small syncs keep each wait
+// short (docs/decisions/0008-syncs.md).
+const earlySyncBytes = 4 << 20
+
+// syncEarlyLocked counts appended bytes and starts an early sync when one is due. No ack
+// waits for it. If the flusher or the disk is busy, the next append tries again.
+func (p *Partition) syncEarlyLocked(appended int) {
+	p.mu.unsyncedBytes += int64(appended)
+	if p.mu.unsyncedBytes < earlySyncBytes || p.mu.flushing || p.mu.closed || p.cfg.EarlySyncSlots == nil {
+		return
+	}
+	slots := p.cfg.EarlySyncSlots()
+	select {
+	case slots <- struct{}{}:
+		p.boardLocked()
+		go func() {
+			p.runFlusher()
+			<-slots
+		}()
+	default:
+	}
+}
+
 // boardLocked makes the caller the flusher; false: there is one.
 func (p *Partition) boardLocked() bool {
 	if p.mu.flushing {
@@ -50,7 +75,7 @@ func (p *Partition) runFlusher() {
 	defer p.flushers.Done()
 	for {
 		p.mu.Lock()
-		p.mu.flushAgain = false
+		p.mu.flushAgain, p.mu.unsyncedBytes = false, 0
 		p.mu.Unlock()
 		err := p.flushOnce()
 		p.advance()

@@ -34,6 +34,9 @@ type Config struct {
 	// FlushSlots bounds the syncs of the log directory that run at once: a
 	// value is sent before one and received after it. Nil: no bound.
 	FlushSlots func() chan struct{}
+	// EarlySyncSlots bounds the early syncs among those, so that they leave slots for
+	// the syncs that acks wait for. Nil: no early syncs.
+	EarlySyncSlots func() chan struct{}
 	// DiskFull says that the free space of the log directory is below its
 	// reserve. Nil: never.
 	DiskFull func() bool
@@ -92,10 +95,11 @@ type Partition struct {
 		end cluster.Offset
 		// unstable is the first offset of a transaction that is open, or whose
 		// marker is not below the high watermark; the highest Offset if none.
-		unstable   cluster.Offset
-		flush      ackQueue // appends that wait for FlushedOffset
-		replicated ackQueue // appends that wait for HighWatermark
-		flushing   bool
+		unstable      cluster.Offset
+		flush         ackQueue // appends that wait for FlushedOffset
+		unsyncedBytes int64    // appended since the last sync began
+		replicated    ackQueue // appends that wait for HighWatermark
+		flushing      bool
 		// flushAgain is set if a sync was requested after the last one began.
 		flushAgain bool
 		closed     bool

@@ -309,11 +309,12 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.key.topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
 			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m,
-			FlushSlots: func() chan struct{} { return home.Load().slots },
-			DiskFull:   func() bool { return m.diskFull(home.Load()) },
-			OnNoSpace:  func(err error) { home.Load().hadNoSpace(err) },
-			Shortage:   func() partition.Shortage { return home.Load().shortage() },
-			OnOffline:  func(err error) { m.inbox.failed(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
+			FlushSlots:     func() chan struct{} { return home.Load().slots },
+			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
+			DiskFull:       func() bool { return m.diskFull(home.Load()) },
+			OnNoSpace:      func(err error) { home.Load().hadNoSpace(err) },
+			Shortage:       func() partition.Shortage { return home.Load().shortage() },
+			OnOffline:      func(err error) { m.inbox.failed(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
 		})
 	}
 	if !o.made && !o.again { // else it is counted

@@ -39,8 +39,10 @@ func compacting(t *testing.T, fs disk.FS, ctl *controller, props map[string]stri
 	n.dirs, err = OpenDirs(DirsConfig{FS: fs, Dirs: dirs, MetadataDir: metadataDir, NodeID: self})
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
-	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Logger: logger, Index: index,
-		OnCompaction: func(busy bool) { n.compacts = append(n.compacts, busy) }})
+	n.m = New(Config{
+		FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Logger: logger, Index: index,
+		OnCompaction: func(busy bool) { n.compacts = append(n.compacts, busy) },
+	})
 	require.NoError(t, n.m.Start(context.Background()))
 	n.activate()
 	return n

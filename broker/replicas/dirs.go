@@ -55,7 +55,8 @@ type dir struct {
 	starts   offsetFile // log-start-offset-checkpoint
 	recovery offsetFile // recovery-point-offset-checkpoint
 	marks    offsetFile // replication-offset-checkpoint
-	slots    chan struct{}
+	// slots bounds the syncs that run at once, earlySlots the early ones among them.
+	slots, earlySlots chan struct{}
 	// recoveryLost says that the recovery points could not be understood.
 	recoveryLost bool
 	replicas     atomic.Int64

@@ -94,6 +94,8 @@ const (
 
 const (
 	handlesMax = 1024
+	// earlySyncsMax bounds a directory's syncs that no ack or upload waits for.
+	earlySyncsMax = 2
 	// flushesMax bounds the syncs of one directory that run at once.
 	flushesMax = 64
 	// openersMax bounds the logs that are created at once.

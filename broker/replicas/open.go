@@ -25,7 +25,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 		}
 	}
 	for _, d := range m.cfg.Dirs.dirs {
-		d.slots = make(chan struct{}, flushesMax)
+		d.slots, d.earlySlots = make(chan struct{}, flushesMax), make(chan struct{}, earlySyncsMax)
 		folders, err := m.openDir(d)
 		if err != nil {
 			return err
