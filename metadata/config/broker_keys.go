@@ -56,8 +56,8 @@ func brokerKeys() []Key {
 			ignored("idle producers are forgotten within a second of their expiration")),
 		def("replica.lag.time.max.ms", Long, "30000", atLeast(1), "How long a follower may lag before it leaves the in-sync replicas.").
 			ignored("a partition has one replica, there are no followers yet"),
-		def("socket.send.buffer.bytes", Int, "102400", atLeast(-1), "Size of a connection's send buffer. -1 uses the operating system's default."),
-		def("socket.receive.buffer.bytes", Int, "102400", atLeast(-1), "Size of a connection's receive buffer. -1 uses the operating system's default."),
+		def("socket.send.buffer.bytes", Int, "-1", atLeast(-1), "Size of a connection's send buffer. -1 lets the operating system fit it to the connection."),
+		def("socket.receive.buffer.bytes", Int, "-1", atLeast(-1), "Size of a connection's receive buffer. -1 lets the operating system fit it to the connection."),
 		def("socket.request.max.bytes", Int, "104857600", atLeast(1), "Maximum size of a request. A larger request closes its connection."),
 		def("queued.max.requests", Int, "500", atLeast(1), "Requests in progress on the broker.").
 			ignored("each connection may have 256 requests in progress"),

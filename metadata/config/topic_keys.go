@@ -64,7 +64,7 @@ func topicKeys() []Key {
 			"Force the log to disk after so many records. With 1, no record is acknowledged or served before it is on disk; "+
 				"concurrent producers share one flush.").
 			synonyms("log.flush.interval.messages"),
-		def("flush.ms", Long, maxInt64, atLeast(0), "Force the log to disk once a record has waited so long.").
+		def("flush.ms", Long, maxInt64, atLeast(0), "Force the log to disk once a record has waited so long. With 0, every record is on disk before it is acknowledged.").
 			synonyms("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
 		def("follower.replication.throttled.replicas", List, "", throttled{}, "Replicas whose follower traffic is throttled.").
 			ignored("there is no replication traffic to throttle yet"),
