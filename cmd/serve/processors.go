@@ -3,7 +3,6 @@ package serve
 import (
 	"os"
 	"runtime"
-	"runtime/debug"
 	"sync"
 )
 
@@ -16,11 +15,6 @@ import (
 // once.
 const spareProcessors = 2
 
-// garbagePercent is how much garbage there may be while logs are compacted, of what
-// is in use. What a pass reads is garbage at once, and for the milliseconds of a
-// collection the collector competes with everything for the processors.
-const garbagePercent = 200
-
 // scheduler is the process's.
 var scheduler processors
 
@@ -30,8 +24,6 @@ type processors struct {
 		sync.Mutex
 		servers int
 		raised  bool
-		spare   bool
-		percent int // of garbage before; 0: as it is
 	}
 }
 
@@ -44,26 +36,13 @@ func (p *processors) compacting(busy bool) {
 	} else {
 		p.mu.servers--
 	}
-	switch compacts := p.mu.servers > 0; {
-	case compacts && !p.mu.raised:
+	switch {
+	case p.mu.servers > 0 && !p.mu.raised && p.free():
 		p.mu.raised = true
-		if p.free() {
-			p.mu.spare = true
-			runtime.GOMAXPROCS(runtime.NumCPU() + spareProcessors)
-		}
-		if os.Getenv("GOGC") == "" {
-			p.mu.percent = debug.SetGCPercent(garbagePercent)
-		}
-	case !compacts && p.mu.raised:
+		runtime.GOMAXPROCS(runtime.NumCPU() + spareProcessors)
+	case p.mu.servers == 0 && p.mu.raised:
 		p.mu.raised = false
-		if p.mu.spare {
-			p.mu.spare = false
-			runtime.SetDefaultGOMAXPROCS() // which may have changed meanwhile, with the limit of a cgroup
-		}
-		if p.mu.percent > 0 {
-			debug.SetGCPercent(p.mu.percent)
-			p.mu.percent = 0
-		}
+		runtime.SetDefaultGOMAXPROCS() // a cgroup's limit may have changed meanwhile
 	}
 }
 
