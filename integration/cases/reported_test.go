@@ -218,8 +218,8 @@ func (s *transcript) brief(v reflect.Value) string {
 			case skipped[name], name == "ThrottleMillis", name == "ErrorMessage", name == "Host", name == "Port":
 			case s.anyLeader && v.Type().Name() == "JoinGroupResponse" && (name == "LeaderID" || name == "Members"):
 			case name == "ErrorCode":
-				if err := kerr.ErrorForCode(int16(f.Int())); err != nil {
-					fields = append(fields, err.(*kerr.Error).Message)
+				if err := kerr.TypedErrorForCode(int16(f.Int())); err != nil {
+					fields = append(fields, err.Message)
 				}
 			case f.Kind() == reflect.Pointer && f.IsNil():
 				fields = append(fields, name+"=null")

@@ -66,7 +66,6 @@ func TestKafkaConsoleClients(t *testing.T) {
 	tool(t, s, "one\ntwo\nthree\n", "ConsoleProducer", "--topic", "p")
 	out := tool(t, s, "", "consumer.ConsoleConsumer", "--topic", "p", "--partition", "0", "--offset", "1", "--max-messages", "2", "--timeout-ms", "20000")
 	require.Equal(t, "two\nthree\n", out)
-
 }
 
 func TestKafkaBrokerAPIVersions(t *testing.T) {

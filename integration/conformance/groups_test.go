@@ -608,8 +608,11 @@ func TestNoCoordinator(t *testing.T) {
 	s := shell{server, t}
 	s.does("", "topic", "create", "a")
 	for _, args := range [][]string{
-		{"group", "describe", "g"}, {"group", "delete", "g"}, {"group", "delete-offsets", "g", "--topic", "a"},
-		{"group", "reset-offsets", "g", "--topic", "a", "--to", "earliest"}, {"consume", "a", "--group", "g", "--exit-at-end"},
+		{"group", "describe", "g"},
+		{"group", "delete", "g"},
+		{"group", "delete-offsets", "g", "--topic", "a"},
+		{"group", "reset-offsets", "g", "--topic", "a", "--to", "earliest"},
+		{"consume", "a", "--group", "g", "--exit-at-end"},
 	} {
 		s.fails(1, "", append(args, "--timeout", "1s"), "COORDINATOR_NOT_AVAILABLE", "the coordinator of group g", "broker's log")
 	}

@@ -136,12 +136,12 @@ func term(t *testing.T, s *kit.Server) time.Duration {
 // which keeps an orderly stop waiting.
 func stuckReader(t *testing.T, s *kit.Server, topic string) {
 	t.Helper()
-	raw := kit.Dial(t, s.Addr)
+	raw, sent := kit.Dial(t, s.Addr), s.Metric("strandline_fetch_bytes_total")
 	for range 4 {
 		raw.Send(kit.Fetch(11, topic, 0, 0, 32<<20))
 	}
 	kit.Eventually(t, 20*time.Second, "an answer is on its way", func() bool {
-		return s.Metric("strandline_fetch_bytes_total") > 0
+		return s.Metric("strandline_fetch_bytes_total") > sent
 	})
 }
 
@@ -329,7 +329,7 @@ func TestStopThatTakesLong(t *testing.T) {
 	}
 	s.Signal(syscall.SIGINT)
 	require.Equal(t, 130, s.Wait(5*time.Second), s.Log())
-	require.NoFileExists(t, filepath.Join(s.Dir, "logs", ".kafka_cleanshutdown"), "the process did not wait for the stop to finish")
+	require.NotContains(t, s.Log(), "msg=stopped", "the process did not wait for the stop to finish")
 	s.MustStart()
 	w.check(t, s)
 

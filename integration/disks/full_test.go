@@ -73,8 +73,10 @@ func TestDiskFullWithTheStoreDown(t *testing.T) {
 	require.Error(t, b.writeWith(b.hasty, "plain", 0, record))
 	b.deleteRecords("plain", 3)
 	b.readBack("plain", 0, 3)
-	require.NoError(t, os.Remove(filler))
+	require.NoError(t, os.Truncate(filler, reserve/2)) // more than the ballast that the broker may have released
 	require.Error(t, b.writeWith(b.hasty, "tiered", 0, record), "still below the reserve")
+	require.NoError(t, os.Remove(filler))
+	b.fill("tiered", record)
 
 	b.deleteTopic("victim")
 	b.resumes("tiered", 20*time.Second, 1000)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,18 +49,33 @@ func submit[R request.Result](t *testing.T, n *node.Node, req request.Request) R
 	return result.(R)
 }
 
-// heap returns the size of the live heap.
+// heap returns the size of the live heap without Pebble's memtables and block cache.
+// Those have fixed limits, and lie on the heap only in a build without cgo.
 func heap() int64 {
 	runtime.GC()
+	runtime.GC() // pools take two cycles to empty
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
+	live := int64(m.HeapAlloc)
+	n, _ := runtime.MemProfile(nil, false)
+	records := make([]runtime.MemProfileRecord, 2*n)
+	n, _ = runtime.MemProfile(records, false)
+	for _, r := range records[:n] {
+		if slices.ContainsFunc(r.Stack(), func(pc uintptr) bool {
+			return strings.HasSuffix(runtime.FuncForPC(pc-1).Name(), "/internal/manual.New")
+		}) {
+			live -= r.InUseBytes()
+		}
+	}
+	return live
 }
 
 // TestCatalogOfManySegments enters remote segments into the catalog, opens it
 // again, and goes over it as retention does: neither the memory nor the time of a
 // pass may follow the number of segments, and all of them must be there.
 func TestCatalogOfManySegments(t *testing.T) {
+	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
+	runtime.MemProfileRate = 8 << 10 // so that the profile has every memtable
 	partitions, each := catalogSize()
 	dir := filepath.Join(t.TempDir(), "metadata")
 	n := metadataNode(t, dir)
@@ -82,7 +99,7 @@ func TestCatalogOfManySegments(t *testing.T) {
 	began = time.Now()
 	wg := kit.NewWorkers(t)
 	next, failed := make(chan int), make(chan error, 1)
-	for range 512 {
+	for range min(512, partitions) {
 		wg.Go(func() {
 			for p := range next {
 				if err := publish(n, cluster.TopicPartition{Topic: topic, Partition: int32(p)}, each); err != nil {
