@@ -143,8 +143,8 @@ func joinGroups(ctx context.Context, t *testing.T, addr string, p *groupPromises
 				p.change(func(p *groupPromise) { p.sent[place] = max(p.sent[place], r.Offset+1) })
 			}
 			if err := cl.CommitRecords(context.Background(), fetches.Records()...); err != nil {
-				if kerr.IsRetriable(err) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch) {
-					continue // a rebalance came between
+				if kerr.IsRetriable(err) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch) || errors.Is(err, kerr.UnknownMemberID) {
+					continue // a rebalance came between, or the one-second session expired
 				}
 				t.Errorf("commit of a member of %s: %v", group, err)
 				break
