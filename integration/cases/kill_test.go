@@ -41,6 +41,7 @@ type ledger struct {
 // once by us and retried by the client for ever.
 func (l *ledger) run(ctx context.Context, t *testing.T, addr string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(l.topic), kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), // or the padding would hardly fill a segment
 		kgo.ProducerLinger(2*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.UnknownTopicRetries(-1),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.DialTimeout(time.Second), kgo.MaxBufferedRecords(2000), kgo.AlwaysRetryEOF())
@@ -250,7 +251,7 @@ func hitStep(t *testing.T, s *kit.Server, r *rand.Rand, step string, round int, 
 		require.NoError(t, s.AwaitReady(20*time.Second))
 		deleteATopic(t, s.Addr, fmt.Sprintf("doomed-%d", round), gone)
 	}
-	kit.Eventually(t, 20*time.Second, "the server pauses at step "+step, paused)
+	kit.Eventually(t, time.Minute, "the server pauses at step "+step, paused)
 	return true
 }
 

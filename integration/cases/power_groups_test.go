@@ -268,7 +268,6 @@ func groupsConfig(t *testing.T, fs disk.FS) serve.Config {
 // The guarantee rests on flush.messages=1 for the topic of groups: without it the
 // first clone fails.
 func TestCommitsSurvivePowerLoss(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts many nodes")
 	}

@@ -61,7 +61,6 @@ func (m *midwayDisk) ack(topic string, records int) {
 // start, a topic's life, an orderly stop and a second start: the node always
 // starts again and has all acknowledged data.
 func TestPowerLossMidway(t *testing.T) {
-	t.Parallel()
 	rounds, odds := 1, 25
 	if kit.Long() {
 		rounds, odds = 8, 8

@@ -99,7 +99,6 @@ func seedOf(t *testing.T) uint64 {
 // be found after a power loss, starts a broker on each clone, and looks for
 // everything that had been acknowledged when the clone was made.
 func TestPowerLoss(t *testing.T) {
-	t.Parallel()
 	clones := 60
 	if kit.Long() {
 		clones = 500
