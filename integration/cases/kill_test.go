@@ -42,6 +42,7 @@ type ledger struct {
 func (l *ledger) run(ctx context.Context, t *testing.T, addr string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(l.topic), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), // or the padding would hardly fill a segment
+		kgo.ProducerBatchMaxBytes(32<<10),                 // a backlog must fit a segment
 		kgo.ProducerLinger(2*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.UnknownTopicRetries(-1),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.DialTimeout(time.Second), kgo.MaxBufferedRecords(2000), kgo.AlwaysRetryEOF())
