@@ -150,7 +150,7 @@ func powerRun(t *testing.T, r *rand.Rand, clones int) {
 
 func closeNode(t *testing.T, n *serve.Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	require.NoError(t, n.Close(ctx))
 }

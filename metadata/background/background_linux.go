@@ -2,6 +2,7 @@ package background
 
 import (
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -45,4 +46,38 @@ func Enter() {
 // Yield gives the processor to waiting threads. Without it, the kernel may keep
 // running this thread until the next tick, milliseconds later. It costs half a
 // microsecond if no thread is waiting.
-func Yield() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
+func Yield() { yields.yield(monotonic, schedYield) }
+
+const (
+	// A yield that takes slowYield shows that the processors are saturated. Each further
+	// one would trade microseconds of work for a whole turn, and the work would starve.
+	// Yields then pause for pauseFactor times the loss, at most pauseMax.
+	slowYield   = 10 * time.Millisecond
+	pauseFactor = 20
+	pauseMax    = 10 * time.Second
+)
+
+var yields yielder
+
+// yielder bounds the share of time that is lost to slow yields.
+type yielder struct{ pausedUntil atomic.Int64 }
+
+func (y *yielder) yield(now func() time.Duration, giveWay func()) {
+	began := now()
+	if int64(began) < y.pausedUntil.Load() {
+		return
+	}
+	giveWay()
+	if lost := now() - began; lost >= slowYield {
+		y.pausedUntil.Store(int64(began + lost + min(pauseFactor*lost, pauseMax)))
+	}
+}
+
+func schedYield() { _, _, _ = unix.RawSyscall(unix.SYS_SCHED_YIELD, 0, 0, 0) }
+
+// monotonic reads the kernel's clock, which also runs inside a test with a fake clock.
+func monotonic() time.Duration {
+	var ts unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts)
+	return time.Duration(ts.Nano())
+}

@@ -41,3 +41,21 @@ func TestOnlyItsOwnThreadIsNicer(t *testing.T) {
 		require.Equal(t, before, <-done)
 	}
 }
+
+// TestYieldsDoNotStarveTheWork does a second of work in steps of 100 microseconds.
+func TestYieldsDoNotStarveTheWork(t *testing.T) {
+	const steps = 10_000
+	run := func(cost time.Duration) (clock time.Duration, given int) {
+		var y yielder
+		for range steps {
+			clock += time.Second / steps
+			y.yield(func() time.Duration { return clock }, func() { clock, given = clock+cost, given+1 })
+		}
+		return clock, given
+	}
+	_, given := run(time.Millisecond)
+	require.Equal(t, steps, given, "short requests always go first")
+	took, given := run(slowYield)
+	require.Less(t, took, 1100*time.Millisecond)
+	require.Greater(t, given, 1, "yields resume after a pause")
+}
