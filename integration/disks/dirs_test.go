@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -178,13 +179,19 @@ func TestDirectoryFailsUnderAReader(t *testing.T) {
 		require.Greater(t, len(resp.Topics[0].Partitions[0].RecordBatches), 300_000)
 	}
 	kit.Eventually(t, 20*time.Second, "the writes of the start are done", func() bool {
-		_, err := os.Stat(bad.Path + "/logs/ballast")
-		return err == nil
+		// The server closes the file after its sync, which would meet the error first.
+		ballast := bad.Path + "/logs/ballast"
+		_, err := os.Stat(ballast)
+		open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", b.Pid()))
+		return err == nil && !slices.ContainsFunc(open, func(fd string) bool {
+			name, _ := os.Readlink(fd)
+			return name == ballast
+		})
 	})
 	bad.Break()
 	_, err := fetch(there)
 	require.Error(t, err, "the answer was under way")
-	require.NotContains(t, b.Log(), "log directory offline", "nobody else has met it")
+	require.NotContains(t, b.Log(), "log directory offline", "only the send has met the error")
 	resp, err := fetch(there)
 	require.NoError(t, err)
 	require.Equal(t, kerr.KafkaStorageError.Code, resp.Topics[0].Partitions[0].ErrorCode)
