@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"log/slog"
+	"net"
 	"time"
 
 	"strandline/broker/api"
@@ -22,6 +23,12 @@ type Config struct {
 	Handler Handler
 	Logger  *slog.Logger
 	Metrics *Metrics
+
+	// Bind opens a listening socket at host:port. Nil: TCP.
+	Bind func(address string) (net.Listener, error)
+	// Share, if set, takes each socket that Listen binds and returns the listener of
+	// its Kafka connections.
+	Share func(name string, l net.Listener) net.Listener
 
 	// Dirs are the directories of the files that responses are sent from; each
 	// has its own bound on reads that wait for the disk.
@@ -69,6 +76,9 @@ func (c Config) withDefaults() Config {
 	pick(&c.MaxInFlightBytes, d.MaxInFlightBytes)
 	if c.IdleMax <= 0 {
 		c.IdleMax = d.IdleMax
+	}
+	if c.Bind == nil {
+		c.Bind = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

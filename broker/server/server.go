@@ -221,9 +221,12 @@ func (s *Server) Listen(name, host string, port int) (int, error) {
 		hosts = []string{"127.0.0.1", "::1"}
 	}
 	for try := 1; ; try++ {
-		bound, got, err := bind(hosts, port)
+		bound, got, err := s.bind(hosts, port)
 		if err == nil {
 			for _, l := range bound {
+				if s.cfg.Share != nil {
+					l = s.cfg.Share(name, l)
+				}
 				s.Add(name, l)
 			}
 			return got, nil
@@ -236,9 +239,9 @@ func (s *Server) Listen(name, host string, port int) (int, error) {
 
 // bind binds every host on one port. A second address family that the machine
 // does not have is left out.
-func bind(hosts []string, port int) (bound []net.Listener, got int, err error) {
+func (s *Server) bind(hosts []string, port int) (bound []net.Listener, got int, err error) {
 	for i, h := range hosts {
-		l, err := net.Listen("tcp", net.JoinHostPort(h, fmt.Sprint(port)))
+		l, err := s.cfg.Bind(net.JoinHostPort(h, fmt.Sprint(port)))
 		if err != nil {
 			if i > 0 && !isInUse(err) {
 				continue

@@ -16,7 +16,7 @@ import (
 const module = "strandline/"
 
 // universal lists the value-only packages that every package may import.
-var universal = []string{"metadata/cluster", "metadata/config"}
+var universal = []string{"metadata/cluster", "metadata/config", "metadata/planted"}
 
 // table says which of our packages each package may import, besides universal and
 // the packages in its own folder's subfolders. A package that is not listed fails
@@ -27,6 +27,8 @@ var table = map[string][]string{
 	"metadata/cluster":    {},
 	"metadata/config":     {},
 	"metadata/request":    {},
+	"metadata/peer":       {},
+	"metadata/planted":    {},
 	"metadata/varint":     {},
 	"metadata/textfile":   {},
 	"metadata/image":      {"metadata/command", "metadata/request", "metadata/varint"},
@@ -53,7 +55,8 @@ var table = map[string][]string{
 	"broker/group":          {},
 	"broker/group/consumer": {"broker/group", "broker/group/classic"},
 	"broker/groups":         {"broker/group", "broker/coordinator", "broker/partition", "metadata/image"},
-	"broker/lifecycle":      {"metadata/watch", "metadata/image", "metadata/request", "broker/peer"},
+	"broker/lifecycle":      {"metadata/watch", "metadata/image", "metadata/request", "metadata/peer"},
+	"broker/replication":    {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition", "broker/wire"},
 	"broker/wire":           {"metadata/disk"},
 	"broker/security":       {"metadata/image"},
 	"broker/api":            {"metadata/disk", "metadata/image", "metadata/request", "broker/wire", "broker/recordbatch", "broker/security", "broker/partition", "broker/producerstate", "broker/fetchsession", "broker/group", "metadata/watch"},

@@ -26,7 +26,8 @@ type Image struct {
 	byName  *iradix.Tree[*Topic]
 	byID    *iradix.Tree[*Topic]
 	pending map[cluster.TopicID]*pending
-	brokers []*Broker // by id
+	brokers []*Broker      // by id
+	nodes   []request.Node // by id
 	configs map[cluster.BrokerID]map[string]string
 	groups  *iradix.Tree[map[string]string] // overrides by group id
 	parts   int
@@ -69,6 +70,9 @@ type Partition struct {
 	ELR            []cluster.BrokerID
 	LastKnownELR   []cluster.BrokerID
 	Dirs           []cluster.DirectoryID
+	// Adding and Removing are the members of Replicas that a running reassignment
+	// adds and removes.
+	Adding, Removing []cluster.BrokerID
 }
 
 // Broker is one registered broker.

@@ -16,6 +16,7 @@ import (
 	"strandline/metadata/controller"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
+	"strandline/metadata/peer"
 	"strandline/metadata/quorum"
 	"strandline/metadata/request"
 	"strandline/metadata/state"
@@ -27,6 +28,8 @@ type Config struct {
 	FS     disk.FS
 	Dir    string        // metadata.log.dir
 	Broker config.Broker // node id, voters and controller settings
+	// Mesh connects to the other nodes. Nil: there are none.
+	Mesh *peer.Mesh
 	// LogDirs are named in refusals.
 	LogDirs []string
 	Logger  *slog.Logger

@@ -197,6 +197,9 @@ type ChangeISR struct {
 	LeaderEpoch    cluster.LeaderEpoch
 	PartitionEpoch cluster.PartitionEpoch
 	ISR            []cluster.BrokerID
+	// Epochs is parallel to ISR: the broker epoch under which each member fetched.
+	// NoBrokerEpoch is allowed only for a member that is in the ISR already.
+	Epochs []cluster.BrokerEpoch
 }
 
 // AssignDirs says in which log directories a broker has its replicas. The answer

@@ -1,0 +1,41 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/broker/lifecycle"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// register announces this incarnation and waits until it may lead.
+func (n *Node) register(ctx context.Context) error {
+	b := n.cfg.Broker
+	reg := request.RegisterBroker{
+		Broker: cluster.BrokerID(b.NodeID), Incarnation: cluster.NewIncarnationID(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
+		Features: image.SupportedFeatures(), PreviousEpoch: n.dirs.PreviousEpoch(),
+	}
+	for _, a := range b.AdvertisedListeners {
+		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})
+	}
+	n.lifecycle = lifecycle.Start(lifecycle.Config{
+		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
+		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
+		OfflineDirs: n.replicas.OfflineDirs, Logger: n.cfg.Logger,
+	})
+	n.registered.Store(n.lifecycle)
+	n.onClose("registration", func(ctx context.Context) error {
+		var err error
+		if b.ControlledShutdown {
+			err = n.lifecycle.Shutdown(ctx)
+		}
+		return errors.Join(err, n.lifecycle.Close())
+	})
+	if err := n.lifecycle.WaitPhase(ctx, lifecycle.Running); err != nil {
+		return fmt.Errorf("registering the broker: %w", err)
+	}
+	return nil
+}

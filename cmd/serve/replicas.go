@@ -1,0 +1,37 @@
+package serve
+
+import (
+	"context"
+	"errors"
+
+	"strandline/broker/replicas"
+	"strandline/metadata/cluster"
+)
+
+func (n *Node) startReplicas(ctx context.Context) error {
+	n.replicas = replicas.New(replicas.Config{
+		FS: n.cfg.FS, Dirs: n.dirs, Broker: n.cfg.Broker, Watch: n.meta, ImageComplete: true, Remote: plant(n.remote), Keeper: n.remote,
+		Now: n.cfg.Now, Logger: n.cfg.Logger, Hook: n.cfg.Hook, Failed: n.failed, Assign: n.assignDirs, Ballast: n.onDisk,
+		OnDirOffline: func() {
+			if l := n.registered.Load(); l != nil {
+				l.Poke()
+			}
+		},
+		Hosting: n.coordinated, Index: n.keyIndex, OnCompaction: scheduler.compacting,
+		OnOffer: func(tp cluster.TopicPartition) {
+			if a := n.offers.Load(); a != nil {
+				a.Wake(tp)
+			}
+		},
+	})
+	if err := n.replicas.Start(ctx); err != nil {
+		var dir *replicas.DirError
+		if errors.As(err, &dir) {
+			return &ExitError{Code: ExitDirectory, Err: err}
+		}
+		return err
+	}
+	n.onClose("replicas", n.replicas.Close)
+	n.registry.MustRegister(n.diskCollector(), topicCollector{n}, compactionCollector{n})
+	return nil
+}

@@ -1,0 +1,120 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/broker/api"
+	"strandline/broker/partition"
+	"strandline/broker/replicas"
+	"strandline/broker/wire"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/metadata/watch"
+)
+
+// serve begins to answer requests. Until the broker is registered and unfenced
+// its partitions have no leader, so produce and fetch answer a retriable code.
+func (n *Node) serve(context.Context) error {
+	n.handler = api.New(api.Config{
+		Cluster: servingCluster{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
+		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry),
+		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() },
+		LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
+	})
+	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
+	n.onClose("requests", func(context.Context) error { return n.handler.Close() })
+	n.registry.MustRegister(append(n.fetchSessionCollectors(), lagCollector{n})...)
+	return nil
+}
+
+// settleMax bounds how long the answer to a creation waits for this broker's own
+// replicas. After that, clients get a retriable error until the replicas are
+// open.
+const settleMax = time.Second
+
+// servingCluster is the cluster as the handlers see it: a creation is answered once
+// the new partitions can be written here, so that a client's first produce need
+// not be repeated.
+type servingCluster struct{ n *Node }
+
+func (s servingCluster) Image() *image.Image { return s.n.meta.Image() }
+
+func (s servingCluster) Quorum() (watch.Quorum, error) { return s.n.meta.Quorum() }
+
+func (s servingCluster) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	switch req.(type) {
+	case request.CreateTopics, request.CreatePartitions:
+		if err := s.n.roomToGrow(); err != nil {
+			return nil, err
+		}
+	}
+	result, err := s.n.meta.Submit(ctx, req)
+	if err != nil {
+		return result, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, settleMax)
+	defer cancel()
+	switch req := req.(type) {
+	case request.CreateTopics:
+		created, ok := result.(request.CreateTopicsResult)
+		for _, topic := range created.Topics {
+			if ok && topic.Err == nil && !req.ValidateOnly {
+				s.awaitLeadership(ctx, topic.Name)
+			}
+		}
+	case request.CreatePartitions:
+		outcomes, ok := result.(request.Outcomes)
+		for i, topic := range req.Topics {
+			if ok && outcomes.Errs[i] == nil && !req.ValidateOnly {
+				s.awaitLeadership(ctx, topic.Name)
+			}
+		}
+	}
+	return result, nil
+}
+
+// awaitLeadership waits until this broker leads its partitions of a topic.
+func (s servingCluster) awaitLeadership(ctx context.Context, name string) {
+	topic, ok := s.n.meta.Image().Topic(name)
+	if !ok {
+		return // deleted meanwhile
+	}
+	tick := time.NewTicker(200 * time.Microsecond)
+	defer tick.Stop()
+	for p := range topic.Partitions {
+		for !s.n.replicas.LeadershipApplied(cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// hosted is how the handlers find replicas.
+type hosted struct{ *replicas.Manager }
+
+func (h hosted) Get(tp cluster.TopicPartition) (api.Partition, error) {
+	p, err := h.Manager.Get(tp)
+	switch {
+	case err == nil:
+		return api.Hosted{Partition: p}, nil
+	case errors.Is(err, replicas.ErrOffline):
+		return nil, fmt.Errorf("%w: %w", partition.ErrStorage, err)
+	default:
+		return nil, err
+	}
+}
+
+// handlerOf lets the server be made before the handler is.
+type handlerOf struct{ n *Node }
+
+// Serve hands a request to the handler.
+func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+	return h.n.handler.Serve(ctx, c, q, out)
+}

@@ -1,0 +1,131 @@
+package peer
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+)
+
+const callStream = "calls"
+
+// RemoteError is the error of a handler, as text. A caller that has to tell
+// outcomes apart puts them into its reply type.
+type RemoteError struct {
+	Message string `json:"message"`
+	// Unserved says that no handler ran: the node is starting or lacks the method.
+	Unserved bool `json:"unserved,omitempty"`
+}
+
+func (e *RemoteError) Error() string { return e.Message }
+
+type message struct {
+	Method string          `json:"method,omitempty"`
+	Body   json.RawMessage `json:"body,omitempty"`
+	Err    *RemoteError    `json:"error,omitempty"`
+}
+
+type method struct {
+	scope Scope
+	serve func(ctx context.Context, from Identity, body []byte) ([]byte, error)
+}
+
+// Handle serves the calls of a method. ctx ends when the caller gives up or the
+// mesh closes. Requests and replies travel as JSON.
+func Handle[Req, Reply any](m *Mesh, name string, scope Scope, serve func(ctx context.Context, from Identity, req Req) (Reply, error)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.methods[name] = method{scope, func(ctx context.Context, from Identity, body []byte) ([]byte, error) {
+		var req Req
+		if err := json.Unmarshal(body, &req); err != nil {
+			return nil, err
+		}
+		reply, err := serve(ctx, from, req)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	}}
+}
+
+// Call calls a method on another node, at most once. Each method has its own
+// connections, so slow calls of one never delay another.
+func Call[Reply any](ctx context.Context, m *Mesh, to Endpoint, name string, req any) (reply Reply, err error) {
+	body, err := json.Marshal(req)
+	if err != nil {
+		return reply, err
+	}
+	answer, err := m.pool(poolKey{to, name}).exchange(ctx, message{Method: name, Body: body})
+	if err != nil {
+		return reply, err
+	}
+	if answer.Err != nil {
+		return reply, answer.Err
+	}
+	err = json.Unmarshal(answer.Body, &reply)
+	return reply, err
+}
+
+// line is a connection that carries calls. It reads all the time, so it notices a
+// close while it is idle or while a handler runs.
+type line struct {
+	conn   net.Conn
+	self   Identity // as presented, for an outgoing line
+	frames chan message
+	ctx    context.Context // ends with the connection, and its cause says why
+	end    context.CancelCauseFunc
+}
+
+func (m *Mesh) newLine(c net.Conn) *line {
+	l := &line{conn: c, frames: make(chan message)}
+	l.ctx, l.end = context.WithCancelCause(m.ctx)
+	context.AfterFunc(l.ctx, func() { _ = c.Close() })
+	m.spawn(l.read)
+	return l
+}
+
+func (l *line) read() {
+	r := bufio.NewReader(l.conn)
+	for {
+		var msg message
+		if err := readFrame(r, callMaxBytes, &msg); err != nil {
+			l.end(err)
+			return
+		}
+		select {
+		case l.frames <- msg:
+		case <-l.ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *Mesh) serveCalls(c net.Conn, from Identity, scope Scope) {
+	l := m.newLine(c)
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case msg := <-l.frames:
+			if err := writeFrame(c, m.answer(l.ctx, from, scope, msg)); err != nil {
+				l.end(err)
+			}
+		}
+	}
+}
+
+func (m *Mesh) answer(ctx context.Context, from Identity, scope Scope, msg message) message {
+	m.mu.Lock()
+	self, h := m.self, m.methods[msg.Method]
+	m.mu.Unlock()
+	// This node may have joined a cluster since the greeting.
+	if h.scope&scope == 0 || self.foreign(from) {
+		return message{Err: &RemoteError{Message: fmt.Sprintf("node %d does not serve %q on this listener", self.Node, msg.Method), Unserved: true}}
+	}
+	body, err := h.serve(ctx, from, msg.Body)
+	if err != nil {
+		return message{Err: &RemoteError{Message: err.Error()}}
+	}
+	return message{Body: body}
+}

@@ -1,0 +1,25 @@
+package peer
+
+import (
+	"context"
+	"net"
+)
+
+// Network opens sockets. Simulations replace it. Addresses are host:port, and a
+// port without a listener gives an error that matches syscall.ECONNREFUSED.
+type Network interface {
+	Listen(address string) (net.Listener, error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+// TCP is the machine's network.
+type TCP struct{}
+
+// Listen implements Network.
+func (TCP) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+
+// Dial implements Network.
+func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
+	var d net.Dialer
+	return d.DialContext(ctx, "tcp", address)
+}

@@ -1,0 +1,104 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"net"
+)
+
+const (
+	// callsMax bounds the calls of one method in flight to one node. More wait.
+	callsMax = 64
+	// idleMax bounds the connections that a pool keeps between calls.
+	idleMax = 8
+)
+
+type poolKey struct {
+	to     Endpoint
+	method string
+}
+
+// pool holds the connections of one method to one node, each with at most one call.
+type pool struct {
+	mesh  *Mesh
+	to    Endpoint
+	slots chan struct{}
+	idle  chan *line
+}
+
+func (m *Mesh) pool(key poolKey) *pool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := m.pools[key]
+	if p == nil {
+		p = &pool{mesh: m, to: key.to, slots: make(chan struct{}, callsMax), idle: make(chan *line, idleMax)}
+		m.pools[key] = p
+	}
+	return p
+}
+
+func (p *pool) exchange(ctx context.Context, msg message) (message, error) {
+	select {
+	case p.slots <- struct{}{}:
+		defer func() { <-p.slots }()
+	case <-ctx.Done():
+		return message{}, &DialError{To: p.to, Err: ctx.Err()}
+	}
+	l, err := p.take(ctx)
+	if err != nil {
+		return message{}, err
+	}
+	stop := context.AfterFunc(ctx, func() { l.end(ctx.Err()) })
+	defer stop()
+	if err := writeFrame(l.conn, msg); err != nil {
+		l.end(err)
+	}
+	select {
+	case answer := <-l.frames:
+		if stop() {
+			p.put(l)
+		}
+		return answer, nil
+	case <-l.ctx.Done():
+		// A cut link leaves the idle connections dead too, without a sign.
+		for idle := p.next(); idle != nil; idle = p.next() {
+			idle.end(net.ErrClosed)
+		}
+		return message{}, fmt.Errorf("calling %s: %w", p.to.Address, context.Cause(l.ctx))
+	}
+}
+
+func (p *pool) take(ctx context.Context) (*line, error) {
+	self := p.mesh.Self()
+	for l := p.next(); l != nil; l = p.next() {
+		if l.ctx.Err() == nil && l.self == self {
+			return l, nil
+		}
+		l.end(net.ErrClosed)
+	}
+	c, _, err := p.mesh.Open(ctx, p.to, callStream)
+	if err != nil {
+		return nil, err
+	}
+	l := p.mesh.newLine(c)
+	l.self = self
+	return l, nil
+}
+
+// next returns an idle connection, or nil.
+func (p *pool) next() *line {
+	select {
+	case l := <-p.idle:
+		return l
+	default:
+		return nil
+	}
+}
+
+func (p *pool) put(l *line) {
+	select {
+	case p.idle <- l:
+	default:
+		l.end(net.ErrClosed)
+	}
+}

@@ -1,0 +1,15 @@
+// Package planted switches on deliberate bugs, to show that the cluster tests find
+// them. Without the build tag `planted`, On is the constant false and the compiler
+// removes the bugs.
+package planted
+
+// Bug names a deliberate bug.
+type Bug string
+
+// The bugs.
+const (
+	AckBeforeReplication Bug = "ack-before-replication"
+	SkipTruncation       Bug = "skip-truncation"
+	PublishUnderOldEpoch Bug = "publish-under-old-epoch"
+	CountWipedFollower   Bug = "count-wiped-follower"
+)

@@ -1,0 +1,13 @@
+//go:build planted
+
+package planted
+
+import "sync/atomic"
+
+var current atomic.Value
+
+// Set switches one bug on in the whole process, or none with "".
+func Set(b Bug) { current.Store(b) }
+
+// On reports whether a bug is switched on.
+func On(b Bug) bool { return current.Load() == b }
