@@ -2,6 +2,7 @@ package kit
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -61,15 +63,19 @@ type Server struct {
 	Addr  string // bootstrap address
 	Admin string // admin URL
 	Ready Ready
+	// Build is the binary of the next start; "" is that of this tree.
+	Build string
 
-	t      testing.TB
-	set    map[string]string
-	env    []string
-	cmd    *exec.Cmd
-	exited chan struct{}
-	err    error
-	logDir string
-	log    string // file that holds standard error: it never lags behind the process
+	t       testing.TB
+	set     map[string]string
+	env     []string
+	wrapper []string // command that runs the binary
+	frozen  atomic.Bool
+	cmd     *exec.Cmd
+	exited  chan struct{}
+	err     error
+	logDir  string
+	log     string // file that holds standard error: it never lags behind the process
 }
 
 // Ready is the ready.file.
@@ -128,8 +134,13 @@ func tail(s string, n int) string {
 	return s
 }
 
-// Set changes a property for the next start.
-func (s *Server) Set(key, value string) { s.set[key] = value }
+// Set changes a property for the next start; "-" removes it.
+func (s *Server) Set(key, value string) {
+	s.set[key] = value
+	if value == "-" {
+		delete(s.set, key)
+	}
+}
 
 // Env adds environment variables for the next start.
 func (s *Server) Env(kv ...string) { s.env = append(s.env, kv...) }
@@ -156,7 +167,9 @@ func (s *Server) MustStart() {
 func (s *Server) Spawn() {
 	s.t.Helper()
 	_ = os.Remove(s.set["ready.file"])
-	s.cmd = exec.Command(Binary(s.t), s.Args()...)
+	line := slices.Concat(s.wrapper, []string{cmp.Or(s.Build, Binary(s.t))}, s.Args())
+	s.cmd = exec.Command(line[0], line[1:]...)
+	s.frozen.Store(false)
 	s.cmd.Env, s.cmd.Dir = append(os.Environ(), s.env...), s.Dir // the default tier lies under the working directory
 	log, err := os.CreateTemp(s.logDir, "stderr-")
 	if err != nil {
@@ -225,7 +238,24 @@ func (s *Server) Log() string {
 func (s *Server) Pid() int { return s.cmd.Process.Pid }
 
 // Signal sends a signal.
-func (s *Server) Signal(sig syscall.Signal) { _ = s.cmd.Process.Signal(sig) }
+func (s *Server) Signal(sig syscall.Signal) {
+	if sig == syscall.SIGSTOP || sig == syscall.SIGCONT {
+		s.frozen.Store(sig == syscall.SIGSTOP)
+	}
+	_ = s.cmd.Process.Signal(sig)
+}
+
+// Running reports whether the process has started and not ended.
+func (s *Server) Running() bool {
+	select {
+	case <-s.exited:
+		return false
+	default:
+		return s.cmd != nil
+	}
+}
+
+func (s *Server) awake() bool { return s.Running() && !s.frozen.Load() }
 
 // Freeze sends SIGSTOP and waits until every thread has stopped. A thread first
 // finishes its system call, which may still rename or delete a file.
