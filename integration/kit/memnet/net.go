@@ -1,0 +1,170 @@
+// Package memnet is an in-memory network that behaves like TCP. Every wait in it is
+// durable, so it works inside a testing/synctest bubble, and outside one too.
+//
+//	network := memnet.New()
+//	l, _ := network.Host("a").Listen(":9092")
+//	c, _ := network.Host("b").Dial(ctx, "a:9092")
+//
+// A cut link loses nothing: the bytes wait and arrive after Mend, as retransmitted
+// ones do. The package starts no goroutine.
+package memnet
+
+import (
+	"net"
+	"sync"
+	"time"
+)
+
+// Net is a set of machines and the links between them. Make it inside the bubble
+// that uses it. All methods may be called from several goroutines.
+type Net struct {
+	mu       sync.Mutex // guards the hosts, listeners and connections too
+	hosts    map[string]*Host
+	cut      map[link]bool
+	delays   map[link]time.Duration
+	latency  time.Duration
+	conns    map[*conn]struct{} // the open ends
+	changed  signal             // wakes dials and accepts
+	lastPort int
+}
+
+type link struct{ from, to string }
+
+// New returns a network without machines, whose links have no delay.
+func New() *Net {
+	return &Net{
+		hosts: map[string]*Host{}, cut: map[link]bool{}, delays: map[link]time.Duration{},
+		conns: map[*conn]struct{}{},
+	}
+}
+
+// Host returns the process that runs on a machine. After Kill or Vanish it returns a
+// new one. A machine that was never named refuses connections.
+func (n *Net) Host(name string) *Host {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	old := n.hosts[name]
+	if old != nil && !old.dead {
+		return old
+	}
+	h := &Host{net: n, name: name, listeners: map[int]*listener{}}
+	h.ip = net.IPv4(192, 0, 2, byte(len(n.hosts)+1))
+	n.hosts[name] = h
+	if old != nil {
+		h.ip = old.ip
+		old.reappear()
+	}
+	n.wakeAll()
+	return h
+}
+
+// Cut stops the traffic between two machines in both directions.
+func (n *Net) Cut(a, b string) {
+	n.change(func() { n.cut[link{a, b}], n.cut[link{b, a}] = true, true })
+}
+
+// CutOneWay stops the bytes from one machine to another. Open connections still carry
+// bytes the other way. A new connection needs both directions.
+func (n *Net) CutOneWay(from, to string) { n.change(func() { n.cut[link{from, to}] = true }) }
+
+// Slow delays the traffic between two machines by d in each direction.
+func (n *Net) Slow(a, b string, d time.Duration) {
+	n.change(func() { n.delays[link{a, b}], n.delays[link{b, a}] = d, d })
+}
+
+// SetLatency gives every link a base delay. With one, a loop of requests lets a fake
+// clock advance.
+func (n *Net) SetLatency(d time.Duration) { n.change(func() { n.latency = d }) }
+
+// Mend undoes Cut, CutOneWay and Slow between two machines.
+func (n *Net) Mend(a, b string) {
+	n.change(func() {
+		for _, l := range []link{{a, b}, {b, a}} {
+			delete(n.cut, l)
+			delete(n.delays, l)
+		}
+	})
+}
+
+// MendAll mends every link.
+func (n *Net) MendAll() {
+	n.change(func() {
+		clear(n.cut)
+		clear(n.delays)
+	})
+}
+
+// Reset breaks the open connections between two machines. Both ends see ECONNRESET.
+func (n *Net) Reset(a, b string) {
+	n.change(func() {
+		for c := range n.conns {
+			if l := (link{c.host.name, c.peer.host.name}); l == (link{a, b}) || l == (link{b, a}) {
+				c.inbox, c.inboxBytes = nil, 0
+				c.hangUp(errReset, time.Now())
+			}
+		}
+	})
+}
+
+func (n *Net) change(fn func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	fn()
+	n.wakeAll()
+}
+
+func (n *Net) wakeAll() {
+	n.changed.wake()
+	for c := range n.conns {
+		c.changed.wake()
+	}
+}
+
+func (n *Net) delay(from, to string) time.Duration { return n.latency + n.delays[link{from, to}] }
+
+func (n *Net) ephemeralPort() int {
+	n.lastPort++
+	return 32768 + n.lastPort%32768
+}
+
+// signal is a condition variable whose wait can end by time or cancellation.
+type signal struct{ ch chan struct{} }
+
+func (s *signal) wake() {
+	if s.ch != nil {
+		close(s.ch)
+		s.ch = nil
+	}
+}
+
+// wait releases n.mu until s is woken, done is closed, or a non-zero until is reached.
+func (n *Net) wait(s *signal, until time.Time, done <-chan struct{}) {
+	if s.ch == nil {
+		s.ch = make(chan struct{})
+	}
+	woken := s.ch
+	n.mu.Unlock()
+	defer n.mu.Lock()
+	var expired <-chan time.Time
+	if !until.IsZero() {
+		timer := time.NewTimer(time.Until(until))
+		defer timer.Stop()
+		expired = timer.C
+	}
+	select {
+	case <-woken:
+	case <-expired:
+	case <-done:
+	}
+}
+
+// reached reports whether t is set and not in the future.
+func reached(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
+
+// earlier returns the earlier of two times, where zero means never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
