@@ -69,8 +69,12 @@ const (
 	codeStaleBrokerEpoch           int16 = 77
 	codeOffsetNotAvailable         int16 = 78
 	codeMemberIDRequired           int16 = 79
+	codePreferredLeaderUnavailable int16 = 80
 	codeGroupMaxSizeReached        int16 = 81
 	codeFencedInstanceID           int16 = 82
+	codeEligibleLeadersUnavailable int16 = 83
+	codeElectionNotNeeded          int16 = 84
+	codeNoReassignmentInProgress   int16 = 85
 	codeGroupSubscribedToTopic     int16 = 86
 	codeInvalidRecord              int16 = 87
 	codeUnstableOffsetCommit       int16 = 88
@@ -85,6 +89,8 @@ const (
 	codeStaleMemberEpoch           int16 = 113
 	codeMismatchedEndpointType     int16 = 114
 	codeUnsupportedEndpointType    int16 = 115
+	codeDuplicateVoter             int16 = 126
+	codeVoterNotFound              int16 = 127
 	codeInvalidRegularExpression   int16 = 128
 	codeRebootstrapRequired        int16 = 129
 )
@@ -139,6 +145,14 @@ var codes = []struct {
 	{request.ErrUnknownBroker, codeBrokerIDNotRegistered},
 	{request.ErrStaleBrokerEpoch, codeStaleBrokerEpoch},
 	{request.ErrOffsetOutOfRange, codeOffsetOutOfRange},
+	{request.ErrElectionNotNeeded, codeElectionNotNeeded},
+	{request.ErrPreferredUnavailable, codePreferredLeaderUnavailable},
+	{request.ErrNoEligibleLeader, codeEligibleLeadersUnavailable},
+	{request.ErrNoReassignment, codeNoReassignmentInProgress},
+	{request.ErrBrokersPending, codeInvalidReplicationFactor},
+	{request.ErrDuplicateVoter, codeDuplicateVoter},
+	{request.ErrUnknownVoter, codeVoterNotFound},
+	{request.ErrUnsupportedFeatureLevel, codeUnsupportedVersion},
 	{config.ErrInvalid, codeInvalidConfig},
 
 	{group.ErrUnknownMember, codeUnknownMemberID},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,8 @@ type Config struct {
 	// BrokerEpoch is the present registration's epoch, for requests to the
 	// controller that carry it.
 	BrokerEpoch func() cluster.BrokerEpoch
+	// CatchUp, if set, returns once the image holds all that the controller has committed.
+	CatchUp func(ctx context.Context) error
 	// Conversions, if set, counts converted records.
 	Conversions *Conversions
 	// Errors counts the error codes in responses. It may be nil.
@@ -82,6 +85,9 @@ func New(cfg Config) *Handler {
 	}
 	if cfg.GroupAdmin == nil {
 		cfg.GroupAdmin = noGroups{}
+	}
+	if cfg.CatchUp == nil {
+		cfg.CatchUp = func(context.Context) error { return nil }
 	}
 	if cfg.LimitHit == nil {
 		cfg.LimitHit = func(string) {}
@@ -180,8 +186,14 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrCreatePartitionsRequest(), h.createPartitions)
 	case wire.KeyDeleteGroups:
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrDeleteGroupsRequest(), h.deleteGroups)
+	case wire.KeyElectLeaders:
+		return nil, serve(ctx, h, q, out, kmsg.NewPtrElectLeadersRequest(), h.electLeaders)
 	case wire.KeyIncrementalAlterConfigs:
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrIncrementalAlterConfigsRequest(), h.incrementalAlterConfigs)
+	case wire.KeyAlterReassignments:
+		return nil, serve(ctx, h, q, out, kmsg.NewPtrAlterPartitionAssignmentsRequest(), h.alterReassignments)
+	case wire.KeyListReassignments:
+		return nil, serve(ctx, h, q, out, kmsg.NewPtrListPartitionReassignmentsRequest(), h.listReassignments)
 	case wire.KeyOffsetDelete:
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrOffsetDeleteRequest(), h.offsetDelete)
 	case wire.KeyDescribeQuorum:
@@ -287,18 +299,20 @@ func submit[R any](ctx context.Context, h *Handler, req request.Request) (R, err
 // outcomes asks the controller for a change of n things and returns their
 // outcomes, all the same where the request as a whole failed.
 func (h *Handler) outcomes(ctx context.Context, req request.Request, n int) []error {
+	errs, _ := h.outcomesOrFailure(ctx, req, n)
+	return errs
+}
+
+// outcomesOrFailure is outcomes that also returns the failure of the whole request.
+func (h *Handler) outcomesOrFailure(ctx context.Context, req request.Request, n int) ([]error, error) {
 	res, err := submit[request.Outcomes](ctx, h, req)
 	if err == nil && len(res.Errs) != n {
 		err = fmt.Errorf("controller answered %d outcomes for %d", len(res.Errs), n)
 	}
-	if err == nil {
-		return res.Errs
+	if err != nil {
+		return slices.Repeat([]error{err}, n), err
 	}
-	errs := make([]error, n)
-	for i := range errs {
-		errs[i] = err
-	}
-	return errs
+	return res.Errs, nil
 }
 
 // replica finds the hosted replica of a partition of the image.

@@ -27,7 +27,10 @@ const (
 	KeyDescribeLogDirs         int16 = 35
 	KeyCreatePartitions        int16 = 37
 	KeyDeleteGroups            int16 = 42
+	KeyElectLeaders            int16 = 43
 	KeyIncrementalAlterConfigs int16 = 44
+	KeyAlterReassignments      int16 = 45
+	KeyListReassignments       int16 = 46
 	KeyOffsetDelete            int16 = 47
 	KeyDescribeQuorum          int16 = 55
 	KeyUpdateFeatures          int16 = 57
@@ -178,8 +181,20 @@ var table = [...]API{
 		fields: shape("( str )"),
 	},
 	{
+		Key: KeyElectLeaders, Name: "ElectLeaders", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2,
+		fields: shape("i8@1- [ str ( i32 ) ] i32"),
+	},
+	{
 		Key: KeyIncrementalAlterConfigs, Name: "IncrementalAlterConfigs", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1,
 		fields: shape("[ i8 str [ str i8 str? ] ] i8"),
+	},
+	{
+		Key: KeyAlterReassignments, Name: "AlterPartitionReassignments", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0,
+		fields: shape("i32 i8@1- [ str [ i32 ( i32 ) ] ]"),
+	},
+	{
+		Key: KeyListReassignments, Name: "ListPartitionReassignments", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0,
+		fields: shape("i32 [ str ( i32 ) ]"),
 	},
 	{
 		Key: KeyOffsetDelete, Name: "OffsetDelete", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 1,

@@ -1,0 +1,51 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/image"
+)
+
+// listReassignments lists the running moves; null topics mean all. Unknown topics
+// and partitions are left out.
+func (h *Handler) listReassignments(ctx context.Context, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
+	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
+	defer cancel()
+	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+	// In an image that lags, a move that has just started would look complete.
+	if o := outcomeOf(h.cfg.CatchUp(ctx)); o.code != codeNone {
+		resp.ErrorCode, resp.ErrorMessage = o.code, o.text
+		return resp
+	}
+	img := h.cfg.Cluster.Image()
+	if req.Topics == nil {
+		for t := range img.Topics() {
+			listMoves(resp, t, partitionNumbers(t))
+		}
+	}
+	for _, asked := range req.Topics {
+		if t, ok := img.Topic(asked.Topic); ok {
+			listMoves(resp, t, asked.Partitions)
+		}
+	}
+	return resp
+}
+
+func listMoves(resp *kmsg.ListPartitionReassignmentsResponse, t *image.Topic, partitions []int32) {
+	out := kmsg.ListPartitionReassignmentsResponseTopic{Topic: t.Name}
+	for _, number := range partitions {
+		if number < 0 || int(number) >= len(t.Partitions) {
+			continue
+		}
+		if p := t.Partitions[number]; len(p.Adding)+len(p.Removing) > 0 {
+			out.Partitions = append(out.Partitions, kmsg.ListPartitionReassignmentsResponseTopicPartition{
+				Partition: number, Replicas: ids(p.Replicas), AddingReplicas: ids(p.Adding), RemovingReplicas: ids(p.Removing),
+			})
+		}
+	}
+	if len(out.Partitions) > 0 {
+		resp.Topics = append(resp.Topics, out)
+	}
+}
