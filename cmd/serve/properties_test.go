@@ -103,7 +103,7 @@ func TestUnusableFilesGetOneSentence(t *testing.T) {
 		{"a.properties", kraftFile + "process.roles=broker", "use broker,controller"},
 		{"a.properties", kraftFile + "process.roles=controller", "use broker,controller"},
 		{"a.properties", "zookeeper.connect=a:2181\nzookeeper.connection.timeout.ms=1", "delete the line"},
-		{"a.properties", "controller.quorum.bootstrap.servers=a:1,b:1", "several controllers"},
+		{"a.properties", "controller.quorum.bootstrap.servers=a:1,b", "host:port"},
 		{"a.properties", "\nlog.dirs=C:\\users", "line 2"},
 		{"a.yaml", "node.id: 1\nnode:\n  id: 2", "line 1 and again in line 3"},
 		{"a.yaml", "node.id=1", ".properties"},

@@ -15,12 +15,17 @@ type Broker struct {
 	MetadataLogDir string
 
 	Listeners           []Endpoint
-	AdvertisedListeners []Endpoint        // never empty once parsed; port 0 stands for the bound one
+	AdvertisedListeners []Endpoint        // port 0 is the bound one; an observer finds an empty host at start
 	SecurityProtocols   map[string]string // listener name to protocol
 	InterBrokerListener string
 	ControllerListeners []string // controller.listener.names
 	AdminListeners      []string // URLs
-	Voters              []Voter  // controller.quorum.voters; empty: this node alone
+	Voters              []Voter  // controller.quorum.voters; may be empty
+	// BootstrapServers is controller.quorum.bootstrap.servers, as host:port. It is
+	// empty unless it names another node.
+	BootstrapServers []string
+	// AdvertisedController is the controller listener's entry in advertised.listeners, if any.
+	AdvertisedController Endpoint
 
 	LogFormat string // text or json
 	LogLevel  string // debug, info, warn, error

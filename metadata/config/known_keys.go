@@ -121,7 +121,6 @@ controller.performance.always.log.threshold.ms LONG 2000
 controller.performance.sample.period.ms LONG 60000
 controller.quorum.append.linger.ms INT 25
 controller.quorum.auto.join.enable BOOLEAN false
-controller.quorum.bootstrap.servers LIST ""
 controller.quorum.election.backoff.max.ms INT 1000
 controller.quorum.election.timeout.ms INT 1000
 controller.quorum.fetch.max.bytes INT 1048576

@@ -130,6 +130,13 @@ func advertised(b *Broker, v values) error {
 	if err != nil {
 		return err
 	}
+	b.AdvertisedController, _ = named(set, b.ControllerListeners...)
+	if err := bootstrapServers(b, v, set); err != nil {
+		return err
+	}
+	if !b.HasRole(RoleBroker) {
+		return nil
+	}
 	set = slices.DeleteFunc(set, isController) // Kafka advertises these to other controllers only
 	for i := range set {
 		e := &set[i]
@@ -147,10 +154,10 @@ func advertised(b *Broker, v values) error {
 		if slices.ContainsFunc(set, func(e Endpoint) bool { return e.Name == l.Name }) {
 			continue
 		}
-		if own := slices.IndexFunc(b.Voters, func(v Voter) bool { return v.ID == b.NodeID }); own >= 0 && l.Host == "" {
-			l.Host = b.Voters[own].Host
+		if own, ok := b.Voter(b.NodeID); ok && l.Host == "" {
+			l.Host = own.Host
 		}
-		if everyAddress(l.Host) {
+		if everyAddress(l.Host) && (l.Host != "" || len(b.Peers()) == 0) {
 			return keyErr("advertised.listeners",
 				"listener %s binds every address, so clients must be told which to use: add the line advertised.listeners=%s://HOST:%d",
 				l.Name, l.Name, l.Port)
@@ -171,8 +178,8 @@ func interBroker(b *Broker, v values) error {
 		}
 		return nil
 	}
-	if !slices.ContainsFunc(b.AdvertisedListeners, func(e Endpoint) bool { return e.Name == b.InterBrokerListener }) {
-		return keyErr("inter.broker.listener.name", "inter.broker.listener.name=%s is not in listeners", b.InterBrokerListener)
+	if b.HasRole(RoleBroker) && !slices.ContainsFunc(b.AdvertisedListeners, func(e Endpoint) bool { return e.Name == b.InterBrokerListener }) {
+		return keyErr("inter.broker.listener.name", "inter.broker.listener.name=%s is not in listeners: add it there, or name a listener that is not the controller's", b.InterBrokerListener)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -82,6 +81,9 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	}
 	if len(errs) > 0 {
 		return Broker{}, warnings, errors.Join(errs...)
+	}
+	if err := clusterAgrees(&b); err != nil {
+		return Broker{}, warnings, err
 	}
 	return b, append(warnings, connectionWarnings(b)...), nil
 }
@@ -190,13 +192,6 @@ func node(b *Broker, v values) error {
 	if len(b.Roles) == 0 {
 		return keyErr("process.roles", "process.roles is empty: want broker, controller or both")
 	}
-	if !slices.Contains(b.Roles, "broker") {
-		return keyErr("process.roles", "process.roles=controller: a controller without a broker is not implemented yet; use broker,controller")
-	}
-	if !slices.Contains(b.Roles, "controller") {
-		return keyErr("process.roles", "process.roles=broker: joining other controllers is not implemented yet; "+
-			"use broker,controller and name no other node in controller.quorum.voters")
-	}
 	if b.HeartbeatInterval >= b.SessionTimeout {
 		return keyErr("broker.heartbeat.interval.ms",
 			"broker.heartbeat.interval.ms=%d must be less than broker.session.timeout.ms=%d",
@@ -217,37 +212,6 @@ func directories(b *Broker, v values) error {
 			return keyErr("log.dirs", "directory %s is named twice (%s): give log.dirs, metadata.log.dir and remote.cache.dir separate directories", d, other)
 		}
 		seen[clean] = d
-	}
-	return nil
-}
-
-func voters(b *Broker, v values) error {
-	for _, s := range v.list("controller.quorum.voters") {
-		id, at, ok := strings.Cut(s, "@")
-		var voter Voter
-		if _, err := fmt.Sscanf(id, "%d", &voter.ID); err != nil || !ok || voter.ID < 0 {
-			return keyErr("controller.quorum.voters", "controller.quorum.voters: %q is not of the form id@host:port", s)
-		}
-		host, port, err := splitHostPort(at)
-		if err != nil || host == "" || port == 0 {
-			return keyErr("controller.quorum.voters", "controller.quorum.voters: %q is not of the form id@host:port", s)
-		}
-		voter.Host, voter.Port = host, port
-		for _, other := range b.Voters {
-			if other.ID == voter.ID {
-				return keyErr("controller.quorum.voters", "controller.quorum.voters: node %d is named twice", voter.ID)
-			}
-		}
-		b.Voters = append(b.Voters, voter)
-	}
-	isVoter := len(b.Voters) == 0 || slices.ContainsFunc(b.Voters, func(v Voter) bool { return v.ID == b.NodeID })
-	if !isVoter {
-		return keyErr("controller.quorum.voters", "process.roles has controller, but node.id=%d is not in controller.quorum.voters", b.NodeID)
-	}
-	const bootstrap = "controller.quorum.bootstrap.servers"
-	if len(b.Voters) == 0 && len(v.list(bootstrap)) > 1 {
-		// Each node would otherwise start as a cluster of its own.
-		return keyErr(bootstrap, "%s names several controllers, but clusters are not implemented yet; remove the line to run a single broker", bootstrap)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func TestParse(t *testing.T) {
 		"remote.store.url", "s3://bucket/prefix", "remote.store.access.key.id", "k", "remote.store.secret.access.key", "s",
 		"admin.listeners", "", "log.retention.check.interval.ms", "100", "ssl.client.auth", "none",
 		"group.coordinator.threads", "3", "rsm.config.x", "y", "connections.max.idle.ms", "-1",
-		"controller.quorum.voters", "7@h:1,8@i:2",
+		"controller.quorum.voters", "6@h:1,8@i:2",
 	))
 	require.NoError(t, err)
 	require.Equal(t, int32(7), b.NodeID)
@@ -49,7 +49,7 @@ func TestParse(t *testing.T) {
 	require.Empty(t, b.AdminListeners)
 	require.Equal(t, 100*time.Millisecond, b.RetentionCheckEvery)
 	require.Equal(t, Forever, b.ConnectionsMaxIdle)
-	require.Equal(t, []Voter{{7, "h", 1}, {8, "i", 2}}, b.Voters)
+	require.Equal(t, []Voter{{6, "h", 1}, {8, "i", 2}}, b.Voters)
 	require.Len(t, ws, 2)
 	require.Equal(t, "group.coordinator.threads", ws[0].Key)
 	require.Equal(t, "rsm.config.x", ws[1].Key)
@@ -103,7 +103,7 @@ func TestParseRefuses(t *testing.T) {
 		{m("remote.chunk.size.bytes", "16777216", "remote.cache.size.bytes", "16777216"), "remote.chunk.size.bytes", "too large"},
 		{m("remote.chunk.size.bytes", "1048577", "remote.cache.size.bytes", "4194304"), "remote.chunk.size.bytes", "at least 4 chunks"},
 		{m("remote.cache.size.bytes", "4194303"), "remote.cache.size.bytes", "4194304"},
-		{m("controller.quorum.voters", "2@h:1"), "controller.quorum.voters", "not in controller.quorum.voters"},
+		{m("controller.quorum.voters", "2@h:1"), "advertised.listeners", "node 2 on h cannot reach"},
 		{m("controller.quorum.voters", "1@h"), "controller.quorum.voters", "id@host:port"},
 		{m("process.roles", "broker"), "process.roles", "use broker,controller"},
 		{m("broker.heartbeat.interval.ms", "9000"), "broker.heartbeat.interval.ms", "less than"},

@@ -39,7 +39,17 @@ type Config struct {
 	Fatal func(err error)
 	// Limits bound the Raft log; quorum.DefaultLimits where zero.
 	Limits quorum.Limits
+
+	// JoinProof is called on a node without metadata before each attempt to join. The
+	// active controller passes the result to CheckJoin before it changes anything.
+	// An error of either ends the start of the joining node, unless it wraps
+	// ErrNotYet. Both may be nil, and may be called before Start returns.
+	JoinProof func(ctx context.Context) ([]byte, error)
+	CheckJoin func(ctx context.Context, joiner request.Node, proof []byte) error
 }
+
+// ErrNotYet makes a joining node wait and try again.
+var ErrNotYet = errors.New("the node cannot join yet")
 
 // Node is the metadata plane of this node. It implements watch.Watch.
 type Node struct {

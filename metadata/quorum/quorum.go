@@ -98,6 +98,7 @@ type Quorum struct {
 	mu      sync.Mutex
 	tenure  Tenure
 	changed chan struct{} // closed when tenure changes
+	elected chan struct{} // closed when the leader changes
 }
 
 // Open opens the files and brings the machine up to the newest snapshot, should
@@ -118,7 +119,7 @@ func Open(cfg Config) (*Quorum, error) {
 	q := &Quorum{
 		cfg: cfg, log: cfg.Logger,
 		notify: make(chan bool, 1), due: make(chan struct{}, 1), stop: make(chan struct{}),
-		changed: make(chan struct{}),
+		changed: make(chan struct{}), elected: make(chan struct{}),
 	}
 	db, err := store.Open(store.Config{
 		FS: cfg.FS, Dir: path.Join(cfg.Dir, "raft"), Logger: cfg.Logger, Fatal: cfg.Fatal, CacheBytes: 2 << 20,
@@ -228,6 +229,7 @@ func (q *Quorum) Start() error {
 		return errors.Join(fmt.Errorf("starting the metadata quorum: %w", err), transport.Close())
 	}
 	q.raft = r
+	r.RegisterObserver(raft.NewObserver(nil, false, q.observe))
 	q.done.Add(1)
 	go q.follow()
 	servers, err := q.Servers()
@@ -299,6 +301,26 @@ func (q *Quorum) Tenure() (Tenure, <-chan struct{}) {
 func (q *Quorum) Leader() string {
 	_, id := q.raft.LeaderWithID()
 	return string(id)
+}
+
+// LeaderChanged returns a channel that is closed when Leader changes. Take it before
+// reading Leader.
+func (q *Quorum) LeaderChanged() <-chan struct{} {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.elected
+}
+
+// observe is a filter of Raft's observations that lets none pass. A filter sees
+// every one, whereas a full channel would drop some.
+func (q *Quorum) observe(o *raft.Observation) bool {
+	if _, ok := o.Data.(raft.LeaderObservation); ok {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		close(q.elected)
+		q.elected = make(chan struct{})
+	}
+	return false
 }
 
 // Servers returns the members.
