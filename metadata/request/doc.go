@@ -8,4 +8,20 @@
 // Errors: a refused request returns one of this package's sentinels, wrapped with
 // an explanation. Two are retriable. After ErrOutcomeUnknown the change may have
 // happened; after ErrNotController it has not.
+//
+// # Wire form
+//
+// Requests and replies travel between nodes as JSON:
+//
+//	{"type": "DeleteTopics", "value": {...}, "error": {...}}
+//
+//	zero value   null, or an absent field; an empty slice or map is []
+//	struct       an object with Go's field names; readers ignore unknown fields
+//	map          a list of alternating keys and values
+//	string       a string, or {"base64": ...} if it is not UTF-8
+//	identifier   Kafka's text form
+//	time         {"Seconds", "Nanos"} since 1970
+//	error        {"Kinds": names of sentinels, "Message"}
+//
+// A release may add types, fields and sentinels, but never renames one.
 package request

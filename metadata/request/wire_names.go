@@ -1,0 +1,94 @@
+package request
+
+import "reflect"
+
+// The names of these types, their fields and the sentinels travel between
+// releases. testdata/wire.golden pins them.
+
+var requestTypes = byName(
+	AbandonSegment{},
+	AddVoter{},
+	AdvanceLogStart{},
+	AllocateProducerIDs{},
+	AlterConfigs{},
+	AssignDirs{},
+	ChangeISR{},
+	ChangeISRs{},
+	CreatePartitions{},
+	CreateTopics{},
+	DeleteTopics{},
+	ElectLeaders{},
+	Heartbeat{},
+	PublishSegment{},
+	RaiseCounters{},
+	Reassign{},
+	RegisterBroker{},
+	RegisterNode{},
+	RemoveDeletedTopic{},
+	RemoveSegments{},
+	RemoveVoter{},
+	RestoreSegments{},
+	RestoreTopics{},
+	StartSegment{},
+	UnregisterBroker{},
+	UpdateFeatures{},
+)
+
+var resultTypes = byName(
+	BrokerRegistered{},
+	CreateTopicsResult{},
+	HeartbeatResult{},
+	ISRsChanged{},
+	LogStart{},
+	Outcomes{},
+	PartitionState{},
+	ProducerIDBlock{},
+)
+
+var sentinels = []struct {
+	name string
+	err  error
+}{
+	{"BrokersPending", ErrBrokersPending},
+	{"DuplicateBroker", ErrDuplicateBroker},
+	{"DuplicateVoter", ErrDuplicateVoter},
+	{"ElectionNotNeeded", ErrElectionNotNeeded},
+	{"FencedLeaderEpoch", ErrFencedLeaderEpoch},
+	{"IneligibleReplica", ErrIneligibleReplica},
+	{"InvalidAssignment", ErrInvalidAssignment},
+	{"InvalidConfig", ErrInvalidConfig},
+	{"InvalidFeatureUpdate", ErrInvalidFeatureUpdate},
+	{"InvalidPartitions", ErrInvalidPartitions},
+	{"InvalidReplicas", ErrInvalidReplicas},
+	{"InvalidRequest", ErrInvalidRequest},
+	{"InvalidSegmentState", ErrInvalidSegmentState},
+	{"InvalidTopicName", ErrInvalidTopicName},
+	{"NoEligibleLeader", ErrNoEligibleLeader},
+	{"NoReassignment", ErrNoReassignment},
+	{"NotController", ErrNotController},
+	{"OffsetOutOfRange", ErrOffsetOutOfRange},
+	{"OutcomeUnknown", ErrOutcomeUnknown},
+	{"PolicyViolation", ErrPolicyViolation},
+	{"PreferredUnavailable", ErrPreferredUnavailable},
+	{"SegmentNotContiguous", ErrSegmentNotContiguous},
+	{"StaleBrokerEpoch", ErrStaleBrokerEpoch},
+	{"StalePartitionEpoch", ErrStalePartitionEpoch},
+	{"TooManySegments", ErrTooManySegments},
+	{"TopicDeletionDisabled", ErrTopicDeletionDisabled},
+	{"TopicExists", ErrTopicExists},
+	{"UnknownBroker", ErrUnknownBroker},
+	{"UnknownSegment", ErrUnknownSegment},
+	{"UnknownTopic", ErrUnknownTopic},
+	{"UnknownTopicID", ErrUnknownTopicID},
+	{"UnknownVoter", ErrUnknownVoter},
+	{"UnsupportedFeatureLevel", ErrUnsupportedFeatureLevel},
+}
+
+func byName(values ...any) map[string]reflect.Type {
+	types := map[string]reflect.Type{}
+	for _, v := range values {
+		t := reflect.TypeOf(v)
+		types[t.Name()] = t
+	}
+	return types
+}
