@@ -34,6 +34,8 @@ type call struct {
 type outcome struct {
 	result request.Result
 	err    error
+	// unconfirmed is the term of an answer that no commit has backed, else 0.
+	unconfirmed uint64
 }
 
 // item is a proposal in flight, or a reply that waits for those before it.
@@ -54,6 +56,7 @@ type loop struct {
 	now   func() time.Time
 	log   *slog.Logger
 
+	barriers *barriers
 	requests chan *call
 	queue    chan *item // to wait
 	done     chan *item // from wait
@@ -89,6 +92,8 @@ func startLoop(
 		requests: make(chan *call), queue: make(chan *item, queueItems), done: make(chan *item, queueItems),
 		began: make(chan begin), stop: make(chan struct{}), stopped: make(chan struct{}), led: make(chan struct{}),
 	}
+	l.barriers = &barriers{q: q, wanted: make(chan struct{}, 1)}
+	l.wg.Go(func() { l.barriers.run(l.stopped) })
 	l.wg.Go(l.wait)
 	go l.run()
 	return l
@@ -124,7 +129,7 @@ func (l *loop) run() {
 		}
 		select {
 		case c := <-requests:
-			l.emit(l.ctrl.Handle(c.req, l.now()), c)
+			l.handle(c)
 		case it := <-l.done:
 			l.finish(it)
 		case b := <-l.began:
@@ -136,6 +141,18 @@ func (l *loop) run() {
 			l.drain()
 			return
 		}
+	}
+}
+
+// handle takes a request. A nil request changes nothing, and only gets confirmed.
+func (l *loop) handle(c *call) {
+	switch {
+	case !l.ctrl.Active():
+		c.reply <- outcome{err: errNotActive}
+	case c.req == nil:
+		l.emit(controller.Output{Reply: func(*image.Image) (request.Result, error) { return nil, nil }}, c)
+	default:
+		l.emit(l.ctrl.Handle(c.req, l.now()), c)
 	}
 }
 
@@ -233,7 +250,7 @@ func (l *loop) finish(it *item) {
 	l.inFlight--
 	current := it.generation == l.generation
 	switch {
-	case !current && it.err == nil:
+	case !current && it.proposal == nil:
 		it.err = errForgotten
 	case current && it.err != nil:
 		l.log.Warn("a metadata change failed", "err", it.err)
@@ -241,6 +258,9 @@ func (l *loop) finish(it *item) {
 	case current && it.proposal != nil:
 		img := l.state.Image()
 		l.emit(l.ctrl.Committed(img, l.now()), nil)
+		if !l.q.Lone() {
+			l.barriers.request() // followers learn of the commit at once
+		}
 		if uint64(img.ControllerEpoch()) == l.tenure.Term {
 			l.ledOnce.Do(func() { close(l.led) })
 		}
@@ -248,7 +268,7 @@ func (l *loop) finish(it *item) {
 	l.answer(it)
 }
 
-// errForgotten fails the proposals that followed a failed one.
+// errForgotten voids an answer that relied on commands which failed.
 var errForgotten = errors.New("an earlier change failed")
 
 // fail forgets everything in flight.
@@ -266,8 +286,11 @@ func (l *loop) answer(it *item) {
 	switch {
 	case it.err == nil:
 		o.result, o.err = it.reply(l.state.Image())
-	case errors.Is(it.err, quorum.ErrNotLeader) && it.first:
-		o.err = fmt.Errorf("%w: %w", request.ErrNotController, it.err)
+		if it.proposal == nil && !l.q.Lone() {
+			o.unconfirmed = l.tenure.Term
+		}
+	case errors.Is(it.err, errForgotten), errors.Is(it.err, quorum.ErrNotLeader) && it.first:
+		o.err = errNotActive
 	default:
 		o.err = fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, it.err)
 	}
@@ -280,20 +303,36 @@ func (l *loop) submit(ctx context.Context, req request.Request, gone <-chan stru
 	select {
 	case l.requests <- c:
 	case <-ctx.Done():
-		return nil, fmt.Errorf("asking the controller: %w", ctx.Err())
+		return nil, errNotActive
 	case <-l.stopped:
-		return nil, fmt.Errorf("%w: the node is closing", request.ErrNotController)
+		return nil, errNodeStopped
 	case <-gone:
-		return nil, fmt.Errorf("%w: the node has failed", request.ErrNotController)
+		return nil, errNodeStopped
 	}
 	select {
 	case o := <-c.reply:
+		if o.unconfirmed != 0 && !l.confirm(ctx, o.unconfirmed, gone) {
+			return nil, errNotActive
+		}
 		return o.result, o.err
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, ctx.Err())
 	case <-gone:
 		return nil, fmt.Errorf("%w: the node has failed", request.ErrOutcomeUnknown)
 	}
+}
+
+// confirm reports whether this node still leads in term.
+func (l *loop) confirm(ctx context.Context, term uint64, gone <-chan struct{}) bool {
+	b := l.barriers.request()
+	select {
+	case <-b.done:
+		return b.term == term
+	case <-ctx.Done():
+	case <-l.stopped:
+	case <-gone:
+	}
+	return false
 }
 
 // close stops taking requests, waits for those in flight and ends.

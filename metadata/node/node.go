@@ -66,6 +66,7 @@ type Node struct {
 	quorum   *quorum.Quorum
 	loop     *loop
 	dispatch *dispatcher
+	moved    broadcast // the applied index
 
 	closeOnce sync.Once
 	closeErr  error
@@ -124,6 +125,7 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 		return err
 	}
 	n.loop = startLoop(ctrl, n.quorum, n.state, n.cfg.Now, n.log)
+	n.serveForwarded()
 	select {
 	case <-n.loop.led:
 	case <-ctx.Done():
@@ -150,7 +152,7 @@ func (n *Node) open(logDirsClusterID string) (err error) {
 	n.dispatch = startDispatcher(n.state.Image())
 	serverID := fmt.Sprintf("%d-%s", n.id, n.dir.directoryID)
 	n.quorum, err = quorum.Open(quorum.Config{
-		FS: n.cfg.FS, Dir: n.dir.path, ID: serverID, Machine: n.state, Logger: n.log, Fatal: n.fatal(), Limits: n.cfg.Limits,
+		FS: n.cfg.FS, Dir: n.dir.path, ID: serverID, Machine: watchedMachine{n.state, &n.moved}, Logger: n.log, Fatal: n.fatal(), Limits: n.cfg.Limits,
 	})
 	if err != nil {
 		return n.unreadable(err)
@@ -221,10 +223,6 @@ func (n *Node) Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func
 }
 
 func (n *Node) Catalog() watch.Catalog { return nodeCatalog{State: n.state, dispatch: n.dispatch} }
-
-func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	return n.loop.submit(ctx, req, n.gone)
-}
 
 // nodeCatalog is the state's catalog with its notifications.
 type nodeCatalog struct {

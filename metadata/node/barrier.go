@@ -1,0 +1,55 @@
+package node
+
+import (
+	"sync"
+
+	"strandline/metadata/quorum"
+)
+
+// barriers commits empty Raft entries, one for all callers that wait together. An
+// entry carries the commit index to the followers, and proves that this node leads.
+//
+// Raft's VerifyLeader proves less: it counts observers, and answers that were sent
+// before the call.
+type barriers struct {
+	q      *quorum.Quorum
+	wanted chan struct{} // cap 1
+
+	mu      sync.Mutex
+	pending *barrier
+}
+
+// barrier is one such entry.
+type barrier struct {
+	done chan struct{}
+	term uint64 // Raft's term after the commit, 0 after a failure
+}
+
+// request returns a barrier that has not started yet.
+func (b *barriers) request() *barrier {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.pending == nil {
+		b.pending = &barrier{done: make(chan struct{})}
+		b.wanted <- struct{}{} // empty while none is pending
+	}
+	return b.pending
+}
+
+func (b *barriers) run(stop <-chan struct{}) {
+	for {
+		select {
+		case <-stop:
+			return
+		case <-b.wanted:
+		}
+		b.mu.Lock()
+		next := b.pending
+		b.pending = nil
+		b.mu.Unlock()
+		if b.q.Barrier() == nil {
+			next.term = b.q.Term()
+		}
+		close(next.done)
+	}
+}

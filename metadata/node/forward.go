@@ -1,0 +1,216 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+	"strandline/metadata/request"
+)
+
+// Methods of the controller. Each has its own connections, so other requests never
+// delay a heartbeat.
+const (
+	methodSubmit    = "controller.submit"
+	methodHeartbeat = "controller.heartbeat"
+	methodCatchUp   = "controller.catch-up"
+)
+
+const (
+	// Pauses between attempts. A new controller ends a pause early.
+	forwardRetryFirst = 2 * time.Millisecond
+	forwardRetryMost  = 250 * time.Millisecond
+	// deposedGrace is how long a replaced controller may still take to answer.
+	deposedGrace = 50 * time.Millisecond
+)
+
+var (
+	// errNotActive means that the request was not carried out and may be sent again.
+	errNotActive = request.Refuse(request.ErrNotController,
+		"no active controller is reachable: check that a majority of the voters is running")
+	errNodeStopped = request.Refuse(request.ErrNotController, "the node has stopped")
+)
+
+// forwarded is a request on its way to the controller. Without one, it asks only
+// for the index.
+type forwarded struct {
+	Request json.RawMessage `json:"request,omitempty"`
+}
+
+type forwardedReply struct {
+	NotActive bool            `json:"notActive,omitempty"`
+	Reply     json.RawMessage `json:"reply,omitempty"`
+	Index     uint64          `json:"index,omitempty"` // of an image that shows the outcome
+}
+
+// Submit implements watch.Watch on any node. It waits for a controller until ctx
+// ends, and returns once the local image shows the outcome (D3).
+func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	var unknown error // of an earlier attempt
+	for pause := forwardRetryFirst; ; pause = min(2*pause, forwardRetryMost) {
+		leader, changed := n.Controller()
+		result, err := n.attempt(ctx, leader, req)
+		switch {
+		case errors.Is(err, request.ErrOutcomeUnknown) && repeatable(req):
+			unknown = err
+		case errors.Is(err, errNodeStopped):
+			return nil, cmp.Or(unknown, err)
+		case !errors.Is(err, errNotActive):
+			return result, err
+		}
+		select {
+		case <-changed:
+			pause = forwardRetryFirst
+		case <-time.After(pause):
+		case <-ctx.Done():
+		case <-n.loop.stop:
+			return nil, cmp.Or(unknown, errNodeStopped)
+		case <-n.gone:
+			return nil, cmp.Or(unknown, errNodeStopped)
+		}
+		if ctx.Err() != nil {
+			return nil, fmt.Errorf("%w (%w)", cmp.Or(unknown, err), ctx.Err())
+		}
+	}
+}
+
+// CatchUp returns once the local image and catalog hold everything that was
+// committed before the call.
+func (n *Node) CatchUp(ctx context.Context) error {
+	_, err := n.Submit(ctx, nil)
+	return err
+}
+
+// Controller returns the leader of the quorum, NoBroker if none is known, and a
+// channel that is closed when it changes.
+func (n *Node) Controller() (cluster.BrokerID, <-chan struct{}) {
+	changed := n.quorum.LeaderChanged()
+	return serverNode(n.quorum.Leader()), changed
+}
+
+// repeatable reports whether carrying req out twice is as good as once.
+func repeatable(req request.Request) bool {
+	switch req.(type) {
+	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs, request.AdvanceLogStart:
+		return true
+	}
+	return false
+}
+
+// attempt asks one node, once.
+func (n *Node) attempt(ctx context.Context, leader cluster.BrokerID, req request.Request) (request.Result, error) {
+	if leader == n.id {
+		return n.control(ctx, req)
+	}
+	if leader == cluster.NoBroker || n.cfg.Mesh == nil {
+		return nil, errNotActive
+	}
+	answer, err := n.forward(ctx, leader, req)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := request.DecodeReply(answer.Reply)
+	if err == nil {
+		err = n.awaitApplied(ctx, answer.Index)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, err)
+	}
+	return reply.Result, reply.Err
+}
+
+func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request.Request) (answer forwardedReply, err error) {
+	to, ok := n.endpoint(leader)
+	if !ok {
+		return answer, errNotActive
+	}
+	method, body := methodCatchUp, forwarded{}
+	if req != nil {
+		method = methodSubmit
+		if body.Request, err = request.Encode(req); err != nil {
+			return answer, err
+		}
+	}
+	if _, ok := req.(request.Heartbeat); ok {
+		method = methodHeartbeat
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		n.awaitSuccessor(ctx, leader)
+	}()
+	answer, err = peer.Call[forwardedReply](ctx, n.cfg.Mesh, to, method, body)
+	_, unsent := errors.AsType[*peer.DialError](err)
+	remote, refused := errors.AsType[*peer.RemoteError](err)
+	switch {
+	case unsent, refused && remote.Unserved:
+		return answer, fmt.Errorf("%w: %w", errNotActive, err)
+	case err != nil:
+		return answer, request.Refuse(request.ErrOutcomeUnknown, "%v: controller %d did not answer: %v", request.ErrOutcomeUnknown, leader, err)
+	case answer.NotActive:
+		return answer, errNotActive
+	}
+	return answer, nil
+}
+
+// awaitSuccessor returns when waiting for leader's answer has become pointless.
+func (n *Node) awaitSuccessor(ctx context.Context, leader cluster.BrokerID) {
+	var grace <-chan time.Time
+	for {
+		now, changed := n.Controller()
+		if now != leader && now != cluster.NoBroker && grace == nil {
+			grace = time.After(deposedGrace)
+		}
+		select {
+		case <-changed:
+			continue
+		case <-grace:
+		case <-ctx.Done():
+		case <-n.loop.stop:
+		case <-n.gone:
+		}
+		return
+	}
+}
+
+// control carries out a local or forwarded request on the controller's node.
+func (n *Node) control(ctx context.Context, req request.Request) (request.Result, error) {
+	return n.loop.submit(ctx, req, n.gone)
+}
+
+// serveForwarded begins to take the requests of other nodes.
+func (n *Node) serveForwarded() {
+	if n.cfg.Mesh == nil {
+		return
+	}
+	for _, method := range []string{methodSubmit, methodHeartbeat, methodCatchUp} {
+		peer.Handle(n.cfg.Mesh, method, peer.Controller, n.answerForwarded)
+	}
+}
+
+func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwarded) (forwardedReply, error) {
+	var (
+		req   request.Request
+		reply request.Reply
+		err   error
+	)
+	if f.Request != nil {
+		req, err = request.Decode(f.Request)
+	}
+	if err != nil {
+		reply.Err = request.Refuse(request.ErrInvalidRequest, "controller %d: %v", n.id, err)
+	} else {
+		reply.Result, reply.Err = n.control(ctx, req)
+	}
+	if errors.Is(reply.Err, errNotActive) || errors.Is(reply.Err, errNodeStopped) {
+		return forwardedReply{NotActive: true}, nil
+	}
+	data, err := request.EncodeReply(reply)
+	return forwardedReply{Reply: data, Index: n.Image().Index()}, err
+}
