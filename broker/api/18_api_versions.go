@@ -100,6 +100,7 @@ func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedRange {
 	var all []namedRange
 	for _, name := range sortedKeys(b.Features) {
 		if r := b.Features[name]; r.Max > 0 {
+			r.Max = max(r.Max, img.Features()[name]) // a join raises the level under a running broker
 			all = append(all, namedRange{name, r})
 		}
 	}

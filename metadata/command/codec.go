@@ -14,8 +14,6 @@ import (
 
 const (
 	formatVersion = 1
-	// recordVersion is the version of every payload so far.
-	recordVersion = 1
 	crcBytes      = 4
 	// overheadBytes bounds the size of the envelope.
 	overheadBytes = 1 + 5*binary.MaxVarintLen64 + crcBytes
@@ -27,7 +25,7 @@ const RecordsMaxBytes = MaxBytes - overheadBytes
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode gives the bytes of a command, or ErrTooLarge.
+// Encode gives the bytes of a command, ErrAboveLevel or ErrTooLarge.
 func Encode(c Command) ([]byte, error) {
 	b := make([]byte, 0, 256)
 	b = append(b, formatVersion)
@@ -37,6 +35,9 @@ func Encode(c Command) ([]byte, error) {
 	b = varint.Int(b, c.TimeMs)
 	b = varint.Uint(b, uint64(len(c.Records)))
 	for _, r := range c.Records {
+		if LevelOf(r) > max(1, c.Level) {
+			return nil, fmt.Errorf("%T at level %d: %w", r, c.Level, ErrAboveLevel)
+		}
 		b = AppendRecord(b, r)
 	}
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
@@ -48,9 +49,12 @@ func Encode(c Command) ([]byte, error) {
 
 // AppendRecord appends one record as it lies in a command.
 func AppendRecord(b []byte, r Record) []byte {
-	payload := appendPayload(nil, r)
+	payload, version := appendPayload(nil, r), versionOf(r)
+	if version > 1 {
+		payload = appendExtension(payload, r)
+	}
 	b = varint.Uint(b, uint64(r.kind()))
-	b = varint.Uint(b, recordVersion)
+	b = varint.Uint(b, version)
 	b = varint.Uint(b, uint64(len(payload)))
 	return append(b, payload...)
 }
@@ -78,6 +82,9 @@ func Decode(b []byte) (Command, error) {
 		r.Fail("level or epoch out of range")
 	}
 	c := Command{Level: cluster.FeatureLevel(level), ControllerEpoch: cluster.ControllerEpoch(epoch)}
+	if !r.Failed() && c.Level > Level {
+		return Command{}, &UnknownRecordError{Needs: c.Level}
+	}
 	c.Sequence, c.TimeMs = r.Uint(), r.Int()
 	for range r.Count(3) {
 		rec, err := decodeRecord(r, c.Level)
@@ -102,11 +109,16 @@ func decodeRecord(r *varint.Reader, level cluster.FeatureLevel) (Record, error) 
 	if r.Failed() {
 		return nil, nil
 	}
-	read, ok := readers[Kind(kind)]
-	if !ok || kind > 1<<16-1 || version != recordVersion {
-		return nil, &UnknownRecordError{Kind: Kind(kind), Version: version, Needs: level}
+	if kind > math.MaxUint16 || !(form{Kind(kind), version}).known() {
+		return nil, &UnknownRecordError{Kind: Kind(kind), Version: version, Needs: Level + 1}
 	}
-	rec := read(payload)
+	rec := readers[Kind(kind)](payload)
+	if version > 1 {
+		rec = readExtension(payload, rec)
+	}
+	if !payload.Failed() && (versionOf(rec) != version || LevelOf(rec) > max(1, level)) {
+		payload.Fail(fmt.Sprintf("version %d does not fit its content or level %d", version, level))
+	}
 	payload.End()
 	if payload.Failed() {
 		r.Fail(fmt.Sprintf("record of kind %d, byte %d: %s", kind, payload.Position(), payload.Cause()))
@@ -124,6 +136,8 @@ func appendPayload(b []byte, rec Record) []byte {
 		return varint.Int(varint.String(b, v.Name), int64(v.Level))
 	case BrokerRegistered:
 		return appendBrokerRegistered(b, v)
+	case NodeRegistered:
+		return AppendNode(b, v.Node)
 	case BrokerState:
 		b = varint.Int(b, int64(v.ID))
 		b = varint.Int(b, int64(v.Epoch))
@@ -176,6 +190,7 @@ var readers = map[Kind]func(*varint.Reader) Record{
 		return FeatureSet{Name: r.String(), Level: cluster.FeatureLevel(r.Int16())}
 	},
 	KindBrokerRegistered: readBrokerRegistered,
+	KindNodeRegistered:   func(r *varint.Reader) Record { return NodeRegistered{Node: ReadNode(r)} },
 	KindBrokerState: func(r *varint.Reader) Record {
 		return BrokerState{
 			ID: readBroker(r), Epoch: cluster.BrokerEpoch(r.Int()), Fenced: r.Bool(), ShuttingDown: r.Bool(),

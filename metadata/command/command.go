@@ -12,10 +12,6 @@ import (
 // MaxBytes bounds an encoded command.
 const MaxBytes = 256 << 10
 
-// Level is the metadata level (feature "strandline.version") whose records this
-// build reads and, once it is finalised, writes.
-const Level cluster.FeatureLevel = 1
-
 // Command is the envelope: its records are applied all or not at all.
 type Command struct {
 	Level           cluster.FeatureLevel // under which it was written
@@ -48,6 +44,7 @@ const (
 	KindDirsAssigned          Kind = 13
 	KindBrokerUnregistered    Kind = 14
 	KindGroupConfigsChanged   Kind = 15
+	KindNodeRegistered        Kind = 16
 	KindSegmentStarted        Kind = 20
 	KindSegmentPublished      Kind = 21
 	KindSegmentAbandoned      Kind = 22
@@ -80,7 +77,13 @@ type BrokerRegistered struct {
 	Features    map[string]request.FeatureRange
 	// Unclean marks an incarnation whose predecessor did not stop in order.
 	Unclean bool
+	// Defaults are the topic defaults in the broker's configuration. They need level 2.
+	Defaults map[string]string
 }
+
+// NodeRegistered records a member of the quorum, in place of any earlier record
+// with its id. It needs level 2.
+type NodeRegistered struct{ Node request.Node }
 
 // BrokerState changes a registered broker's state. It holds for that broker epoch
 // only.
@@ -118,6 +121,7 @@ type NewPartition struct {
 	Replicas []cluster.BrokerID
 	ISR      []cluster.BrokerID
 	Dirs     []cluster.DirectoryID // parallel to Replicas
+	MinISR   int32                 // 0 at level 1
 }
 
 // PartitionsAdded adds the partitions from First on. They are visible once the
@@ -139,6 +143,24 @@ type PartitionChange struct {
 	ISR            []cluster.BrokerID
 	ELR            []cluster.BrokerID
 	LastKnownELR   []cluster.BrokerID
+	// Layout needs level 2. Nil keeps the current one.
+	Layout *Layout
+}
+
+// Layout says where a partition's replicas are and how many must be in sync. The
+// fields are those of image.Partition.
+type Layout struct {
+	Replicas         []cluster.BrokerID
+	Dirs             []cluster.DirectoryID
+	Adding, Removing []cluster.BrokerID
+	OutOfSync        []Copy
+	MinISR           int32
+}
+
+// Copy is a replica in one particular log directory.
+type Copy struct {
+	Broker cluster.BrokerID
+	Dir    cluster.DirectoryID
 }
 
 // PartitionsChanged changes partitions of one topic.
@@ -204,6 +226,7 @@ func (ControllerStarted) kind() Kind     { return KindControllerStarted }
 func (ClusterCreated) kind() Kind        { return KindClusterCreated }
 func (FeatureSet) kind() Kind            { return KindFeatureSet }
 func (BrokerRegistered) kind() Kind      { return KindBrokerRegistered }
+func (NodeRegistered) kind() Kind        { return KindNodeRegistered }
 func (BrokerState) kind() Kind           { return KindBrokerState }
 func (BrokerUnregistered) kind() Kind    { return KindBrokerUnregistered }
 func (TopicCreated) kind() Kind          { return KindTopicCreated }
@@ -251,13 +274,17 @@ func (e *CorruptError) Error() string {
 // UnknownRecordError tells that a command was written by a newer version. The
 // broker stops: it cannot know the cluster without that record.
 type UnknownRecordError struct {
-	Kind    Kind
+	Kind    Kind // 0: the level itself is unknown
 	Version uint64
-	// Needs is the metadata level that the command was written under.
+	// Needs is the lowest metadata level that can hold the command.
 	Needs cluster.FeatureLevel
 }
 
 func (e *UnknownRecordError) Error() string {
+	if e.Kind == 0 {
+		return fmt.Sprintf("the cluster's metadata needs a version that supports level %d of strandline.version, "+
+			"this one supports level %d: upgrade this node", e.Needs, Level)
+	}
 	return fmt.Sprintf("metadata record of kind %d, version %d, is not known here: it needs a version that "+
 		"supports level %d of strandline.version, this one supports level %d", e.Kind, e.Version, e.Needs, Level)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"os"
 	"strings"
@@ -24,7 +25,7 @@ var (
 	seg   = cluster.SegmentID{9, 8, 7}
 )
 
-// samples has one record of every kind.
+// samples has one record of every kind and version.
 var samples = map[string]Record{
 	"controller_started": ControllerStarted{Node: 1},
 	"cluster_created":    ClusterCreated{ClusterID: "abc"},
@@ -52,6 +53,21 @@ var samples = map[string]Record{
 		{Partition: 1, PartitionEpoch: 2, Leader: -1, LeaderEpoch: 3, ELR: []cluster.BrokerID{1}, LastKnownELR: []cluster.BrokerID{2}},
 		{Partition: 2, PartitionEpoch: 9, Leader: 4, LeaderEpoch: 5, ISR: []cluster.BrokerID{4, 5}},
 	}},
+	"node_registered": NodeRegistered{Node: request.Node{
+		ID: 2, Directory: cluster.DirectoryID{7}, Roles: []string{"broker", "controller"}, Address: "h:9093",
+		Admin: "http://h:9644", Version: "1.2", MaxLevel: 2, Demoted: true,
+	}},
+	"broker_registered_defaults": BrokerRegistered{ID: 3, Defaults: map[string]string{"num.partitions": "4"}},
+	"partitions_added_min_isr": PartitionsAdded{Topic: topic, Total: 1, Partitions: []NewPartition{
+		{Leader: 1, Replicas: []cluster.BrokerID{1, 2}, ISR: []cluster.BrokerID{1}, MinISR: 2},
+	}},
+	"partitions_changed_layout": PartitionsChanged{Topic: topic, Changes: []PartitionChange{
+		{Partition: 1, PartitionEpoch: 2, Leader: -1, LeaderEpoch: 3},
+		{Partition: 2, PartitionEpoch: 9, Leader: 4, LeaderEpoch: 5, ISR: []cluster.BrokerID{4}, Layout: &Layout{
+			Replicas: []cluster.BrokerID{5, 4}, Dirs: []cluster.DirectoryID{{5}, {4}}, Adding: []cluster.BrokerID{5},
+			Removing: []cluster.BrokerID{4}, OutOfSync: []Copy{{Broker: 5, Dir: cluster.DirectoryID{6}}}, MinISR: 1,
+		}},
+	}},
 	"topic_deleted": TopicDeleted{Topic: topic},
 	"configs_changed": ConfigsChanged{Kind: request.BrokerResource, Broker: -1, Changes: []ConfigChange{
 		{Key: "a", Value: "1"}, {Key: "b", Delete: true},
@@ -74,10 +90,10 @@ var samples = map[string]Record{
 }
 
 func wrap(r Record) Command {
-	return Command{Level: Level, ControllerEpoch: 12, Sequence: 34, TimeMs: 1_700_000_000_001, Records: []Record{r}}
+	return Command{Level: LevelOf(r), ControllerEpoch: 12, Sequence: 34, TimeMs: 1_700_000_000_001, Records: []Record{r}}
 }
 
-// TestGolden reads what version 1 of each record wrote, and writes the same. A
+// TestGolden reads what each version of each record wrote, and writes the same. A
 // golden file is never changed: a new version gets a file of its own.
 func TestGolden(t *testing.T) {
 	kinds := map[Kind]bool{}
@@ -85,7 +101,7 @@ func TestGolden(t *testing.T) {
 		kinds[KindOf(r)] = true
 		b, err := Encode(wrap(r))
 		require.NoError(t, err)
-		file := "testdata/" + name + ".v1.hex"
+		file := fmt.Sprintf("testdata/%s.v%d.hex", name, versionOf(r))
 		if os.Getenv("REWRITE_GOLDEN") != "" {
 			require.NoError(t, os.WriteFile(file, []byte(hex.EncodeToString(b)+"\n"), 0o644))
 		}
@@ -100,6 +116,30 @@ func TestGolden(t *testing.T) {
 		require.Equal(t, len(AppendRecord(nil, r)), Size(r), name)
 	}
 	require.Len(t, kinds, len(readers), "one sample of every kind")
+}
+
+// TestLevels pins the records of each level. A new kind or version needs a new level.
+func TestLevels(t *testing.T) {
+	got := map[cluster.FeatureLevel]string{}
+	for kind := range Kind(1000) {
+		for version := range uint64(10) {
+			if f := (form{kind, version}); f.known() {
+				got[max(1, levels[f])] += fmt.Sprintf(" %d.%d", kind, version)
+			}
+		}
+	}
+	require.Equal(t, map[cluster.FeatureLevel]string{
+		1: " 1.1 2.1 3.1 4.1 5.1 6.1 7.1 8.1 9.1 10.1 11.1 12.1 13.1 14.1 15.1 20.1 21.1 22.1 23.1 24.1",
+		2: " 4.2 7.2 8.2 16.1",
+	}, got)
+	for name, r := range samples {
+		_, err := Encode(Command{Level: 1, Records: []Record{r}})
+		require.Equal(t, LevelOf(r) > 1, errors.Is(err, ErrAboveLevel), name)
+	}
+	b, err := Encode(Command{Level: 7, Records: []Record{samples["topic_deleted"]}})
+	require.NoError(t, err)
+	_, err = Decode(b)
+	require.ErrorContains(t, err, "supports level 7 of strandline.version")
 }
 
 func TestRefuses(t *testing.T) {
@@ -124,7 +164,7 @@ func TestRefuses(t *testing.T) {
 func TestUnknownRecord(t *testing.T) {
 	for _, c := range []struct{ kind, version uint64 }{{200, 1}, {uint64(KindTopicDeleted), 2}, {1 << 20, 1}} {
 		b := []byte{formatVersion}
-		b = varint.Uint(b, 7) // level
+		b = varint.Uint(b, uint64(Level))
 		b = varint.Uint(b, 1)
 		b = varint.Uint(b, 1)
 		b = varint.Int(b, 0)
@@ -136,8 +176,8 @@ func TestUnknownRecord(t *testing.T) {
 		_, err := Decode(b)
 		var ue *UnknownRecordError
 		require.True(t, errors.As(err, &ue), "%v", err)
-		require.Equal(t, cluster.FeatureLevel(7), ue.Needs)
-		require.ErrorContains(t, err, "supports level 7 of strandline.version")
+		require.Equal(t, Level+1, ue.Needs)
+		require.ErrorContains(t, err, "supports level 3 of strandline.version")
 	}
 }
 

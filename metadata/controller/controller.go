@@ -221,6 +221,10 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(c.alterConfigs(r))
 	case request.ChangeISR:
 		return c.answer(c.changeISR(r))
+	case request.ChangeISRs:
+		return c.answer(c.changeISRs(r))
+	case request.RegisterNode:
+		return c.answer(nil, c.registerNode(r.Node))
 	case request.AssignDirs:
 		return c.answer(c.assignDirs(r))
 	case request.RestoreTopics:
@@ -297,7 +301,7 @@ func (c *Controller) propose(records []command.Record) error {
 
 func (c *Controller) commit(sequence uint64, records []command.Record) error {
 	cmd := command.Command{
-		Level: command.Level, ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.now.UnixMilli(), Records: records,
+		Level: c.levelFor(records), ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.now.UnixMilli(), Records: records,
 	}
 	img, _, err := c.img.Apply(image.Position{}, cmd)
 	if err != nil {

@@ -39,6 +39,9 @@ func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) 
 	if why := unsupported(u, image.SupportedFeatures()); why != "" {
 		return fmt.Sprintf("Local controller %d %s", c.cfg.Node, why)
 	}
+	if u.Name == image.VersionFeature {
+		return c.levelRefusal(u.Level, now)
+	}
 	for _, b := range c.img.Brokers() {
 		if why := unsupported(u, b.Features); why != "" {
 			return fmt.Sprintf("Broker %d %s", b.ID, why)
@@ -49,6 +52,18 @@ func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) 
 		return "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."
 	case u.Level > now && u.Type != request.FeatureUpgrade:
 		return "Can't downgrade to a newer version."
+	}
+	return ""
+}
+
+// levelRefusal refuses every change of the metadata level. Only a join raises it,
+// because the directories must be marked first.
+func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
+	switch {
+	case want < now:
+		return "The metadata level cannot be lowered."
+	case want > now:
+		return fmt.Sprintf("Local controller %d only supports versions 1-%d until a second node joins, which raises the level.", c.cfg.Node, now)
 	}
 	return ""
 }

@@ -70,3 +70,13 @@ func validISR(isr, replicas []cluster.BrokerID) bool {
 	}
 	return len(isr) > 0
 }
+
+func (c *Controller) changeISRs(r request.ChangeISRs) (request.Result, error) {
+	result := request.ISRsChanged{States: make([]request.PartitionState, len(r.Changes)), Errs: make([]error, len(r.Changes))}
+	for n, change := range r.Changes {
+		state, err := c.changeISR(change)
+		result.States[n], _ = state.(request.PartitionState)
+		result.Errs[n] = err
+	}
+	return result, nil
+}

@@ -64,6 +64,9 @@ func (i *Image) Apply(at Position, c command.Command) (*Image, *Delta, error) {
 		if _, ok := r.(command.ControllerStarted); ok && n > 0 {
 			return i, nil, refuse("a tenure starts with the first record of a command only")
 		}
+		if level := command.LevelOf(r); level > 1 && level > b.to.Level() {
+			return i, nil, refuse("%T needs level %d, the finalised one is %d", r, level, b.to.Level())
+		}
 		if err := b.record(r); err != nil {
 			return i, nil, err
 		}
@@ -95,6 +98,9 @@ type touched struct {
 }
 
 func (b *builder) envelope(c command.Command) error {
+	if c.Level > command.Level {
+		return &command.UnknownRecordError{Needs: c.Level}
+	}
 	m := &b.to.meta
 	if b.at.Index != 0 {
 		if b.at.Index <= m.Index {
@@ -104,9 +110,6 @@ func (b *builder) envelope(c command.Command) error {
 	}
 	if b.at.Term != 0 && uint64(c.ControllerEpoch) != b.at.Term {
 		return refuse("controller epoch %d in term %d", c.ControllerEpoch, b.at.Term)
-	}
-	if c.Level > command.Level {
-		return refuse("level %d is above %d", c.Level, command.Level)
 	}
 	if len(c.Records) > 0 {
 		if s, ok := c.Records[0].(command.ControllerStarted); ok {
@@ -138,12 +141,9 @@ func (b *builder) record(r command.Record) error {
 		}
 		b.to.meta.ClusterID, b.delta.Meta = r.ClusterID, true
 	case command.FeatureSet:
-		f := maps.Clone(b.to.meta.Features)
-		if f == nil {
-			f = map[string]cluster.FeatureLevel{}
-		}
-		f[r.Name] = r.Level
-		b.to.meta.Features, b.delta.Meta = f, true
+		return b.featureSet(r)
+	case command.NodeRegistered:
+		b.to.nodes, b.delta.Meta = withNode(b.to.nodes, r.Node), true
 	case command.BrokerRegistered:
 		b.brokerRegistered(r)
 	case command.BrokerState:
@@ -174,6 +174,23 @@ func (b *builder) record(r command.Record) error {
 	default:
 		return fmt.Errorf("record %T is not known to the image", r)
 	}
+	return nil
+}
+
+func (b *builder) featureSet(r command.FeatureSet) error {
+	switch {
+	case r.Name != VersionFeature:
+	case r.Level > command.Level:
+		return &command.UnknownRecordError{Needs: r.Level}
+	case r.Level < b.to.Level():
+		return refuse("level %d is below the finalised level %d", r.Level, b.to.Level())
+	}
+	f := maps.Clone(b.to.meta.Features)
+	if f == nil {
+		f = map[string]cluster.FeatureLevel{}
+	}
+	f[r.Name] = r.Level
+	b.to.meta.Features, b.delta.Meta = f, true
 	return nil
 }
 
@@ -214,7 +231,7 @@ func (b *builder) brokerRegistered(r command.BrokerRegistered) {
 	}
 	b.setBroker(&Broker{
 		ID: r.ID, Epoch: epoch, Incarnation: r.Incarnation, Listeners: r.Listeners, Rack: r.Rack,
-		LogDirs: r.LogDirs, Features: r.Features, Fenced: true, Unclean: r.Unclean,
+		LogDirs: r.LogDirs, Features: r.Features, Fenced: true, Unclean: r.Unclean, Defaults: r.Defaults,
 	})
 }
 
@@ -287,7 +304,7 @@ func (b *builder) partitionsAdded(r command.PartitionsAdded) error {
 	n.partitions = slices.Clip(n.partitions)
 	for _, np := range r.Partitions {
 		n.partitions = append(n.partitions, &Partition{
-			Leader: np.Leader, Replicas: np.Replicas, ISR: np.ISR, Dirs: np.Dirs,
+			Leader: np.Leader, Replicas: np.Replicas, ISR: np.ISR, Dirs: np.Dirs, MinISR: np.MinISR,
 		})
 	}
 	b.setPending(r.Topic, &n)
@@ -341,6 +358,10 @@ func (b *builder) partitionsChanged(r command.PartitionsChanged) error {
 		n := *old
 		n.Leader, n.LeaderEpoch, n.PartitionEpoch = c.Leader, c.LeaderEpoch, c.PartitionEpoch
 		n.ISR, n.ELR, n.LastKnownELR = c.ISR, c.ELR, c.LastKnownELR
+		if l := c.Layout; l != nil {
+			n.Replicas, n.Dirs, n.Adding, n.Removing = l.Replicas, l.Dirs, l.Adding, l.Removing
+			n.OutOfSync, n.MinISR = l.OutOfSync, l.MinISR
+		}
 		t.now.Partitions[c.Partition] = &n
 		t.partitions[c.Partition] = true
 	}
@@ -364,12 +385,26 @@ func (b *builder) dirsAssigned(r command.DirsAssigned) error {
 		n := *t.now.Partitions[a.Partition.Partition]
 		dirs := make([]cluster.DirectoryID, len(n.Replicas))
 		copy(dirs, n.Dirs)
+		n.OutOfSync = b.moved(n.OutOfSync, command.Copy{Broker: r.Broker, Dir: dirs[at]}, a.Dir)
 		dirs[at] = a.Dir
 		n.Dirs = dirs
 		t.now.Partitions[a.Partition.Partition] = &n
 		t.partitions[a.Partition.Partition] = true
 	}
 	return nil
+}
+
+// moved follows a replica into another directory. A replica that leaves a missing or
+// failed directory was made anew, so its entry keeps naming the old one.
+func (b *builder) moved(copies []command.Copy, from command.Copy, to cluster.DirectoryID) []command.Copy {
+	at := slices.Index(copies, from)
+	broker, ok := b.to.Broker(from.Broker)
+	if at < 0 || !ok || !from.Dir.IsZero() && !broker.Online(from.Dir) {
+		return copies
+	}
+	copies = slices.Clone(copies)
+	copies[at].Dir = to
+	return copies
 }
 
 func (b *builder) topicDeleted(id cluster.TopicID) error {

@@ -50,15 +50,24 @@ func appendBroker(b *Broker) []byte {
 	v = command.AppendRanges(v, b.Features)
 	v = varint.Bool(v, b.Fenced)
 	v = varint.Bool(v, b.ShuttingDown)
-	return varint.Bool(v, b.Unclean)
+	v = varint.Bool(v, b.Unclean)
+	if len(b.Defaults) == 0 {
+		return v
+	}
+	v[0] = extendedVersion
+	return command.AppendStrings(v, b.Defaults)
 }
 
-func readBroker(r *varint.Reader) *Broker {
-	return &Broker{
+func readBroker(r *varint.Reader, version byte) *Broker {
+	b := &Broker{
 		Epoch: cluster.BrokerEpoch(r.Int()), Incarnation: r.ID(), Listeners: command.ReadListeners(r),
 		Rack: r.String(), LogDirs: command.ReadDirs(r), OfflineDirs: command.ReadDirs(r),
 		Features: command.ReadRanges(r), Fenced: r.Bool(), ShuttingDown: r.Bool(), Unclean: r.Bool(),
 	}
+	if version == extendedVersion {
+		b.Defaults = command.ReadStrings(r)
+	}
+	return b
 }
 
 func appendPartition(p *Partition) []byte {
@@ -69,16 +78,27 @@ func appendPartition(p *Partition) []byte {
 	b = command.AppendBrokers(b, p.ISR)
 	b = command.AppendBrokers(b, p.ELR)
 	b = command.AppendBrokers(b, p.LastKnownELR)
-	return command.AppendDirs(b, p.Dirs)
+	b = command.AppendDirs(b, p.Dirs)
+	if p.MinISR == 0 && len(p.Adding)+len(p.Removing)+len(p.OutOfSync) == 0 {
+		return b
+	}
+	b[0] = extendedVersion
+	b = command.AppendBrokers(command.AppendBrokers(b, p.Adding), p.Removing)
+	return varint.Int(command.AppendCopies(b, p.OutOfSync), int64(p.MinISR))
 }
 
-func readPartition(r *varint.Reader) *Partition {
-	return &Partition{
+func readPartition(r *varint.Reader, version byte) *Partition {
+	p := &Partition{
 		Leader: cluster.BrokerID(r.Int32()), LeaderEpoch: cluster.LeaderEpoch(r.Int32()),
 		PartitionEpoch: cluster.PartitionEpoch(r.Int32()),
 		Replicas:       command.ReadBrokers(r), ISR: command.ReadBrokers(r), ELR: command.ReadBrokers(r),
 		LastKnownELR: command.ReadBrokers(r), Dirs: command.ReadDirs(r),
 	}
+	if version == extendedVersion {
+		p.Adding, p.Removing = command.ReadBrokers(r), command.ReadBrokers(r)
+		p.OutOfSync, p.MinISR = command.ReadCopies(r), r.Int32()
+	}
+	return p
 }
 
 func appendTopic(t *Topic, total int32) []byte {

@@ -2,6 +2,7 @@ package image
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 
 	"strandline/metadata/cluster"
@@ -17,7 +18,7 @@ type Delta struct {
 	Configs []cluster.BrokerID
 	// Groups lists the consumer groups whose overrides changed, by id.
 	Groups []string
-	// Meta says that features or the controller changed.
+	// Meta says that features, nodes or the controller changed.
 	Meta bool
 
 	// pending lists the topics whose unfinished part changed.
@@ -82,7 +83,7 @@ func Diff(from, to *Image) *Delta {
 	d.Groups = diffGroups(from, to)
 	a, b := from.meta, to.meta
 	d.Meta = a.ClusterID != b.ClusterID || a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch ||
-		!maps.Equal(a.Features, b.Features)
+		!maps.Equal(a.Features, b.Features) || !reflect.DeepEqual(from.nodes, to.nodes)
 	for _, m := range []map[cluster.TopicID]*pending{from.pending, to.pending} {
 		for id := range m {
 			if from.pending[id] != to.pending[id] {

@@ -22,6 +22,7 @@ import (
 //	b + broker           one broker
 //	c + broker           overrides of one broker, or of all (broker -1)
 //	g + group            overrides of one consumer group
+//	n + node             one member of the quorum
 //	p + topic + number   one partition
 //	q + topic            an unfinished topic, or how many partitions a visible
 //	                     one will have
@@ -32,13 +33,18 @@ import (
 // ids.
 type Entry struct{ Key, Value []byte }
 
-const entryVersion = 1
+// Versions of values. Only records of level 2 set the fields that need extendedVersion.
+const (
+	entryVersion    = 1
+	extendedVersion = 2 // of brokers and partitions
+)
 
 const (
 	metaKey      = 'a'
 	brokerKey    = 'b'
 	configKey    = 'c'
 	groupKey     = 'g'
+	nodeKey      = 'n'
 	partitionKey = 'p'
 	pendingKey   = 'q'
 	pendingPart  = 'r'
@@ -82,8 +88,21 @@ func (i *Image) Entries() iter.Seq[Entry] {
 				return
 			}
 		}
+		for _, e := range i.nodeEntries() {
+			if !yield(e) {
+				return
+			}
+		}
 		i.topicEntries(yield)
 	}
+}
+
+func (i *Image) nodeEntries() []Entry {
+	var entries []Entry
+	for _, n := range i.nodes {
+		entries = append(entries, Entry{numberKey(nodeKey, nil, int32(n.ID)), command.AppendNode([]byte{entryVersion}, n)})
+	}
+	return entries
 }
 
 func (i *Image) groupEntry(id string) Entry {
@@ -131,6 +150,9 @@ func (i *Image) configEntry(id cluster.BrokerID) Entry {
 // those of To.
 func (d *Delta) Entries() (put []Entry, del [][]byte) {
 	put = append(put, d.To.MetaEntry())
+	if d.Meta {
+		put = append(put, d.To.nodeEntries()...)
+	}
 	for _, c := range d.Brokers {
 		if c.New == nil {
 			del = append(del, numberKey(brokerKey, nil, int32(c.Old.ID)))
@@ -215,10 +237,11 @@ func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 			return nil, err
 		}
 		r := varint.NewReader(e.Value)
-		if v := r.Byte(); !r.Failed() && v != entryVersion {
+		v := r.Byte()
+		if !r.Failed() && !knownVersion(e.Key, v) {
 			r.Fail(fmt.Sprintf("version %d is not known here", v))
 		}
-		if !l.entry(e.Key, r) {
+		if !l.entry(e.Key, v, r) {
 			r.Fail("unknown key")
 		}
 		r.End()
@@ -227,6 +250,11 @@ func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 		}
 	}
 	return l.finish()
+}
+
+func knownVersion(key []byte, version byte) bool {
+	extensible := len(key) > 0 && (key[0] == brokerKey || key[0] == partitionKey || key[0] == pendingPart)
+	return version == entryVersion || version == extendedVersion && extensible
 }
 
 // loading is a topic of which some entries were seen.
@@ -242,7 +270,7 @@ type loader struct {
 	topics, pending map[cluster.TopicID]*loading
 }
 
-func (l *loader) entry(key []byte, r *varint.Reader) bool {
+func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 	if len(key) == 0 {
 		return false
 	}
@@ -252,7 +280,7 @@ func (l *loader) entry(key []byte, r *varint.Reader) bool {
 		return true
 	}
 	want := map[byte]int{
-		metaKey: 0, brokerKey: 4, configKey: 4, partitionKey: 20, pendingKey: 16, pendingPart: 20, topicKey: 16,
+		metaKey: 0, brokerKey: 4, configKey: 4, nodeKey: 4, partitionKey: 20, pendingKey: 16, pendingPart: 20, topicKey: 16,
 	}
 	if n, ok := want[kind]; !ok || len(rest) != n {
 		return false
@@ -269,18 +297,20 @@ func (l *loader) entry(key []byte, r *varint.Reader) bool {
 	case metaKey:
 		l.img.meta = readMeta(r)
 	case brokerKey:
-		b := readBroker(r)
+		b := readBroker(r, version)
 		b.ID = cluster.BrokerID(number)
 		l.img.brokers = append(l.img.brokers, b)
+	case nodeKey:
+		l.img.nodes = withNode(l.img.nodes, command.ReadNode(r))
 	case configKey:
 		if l.img.configs == nil {
 			l.img.configs = map[cluster.BrokerID]map[string]string{}
 		}
 		l.img.configs[cluster.BrokerID(number)] = command.ReadStrings(r)
 	case partitionKey:
-		at(l.topics, id).parts[number] = readPartition(r)
+		at(l.topics, id).parts[number] = readPartition(r, version)
 	case pendingPart:
-		at(l.pending, id).parts[number] = readPartition(r)
+		at(l.pending, id).parts[number] = readPartition(r, version)
 	case topicKey:
 		t := at(l.topics, id)
 		t.topic, t.total = readTopic(id, r)

@@ -2,10 +2,12 @@ package image
 
 import (
 	"iter"
+	"slices"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
 
@@ -73,6 +75,13 @@ type Partition struct {
 	// Adding and Removing are the members of Replicas that a running reassignment
 	// adds and removes.
 	Adding, Removing []cluster.BrokerID
+	// OutOfSync lists the replicas outside the ISR, the last to leave first, each with
+	// the directory that it had then. A different entry in Dirs means a replaced disk.
+	OutOfSync []command.Copy
+	// MinISR is how many in-sync replicas the high watermark needs. It changes together
+	// with ISR and ELR, so leader and controller always agree on it. At level 1 it is 0
+	// and the topic's configuration applies.
+	MinISR int32
 }
 
 // Broker is one registered broker.
@@ -90,6 +99,8 @@ type Broker struct {
 	// Unclean says that the incarnation before did not stop in order; it ends
 	// when the broker is unfenced.
 	Unclean bool
+	// Defaults are the topic defaults in its configuration; nil if it registered at level 1.
+	Defaults map[string]string
 }
 
 // Empty is the image before the first command.
@@ -209,6 +220,11 @@ func (i *Image) ConfiguredGroups() iter.Seq[string] {
 // Active tells whether the broker may lead and be in an ISR.
 func (b *Broker) Active() bool { return !b.Fenced && !b.ShuttingDown }
 
+// Online reports whether the broker has a log directory and that directory works.
+func (b *Broker) Online(dir cluster.DirectoryID) bool {
+	return slices.Contains(b.LogDirs, dir) && !slices.Contains(b.OfflineDirs, dir)
+}
+
 // Listener finds an advertised endpoint by listener name.
 func (b *Broker) Listener(name string) (request.Listener, bool) {
 	for _, l := range b.Listeners {
@@ -254,5 +270,6 @@ func SupportedFeatures() map[string]request.FeatureRange {
 	for _, f := range FirstFeatures() {
 		m[f.Name] = request.FeatureRange{Min: min(f.Level, 1), Max: f.Level}
 	}
+	m[VersionFeature] = request.FeatureRange{Min: 1, Max: command.Level}
 	return m
 }

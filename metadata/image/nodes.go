@@ -1,6 +1,9 @@
 package image
 
 import (
+	"cmp"
+	"slices"
+
 	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 )
@@ -26,4 +29,12 @@ func (i *Image) Node(id cluster.BrokerID) (request.Node, bool) {
 		}
 	}
 	return request.Node{}, false
+}
+
+// withNode returns a copy of nodes, sorted by id, in which n replaces any node with its id.
+func withNode(nodes []request.Node, n request.Node) []request.Node {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(old request.Node) bool { return old.ID == n.ID })
+	nodes = append(nodes, n)
+	slices.SortFunc(nodes, func(a, b request.Node) int { return cmp.Compare(a.ID, b.ID) })
+	return nodes
 }

@@ -37,6 +37,8 @@ type RegisterBroker struct {
 	// PreviousEpoch is the broker epoch found in the clean-shutdown files of
 	// all log dirs, NoBrokerEpoch after an unclean stop.
 	PreviousEpoch cluster.BrokerEpoch
+	// Defaults are the topic defaults in the broker's configuration.
+	Defaults map[string]string
 }
 
 // BrokerRegistered answers RegisterBroker.
@@ -189,7 +191,8 @@ type AlterConfigs struct {
 }
 
 // ChangeISR proposes a new ISR for a partition. The answer is a
-// PartitionState or an error.
+// PartitionState or an error. An accepted proposal raises the partition epoch even
+// if the ISR stays the same, so no earlier proposal can be accepted after it.
 type ChangeISR struct {
 	Partition      cluster.TopicPartition
 	Broker         cluster.BrokerID

@@ -89,7 +89,7 @@ func (s *State) apply(at image.Position, c command.Command) error {
 	for _, p := range put {
 		e.batch.Set(store.ImageKey(p.Key), p.Value)
 	}
-	e.batch.Set(store.AppliedKey(), appendApplied(at.Index))
+	e.batch.Set(store.AppliedKey(), appendApplied(img.Level(), at.Index))
 	if err := e.batch.Commit(store.NoSync); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (s *State) skip(index uint64) error {
 	defer func() { _ = b.Close() }()
 	meta := img.MetaEntry()
 	b.Set(store.ImageKey(meta.Key), meta.Value)
-	b.Set(store.AppliedKey(), appendApplied(index))
+	b.Set(store.AppliedKey(), appendApplied(img.Level(), index))
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}

@@ -11,14 +11,11 @@ import (
 
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
+	"strandline/metadata/command"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/store"
 )
-
-// formatVersion is the first byte of the applied entry: of the database as a
-// whole. The values in it have versions of their own.
-const formatVersion = 1
 
 var (
 	// ErrNewerFormat says that a newer version has written the state.
@@ -161,8 +158,10 @@ func (s *State) show(l loaded) {
 	s.applied.Store(l.applied)
 }
 
-func appendApplied(index uint64) []byte {
-	return binary.BigEndian.AppendUint64([]byte{formatVersion}, index)
+// appendApplied encodes the applied entry. Its first byte is the finalised level, so a
+// build that lacks the level refuses the database or a snapshot of it as a whole.
+func appendApplied(level cluster.FeatureLevel, index uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{byte(level)}, index)
 }
 
 func readApplied(r store.Reader) (uint64, error) {
@@ -170,8 +169,8 @@ func readApplied(r store.Reader) (uint64, error) {
 	if err != nil || !ok {
 		return 0, err
 	}
-	if len(b) > 0 && b[0] > formatVersion {
-		return 0, fmt.Errorf("%w: format %d, this one knows %d", ErrNewerFormat, b[0], formatVersion)
+	if len(b) > 0 && b[0] > byte(command.Level) {
+		return 0, fmt.Errorf("%w: %w", ErrNewerFormat, &command.UnknownRecordError{Needs: cluster.FeatureLevel(b[0])})
 	}
 	if len(b) != 9 {
 		return 0, fmt.Errorf("applied entry of %d bytes", len(b))
@@ -274,6 +273,9 @@ func (s *State) Restore(dir string) error {
 		return fmt.Errorf("restoring the metadata state: %w", err)
 	}
 	l, err := s.load(n)
+	if errors.Is(err, ErrNewerFormat) {
+		return s.stop(err) // T4: no later snapshot would be readable either
+	}
 	if err != nil {
 		return err
 	}

@@ -468,7 +468,7 @@ func TestOpenRefuses(t *testing.T) {
 		require.NoError(t, b.Close())
 		require.NoError(t, db.Close())
 	}
-	set([]byte{2, 0, 0, 0, 0, 0, 0, 0, 1})
+	set([]byte{byte(command.Level) + 1, 0, 0, 0, 0, 0, 0, 0, 1})
 	require.ErrorIs(t, try(), state.ErrNewerFormat)
 	set([]byte{1, 0, 0, 0, 0, 0, 0, 0, 99})
 	var corrupt *store.CorruptError

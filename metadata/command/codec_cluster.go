@@ -1,0 +1,92 @@
+package command
+
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+	"strandline/metadata/varint"
+)
+
+// appendExtension appends what version 2 of a record has after the payload of version 1.
+func appendExtension(b []byte, rec Record) []byte {
+	switch v := rec.(type) {
+	case BrokerRegistered:
+		b = AppendStrings(b, v.Defaults)
+	case PartitionsAdded:
+		for _, p := range v.Partitions {
+			b = varint.Int(b, int64(p.MinISR))
+		}
+	case PartitionsChanged:
+		for _, c := range v.Changes {
+			b = varint.Bool(b, c.Layout != nil)
+			if l := c.Layout; l != nil {
+				b = AppendDirs(AppendBrokers(b, l.Replicas), l.Dirs)
+				b = AppendBrokers(AppendBrokers(b, l.Adding), l.Removing)
+				b = varint.Int(AppendCopies(b, l.OutOfSync), int64(l.MinISR))
+			}
+		}
+	}
+	return b
+}
+
+// readExtension reads what appendExtension wrote.
+func readExtension(r *varint.Reader, rec Record) Record {
+	switch v := rec.(type) {
+	case BrokerRegistered:
+		v.Defaults = ReadStrings(r)
+		return v
+	case PartitionsAdded:
+		for n := range v.Partitions {
+			v.Partitions[n].MinISR = r.Int32()
+		}
+	case PartitionsChanged:
+		for n := range v.Changes {
+			if r.Bool() {
+				v.Changes[n].Layout = &Layout{
+					Replicas: ReadBrokers(r), Dirs: ReadDirs(r), Adding: ReadBrokers(r), Removing: ReadBrokers(r),
+					OutOfSync: ReadCopies(r), MinISR: r.Int32(),
+				}
+			}
+		}
+	}
+	return rec
+}
+
+// AppendCopies appends replicas with their directories.
+func AppendCopies(b []byte, copies []Copy) []byte {
+	b = varint.Uint(b, uint64(len(copies)))
+	for _, c := range copies {
+		b = append(varint.Int(b, int64(c.Broker)), c.Dir[:]...)
+	}
+	return b
+}
+
+// ReadCopies reads what AppendCopies wrote.
+func ReadCopies(r *varint.Reader) []Copy {
+	var copies []Copy
+	for range r.Count(17) {
+		copies = append(copies, Copy{Broker: readBroker(r), Dir: r.ID()})
+	}
+	return copies
+}
+
+// AppendNode appends a member of the quorum.
+func AppendNode(b []byte, n request.Node) []byte {
+	b = append(varint.Int(b, int64(n.ID)), n.Directory[:]...)
+	b = varint.Uint(b, uint64(len(n.Roles)))
+	for _, role := range n.Roles {
+		b = varint.String(b, role)
+	}
+	b = varint.String(varint.String(varint.String(b, n.Address), n.Admin), n.Version)
+	return varint.Bool(varint.Int(b, int64(n.MaxLevel)), n.Demoted)
+}
+
+// ReadNode reads what AppendNode wrote.
+func ReadNode(r *varint.Reader) request.Node {
+	n := request.Node{ID: readBroker(r), Directory: r.ID()}
+	for range r.Count(1) {
+		n.Roles = append(n.Roles, r.String())
+	}
+	n.Address, n.Admin, n.Version = r.String(), r.String(), r.String()
+	n.MaxLevel, n.Demoted = cluster.FeatureLevel(r.Int16()), r.Bool()
+	return n
+}

@@ -1,0 +1,53 @@
+package command
+
+import (
+	"errors"
+	"slices"
+
+	"strandline/metadata/cluster"
+)
+
+// Level is the highest metadata level (feature "strandline.version") that this build
+// reads. It writes the level that the cluster has finalised.
+const Level cluster.FeatureLevel = 2
+
+// ErrAboveLevel is returned by Encode for a record that the command's level lacks.
+var ErrAboveLevel = errors.New("record does not belong to the command's level")
+
+// form is one version of one kind of record.
+type form struct {
+	kind    Kind
+	version uint64
+}
+
+// levels names the level that introduced each form after level 1. A released level
+// never gains a form.
+var levels = map[form]cluster.FeatureLevel{
+	{KindNodeRegistered, 1}:    2,
+	{KindBrokerRegistered, 2}:  2,
+	{KindPartitionsAdded, 2}:   2,
+	{KindPartitionsChanged, 2}: 2,
+}
+
+// LevelOf returns the lowest level that can hold a record.
+func LevelOf(r Record) cluster.FeatureLevel { return max(1, levels[form{r.kind(), versionOf(r)}]) }
+
+// versionOf returns the lowest version that holds all of a record.
+func versionOf(r Record) uint64 {
+	extended := false
+	switch r := r.(type) {
+	case BrokerRegistered:
+		extended = len(r.Defaults) > 0
+	case PartitionsAdded:
+		extended = slices.ContainsFunc(r.Partitions, func(p NewPartition) bool { return p.MinISR != 0 })
+	case PartitionsChanged:
+		extended = slices.ContainsFunc(r.Changes, func(c PartitionChange) bool { return c.Layout != nil })
+	}
+	if extended {
+		return 2
+	}
+	return 1
+}
+
+// known reports whether this build reads a form.
+func (f form) known() bool { return readers[f.kind] != nil && (f.version == 1 || levels[f] != 0) }

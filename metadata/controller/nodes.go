@@ -1,0 +1,66 @@
+package controller
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// registerNode records a member of the quorum. The first one raises the level.
+// Registrations from level 1 do not hold that back: the only node of level 1 is this one.
+func (c *Controller) registerNode(n request.Node) error {
+	n.Roles = slices.Clone(n.Roles)
+	record := command.NodeRegistered{Node: n}
+	if n.ID < 0 || command.Size(record) > configValueMax {
+		return request.Refuse(request.ErrInvalidRequest, "a node's registration needs a node id and at most %d bytes", configValueMax)
+	}
+	if level := max(c.img.Level(), image.ClusterLevel); n.MaxLevel != 0 && n.MaxLevel < level {
+		return request.Refuse(request.ErrUnsupportedFeatureLevel,
+			"node %d supports level %d of %s, the cluster needs level %d: upgrade the node", n.ID, n.MaxLevel, image.VersionFeature, level)
+	}
+	if old, ok := c.img.Node(n.ID); ok && reflect.DeepEqual(old, n) {
+		return nil
+	}
+	if c.img.Clustered() {
+		return c.propose([]command.Record{record})
+	}
+	raise := command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel}
+	if err := c.commit(c.sequence+1, []command.Record{raise, record}); err != nil {
+		return err
+	}
+	c.log.Info("metadata level raised for a cluster of several nodes", image.VersionFeature, image.ClusterLevel)
+	c.dirty = true
+	c.reconcile()
+	return nil
+}
+
+// levelFor returns the level of a command: the finalised one, or the one that it finalises.
+func (c *Controller) levelFor(records []command.Record) cluster.FeatureLevel {
+	level := c.img.Level()
+	for _, r := range records {
+		if f, ok := r.(command.FeatureSet); ok && f.Name == image.VersionFeature {
+			level = max(level, f.Level)
+		}
+	}
+	return level
+}
+
+// registration returns the record of a new incarnation. At level 1 it is the record
+// that a build of level 1 would write.
+func (c *Controller) registration(r request.RegisterBroker, unclean bool) command.Record {
+	record := command.BrokerRegistered{
+		ID: r.Broker, Incarnation: r.Incarnation, Listeners: slices.Clone(r.Listeners), Rack: r.Rack,
+		LogDirs: slices.Clone(r.LogDirs), Features: maps.Clone(r.Features), Unclean: unclean,
+	}
+	if c.img.Clustered() {
+		record.Defaults = maps.Clone(r.Defaults)
+	} else if record.Features[image.VersionFeature].Max > 1 {
+		record.Features[image.VersionFeature] = request.FeatureRange{Min: 1, Max: 1}
+	}
+	return record
+}
