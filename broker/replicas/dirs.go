@@ -33,6 +33,9 @@ type Dirs struct {
 	absent    []*dir // known, not listed
 	clusterID string // "" where all are new
 
+	formatMu sync.Mutex // guards format, here and in each dir
+	format   int        // the highest among the directories
+
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -42,6 +45,7 @@ type dir struct {
 	path    string
 	id      cluster.DirectoryID
 	fresh   bool // without meta.properties yet
+	format  int  // 0 without meta.properties
 	absent  bool // known and not listed any more: offline
 	lock    io.Closer
 	clean   bool // the clean-shutdown file was there
@@ -77,7 +81,7 @@ func (d *dir) offlineErr() error {
 // made; nothing else changes on disk. It fails with a *DirError, every lock
 // released.
 func OpenDirs(cfg DirsConfig) (*Dirs, error) {
-	d := &Dirs{cfg: cfg}
+	d := &Dirs{cfg: cfg, format: loneFormat}
 	known, err := readKnownDirs(cfg.FS, cfg.MetadataDir)
 	if err != nil {
 		return nil, &DirError{Dir: cfg.MetadataDir, Reason: "the list of known log directories cannot be read", Cause: err}
@@ -127,7 +131,7 @@ func (d *Dirs) open(name string) (*dir, error) {
 		case !errors.Is(err, os.ErrNotExist):
 			return nil, &DirError{Dir: name, Reason: "it cannot be read", Cause: err}
 		case known:
-			return nil, missing(name)
+			return nil, d.missing(name)
 		}
 		if err := disk.EnsureDir(fs, name); err != nil {
 			return nil, &DirError{Dir: name, Reason: "it cannot be made", Cause: err}
@@ -161,10 +165,11 @@ func (d *Dirs) lock(name string) (io.Closer, error) {
 	return lock, nil
 }
 
-func missing(name string) error {
+func (d *Dirs) missing(name string) error {
 	return &DirError{
 		Dir: name, Reason: "it held data of this node and is now empty or missing",
-		Remedy: "mount its disk; to give its data up, remove its entry from " + knownDirsName + " in metadata.log.dir",
+		Remedy: "mount its disk; to give its data up, as after replacing the disk, remove its entry from " + knownDirsName +
+			" in metadata.log.dir, or run: rm " + path.Join(d.cfg.MetadataDir, knownDirsName),
 	}
 }
 
@@ -179,7 +184,7 @@ func (d *Dirs) check(one *dir, id string, known bool) error {
 				Remedy: d.writeMeta(id),
 			}
 		}
-		return missing(one.path)
+		return d.missing(one.path)
 	case errors.Is(err, os.ErrNotExist):
 		one.fresh = true
 		return d.checkFresh(one)
@@ -212,6 +217,7 @@ func (d *Dirs) check(one *dir, id string, known bool) error {
 		return refuse("its directory.id is %s, but %s was known there: the disks may be mixed up", m.directoryID, id)
 	}
 	d.clusterID, one.id = m.clusterID, m.directoryID
+	d.format, one.format = max(d.format, m.format), m.format
 	if one.epoch, one.clean, err = readCleanStop(d.cfg.FS, one.path); err != nil {
 		return &DirError{Dir: one.path, Reason: cleanName + " cannot be read", Cause: err}
 	}
@@ -242,7 +248,7 @@ func (d *Dirs) writeMeta(id string) string {
 		clusterID = "<cluster.id in " + path.Join(d.cfg.MetadataDir, metaName) + ">"
 	}
 	return fmt.Sprintf("restore %s from a copy, or write it again with the lines version=%s, node.id=%d, cluster.id=%s, directory.id=%s, %s=%d",
-		metaName, kafkaMetaVersion, d.cfg.NodeID, clusterID, id, formatKey, formatVersion)
+		metaName, kafkaMetaVersion, d.cfg.NodeID, clusterID, id, formatKey, d.format)
 }
 
 // checkFresh refuses to begin in a directory that holds anything.
@@ -294,6 +300,8 @@ func (d *Dirs) PreviousEpoch() cluster.BrokerEpoch {
 // ones. It is called once the node knows its cluster id, which must be the one
 // that the directories name.
 func (d *Dirs) Init(clusterID string) error {
+	d.formatMu.Lock()
+	defer d.formatMu.Unlock()
 	if d.clusterID != "" && d.clusterID != clusterID {
 		return &DirError{Dir: d.dirs[0].path, Reason: fmt.Sprintf("it belongs to cluster.id %s, this node to %s", d.clusterID, clusterID)}
 	}
@@ -306,12 +314,11 @@ func (d *Dirs) Init(clusterID string) error {
 		}
 		// The directory names itself before it is known: a stop in between
 		// leaves one that is taken up, never one that is refused.
-		m := meta{nodeID: d.cfg.NodeID, clusterID: clusterID, directoryID: one.id, format: formatVersion}
 		if err := d.cfg.FS.SyncDir(path.Dir(one.path)); err != nil && !errors.Is(err, os.ErrPermission) {
 			return &DirError{Dir: one.path, Reason: "its entry cannot be synced", Cause: err}
 		}
-		if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(one.path, metaName), m.encode()); err != nil {
-			return &DirError{Dir: one.path, Reason: metaName + " cannot be written", Cause: err}
+		if err := d.name(one, clusterID); err != nil {
+			return err
 		}
 	}
 	d.clusterID = clusterID

@@ -27,7 +27,9 @@ const (
 	partitionName    = "partition.metadata"
 	knownDirsName    = "log-dirs.json"
 	formatKey        = "strandline.format"
-	formatVersion    = 1
+	loneFormat       = 1 // until a second node joins
+	clusterFormat    = 2
+	formatVersion    = clusterFormat // the newest
 	kafkaMetaVersion = "1"
 )
 

@@ -66,6 +66,9 @@ func (n *Node) onceReady(f http.HandlerFunc) http.Handler {
 }
 
 func (n *Node) readiness() admin.Readiness {
+	if reason := n.meta.Waiting(); reason != "" {
+		return admin.Readiness{Reasons: []string{reason}, Tier: "starting"}
+	}
 	if !n.ready.Load() {
 		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: "starting"}
 	}

@@ -7,8 +7,10 @@ import (
 
 	"strandline/broker/replicas"
 	"strandline/metadata/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/node"
 	"strandline/tiering/rangecache"
+	"strandline/tiering/recovery"
 )
 
 // openDirectories locks and checks every directory before anything in them
@@ -16,8 +18,13 @@ import (
 func (n *Node) openDirectories(context.Context) (err error) {
 	b := n.cfg.Broker
 	n.ballasted.Store(n.ballast.Held())
+	var logs node.Logs
+	if b.HasRole(config.RoleBroker) {
+		logs = ownLogs{n}
+	}
 	n.meta, err = node.Open(node.Config{
 		FS: n.ballast, Dir: b.MetadataLogDir, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
+		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
 		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed,
 	})
 	if err != nil {
@@ -28,6 +35,9 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	n.onClose("metadata", func(context.Context) error { return n.meta.Close() })
+	if logs == nil {
+		return nil
+	}
 	n.dirs, err = replicas.OpenDirs(replicas.DirsConfig{FS: n.cfg.FS, Dirs: b.LogDirs, MetadataDir: b.MetadataLogDir, NodeID: cluster.BrokerID(b.NodeID)})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}
@@ -47,22 +57,41 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	return nil
 }
 
-func (n *Node) startMetadata(ctx context.Context) error {
-	if err := n.meta.Start(ctx, n.dirs.ClusterID()); err != nil {
-		return directoryOr(err)
-	}
-	n.line.NodeID, n.line.ClusterID = n.cfg.Broker.NodeID, n.meta.ClusterID()
-	if err := n.dirs.Init(n.meta.ClusterID()); err != nil {
-		return &ExitError{Code: ExitDirectory, Err: err}
-	}
-	return nil
+// ownLogs implements node.Logs. The directories are opened after the metadata's.
+type ownLogs struct{ n *Node }
+
+func (l ownLogs) Clustered() bool      { return l.n.dirs.Clustered() }
+func (l ownLogs) MarkClustered() error { return l.n.dirs.MarkClustered() }
+
+func (l ownLogs) SeenIndex() uint64 {
+	return recovery.SeenIndex(l.n.cfg.FS, l.n.cfg.Broker.LogDirs, l.n.dirs)
 }
 
-// directoryOr gives errors about a directory their exit code.
-func directoryOr(err error) error {
-	var dir *node.DirError
-	if errors.As(err, &dir) {
+func (n *Node) startMetadata(ctx context.Context) error {
+	if err := n.findOwnHost(ctx); err != nil {
+		return err
+	}
+	logsID := ""
+	if n.dirs != nil {
+		logsID = n.dirs.ClusterID()
+	}
+	if err := n.meta.Start(ctx, logsID); err != nil {
+		return withExitCode(err)
+	}
+	n.line.NodeID, n.line.ClusterID = n.cfg.Broker.NodeID, n.meta.ClusterID()
+	if n.dirs == nil {
+		return nil
+	}
+	return withExitCode(n.dirs.Init(n.meta.ClusterID()))
+}
+
+// withExitCode gives errors about a directory or the configuration their exit code.
+func withExitCode(err error) error {
+	switch {
+	case errors.As(err, new(*node.DirError)), errors.As(err, new(*replicas.DirError)):
 		return &ExitError{Code: ExitDirectory, Err: err}
+	case errors.As(err, new(*node.ConfigError)):
+		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	return err
 }

@@ -5,8 +5,11 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/peer"
 )
 
@@ -22,7 +25,7 @@ func (n *Node) openMesh(context.Context) error {
 func (n *Node) shareListener(name string, l net.Listener) net.Listener {
 	b := n.cfg.Broker
 	switch {
-	case len(b.ControllerListeners) == 0:
+	case len(b.ControllerListeners)+len(b.Peers()) == 0:
 		return l // not configured for a cluster
 	case slices.Contains(b.ControllerListeners, name):
 		return n.mesh.Split(l, peer.Controller)
@@ -45,4 +48,51 @@ func (n *Node) brokerEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 	}
 	l, ok := b.Listener(n.cfg.Broker.InterBrokerListener)
 	return peer.Endpoint{Node: id, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))}, ok
+}
+
+// findOwnHost fills in the hosts that an observer's configuration leaves empty, with
+// the address from which this machine reaches the other nodes.
+func (n *Node) findOwnHost(ctx context.Context) error {
+	b := &n.cfg.Broker
+	unnamed := func(e config.Endpoint) bool { return e.Host == "" }
+	if len(b.Peers()) == 0 || !unnamed(b.ControllerEndpoint()) && !slices.ContainsFunc(b.AdvertisedListeners, unnamed) {
+		return nil
+	}
+	host := n.localHost(ctx)
+	for attempt := 0; host == ""; attempt++ {
+		if attempt%240 == 0 {
+			n.cfg.Logger.Info("waiting for the cluster", "reason", "no controller answers at "+strings.Join(b.Peers(), ", "))
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+			host = n.localHost(ctx)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	if unnamed(b.ControllerEndpoint()) {
+		b.AdvertisedController.Host = host
+	}
+	for i := range b.AdvertisedListeners {
+		if a := &b.AdvertisedListeners[i]; unnamed(*a) {
+			a.Host = host
+			n.line.Listeners[i] = a.Name + "://" + a.Address()
+		}
+	}
+	return nil
+}
+
+// localHost returns this end's address in a connection to another node, or "".
+func (n *Node) localHost(ctx context.Context) string {
+	for _, address := range n.cfg.Broker.Peers() {
+		bounded, cancel := context.WithTimeout(ctx, time.Second)
+		c, err := n.cfg.Network.Dial(bounded, address)
+		cancel()
+		if err == nil {
+			host, _, _ := net.SplitHostPort(c.LocalAddr().String())
+			_ = c.Close()
+			return host
+		}
+	}
+	return ""
 }

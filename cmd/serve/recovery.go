@@ -39,8 +39,12 @@ func (n *Node) orAcceptLoss(err error) error {
 
 // inspectMetadata finds out whether the metadata is older than the logs.
 func (n *Node) inspectMetadata(context.Context) (err error) {
+	var found uint64
+	if !n.meta.Image().Clustered() {
+		found = n.meta.FoundIndex()
+	}
 	n.recovery, err = recovery.Inspect(recovery.Config{
-		FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, FoundIndex: n.meta.FoundIndex(), Logger: n.cfg.Logger,
+		FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, FoundIndex: found, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("comparing metadata.log.dir with the logs: %w", err)}
@@ -83,7 +87,7 @@ func (n *Node) removeMetadataFile(name string) error {
 }
 
 // followLogs raises the metadata's counters above those in the open logs, and
-// starts to checkpoint the metadata beside them.
+// starts to checkpoint the metadata beside them. Other nodes may join from then on.
 func (n *Node) followLogs(ctx context.Context) error {
 	if err := n.recovery.RaiseCounters(ctx, n.replicas.All()); err != nil {
 		return err
@@ -93,7 +97,7 @@ func (n *Node) followLogs(ctx context.Context) error {
 		checkpointer.Close()
 		return nil
 	})
-	return nil
+	return n.meta.Assemble(ctx)
 }
 
 // leaseConfig is how this process shows that it alone uses the store.

@@ -43,7 +43,9 @@ type servingCluster struct{ n *Node }
 
 func (s servingCluster) Image() *image.Image { return s.n.meta.Image() }
 
-func (s servingCluster) Quorum() (watch.Quorum, error) { return s.n.meta.Quorum() }
+func (s servingCluster) Quorum() (watch.Quorum, error) {
+	return s.n.meta.LeadersQuorum(context.Background())
+}
 
 func (s servingCluster) Submit(ctx context.Context, req request.Request) (request.Result, error) {
 	switch req.(type) {

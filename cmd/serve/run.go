@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"strandline/metadata/config"
-	"strandline/metadata/node"
 )
 
 // closeMax bounds a clean shutdown, so that the process exits within 10 s of the
@@ -162,9 +161,6 @@ func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
 	broker, warnings, set, err := Parse(src)
 	if err != nil {
 		return nil, warnings, err
-	}
-	if err := node.Supported(broker); err != nil {
-		return nil, warnings, &ExitError{Code: ExitConfig, Err: err}
 	}
 	var keys []EffectiveKey
 	for _, v := range config.DescribeBroker(config.Layers{Static: broker.Static}) {

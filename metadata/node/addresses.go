@@ -1,17 +1,76 @@
 package node
 
 import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
 	"strandline/metadata/cluster"
 	"strandline/metadata/peer"
 )
 
+// serverID is the name that Raft has for a node with a metadata directory.
+func serverID(id cluster.BrokerID, dir cluster.DirectoryID) string {
+	return fmt.Sprintf("%d-%s", id, dir)
+}
+
+// serverNode is the node of a server id.
+func serverNode(id string) cluster.BrokerID {
+	number, _, _ := strings.Cut(id, "-")
+	n, err := strconv.ParseInt(number, 10, 32)
+	if err != nil {
+		return cluster.NoBroker
+	}
+	return cluster.BrokerID(n)
+}
+
+// serverDirectory is the directory of a server id.
+func serverDirectory(id string) cluster.DirectoryID {
+	_, text, _ := strings.Cut(id, "-")
+	dir, _ := cluster.ParseUUID(text) // zero stands for unknown
+	return cluster.DirectoryID(dir)
+}
+
+// addresses returns where a node may listen, the likeliest first: where it last
+// answered, its entry among the voters, its registration, and where it said it is.
+// The last lets a quorum find a voter that moved while there was no controller.
+func (n *Node) addresses(id cluster.BrokerID) (all []string) {
+	add := func(address string) {
+		if address != "" && !slices.Contains(all, address) {
+			all = append(all, address)
+		}
+	}
+	m := &n.members
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	add(m.reached[id])
+	if v, ok := n.cfg.Broker.Voter(int32(id)); ok {
+		add(v.Address())
+	}
+	if n.state != nil {
+		r, _ := n.Image().Node(id)
+		add(r.Address)
+	}
+	if c := m.heard[id]; c.ClusterID != "" {
+		add(c.Node.Address)
+	}
+	return all
+}
+
+// reach notes where a member of this cluster has answered.
+func (n *Node) reach(e peer.Endpoint) {
+	n.members.mu.Lock()
+	defer n.members.mu.Unlock()
+	n.members.reached[e.Node] = e.Address
+}
+
 // endpoint returns where a node's metadata plane listens.
 func (n *Node) endpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
-	if v, ok := n.cfg.Broker.Voter(int32(id)); ok {
-		return peer.Endpoint{Node: id, Address: v.Address()}, true
+	if all := n.addresses(id); len(all) > 0 {
+		return peer.Endpoint{Node: id, Address: all[0]}, true
 	}
-	r, ok := n.Image().Node(id)
-	return peer.Endpoint{Node: id, Address: r.Address}, ok
+	return peer.Endpoint{Node: id}, false
 }
 
 // controllerEndpoint returns the endpoint of the quorum's leader, which may be this node.

@@ -16,10 +16,13 @@ import (
 )
 
 const (
-	metaName      = "meta.properties"
-	lockName      = ".lock"
-	formatKey     = "strandline.format"
-	formatVersion = 1
+	metaName  = "meta.properties"
+	lockName  = ".lock"
+	formatKey = "strandline.format"
+	// A directory has loneFormat until a second node joins.
+	loneFormat    = 1
+	clusterFormat = 2
+	formatVersion = clusterFormat // the newest
 )
 
 var (
@@ -60,7 +63,7 @@ type properties struct {
 
 func (p properties) encode() []byte {
 	return fmt.Appendf(nil, "#\nversion=1\nnode.id=%d\ncluster.id=%s\ndirectory.id=%s\n%s=%d\n",
-		p.nodeID, p.clusterID, p.directoryID, formatKey, formatVersion)
+		p.nodeID, p.clusterID, p.directoryID, formatKey, p.format)
 }
 
 func parseProperties(data []byte) (properties, error) {
@@ -186,7 +189,7 @@ func (d *directory) kafka() (string, bool) {
 
 // checkFresh refuses a directory that has our data but not our name on it.
 func (d *directory) checkFresh() error {
-	for _, name := range []string{"raft", "state", "snapshots"} {
+	for _, name := range storeNames {
 		if _, err := d.fs.Stat(path.Join(d.path, name)); err == nil {
 			e := d.refuse(ErrWiped, "it holds %s/ but %s is missing", name, metaName)
 			e.Remedy = "restore " + metaName + " from a backup, or start with empty directories"
@@ -201,30 +204,7 @@ func (d *directory) refuse(cause error, format string, args ...any) *DirError {
 	return &DirError{Dir: d.path, Reason: fmt.Sprintf(format, args...), Cause: cause}
 }
 
-// found names a new directory, or checks an existing one, against the log
-// directories' cluster id, "" where they are new (D2).
-func (d *directory) found(node cluster.BrokerID, logDirs []string, logDirsClusterID string) error {
-	if d.fresh && logDirsClusterID != "" {
-		return d.wiped(logDirs)
-	}
-	if !d.fresh {
-		if logDirsClusterID != "" && logDirsClusterID != d.clusterID {
-			return d.refuse(ErrForeign, "it belongs to cluster.id %s, the log directories to %s", d.clusterID, logDirsClusterID)
-		}
-		return nil
-	}
-	p := properties{
-		version: "1", nodeID: node, clusterID: cluster.NewUUID().String(),
-		directoryID: cluster.NewDirectoryID(), format: formatVersion,
-	}
-	if err := disk.WriteFileAtomic(d.fs, path.Join(d.path, metaName), p.encode()); err != nil {
-		return &DirError{Dir: d.path, Reason: fmt.Sprintf("%s cannot be written: %v", metaName, err), Cause: err}
-	}
-	d.properties, d.fresh = p, false
-	return nil
-}
-
-func (d *directory) wiped(logDirs []string) error {
+func (d *directory) wiped(logDirs []string) *DirError {
 	e := d.refuse(ErrWiped, "it has no metadata, but log directories have data (%s)", strings.Join(logDirs, ", "))
 	e.Remedy = "mount its disk or restore it from a backup; to begin anew and give the data up, empty the log directories too"
 	return e

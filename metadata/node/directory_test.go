@@ -9,7 +9,7 @@ import (
 )
 
 func FuzzProperties(f *testing.F) {
-	f.Add(properties{nodeID: 1, clusterID: "c", directoryID: cluster.NewDirectoryID()}.encode())
+	f.Add(properties{format: formatVersion, nodeID: 1, clusterID: "c", directoryID: cluster.NewDirectoryID()}.encode())
 	f.Add([]byte("# comment\nversion = 1\nbroker.id=7\nother=x"))
 	f.Add([]byte("strandline.format=x"))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -181,6 +181,9 @@ func (n *Node) awaitSuccessor(ctx context.Context, leader cluster.BrokerID) {
 
 // control carries out a local or forwarded request on the controller's node.
 func (n *Node) control(ctx context.Context, req request.Request) (request.Result, error) {
+	if handled, err := n.changeMembers(ctx, req); handled {
+		return nil, err
+	}
 	return n.loop.submit(ctx, req, n.gone)
 }
 

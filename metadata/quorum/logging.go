@@ -2,15 +2,20 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger forwards Raft's log lines to slog one level lower, or two while
-// quiet. Raft warns about routine events such as elections. Errors stay errors.
+// quiet. Raft warns about routine events such as elections. Errors stay errors,
+// unless they are routine.
 type raftLogger struct {
 	hclog.Logger // the null logger, for the methods that are not overridden
 	log          *slog.Logger
@@ -46,6 +51,9 @@ func (l *raftLogger) level(level hclog.Level) slog.Level {
 }
 
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
+	if routine(level, msg, args) {
+		level = hclog.Info
+	}
 	l.write(l.level(level), msg, args)
 }
 func (l *raftLogger) Trace(msg string, args ...any) { l.Log(hclog.Trace, msg, args...) }
@@ -59,3 +67,24 @@ func (l *raftLogger) With(args ...any) hclog.Logger {
 }
 func (l *raftLogger) Named(string) hclog.Logger      { return l }
 func (l *raftLogger) ResetNamed(string) hclog.Logger { return l }
+
+// peerErrors are what Raft logs, many times a second, while another server is down or
+// stops in mid-request. The transport reports such a server once.
+var peerErrors = []string{
+	"failed to accept connection", "failed to appendEntries to", "failed to decode incoming command",
+	"failed to flush response", "failed to heartbeat to", "failed to install snapshot", "failed to make requestVote RPC",
+	"failed to receive whole snapshot", "failed to send snapshot to", "peer has newer term, stopping replication",
+}
+
+// routine reports whether a line is of use only for debugging. Of the warnings, the two
+// that explain a change of leader remain.
+func routine(level hclog.Level, msg string, args []any) bool {
+	if level == hclog.Warn {
+		return !strings.HasSuffix(msg, ", starting election") && !strings.HasSuffix(msg, "stepping down")
+	}
+	trimmed := slices.ContainsFunc(args, func(a any) bool { // a snapshot is sent instead
+		err, ok := a.(error)
+		return ok && errors.Is(err, raft.ErrLogNotFound)
+	})
+	return level == hclog.Error && (trimmed || slices.Contains(peerErrors, msg))
+}

@@ -80,20 +80,22 @@ type Tenure struct {
 // Quorum is this node's part of it. All methods may be called from several
 // goroutines, apart from Open, Bootstrap and Start, which come in that order.
 type Quorum struct {
-	cfg   Config
-	log   *slog.Logger
-	db    *store.DB
-	logs  *logStore
-	snaps *snapshotStore
+	cfg    Config
+	log    *slog.Logger
+	db     *store.DB
+	logs   *logStore
+	snaps  *snapshotStore
+	stored uint64 // see StoredIndex
 
-	raft     *raft.Raft
-	quiet    atomic.Bool   // see raftLogger
-	notify   chan bool     // from Raft
-	due      chan struct{} // a snapshot is due
-	stop     chan struct{}
-	done     sync.WaitGroup
-	close    sync.Once
-	closeErr error
+	raft      *raft.Raft
+	transport *transport
+	quiet     atomic.Bool   // see raftLogger
+	notify    chan bool     // from Raft
+	due       chan struct{} // a snapshot is due
+	stop      chan struct{}
+	done      sync.WaitGroup
+	close     sync.Once
+	closeErr  error
 
 	mu      sync.Mutex
 	tenure  Tenure
@@ -159,13 +161,19 @@ func (q *Quorum) open() (err error) {
 			first, q.cfg.Machine.Applied(), meta.Index)}
 	}
 	// Applied commands were durable in the log. A shorter log has lost its end,
-	// and would reuse their indexes.
-	if last := max(q.logs.last, meta.Index); last > 0 && last < q.cfg.Machine.Applied() {
+	// and would reuse their indexes. A received checkpoint, however, may hold commands
+	// past its snapshot's index that have not reached this log yet.
+	last := max(q.logs.last, meta.Index)
+	q.stored = max(last, q.cfg.Machine.Applied())
+	if last > 0 && last < q.cfg.Machine.Applied() && !meta.Received {
 		return &CorruptError{Name: path.Join(q.cfg.Dir, "raft"), Cause: fmt.Errorf(
 			"the log ends at %d, but the state is of index %d: restore the directory from a backup", last, q.cfg.Machine.Applied())}
 	}
 	return nil
 }
+
+// StoredIndex is the highest index that Open found in log, snapshot or state.
+func (q *Quorum) StoredIndex() uint64 { return q.stored }
 
 // Empty reports whether this server never was part of a quorum.
 func (q *Quorum) Empty() (bool, error) {
@@ -219,16 +227,14 @@ func (q *Quorum) raftConfig() *raft.Config {
 
 // Start begins to take part. A lone voter leads within milliseconds.
 func (q *Quorum) Start() error {
-	log := newRaftLogger(q.log, &q.quiet)
-	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: log,
-		MaxPool: 3, Timeout: 5 * time.Second, MsgpackUseNewTimeFormat: true,
-	})
+	transport := newTransport(q)
+	q.transport = transport
 	r, err := raft.NewRaft(q.raftConfig(), &fsm{machine: q.cfg.Machine}, q.logs, q.logs, q.snaps, transport)
 	if err != nil {
 		return errors.Join(fmt.Errorf("starting the metadata quorum: %w", err), transport.Close())
 	}
 	q.raft = r
+	close(transport.started)
 	r.RegisterObserver(raft.NewObserver(nil, false, q.observe))
 	q.done.Add(1)
 	go q.follow()
@@ -382,6 +388,11 @@ func (q *Quorum) AddVoter(id string) error {
 	return outcome(q.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0).Error())
 }
 
+// Demote makes a voter an observer. A leader that demotes itself steps down.
+func (q *Quorum) Demote(id string) error {
+	return outcome(q.raft.DemoteVoter(raft.ServerID(id), 0, 0).Error())
+}
+
 // Remove takes a server out of the quorum.
 func (q *Quorum) Remove(id string) error {
 	return outcome(q.raft.RemoveServer(raft.ServerID(id), 0, 0).Error())
@@ -414,12 +425,14 @@ func (q *Quorum) Close() error {
 		var err error
 		if q.raft != nil {
 			// Raft's main loop may be blocked on telling follow, so it
-			// stops first.
-			err = q.raft.Shutdown().Error()
+			// stops first. Closing the streams ends its calls to silent servers.
+			stopped := q.raft.Shutdown()
+			err = errors.Join(q.transport.Close(), stopped.Error())
+			q.transport.drain()
 		}
 		close(q.stop)
 		q.done.Wait()
-		q.closeErr = errors.Join(err, q.cfg.Streams.Close(), q.db.Close())
+		q.closeErr = errors.Join(err, q.db.Close())
 	})
 	return q.closeErr
 }

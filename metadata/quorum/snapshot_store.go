@@ -33,6 +33,8 @@ type snapshotMeta struct {
 	ConfigurationIndex uint64           `json:"configurationIndex"`
 	// Applied is the applied index inside the checkpoint.
 	Applied uint64 `json:"applied"`
+	// Received says that another server made the checkpoint.
+	Received bool `json:"received,omitempty"`
 	// Bytes is the length of the stream.
 	Bytes int64 `json:"bytes"`
 	// Files is the checkpoint's files in the order of the stream.
@@ -314,7 +316,7 @@ func (k *snapshotSink) finish() error {
 		if err := k.stream.finish(); err != nil {
 			return err
 		}
-		k.meta.Applied, k.meta.Files = k.stream.applied, k.stream.files
+		k.meta.Applied, k.meta.Files, k.meta.Received = k.stream.applied, k.stream.files, true
 		k.filled = true
 	}
 	if !k.filled {

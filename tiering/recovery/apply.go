@@ -120,6 +120,9 @@ func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) err
 // would make the broker drop new records as duplicates.
 func (r *Recovery) RaiseCounters(ctx context.Context, logs iter.Seq[*partition.Partition]) error {
 	img := r.cfg.Metadata.Image()
+	if img.Clustered() {
+		return nil // V4
+	}
 	req := request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}}
 	for p := range logs {
 		epoch, producer := p.HighestUsed(img.NextProducerID() + plausibleGaps*producerIDGap)

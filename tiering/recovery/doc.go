@@ -15,6 +15,7 @@
 //   - V2 The whole repair is planned first. A refusal changes no topic and no segment.
 //   - V3 An object that overlaps the local log becomes live only if it is in the
 //     store and agrees with that log.
+//   - V4 A cluster's metadata is never repaired from one node's logs: the quorum has it.
 //
 // Goroutines: a Checkpointer has one until Close. Run has a bounded number that end
 // with it.

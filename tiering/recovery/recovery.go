@@ -64,6 +64,9 @@ func (r *Recovery) path(name string) string { return path.Join(r.cfg.Broker.Meta
 // Inspect finds out whether the metadata is older than the logs. Call it as soon as
 // the metadata is open: every start raises its index, which would hide the difference (V1).
 func Inspect(cfg Config) (*Recovery, error) {
+	if cfg.Metadata.Image().Clustered() {
+		return &Recovery{cfg: cfg, saved: checkpoint{Repairs: readCheckpoint(cfg.FS, cfg.Broker.LogDirs).Repairs}}, nil
+	}
 	r := &Recovery{cfg: cfg, survey: cfg.Dirs.Survey(), saved: readCheckpoint(cfg.FS, cfg.Broker.LogDirs)}
 	repairs, _, err := r.readNumber(repairsName)
 	if err != nil {
@@ -79,14 +82,23 @@ func Inspect(cfg Config) (*Recovery, error) {
 		r.cfg.FoundIndex, r.behind = min(index, r.cfg.FoundIndex), true
 		return r, err
 	}
-	seen := max(r.saved.Index, uint64(max(r.survey.StopEpoch, 0)))
-	for _, f := range r.survey.Folders {
-		seen = max(seen, f.Index)
-	}
-	if r.behind = seen > r.cfg.FoundIndex; !r.behind {
+	if r.behind = seenIndex(r.saved, r.survey) > r.cfg.FoundIndex; !r.behind {
 		return r, nil
 	}
 	return r, r.writeNumber(pendingName, r.cfg.FoundIndex)
+}
+
+// SeenIndex returns the highest metadata index that the log directories refer to.
+func SeenIndex(fs disk.FS, paths []string, dirs *replicas.Dirs) uint64 {
+	return seenIndex(readCheckpoint(fs, paths), dirs.Survey())
+}
+
+func seenIndex(saved checkpoint, survey replicas.Survey) uint64 {
+	seen := max(saved.Index, uint64(max(survey.StopEpoch, 0)))
+	for _, f := range survey.Folders {
+		seen = max(seen, f.Index)
+	}
+	return seen
 }
 
 // readNumber reads a file in metadata.log.dir. A damaged one counts as 0.
@@ -107,6 +119,9 @@ func (r *Recovery) writeNumber(name string, n uint64) error {
 // An ordinary start takes a short look at the store and goes on without an answer.
 func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (repaired bool, err error) {
 	defer func() { r.survey, r.saved.Topics = replicas.Survey{}, nil }() // the Checkpointer keeps r alive
+	if r.cfg.Metadata.Image().Clustered() {
+		return false, nil // V4
+	}
 	holes := r.hasHoles()
 	if !r.behind && !holes && !o.Rescan && !r.storeIsAhead(ctx, store) {
 		return false, nil

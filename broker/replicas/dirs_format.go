@@ -1,0 +1,41 @@
+package replicas
+
+import (
+	"path"
+
+	"strandline/metadata/disk"
+)
+
+// Clustered reports whether the directories are marked as those of a cluster.
+func (d *Dirs) Clustered() bool {
+	d.formatMu.Lock()
+	defer d.formatMu.Unlock()
+	return d.format >= clusterFormat
+}
+
+// MarkClustered durably gives every directory the format that builds without
+// replication refuse. New directories get it from Init.
+func (d *Dirs) MarkClustered() error {
+	d.formatMu.Lock()
+	defer d.formatMu.Unlock()
+	d.format = clusterFormat
+	for _, one := range d.dirs {
+		if one.format != loneFormat {
+			continue
+		}
+		if err := d.name(one, d.clusterID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// name writes a directory's meta.properties. The caller holds formatMu.
+func (d *Dirs) name(one *dir, clusterID string) error {
+	m := meta{nodeID: d.cfg.NodeID, clusterID: clusterID, directoryID: one.id, format: d.format}
+	if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(one.path, metaName), m.encode()); err != nil {
+		return &DirError{Dir: one.path, Reason: metaName + " cannot be written", Cause: err}
+	}
+	one.format = d.format
+	return nil
+}

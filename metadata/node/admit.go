@@ -1,0 +1,239 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+	"strandline/metadata/request"
+)
+
+const joinMethod = "quorum.join"
+
+// stage is how far a node has come in joining.
+type stage string
+
+const (
+	applying  stage = "applying"  // it has no metadata and only asks
+	following stage = "following" // it runs Raft and wants the log
+	caughtUp  stage = "caughtUp"  // it may be given a vote
+)
+
+type joinRequest struct {
+	Card  card   `json:"card"`
+	Stage stage  `json:"stage"`
+	Proof []byte `json:"proof,omitempty"` // Config.JoinProof
+}
+
+type joinReply struct {
+	Card    card   `json:"card"`
+	Refusal string `json:"refusal,omitempty"` // final; a call's error is worth another attempt
+}
+
+func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) (joinReply, error) {
+	err := n.admit(ctx, &req)
+	if refusal, ok := errors.AsType[*ConfigError](err); ok {
+		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Card.Node.ID, req.Card.Node.Address, refusal))
+		return joinReply{Refusal: refusal.Message}, nil
+	}
+	return joinReply{Card: n.card()}, err
+}
+
+// presiding fails unless this node is the active controller, so that its image has
+// all that earlier ones decided.
+func (n *Node) presiding() error {
+	if n.members.running.Load() && n.members.ctx.Err() == nil {
+		if t, _ := n.quorum.Tenure(); t.Leader && uint64(n.Image().ControllerEpoch()) == t.Term {
+			return nil
+		}
+	}
+	return errNotActive
+}
+
+// inTurn runs a change of the membership on the active controller, one at a time. A
+// change that has begun goes on if the caller gives up.
+func (n *Node) inTurn(ctx context.Context, change func(context.Context) error) error {
+	m := &n.members
+	select {
+	case m.turn <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-m.ctx.Done():
+		return n.presiding()
+	}
+	done := make(chan error, 1)
+	go func() {
+		defer func() { <-m.turn }()
+		err := n.presiding()
+		if err == nil {
+			err = change(m.ctx)
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, ctx.Err())
+	case <-n.gone:
+		return fmt.Errorf("%w: the node has failed", request.ErrOutcomeUnknown)
+	}
+}
+
+// admit is the controller's side of joining.
+func (n *Node) admit(ctx context.Context, req *joinRequest) error {
+	if err := n.presiding(); err != nil {
+		return err
+	}
+	self, c := n.card(), &req.Card
+	if c.Process != self.Process {
+		if err := n.examine(ctx, &self, c); err != nil {
+			return err
+		}
+	}
+	if req.Stage == applying {
+		return n.examineNew(ctx, &self, req)
+	}
+	if c.ClusterID != self.ClusterID || c.Node.Directory.IsZero() {
+		return errors.New("the node has not applied to this cluster")
+	}
+	return n.inTurn(ctx, func(ctx context.Context) error {
+		if err := n.enrol(ctx, &self, c); err != nil {
+			return err
+		}
+		if req.Stage != caughtUp {
+			delete(n.members.applicants, c.server())
+			return nil
+		}
+		n.members.applicants[c.server()] = c.claimsVote()
+		return n.reconcile(c.server())
+	})
+}
+
+// examine checks that a process can follow the log, can be reached, and is the only
+// one with its id.
+func (n *Node) examine(ctx context.Context, self, c *card) error {
+	m, img, id := &n.members, n.Image(), c.Node.ID
+	if level := max(img.Level(), image.ClusterLevel); c.Node.MaxLevel < level {
+		return misfit("the cluster needs level %d of %s, but version %s on node %d supports only level %d: install version %s or later",
+			level, image.VersionFeature, c.Node.Version, id, c.Node.MaxLevel, self.Node.Version)
+	}
+	if id == n.id {
+		return duplicate(id, self.Node.Address)
+	}
+	if !img.Clustered() && !m.joinable.Load() {
+		return errors.New("it is still starting")
+	}
+	known, registered := img.Node(id)
+	m.mu.Lock()
+	checked := m.checked[id] == c.Process
+	m.mu.Unlock()
+	if checked && known.Address == c.Node.Address && known.Directory == c.Node.Directory {
+		return nil
+	}
+	if v, ok := n.cfg.Broker.Voter(int32(id)); ok && !registered {
+		known.Address = v.Address()
+	}
+	if err := n.callBack(ctx, c, known.Address); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(n.roster(), func(s seat) bool { return s.node == id && s.server != c.server() && s.live }) {
+		return fmt.Errorf("node %d still answers with its former metadata directory", id)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.checked[id] = c.Process
+	return nil
+}
+
+// callBack looks for a process at the address that its node had, and then at the one
+// that it names.
+func (n *Node) callBack(ctx context.Context, c *card, former string) error {
+	id := c.Node.ID
+	places := []string{former, c.Node.Address}
+	if v, ok := n.cfg.Broker.Voter(int32(id)); ok {
+		places = append(places, v.Address())
+	}
+	for _, address := range slices.Compact(places) {
+		if address == "" {
+			continue
+		}
+		switch found, err := n.hello(ctx, address); {
+		case err != nil || found.Node.ID != id:
+		case found.Process == c.Process:
+			return nil
+		default:
+			return duplicate(id, address)
+		}
+	}
+	return fmt.Errorf("it cannot reach node %d at %s: check the firewall, listeners, advertised.listeners and controller.quorum.voters", id, c.Node.Address)
+}
+
+// examineNew checks the configuration of a node without metadata.
+func (n *Node) examineNew(ctx context.Context, self *card, req *joinRequest) error {
+	c, voters := &req.Card, n.roster().voterIDs()
+	_, known := n.Image().Node(c.Node.ID)
+	agrees := slices.Equal(c.Voters, self.Voters) || slices.Equal(c.Voters, voters) || known && len(self.Voters) == 0
+	if c.claimsVote() && !agrees {
+		if len(self.Voters) > 0 {
+			voters = self.Voters
+		}
+		return misfit("the voters disagree: controller.quorum.voters names nodes %s on node %d, but the controller, node %d, has %s; "+
+			"set the same list on every node (a node that is not in it joins as an observer, and `strandline cluster add-voter` gives it a vote)",
+			idList(c.Voters), c.Node.ID, n.id, idList(voters))
+	}
+	for _, b := range n.Image().Brokers() {
+		if _, ok := b.Listener(c.InterBroker); !ok && !b.Fenced && b.ID != c.Node.ID && b.ID != n.id && len(c.Listeners) > 0 {
+			return misfit("%s", missingListener(c.Node.ID, b.ID, c.InterBroker))
+		}
+	}
+	if n.cfg.CheckJoin == nil {
+		return nil
+	}
+	return hookError(ctx, n.cfg.CheckJoin(ctx, c.Node, req.Proof))
+}
+
+// enrol records a node and makes it a member, in the order of D7.
+func (n *Node) enrol(ctx context.Context, self, c *card) error {
+	if !n.Image().Clustered() {
+		if err := n.markDirectories(); err != nil {
+			return err
+		}
+	}
+	member := slices.ContainsFunc(n.roster(), func(s seat) bool { return s.server == c.server() })
+	for _, r := range []request.Node{self.Node, c.Node} {
+		old, registered := n.Image().Node(r.ID)
+		// A voter that was removed and then unregistered has lost its record.
+		r.Demoted = old.Demoted || !registered && !member && r.ID == c.Node.ID && c.Returning && c.claimsVote()
+		if err := n.record(ctx, r); err != nil {
+			return err
+		}
+	}
+	if member {
+		return nil
+	}
+	n.log.Info("a node joins as an observer", "node", c.Node.ID, "address", c.Node.Address)
+	return n.quorum.AddObserver(c.server())
+}
+
+// record registers a node unless the image has it so already.
+func (n *Node) record(ctx context.Context, r request.Node) error {
+	if old, _ := n.Image().Node(r.ID); reflect.DeepEqual(old, r) {
+		return nil
+	}
+	_, err := n.loop.submit(ctx, request.RegisterNode{Node: r}, n.gone)
+	return err
+}
+
+// markDirectories locks older builds out. The metadata directory comes first, so one
+// that is unmarked beside marked logs is an old copy.
+func (n *Node) markDirectories() error {
+	if err := n.dir.markClustered(); err != nil || n.cfg.Logs == nil {
+		return err
+	}
+	return n.cfg.Logs.MarkClustered()
+}

@@ -1,0 +1,67 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+	"strandline/metadata/watch"
+)
+
+const describeMethod = "quorum.describe"
+
+// Quorum describes the metadata quorum as this node knows it. Only the leader knows
+// how far the others are.
+func (n *Node) Quorum() (watch.Quorum, error) {
+	s, now := n.quorum.Status(), n.cfg.Now()
+	q := watch.Quorum{Leader: serverNode(s.Leader), Epoch: int64(s.Term), Committed: s.Committed}
+	wall := func(t time.Time) int64 {
+		if t.IsZero() {
+			return -1
+		}
+		return now.Add(-time.Since(t)).UnixMilli()
+	}
+	servers, err := n.quorum.Servers()
+	for _, srv := range servers {
+		p := n.quorum.Progress(srv.ID)
+		r := watch.QuorumReplica{
+			Node: serverNode(srv.ID), Directory: serverDirectory(srv.ID), Voter: srv.Voter,
+			LogEnd: -1, FetchedMs: wall(p.Contact), CaughtUpMs: wall(p.CaughtUp),
+		}
+		if r.Directory == n.dir.directoryID {
+			r.LogEnd, r.FetchedMs, r.CaughtUpMs = int64(s.LastIndex)+1, now.UnixMilli(), now.UnixMilli()
+		} else if p.Match > 0 {
+			r.LogEnd = int64(min(p.Match, s.LastIndex)) + 1
+		}
+		q.Replicas = append(q.Replicas, r)
+	}
+	slices.SortStableFunc(q.Replicas, func(a, b watch.QuorumReplica) int { return cmp.Compare(a.Node, b.Node) })
+	return q, err
+}
+
+// LeadersQuorum is Quorum as the leader sees it. If no leader answers within a second,
+// it is this node's view without a leader.
+func (n *Node) LeadersQuorum(ctx context.Context) (watch.Quorum, error) {
+	own, err := n.Quorum()
+	leader, known := n.endpoint(own.Leader)
+	if err != nil || own.Leader == n.id || !known {
+		return own, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, helloMax)
+	defer cancel()
+	if q, err := peer.Call[watch.Quorum](ctx, n.cfg.Mesh, leader, describeMethod, struct{}{}); err == nil {
+		return q, nil
+	}
+	own.Leader = cluster.NoBroker
+	return own, nil
+}
+
+func (n *Node) serveDescribe(context.Context, peer.Identity, struct{}) (watch.Quorum, error) {
+	if err := n.presiding(); err != nil {
+		return watch.Quorum{}, err
+	}
+	return n.Quorum()
+}

@@ -1,0 +1,176 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+	"strandline/metadata/request"
+)
+
+const (
+	// retryEvery is the pause between two attempts to found or join a cluster.
+	retryEvery = 200 * time.Millisecond
+	// remindEvery is how often the log repeats a problem that lasts.
+	remindEvery = time.Minute
+)
+
+// members is a node's state for forming a cluster and keeping its membership.
+type members struct {
+	began   time.Time
+	streams *streams
+	news    chan struct{}   // cap 1: a caller's card has changed
+	ctx     context.Context // ends when the node closes or fails
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+	founded bool // by this process, for several voters
+
+	running  atomic.Bool // state, quorum and loop may be used
+	joinable atomic.Bool // see Node.Assemble
+	waiting  atomic.Pointer[string]
+
+	// turn is held, by filling it, during a change of the membership. It guards the
+	// fields below it.
+	turn chan struct{}
+	// applicants are the servers that have caught up, with whether they claim a vote.
+	applicants map[string]bool
+	// heirs are the nodes whose old directory this controller removed from the voters.
+	heirs map[cluster.BrokerID]bool
+
+	mu      sync.Mutex
+	self    card
+	heard   map[cluster.BrokerID]card   // from the nodes that greeted this one
+	reached map[cluster.BrokerID]string // address that last worked
+	checked map[cluster.BrokerID]string // process that this controller last admitted
+	said    map[string]time.Time
+}
+
+func (n *Node) initMembers() {
+	m := &n.members
+	m.began, m.streams = time.Now(), newStreams(n)
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.news, m.turn = make(chan struct{}, 1), make(chan struct{}, 1)
+	m.applicants, m.heirs = map[string]bool{}, map[cluster.BrokerID]bool{}
+	m.heard, m.said = map[cluster.BrokerID]card{}, map[string]time.Time{}
+	m.reached, m.checked = map[cluster.BrokerID]string{}, map[cluster.BrokerID]string{}
+	n.present(n.dir.clusterID, n.dir.directoryID)
+}
+
+// reachable reports whether other nodes can connect to this one.
+func (n *Node) reachable() bool {
+	return n.cfg.Mesh != nil && len(n.cfg.Broker.ControllerListeners)+len(n.cfg.Broker.Peers()) > 0
+}
+
+// present sets the identity that connections open with.
+func (n *Node) present(clusterID string, dir cluster.DirectoryID) {
+	if n.cfg.Mesh != nil {
+		self := n.cfg.Mesh.Self()
+		self.ClusterID, self.Directory = clusterID, dir
+		n.cfg.Mesh.SetSelf(self)
+	}
+}
+
+// serveMembers fills in this node's card and begins to answer other nodes.
+func (n *Node) serveMembers() {
+	b := n.cfg.Broker
+	if n.cfg.Bound != nil {
+		b = n.cfg.Bound()
+	}
+	c := card{Process: cluster.NewUUID().String(), InterBroker: b.InterBrokerListener, Node: request.Node{
+		ID: n.id, Roles: b.Roles, Address: b.ControllerAddress(), Version: n.cfg.Mesh.Self().Version,
+		MaxLevel: image.SupportedFeatures()[image.VersionFeature].Max,
+	}}
+	if len(b.AdminListeners) > 0 {
+		c.Node.Admin = b.AdminListeners[0]
+	}
+	for _, v := range b.Voters {
+		c.Voters = append(c.Voters, cluster.BrokerID(v.ID))
+	}
+	slices.Sort(c.Voters)
+	for _, l := range b.AdvertisedListeners {
+		c.Listeners = append(c.Listeners, l.Name)
+	}
+	n.members.self = c
+	peer.Handle(n.cfg.Mesh, helloMethod, peer.Controller, n.serveHello)
+	peer.Handle(n.cfg.Mesh, joinMethod, peer.Controller, n.serveJoin)
+	peer.Handle(n.cfg.Mesh, describeMethod, peer.Controller, n.serveDescribe)
+}
+
+// due reports whether a sentence should be logged now.
+func (m *members) due(text string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if at, ok := m.said[text]; text == "" || ok && time.Since(at) < remindEvery {
+		return false
+	}
+	if len(m.said) >= heardMax {
+		clear(m.said)
+	}
+	m.said[text] = time.Now()
+	return true
+}
+
+func (n *Node) warn(text string) {
+	if n.members.due(text) {
+		n.log.Warn(text)
+	}
+}
+
+// Waiting says what Start waits for, or "".
+func (n *Node) Waiting() string {
+	if text := n.members.waiting.Load(); text != nil {
+		return *text
+	}
+	return ""
+}
+
+// final reports whether another attempt cannot help.
+func final(err error) bool {
+	var config *ConfigError
+	var dir *DirError
+	return errors.As(err, &config) || errors.As(err, &dir)
+}
+
+// persist repeats a step of the start until it succeeds or fails for good, and says
+// what it waits for. Only ctx bounds it: other nodes may start much later.
+func (n *Node) persist(ctx context.Context, step func(context.Context) error) error {
+	m := &n.members
+	defer m.waiting.Store(nil)
+	for pause := retryEvery / 16; ; pause = min(2*pause, retryEvery) {
+		err := step(ctx)
+		if err == nil || final(err) {
+			return err
+		}
+		text := err.Error()
+		m.waiting.Store(&text)
+		if time.Since(m.began) >= time.Second && ctx.Err() == nil && m.due(text) {
+			n.log.Info("waiting for the cluster", "reason", text)
+		}
+		select {
+		case <-time.After(pause):
+		case <-m.news:
+			pause = retryEvery / 16
+		case <-ctx.Done():
+			return errors.Join(ctx.Err(), err)
+		case <-n.gone:
+			return n.failErr
+		}
+	}
+}
+
+// closeMembers waits for the change of membership in progress, and allows no other.
+func (n *Node) closeMembers() {
+	m := &n.members
+	m.cancel()
+	m.wg.Wait()
+	select {
+	case m.turn <- struct{}{}:
+	case <-n.gone:
+	}
+}

@@ -1,0 +1,88 @@
+package node
+
+import (
+	"path"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+)
+
+// rejoinName is a file that an operator creates to have the metadata fetched from the
+// cluster again. The node removes it once it has caught up.
+const rejoinName = "rejoin"
+
+// storeNames are the folders that hold the metadata.
+var storeNames = []string{"raft", "state", "snapshots"}
+
+func (d *directory) clustered() bool { return d.format >= clusterFormat }
+
+// found names the directory as the first of a new cluster.
+func (d *directory) found(node cluster.BrokerID) error {
+	return d.name(node, cluster.NewUUID().String(), loneFormat)
+}
+
+// name gives the directory a new id.
+func (d *directory) name(node cluster.BrokerID, clusterID string, format int) error {
+	p := properties{version: "1", nodeID: node, clusterID: clusterID, directoryID: cluster.NewDirectoryID(), format: format}
+	if err := d.write(p); err != nil {
+		return err
+	}
+	d.properties, d.fresh = p, false
+	return nil
+}
+
+func (d *directory) write(p properties) error {
+	if err := disk.WriteFileAtomic(d.fs, path.Join(d.path, metaName), p.encode()); err != nil {
+		return d.refuse(err, "%s cannot be written: %v", metaName, err)
+	}
+	return nil
+}
+
+func (d *directory) markClustered() error {
+	if d.clustered() {
+		return nil
+	}
+	p := d.properties
+	p.format = clusterFormat
+	if err := d.write(p); err != nil {
+		return err
+	}
+	d.format = clusterFormat
+	return nil
+}
+
+func (d *directory) rejoins() bool {
+	_, err := d.fs.Stat(path.Join(d.path, rejoinName))
+	return err == nil
+}
+
+// discard removes the old metadata of a node that joins again. The rejoin file makes
+// the next start finish a removal that was cut short.
+func (d *directory) discard() error {
+	if d.fresh {
+		return nil
+	}
+	if err := disk.WriteFileAtomic(d.fs, path.Join(d.path, rejoinName), nil); err != nil {
+		return d.refuse(err, "%s cannot be written: %v", rejoinName, err)
+	}
+	return d.remove(storeNames...)
+}
+
+func (d *directory) rejoined() error {
+	if !d.rejoins() {
+		return nil
+	}
+	return d.remove(rejoinName)
+}
+
+func (d *directory) remove(names ...string) error {
+	for _, name := range names {
+		if err := d.fs.RemoveAll(path.Join(d.path, name)); err != nil {
+			return d.refuse(err, "%s cannot be removed: %v", name, err)
+		}
+	}
+	if err := d.fs.SyncDir(d.path); err != nil {
+		return d.refuse(err, "it cannot be synced: %v", err)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+)
+
+const (
+	raftStream = "raft"
+	// dialMax bounds the attempt at one address.
+	dialMax = 2 * time.Second
+)
+
+// streams implements quorum.StreamLayer over the mesh.
+type streams struct {
+	n        *Node
+	accepted chan net.Conn
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+
+	mu      sync.Mutex
+	dialled map[*stream]cluster.BrokerID
+}
+
+// stream is a connection that closes with its layer.
+type stream struct {
+	net.Conn
+	layer   *streams
+	release func() bool
+}
+
+func newStreams(n *Node) *streams {
+	s := &streams{n: n, accepted: make(chan net.Conn), dialled: map[*stream]cluster.BrokerID{}}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+func (s *streams) adopt(c net.Conn) *stream {
+	return &stream{Conn: c, layer: s, release: context.AfterFunc(s.ctx, func() { _ = c.Close() })}
+}
+
+func (c *stream) Close() error {
+	c.release()
+	c.layer.mu.Lock()
+	delete(c.layer.dialled, c)
+	c.layer.mu.Unlock()
+	return c.Conn.Close()
+}
+
+func (s *streams) serve(c net.Conn, from peer.Identity) {
+	if from.ClusterID == "" {
+		_ = c.Close()
+		return
+	}
+	select {
+	case s.accepted <- s.adopt(c):
+	case <-s.ctx.Done():
+	}
+}
+
+func (s *streams) Accept() (net.Conn, error) {
+	select {
+	case c := <-s.accepted:
+		return c, nil
+	case <-s.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+func (s *streams) Dial(server string, _ time.Duration) (net.Conn, error) {
+	id := serverNode(server)
+	err := fmt.Errorf("no address is known for node %d", id)
+	for _, address := range s.n.addresses(id) {
+		var c net.Conn
+		if c, err = s.open(server, peer.Endpoint{Node: id, Address: address}); err == nil {
+			return c, nil
+		}
+	}
+	return nil, err
+}
+
+func (s *streams) open(server string, to peer.Endpoint) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, dialMax)
+	defer cancel()
+	raw, found, err := s.n.cfg.Mesh.Open(ctx, to, raftStream)
+	if err != nil {
+		return nil, err
+	}
+	// Raft does not check which server answers, and a new disk must not vote for the old one.
+	if serverID(found.Node, found.Directory) != server {
+		_ = raw.Close()
+		return nil, fmt.Errorf("node %d has another metadata directory now", to.Node)
+	}
+	s.n.reach(to)
+	c := s.adopt(raw)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dialled[c] = to.Node
+	return c, nil
+}
+
+// drop closes the connections to a node that has restarted. If its machine lost
+// power, each would otherwise have to time out.
+func (s *streams) drop(id cluster.BrokerID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, to := range s.dialled {
+		if to == id {
+			_ = c.Conn.Close()
+		}
+	}
+}
+
+func (s *streams) Close() error {
+	s.cancel()
+	return nil
+}

@@ -1,0 +1,166 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+	"strandline/metadata/request"
+)
+
+const (
+	helloMethod = "quorum.hello"
+	// helloMax is how long a silent node delays a survey.
+	helloMax = time.Second
+	// heardMax bounds the cards that a node keeps.
+	heardMax = 1024
+)
+
+// card is how a process describes itself to other nodes.
+type card struct {
+	Node      request.Node `json:"node"`
+	Process   string       `json:"process"`   // differs with every start
+	ClusterID string       `json:"clusterId"` // "" on an empty node
+	// Running says that the process takes part in Raft.
+	Running bool `json:"running"`
+	// Returning says that the node was a member before this start.
+	Returning bool `json:"returning"`
+	// Leader is the active controller. Its address is empty if none is known.
+	Leader peer.Endpoint `json:"leader"`
+	// Founder is the process that an empty voter allows to found the cluster.
+	Founder string `json:"founder"`
+
+	Voters      []cluster.BrokerID `json:"voters"` // as configured, sorted
+	InterBroker string             `json:"interBroker"`
+	Listeners   []string           `json:"listeners"` // advertised names
+	Clock       time.Time          `json:"clock"`
+	Uptime      time.Duration      `json:"uptime"`
+
+	received time.Time
+}
+
+// claimsVote reports whether the node's own configuration makes it a voter.
+func (c *card) claimsVote() bool { return slices.Contains(c.Voters, c.Node.ID) }
+
+func (c *card) server() string { return serverID(c.Node.ID, c.Node.Directory) }
+
+// sighting is what one address answered.
+type sighting struct {
+	// at names the node that is expected there, or NoBroker for a bootstrap server.
+	at   peer.Endpoint
+	card card
+	err  error
+}
+
+// foreign returns the node of another cluster that answered, if one did.
+func (s *sighting) foreign() (peer.Identity, bool) {
+	if dial, ok := errors.AsType[*peer.DialError](s.err); ok && errors.Is(dial, peer.ErrOtherCluster) {
+		return dial.Found, true
+	}
+	return peer.Identity{}, false
+}
+
+// card describes this process now.
+func (n *Node) card() card {
+	m := &n.members
+	m.mu.Lock()
+	c := m.self
+	m.mu.Unlock()
+	self := n.cfg.Mesh.Self()
+	c.ClusterID, c.Node.Directory = self.ClusterID, self.Directory
+	c.Clock, c.Uptime = n.cfg.Now().Round(0), time.Since(m.began)
+	if c.Running = m.running.Load(); c.Running {
+		if c.Leader, _ = n.controllerEndpoint(); c.Leader.Node == n.id {
+			c.Leader.Address = c.Node.Address
+		}
+	}
+	return c
+}
+
+// serveHello exchanges cards.
+func (n *Node) serveHello(_ context.Context, _ peer.Identity, c card) (card, error) {
+	if c.Node.ID == n.id {
+		return n.card(), nil
+	}
+	m := &n.members
+	c.received = time.Now()
+	m.mu.Lock()
+	if len(m.heard) >= heardMax {
+		clear(m.heard)
+	}
+	before := m.heard[c.Node.ID]
+	m.heard[c.Node.ID] = c
+	m.mu.Unlock()
+	if before.Process != c.Process && !c.Running {
+		m.streams.drop(c.Node.ID)
+	}
+	if before.Process != c.Process || before.Founder != c.Founder || before.Leader != c.Leader {
+		select {
+		case m.news <- struct{}{}:
+		default:
+		}
+	}
+	return n.card(), nil
+}
+
+// hello asks the process at an address for its card.
+func (n *Node) hello(ctx context.Context, address string) (card, error) {
+	ctx, cancel := context.WithTimeout(ctx, helloMax)
+	defer cancel()
+	return peer.Call[card](ctx, n.cfg.Mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, helloMethod, n.card())
+}
+
+// places lists the addresses of all nodes that this one knows, its own included.
+func (n *Node) places() (all []peer.Endpoint) {
+	ids := map[cluster.BrokerID]bool{}
+	for _, v := range n.cfg.Broker.Voters {
+		ids[cluster.BrokerID(v.ID)] = true
+	}
+	if n.state != nil {
+		for _, r := range n.Image().Nodes() {
+			ids[r.ID] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		for _, address := range n.addresses(id) {
+			all = append(all, peer.Endpoint{Node: id, Address: address})
+		}
+	}
+	for _, address := range n.cfg.Broker.BootstrapServers {
+		all = append(all, peer.Endpoint{Node: cluster.NoBroker, Address: address})
+	}
+	return all
+}
+
+// survey greets every place at once.
+func (n *Node) survey(ctx context.Context) *view {
+	places := n.places()
+	v := &view{sightings: make([]sighting, len(places))}
+	var wg sync.WaitGroup
+	for i, at := range places {
+		wg.Go(func() {
+			c, err := n.hello(ctx, at.Address)
+			v.sightings[i] = sighting{at: at, card: c, err: err}
+		})
+	}
+	wg.Wait()
+	v.self = n.card()
+	for _, s := range slices.Backward(v.sightings) { // the likeliest address wins
+		if s.card.Running && s.card.ClusterID == v.self.ClusterID && s.card.Node.ID == s.at.Node && s.at.Node != n.id {
+			n.reach(s.at)
+		}
+	}
+	n.members.mu.Lock()
+	defer n.members.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(n.members.heard)) {
+		if c := n.members.heard[id]; time.Since(c.received) < helloMax+2*retryEvery {
+			v.callers = append(v.callers, c)
+		}
+	}
+	return v
+}

@@ -1,0 +1,206 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+)
+
+// contactMax is how long after its last answer a server counts as live.
+const contactMax = time.Second
+
+// roster describes the membership. No seat is entitled yet; see reconcile.
+func (n *Node) roster() (r roster) {
+	servers, _ := n.quorum.Servers() // reads memory and does not fail
+	img := n.Image()
+	for _, srv := range servers {
+		s := seat{server: srv.ID, node: serverNode(srv.ID), voter: srv.Voter}
+		p, own := n.quorum.Progress(srv.ID), srv.ID == serverID(n.id, n.dir.directoryID)
+		s.live = own || !p.Failing && time.Since(p.Contact) < contactMax
+		s.current = own || s.live && time.Since(p.CaughtUp) < contactMax
+		record, _ := img.Node(s.node)
+		s.former = !own && record.Directory != serverDirectory(srv.ID)
+		s.demoted, s.able = record.Demoted, slices.Contains(record.Roles, config.RoleController)
+		r = append(r, s)
+	}
+	return r
+}
+
+// reconcile makes the changes of membership that are due, each committed before the
+// next. caller has just reported that it has caught up. It runs in turn.
+func (n *Node) reconcile(caller string) error {
+	m := &n.members
+	for {
+		r := n.roster()
+		for i := range r {
+			s := &r[i]
+			claims, applied := m.applicants[s.server]
+			_, listed := n.cfg.Broker.Voter(int32(s.node))
+			// The caller's first acknowledgement may still be on its way.
+			p := n.quorum.Progress(s.server)
+			s.current = applied && (s.current || s.server == caller && !p.Failing && p.CaughtUp.IsZero())
+			s.entitled = claims && listed || m.heirs[s.node]
+		}
+		what, s := r.next(len(n.cfg.Broker.Voters))
+		if what == rest {
+			return nil
+		}
+		if err := n.move(what, s); err != nil {
+			return err
+		}
+	}
+}
+
+// move commits one change of the membership. It runs in turn.
+func (n *Node) move(what move, s seat) error {
+	if err := n.presiding(); err != nil {
+		return err
+	}
+	m := &n.members
+	change, text := n.quorum.AddVoter, "a node is a voter now"
+	switch what {
+	case demote:
+		change, text = n.quorum.Demote, "a voter is an observer now"
+	case remove:
+		change, text = n.quorum.Remove, "a metadata directory has left the quorum"
+		delete(m.applicants, s.server)
+		m.heirs[s.node] = m.heirs[s.node] || s.voter
+	default:
+	}
+	if err := change(s.server); err != nil {
+		return fmt.Errorf("%w: %w", request.ErrOutcomeUnknown, err)
+	}
+	if what != remove {
+		delete(m.heirs, s.node)
+	}
+	n.log.Info(text, "node", s.node, "directory", serverDirectory(s.server).String(), "voters", idList(n.roster().voterIDs()))
+	return nil
+}
+
+// changeMembers carries out a request that concerns the Raft membership, on the active
+// controller. It returns false for any other request.
+func (n *Node) changeMembers(ctx context.Context, req request.Request) (bool, error) {
+	switch r := req.(type) {
+	case request.AddVoter:
+		return true, n.addVoter(ctx, r)
+	case request.RemoveVoter:
+		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.removeVoter(ctx, r) })
+	case request.UnregisterBroker:
+		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.unregister(ctx, r) })
+	}
+	return false, nil
+}
+
+var errBehind = errors.New("the node is behind")
+
+// addVoter waits until the node has caught up, and then promotes it.
+func (n *Node) addVoter(ctx context.Context, req request.AddVoter) error {
+	for {
+		err := n.inTurn(ctx, func(ctx context.Context) error { return n.promoteOnRequest(ctx, req) })
+		if !errors.Is(err, errBehind) {
+			return err
+		}
+		select {
+		case <-time.After(retryEvery):
+		case <-ctx.Done():
+			return fmt.Errorf("node %d has not caught up with the metadata: %w", req.Node, ctx.Err())
+		}
+	}
+}
+
+func (n *Node) promoteOnRequest(ctx context.Context, req request.AddVoter) error {
+	r, id := n.roster(), req.Node
+	s, member := r.find(func(s seat) bool { return s.node == id && !s.former })
+	record, _ := n.Image().Node(id)
+	switch {
+	case slices.Contains(r.voterIDs(), id):
+		return request.Refuse(request.ErrDuplicateVoter, "Node %d is a voter already.", id)
+	case !member || n.quorum.Progress(s.server).Failing:
+		return request.Refuse(request.ErrInvalidRequest, "Node %d is not running in this cluster. Start it first; it joins as an observer.", id)
+	case !req.Directory.IsZero() && req.Directory != record.Directory:
+		return request.Refuse(request.ErrInvalidRequest, "Node %d has the metadata directory %s, not %s.", id, record.Directory, req.Directory)
+	case !s.able:
+		return request.Refuse(request.ErrInvalidRequest, "Node %d lacks the controller role. Add it to process.roles and restart the node.", id)
+	case !s.current:
+		return errBehind
+	}
+	if req.Address != "" && !sameAddress(req.Address, record.Address) {
+		return request.Refuse(request.ErrInvalidRequest, "Node %d has its controller listener at %s, not %s.", id, record.Address, req.Address)
+	}
+	record.Demoted = false
+	if err := n.record(ctx, record); err != nil {
+		return err
+	}
+	return n.move(promote, s)
+}
+
+// sameAddress compares two host:port. A host has many names, and Kafka's tool says
+// localhost for a listener without one, so only the ports have to be equal.
+func sameAddress(a, b string) bool {
+	return a[strings.LastIndexByte(a, ':')+1:] == b[strings.LastIndexByte(b, ':')+1:]
+}
+
+// removeVoter records the demotion first, so that a later controller completes it.
+func (n *Node) removeVoter(ctx context.Context, req request.RemoveVoter) error {
+	r, id := n.roster(), req.Node
+	s, ok := r.find(func(s seat) bool { return s.node == id && s.voter })
+	switch {
+	case !ok:
+		return request.Refuse(request.ErrUnknownVoter, "Node %d is not a voter. The voters are %s.", id, idList(r.voterIDs()))
+	case !req.Directory.IsZero() && req.Directory != serverDirectory(s.server):
+		return request.Refuse(request.ErrUnknownVoter, "Voter %d has the metadata directory %s, not %s.", id, serverDirectory(s.server), req.Directory)
+	case len(r.voterIDs()) == 1:
+		return request.Refuse(request.ErrInvalidRequest, "Node %d is the only voter. Add another one first.", id)
+	case !r.survives(s):
+		return request.Refuse(request.ErrInvalidRequest, "Without node %d, too few voters would be running to elect a controller. Start or remove the stopped ones first.", id)
+	}
+	if record, ok := n.Image().Node(id); ok {
+		record.Demoted = true
+		if err := n.record(ctx, record); err != nil {
+			return err
+		}
+	}
+	return n.move(demote, s)
+}
+
+// unregister forgets a stopped broker, and also its seat if it is an observer.
+func (n *Node) unregister(ctx context.Context, req request.UnregisterBroker) error {
+	id := req.Broker
+	seats := slices.DeleteFunc(n.roster(), func(s seat) bool { return s.node != id })
+	if err := n.mayUnregister(id, seats); err != nil {
+		return err
+	}
+	if _, err := n.loop.submit(ctx, req, n.gone); err != nil {
+		return err
+	}
+	delete(n.members.heirs, id)
+	for _, s := range seats {
+		if s.voter {
+			continue
+		}
+		if err := n.move(remove, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *Node) mayUnregister(id cluster.BrokerID, seats roster) error {
+	_, broker := n.Image().Broker(id)
+	_, live := seats.find(func(s seat) bool { return s.live })
+	switch {
+	case broker || !n.Image().Clustered(): // the controller's rules decide
+	case len(seats.voterIDs()) > 0:
+		return request.Refuse(request.ErrInvalidRequest, "Node %d is a voter. Remove it from the voters first.", id)
+	case live:
+		return request.Refuse(request.ErrInvalidRequest, "Node %d is running. Stop it before it is unregistered.", id)
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package quorum
+
+import (
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// resendEvery is how often a request that failed looks whether its server is back.
+	resendEvery = 50 * time.Millisecond
+	// reportAfter is how long a server is unreachable before the log says so.
+	reportAfter = 2 * time.Second
+	remindEvery = 5 * time.Minute
+)
+
+// Progress is what the leader has learned about another server in its term.
+type Progress struct {
+	Match    uint64    // index of the last entry that the server is known to have
+	Contact  time.Time // of its last answer
+	CaughtUp time.Time // when it last had every committed entry
+	Failing  bool      // the last request got no answer
+}
+
+type tracked struct {
+	Progress
+	reportAt time.Time
+	reported bool
+}
+
+// transport is Raft's network transport, with two additions. It records each server's
+// progress. It also keeps a request to an unreachable server until a heartbeat gets
+// through: Raft doubles its pause after every failure, up to 10 s, and a server that
+// returns would have to sit that out. To Raft, a kept request is a slow network.
+type transport struct {
+	*raft.NetworkTransport
+	q *Quorum
+	// started is closed once q.raft is set.
+	started chan struct{}
+	// heartbeats is held to read while one is handled, which may write to the log store.
+	heartbeats sync.RWMutex
+
+	mu      sync.Mutex
+	term    uint64
+	servers map[raft.ServerID]tracked
+}
+
+func newTransport(q *Quorum) *transport {
+	return &transport{
+		q: q, started: make(chan struct{}), servers: map[raft.ServerID]tracked{},
+		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
+			MaxPool: 3, Timeout: 5 * time.Second, MsgpackUseNewTimeFormat: true,
+			MaxRPCsInFlight: 1, // a pipeline would go around AppendEntries
+		}),
+	}
+}
+
+// AppendEntries implements raft.Transport, as do the other exported methods.
+func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	last := req.PrevLogEntry + uint64(len(req.Entries)) // 0 in a heartbeat
+	for {
+		err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+		var match uint64
+		if err == nil && resp.Success {
+			match = last
+		}
+		t.record(id, req, match, err)
+		if err == nil || last == 0 || !t.awaitReturn(id, req.Term) {
+			return err
+		}
+	}
+}
+
+func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := t.NetworkTransport.InstallSnapshot(id, to, req, resp, data)
+	if err != nil {
+		t.awaitReturn(id, req.Term) // Raft then sends its newest snapshot
+	}
+	return err
+}
+
+func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		t.heartbeats.RLock()
+		defer t.heartbeats.RUnlock()
+		handle(rpc)
+	})
+}
+
+// drain waits for the heartbeats being handled. Raft ignores those that come after
+// its shutdown, but does not wait for earlier ones.
+func (t *transport) drain() {
+	t.heartbeats.Lock()
+	defer t.heartbeats.Unlock()
+	t.CloseStreams()
+}
+
+// awaitReturn waits until a server answers again. It returns false once the term's
+// leader has nothing more to send there.
+func (t *transport) awaitReturn(id raft.ServerID, term uint64) bool {
+	<-t.started
+	r := t.q.raft
+	for r.State() == raft.Leader && r.CurrentTerm() == term &&
+		slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id }) {
+		time.Sleep(resendEvery)
+		if !t.q.Progress(string(id)).Failing {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *transport) record(id raft.ServerID, req *raft.AppendEntriesRequest, match uint64, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if req.Term < t.term {
+		return
+	}
+	if req.Term > t.term {
+		t.term = req.Term
+		clear(t.servers)
+	}
+	s, now := t.servers[id], time.Now()
+	switch {
+	case err == nil:
+		if s.reported {
+			t.q.log.Info("a member of the metadata quorum answers again", "server", id)
+		}
+		s.Contact, s.Match, s.Failing, s.reported = now, max(s.Match, match), false, false
+		if match > 0 && match >= req.LeaderCommitIndex {
+			s.CaughtUp = now
+		}
+	case !s.Failing:
+		s.Failing, s.reportAt = true, now.Add(reportAfter)
+	case now.After(s.reportAt):
+		t.q.log.Warn("a member of the metadata quorum does not answer", "server", id, "err", err)
+		s.reported, s.reportAt = true, now.Add(remindEvery)
+	}
+	t.servers[id] = s
+}
+
+// Progress returns what this node, as the leader, knows about another server.
+func (q *Quorum) Progress(id string) Progress {
+	t := q.transport
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.term != q.raft.CurrentTerm() {
+		return Progress{}
+	}
+	return t.servers[raft.ServerID(id)].Progress
+}
