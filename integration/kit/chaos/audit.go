@@ -1,0 +1,135 @@
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/integration/kit/history"
+	"strandline/metadata/disk"
+)
+
+// audit reads every log as a consumer and from each replica's files. It does so for a
+// stuck cluster too, since a broken safety rule says more than a timeout.
+func (r *run) audit() {
+	for _, p := range r.partitions {
+		w := &worker{client: r.admin, run: r, p: p}
+		r.await("auditing "+p.name, w.audit)
+	}
+	for _, node := range r.nodes {
+		r.noticeExit(node)
+	}
+}
+
+// audit records nothing about the final state unless the partition stood still.
+func (w *worker) audit() error {
+	if _, err := w.run.checkISRs(); err != nil && !w.run.stuck {
+		return err
+	}
+	w.at = w.p.placement()
+	final, err := w.readAll()
+	if err != nil {
+		return err
+	}
+	events := []history.Event{final}
+	for _, node := range w.at.ISR {
+		replica, err := w.readReplica(node)
+		if err != nil {
+			return fmt.Errorf("the files of node %d: %w", node, err)
+		}
+		events = append(events, replica)
+	}
+	lastTiered, err := w.listOffset(w.at, w.p.name, latestTiered)
+	if err != nil {
+		return err
+	}
+	if w.p.name == "tiered" && lastTiered < final.End/2 && !w.run.stuck {
+		return fmt.Errorf("the tier has only reached offset %d of %d", lastTiered, final.End)
+	}
+	if start, end, err := w.bounds(); err != nil || start != final.Offset || end != final.End {
+		return errors.Join(errors.New("the log changed during the audit"), err)
+	}
+	for _, e := range append(events, history.Event{Kind: history.TierEnd, End: lastTiered + 1}) {
+		e.Partition = w.p.name
+		w.run.history.Add(e)
+	}
+	return nil
+}
+
+func (w *worker) bounds() (start, end int64, err error) {
+	if start, err = w.listOffset(w.at, w.p.name, earliest); err == nil {
+		end, err = w.listOffset(w.at, w.p.name, latest)
+	}
+	return start, end, err
+}
+
+func (w *worker) readAll() (final history.Event, err error) {
+	final = history.Event{Kind: history.Final, Node: w.at.Leader}
+	final.Offset, final.End, err = w.bounds()
+	for offset := final.Offset; err == nil && offset < final.End; {
+		records, next, err := w.read(w.at.Leader, offset)
+		if err != nil {
+			return final, err
+		}
+		if next == offset {
+			return final, fmt.Errorf("a fetch at offset %d of %d makes no progress", offset, final.End)
+		}
+		final.Records, offset = append(final.Records, records...), next
+	}
+	return final, err
+}
+
+// readReplica reads twice, since retention and compaction go on meanwhile.
+func (w *worker) readReplica(node int32) (history.Event, error) {
+	fs, dirs := w.cluster.Files(node)
+	for _, dir := range dirs {
+		dir = path.Join(dir, w.p.name+"-0")
+		if _, err := fs.Stat(dir); err != nil {
+			continue
+		}
+		first, firstErr := readSegments(fs, dir)
+		time.Sleep(5 * time.Millisecond)
+		second, err := readSegments(fs, dir)
+		if err == nil && (firstErr != nil || !slices.Equal(first.Records, second.Records)) {
+			err = errors.New("they are changing")
+		}
+		second.Node = node
+		return second, err
+	}
+	return history.Event{}, os.ErrNotExist
+}
+
+func readSegments(fs disk.FS, dir string) (history.Event, error) {
+	e := history.Event{Kind: history.Replica, Offset: -1}
+	names, err := fs.List(dir)
+	for _, name := range names {
+		if strings.HasSuffix(name, ".swap") {
+			return e, fmt.Errorf("%s is being swapped in", name)
+		}
+		base, err := strconv.ParseInt(strings.TrimSuffix(name, ".log"), 10, 64)
+		if err != nil {
+			continue
+		}
+		data, err := disk.ReadFile(fs, path.Join(dir, name))
+		if err != nil {
+			return e, err
+		}
+		records, next, err := decode(data, base)
+		if err != nil {
+			return e, fmt.Errorf("%s: %w", name, err)
+		}
+		if base < e.End {
+			return e, fmt.Errorf("%s overlaps the segment before, which ends at %d", name, e.End)
+		}
+		if e.Offset < 0 {
+			e.Offset = base
+		}
+		e.Records, e.End = append(e.Records, records...), next
+	}
+	return e, err
+}

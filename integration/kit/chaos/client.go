@@ -1,0 +1,119 @@
+package chaos
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// brokerTimeoutMs is the timeout in requests, and answerMax the client's own.
+	brokerTimeoutMs  = 1000
+	answerMax        = 1500 * time.Millisecond
+	responseMaxBytes = 16 << 20
+)
+
+var errNoLeader = errors.New("no leader is known")
+
+// client sends raw requests, for one goroutine. Unlike a client library it never
+// retries or redirects, so the history shows each answer and the node that gave it.
+type client struct {
+	cluster Cluster
+	conns   map[int32]net.Conn
+}
+
+func newClient(c Cluster) *client { return &client{cluster: c, conns: map[int32]net.Conn{}} }
+
+func (c *client) close() {
+	for _, conn := range c.conns {
+		_ = conn.Close()
+	}
+	clear(c.conns)
+}
+
+// exchange sends all requests before it reads a response. After an error it returns
+// the responses that did arrive.
+func (c *client) exchange(node int32, requests ...kmsg.Request) (responses []kmsg.Response, err error) {
+	conn, err := c.connect(node)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			_ = conn.Close()
+			delete(c.conns, node)
+		}
+	}()
+	_ = conn.SetDeadline(time.Now().Add(answerMax))
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID("chaos"))
+	for i, req := range requests {
+		if _, err := conn.Write(formatter.AppendRequest(nil, req, int32(i))); err != nil {
+			return nil, err
+		}
+	}
+	for i, req := range requests {
+		resp := req.ResponseKind()
+		if err := readResponse(conn, uint32(i), resp); err != nil {
+			return responses, err
+		}
+		responses = append(responses, resp)
+	}
+	return responses, nil
+}
+
+func (c *client) connect(node int32) (net.Conn, error) {
+	if node < 1 {
+		return nil, errNoLeader
+	}
+	if conn := c.conns[node]; conn != nil {
+		return conn, nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), answerMax)
+	defer cancel()
+	conn, err := c.cluster.Dial(ctx, c.cluster.Address(node))
+	if err == nil {
+		c.conns[node] = conn
+	}
+	return conn, err
+}
+
+// readResponse reads a response of a flexible version.
+func readResponse(r io.Reader, correlation uint32, resp kmsg.Response) error {
+	var head [9]byte // length, correlation id, no tags
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return err
+	}
+	size := binary.BigEndian.Uint32(head[:]) - 5
+	if size > responseMaxBytes || binary.BigEndian.Uint32(head[4:]) != correlation {
+		// A retry would hide this.
+		panic(fmt.Sprintf("chaos: the response to request %d starts with %x", correlation, head))
+	}
+	body := make([]byte, size)
+	if _, err := io.ReadFull(r, body); err != nil {
+		return err
+	}
+	return resp.ReadFrom(body)
+}
+
+// ask sends one request. code picks the error code from the response.
+func ask[R kmsg.Response](c *client, node int32, req kmsg.Request, code func(R) int16) (resp R, err error) {
+	responses, err := c.exchange(node, req)
+	if err != nil {
+		return resp, err
+	}
+	resp = responses[0].(R)
+	return resp, kerr.ErrorForCode(code(resp))
+}
+
+// refused reports whether err is a broker's answer.
+func refused(err error) bool {
+	var answer *kerr.Error
+	return errors.As(err, &answer)
+}

@@ -1,0 +1,93 @@
+// Package chaos runs a seeded workload and fault schedule against a cluster, heals
+// it, and audits what is left. The cluster may be simulated or made of processes.
+//
+//	plan := chaos.NewPlan(seed)
+//	var recorder history.Recorder
+//	chaos.Run(plan, newCluster(plan), &recorder)
+//	violations := history.Check(recorder.Events())
+//
+// The seed fixes the cluster's shape, the records and the faults. A fault aims at a
+// role, such as a partition's leader. Scheduling and election timers are not seeded,
+// so a failure may need several runs of its seed to show again.
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"strandline/metadata/disk"
+)
+
+// Cluster is Plan.Nodes machines with ids from 1, none of them started yet. They have
+// Plan.Settings and share an object store. Address and Dial are called from several
+// goroutines, the other methods from the one that called Run.
+type Cluster interface {
+	// Address returns the host:port at which a node serves clients.
+	Address(node int32) string
+	// Dial connects a client.
+	Dial(ctx context.Context, address string) (net.Conn, error)
+	// Start starts a node that is down, and does not wait until it is ready. With
+	// alone, it is configured as a lone broker at the same address.
+	Start(node int32, alone bool)
+	// Exited returns why a started node has ended by itself, or nil.
+	Exited(node int32) error
+	// Supports reports whether Inject knows a kind. Kill and Stop are required.
+	Supports(Kind) bool
+	// Inject applies a fault.
+	Inject(Fault)
+	// Heal ends all lasting faults. It starts no node.
+	Heal()
+	// Files returns a node's log directories and their file system.
+	Files(node int32) (disk.FS, []string)
+}
+
+// Kind is a kind of fault.
+type Kind string
+
+// Faults that leave a node down when Inject returns. The node may have exited already.
+const (
+	Kill      Kind = "kill"       // SIGKILL, also of a frozen node
+	Stop      Kind = "stop"       // SIGTERM, never of a frozen node
+	PowerLoss Kind = "power-loss" // the machine falls silent and loses what is not synced
+	Wipe      Kind = "wipe"       // all directories of a node that is down are emptied
+)
+
+// Faults that last until Heal.
+const (
+	Freeze     Kind = "freeze"      // SIGSTOP
+	Cut        Kind = "cut"         // no traffic between Node and Peer; clients reach both
+	CutOneWay  Kind = "cut-one-way" // no bytes from Node to Peer
+	Slow       Kind = "slow"        // a delay of Amount between Node and Peer
+	FailDisk   Kind = "fail-disk"   // a log directory answers EIO; the node is killed before Heal
+	FillDisk   Kind = "fill-disk"   // the log directories have no space
+	StoreDown  Kind = "store-down"  // the store refuses Node, or every node
+	StoreSlow  Kind = "store-slow"  // calls to the store take Amount
+	StoreFlaky Kind = "store-flaky" // some calls fail, before or after their effect
+	ClockJump  Kind = "clock-jump"  // the wall clock is off by Amount
+)
+
+// Reset breaks a node's open connections, once.
+const Reset Kind = "reset"
+
+// Fault is one fault on one node.
+type Fault struct {
+	Kind       Kind
+	Node, Peer int32
+	Amount     time.Duration
+	// Abrupt asks for a Kill or PowerLoss this instant. Otherwise the cluster may
+	// wait briefly for an awkward moment.
+	Abrupt bool
+}
+
+func (f Fault) String() string {
+	text := fmt.Sprintf("%s node %d", f.Kind, f.Node)
+	if f.Peer != 0 {
+		text += fmt.Sprintf(" to node %d", f.Peer)
+	}
+	if f.Amount != 0 {
+		text += fmt.Sprintf(" by %v", f.Amount)
+	}
+	return text
+}

@@ -1,0 +1,113 @@
+package chaos
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"time"
+)
+
+const (
+	replicationFactor = 3
+	sessionTimeout    = 2 * time.Second
+	offsetsTopic      = "__consumer_offsets"
+)
+
+// Plan is what a seed decides before the run. A caller may change it.
+type Plan struct {
+	Seed uint64
+	// Nodes 1 to Voters vote, and the others observe.
+	Nodes, Voters int32
+	// Grows starts node 1 as a lone broker, and adds the others under load.
+	Grows bool
+	// Flushed gives every topic flush.messages=1, so any number of machines may lose power.
+	Flushed bool
+	// Episodes is the number of rounds of faults, of about four seconds each.
+	Episodes int
+	// Pace is the mean pause of a client between two rounds of requests.
+	Pace time.Duration
+	// Patience is how long a healed cluster may take to recover.
+	Patience time.Duration
+}
+
+// NewPlan returns the plan of a seed.
+func NewPlan(seed uint64) Plan {
+	p := Plan{Seed: seed, Voters: 3, Episodes: 5, Pace: 400 * time.Millisecond, Patience: time.Minute}
+	r := p.rand(0)
+	p.Nodes = pick[int32](r, 3, 3, 3, 4, 4, 5)
+	if p.Nodes == 5 {
+		p.Voters = pick[int32](r, 3, 5)
+	}
+	p.Grows, p.Flushed = r.IntN(6) == 0, r.IntN(4) == 0
+	return p
+}
+
+// Settings returns the broker configuration that the schedule's timing relies on.
+func (p Plan) Settings() map[string]string {
+	return map[string]string{
+		"broker.session.timeout.ms":                     strconv.Itoa(int(sessionTimeout.Milliseconds())),
+		"broker.heartbeat.interval.ms":                  "400",
+		"replica.lag.time.max.ms":                       "1500",
+		"replica.high.watermark.checkpoint.interval.ms": "2000",
+		"log.flush.offset.checkpoint.interval.ms":       "3000",
+		"log.retention.check.interval.ms":               "1000",
+		"log.initial.task.delay.ms":                     "500",
+		"log.segment.delete.delay.ms":                   "500",
+		"log.cleaner.backoff.ms":                        "2000",
+		"log.cleaner.dedupe.buffer.size":                "1048576",
+		"log.message.timestamp.after.max.ms":            "86400000",
+		"log.remote.storage.enable":                     "false",
+		"remote.log.manager.task.interval.ms":           "1000",
+		"remote.manifest.interval.ms":                   "1000",
+		"remote.object.delete.delay.ms":                 "1000",
+		"remote.upload.deadline.ms":                     "8000",
+		"offsets.topic.num.partitions":                  "1",
+		"offsets.commit.timeout.ms":                     "1000",
+		"auto.create.topics.enable":                     "false",
+	}
+}
+
+// rand returns one of the seed's independent streams.
+func (p Plan) rand(stream int) *rand.Rand {
+	return rand.New(rand.NewPCG(p.Seed, uint64(stream)*0x9E3779B97F4A7C15))
+}
+
+func pick[T any](r *rand.Rand, among ...T) T { return among[r.IntN(len(among))] }
+
+func upTo(r *rand.Rand, d time.Duration) time.Duration { return time.Duration(r.Int64N(int64(d))) }
+
+// topic describes a topic of the workload. Each has one partition.
+type topic struct {
+	name string
+	// trimmed topics get DeleteRecords. The others keep all evidence for the audit.
+	tiered, compacted, flushed, trimmed, unclean bool
+}
+
+func (p Plan) topics() []topic {
+	r := p.rand(1)
+	return []topic{
+		{name: "plain"},
+		{name: "tiered", tiered: true},
+		{name: "compacted", compacted: true},
+		{name: "flushed", flushed: true},
+		{name: "trimmed", trimmed: true, tiered: r.IntN(2) == 0},
+		{name: "unclean", unclean: true, tiered: r.IntN(3) > 0},
+	}
+}
+
+func (p Plan) configOf(t topic) map[string]string {
+	c := map[string]string{"min.insync.replicas": "2", "internal.segment.bytes": "8192", "index.interval.bytes": "512"}
+	if t.tiered {
+		c["remote.storage.enable"], c["internal.segment.bytes"], c["local.retention.bytes"] = "true", "2048", "2048"
+	}
+	if t.compacted {
+		c["cleanup.policy"], c["internal.segment.bytes"] = "compact", "2048"
+		c["min.cleanable.dirty.ratio"], c["delete.retention.ms"] = "0.1", "1000"
+	}
+	if t.flushed || p.Flushed {
+		c["flush.messages"] = "1"
+	}
+	if t.unclean {
+		c["unclean.leader.election.enable"], c["min.insync.replicas"] = "true", "1"
+	}
+	return c
+}

@@ -1,0 +1,222 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/integration/kit/history"
+)
+
+const (
+	pollEvery = 200 * time.Millisecond
+	// acksMin is how many requests a run must get acknowledged for each partition and
+	// episode, on average. A run below it proves too little.
+	acksMin = 2
+	// operatorDelay is how long a partition is offline before the operator acts.
+	operatorDelay = 2 * sessionTimeout
+)
+
+type run struct {
+	plan       Plan
+	cluster    Cluster
+	history    *history.Recorder
+	partitions []*partition
+	workers    sync.WaitGroup
+	leaders    sync.Map // the tenures that are in the history
+	controller atomic.Int32
+	draining   atomic.Bool // idempotent producers start no new batch
+
+	// The rest belongs to the goroutine of Run.
+	admin       *client
+	workerCount int
+	nodes       []int32 // the members so far
+	state       map[int32]*nodeState
+	// mayBeOffline is set while a partition may have lost its last leader's disk.
+	mayBeOffline bool
+	stuck        bool
+}
+
+type nodeState struct {
+	up, frozen, diskFailed, diskFull bool
+	// directory is the id under which the node last voted, and wiped the one that it lost.
+	directory, wiped [16]byte
+}
+
+// Run carries a plan out and records what happens. It leaves the nodes running.
+func Run(plan Plan, cluster Cluster, recorder *history.Recorder) {
+	r := &run{plan: plan, cluster: cluster, history: recorder, admin: newClient(cluster), state: map[int32]*nodeState{}}
+	defer r.admin.close()
+	recorder.Addf(history.Note, "plan: %+v", plan)
+	for _, t := range append(plan.topics(), topic{name: offsetsTopic, compacted: true}) {
+		r.partitions = append(r.partitions, &partition{topic: t})
+	}
+	if plan.Grows {
+		r.addNodes(1)
+	} else {
+		r.addNodes(plan.Nodes)
+	}
+	r.heal(plan.rand(2))
+	if !r.await("creating the topics", r.createTopics) || !r.settle() {
+		return
+	}
+	r.underLoad()
+	r.audit()
+}
+
+func (r *run) addNodes(upTo int32) {
+	for id := int32(len(r.nodes)) + 1; id <= upTo; id++ {
+		r.nodes, r.state[id] = append(r.nodes, id), &nodeState{}
+	}
+}
+
+func (r *run) replicas() int { return min(replicationFactor, len(r.nodes)) }
+
+func (r *run) createTopics() error {
+	for _, t := range r.plan.topics() {
+		if err := r.admin.createTopic(1, t.name, int16(r.replicas()), r.plan.configOf(t)); err != nil {
+			return fmt.Errorf("%s: %w", t.name, err)
+		}
+	}
+	return r.admin.findCoordinator(1)
+}
+
+func (r *run) underLoad() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer r.workers.Wait()
+	defer cancel()
+	for id := range r.plan.Nodes {
+		r.workers.Go(func() { r.watch(ctx, id+1) })
+	}
+	r.startWorkload(ctx)
+	if r.awaitWrites() && r.plan.Grows {
+		r.grow()
+	}
+	for i := 0; i < r.plan.Episodes && !r.stuck; i++ {
+		r.runEpisode(r.plan.rand(100 + i))
+	}
+	if r.stuck || !r.settle() || !r.awaitWrites() {
+		return
+	}
+	r.draining.Store(true)
+	var acks int64
+	for _, p := range r.partitions {
+		r.await("the last writes to "+p.name, func() error {
+			if p.retrying.Load() {
+				return errors.New("they are not acknowledged")
+			}
+			return nil
+		})
+		acks += p.acks.Load()
+	}
+	if acks < int64(acksMin*r.plan.Episodes*len(r.partitions)) {
+		r.giveUp("only %d requests were acknowledged", acks)
+	}
+}
+
+func (r *run) giveUp(format string, args ...any) {
+	r.stuck = true
+	r.history.Addf(history.Stuck, format, args...)
+}
+
+// await repeats try until it succeeds. Once the run is stuck, it waits only briefly.
+func (r *run) await(what string, try func() error) bool {
+	for began := time.Now(); ; time.Sleep(pollEvery) {
+		err := try()
+		if err == nil {
+			return true
+		}
+		for _, node := range r.nodes {
+			r.noticeExit(node)
+		}
+		if waited := time.Since(began); waited > r.plan.Patience || r.stuck && waited > answerMax {
+			r.giveUp("%s, after %v: %v", what, waited.Round(time.Second), err)
+			return false
+		}
+	}
+}
+
+// awaitWrites waits for a new acknowledgement in every partition.
+func (r *run) awaitWrites() bool {
+	before := map[*partition]int64{}
+	for _, p := range r.partitions {
+		before[p] = p.acks.Load()
+	}
+	return r.await("writing to the healed cluster", func() error {
+		for _, p := range r.partitions {
+			if p.acks.Load() == before[p] {
+				return fmt.Errorf("%s acknowledges nothing", p.name)
+			}
+		}
+		return nil
+	})
+}
+
+// settle waits until the cluster has its full redundancy again.
+func (r *run) settle() bool {
+	allUpSince := time.Now()
+	defer func() { r.mayBeOffline = false }()
+	return r.await("waiting for whole ISRs and a whole quorum", func() error {
+		allUp, err := r.checkISRs()
+		if !allUp {
+			allUpSince = time.Now()
+		}
+		if r.mayBeOffline && time.Since(allUpSince) > operatorDelay {
+			r.electSurvivors()
+		}
+		if err != nil {
+			return err
+		}
+		return r.checkQuorum()
+	})
+}
+
+// checkISRs asks every node, since only a restarted node surely knows of its restart.
+func (r *run) checkISRs() (allUp bool, lack error) {
+	for _, node := range r.nodes {
+		m, err := r.look(r.admin, node)
+		if err != nil {
+			return false, fmt.Errorf("node %d: %w", node, err)
+		}
+		if len(m.Brokers) != len(r.nodes) {
+			return false, fmt.Errorf("node %d lists %d brokers", node, len(m.Brokers))
+		}
+		for _, p := range r.partitions {
+			at, _ := placementIn(m, p.name)
+			if at.Leader < 1 || len(at.Replicas) != r.replicas() || len(at.ISR) != r.replicas() {
+				lack = fmt.Errorf("%s has leader %d, replicas %v and ISR %v on node %d", p.name, at.Leader, at.Replicas, at.ISR, node)
+			}
+		}
+	}
+	return true, lack
+}
+
+func (r *run) checkQuorum() error {
+	q, err := r.admin.quorum(1)
+	if err != nil {
+		return fmt.Errorf("describing the quorum: %w", err)
+	}
+	var voters []int32
+	for _, v := range q.CurrentVoters {
+		if s := r.state[v.ReplicaID]; s != nil && v.ReplicaDirectoryID != s.wiped {
+			s.directory, voters = v.ReplicaDirectoryID, append(voters, v.ReplicaID)
+		}
+	}
+	if slices.Sort(voters); !slices.Equal(voters, r.nodes[:min(len(r.nodes), int(r.plan.Voters))]) {
+		return fmt.Errorf("the voters that still have their disk are %v", voters)
+	}
+	return nil
+}
+
+// electSurvivors does what the manual asks of an operator whose partition is offline.
+func (r *run) electSurvivors() {
+	for _, p := range r.partitions {
+		if p.placement().Leader < 0 {
+			r.history.Addf(history.Note, "operator: elect the longest replica of %s: %v", p.name, r.admin.elect(1, p.name, electLongest))
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package chaos
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"strandline/integration/kit/history"
+)
+
+// scenario is a pattern of faults.
+//
+// With min.insync.replicas=2, the product promises to survive one machine that loses
+// data. A lossy scenario therefore has one such machine, and the cluster is whole
+// before and after it. Other scenarios follow each other without that wait.
+type scenario struct {
+	name   string
+	weight int
+	needs  Kind
+	lossy  bool
+	play   func(episode)
+}
+
+var scenarios = []scenario{
+	{"a mix of faults", 5, Kill, false, episode.mix},
+	{"one leader after another", 2, Kill, false, episode.chaseLeaders},
+	{"an isolated leader", 2, Cut, false, episode.isolateLeader},
+	{"the last replica standing", 2, Kill, false, episode.lastStanding},
+	{"all killed at once", 2, Kill, false, episode.killAll},
+	{"a rolling restart", 1, Stop, false, episode.roll},
+	{"a long absence", 1, Kill, false, episode.longAbsence},
+	{"reassignments", 2, Kill, false, episode.reassignments},
+	{"an upload outlives its leader", 2, StoreSlow, false, episode.lateUpload},
+	{"a full disk", 1, FillDisk, false, episode.fillDisk},
+	{"a failing disk", 1, FailDisk, true, episode.failDisk},
+	{"a power loss", 2, PowerLoss, true, episode.losePower},
+	{"a wiped follower is asked to lead", 2, Wipe, true, episode.promoteWiped},
+	{"a wiped disk among other faults", 2, Wipe, true, episode.wipeInTrouble},
+}
+
+func (r *run) runEpisode(rng *rand.Rand) {
+	var lots []scenario
+	for _, s := range scenarios {
+		if r.cluster.Supports(s.needs) && (!s.lossy || r.replicas() == replicationFactor) {
+			lots = append(lots, slices.Repeat([]scenario{s}, s.weight)...)
+		}
+	}
+	s, e := pick(rng, lots...), episode{r, rng, pick(rng, r.partitions...)}
+	if (s.lossy || rng.IntN(2) == 0) && !r.settle() {
+		return
+	}
+	r.history.Addf(history.Note, "episode: %s, around %s", s.name, e.p.name)
+	s.play(e)
+	r.heal(rng)
+	if s.lossy {
+		r.settle()
+	}
+	e.pause()
+}
+
+// grow turns the lone broker into the planned cluster.
+func (r *run) grow() {
+	e := episode{r, r.plan.rand(3), r.partitions[0]}
+	e.outlastSession()
+	e.hit(pick(e.rng, Stop, e.crash()), 1)
+	r.addNodes(r.plan.Nodes)
+	r.heal(e.rng)
+	if e.rng.IntN(2) == 0 {
+		e.hit(e.crash(), e.victim())
+		r.heal(e.rng)
+	}
+	for _, t := range r.plan.topics() {
+		replicas := shuffled(e.rng, r.nodes)[:r.replicas()]
+		r.await("spreading "+t.name, func() error { return r.admin.reassign(1, t.name, replicas) })
+	}
+	r.settle()
+}
+
+func (e episode) mix() {
+	for range 2 + e.rng.IntN(5) {
+		pick(e.rng, e.disturb, e.disturb, e.disturb,
+			func() { e.hit(pick(e.rng, Stop, e.crash(), e.crash()), e.victim()) },
+			func() { e.restart(e.crash(), e.victim()) },
+		)()
+		e.pause()
+	}
+}
+
+func (e episode) restart(how Kind, node int32) {
+	e.hit(how, node)
+	e.start(node)
+}
+
+// chaseLeaders ends each leader while it has records that its followers lack.
+func (e episode) chaseLeaders() {
+	for range 2 + e.rng.IntN(2) {
+		cast := e.cast()
+		e.inject(Fault{Kind: Cut, Node: cast[0], Peer: cast[1]})
+		e.around(Slow, cast[0], upTo(e.rng, 80*time.Millisecond))
+		time.Sleep(upTo(e.rng, time.Second))
+		e.hit(e.crash(), cast[0])
+		e.mend()
+		e.pause()
+		e.start(cast[0])
+		time.Sleep(upTo(e.rng, time.Second))
+	}
+}
+
+func (e episode) isolateLeader() {
+	leader := e.cast()[0]
+	e.around(Cut, leader, 0)
+	if e.rng.IntN(3) == 0 {
+		e.pause()
+		e.hit(Freeze, leader)
+	}
+	e.outlastSession()
+}
+
+// lastStanding shrinks the ISR to the leader, ends it, and brings the others back first.
+func (e episode) lastStanding() {
+	cast := e.cast()
+	for _, follower := range cast[1:3] {
+		e.hit(pick(e.rng, Stop, Freeze, e.crash()), follower)
+		time.Sleep(upTo(e.rng, 3*sessionTimeout/2))
+	}
+	e.hit(e.crash(), cast[0])
+	e.mend()
+	e.start(cast[1])
+	e.pause()
+	e.start(cast[2])
+	e.pause()
+}
+
+func (e episode) killAll() {
+	if e.rng.IntN(2) == 0 {
+		e.disturb()
+		e.pause()
+	}
+	how := e.crash()
+	for i, node := range e.cast() {
+		e.inject(Fault{Kind: how, Node: node, Abrupt: i > 0})
+	}
+}
+
+func (e episode) roll() {
+	for _, node := range shuffled(e.rng, e.nodes) {
+		e.restart(Stop, node)
+		e.pause()
+	}
+}
+
+// longAbsence lets retention, compaction and the tier pass a follower, which then leads.
+func (e episode) longAbsence() {
+	cast := e.cast()
+	e.hit(pick(e.rng, Stop, Freeze, e.crash()), cast[1])
+	time.Sleep(4 * sessionTimeout)
+	e.heal(e.rng)
+	e.pause()
+	e.restart(Stop, cast[0])
+	e.restart(Stop, cast[2])
+}
+
+func (e episode) reassignments() {
+	e.disturb()
+	for range 6 {
+		p := pick(e.rng, e.p, pick(e.rng, e.partitions...))
+		e.move(e.reachable(), p, shuffled(e.rng, e.nodes)[:e.replicas()])
+		time.Sleep(upTo(e.rng, pick(e.rng, 10*time.Millisecond, 500*time.Millisecond)))
+		if e.rng.IntN(4) == 0 {
+			e.move(e.reachable(), p, nil)
+		}
+	}
+}
+
+func (e episode) lateUpload() {
+	e.p = e.partitions[slices.IndexFunc(e.partitions, func(p *partition) bool { return p.tiered })]
+	cast := e.cast()
+	for _, node := range e.nodes {
+		e.inject(Fault{Kind: StoreSlow, Node: node, Amount: time.Second + upTo(e.rng, time.Second)})
+	}
+	time.Sleep(sessionTimeout)
+	e.around(Slow, cast[0], upTo(e.rng, 400*time.Millisecond))
+	e.pause()
+	e.move(cast[1], e.p, []int32{cast[1], cast[0], cast[2]}[:e.replicas()])
+	time.Sleep(sessionTimeout)
+}
+
+func (e episode) fillDisk() {
+	e.hit(FillDisk, e.victim())
+	e.pause()
+	e.disturb()
+	e.outlastSession()
+}
+
+func (e episode) failDisk() {
+	e.hit(FailDisk, e.victim())
+	e.pause()
+	e.disturb()
+	e.pause()
+}
+
+// losePower kills no second node. The controller cannot tell a killed process from a
+// power loss, so that would be two replicas that may have lost records.
+func (e episode) losePower() {
+	for range e.rng.IntN(3) {
+		e.disturb()
+		e.pause()
+	}
+	node := e.victim()
+	e.hit(PowerLoss, node)
+	e.pause()
+	e.start(node)
+	e.pause()
+}
+
+func (e episode) wipe(node int32) {
+	e.hit(Kill, node)
+	e.hit(Wipe, node)
+}
+
+// promoteWiped brings a follower back empty before its session ends, keeps it from
+// catching up, and asks for it as the leader.
+func (e episode) promoteWiped() {
+	cast := e.cast()
+	e.wipe(cast[1])
+	e.inject(Fault{Kind: Cut, Node: cast[0], Peer: cast[1]})
+	e.start(cast[1])
+	for range 6 {
+		time.Sleep(upTo(e.rng, sessionTimeout/3))
+		e.move(cast[2], e.p, []int32{cast[1], cast[0], cast[2]})
+	}
+}
+
+func (e episode) wipeInTrouble() {
+	e.mayBeOffline = true
+	node := e.victim()
+	pick(e.rng, e.killAll, e.lastStanding, e.mix)()
+	e.wipe(node)
+}

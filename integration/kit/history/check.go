@@ -1,0 +1,179 @@
+package history
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Rule names a promise.
+type Rule string
+
+// The rules. All but Liveness are safety rules.
+const (
+	NothingLost       Rule = "nothing acknowledged is lost"
+	OneContent        Rule = "no offset has two contents"
+	NothingInvented   Rule = "every record was produced"
+	ProducerOrder     Rule = "a producer's records stay in order"
+	NoDuplicate       Rule = "no record is written twice"
+	OneLeader         Rule = "an epoch has one leader"
+	ReplicasIdentical Rule = "replicas are identical below the high watermark"
+	WatermarkRises    Rule = "watermarks never go back"
+	CommitRises       Rule = "committed offsets never go back"
+	NoGap             Rule = "reads and tiers have no gap"
+	CurrentPublishes  Rule = "only the current epoch publishes"
+	StaysDeleted      Rule = "deleted records stay deleted"
+	Liveness          Rule = "the cluster recovers"
+)
+
+// Violation is a broken promise.
+type Violation struct {
+	Rule      Rule
+	Partition string
+	Detail    string
+}
+
+func (v Violation) String() string { return fmt.Sprintf("[%s] %s %s", v.Rule, v.Partition, v.Detail) }
+
+// Check returns the first violation of each rule in each partition.
+func Check(events []Event) []Violation {
+	partitions := map[string][]Event{}
+	for _, e := range events {
+		partitions[e.Partition] = append(partitions[e.Partition], e)
+	}
+	var found []Violation
+	for _, name := range slices.Sorted(maps.Keys(partitions)) {
+		c := checker{name: name, events: partitions[name]}
+		c.check()
+		found = append(found, c.found...)
+	}
+	return found
+}
+
+// checker checks one partition.
+type checker struct {
+	name   string
+	events []Event
+	found  []Violation
+
+	// log holds every record that is known to be committed, by offset.
+	log []Record
+	// newest is the highest offset of each key in log.
+	newest map[string]int64
+}
+
+func (c *checker) check() {
+	if len(c.of(Unprotected)) > 0 {
+		// An unclean election takes back what clients saw. The other rules still hold.
+		c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Corrupt)
+	}
+	c.buildLog()
+	c.checkProducers()
+	c.checkReads()
+	for _, final := range c.of(Final) {
+		c.checkFinal(final)
+		for _, replica := range c.of(Replica) {
+			c.checkReplica(final, replica)
+		}
+	}
+	c.checkLeaders()
+	c.checkWatermarks()
+	c.checkCommits()
+	c.checkTier()
+	for _, e := range c.of(Corrupt) {
+		c.fail(NothingInvented, "node %d: %s", e.Node, e.Text)
+	}
+	for _, e := range c.of(Stuck) {
+		c.fail(Liveness, "%s", e.Text)
+	}
+}
+
+func (c *checker) fail(rule Rule, format string, args ...any) {
+	if !slices.ContainsFunc(c.found, func(v Violation) bool { return v.Rule == rule }) {
+		c.found = append(c.found, Violation{rule, c.name, fmt.Sprintf(format, args...)})
+	}
+}
+
+// of returns the events of some kinds, in order.
+func (c *checker) of(kinds ...Kind) (events []Event) {
+	for _, e := range c.events {
+		if slices.Contains(kinds, e.Kind) {
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
+// highest returns the highest Offset or End in the events of a kind, or 0.
+func (c *checker) highest(kind Kind) (offset int64) {
+	for _, e := range c.of(kind) {
+		offset = max(offset, e.Offset, e.End)
+	}
+	return offset
+}
+
+// source names an event in a message.
+func source(e Event) string {
+	return fmt.Sprintf("%s of node %d at %s", e.Kind, e.Node, e.At.Format("15:04:05.000"))
+}
+
+func (c *checker) checkLeaders() {
+	leaders := map[int32]int32{}
+	for _, e := range c.of(Leader, Latest) {
+		if other, ok := leaders[e.Epoch]; ok && other != e.Node {
+			c.fail(OneLeader, "nodes %d and %d both led epoch %d", other, e.Node, e.Epoch)
+		}
+		leaders[e.Epoch] = e.Node
+	}
+}
+
+// checkWatermarks follows Kafka. A new leader may show a lower watermark in a fetch,
+// but not in ListOffsets. A deposed leader may repeat its own last one.
+func (c *checker) checkWatermarks() {
+	events := c.of(Watermark, Latest)
+	for i, e := range events {
+		for j := range i {
+			before := &events[j]
+			binds := before.Epoch == e.Epoch || before.Epoch < e.Epoch && e.Kind == Latest
+			if binds && before.Offset > e.Offset && before.At.Before(e.Asked) {
+				c.fail(WatermarkRises, "%d in epoch %d (%s) follows %d in epoch %d (%s)",
+					e.Offset, e.Epoch, source(e), before.Offset, before.Epoch, source(*before))
+				return
+			}
+		}
+	}
+}
+
+// checkCommits expects one client that commits and reads in turns. An unanswered
+// commit may take effect after later ones, once.
+func (c *checker) checkCommits() {
+	floor, unanswered := int64(-1), map[int64]bool{}
+	for _, e := range c.of(Committed, CommitUnanswered, CommitRead) {
+		if e.Kind == CommitUnanswered {
+			unanswered[e.Offset] = true
+			continue
+		}
+		if e.Offset < floor && !unanswered[e.Offset] {
+			c.fail(CommitRises, "%d (%s) follows %d", e.Offset, source(e), floor)
+		}
+		floor = e.Offset
+		delete(unanswered, e.Offset)
+	}
+}
+
+func (c *checker) checkTier() {
+	ends, deleted := c.of(TierEnd), c.highest(DeleteSent)
+	var end int64
+	for _, s := range c.of(Published) {
+		if s.Offset < end || s.Offset > max(end, deleted) {
+			c.fail(NoGap, "the remote segment [%d, %d) follows one that ends at %d", s.Offset, s.End, end)
+		}
+		end = s.End
+		for _, t := range ends {
+			if t.End <= s.Offset && t.Epoch > s.Epoch {
+				c.fail(CurrentPublishes, "epoch %d published [%d, %d), but in epoch %d the tier still ended at %d (%s)",
+					s.Epoch, s.Offset, s.End, t.Epoch, t.End, source(t))
+			}
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package history
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// contents are the records of the cases, by letter. K is the tombstone of k and l.
+var contents = map[rune]Content{
+	'a': {ID: ID{1, 1}}, 'b': {ID: ID{1, 2}}, 'c': {ID: ID{1, 3}}, 'x': {ID: ID{2, 1}},
+	'k': {ID: ID{3, 1}, Key: "k"}, 'l': {ID: ID{3, 2}, Key: "k"},
+	'K': {ID: ID{3, 3}, Key: "k", Tombstone: true}, 'm': {ID: ID{3, 4}, Key: "m"},
+	'?': {ID: ID{1, 1}, Sum: 1},
+}
+
+// span is an event with a letter for each offset. A dot is an offset without a record.
+func span(kind Kind, from int64, letters string) Event {
+	e := Event{Kind: kind, Offset: from, End: from + int64(len(letters))}
+	for i, letter := range letters {
+		if letter != '.' {
+			e.Records = append(e.Records, Record{Offset: from + int64(i), Content: contents[letter]})
+		}
+	}
+	return e
+}
+
+func mark(kind Kind, epoch int32, offset int64) Event {
+	return Event{Kind: kind, Epoch: epoch, Offset: offset}
+}
+
+func tierEnd(epoch int32, end int64) Event { return Event{Kind: TierEnd, Epoch: epoch, End: end} }
+
+func published(epoch int32, from, to int64) Event {
+	return Event{Kind: Published, Epoch: epoch, Offset: from, End: to}
+}
+
+func rulesBrokenBy(events []Event) (rules []Rule) {
+	events = append([]Event{span(Sent, 0, "abcxklKm")}, events...)
+	for i := range events {
+		events[i].At = time.Unix(int64(i), 0)
+		if events[i].Asked.IsZero() {
+			events[i].Asked = events[i].At
+		}
+	}
+	for _, v := range Check(events) {
+		rules = append(rules, v.Rule)
+	}
+	return rules
+}
+
+func TestEachRuleCanFail(t *testing.T) {
+	otherEpoch := span(Replica, 0, "a")
+	otherEpoch.Records[0].Epoch = 1
+	for rule, cases := range map[Rule]map[string][]Event{
+		NothingLost: {
+			"the tail":         {span(Acked, 0, "ab"), span(Final, 0, "a")},
+			"the head":         {span(Acked, 0, "ab"), span(Final, 1, "b")},
+			"a record read":    {span(Read, 0, "ax"), span(Final, 0, "a")},
+			"a key's last one": {span(Acked, 0, "klm"), span(Final, 0, "k.m")},
+		},
+		OneContent: {
+			"two acks":  {span(Acked, 0, "a"), span(Acked, 0, "x")},
+			"two reads": {span(Read, 0, "ab"), span(Read, 1, "x")},
+		},
+		NothingInvented: {"another value": {span(Read, 0, "?")}, "a bad batch": {{Kind: Corrupt}}},
+		ProducerOrder: {
+			"acks=all": {span(Acked, 1, "a"), span(Acked, 0, "b")},
+			"acks=1":   {span(AckedByLeader, 0, "ab"), span(Final, 0, "ba")},
+		},
+		NoDuplicate: {"a retry": {span(Acked, 1, "a"), span(Final, 0, "aa")}},
+		OneLeader:   {"named and acting": {{Kind: Leader, Node: 1}, {Kind: Latest, Node: 2}}},
+		ReplicasIdentical: {
+			"shorter":          {span(Final, 0, "ab"), span(Replica, 0, "a")},
+			"diverged":         {span(Final, 0, "abc"), span(Replica, 0, "axc")},
+			"another epoch":    {span(Final, 0, "a"), otherEpoch},
+			"a key of its own": {span(Final, 0, "..m"), span(Replica, 0, ".km")},
+			"unclean too":      {{Kind: Unprotected}, span(Final, 0, "a"), span(Replica, 0, "x")},
+		},
+		WatermarkRises: {
+			"in an epoch":   {mark(Watermark, 1, 5), mark(Watermark, 1, 4)},
+			"across epochs": {mark(Watermark, 1, 5), mark(Latest, 2, 4)},
+			"at the end":    {mark(Latest, 1, 2), span(Final, 0, "a")},
+		},
+		CommitRises: {
+			"after a commit": {mark(Committed, 0, 2), mark(CommitRead, 0, -1)},
+			"after a read":   {mark(CommitRead, 0, 2), mark(CommitRead, 0, 1)},
+			"late twice":     {mark(CommitUnanswered, 0, 1), mark(CommitRead, 0, 1), mark(Committed, 0, 2), mark(CommitRead, 0, 1)},
+		},
+		NoGap: {
+			"in a read":           {span(Read, 0, "a.c")},
+			"in a compacted read": {span(Read, 0, ".m"), span(Final, 0, "km")},
+			"between the tiers":   {tierEnd(0, 1), span(Final, 0, "abc"), span(Replica, 2, "c")},
+			"in the tier":         {published(0, 0, 2), published(0, 3, 4)},
+			"an overlap":          {published(0, 0, 2), published(0, 1, 4)},
+		},
+		CurrentPublishes: {"a deposed leader": {tierEnd(2, 0), published(1, 0, 2)}},
+		StaysDeleted: {
+			"the log start":    {mark(Deleted, 0, 1), span(Final, 0, "ab")},
+			"a key":            {span(Acked, 0, "kKm"), span(Final, 0, "k.m")},
+			"a follower's key": {span(Acked, 0, "kKm"), span(Final, 0, "..m"), span(Replica, 0, "k.m")},
+		},
+		Liveness: {"stuck": {{Kind: Stuck}}},
+	} {
+		for name, events := range cases {
+			require.Equal(t, []Rule{rule}, rulesBrokenBy(events), name)
+		}
+	}
+}
+
+func TestLegalHistoriesPass(t *testing.T) {
+	for name, events := range map[string][]Event{
+		"acks=1 is lost":         {span(AckedByLeader, 0, "x"), span(Final, 0, "a")},
+		"a retry is recognised":  {span(Acked, 0, "ab"), span(Acked, 0, "ab"), span(Final, 0, "ab")},
+		"a late request":         {span(AckedByLeader, 0, "b"), span(Final, 0, "ba")},
+		"deleted records":        {span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), span(Final, 1, "b"), span(Replica, 0, "ab")},
+		"compaction":             {span(Acked, 0, "klKm"), span(Final, 0, "...m"), span(Replica, 0, ".lKm")},
+		"above the watermark":    {span(Final, 0, "a"), span(Replica, 0, "ax")},
+		"a trimmed replica":      {tierEnd(2, 2), published(1, 0, 2), span(Final, 0, "abc"), span(Replica, 2, "c")},
+		"a new leader's fetch":   {mark(Watermark, 1, 5), mark(Watermark, 2, 4)},
+		"a deposed leader":       {mark(Latest, 2, 5), mark(Latest, 1, 4)},
+		"concurrent watermarks":  {mark(Latest, 0, 5), {Kind: Latest, Offset: 4, Asked: time.Unix(0, 0)}},
+		"a late commit":          {mark(CommitUnanswered, 0, 1), mark(Committed, 0, 2), mark(CommitRead, 0, 1)},
+		"an unclean leader wins": {{Kind: Unprotected}, span(Read, 0, "ab"), span(Final, 0, "x")},
+	} {
+		require.Empty(t, rulesBrokenBy(events), name)
+	}
+}

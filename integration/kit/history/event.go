@@ -1,0 +1,128 @@
+// Package history records what clients and observers saw of a cluster, and checks
+// the record against the product's promises. Check is pure.
+package history
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Kind says what an event reports, and which of its fields count.
+type Kind string
+
+// Events of clients.
+const (
+	// Sent: Records are about to be produced. They have no offsets yet.
+	Sent Kind = "sent"
+	// Acked: Node acknowledged Records to an idempotent producer with acks=all.
+	Acked Kind = "acked"
+	// AckedByLeader: Node acknowledged Records with acks=1. They are never sent again.
+	AckedByLeader Kind = "acked-by-leader"
+	// Read: Node answered a consumer's fetch at Offset with Records.
+	Read Kind = "read"
+	// Watermark: the leader of Epoch gave Offset as high watermark in a fetch.
+	Watermark Kind = "watermark"
+	// Latest: the leader of Epoch answered ListOffsets for the latest offset with Offset.
+	Latest Kind = "latest"
+	// Leader: Node was named as the leader of Epoch.
+	Leader Kind = "leader"
+	// DeleteSent and Deleted: DeleteRecords below Offset was sent, or acknowledged.
+	DeleteSent Kind = "delete-sent"
+	Deleted    Kind = "deleted"
+	// Committed: a commit of Offset was acknowledged. Each attempt has a higher offset.
+	Committed Kind = "committed"
+	// CommitUnanswered: a commit of Offset may still be on its way.
+	CommitUnanswered Kind = "commit-unanswered"
+	// CommitRead: Node gave Offset as the committed one.
+	CommitRead Kind = "commit-read"
+)
+
+// Events of observers and of the final audit.
+const (
+	// Unprotected: the partition allows unclean elections, so it may lose records.
+	Unprotected Kind = "unprotected"
+	// TierEnd: the tier ended at End when the leader epoch had reached Epoch.
+	TierEnd Kind = "tier-end"
+	// Published: the leader of Epoch uploaded [Offset, End), and the segment is live.
+	Published Kind = "published"
+	// Final: after healing, the log is [Offset, End) and a consumer reads Records.
+	Final Kind = "final"
+	// Replica: after healing, Node's files start at Offset and hold Records.
+	Replica Kind = "replica"
+	// Stuck: the cluster did not recover, or the run did too little. Text says how.
+	Stuck Kind = "stuck"
+	// Corrupt: Node served or stored bytes that are no valid batch.
+	Corrupt Kind = "corrupt"
+	// Note: Text describes a fault or a refusal. No rule reads it.
+	Note Kind = "note"
+)
+
+// ID names a record: the Number-th that a producer sent to a partition. Records that
+// brokers write have the zero ID.
+type ID struct {
+	Producer int32 `json:"p,omitempty"`
+	Number   int32 `json:"n,omitempty"`
+}
+
+// Content is what a producer decides about a record.
+type Content struct {
+	ID
+	Key       string `json:"key,omitempty"` // only in compacted topics
+	Tombstone bool   `json:"tombstone,omitempty"`
+	Sum       uint32 `json:"sum"` // of the value
+}
+
+// Record is a content at its place in a log.
+type Record struct {
+	Offset int64 `json:"o"`
+	Epoch  int32 `json:"e,omitempty"` // of the batch; producers do not learn it
+	Content
+}
+
+func (r Record) String() string {
+	return fmt.Sprintf("record %d of producer %d (offset %d, epoch %d, key %q)", r.Number, r.Producer, r.Offset, r.Epoch, r.Key)
+}
+
+// Event is one observation.
+type Event struct {
+	At        time.Time `json:"at"`
+	Kind      Kind      `json:"kind"`
+	Partition string    `json:"partition,omitempty"`
+	Node      int32     `json:"node,omitempty"`
+	Epoch     int32     `json:"epoch,omitempty"`
+	Offset    int64     `json:"offset,omitempty"`
+	End       int64     `json:"end,omitempty"`
+	// Asked is when the request was sent. Events before it precede this one, and
+	// later ones are concurrent with it.
+	Asked   time.Time `json:"asked,omitzero"`
+	Text    string    `json:"text,omitempty"`
+	Records []Record  `json:"records,omitempty"`
+}
+
+// Recorder collects events from several goroutines. The zero value is ready.
+type Recorder struct {
+	mu     sync.Mutex
+	events []Event
+}
+
+// Add stamps an event with the time and appends it.
+func (r *Recorder) Add(e Event) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	e.At = time.Now()
+	r.events = append(r.events, e)
+}
+
+// Addf adds an event that has only a text.
+func (r *Recorder) Addf(kind Kind, format string, args ...any) {
+	r.Add(Event{Kind: kind, Text: fmt.Sprintf(format, args...)})
+}
+
+// Events returns the history so far.
+func (r *Recorder) Events() []Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.events)
+}
