@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"strings"
+)
+
+// serveCmdline is pprof's page of the command line, without the values of settings.
+func serveCmdline(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	_, _ = io.WriteString(w, strings.Join(withoutValues(os.Args), "\x00"))
+}
+
+// withoutValues hides the value of every key=value. A secret can stand under any
+// key, inside a URL for example, so there is no list of safe keys.
+func withoutValues(args []string) []string {
+	shown := make([]string, len(args))
+	for i, arg := range args {
+		shown[i] = arg
+		setting := arg
+		if strings.HasPrefix(arg, "-") {
+			_, setting, _ = strings.Cut(arg, "=")
+		}
+		if _, value, ok := strings.Cut(setting, "="); ok && i > 0 {
+			shown[i] = strings.TrimSuffix(arg, value) + "[hidden]"
+		}
+	}
+	return shown
+}
