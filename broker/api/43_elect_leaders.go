@@ -53,7 +53,9 @@ func (h *Handler) elect(ctx context.Context, kind request.ElectionKind, topics [
 			elections = append(elections, request.Election{Topic: t.Topic, Partition: partition})
 		}
 	}
-	if kind != request.ElectPreferred && kind != request.ElectUnclean {
+	if int8(kind) == NamedElection && nominate(elections, topics) {
+		kind = request.ElectNamed
+	} else if kind != request.ElectPreferred && kind != request.ElectUnclean {
 		err := request.Refuse(request.ErrInvalidRequest, "Election type %d is neither preferred (0) nor unclean (1).", kind)
 		return slices.Repeat([]error{err}, len(elections)), err
 	}

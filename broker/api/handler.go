@@ -51,6 +51,8 @@ type Config struct {
 	BrokerEpoch func() cluster.BrokerEpoch
 	// CatchUp, if set, returns once the image holds all that the controller has committed.
 	CatchUp func(ctx context.Context) error
+	// Page, if set, returns the status page at a path, or nil if there is none.
+	Page func(ctx context.Context, path string) []byte
 	// Conversions, if set, counts converted records.
 	Conversions *Conversions
 	// Errors counts the error codes in responses. It may be nil.
@@ -213,8 +215,8 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 	case wire.KeyListConfigResources:
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrListConfigResourcesRequest(), h.listConfigResources)
 	case wire.KeyDescribeCluster:
-		return nil, serve(ctx, h, q, out, kmsg.NewPtrDescribeClusterRequest(), func(_ context.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
-			return h.describeCluster(c, req)
+		return nil, serve(ctx, h, q, out, kmsg.NewPtrDescribeClusterRequest(), func(ctx context.Context, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+			return h.withPage(ctx, req, h.describeCluster(c, req))
 		})
 	case wire.KeyDescribeTopicPartitions:
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrDescribeTopicPartitionsRequest(), h.describeTopicPartitions)

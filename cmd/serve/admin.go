@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -20,11 +19,7 @@ const ClusterIDHeader = "Strandline-Cluster-Id"
 func (n *Node) listenAdmin() error {
 	n.admin = admin.New(admin.Config{
 		Ready: n.readiness, Metrics: n.registry, Logger: n.cfg.Logger,
-		Handlers: map[string]http.Handler{
-			"/tier/status":   n.onceReady(n.serveTierStatus),
-			"/tier/segments": n.onceReady(n.serveTierSegments),
-			"/topics/status": n.onceReady(n.serveTopicStatus),
-		},
+		Handlers: n.pageHandlers(),
 	})
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string
@@ -49,20 +44,9 @@ func (n *Node) listenAdmin() error {
 		static["admin.listeners"] = strings.Join(addresses, ",")
 		b.Static, b.AdminListeners = static, addresses
 	}
+	n.offerStatus()
 	n.admin.Serve()
 	return nil
-}
-
-// onceReady answers 503 until every part is there.
-func (n *Node) onceReady(f http.HandlerFunc) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !n.ready.Load() {
-			http.Error(w, "the broker is not ready", http.StatusServiceUnavailable)
-			return
-		}
-		w.Header().Set(ClusterIDHeader, n.line.ClusterID)
-		f(w, r)
-	})
 }
 
 func (n *Node) readiness() admin.Readiness {

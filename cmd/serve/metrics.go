@@ -121,7 +121,7 @@ func describeMetrics() ([]metricDesc, error) {
 		Name: "strandline_build_info", Help: "Always 1. The labels give the binary's version and commit.", ConstLabels: prometheus.Labels{"version": "", "commit": ""},
 	}))
 	api.NewRefusals(r)
-	r.MustRegister(topicCollector{})
+	r.MustRegister(topicCollector{}, clusterCollector{})
 	r.MustRegister(tierCollectors()...)
 	var list []metricDesc
 	for _, c := range r.collectors {

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"strandline/metadata/config"
 )
 
 // readyLine is the content of the ready log line and the ready file.
@@ -100,7 +102,7 @@ func checkReadyFile(name string, made []string) error {
 
 // banner is the one thing that goes to standard output. command is how the
 // program was called, so that the lines can be pasted.
-func banner(out io.Writer, command, version string, line readyLine) {
+func banner(out io.Writer, command, version string, b config.Broker, line readyLine) {
 	if line.Tier == tierOff {
 		line.Tier += " (topics stay on the local disk; set remote.store.url to tier them)"
 	}
@@ -112,15 +114,29 @@ func banner(out io.Writer, command, version string, line readyLine) {
 	if bootstrap != "localhost:9092" {
 		flag = " -b " + bootstrap
 	}
-	fmt.Fprintf(out, `strandline %s is ready
-  clients    %s
+	member := len(b.Peers()) > 0
+	fmt.Fprintf(out, "strandline %s is ready\n", version)
+	if member {
+		fmt.Fprintf(out, "  node       %d (%s) of cluster %s\n", line.NodeID, strings.Join(b.Roles, ", "), line.ClusterID)
+	}
+	if !b.HasRole(config.RoleBroker) {
+		if flag = " --admin " + line.Admin; line.Admin == "" {
+			flag = " -b BROKER:PORT"
+		}
+		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n", line.Admin, b.MetadataLogDir, command, flag)
+		return
+	}
+	fmt.Fprintf(out, `  clients    %s
   admin      %s
   data       %s
   tier       %s
 
 Try, in another terminal:
-  echo hello | %[6]s produce greetings%[7]s
-  %[6]s consume greetings --exit-at-end%[7]s
-  %[6]s tier status%[7]s
-`, version, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag)
+  echo hello | %[5]s produce greetings%[6]s
+  %[5]s consume greetings --exit-at-end%[6]s
+  %[5]s tier status%[6]s
+`, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag)
+	if member {
+		fmt.Fprintf(out, "  %s cluster status%s\n", command, flag)
+	}
 }

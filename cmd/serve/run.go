@@ -61,7 +61,7 @@ func Run(src Sources, p Process) error {
 			return cause // err only reports that the start was interrupted
 		}
 	}
-	if err := announce(p, broker.ReadyFile, n.line); err != nil {
+	if err := announce(p, broker, n.line); err != nil {
 		cancel(err)
 	}
 	<-ctx.Done()
@@ -111,13 +111,13 @@ func closeFailed(logger *slog.Logger, n *Node) {
 
 // announce writes the ready file and then prints the banner, so the file exists
 // once the banner appears.
-func announce(p Process, readyFile string, line readyLine) error {
-	if readyFile != "" {
-		if err := writeReadyFile(readyFile, line); err != nil {
+func announce(p Process, b config.Broker, line readyLine) error {
+	if b.ReadyFile != "" {
+		if err := writeReadyFile(b.ReadyFile, line); err != nil {
 			return err
 		}
 	}
-	banner(p.Stdout, p.Command, p.Version, line)
+	banner(p.Stdout, p.Command, p.Version, b, line)
 	return nil
 }
 

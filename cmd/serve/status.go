@@ -1,15 +1,15 @@
 package serve
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
 	"strandline/broker/cleaner"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
+	"strandline/cmd/report"
 	"strandline/cmd/units"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
@@ -27,6 +27,14 @@ type (
 		Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
 		// DeletionErrors say, with the topic's name, what keeps them.
 		DeletionErrors []string `json:"deletionErrors,omitempty"`
+		// In a cluster, Store and Cache sum up Brokers.
+		Brokers    []brokerTier        `json:"brokers,omitempty"`
+		Unanswered []report.Unanswered `json:"unanswered,omitempty"`
+	}
+	brokerTier struct {
+		Broker cluster.BrokerID `json:"broker"`
+		Store  storeStatus      `json:"store"`
+		Cache  cacheStatus      `json:"cache"`
 	}
 	storeStatus struct {
 		OK        bool     `json:"ok"`
@@ -54,6 +62,8 @@ type (
 		OldestPendingSeconds float64        `json:"oldestPendingSeconds"`
 		LastError            string         `json:"lastError"`
 		nextUpload
+
+		ReportedBy cluster.BrokerID `json:"reportedBy"` // the leader, if it answers
 	}
 	tierSegment struct {
 		Topic      string         `json:"topic"`
@@ -65,11 +75,12 @@ type (
 		State      string         `json:"state"`
 	}
 	topicStatus struct {
-		Topic      string           `json:"topic"`
-		ID         string           `json:"id"`
-		Tiered     bool             `json:"tiered"`
-		Retention  []configSource   `json:"retention"`
-		Partitions []partitionState `json:"partitions"`
+		Topic      string              `json:"topic"`
+		ID         string              `json:"id"`
+		Tiered     bool                `json:"tiered"`
+		Retention  []configSource      `json:"retention"`
+		Partitions []partitionState    `json:"partitions"`
+		Unanswered []report.Unanswered `json:"unanswered,omitempty"`
 	}
 	configSource struct {
 		Key    string `json:"key"`
@@ -92,23 +103,21 @@ type (
 		Compaction       string              `json:"compaction,omitempty"`
 		DirtyRatio       *float64            `json:"dirtyRatio,omitempty"`
 		Offline          string              `json:"offline,omitempty"`
+		Replicas         []cluster.BrokerID  `json:"replicas"`
+		ISR              []cluster.BrokerID  `json:"isr"`
+		Copies           []replicaState      `json:"copies"` // of the brokers that answered
+	}
+	replicaState struct {
+		Broker           cluster.BrokerID `json:"broker"`
+		LocalStartOffset cluster.Offset   `json:"localStartOffset"`
+		LogEndOffset     cluster.Offset   `json:"logEndOffset"`
+		LocalBytes       int64            `json:"localBytes"`
+		Offline          string           `json:"offline,omitempty"`
 	}
 )
 
-// known reports whether the request's topic exists, and answers 404 if it does not.
-func (n *Node) known(w http.ResponseWriter, r *http.Request) bool {
-	name := r.URL.Query().Get("topic")
-	if _, ok := n.meta.Image().Topic(name); ok || name == "" {
-		return true
-	}
-	http.Error(w, fmt.Sprintf("there is no topic %q", name), http.StatusNotFound)
-	return false
-}
-
-func (n *Node) serveTierStatus(w http.ResponseWriter, r *http.Request) {
-	if !n.known(w, r) {
-		return
-	}
+// localTier is this broker's view of the tier, with a row for each of its replicas.
+func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 	status := tierStatus{Partitions: []tierPartition{}, Deleting: []string{}}
 	store := n.archiver.Store()
 	status.Store = storeStatus{OK: store.OK, URL: n.cfg.Broker.Store.URL, LastError: store.LastError}
@@ -124,13 +133,13 @@ func (n *Node) serveTierStatus(w http.ResponseWriter, r *http.Request) {
 	bad := n.badObjects()
 	for p := range n.replicas.All() {
 		s := p.Status()
-		if !s.Tiered || !wanted(r, s.Topic) {
+		if !s.Tiered || !topic.IsZero() && topic != s.Partition.Topic {
 			continue
 		}
 		summary, _ := n.meta.Catalog().Summary(s.Partition)
 		t := tierPartition{
 			Topic: s.Topic, Partition: s.Partition.Partition, LogStartOffset: s.LogStartOffset, LocalStartOffset: s.LocalLogStartOffset,
-			RemoteEndOffset: s.RemoteEndOffset, LogEndOffset: s.LogEndOffset, LocalBytes: s.LocalBytes,
+			RemoteEndOffset: s.RemoteEndOffset, LogEndOffset: s.LogEndOffset, LocalBytes: s.LocalBytes, ReportedBy: cluster.BrokerID(n.cfg.Broker.NodeID),
 			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
 		}
 		if u, ok := uploads[s.Partition]; ok {
@@ -159,7 +168,7 @@ func (n *Node) serveTierStatus(w http.ResponseWriter, r *http.Request) {
 			status.DeletionErrors = append(status.DeletionErrors, d.Name+": "+why)
 		}
 	}
-	answer(w, status)
+	return status
 }
 
 // badObjects says, for each partition that has any, which remote object cannot be
@@ -187,39 +196,24 @@ func join(a, b string) string {
 	return a + "; " + b
 }
 
-// wanted tells whether a request is about a topic; without ?topic= it is about
-// all.
-func wanted(r *http.Request, topic string) bool {
-	name := r.URL.Query().Get("topic")
-	return name == "" || name == topic
-}
-
-func answer(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v)
-}
-
-func (n *Node) serveTierSegments(w http.ResponseWriter, r *http.Request) {
-	if !n.known(w, r) {
-		return
-	}
+// segmentsPage lists the catalog, of which every node has a whole copy.
+func (n *Node) segmentsPage(_ context.Context, q pageQuery) (any, error) {
 	segments := []tierSegment{}
-	for t := range n.meta.Image().Topics() {
-		if !wanted(r, t.Name) {
+	for t := range q.img.Topics() {
+		if !q.wants(t) {
 			continue
 		}
 		for p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(p)}
 			for s, err := range n.Catalog().Segments(tp, 0) {
 				if err != nil {
-					http.Error(w, err.Error(), http.StatusInternalServerError)
-					return
+					return nil, err
 				}
 				segments = append(segments, describeSegment(t.Name, tp, s))
 			}
 		}
 	}
-	answer(w, segments)
+	return segments, nil
 }
 
 func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) tierSegment {
@@ -229,18 +223,19 @@ func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment)
 	}
 }
 
-func (n *Node) serveTopicStatus(w http.ResponseWriter, r *http.Request) {
-	name := r.URL.Query().Get("topic")
-	t, ok := n.meta.Image().Topic(name)
+// localPartitions describes this broker's replicas of a topic.
+func (n *Node) localPartitions(topic cluster.TopicID) map[int32]partitionState {
+	t, ok := n.meta.Image().TopicByID(topic)
 	if !ok {
-		http.Error(w, fmt.Sprintf("no topic %q", name), http.StatusNotFound)
-		return
+		return nil
 	}
-	status := topicStatus{Topic: t.Name, ID: t.ID.String(), Tiered: n.topicConfig(t).Tiered, Retention: n.retention(t), Partitions: []partitionState{}}
-	for i := range t.Partitions {
-		status.Partitions = append(status.Partitions, n.describePartition(t, int32(i)))
+	states := map[int32]partitionState{}
+	for i, p := range t.Partitions {
+		if slices.Contains(p.Replicas, cluster.BrokerID(n.cfg.Broker.NodeID)) {
+			states[int32(i)] = n.describePartition(t, int32(i))
+		}
 	}
-	answer(w, status)
+	return states
 }
 
 func (n *Node) layers(t *image.Topic) config.Layers {
@@ -264,6 +259,8 @@ func (n *Node) retention(t *image.Topic) []configSource {
 		switch v.Name {
 		case "segment.bytes", "segment.ms", "cleanup.policy":
 			shown = true
+		case "min.insync.replicas":
+			shown = n.meta.Image().Clustered()
 		case "retention.ms", "retention.bytes":
 			shown = deletes || !compacted
 		case "local.retention.ms", "local.retention.bytes":

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// The commands use two additions to Kafka's protocol, so that a client listener is
+// all they need to reach. Other brokers ignore the tag and refuse the election type.
+const (
+	// OwnTag is the tagged field of both additions. In a DescribeCluster request it
+	// holds the path of a status page, and in the response that page.
+	OwnTag uint32 = 0x534c
+	// NamedElection is an election type of ElectLeaders 2. Each topic's OwnTag holds
+	// one Nominee per partition.
+	NamedElection int8 = 0x53
+)
+
+// Nominee is the leader that a NamedElection asks for, with the epochs at which the
+// logs were compared. It travels in big-endian binary form.
+type Nominee struct {
+	Leader      cluster.BrokerID
+	BrokerEpoch cluster.BrokerEpoch
+	LeaderEpoch cluster.LeaderEpoch
+}
+
+// OwnTagOf returns the value of OwnTag, or nil.
+func OwnTagOf(tags *kmsg.Tags) (value []byte) {
+	tags.Each(func(tag uint32, v []byte) {
+		if tag == OwnTag {
+			value = v
+		}
+	})
+	return value
+}
+
+// withPage adds the status page that a request asks for.
+func (h *Handler) withPage(ctx context.Context, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) *kmsg.DescribeClusterResponse {
+	if path := OwnTagOf(&req.UnknownTags); path != nil && h.cfg.Page != nil {
+		if page := h.cfg.Page(ctx, string(path)); page != nil {
+			resp.UnknownTags.Set(OwnTag, page)
+		}
+	}
+	return resp
+}
+
+// nominate copies the nominees of topics into elections, which lists the same
+// partitions. It returns false if a partition has none.
+func nominate(elections []request.Election, topics []kmsg.ElectLeadersRequestTopic) bool {
+	for _, t := range topics {
+		nominees := make([]Nominee, len(t.Partitions))
+		if _, err := binary.Decode(OwnTagOf(&t.UnknownTags), binary.BigEndian, nominees); err != nil {
+			return false
+		}
+		for i, n := range nominees {
+			elections[i].Leader, elections[i].BrokerEpoch, elections[i].LeaderEpoch = n.Leader, n.BrokerEpoch, n.LeaderEpoch
+		}
+		elections = elections[len(nominees):]
+	}
+	return true
+}

@@ -1,0 +1,117 @@
+package report
+
+import (
+	"cmp"
+	"slices"
+
+	"strandline/metadata/cluster"
+)
+
+// Cluster is the page behind `cluster status`.
+type Cluster struct {
+	ClusterID  string           `json:"clusterId"`
+	Controller cluster.BrokerID `json:"controller"` // -1 without a quorum
+	Nodes      []Node           `json:"nodes"`
+	// These four count partitions. An offline partition counts in the first two too.
+	UnderReplicated int `json:"underReplicated"`
+	UnderMinISR     int `json:"underMinIsr"`
+	Offline         int `json:"offline"`
+	Moving          int `json:"moving"`
+	// Quorum says that a controller has confirmed the metadata behind this page.
+	Quorum     bool             `json:"quorum"`
+	ReportedBy cluster.BrokerID `json:"reportedBy"`
+	// Partitions lists those that count in one of the four numbers.
+	Partitions []Partition `json:"partitions"`
+}
+
+// States of a Node.
+const (
+	Active      = "active"
+	Starting    = "starting"
+	Stopping    = "stopping"
+	Fenced      = "fenced"      // the controller lets it lead nothing
+	Unreachable = "unreachable" // not fenced, but it does not answer
+)
+
+// Node is one member of the cluster.
+type Node struct {
+	ID       cluster.BrokerID `json:"id"`
+	Roles    []string         `json:"roles"`
+	State    string           `json:"state"`
+	Rack     string           `json:"rack"`
+	Host     string           `json:"host"` // host:port for clients, or QuorumAddress without a broker
+	Admin    string           `json:"admin"`
+	Version  string           `json:"version"`
+	Voter    bool             `json:"voter"`
+	Answers  bool             `json:"answers"`
+	Replicas int              `json:"replicas"`
+	Leaders  int              `json:"leaders"`
+	// QuorumAddress and Directory identify the node in the metadata quorum.
+	QuorumAddress string `json:"quorumAddress"`
+	Directory     string `json:"directoryId"`
+	// Note says why the node does not answer or is not ready.
+	Note string `json:"note,omitempty"`
+}
+
+// Partition is a partition that needs attention or is moving.
+type Partition struct {
+	Topic           string              `json:"topic"`
+	Partition       int32               `json:"partition"`
+	Leader          cluster.BrokerID    `json:"leader"` // -1: offline
+	LeaderEpoch     cluster.LeaderEpoch `json:"leaderEpoch"`
+	Replicas        []cluster.BrokerID  `json:"replicas"`
+	ISR             []cluster.BrokerID  `json:"isr"`
+	MinISR          int                 `json:"minIsr"`
+	Adding          []cluster.BrokerID  `json:"adding,omitempty"`
+	Removing        []cluster.BrokerID  `json:"removing,omitempty"`
+	UnderReplicated bool                `json:"underReplicated"`
+	UnderMinISR     bool                `json:"underMinIsr"`
+
+	// The fields below are set for an offline partition.
+	Copies          []Copy         `json:"survivors,omitempty"`
+	RemoteEndOffset cluster.Offset `json:"remoteEndOffset,omitempty"`
+}
+
+// Offline reports whether the partition has no leader.
+func (p *Partition) Offline() bool { return p.Leader == cluster.NoBroker }
+
+// Moving reports whether a reassignment is running.
+func (p *Partition) Moving() bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+// Copy is what one broker has of an offline partition.
+type Copy struct {
+	Broker      cluster.BrokerID    `json:"broker"`
+	BrokerEpoch cluster.BrokerEpoch `json:"brokerEpoch"`
+	LastEpoch   cluster.LeaderEpoch `json:"lastEpoch"` // of the last record; -1: none
+	EndOffset   cluster.Offset      `json:"endOffset"`
+	// Error says why the copy cannot be read or cannot lead now.
+	Error string `json:"error,omitempty"`
+}
+
+// Longest chooses the copy with the highest last epoch, and among those the highest
+// end offset. The epoch counts first, since a newer leader has replaced the tail of
+// an older epoch. A tie goes to the preferred replica. best is nil if no copy can
+// lead, and unknown lists the copies that could be longer.
+func (p *Partition) Longest() (best *Copy, unknown []Copy) {
+	var usable []Copy
+	for _, c := range p.Copies {
+		if c.Error == "" {
+			usable = append(usable, c)
+		} else {
+			unknown = append(unknown, c)
+		}
+	}
+	if len(usable) == 0 {
+		return nil, unknown
+	}
+	best = new(slices.MaxFunc(usable, func(a, b Copy) int {
+		return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.EndOffset, b.EndOffset))
+	}))
+	// A log that retention has emptied has no epoch, but all below its end was committed.
+	for _, c := range usable {
+		if c.LastEpoch == cluster.NoLeaderEpoch && c.EndOffset > best.EndOffset {
+			best = &c
+		}
+	}
+	return best, unknown
+}

@@ -1,0 +1,57 @@
+package report
+
+import (
+	"encoding/json"
+
+	"strandline/metadata/cluster"
+)
+
+// Paths of the pages whose types are in this package.
+const (
+	ClusterPath = "/cluster/status"
+	SizesPath   = "/topics/sizes"
+)
+
+// StaleHeader carries Page.Stale in the answers of the admin listener.
+const StaleHeader = "Strandline-Stale"
+
+// Page is a status page as a Kafka listener delivers it.
+type Page struct {
+	Status int    `json:"status"` // as in HTTP
+	Error  string `json:"error,omitempty"`
+	// Stale says that no controller confirmed the metadata behind the page.
+	Stale bool            `json:"stale,omitempty"`
+	Body  json.RawMessage `json:"body,omitempty"`
+}
+
+// Unanswered names a broker whose part of a page is missing.
+type Unanswered struct {
+	Broker cluster.BrokerID `json:"broker"`
+	Error  string           `json:"error"`
+}
+
+// Sizes says what the cluster stores. The maps are by topic id.
+type Sizes struct {
+	// Local sums all replicas. It includes a deleted topic while a broker hosts it.
+	Local      map[string]int64 `json:"localBytes"`
+	Remote     map[string]int64 `json:"remoteBytes"`
+	Deleting   []string         `json:"deleting"` // deleted topics that still have objects
+	Unanswered []Unanswered     `json:"unanswered,omitempty"`
+}
+
+// ProbeMethod is the call between nodes that takes a Probe and returns a Probed. A
+// node answers it from the moment that it listens.
+const ProbeMethod = "status.node"
+
+// Probe asks a node for its state and for its copies of some partitions.
+type Probe struct {
+	Partitions []cluster.TopicPartition `json:"partitions"`
+}
+
+// Probed is a node's answer to a Probe.
+type Probed struct {
+	Node    cluster.BrokerID `json:"node"`
+	Serving bool             `json:"serving"`
+	Reasons []string         `json:"reasons"` // why it is not ready
+	Copies  []Copy           `json:"copies"`  // in the order asked; none unless Serving
+}

@@ -1,0 +1,204 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"strandline/cmd/report"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+)
+
+// clusterPage describes the nodes and the partitions that need attention.
+func (n *Node) clusterPage(ctx context.Context, q pageQuery) (any, error) {
+	quorum, err := n.meta.Quorum()
+	if err != nil {
+		return nil, err
+	}
+	c := n.partitionHealth(q.img)
+	c.ClusterID, c.ReportedBy, c.Nodes = q.img.ClusterID(), cluster.BrokerID(n.cfg.Broker.NodeID), listNodes(q.img, quorum)
+	if c.Controller, c.Quorum = cluster.NoBroker, !q.stale; c.Quorum {
+		c.Controller = q.img.Controller()
+	}
+	offline := map[cluster.BrokerID]*offlineCopies{}
+	for _, node := range c.Nodes {
+		offline[node.ID] = &offlineCopies{}
+	}
+	for i := range c.Partitions {
+		if p := &c.Partitions[i]; p.Offline() {
+			n.listCopies(q.img, p, offline)
+		}
+	}
+	var asking sync.WaitGroup
+	for i := range c.Nodes {
+		asking.Go(func() { n.probeNode(ctx, q.img, &c.Nodes[i], offline[c.Nodes[i].ID]) })
+	}
+	asking.Wait()
+	return c, nil
+}
+
+// partitionHealth fills in the partitions of a report and their counts.
+func (n *Node) partitionHealth(img *image.Image) report.Cluster {
+	c := report.Cluster{Partitions: []report.Partition{}}
+	count := func(total *int, counts bool) {
+		if counts {
+			*total++
+		}
+	}
+	for t := range img.Topics() {
+		settings := sync.OnceValue(func() config.Topic { return n.topicConfig(t) })
+		for i, p := range t.Partitions {
+			if p.Leader != cluster.NoBroker && len(p.ISR) == len(p.Replicas) && len(p.Adding)+len(p.Removing) == 0 {
+				continue
+			}
+			// A replica that is being added is not missed yet, as in Apache Kafka.
+			factor := len(p.Replicas) - len(p.Adding)
+			row := report.Partition{
+				Topic: t.Name, Partition: int32(i), Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas,
+				ISR: append([]cluster.BrokerID{}, p.ISR...), MinISR: int(p.MinISR), Adding: p.Adding, Removing: p.Removing,
+			}
+			if row.MinISR == 0 { // level 1 does not record it
+				row.MinISR = settings().MinISR(factor)
+			}
+			row.UnderReplicated, row.UnderMinISR = row.Offline() || len(p.ISR) < factor, row.Offline() || len(p.ISR) < row.MinISR
+			count(&c.UnderReplicated, row.UnderReplicated)
+			count(&c.UnderMinISR, row.UnderMinISR)
+			count(&c.Offline, row.Offline())
+			count(&c.Moving, row.Moving())
+			c.Partitions = append(c.Partitions, row)
+		}
+	}
+	return c
+}
+
+// listNodes joins the voters, the registered nodes and the registered brokers.
+func listNodes(img *image.Image, quorum watch.Quorum) []report.Node {
+	nodes := map[cluster.BrokerID]*report.Node{}
+	at := func(id cluster.BrokerID) *report.Node {
+		if nodes[id] == nil {
+			nodes[id] = &report.Node{ID: id, Roles: []string{}, State: report.Active}
+		}
+		return nodes[id]
+	}
+	for _, r := range img.Nodes() {
+		node := at(r.ID)
+		node.Roles, node.Admin, node.Version = r.Roles, r.Admin, r.Version
+		node.Host, node.QuorumAddress, node.Directory = r.Address, r.Address, r.Directory.String()
+	}
+	for _, r := range quorum.Replicas {
+		if r.Voter {
+			at(r.Node).Voter, at(r.Node).Directory = true, r.Directory.String()
+		}
+	}
+	for _, b := range img.Brokers() {
+		node := at(b.ID)
+		if node.Rack = b.Rack; len(b.Listeners) > 0 {
+			node.Host = net.JoinHostPort(b.Listeners[0].Host, strconv.Itoa(int(b.Listeners[0].Port)))
+		}
+		switch {
+		case b.Fenced:
+			node.State = report.Fenced
+		case b.ShuttingDown:
+			node.State = report.Stopping
+		}
+	}
+	replicas, leaders := map[cluster.BrokerID]int{}, map[cluster.BrokerID]int{}
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			leaders[p.Leader]++
+			for _, id := range p.Replicas {
+				replicas[id]++
+			}
+		}
+	}
+	var list []report.Node
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		nodes[id].Replicas, nodes[id].Leaders = replicas[id], leaders[id]
+		list = append(list, *nodes[id])
+	}
+	return list
+}
+
+// offlineCopies holds the question to one broker, and the places for its answers.
+type offlineCopies struct {
+	probe  report.Probe
+	copies []*report.Copy
+}
+
+// listCopies gives an offline partition one copy per replica on a registered broker.
+func (n *Node) listCopies(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineCopies) {
+	t, _ := img.Topic(p.Topic)
+	p.RemoteEndOffset = n.catalogRow(t, p.Partition).RemoteEndOffset
+	for _, id := range p.Replicas {
+		if b, ok := img.Broker(id); ok {
+			p.Copies = append(p.Copies, report.Copy{Broker: id, BrokerEpoch: b.Epoch, LastEpoch: -1, EndOffset: -1})
+		}
+	}
+	for i, c := range p.Copies {
+		o := offline[c.Broker]
+		o.probe.Partitions = append(o.probe.Partitions, cluster.TopicPartition{Topic: t.ID, Partition: p.Partition})
+		o.copies = append(o.copies, &p.Copies[i])
+	}
+}
+
+// probeNode completes a node's row and its copies with the node's own answer.
+func (n *Node) probeNode(ctx context.Context, img *image.Image, node *report.Node, offline *offlineCopies) {
+	var answer report.Probed
+	var err error
+	if int32(node.ID) == n.cfg.Broker.NodeID {
+		answer = n.probed(offline.probe)
+		node.Roles, node.Admin, node.Version = n.cfg.Broker.Roles, n.line.Admin, n.cfg.Version
+	} else {
+		answer, err = askNode[report.Probed](ctx, n, img, node.ID, report.ProbeMethod, offline.probe)
+	}
+	found := report.Active
+	node.Answers, node.Note = err == nil, strings.Join(answer.Reasons, "; ")
+	switch {
+	case err != nil:
+		found, node.Note = report.Unreachable, err.Error()
+	case !answer.Serving:
+		found = report.Starting
+	}
+	if node.State == report.Active {
+		node.State = found
+	}
+	for i, c := range offline.copies {
+		if i >= len(answer.Copies) {
+			c.Error = cmp.Or(node.Note, "it runs no broker")
+			continue
+		}
+		own := answer.Copies[i]
+		c.LastEpoch, c.EndOffset, c.Error = own.LastEpoch, own.EndOffset, own.Error
+		if c.Error == "" && node.State != report.Active {
+			c.Error = "it is " + node.State
+		}
+	}
+}
+
+// probed is this node's answer to a probe.
+func (n *Node) probed(probe report.Probe) report.Probed {
+	answer := report.Probed{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Serving: n.ready.Load(), Reasons: n.readiness().Reasons}
+	if !answer.Serving || n.replicas == nil {
+		return answer
+	}
+	for _, tp := range probe.Partitions {
+		c := report.Copy{Broker: answer.Node, LastEpoch: -1, EndOffset: -1}
+		p, err := n.replicas.Get(tp)
+		if err == nil {
+			c.LastEpoch, c.EndOffset, err = p.LogTail()
+		}
+		if err != nil {
+			c.Error = err.Error()
+		}
+		answer.Copies = append(answer.Copies, c)
+	}
+	return answer
+}

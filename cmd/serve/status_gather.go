@@ -1,0 +1,120 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"syscall"
+	"time"
+
+	"strandline/cmd/report"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+)
+
+// How long a page waits for another node, and for a fenced one.
+const (
+	answerMax       = 2 * time.Second
+	fencedAnswerMax = 500 * time.Millisecond
+)
+
+// share is one broker's part of a status page. A zero topic id means all topics.
+type share[T any] struct {
+	method string
+	local  func(*Node, cluster.TopicID) T
+}
+
+var (
+	tierShare  = share[tierStatus]{"status.tier", (*Node).localTier}
+	topicShare = share[map[int32]partitionState]{"status.topic", (*Node).localPartitions}
+	sizesShare = share[map[string]int64]{"status.sizes", (*Node).localSizes}
+)
+
+type shareRequest struct {
+	Topic cluster.TopicID `json:"topic"`
+}
+
+var errNotServing = errors.New("it is starting or stopping")
+
+// offerStatus answers the questions of other nodes and registers the cluster's metrics.
+func (n *Node) offerStatus() {
+	tierShare.offer(n)
+	topicShare.offer(n)
+	sizesShare.offer(n)
+	peer.Handle(n.mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.Probe) (report.Probed, error) {
+		return n.probed(p), nil
+	})
+	n.registry.MustRegister(clusterCollector{n})
+}
+
+func (s share[T]) offer(n *Node) {
+	peer.Handle(n.mesh, s.method, peer.InterBroker, func(_ context.Context, _ peer.Identity, req shareRequest) (T, error) {
+		return s.of(n, req)
+	})
+}
+
+func (s share[T]) of(n *Node, req shareRequest) (none T, _ error) {
+	if !n.ready.Load() || n.replicas == nil {
+		return none, errNotServing
+	}
+	return s.local(n, req.Topic), nil
+}
+
+// gather asks all brokers at once. Each of them is in one of the two results.
+func (s share[T]) gather(ctx context.Context, n *Node, q pageQuery) (map[cluster.BrokerID]T, []report.Unanswered) {
+	var req shareRequest
+	if q.topic != nil {
+		req.Topic = q.topic.ID
+	}
+	brokers := q.img.Brokers()
+	replies, errs := make([]T, len(brokers)), make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, b := range brokers {
+		asking.Go(func() {
+			if int32(b.ID) == n.cfg.Broker.NodeID {
+				replies[i], errs[i] = s.of(n, req)
+			} else {
+				replies[i], errs[i] = askNode[T](ctx, n, q.img, b.ID, s.method, req)
+			}
+		})
+	}
+	asking.Wait()
+	answers := map[cluster.BrokerID]T{}
+	var unanswered []report.Unanswered
+	for i, b := range brokers {
+		if errs[i] == nil {
+			answers[b.ID] = replies[i]
+		} else {
+			unanswered = append(unanswered, report.Unanswered{Broker: b.ID, Error: errs[i].Error()})
+		}
+	}
+	return answers, unanswered
+}
+
+// askNode calls another node on its inter-broker listener, or on its controller
+// listener if it has no other. Its errors are short enough for a table.
+func askNode[T any](ctx context.Context, n *Node, img *image.Image, id cluster.BrokerID, method string, req any) (reply T, err error) {
+	to, ok := n.brokerEndpoint(id)
+	if !ok {
+		node, _ := img.Node(id)
+		to = peer.Endpoint{Node: id, Address: node.Address}
+	}
+	if to.Address == "" {
+		return reply, errors.New("it has registered no address")
+	}
+	limit := answerMax
+	if b, ok := img.Broker(id); ok && b.Fenced {
+		limit = fencedAnswerMax
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	switch reply, err = peer.Call[T](ctx, n.mesh, to, method, req); {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		err = fmt.Errorf("%s refuses connections", to.Address)
+	case errors.Is(err, context.DeadlineExceeded):
+		err = fmt.Errorf("%s gave no answer within %s", to.Address, limit)
+	}
+	return reply, err
+}

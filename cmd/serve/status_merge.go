@@ -1,0 +1,205 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"strandline/cmd/report"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
+
+// tierPage merges the brokers' views of the tier, with one row per partition.
+func (n *Node) tierPage(ctx context.Context, q pageQuery) (any, error) {
+	answers, unanswered := tierShare.gather(ctx, n, q)
+	if own, ok := answers[cluster.BrokerID(n.cfg.Broker.NodeID)]; ok && !q.img.Clustered() {
+		return own, nil
+	}
+	status := mergeStores(answers)
+	status.Unanswered, status.Deleting = unanswered, n.deletedTopics()
+	type key struct {
+		topic     string
+		partition int32
+		broker    cluster.BrokerID
+	}
+	rows := map[key]tierPartition{}
+	for id, answer := range answers {
+		for _, row := range answer.Partitions {
+			rows[key{row.Topic, row.Partition, id}] = row
+		}
+	}
+	for t := range q.img.Topics() {
+		if !q.wants(t) || !t.Tiered {
+			continue
+		}
+		for i, p := range t.Partitions {
+			var copies []tierPartition
+			for _, id := range byAuthority(p) {
+				if row, ok := rows[key{t.Name, int32(i), id}]; ok {
+					copies = append(copies, row)
+				}
+			}
+			if len(copies) == 0 {
+				copies = append(copies, n.catalogRow(t, int32(i)))
+			}
+			status.Partitions = append(status.Partitions, mergeTierRows(p, copies))
+		}
+	}
+	return status, nil
+}
+
+// catalogRow is what is known of a partition without any of its replicas.
+func (n *Node) catalogRow(t *image.Topic, index int32) tierPartition {
+	s, _ := n.meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
+	return tierPartition{
+		Topic: t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
+		LogStartOffset: s.LogStart, RemoteEndOffset: s.RemoteEnd, RemoteBytes: s.LiveBytes, RemoteSegments: s.LiveCount,
+	}
+}
+
+// mergeTierRows returns the first row with the errors of all.
+func mergeTierRows(p *image.Partition, rows []tierPartition) tierPartition {
+	row := rows[0]
+	for _, other := range rows[1:] {
+		if other.LastError != "" && other.LastError != rows[0].LastError {
+			row.LastError = join(row.LastError, fmt.Sprintf("broker %d: %s", other.ReportedBy, other.LastError))
+		}
+	}
+	if note := standIn(p, row.ReportedBy); note != "" {
+		row.LastError, row.nextUpload = join(note, row.LastError), nextUpload{}
+	}
+	return row
+}
+
+// mergeStores sums the caches. The store is in order if every broker finds it so.
+func mergeStores(answers map[cluster.BrokerID]tierStatus) tierStatus {
+	all := tierStatus{Partitions: []tierPartition{}}
+	for i, id := range slices.Sorted(maps.Keys(answers)) {
+		one := answers[id]
+		if i == 0 {
+			all.Store = one.Store
+			all.Store.LastError, all.Store.Warnings = "", nil
+		}
+		all.Brokers = append(all.Brokers, brokerTier{Broker: id, Store: one.Store, Cache: one.Cache})
+		all.Store.OK = all.Store.OK && one.Store.OK
+		if !one.Store.OK || one.Store.LastError != "" {
+			all.Store.LastError = join(all.Store.LastError, fmt.Sprintf("broker %d: %s", id, cmp.Or(one.Store.LastError, "the store has not answered yet")))
+		}
+		all.Store.Warnings = appendMissing(all.Store.Warnings, one.Store.Warnings)
+		all.DeletionErrors = appendMissing(all.DeletionErrors, one.DeletionErrors)
+		all.Cache.Bytes += one.Cache.Bytes
+		all.Cache.LimitBytes += one.Cache.LimitBytes
+	}
+	return all
+}
+
+func appendMissing[T comparable](list, more []T) []T {
+	for _, v := range more {
+		if !slices.Contains(list, v) {
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+// byAuthority orders the replicas: the leader, the rest of the ISR, the others.
+func byAuthority(p *image.Partition) []cluster.BrokerID {
+	ids := appendMissing([]cluster.BrokerID{p.Leader}, slices.Concat(p.ISR, p.Replicas))
+	if p.Leader == cluster.NoBroker {
+		return ids[1:]
+	}
+	return ids
+}
+
+// standIn explains figures that do not come from the leader, and is "" otherwise.
+func standIn(p *image.Partition, source cluster.BrokerID) string {
+	why := fmt.Sprintf("its leader, broker %d, did not report it", p.Leader)
+	switch p.Leader {
+	case cluster.NoBroker:
+		why = "it has no leader (see `strandline cluster status`)"
+	case source:
+		return ""
+	}
+	if source == cluster.NoBroker {
+		return why + "; only its remote part is known"
+	}
+	return fmt.Sprintf("%s; the figures are those of broker %d", why, source)
+}
+
+// topicPage describes each partition as its leader sees it, and lists its copies.
+func (n *Node) topicPage(ctx context.Context, q pageQuery) (any, error) {
+	t := q.topic
+	if t == nil {
+		return nil, fmt.Errorf("%w in the request; add ?topic=NAME", errNoTopic)
+	}
+	answers, unanswered := topicShare.gather(ctx, n, q)
+	status := topicStatus{Topic: t.Name, ID: t.ID.String(), Tiered: n.topicConfig(t).Tiered, Retention: n.retention(t), Unanswered: unanswered}
+	for i := range t.Partitions {
+		status.Partitions = append(status.Partitions, n.mergePartition(t, int32(i), answers))
+	}
+	return status, nil
+}
+
+func (n *Node) mergePartition(t *image.Topic, index int32, answers map[cluster.BrokerID]map[int32]partitionState) partitionState {
+	p, remote := t.Partitions[index], n.catalogRow(t, index)
+	row := partitionState{
+		Partition: index, LogStartOffset: remote.LogStartOffset, RemoteEndOffset: remote.RemoteEndOffset, RemoteBytes: remote.RemoteBytes,
+		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
+	}
+	source, copies := cluster.NoBroker, []replicaState{}
+	for _, id := range byAuthority(p) {
+		one, ok := answers[id][index]
+		if !ok {
+			continue
+		}
+		copies = append(copies, replicaState{Broker: id, LocalStartOffset: one.LocalStartOffset, LogEndOffset: one.LogEndOffset, LocalBytes: one.LocalBytes, Offline: one.Offline})
+		if source == cluster.NoBroker {
+			row, source = one, id
+		}
+	}
+	row.Leader, row.LeaderEpoch, row.Replicas, row.ISR, row.Copies = p.Leader, p.LeaderEpoch, p.Replicas, append([]cluster.BrokerID{}, p.ISR...), copies
+	row.Offline = cmp.Or(row.Offline, standIn(p, source))
+	return row
+}
+
+// sizesPage sums the bytes of each topic over the cluster.
+func (n *Node) sizesPage(ctx context.Context, q pageQuery) (any, error) {
+	answers, unanswered := sizesShare.gather(ctx, n, q)
+	sizes := report.Sizes{Local: map[string]int64{}, Remote: map[string]int64{}, Deleting: n.deletedTopics(), Unanswered: unanswered}
+	for _, answer := range answers {
+		for id, bytes := range answer {
+			sizes.Local[id] += bytes
+		}
+	}
+	for t := range q.img.Topics() {
+		if !q.wants(t) {
+			continue
+		}
+		for i := range t.Partitions {
+			sizes.Remote[t.ID.String()] += n.catalogRow(t, int32(i)).RemoteBytes
+		}
+	}
+	return sizes, nil
+}
+
+func (n *Node) localSizes(topic cluster.TopicID) map[string]int64 {
+	sizes := map[string]int64{}
+	for p := range n.replicas.All() {
+		if id := p.TopicPartition().Topic; topic.IsZero() || id == topic {
+			sizes[id.String()] += p.LocalBytes()
+		}
+	}
+	return sizes
+}
+
+// deletedTopics returns the ids of the deleted topics that still have objects.
+func (n *Node) deletedTopics() []string {
+	ids := []string{}
+	for _, d := range n.meta.Catalog().DeletedTopics() {
+		ids = append(ids, d.Topic.String())
+	}
+	return ids
+}

@@ -1,0 +1,94 @@
+package serve
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/cmd/report"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+)
+
+// clusterSample is the state of the cluster as one node knows it.
+type clusterSample struct {
+	report.Cluster
+	self    cluster.BrokerID
+	brokers []*image.Broker
+	quorum  watch.Quorum
+}
+
+type clusterGauge struct {
+	desc  *prometheus.Desc
+	value func(*clusterSample) int
+}
+
+func newClusterGauge(name, help string, value func(*clusterSample) int) clusterGauge {
+	return clusterGauge{prometheus.NewDesc(name, help, nil, nil), value}
+}
+
+var clusterGauges = []clusterGauge{
+	newClusterGauge("strandline_controller_active", "1 on the node that leads the metadata quorum, else 0.",
+		func(s *clusterSample) int { return oneIf(s.quorum.Leader == s.self) }),
+	newClusterGauge("strandline_quorum_has_leader", "1 while this node knows a leader of the metadata quorum, else 0.",
+		func(s *clusterSample) int { return oneIf(s.quorum.Leader != cluster.NoBroker) }),
+	newClusterGauge("strandline_quorum_epoch", "Term of the metadata quorum. It rises with each election of a controller.",
+		func(s *clusterSample) int { return int(s.quorum.Epoch) }),
+	newClusterGauge("strandline_quorum_committed_index", "Last entry of the metadata log that this node knows to be committed.",
+		func(s *clusterSample) int { return int(s.quorum.Committed) }),
+	newClusterGauge("strandline_quorum_voters", "Voters of the metadata quorum.",
+		func(s *clusterSample) int {
+			return countWhere(s.quorum.Replicas, func(r watch.QuorumReplica) bool { return r.Voter })
+		}),
+	newClusterGauge("strandline_cluster_brokers", "Registered brokers, fenced ones included.",
+		func(s *clusterSample) int { return len(s.brokers) }),
+	newClusterGauge("strandline_cluster_fenced_brokers", "Registered brokers that are stopped, unreachable or still starting.",
+		func(s *clusterSample) int {
+			return countWhere(s.brokers, func(b *image.Broker) bool { return b.Fenced })
+		}),
+	newClusterGauge("strandline_cluster_offline_partitions", "Partitions of the whole cluster without a leader.",
+		func(s *clusterSample) int { return s.Offline }),
+	newClusterGauge("strandline_cluster_under_replicated_partitions", "Partitions of the whole cluster with fewer replicas in sync than their replication factor.",
+		func(s *clusterSample) int { return s.UnderReplicated }),
+	newClusterGauge("strandline_cluster_under_min_isr_partitions", "Partitions of the whole cluster with fewer replicas in sync than min.insync.replicas.",
+		func(s *clusterSample) int { return s.UnderMinISR }),
+	newClusterGauge("strandline_cluster_moving_partitions", "Partitions of the whole cluster with a running reassignment.",
+		func(s *clusterSample) int { return s.Moving }),
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func countWhere[T any](list []T, counts func(T) bool) (n int) {
+	for _, v := range list {
+		n += oneIf(counts(v))
+	}
+	return n
+}
+
+// clusterCollector reads this node's metadata. A scrape asks no other node.
+type clusterCollector struct{ n *Node }
+
+func (clusterCollector) Describe(ch chan<- *prometheus.Desc) {
+	for _, g := range clusterGauges {
+		ch <- g.desc
+	}
+}
+
+func (c clusterCollector) Collect(ch chan<- prometheus.Metric) {
+	if !c.n.ready.Load() {
+		return
+	}
+	quorum, err := c.n.meta.Quorum()
+	if err != nil {
+		return // the node is stopping
+	}
+	img := c.n.meta.Image()
+	s := clusterSample{Cluster: c.n.partitionHealth(img), self: cluster.BrokerID(c.n.cfg.Broker.NodeID), brokers: img.Brokers(), quorum: quorum}
+	for _, g := range clusterGauges {
+		ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, float64(g.value(&s)))
+	}
+}
