@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"strandline/cmd/report"
 	"strandline/cmd/serve"
 )
 
@@ -108,8 +109,8 @@ func (c *clientFlags) checkCluster(id string) error {
 	return nil
 }
 
-// getJSON reads one page of the admin listener.
-func (c *clientFlags) getJSON(ctx context.Context, path string, into any) error {
+// getFromAdmin reads one page of the admin listener.
+func (c *clientFlags) getFromAdmin(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	if err := c.prepareAdmin(ctx); err != nil {
@@ -137,6 +138,7 @@ func (c *clientFlags) getJSON(ctx context.Context, path string, into any) error 
 	if err := c.checkCluster(resp.Header.Get(serve.ClusterIDHeader)); err != nil {
 		return err
 	}
+	c.stale = resp.Header.Get(report.StaleHeader) != ""
 	if resp.StatusCode == http.StatusNotFound {
 		return topicError(req.URL.Query().Get("topic"), kerr.UnknownTopicOrPartition)
 	}

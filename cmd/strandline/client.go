@@ -44,6 +44,8 @@ type clientFlags struct {
 	stderr                   io.Writer
 
 	cluster clusterIdentity
+	brokers brokerBook
+	stale   bool // no controller confirmed the latest status page
 }
 
 func (c *clientFlags) add(cmd *cobra.Command) {

@@ -47,6 +47,8 @@ type connection struct {
 	life  context.Context
 	// dialErr is the result of the latest attempt to reach a broker.
 	dialErr atomic.Pointer[error]
+	// hungUp is the latest address that closed the connection without an answer.
+	hungUp atomic.Pointer[string]
 }
 
 // connect creates a client. The returned context ends with ctx or with an abort.
@@ -56,7 +58,7 @@ func (c *clientFlags) connect(ctx context.Context, opts ...kgo.Opt) (context.Con
 	ctx, cancel := context.WithCancelCause(ctx)
 	conn := &connection{flags: c, life: life, abort: func(err error) { endLife(err); cancel(err) }}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(c.seeds...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(c.brokers.seeds(c.seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
 		kgo.RetryTimeout(c.timeout), kgo.RequestRetries(3), kgo.RequestTimeoutOverhead(min(max(c.timeout/3, 10*time.Second), 15*time.Minute)),
 		// Short pauses let a command notice a restarted broker well within --timeout.
 		kgo.MetadataMinAge(time.Second),
@@ -91,10 +93,13 @@ func (conn *connection) dial(ctx context.Context, network, address string) (_ ne
 		if request.Err() == nil {
 			conn.dialErr.Store(new(err))
 		}
+		if err != nil {
+			c.brokers.missed(address)
+		}
 	}(ctx)
 	limit := c.timeout + closeGrace
-	if n := len(c.seeds); n > 1 {
-		limit = min(c.timeout/time.Duration(n+1), dialMax)
+	if n := len(c.seeds); n > 1 || c.brokers.several() {
+		limit = min(c.timeout/time.Duration(n+1), c.brokers.dialLimit(address))
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -104,15 +109,19 @@ func (conn *connection) dial(ctx context.Context, network, address string) (_ ne
 		return nil, err
 	}
 	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
-	id, err := askClusterID(socket)
+	meta, err := askCluster(socket)
 	if !keep() {
 		err = errNoAnswer
 	}
 	if err != nil {
 		_ = socket.Close()
+		if errors.Is(err, errHungUp) {
+			conn.hungUp.Store(&address)
+		}
 		// The client library moves on to the next broker after a net.OpError.
 		return nil, &net.OpError{Op: "dial", Net: network, Addr: socket.RemoteAddr(), Err: fmt.Errorf("%w (is that a PLAINTEXT Kafka listener?)", err)}
 	}
+	id := *cmp.Or(meta.ClusterID, new(string))
 	if c.cluster.first.CompareAndSwap(nil, &id); c.cluster.id() != id {
 		_ = socket.Close()
 		err = &serverError{fmt.Errorf("the broker at %s belongs to cluster %s, but %s answered as cluster %s; check -b and the broker's advertised.listeners",
@@ -120,13 +129,17 @@ func (conn *connection) dial(ctx context.Context, network, address string) (_ ne
 		conn.abort(err)
 		return nil, err
 	}
+	c.brokers.learn(meta.Brokers)
 	if onThisMachine(socket) {
 		c.cluster.local.Store(address, true)
 	}
 	return socket, nil
 }
 
-var errNoAnswer = errors.New("the connection is open but silent")
+var (
+	errNoAnswer = errors.New("the connection is open but silent")
+	errHungUp   = errors.New("the connection was closed")
+)
 
 func onThisMachine(socket net.Conn) bool {
 	near, _ := socket.LocalAddr().(*net.TCPAddr)
@@ -134,53 +147,66 @@ func onThisMachine(socket net.Conn) bool {
 	return near != nil && far != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
 }
 
-// askClusterID sends a Metadata request for no topics. Every broker since Kafka
+// askCluster sends a Metadata request for no topics. Every broker since Kafka
 // 0.11 supports version 4.
-func askClusterID(socket io.ReadWriter) (string, error) {
+func askCluster(socket io.ReadWriter) (*kmsg.MetadataResponse, error) {
 	const maxBytes = 1 << 20
 	req := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}
 	if _, err := socket.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(defaultClientID)).AppendRequest(nil, req, 0)); err != nil {
-		return "", err
+		return nil, err
 	}
 	var size uint32
 	if err := binary.Read(socket, binary.BigEndian, &size); err != nil {
-		return "", fmt.Errorf("the connection was closed: %w", err)
+		return nil, fmt.Errorf("%w: %w", errHungUp, err)
 	}
 	if size < 4 || size > maxBytes {
-		return "", errors.New("the answer is in another protocol")
+		return nil, errors.New("the answer is in another protocol")
 	}
 	frame := make([]byte, size)
 	if _, err := io.ReadFull(socket, frame); err != nil {
-		return "", err
+		return nil, err
 	}
-	resp := kmsg.MetadataResponse{Version: req.Version}
-	if err := resp.ReadFrom(frame[4:]); err != nil || resp.ClusterID == nil {
-		return "", err
-	}
-	return *resp.ClusterID, nil
+	resp := &kmsg.MetadataResponse{Version: req.Version}
+	return resp, resp.ReadFrom(frame[4:])
 }
 
-// withAdmin runs do with a Kafka admin client and limits it to --timeout.
+// timeoutMillis is the time that a request gives the broker. It is a little less than
+// --timeout, so that the broker's own explanation arrives.
+func (c *clientFlags) timeoutMillis() int32 {
+	return int32(min((c.timeout - min(c.timeout/10, time.Second)).Milliseconds(), math.MaxInt32))
+}
+
+func (conn *connection) admin() *kadm.Client {
+	adm := kadm.NewClient(conn.Client)
+	adm.SetTimeoutMillis(conn.flags.timeoutMillis())
+	return adm
+}
+
+// withAdmin is withConn with a Kafka admin client.
 func (c *clientFlags) withAdmin(ctx context.Context, do func(context.Context, *kadm.Client) error) error {
+	return c.withConn(ctx, func(ctx context.Context, conn *connection) error { return do(ctx, conn.admin()) })
+}
+
+// attempt runs do once, with a new client.
+func (c *clientFlags) attempt(ctx context.Context, deadline time.Time, do func(context.Context, *connection) error) error {
 	ctx, conn, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.close()
-	defer c.noteIfSlow("an answer from " + c.bootstrap)()
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	late := &serverError{fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
 		kerr.RequestTimedOut.Message, c.bootstrap, c.timeout)}
 	// The client library ignores the request's context during its handshake.
-	defer time.AfterFunc(c.timeout+lateAnswerMax, func() { conn.abort(late) }).Stop()
-	adm := kadm.NewClient(conn.Client)
-	adm.SetTimeoutMillis(int32(min(c.timeout.Milliseconds(), math.MaxInt32)))
-	switch err = do(ctx, adm); {
+	defer time.AfterFunc(time.Until(deadline)+lateAnswerMax, func() { conn.abort(late) }).Stop()
+	switch err = do(ctx, conn); {
 	case err == nil:
 		return nil
 	case conn.failure() != nil:
 		return conn.failure()
+	case c.cluster.id() == "" && conn.hungUp.Load() != nil && ctx.Err() == nil:
+		return cmp.Or(startingNode(ctx, *conn.hungUp.Load()), err)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*serverError)) && !errors.As(err, new(*kerr.Error)):
 		return cmp.Or(conn.unreachable(), error(late))
 	}

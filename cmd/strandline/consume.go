@@ -191,7 +191,8 @@ func (f *consumeFlags) fetch(ctx context.Context, c *consumer, open map[int32]in
 		defer cancel()
 	}
 	fetches := c.PollFetches(waiting)
-	switch errs := fetches.Errors(); {
+	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return f.failingOver(e.Err) })
+	switch {
 	case ctx.Err() != nil:
 		return nil, nil
 	case waiting.Err() != nil && fetches.NumRecords() == 0:

@@ -205,6 +205,7 @@ func (g *groupReader) check(fetches kgo.Fetches) error {
 		isKafka := errors.As(e.Err, &k)
 		switch session := (*kgo.ErrGroupSession)(nil); {
 		case errors.Is(e.Err, context.DeadlineExceeded) && !isKafka: // nothing to read for now
+		case g.failingOver(e.Err):
 		case errors.As(e.Err, new(*kgo.ErrDataLoss)):
 			fmt.Fprintf(os.Stderr, "strandline: %s partition %d: %v\n", e.Topic, e.Partition, e.Err)
 		case !errors.As(e.Err, &session):

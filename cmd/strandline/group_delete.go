@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,9 +38,13 @@ func deleteGroups(ctx context.Context, c *clientFlags, names []string) error {
 		if err != nil && len(resp) == 0 {
 			return groupError(strings.Join(names, ", "), err, "")
 		}
+		var again []string
+		var moved error
 		for _, name := range names {
 			r, ok := resp[name]
 			switch {
+			case !ok && c.failingOver(err), c.failingOver(r.Err):
+				again, moved = append(again, name), groupError(name, cmp.Or(r.Err, err), "")
 			case !ok:
 				failed = errors.Join(failed, groupError(name, errors.Join(err, kerr.CoordinatorNotAvailable), ""))
 			case r.Err != nil:
@@ -48,11 +53,10 @@ func deleteGroups(ctx context.Context, c *clientFlags, names []string) error {
 				deleted = append(deleted, deletedGroup{name, true})
 			}
 		}
-		return nil
+		names = again
+		return moved
 	})
-	if err != nil {
-		return err
-	}
+	failed = errors.Join(failed, err)
 	if c.json() {
 		return errors.Join(printJSON(deleted), failed)
 	}

@@ -98,6 +98,9 @@ func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
 		if groups, failed, err = describeGroups(ctx, adm, names); err != nil {
 			return err
 		}
+		if f.failingOver(failed) {
+			return failed
+		}
 		if f.members && !f.offsets && !f.json() {
 			return nil
 		}
@@ -121,6 +124,9 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (grou
 	consumers, err := adm.DescribeConsumerGroups(ctx, names...)
 	if err != nil && ctx.Err() != nil {
 		return nil, nil, err
+	}
+	if connectionLost(ofOneBroker(err)) {
+		return nil, nil, groupError(strings.Join(names, ", "), err, "")
 	}
 	var rest []string
 	for _, name := range names {
@@ -234,7 +240,7 @@ func addOffsets(ctx context.Context, adm *kadm.Client, groups []describedGroup) 
 		return nil
 	}
 	ends, err := adm.ListEndOffsets(ctx, topics.Topics()...)
-	if err != nil && len(ends) == 0 {
+	if err != nil && (len(ends) == 0 || connectionLost(ofOneBroker(err))) {
 		return fmt.Errorf("listing the ends of logs: %w", err)
 	}
 	for i := range groups {

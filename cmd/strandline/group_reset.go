@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -273,7 +274,7 @@ func (f *groupResetFlags) run(ctx context.Context, group string, shift bool) err
 	case len(set) == 0 && !f.allTopics:
 		return usagef("give --topic or --all-topics")
 	}
-	var resets []resetOffset
+	var planned, resets []resetOffset
 	var failed error
 	var isNew bool
 	err = f.withGroups(ctx, group, func(ctx context.Context, adm *kadm.Client) error {
@@ -295,10 +296,17 @@ func (f *groupResetFlags) run(ctx context.Context, group string, shift bool) err
 				return fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", shown(group))
 			}
 		}
-		if resets, err = rule.plan(ctx, adm, group, set, committed); err != nil || !f.execute {
-			return err
+		// A retry keeps the plan, or --shift-by could apply twice.
+		if planned == nil {
+			plan, err := rule.plan(ctx, adm, group, set, committed)
+			if err != nil {
+				return err
+			}
+			planned = plan
 		}
-		resets, failed, err = execute(ctx, adm, group, resets)
+		if resets = slices.Clone(planned); f.execute {
+			resets, failed, err = execute(ctx, adm, group, resets)
+		}
 		return err
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/cmd/report"
 	"strandline/cmd/units"
 )
 
@@ -69,10 +70,6 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
 	if err := c.getJSON(ctx, "/tier/status"+topicQuery(args), &raw); err != nil {
 		return err
 	}
-	if c.json() {
-		_, err := fmt.Println(string(raw))
-		return err
-	}
 	var status struct {
 		Store struct {
 			OK        bool     `json:"ok"`
@@ -84,12 +81,18 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
 			Bytes      int64 `json:"bytes"`
 			LimitBytes int64 `json:"limitBytes"`
 		} `json:"cache"`
-		Partitions     []tierPartition `json:"partitions"`
-		Deleting       []string        `json:"deleting"`
-		DeletionErrors []string        `json:"deletionErrors"`
+		Partitions     []tierPartition     `json:"partitions"`
+		Deleting       []string            `json:"deleting"`
+		DeletionErrors []string            `json:"deletionErrors"`
+		Unanswered     []report.Unanswered `json:"unanswered"`
 	}
 	if err := json.Unmarshal(raw, &status); err != nil {
 		return fmt.Errorf("tier status: %w", err)
+	}
+	defer c.warnOfGaps(status.Unanswered)
+	if c.json() {
+		_, err := fmt.Println(string(raw))
+		return err
 	}
 	state := "ok"
 	if !status.Store.OK {
@@ -151,6 +154,7 @@ func tierList(ctx context.Context, c *clientFlags, args []string) error {
 	if err := c.getJSON(ctx, "/tier/segments"+topicQuery(args), &segments); err != nil {
 		return err
 	}
+	defer c.warnOfGaps(nil)
 	if c.json() {
 		out := json.NewEncoder(os.Stdout)
 		for _, s := range segments {

@@ -8,6 +8,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/cmd/report"
 )
 
 // listedTopic is one row of topic list. LocalBytes covers all replicas.
@@ -18,6 +20,8 @@ type listedTopic struct {
 	Topic       string `json:"topic"`
 	LocalBytes  known  `json:"localBytes"`
 	RemoteBytes known  `json:"remoteBytes"`
+
+	ReplicationFactor int `json:"replicationFactor"`
 }
 
 // list prints the topics. Sizes that cannot be read are a warning, not a failure.
@@ -29,13 +33,20 @@ func (f *topicFlags) list(ctx context.Context) error {
 	f.namesOnly = f.namesOnly || !f.long && !f.json() && terminalColumns(os.Stdout) == 0
 	var topics kadm.TopicDetails
 	var local, remote map[string]int64
+	var sizes report.Sizes
 	var localErr, remoteErr error
 	err := f.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
-		if topics, err = adm.ListTopicsWithInternal(ctx); err == nil && !f.namesOnly && len(topics) > 0 {
+		if topics, err = adm.ListTopicsWithInternal(ctx); err != nil || f.namesOnly || len(topics) == 0 {
+			return err
+		}
+		switch err := f.getPage(ctx, report.SizesPath, &sizes); {
+		case errors.Is(err, errNoPage):
 			local, localErr = localSizes(ctx, adm)
 			remote, remoteErr = f.remoteSizes(ctx, adm)
+		default:
+			local, remote, localErr, remoteErr = byName(topics, sizes.Local), byName(topics, sizes.Remote), err, err
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
@@ -43,11 +54,12 @@ func (f *topicFlags) list(ctx context.Context) error {
 	var rows []listedTopic
 	for _, t := range topics.Sorted() {
 		rows = append(rows, listedTopic{
-			ID: idText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic,
+			ID: idText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic, ReplicationFactor: len(t.Partitions[0].Replicas),
 			LocalBytes: known{local[t.Topic], localErr == nil}, RemoteBytes: known{remote[t.Topic], remoteErr == nil},
 		})
 	}
 	err = f.printList(rows)
+	f.warnOfGaps(sizes.Unanswered)
 	if localErr != nil {
 		f.notef("warning: local sizes are unknown: %s", explain(localErr))
 	}
@@ -55,6 +67,14 @@ func (f *topicFlags) list(ctx context.Context) error {
 		f.notef("warning: remote sizes are unknown: %s", explain(remoteErr))
 	}
 	return err
+}
+
+func byName(topics kadm.TopicDetails, byID map[string]int64) map[string]int64 {
+	sizes := map[string]int64{}
+	for name, t := range topics {
+		sizes[name] = byID[idText(t.ID)]
+	}
+	return sizes
 }
 
 func localSizes(ctx context.Context, adm *kadm.Client) (map[string]int64, error) {

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/report"
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+)
+
+func newCluster(c *clientFlags) *cobra.Command {
+	cmd := parentOf(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders and change its members"})
+	c.add(cmd)
+	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newAddVoter(c), newRemoveVoter(c), newForget(c))
+	return cmd
+}
+
+func newClusterStatus(c *clientFlags) *cobra.Command {
+	var check bool
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show the nodes, the controller and the partitions that need attention", Args: exactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			status, err := c.clusterStatus(cmd.Context())
+			switch {
+			case err != nil:
+			case c.json():
+				err = printJSON([]*report.Cluster{status})
+			default:
+				err = c.printCluster(os.Stdout, status)
+			}
+			if err == nil && check {
+				err = unhealthy(status)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every node is active and every replica is in sync")
+	return cmd
+}
+
+// unhealthy returns the first reason not to stop a node now, or nil.
+func unhealthy(s *report.Cluster) error {
+	if !s.Quorum {
+		return errors.New("not healthy: there is no quorum")
+	}
+	for _, n := range s.Nodes {
+		if n.State != report.Active {
+			return fmt.Errorf("not healthy: node %d is %s", n.ID, n.State)
+		}
+	}
+	if len(s.Partitions) > 0 {
+		return fmt.Errorf("not healthy: %s not in sync or moving", counted(int64(len(s.Partitions)), "partition"))
+	}
+	return nil
+}
+
+func (c *clientFlags) clusterStatus(ctx context.Context) (*report.Cluster, error) {
+	get := c.getPage
+	if c.admin != "" {
+		get = c.getFromAdmin
+	}
+	var status report.Cluster
+	switch err := get(ctx, report.ClusterPath, &status); {
+	case errors.Is(err, errNoPage):
+		return nil, fmt.Errorf("%s has no cluster status: it is an older Strandline or another kind of broker", c.bootstrap)
+	case err != nil:
+		return nil, err
+	}
+	return &status, nil
+}
+
+// confirmedStatus is clusterStatus for commands that change the cluster.
+func (c *clientFlags) confirmedStatus(ctx context.Context) (*report.Cluster, error) {
+	// The change goes to the bootstrap server, so the status has to come from there.
+	c.admin = ""
+	s, err := c.clusterStatus(ctx)
+	if err == nil && !s.Quorum {
+		err = &kafkaError{kafka: kerr.NotController, sentence: "nothing was changed: " + noQuorum(s)}
+	}
+	return s, err
+}
+
+// startingNode describes a node that has hung up on this client because it does not
+// serve yet. It returns nil if there is no such node at address.
+func startingNode(ctx context.Context, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: version})
+	defer mesh.Close()
+	node, err := peer.Call[report.Probed](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
+	if err == nil && !node.Serving {
+		return &serverError{fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. With no quorum a node cannot start: check that a majority of the voters run, and see its log",
+			kerr.BrokerNotAvailable.Message, node.Node, address, cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"))}
+	}
+	return nil
+}

@@ -1,0 +1,263 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/cluster"
+)
+
+// layout is where all partitions of a cluster are.
+type layout struct {
+	racks      map[int32]string // of the running brokers
+	partitions []*placed        // by topic and number
+}
+
+type partitionName struct {
+	topic     string
+	partition int32
+}
+
+// readLayout asks one broker for the running moves and then for the metadata, so
+// that the metadata is at least as new.
+func readLayout(ctx context.Context, conn *connection) (layout, error) {
+	l := layout{racks: map[int32]string{}}
+	list := kmsg.NewPtrListPartitionReassignmentsRequest()
+	list.TimeoutMillis = conn.flags.timeoutMillis()
+	shard := conn.RequestSharded(ctx, list)[0]
+	moves, ok := shard.Resp.(*kmsg.ListPartitionReassignmentsResponse)
+	if !ok || shard.Err != nil {
+		return l, shard.Err
+	}
+	if err := answered(moves.ErrorCode, moves.ErrorMessage); err != nil {
+		return l, err
+	}
+	targets := map[partitionName][]int32{}
+	for _, t := range moves.Topics {
+		for _, p := range t.Partitions {
+			targets[partitionName{t.Topic, p.Partition}] = slices.DeleteFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.RemovingReplicas, id) })
+		}
+	}
+	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, conn.Broker(int(shard.Meta.NodeID)))
+	if err != nil {
+		return l, err
+	}
+	for _, b := range meta.Brokers {
+		l.racks[b.NodeID] = *cmp.Or(b.Rack, new(string))
+	}
+	for _, t := range meta.Topics {
+		for _, p := range t.Partitions {
+			one := &placed{topic: *t.Topic, partition: p.Partition, leader: p.Leader, replicas: p.Replicas, isr: p.ISR}
+			if target, ok := targets[partitionName{one.topic, one.partition}]; ok {
+				one.replicas, one.moving = target, true
+			}
+			l.partitions = append(l.partitions, one)
+		}
+	}
+	slices.SortFunc(l.partitions, func(a, b *placed) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+	})
+	return l, nil
+}
+
+// resize is one run of topic alter --replication-factor.
+type resize struct {
+	*topicFlags
+	name string // "" with --all
+	// awaited holds the partitions that this run has changed or found moving.
+	awaited map[partitionName]bool
+	failed  failures
+	last    layout
+}
+
+func (r *resize) covers(p *placed) bool { return r.all || p.topic == r.name }
+
+// fits reports whether p needs no change. --all never shrinks an internal topic.
+func (r *resize) fits(p *placed) bool {
+	return len(p.replicas) == int(r.replication) || r.all && cluster.InternalTopic(p.topic) && len(p.replicas) > int(r.replication)
+}
+
+func (f *topicFlags) alterReplication(ctx context.Context, name string) error {
+	r := &resize{topicFlags: f, name: name, awaited: map[partitionName]bool{}}
+	err := f.withConn(ctx, r.start)
+	if err == nil && !f.noWait && len(r.awaited) > 0 {
+		if err = r.await(ctx); err == nil {
+			r.moveLeaders(ctx)
+		}
+	}
+	if err == nil {
+		err = r.report(ctx)
+	}
+	return errors.Join(err, r.failed.err())
+}
+
+// start plans the moves and sends them. A repeat sends only those still missing.
+func (r *resize) start(ctx context.Context, conn *connection) (err error) {
+	if r.last, err = readLayout(ctx, conn); err != nil {
+		return err
+	}
+	change, err := r.plan()
+	if err != nil || len(change) == 0 {
+		return err
+	}
+	var req kadm.AlterPartitionAssignmentsReq
+	for _, p := range change {
+		req.Assign(p.topic, p.partition, p.replicas)
+		r.awaited[partitionName{p.topic, p.partition}] = true
+	}
+	results, err := conn.admin().AlterPartitionAssignments(ctx, req)
+	if errors.Is(err, kerr.RequestTimedOut) {
+		// The controller has changed, and the outcome is unknown.
+		return fmt.Errorf("%w: run the command again", kerr.NotController)
+	}
+	if err != nil {
+		return err
+	}
+	for _, p := range results.Sorted() {
+		if p.Err != nil {
+			r.failed.add(p.Topic, p.Partition, errors.New(explain(withMessage(p.Topic, p.Err, p.ErrMessage))))
+			delete(r.awaited, partitionName{p.Topic, p.Partition})
+		}
+	}
+	r.last, err = readLayout(ctx, conn)
+	return err
+}
+
+// plan returns the partitions to change, with their new replicas.
+func (r *resize) plan() (change []*placed, err error) {
+	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
+		return nil, topicError(r.name, kerr.UnknownTopicOrPartition)
+	}
+	r.failed = failures{}
+	factor := int(r.replication)
+	var others []*placed
+	for _, p := range r.last.partitions {
+		switch {
+		case !r.covers(p):
+		case r.fits(p):
+			if p.moving {
+				r.awaited[partitionName{p.topic, p.partition}] = true
+			}
+		case factor > len(p.replicas) && factor > len(r.last.racks):
+			return nil, &kafkaError{kafka: kerr.InvalidReplicationFactor, sentence: fmt.Sprintf(
+				"%d replicas need as many brokers, and the cluster has %d running; see `strandline cluster status`", factor, len(r.last.racks))}
+		case p.leader < 0: // any replica may be the last complete one
+			r.failed.add(p.topic, p.partition, &kafkaError{kafka: kerr.LeaderNotAvailable, sentence: "offline, and left as it is; see `strandline cluster status`"})
+		default:
+			change = append(change, p)
+			continue
+		}
+		others = append(others, p)
+	}
+	planReplicas(r.last.racks, change, others, factor)
+	return change, nil
+}
+
+// moveLeaders hands the changed partitions to their preferred leaders.
+func (r *resize) moveLeaders(ctx context.Context) {
+	set := kadm.TopicsSet{}
+	for _, p := range r.last.partitions {
+		if r.awaited[partitionName{p.topic, p.partition}] && p.leader != p.replicas[0] {
+			set.Add(p.topic, p.partition)
+		}
+	}
+	if len(set) == 0 {
+		return
+	}
+	err := r.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		// A partition whose preferred leader is not in sync keeps the leader it has.
+		_, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+		return err
+	})
+	if err != nil {
+		r.notef("warning: the leaders have not been spread: %s", explain(err))
+	}
+}
+
+// resized is one line of topic alter --replication-factor.
+type resized struct {
+	Topic             string `json:"topic"`
+	ReplicationFactor int    `json:"replicationFactor"`
+	Partitions        int    `json:"partitions"`
+	Pending           int    `json:"pending"` // partitions whose copies are not complete
+	Complete          bool   `json:"complete"`
+}
+
+func (r *resize) report(ctx context.Context) error {
+	topics := map[string]resized{}
+	for _, p := range r.last.partitions {
+		if !r.covers(p) {
+			continue
+		}
+		t := topics[p.topic]
+		t.Topic, t.Partitions, t.ReplicationFactor = p.topic, t.Partitions+1, min(cmp.Or(t.ReplicationFactor, len(p.replicas)), len(p.replicas))
+		if p.moving || !r.fits(p) || p.leader < 0 || len(p.isr) < len(p.replicas) {
+			t.Pending++
+		}
+		t.Complete = t.Pending == 0
+		topics[p.topic] = t
+	}
+	if len(topics) == 0 {
+		r.notef("there are no topics")
+		return nil
+	}
+	names := slices.Sorted(maps.Keys(topics))
+	for _, name := range names {
+		t, state := topics[name], "all copies are complete"
+		if !t.Complete {
+			state = fmt.Sprintf("copies of %d of %s are NOT complete yet; see `strandline cluster status`", t.Pending, counted(int64(t.Partitions), "partition"))
+		}
+		if err := r.print(t, fmt.Sprintf("topic %s has replication factor %d: %s", name, t.ReplicationFactor, state)); err != nil {
+			return err
+		}
+	}
+	r.adviseMinISR(ctx, names)
+	return nil
+}
+
+// adviseMinISR names the topics whose min.insync.replicas does not suit the factor.
+func (r *resize) adviseMinISR(ctx context.Context, topics []string) {
+	var configs kadm.ResourceConfigs
+	_ = r.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // the advice is optional
+		configs, err = adm.DescribeTopicConfigs(ctx, topics...)
+		return err
+	})
+	var low, high []string
+	for _, t := range configs {
+		i := slices.IndexFunc(t.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
+		if i < 0 || cluster.InternalTopic(t.Name) {
+			continue
+		}
+		switch n, _ := strconv.Atoi(t.Configs[i].MaybeValue()); {
+		case n == 1 && r.replication >= 3:
+			low = append(low, t.Name)
+		case n >= int(r.replication) && r.replication > 1:
+			high = append(high, t.Name)
+		}
+	}
+	if len(low) > 0 {
+		r.notef("min.insync.replicas is 1 for %s, so acks=all accepts a single copy while the others are down. To require two: `%s`",
+			someOf(low), r.command("topic alter "+low[0]+" --config min.insync.replicas=2"))
+	}
+	if len(high) > 0 {
+		r.notef("min.insync.replicas of %s requires every replica, so acks=all fails while one is down", someOf(high))
+	}
+}
+
+func someOf(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}
