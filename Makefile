@@ -10,7 +10,7 @@ PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build install run test test-all tools lint bench docs clean \
+.PHONY: help build install run cluster test test-all tools lint bench docs clean \
   test-long test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-seeds test-long-scale fuzz
 
 help: ## this list
@@ -35,6 +35,9 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 	  --set log.local.retention.bytes=4194304 \
 	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 --set remote.log.manager.task.interval.ms=1000 \
 	  --set log.cleaner.backoff.ms=2000 --set group.initial.rebalance.delay.ms=0
+
+cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096
+	@exec $(SHELL) cmd/cluster.sh $(BIN)
 
 test: ## format, vet and all tests; what needs a missing tool is skipped with a visible line
 	$(STATIC) $(GO) run ./integration/testrun $(TESTFLAGS)

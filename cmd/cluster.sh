@@ -1,0 +1,161 @@
+#!/bin/bash
+# Runs three brokers on this machine until Ctrl-C; `make cluster` calls it.
+# It needs only bash 3, which is what macOS has.
+#
+#   cluster.sh BINARY
+#
+#   CLUSTER_DIR         folder of all data (./data/cluster)
+#   CLUSTER_PORT        first of six ports: clients and controller of each broker (9092)
+#   CLUSTER_ADMIN_PORT  first of three admin ports, or 0 for any free ones (9644)
+set -u
+
+binary=${1:?usage: cluster.sh BINARY}
+dir=${CLUSTER_DIR:-data/cluster}
+port=${CLUSTER_PORT:-9092}
+admin=${CLUSTER_ADMIN_PORT:-9644}
+nodes="1 2 3"
+pids=("" "" "" "") # by node id; empty once a broker has ended
+
+say() { printf 'cluster | %s\n' "$@"; }
+client_port() { echo $((port + 2 * $1 - 2)); }
+controller_port() { echo $((port + 2 * $1 - 1)); }
+admin_port() { echo $((admin == 0 ? 0 : admin + $1 - 1)); }
+start_command() { printf '%q server --config %q' "$binary" "$dir/$1/server.properties"; }
+
+check_ports() {
+  local id p number='^(0|[1-9][0-9]{0,4})$'
+  if ! [[ $port =~ $number && $admin =~ $number ]] || ((port < 1 || port > 65530 || admin > 65533)); then
+    say "CLUSTER_PORT=$port CLUSTER_ADMIN_PORT=$admin: want port numbers, as in 19092 and 19644" >&2
+    exit 2
+  fi
+  for id in $nodes; do
+    for p in $(client_port "$id") $(controller_port "$id") $(admin_port "$id"); do
+      if ((p > 0)) && (: <"/dev/tcp/127.0.0.1/$p") 2>/dev/null; then
+        say "port $p is in use. Stop what listens there (make run, or another make cluster), or choose other ports:" \
+          "  make cluster CLUSTER_PORT=19092 CLUSTER_ADMIN_PORT=19644" >&2
+        exit 4
+      fi
+    done
+  done
+}
+
+properties() {
+  cat <<EOF
+# make cluster writes this file at every start.
+node.id=$1
+process.roles=broker,controller
+controller.quorum.voters=1@localhost:$(controller_port 1),2@localhost:$(controller_port 2),3@localhost:$(controller_port 3)
+controller.listener.names=CONTROLLER
+listeners=PLAINTEXT://localhost:$(client_port "$1"),CONTROLLER://localhost:$(controller_port "$1")
+admin.listeners=http://localhost:$(admin_port "$1")
+log.dirs=$root/$1/logs
+metadata.log.dir=$root/$1/metadata
+remote.cache.dir=$root/$1/cache
+ready.file=$root/$1/ready.json
+remote.store.url=file://${root//\%/%25}/tier
+
+# Small segments and short pauses show the tier at work after a few megabytes.
+log.segment.bytes=1048576
+log.roll.ms=10000
+log.local.retention.bytes=4194304
+log.initial.task.delay.ms=1000
+log.retention.check.interval.ms=2000
+remote.log.manager.task.interval.ms=1000
+log.cleaner.backoff.ms=2000
+group.initial.rebalance.delay.ms=0
+EOF
+}
+
+# prefix keeps reading when the terminal is gone, so the broker can stop in order.
+prefix() {
+  trap '' INT TERM HUP PIPE
+  local line
+  while IFS= read -r line; do printf 'node %s  | %s\n' "$1" "$line" 2>/dev/null; done
+}
+
+# guard stops a broker if this script is killed.
+guard() {
+  while kill -0 "$1"; do
+    kill -0 $$ || { kill "$1"; return; }
+    sleep 1
+  done
+}
+
+# start gives a broker its own process group. Otherwise Ctrl-C would reach it twice,
+# and a second signal cuts its stop short.
+start() {
+  rm -f "$dir/$1/ready.json"
+  set -m
+  "$binary" server --config "$dir/$1/server.properties" </dev/null 2> >(prefix "$1") >/dev/null &
+  pids[$1]=$!
+  guard $! </dev/null >/dev/null 2>&1 &
+  set +m
+}
+
+# ended succeeds once for each broker that has ended, and sets its status.
+ended() {
+  [ -n "${pids[$1]}" ] && ! kill -0 "${pids[$1]}" 2>/dev/null || return 1
+  wait "${pids[$1]}" 2>/dev/null
+  status=$?
+  pids[$1]=
+}
+
+stop() {
+  trap '' INT TERM HUP PIPE
+  local pid
+  for pid in ${pids[*]}; do kill "$pid" && kill -CONT "$pid"; done 2>/dev/null
+  for pid in ${pids[*]}; do wait "$pid"; done 2>/dev/null
+  say "stopped; the data stays in $dir"
+}
+
+await_ready() {
+  local id
+  until [ -e "$dir/1/ready.json" ] && [ -e "$dir/2/ready.json" ] && [ -e "$dir/3/ready.json" ]; do
+    for id in $nodes; do
+      if ended "$id"; then
+        say "broker $id ended with status $status during the start; its last line above says why" >&2
+        exit $((status == 0 ? 1 : status))
+      fi
+    done
+    sleep 0.1
+  done
+}
+
+summary() {
+  local id
+  say "" "three brokers are ready, with data and tier in $dir"
+  for id in $nodes; do say "  broker $id  localhost:$(client_port "$id")  pid ${pids[$id]}"; done
+  cat <<EOF
+
+Try, in another terminal:
+  export STRANDLINE_BOOTSTRAP=localhost:$(client_port 1),localhost:$(client_port 2),localhost:$(client_port 3)
+  seq 1000000 | $binary produce numbers
+  $binary tier status
+  kill -9 ${pids[2]}
+  $binary cluster status
+  $binary consume numbers --last 3
+  $(start_command 2)
+
+The last line starts broker 2 again. Ctrl-C here stops the cluster.
+
+EOF
+}
+
+check_ports
+mkdir -p "$dir"/{1,2,3} && root=$(CDPATH='' cd "$dir" && pwd) || exit 1
+for id in $nodes; do properties "$id" >"$dir/$id/server.properties" || exit 1; done
+trap stop EXIT
+trap 'exit 0' INT TERM HUP PIPE
+for id in $nodes; do start "$id"; done
+await_ready
+summary
+while [ -n "${pids[1]}${pids[2]}${pids[3]}" ]; do
+  sleep 0.3
+  for id in $nodes; do
+    if ended "$id"; then
+      say "broker $id has ended with status $status. To start it again, in another terminal:" "  $(start_command "$id")"
+    fi
+  done
+done 2>/dev/null # hides bash's own notice of a killed job
+trap - EXIT
+say "all brokers of this terminal have ended; those started by hand are not affected"
