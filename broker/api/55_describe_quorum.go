@@ -2,10 +2,13 @@ package api
 
 import (
 	"context"
+	"net"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/request"
 	"strandline/metadata/watch"
 )
 
@@ -69,13 +72,12 @@ func quorumOf(p *kmsg.DescribeQuorumResponseTopicPartition, q watch.Quorum) {
 func (h *Handler) quorumNodes(q watch.Quorum) []kmsg.DescribeQuorumResponseNode {
 	var nodes []kmsg.DescribeQuorumResponseNode
 	for _, r := range q.Replicas {
-		b, ok := h.cfg.Cluster.Image().Broker(r.Node)
-		if !r.Voter || !ok {
+		if !r.Voter {
 			continue
 		}
 		n := kmsg.NewDescribeQuorumResponseNode()
 		n.NodeID = int32(r.Node)
-		for _, l := range b.Listeners {
+		for _, l := range h.voterListeners(r.Node) {
 			e := kmsg.NewDescribeQuorumResponseNodeListener()
 			e.Name, e.Host, e.Port = l.Name, l.Host, uint16(l.Port)
 			n.Listeners = append(n.Listeners, e)
@@ -83,4 +85,22 @@ func (h *Handler) quorumNodes(q watch.Quorum) []kmsg.DescribeQuorumResponseNode 
 		nodes = append(nodes, n)
 	}
 	return nodes
+}
+
+// voterListeners returns a voter's controller listener, or a lone broker's client listeners.
+func (h *Handler) voterListeners(id cluster.BrokerID) []request.Listener {
+	img := h.cfg.Cluster.Image()
+	if node, ok := img.Node(id); ok {
+		name := "CONTROLLER"
+		if names := h.cfg.Broker.ControllerListeners; len(names) > 0 {
+			name = names[0]
+		}
+		host, portText, _ := net.SplitHostPort(node.Address)
+		port, _ := strconv.ParseUint(portText, 10, 16)
+		return []request.Listener{{Name: name, Host: host, Port: int32(port)}}
+	}
+	if b, ok := img.Broker(id); ok {
+		return b.Listeners
+	}
+	return nil
 }

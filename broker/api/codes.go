@@ -82,6 +82,7 @@ const (
 	codeUnknownTopicID             int16 = 100
 	codeBrokerIDNotRegistered      int16 = 102
 	codeInconsistentTopicID        int16 = 103
+	codeInconsistentClusterID      int16 = 104
 	codeFetchSessionTopicID        int16 = 106
 	codeFencedMemberEpoch          int16 = 110
 	codeUnreleasedInstanceID       int16 = 111

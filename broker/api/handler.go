@@ -200,6 +200,10 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrOffsetDeleteRequest(), h.offsetDelete)
 	case wire.KeyDescribeQuorum:
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrDescribeQuorumRequest(), h.describeQuorum)
+	case wire.KeyAddRaftVoter:
+		return nil, serve(ctx, h, q, out, kmsg.NewPtrAddRaftVoterRequest(), h.addRaftVoter)
+	case wire.KeyRemoveRaftVoter:
+		return nil, serve(ctx, h, q, out, kmsg.NewPtrRemoveRaftVoterRequest(), h.removeRaftVoter)
 	case wire.KeyUpdateFeatures:
 		return nil, serve(ctx, h, q, out, kmsg.NewPtrUpdateFeaturesRequest(), h.updateFeatures)
 	case wire.KeyDescribeProducers:

@@ -68,7 +68,7 @@ func TestRefusedDirectories(t *testing.T) {
 		{"empty name of a known one", write(twoDirs[1]+"/meta.properties", ""), twoDirs, "meta.properties is empty or damaged"},
 		{"another node", write("/new/meta.properties", fmt.Sprintf(ours, 2, clusterID, id, 1)), []string{"/new"}, "belongs to node.id 2"},
 		{"another cluster", write("/new/meta.properties", fmt.Sprintf(ours, 1, "other", id, 1)), []string{twoDirs[0], "/new"}, "belongs to cluster.id other"},
-		{"newer format", write("/new/meta.properties", fmt.Sprintf(ours, 1, clusterID, id, 2)), []string{"/new"}, "is newer than"},
+		{"newer format", write("/new/meta.properties", fmt.Sprintf(ours, 1, clusterID, id, 3)), []string{"/new"}, "is newer than"},
 		{"garbage", write("/new/meta.properties", "what"), []string{"/new"}, "cannot be understood"},
 		{"foreign", write("/new/holiday.jpg", "x"), []string{"/new"}, "is not empty (holiday.jpg)"},
 		{"listed twice", nil, []string{twoDirs[0], twoDirs[0] + "/"}, "listed twice"},

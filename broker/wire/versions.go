@@ -41,6 +41,8 @@ const (
 	KeyConsumerGroupDescribe   int16 = 69
 	KeyListConfigResources     int16 = 74
 	KeyDescribeTopicPartitions int16 = 75
+	KeyAddRaftVoter            int16 = 80
+	KeyRemoveRaftVoter         int16 = 81
 )
 
 // API is a row of the version table: what is served, and thereby what is
@@ -235,6 +237,14 @@ var table = [...]API{
 	{
 		Key: KeyDescribeTopicPartitions, Name: "DescribeTopicPartitions", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0,
 		fields: shape("[ str ] i32 { str i32 }"),
+	},
+	{
+		Key: KeyAddRaftVoter, Name: "AddRaftVoter", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0,
+		fields: shape("str? i32 i32 uuid [ str str i16 ] i8@1-"),
+	},
+	{
+		Key: KeyRemoveRaftVoter, Name: "RemoveRaftVoter", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0,
+		fields: shape("str? i32 uuid"),
 	},
 }
 

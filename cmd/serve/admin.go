@@ -56,6 +56,9 @@ func (n *Node) readiness() admin.Readiness {
 	if !n.ready.Load() {
 		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: "starting"}
 	}
+	if n.line.controllerOnly {
+		return n.controllerReadiness()
+	}
 	r := admin.Readiness{Ready: true, Reasons: []string{}, Tier: n.tierWord()}
 	for _, ready := range []func() (bool, []string){n.lifecycle.Ready, n.replicas.Ready, n.replicas.Writable, n.coordinatorsReady} {
 		ok, reasons := ready()

@@ -128,6 +128,12 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 	n.keepBallast(onDisk)
+	if !cfg.Broker.HasRole(config.RoleBroker) {
+		if err := n.startController(ctx, began); err != nil {
+			return nil, err
+		}
+		return n, nil
+	}
 	for _, part := range []func(context.Context) error{
 		n.openMesh,
 		n.openDirectories,

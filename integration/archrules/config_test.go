@@ -19,7 +19,7 @@ import (
 // usedWhileParsing are the keys that package config itself makes use of: they
 // decide about other values, or about what is refused.
 var usedWhileParsing = map[string]string{
-	"process.roles":                             "a node without the role controller must name the voters",
+	"process.roles":                             "config.Broker.HasRole reads it",
 	"controller.listener.names":                 "these listeners are not advertised",
 	"max.connections":                           "config.EffectiveConnections passes it to the server",
 	"max.connection.creation.rate":              "config.EffectiveConnections passes it to the server",
@@ -46,7 +46,7 @@ func candidates(k config.Key) []string {
 		list = append(list, strconv.FormatInt(n+1, 10), strconv.FormatInt(n-1, 10))
 	}
 	return append(list, "0.25", "7", "4096", "2097152", "LogAppendTime", "gzip", "compact", "json", "debug", "md5", "minio",
-		"upgrade", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x")
+		"upgrade", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x")
 }
 
 // base holds the settings that other keys need in order to have an effect.

@@ -70,8 +70,15 @@ var nodeRows = map[string]func(t *testing.T){
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CTRL:PLAINTEXT")
 		require.Len(t, n.Ready.Listeners, 1)
 	},
+	"controller.quorum.bootstrap.servers": func(t *testing.T) {
+		controller := kit.FreeAddr(t)
+		first := with(t, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller, "controller.listener.names=CONTROLLER",
+			"controller.quorum.bootstrap.servers="+controller)
+		second := with(t, "node.id=2", "process.roles=broker", "controller.quorum.bootstrap.servers="+controller)
+		require.Equal(t, first.Ready.ClusterID, second.Ready.ClusterID)
+	},
 	"controller.quorum.voters": func(t *testing.T) {
-		refused(t, "more than one voter", "controller.quorum.voters=1@localhost:1,2@localhost:2")
+		refused(t, "add controller.listener.names=CONTROLLER", "controller.quorum.voters=1@localhost:1,2@localhost:2")
 		with(t, "controller.quorum.voters=1@localhost:1")
 	},
 	"default.replication.factor": func(t *testing.T) {

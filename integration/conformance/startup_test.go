@@ -168,7 +168,7 @@ func TestCheckConfigTouchesNothing(t *testing.T) {
 	require.Contains(t, errOut, "num.replica.fetchers has no effect")
 	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "controller.quorum.voters=1@localhost:1,2@localhost:2")
 	require.Equal(t, 2, code)
-	require.Contains(t, errOut, "more than one voter")
+	require.Contains(t, errOut, "add controller.listener.names=CONTROLLER")
 	_, errOut, code = s.CLI("", "server", "--check-config", "--set", "log.dirs=/d/a", "--set", "remote.store.url=file:///d/a/tier")
 	require.Equal(t, 2, code)
 	require.Contains(t, errOut, "lies in the log directory /d/a")

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/metadata/cluster"
-	"strandline/metadata/config"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/node"
@@ -218,7 +217,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		"another node":    {change: func(cfg *node.Config) { cfg.Broker.NodeID = 2 }, cause: node.ErrForeign, reason: "belongs to node.id 1"},
 		"another cluster": {logDirs: "other", cause: node.ErrForeign, reason: "the log directories to other"},
-		"newer format":    {damage: rewrite(string(meta) + "strandline.format=2\n"), cause: node.ErrNewerFormat, reason: "newer"},
+		"newer format":    {damage: rewrite(string(meta) + "strandline.format=3\n"), cause: node.ErrNewerFormat, reason: "newer"},
 		"empty name":      {damage: rewrite(""), cause: node.ErrForeign, reason: "meta.properties is empty or damaged"},
 		"of kafka":        {damage: rewrite("version=1\nnode.id=1\ncluster.id=x\n"), cause: node.ErrForeign, reason: "Apache Kafka"},
 		"kafka's log": {damage: func(fs *disk.Crash) {
@@ -274,13 +273,6 @@ func TestRefusals(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestOneVoterForNow(t *testing.T) {
-	cfg := nodeConfig(t, disk.NewCrash(1))
-	cfg.Broker.Voters = []config.Voter{{ID: 1}, {ID: 2}}
-	_, err := node.Open(cfg)
-	require.ErrorContains(t, err, "controller.quorum.voters names node 2")
 }
 
 func TestLocked(t *testing.T) {

@@ -1,0 +1,41 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+)
+
+// addRaftVoter makes an observer a voter once it has caught up. The directory id and
+// the listeners may be left out, since the observer has registered both.
+//
+// Versions: 1 may ask for an answer before the commit. It still comes after it.
+func (h *Handler) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) *kmsg.AddRaftVoterResponse {
+	add := request.AddVoter{Node: cluster.BrokerID(req.VoterID), Directory: req.VoterDirectoryID}
+	for i, l := range req.Listeners {
+		if i == 0 || slices.Index(h.cfg.Broker.ControllerListeners, strings.ToUpper(l.Name)) == 0 {
+			add.Address = config.Endpoint{Host: l.Host, Port: int32(l.Port)}.Address()
+		}
+	}
+	resp := kmsg.NewPtrAddRaftVoterResponse()
+	resp.ErrorCode, resp.ErrorMessage = h.changeVoters(ctx, req.ClusterID, req.TimeoutMillis, add)
+	return resp
+}
+
+func (h *Handler) changeVoters(ctx context.Context, clusterID *string, timeoutMs int32, change request.Request) (code int16, text *string) {
+	if own := h.cfg.Cluster.Image().ClusterID(); clusterID != nil && *clusterID != own {
+		return codeInconsistentClusterID, kmsg.StringPtr(fmt.Sprintf("The request is meant for another cluster than %s.", own))
+	}
+	ctx, cancel := h.withTimeout(ctx, timeoutMs)
+	defer cancel()
+	_, err := h.cfg.Cluster.Submit(ctx, change)
+	o := outcomeOf(err)
+	return o.code, o.text
+}

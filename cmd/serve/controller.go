@@ -1,0 +1,36 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"strandline/broker/admin"
+	"strandline/metadata/cluster"
+)
+
+// startController starts a node without the broker role: the metadata plane and the
+// admin listener. Its listeners serve other nodes, but no Kafka client.
+func (n *Node) startController(ctx context.Context, began time.Time) error {
+	for _, part := range []func(context.Context) error{n.openMesh, n.openDirectories, n.listen, n.startMetadata} {
+		if err := part(ctx); err != nil {
+			return err
+		}
+	}
+	if err := n.meta.Assemble(ctx); err != nil {
+		return err
+	}
+	own := n.cfg.Broker.ControllerEndpoint()
+	n.line.Listeners, n.line.controllerOnly = []string{own.Name + "://" + own.Address()}, true
+	n.line.Data, n.line.Tier, n.line.StartMS = n.cfg.Broker.MetadataLogDir, tierOff, time.Since(began).Milliseconds()
+	n.ready.Store(true)
+	n.cfg.Logger.Info("controller ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", n.line.Listeners[0],
+		"admin", n.line.Admin, "data", n.line.Data, "start_ms", n.line.StartMS)
+	return nil
+}
+
+func (n *Node) controllerReadiness() admin.Readiness {
+	if leader, _ := n.meta.Controller(); leader == cluster.NoBroker {
+		return admin.Readiness{Reasons: []string{"the metadata quorum has no leader"}, Tier: tierOff}
+	}
+	return admin.Readiness{Ready: true, Reasons: []string{}, Tier: tierOff}
+}
