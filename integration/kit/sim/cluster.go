@@ -1,0 +1,175 @@
+// Package sim runs whole brokers in one testing/synctest bubble, on a fake clock and
+// with network, disks and object store in memory. It implements chaos.Cluster.
+//
+// Goroutines cannot be killed or suspended, which shapes three faults:
+//
+//   - A killed broker loses its network and store, and the machine goes on with a copy
+//     of the disk. The old broker is then closed where it can affect nothing.
+//   - A frozen broker exchanges nothing with nodes, clients or the store, but its
+//     timers fire on time.
+//   - Disk faults spare metadata.log.dir. An error there ends a real process, which
+//     equals a kill at that call.
+package sim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
+	"strandline/integration/kit/memnet"
+	"strandline/metadata/disk"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
+	"strandline/tiering/objstore/mem"
+)
+
+const clientHost = "clients"
+
+// Cluster is a simulated cluster. Make, use and close it inside one bubble.
+type Cluster struct {
+	plan     chaos.Plan
+	history  *history.Recorder
+	log      io.Writer
+	rng      *rand.Rand
+	net      *memnet.Net
+	store    objstore.Store
+	logDirs  []string
+	machines []*machine
+
+	stopObserver context.CancelFunc
+	goroutines   sync.WaitGroup
+}
+
+var _ chaos.Cluster = (*Cluster)(nil)
+
+// New returns a cluster whose machines are off. All nodes log to log, concurrently.
+func New(plan chaos.Plan, recorder *history.Recorder, log io.Writer) *Cluster {
+	c := &Cluster{plan: plan, history: recorder, log: log, rng: rand.New(rand.NewPCG(plan.Seed, 1)), net: memnet.New(), store: mem.New()}
+	c.net.SetLatency(100 * time.Microsecond << c.rng.IntN(7))
+	c.logDirs = []string{logsRoot + "a", logsRoot + "b"}[:1+c.rng.IntN(2)]
+	for id := range plan.Nodes {
+		c.machines = append(c.machines, &machine{id: id + 1, disk: disk.NewCrash(c.rng.Uint64())})
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c.stopObserver = cancel
+	c.goroutines.Go(func() { c.observe(ctx) })
+	return c
+}
+
+// Close stops all nodes at once, and waits for the killed ones to unwind.
+func (c *Cluster) Close() {
+	c.stopObserver()
+	for _, m := range c.machines {
+		if p := m.process.Load(); p != nil {
+			c.goroutines.Go(p.stop)
+		}
+	}
+	c.goroutines.Wait()
+}
+
+func hostOf(node int32) string { return fmt.Sprintf("node%d.invalid", node) }
+
+// Address implements chaos.Cluster.
+func (c *Cluster) Address(node int32) string { return hostOf(node) + ":9092" }
+
+// Dial implements chaos.Cluster.
+func (c *Cluster) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return c.net.Host(clientHost).Dial(ctx, address)
+}
+
+// Supports implements chaos.Cluster.
+func (c *Cluster) Supports(chaos.Kind) bool { return true }
+
+// Files implements chaos.Cluster.
+func (c *Cluster) Files(node int32) (disk.FS, []string) {
+	return c.machines[node-1].currentDisk(), c.logDirs
+}
+
+// Exited implements chaos.Cluster.
+func (c *Cluster) Exited(node int32) error {
+	return context.Cause(c.machines[node-1].process.Load().ctx)
+}
+
+func (c *Cluster) settings(node int32, alone bool) map[string]string {
+	set := c.plan.Settings()
+	set["node.id"], set["listeners"], set["admin.listeners"] = fmt.Sprint(node), "PLAINTEXT://"+c.Address(node), ""
+	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","), "/metadata", "/cache"
+	set["remote.store.url"] = "mem:"
+	if alone {
+		return set
+	}
+	var voters []string
+	for id := range c.plan.Voters {
+		voters = append(voters, fmt.Sprintf("%d@%s:9093", id+1, hostOf(id+1)))
+	}
+	set["controller.quorum.voters"], set["controller.listener.names"] = strings.Join(voters, ","), "CONTROLLER"
+	set["listeners"] += ",CONTROLLER://" + hostOf(node) + ":9093"
+	return set
+}
+
+// Inject implements chaos.Cluster.
+func (c *Cluster) Inject(f chaos.Fault) {
+	m := c.machines[f.Node-1]
+	p, host, peer := m.process.Load(), hostOf(f.Node), hostOf(f.Peer)
+	p.logger.Info("FAULT " + f.String())
+	switch f.Kind {
+	case chaos.Kill, chaos.PowerLoss:
+		if !f.Abrupt {
+			p.dieAtDiskCall(f.Kind, 1+c.rng.Int64N(40), c.rng.IntN(2) == 0)
+		}
+		p.die(f.Kind, errKilled)
+	case chaos.Stop:
+		p.stop()
+	case chaos.Wipe:
+		m.replaceDisk(disk.NewCrash(c.rng.Uint64()))
+	case chaos.Freeze:
+		p.freeze()
+	case chaos.Cut:
+		c.net.Cut(host, peer)
+	case chaos.CutOneWay:
+		c.net.CutOneWay(host, peer)
+	case chaos.Slow:
+		c.net.Slow(host, peer, f.Amount)
+	case chaos.Reset:
+		c.net.Reset(host, clientHost)
+		for _, other := range c.machines {
+			c.net.Reset(host, hostOf(other.id))
+		}
+	case chaos.FailDisk:
+		m.failure.Store(&diskFailure{dir: c.logDirs[c.rng.IntN(len(c.logDirs))], reads: c.rng.IntN(2) == 0})
+	case chaos.FillDisk:
+		m.full.Store(true)
+	case chaos.StoreDown:
+		p.storeFaults.Outage(true)
+	case chaos.StoreSlow:
+		p.storeFaults.Add(faultstore.Rule{Delay: f.Amount})
+	case chaos.StoreFlaky:
+		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Class: objstore.ErrUnavailable, AfterEffect: true})
+		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Class: objstore.ErrThrottled})
+		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Verb: objstore.VerbGet, CutBody: 100})
+	case chaos.ClockJump:
+		m.clockOffset.Store(int64(f.Amount))
+	}
+}
+
+// Heal implements chaos.Cluster.
+func (c *Cluster) Heal() {
+	c.net.MendAll()
+	for _, m := range c.machines {
+		m.failure.Store(nil)
+		m.full.Store(false)
+		m.clockOffset.Store(0)
+		if p := m.process.Load(); p != nil {
+			p.logger.Info("FAULTS end")
+			p.storeFaults.Clear()
+			p.thaw()
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"fmt"
+	"io/fs"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"strandline/metadata/disk"
+)
+
+const logsRoot = "/logs/"
+
+// machine is what outlives a process: the disk, its faults and the wall clock.
+type machine struct {
+	id          int32
+	process     atomic.Pointer[process] // the latest, which may be dead
+	failure     atomic.Pointer[diskFailure]
+	full        atomic.Bool
+	clockOffset atomic.Int64
+
+	mu   sync.Mutex
+	disk *disk.Crash
+}
+
+// diskFailure fails all changes under a directory, and perhaps reads too.
+type diskFailure struct {
+	dir   string
+	reads bool
+}
+
+func (m *machine) now() time.Time {
+	return time.Now().Add(time.Duration(m.clockOffset.Load())).Round(0)
+}
+
+func (m *machine) currentDisk() *disk.Crash {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.disk
+}
+
+func (m *machine) replaceDisk(d *disk.Crash) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.disk = d
+}
+
+// diskError returns the error that the machine's faults give a call, or nil.
+func (m *machine) diskError(op disk.Op) error {
+	var err error
+	writes := op.Kind == disk.OpWriteAt || op.Kind == disk.OpWriteV
+	switch f := m.failure.Load(); {
+	case f != nil && strings.HasPrefix(op.Name, f.dir) && (f.reads || op.Kind.Mutates()):
+		err = syscall.EIO
+	case m.full.Load() && strings.HasPrefix(op.Name, logsRoot) && (writes || op.Kind == disk.OpMkdirAll):
+		err = syscall.ENOSPC
+	default:
+		return nil
+	}
+	if writes && op.Index%2 == 0 {
+		err = fmt.Errorf("%w: %w", err, disk.ErrTorn)
+	}
+	return &fs.PathError{Op: string(op.Kind), Path: op.Name, Err: err}
+}
+
+// sizedDisk reports no free space while the machine's disk is full.
+type sizedDisk struct {
+	disk.FS
+	machine *machine
+}
+
+func (d sizedDisk) Usage(dir string) (disk.Usage, error) {
+	_, err := d.Stat(dir)
+	usage := disk.Usage{TotalBytes: 1 << 40, FreeBytes: 1 << 39}
+	if d.machine.full.Load() && strings.HasPrefix(dir, logsRoot) {
+		usage.FreeBytes = 0
+	}
+	return usage, err
+}

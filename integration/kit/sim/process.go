@@ -1,0 +1,191 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"runtime"
+	"runtime/pprof"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/cmd/serve"
+	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
+	"strandline/integration/kit/memnet"
+	"strandline/metadata/config"
+	"strandline/metadata/disk"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
+)
+
+const (
+	// closeMax is the time that the server command gives an orderly stop, and exitMax
+	// the time within which it promises to exit.
+	closeMax = 8 * time.Second
+	exitMax  = 10 * time.Second
+	// fuseMax is how long a kill waits for its disk call.
+	fuseMax = 300 * time.Millisecond
+)
+
+var (
+	errKilled  = errors.New("killed")
+	errStopped = errors.New("stopped")
+)
+
+// process is one run of a broker.
+type process struct {
+	cluster     *Cluster
+	machine     *machine
+	host        *memnet.Host
+	disk        *disk.Crash
+	storeFaults *faultstore.Store
+	logger      *slog.Logger
+
+	ctx    context.Context // ends when the broker is to close
+	cancel context.CancelCauseFunc
+	node   atomic.Pointer[serve.Node] // once it is ready
+	fuse   atomic.Pointer[fuse]
+	thawed atomic.Pointer[chan struct{}] // set while it is frozen
+	dying  sync.Once
+	dead   chan struct{} // closed once it can affect nothing
+}
+
+// fuse ends a process after a number of disk calls.
+type fuse struct {
+	kind        chaos.Kind
+	calls       atomic.Int64
+	foldersOnly bool
+}
+
+// Start implements chaos.Cluster.
+func (c *Cluster) Start(node int32, alone bool) {
+	m := c.machines[node-1]
+	p := &process{cluster: c, machine: m, host: c.net.Host(hostOf(node)), disk: m.currentDisk(), dead: make(chan struct{})}
+	p.ctx, p.cancel = context.WithCancelCause(context.Background())
+	p.storeFaults = faultstore.New(storeLink{c.store, p}, c.rng.Uint64())
+	p.logger = slog.New(slog.NewTextHandler(liveLog{p, c.log}, nil)).With("on", node)
+	p.logger.Info("START")
+	m.process.Store(p)
+	c.goroutines.Go(func() { p.die(chaos.Kill, p.run(c.settings(node, alone))) })
+}
+
+func (p *process) run(settings map[string]string) error {
+	broker, _, err := config.ParseBroker(settings)
+	if err != nil {
+		return err
+	}
+	node, err := serve.Start(p.ctx, serve.Config{
+		Broker: broker, Version: "simulated", Logger: p.logger, Network: p.host, Now: p.machine.now,
+		FS:     sizedDisk{disk.NewFault(p.disk, p.onDiskCall), p.machine},
+		Store:  objstore.NewGuard(p.storeFaults, objstore.DefaultGuard()),
+		Failed: func(err error) { p.die(chaos.Kill, err) },
+	})
+	if err != nil {
+		return err
+	}
+	p.node.Store(node)
+	<-p.ctx.Done()
+	limit := closeMax
+	if p.isDead() {
+		limit = 0
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return node.Close(ctx)
+}
+
+func (p *process) onDiskCall(op disk.Op) error {
+	if !op.Kind.Mutates() {
+		return p.machine.diskError(op)
+	}
+	// A disk call takes no fake time, so this is what lets other goroutines overtake it.
+	if rand.IntN(4) == 0 {
+		runtime.Gosched()
+	}
+	onData := op.Kind == disk.OpWriteAt || op.Kind == disk.OpWriteV || op.Kind == disk.OpSyncData
+	if f := p.fuse.Load(); f != nil && (!f.foldersOnly || !onData) && f.calls.Add(-1) == 0 {
+		p.die(f.kind, errKilled)
+	}
+	return p.machine.diskError(op)
+}
+
+// dieAtDiskCall ends the process in the middle of its work, if it has enough of that.
+func (p *process) dieAtDiskCall(kind chaos.Kind, calls int64, foldersOnly bool) {
+	f := &fuse{kind: kind, foldersOnly: foldersOnly}
+	if foldersOnly {
+		calls = 1 + calls/4
+	}
+	f.calls.Store(calls)
+	p.fuse.Store(f)
+	select {
+	case <-p.dead:
+	case <-time.After(fuseMax):
+	}
+}
+
+// die cuts the process off before it copies the disk, so the copy has everything that
+// the process has told others about.
+func (p *process) die(kind chaos.Kind, cause error) {
+	p.dying.Do(func() {
+		p.logger.Info("EXIT", "cause", cause)
+		close(p.dead)
+		if kind == chaos.PowerLoss {
+			p.host.Vanish()
+			p.machine.replaceDisk(p.disk.Clone(nil))
+		} else {
+			p.host.Kill()
+			p.machine.replaceDisk(p.disk.Kill())
+		}
+		p.cancel(cause)
+	})
+}
+
+func (p *process) isDead() bool {
+	select {
+	case <-p.dead:
+		return true
+	default:
+		return false
+	}
+}
+
+func (p *process) stop() {
+	p.cancel(errStopped)
+	select {
+	case <-p.dead:
+	case <-time.After(exitMax):
+		p.cluster.history.Addf(history.Stuck, "node %d did not stop within %v; the stacks are in the log", p.machine.id, exitMax)
+		_ = pprof.Lookup("goroutine").WriteTo(p.cluster.log, 1)
+	}
+	p.die(chaos.Kill, errKilled)
+}
+
+func (p *process) freeze() {
+	thawed := make(chan struct{})
+	p.thawed.CompareAndSwap(nil, &thawed)
+	p.host.Freeze()
+}
+
+func (p *process) thaw() {
+	if thawed := p.thawed.Swap(nil); thawed != nil {
+		close(*thawed)
+	}
+	p.host.Thaw()
+}
+
+// liveLog drops what a dead process logs.
+type liveLog struct {
+	process *process
+	to      io.Writer
+}
+
+func (l liveLog) Write(line []byte) (int, error) {
+	if l.process.isDead() {
+		return len(line), nil
+	}
+	return l.to.Write(line)
+}

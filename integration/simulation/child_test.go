@@ -1,0 +1,118 @@
+package simulation
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
+	"strandline/integration/kit/sim"
+	"strandline/metadata/planted"
+)
+
+const (
+	jobVariable = "TEST_SIMULATION_JOB"
+	resultFile  = "result.json"
+	// standstillMax is how many real seconds the fake clock may stand still.
+	standstillMax = 20
+	// fakeTimeMax ends a run that waits for ever while timers keep firing.
+	fakeTimeMax = 10 * time.Minute
+)
+
+// job is the input of a child process.
+type job struct {
+	Plan chaos.Plan
+	Bug  planted.Bug
+	Dir  string
+}
+
+// result is its output.
+type result struct {
+	Violations []history.Violation
+	Acked      int
+	FakeTime   time.Duration
+
+	dir string
+	cpu time.Duration
+}
+
+// plant is planted.Set in a build that has the bugs.
+var plant = func(planted.Bug) {}
+
+// simulate runs a plan in a child process. The caller removes the result's folder.
+func simulate(t *testing.T, plan chaos.Plan, bug planted.Bug) (r result) {
+	t.Helper()
+	dir, err := os.MkdirTemp("", fmt.Sprintf("strandline-seed-%d-", plan.Seed))
+	require.NoError(t, err)
+	input, err := json.Marshal(job{plan, bug, dir})
+	require.NoError(t, err)
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$")
+	// One processor is much cheaper. Two give other interleavings.
+	processors := 1
+	if plan.Seed%8 == 0 {
+		processors = 2
+	}
+	child.Env = append(os.Environ(), jobVariable+"="+string(input), fmt.Sprint("GOMAXPROCS=", processors), "GOTRACEBACK=all")
+	output, exit := child.CombinedOutput()
+	require.NotNil(t, child.ProcessState, "starting the child: %v", exit)
+	data, err := os.ReadFile(filepath.Join(dir, resultFile))
+	if err == nil {
+		err = json.Unmarshal(data, &r)
+	}
+	if exit != nil || err != nil {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "stacks.txt"), output, 0o644))
+		detail := fmt.Sprintf("the process failed (%v), see stacks.txt: %.200q", exit, output)
+		r.Violations = append(r.Violations, history.Violation{Rule: history.Liveness, Detail: detail})
+	}
+	r.dir, r.cpu = dir, child.ProcessState.UserTime()+child.ProcessState.SystemTime()
+	return r
+}
+
+// runChild is the child's side. The bubble also fails if a goroutine outlives its broker.
+func runChild(t *testing.T, input string) {
+	var j job
+	require.NoError(t, json.Unmarshal([]byte(input), &j))
+	plant(j.Bug)
+	log, err := os.Create(filepath.Join(j.Dir, "nodes.log"))
+	require.NoError(t, err)
+	defer log.Close()
+	var recorder history.Recorder
+	dog := startWatchdog(t.Context(), func(reason string) {
+		_ = j.report(recorder.Events())
+		panic(reason)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		go dog.feed(t.Context())
+		cluster := sim.New(j.Plan, &recorder, log)
+		chaos.Run(j.Plan, cluster, &recorder)
+		cluster.Close()
+		require.NoError(t, j.report(recorder.Events()))
+		time.Sleep(time.Second) // the clock stops with this function, and a library may still sleep
+	})
+}
+
+func (j job) report(events []history.Event) error {
+	r := result{Violations: history.Check(events)}
+	for _, e := range events {
+		if e.Kind == history.Acked {
+			r.Acked += len(e.Records)
+		}
+		r.FakeTime = e.At.Sub(events[0].At)
+	}
+	data, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := chaos.Save(j.Dir, events); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(j.Dir, resultFile), data, 0o644)
+}

@@ -1,0 +1,42 @@
+//go:build planted
+
+package simulation
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
+	"strandline/metadata/planted"
+)
+
+func init() { plant = planted.Set }
+
+// TestPlantedBugsAreCaught shows that the plans of TestSeeds can fail. Each bug must
+// break the safety rule that guards against it. A crash or a timeout does not count.
+func TestPlantedBugsAreCaught(t *testing.T) {
+	for bug, rule := range map[planted.Bug]history.Rule{
+		planted.AckBeforeReplication: history.NothingLost,
+		planted.SkipTruncation:       history.ReplicasIdentical,
+		planted.PublishUnderOldEpoch: history.CurrentPublishes,
+		planted.CountWipedFollower:   history.NothingLost,
+	} {
+		t.Run(string(bug), func(t *testing.T) {
+			t.Parallel()
+			for _, seed := range chaos.Seeds(t, 50) {
+				r := simulate(t, chaos.NewPlan(seed), bug)
+				require.NoError(t, os.RemoveAll(r.dir))
+				for _, v := range r.Violations {
+					if v.Rule == rule {
+						t.Logf("caught by seed %d: %v", seed, v)
+						return
+					}
+				}
+			}
+			t.Errorf("no seed broke the rule %q", rule)
+		})
+	}
+}
