@@ -104,11 +104,12 @@ func (h *Handler) coordinatorOf(img *image.Image, listener string, kind int8, ke
 }
 
 // groupsTopicFor describes the offsets topic to create. The default replication
-// factor is capped at the number of brokers.
+// factor is capped at the size of the cluster, including voters that have yet to start.
 func groupsTopicFor(img *image.Image, b config.Broker) request.NewTopic {
 	replication := b.OffsetsTopic.Replication
 	if !b.OffsetsTopic.ReplicationSet {
-		replication = int16(max(1, min(int(replication), len(img.Brokers()))))
+		voters := b.TopicDefaults(img.WithDefaults(b.Static)).Voters
+		replication = int16(min(int(replication), max(voters, len(img.Brokers()))))
 	}
 	configs := map[string]string{
 		"cleanup.policy": "compact", "compression.type": "producer",

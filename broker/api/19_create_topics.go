@@ -122,6 +122,7 @@ func (h *Handler) describeCreated(img *image.Image, out *kmsg.CreateTopicsRespon
 	if t, ok := img.TopicByID(made.ID); ok {
 		layers = h.layers(img, t)
 	} else {
+		layers.Static, layers.MinISRByDefault = img.WithDefaults(layers.Static), config.DefaultMinISR(int(made.Replication))
 		layers.TieredByDefault = config.TierOf(layers, h.cfg.Broker.TierByDefault)
 	}
 	for _, v := range config.DescribeTopic(layers) {
@@ -144,6 +145,7 @@ func (h *Handler) layers(img *image.Image, t *image.Topic) config.Layers {
 	}
 	if t != nil {
 		l.Topic, l.TieredByDefault = t.Configs, t.TieredByDefault
+		l.Static, l.MinISRByDefault = img.WithDefaults(l.Static), t.Partitions[0].MinISR
 	}
 	return l
 }

@@ -16,7 +16,7 @@ func (n *Node) register(ctx context.Context) error {
 	b := n.cfg.Broker
 	reg := request.RegisterBroker{
 		Broker: cluster.BrokerID(b.NodeID), Incarnation: cluster.NewIncarnationID(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
-		Features: image.SupportedFeatures(), PreviousEpoch: n.dirs.PreviousEpoch(),
+		Features: image.SupportedFeatures(), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
 	}
 	for _, a := range b.AdvertisedListeners {
 		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})

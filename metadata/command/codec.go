@@ -138,6 +138,8 @@ func appendPayload(b []byte, rec Record) []byte {
 		return appendBrokerRegistered(b, v)
 	case NodeRegistered:
 		return AppendNode(b, v.Node)
+	case NodeUnregistered:
+		return varint.Int(b, int64(v.ID))
 	case BrokerState:
 		b = varint.Int(b, int64(v.ID))
 		b = varint.Int(b, int64(v.Epoch))
@@ -191,6 +193,7 @@ var readers = map[Kind]func(*varint.Reader) Record{
 	},
 	KindBrokerRegistered: readBrokerRegistered,
 	KindNodeRegistered:   func(r *varint.Reader) Record { return NodeRegistered{Node: ReadNode(r)} },
+	KindNodeUnregistered: func(r *varint.Reader) Record { return NodeUnregistered{ID: readBroker(r)} },
 	KindBrokerState: func(r *varint.Reader) Record {
 		return BrokerState{
 			ID: readBroker(r), Epoch: cluster.BrokerEpoch(r.Int()), Fenced: r.Bool(), ShuttingDown: r.Bool(),

@@ -45,6 +45,7 @@ const (
 	KindBrokerUnregistered    Kind = 14
 	KindGroupConfigsChanged   Kind = 15
 	KindNodeRegistered        Kind = 16
+	KindNodeUnregistered      Kind = 17
 	KindSegmentStarted        Kind = 20
 	KindSegmentPublished      Kind = 21
 	KindSegmentAbandoned      Kind = 22
@@ -84,6 +85,9 @@ type BrokerRegistered struct {
 // NodeRegistered records a member of the quorum, in place of any earlier record
 // with its id. It needs level 2.
 type NodeRegistered struct{ Node request.Node }
+
+// NodeUnregistered forgets a member of the quorum. It needs level 2.
+type NodeUnregistered struct{ ID cluster.BrokerID }
 
 // BrokerState changes a registered broker's state. It holds for that broker epoch
 // only.
@@ -227,6 +231,7 @@ func (ClusterCreated) kind() Kind        { return KindClusterCreated }
 func (FeatureSet) kind() Kind            { return KindFeatureSet }
 func (BrokerRegistered) kind() Kind      { return KindBrokerRegistered }
 func (NodeRegistered) kind() Kind        { return KindNodeRegistered }
+func (NodeUnregistered) kind() Kind      { return KindNodeUnregistered }
 func (BrokerState) kind() Kind           { return KindBrokerState }
 func (BrokerUnregistered) kind() Kind    { return KindBrokerUnregistered }
 func (TopicCreated) kind() Kind          { return KindTopicCreated }

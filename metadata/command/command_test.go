@@ -57,6 +57,7 @@ var samples = map[string]Record{
 		ID: 2, Directory: cluster.DirectoryID{7}, Roles: []string{"broker", "controller"}, Address: "h:9093",
 		Admin: "http://h:9644", Version: "1.2", MaxLevel: 2, Demoted: true,
 	}},
+	"node_unregistered":          NodeUnregistered{ID: 2},
 	"broker_registered_defaults": BrokerRegistered{ID: 3, Defaults: map[string]string{"num.partitions": "4"}},
 	"partitions_added_min_isr": PartitionsAdded{Topic: topic, Total: 1, Partitions: []NewPartition{
 		{Leader: 1, Replicas: []cluster.BrokerID{1, 2}, ISR: []cluster.BrokerID{1}, MinISR: 2},
@@ -130,7 +131,7 @@ func TestLevels(t *testing.T) {
 	}
 	require.Equal(t, map[cluster.FeatureLevel]string{
 		1: " 1.1 2.1 3.1 4.1 5.1 6.1 7.1 8.1 9.1 10.1 11.1 12.1 13.1 14.1 15.1 20.1 21.1 22.1 23.1 24.1",
-		2: " 4.2 7.2 8.2 16.1",
+		2: " 4.2 7.2 8.2 16.1 17.1",
 	}, got)
 	for name, r := range samples {
 		_, err := Encode(Command{Level: 1, Records: []Record{r}})

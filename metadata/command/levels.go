@@ -24,6 +24,7 @@ type form struct {
 // never gains a form.
 var levels = map[form]cluster.FeatureLevel{
 	{KindNodeRegistered, 1}:    2,
+	{KindNodeUnregistered, 1}:  2,
 	{KindBrokerRegistered, 2}:  2,
 	{KindPartitionsAdded, 2}:   2,
 	{KindPartitionsChanged, 2}: 2,

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 )
 
 // Source is where a value comes from, with Kafka's numbers.
@@ -152,6 +154,11 @@ func brokerDefault(k Key, l Layers) brokerDefaultValue {
 			text = "true"
 		}
 		return brokerDefaultValue{text, true}
+	}
+	if k.Name == "default.replication.factor" {
+		v := values(l.Static)
+		voters := cmp.Or(len(v.list("controller.quorum.voters")), len(v.list("controller.quorum.bootstrap.servers")), 1)
+		return brokerDefaultValue{strconv.Itoa(min(fullReplication, voters)), true}
 	}
 	return brokerDefaultValue{k.Default, k.HasDefault}
 }

@@ -101,9 +101,7 @@ transaction.two.phase.commit.enable BOOLEAN false
 transactional.id.expiration.ms INT 604800000
 `},
 	{"replication between brokers is not implemented yet", `
-auto.leader.rebalance.enable BOOLEAN true
 follower.fetch.last.tiered.offset.enable BOOLEAN false cluster
-leader.imbalance.check.interval.seconds LONG 300
 num.replica.alter.log.dirs.threads INT -
 num.replica.fetchers INT 1 cluster 1
 replica.fetch.backoff.ms INT 1000

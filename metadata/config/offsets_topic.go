@@ -6,7 +6,7 @@ type OffsetsTopic struct {
 	Partitions  int32
 	Replication int16
 	// ReplicationSet is true if offsets.topic.replication.factor was set. Otherwise
-	// Replication is capped at the number of brokers.
+	// Replication is capped at the size of the cluster.
 	ReplicationSet bool
 	SegmentBytes   int32
 	// Codec is the id of the codec that batches of groups are compressed with.
@@ -18,7 +18,7 @@ func offsetsTopicKeys() []Key {
 	return []Key{
 		def("offsets.topic.num.partitions", Int, "50", atLeast(1), "Number of partitions that __consumer_offsets is created with."),
 		def("offsets.topic.replication.factor", Short, "3", atLeast(1),
-			"Number of replicas that __consumer_offsets is created with. If not set, it is capped at the number of brokers."),
+			"Number of replicas of __consumer_offsets. If not set, a smaller cluster starts with fewer. The topic grows to it as brokers join."),
 		def("offsets.topic.segment.bytes", Int, "104857600", atLeast(1), "The segment.bytes that __consumer_offsets is created with."),
 		def("offsets.topic.compression.codec", Int, "0", within{0, 4},
 			"Compression of the batches in __consumer_offsets: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),

@@ -91,7 +91,8 @@ type Topic struct {
 }
 
 // MinISR is how many in-sync replicas acks=all needs in a partition of that
-// many replicas: never more than there are.
+// many replicas: never more than there are. In a cluster image.Partition.MinISR
+// applies instead.
 func (t Topic) MinISR(replicas int) int { return min(int(t.MinInsyncReplicas), replicas) }
 
 // Layers are the levels that a topic's values come from. Any map may be nil.
@@ -102,6 +103,8 @@ type Layers struct {
 	Static  map[string]string // the broker's file, environment and flags
 	// TieredByDefault is the default recorded when the topic was created.
 	TieredByDefault bool
+	// MinISRByDefault replaces the built-in min.insync.replicas unless it is 0.
+	MinISRByDefault int32
 }
 
 // resolved is the value of a topic key and its source.
@@ -146,6 +149,8 @@ func (l Layers) resolve(k Key) resolved {
 	switch {
 	case k.Name == "remote.storage.enable" && l.TieredByDefault:
 		text = "true"
+	case k.Name == "min.insync.replicas" && l.MinISRByDefault > 0:
+		text = strconv.Itoa(int(l.MinISRByDefault))
 	case k.Name == "local.retention.bytes" && l.builtinLocalRetention():
 		text = strconv.Itoa(builtinLocalRetentionBytes)
 	}

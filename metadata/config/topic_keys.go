@@ -100,7 +100,7 @@ func topicKeys() []Key {
 		def("min.compaction.lag.ms", Long, "0", atLeast(0), "Minimum time that a record stays uncompacted.").
 			synonyms("log.cleaner.min.compaction.lag.ms"),
 		def("min.insync.replicas", Int, "1", atLeast(1),
-			"Number of in-sync replicas that a write with acks=all requires. It is capped at the replication factor.").
+			"Number of in-sync replicas that a write with acks=all requires. It is capped at the replication factor. If not set, it is 2 for partitions with three or more replicas.").
 			synonyms("min.insync.replicas"),
 		def("preallocate", Bool, "false", nil, "Whether a new segment file is allocated in full.").
 			synonyms("log.preallocate").ignored("segment files grow as they are written"),

@@ -27,6 +27,12 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 	if !known || old.Incarnation != r.Incarnation {
 		clean := known && r.PreviousEpoch >= 0 && r.PreviousEpoch == old.Epoch
 		unclean := !clean && (known || c.hosts(r.Broker))
+		if err := c.endIncarnation(old, r.LogDirs); err != nil {
+			return c.answer(nil, err)
+		}
+		if !known && c.img.Clustered() {
+			c.joining[r.Broker] = c.now
+		}
 		delete(c.sessions, r.Broker)
 		if err := c.propose([]command.Record{c.registration(r, unclean)}); err != nil {
 			return c.answer(nil, err)
@@ -114,6 +120,9 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 		s = &session{epoch: b.Epoch}
 		c.sessions[b.ID] = s
 	}
+	if !s.heard && !b.Fenced {
+		c.dirty = true // it can be elected now
+	}
 	s.last, s.heard = c.now, true
 
 	want := *b
@@ -126,6 +135,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 		want.Fenced = true
 	case b.Fenced && caughtUp && !r.WantShutdown && !c.dirty:
 		want.Fenced, want.ShuttingDown = false, false
+		delete(c.joining, b.ID)
 	}
 	if err := c.setBroker(b, want); err != nil {
 		return nil, err
@@ -171,7 +181,8 @@ func (c *Controller) fence(b *image.Broker) {
 
 // expireSessions fences the brokers that were silent for too long. Where more
 // than a third of several brokers are silent together, the controller may be
-// the one that is cut off, and waits for one more session.
+// the one that is cut off, and waits for one more session. One silent broker beside
+// one that is heard is no such sign.
 func (c *Controller) expireSessions() {
 	timeout := c.cfg.Broker.SessionTimeout
 	if late := c.now.Sub(c.lastTick) - timeout/2; late > 0 {
@@ -199,7 +210,7 @@ func (c *Controller) expireSessions() {
 		c.suspectAt = time.Time{}
 		return
 	}
-	if len(silent)*3 > unfenced {
+	if len(silent)*3 > unfenced && (len(silent) > 1 || unfenced == 1) {
 		if c.suspectAt.IsZero() {
 			c.suspectAt = c.now
 			c.log.Warn("over a third of the brokers are silent, waiting one more session", "silent", len(silent), "of", unfenced)

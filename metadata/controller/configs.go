@@ -52,7 +52,7 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 		if !ok {
 			continue
 		}
-		if changes(cc, uncleanElectedKey) {
+		if changes(cc, uncleanElectedKey) || changes(cc, minISRKey) {
 			c.dirty = true
 		}
 		if t, ok := c.img.TopicByID(cc.Topic); ok && cc.Kind == request.TopicResource {
@@ -154,8 +154,12 @@ func refused(kind error, err error) error {
 }
 
 // clearELR clears a topic's eligible leader replicas, because eligibility depends
-// on min.insync.replicas.
+// on min.insync.replicas. In a cluster, each partition changes its MinISR and its ELR
+// together instead.
 func (c *Controller) clearELR(t *image.Topic) []command.Record {
+	if c.img.Clustered() {
+		return nil
+	}
 	pack := packer{limits: c.limits}
 	for n, p := range t.Partitions {
 		if len(p.ELR) > 0 {

@@ -51,6 +51,9 @@ type Config struct {
 	Rand      *rand.Rand             // replica placement; nil: seeded by chance
 	NewID     func() cluster.TopicID // nil: cluster.NewTopicID
 	Logger    *slog.Logger           // nil: none
+	// Wall is the clock for the times in records, which may jump. Sessions use the time
+	// that each call is given. Nil uses that for both.
+	Wall func() time.Time
 }
 
 // Output holds the commands and the reply that result from a call. Commands may
@@ -80,10 +83,14 @@ type Controller struct {
 	dirty      bool // partitions may need a change because of a broker's state
 	started    time.Time
 	lastTick   time.Time
-	suspectAt  time.Time // since when too many brokers are silent together
+	suspectAt  time.Time                      // since when too many brokers are silent together
+	balanced   time.Time                      // when leaders last returned to their preferred replicas
+	joining    map[cluster.BrokerID]time.Time // first registrations that are still fenced
+	stranded   int                            // partitions that need an operator's election
 
-	out Output // of the call in progress
-	now time.Time
+	out  Output // of the call in progress
+	now  time.Time
+	wall time.Time // for the times in records
 }
 
 // New returns a controller that is not active.
@@ -108,6 +115,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.active, c.epoch = true, epoch
 	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*overlay{}
 	c.sessions, c.started, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*session{}, now, now, time.Time{}, true
+	c.balanced, c.joining, c.stranded = now, map[cluster.BrokerID]time.Time{}, 0
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
 	if img.ClusterID() == "" {
 		records = append(records, command.ClusterCreated{ClusterID: c.cfg.ClusterID})
@@ -225,6 +233,10 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(c.changeISRs(r))
 	case request.RegisterNode:
 		return c.answer(nil, c.registerNode(r.Node))
+	case request.Reassign:
+		return c.answer(c.reassign(r))
+	case request.ElectLeaders:
+		return c.answer(c.electLeaders(r))
 	case request.AssignDirs:
 		return c.answer(c.assignDirs(r))
 	case request.RestoreTopics:
@@ -248,15 +260,15 @@ func (c *Controller) Tick(now time.Time) Output {
 	c.begin(now)
 	c.expireSessions()
 	c.reconcile()
+	c.balanceLeaders()
 	return c.end(nil)
 }
 
 // Suspect fences a broker early, on positive evidence that the process of that
-// broker epoch is gone. In the first session period of a tenure it waits for
-// the session. The output has no Reply.
+// broker epoch is gone. The output has no Reply.
 func (c *Controller) Suspect(id cluster.BrokerID, epoch cluster.BrokerEpoch, now time.Time) Output {
 	b, ok := c.img.Broker(id)
-	if !c.active || !ok || b.Epoch != epoch || b.Fenced || now.Sub(c.started) < c.cfg.Broker.SessionTimeout {
+	if !c.active || !ok || b.Epoch != epoch || b.Fenced {
 		return Output{}
 	}
 	c.begin(now)
@@ -265,7 +277,12 @@ func (c *Controller) Suspect(id cluster.BrokerID, epoch cluster.BrokerEpoch, now
 	return c.end(nil)
 }
 
-func (c *Controller) begin(now time.Time) { c.out, c.now = Output{}, now }
+func (c *Controller) begin(now time.Time) {
+	c.out, c.now, c.wall = Output{}, now, now
+	if c.cfg.Wall != nil {
+		c.wall = c.cfg.Wall()
+	}
+}
 
 func (c *Controller) end(reply func(*image.Image) (request.Result, error)) Output {
 	out := c.out
@@ -275,6 +292,9 @@ func (c *Controller) end(reply func(*image.Image) (request.Result, error)) Outpu
 
 // answer ends a call whose answer is known already.
 func (c *Controller) answer(result request.Result, err error) Output {
+	if err != nil {
+		result = nil
+	}
 	return c.end(func(*image.Image) (request.Result, error) { return result, err })
 }
 
@@ -301,7 +321,7 @@ func (c *Controller) propose(records []command.Record) error {
 
 func (c *Controller) commit(sequence uint64, records []command.Record) error {
 	cmd := command.Command{
-		Level: c.levelFor(records), ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.now.UnixMilli(), Records: records,
+		Level: c.levelFor(records), ControllerEpoch: c.epoch, Sequence: sequence, TimeMs: c.wall.UnixMilli(), Records: records,
 	}
 	img, _, err := c.img.Apply(image.Position{}, cmd)
 	if err != nil {
@@ -319,10 +339,10 @@ func (c *Controller) commit(sequence uint64, records []command.Record) error {
 func (c *Controller) layers(topic map[string]string, tieredByDefault bool) config.Layers {
 	return config.Layers{
 		Topic: topic, Broker: c.img.BrokerConfig(c.cfg.Node), Cluster: c.img.BrokerConfig(cluster.NoBroker),
-		Static: c.cfg.Broker.Static, TieredByDefault: tieredByDefault,
+		Static: c.img.WithDefaults(c.cfg.Broker.Static), TieredByDefault: tieredByDefault,
 	}
 }
 
-func (c *Controller) topicConfig(t *image.Topic) config.Topic {
-	return config.EffectiveTopic(c.layers(t.Configs, t.TieredByDefault))
+func (c *Controller) defaults() config.TopicDefaults {
+	return c.cfg.Broker.TopicDefaults(c.img.WithDefaults(c.cfg.Broker.Static))
 }

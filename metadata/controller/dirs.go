@@ -5,12 +5,17 @@ import (
 	"cmp"
 	"slices"
 
+	"strandline/metadata/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
 // assignDirsMax bounds the assignments of one request, which is one command.
 const assignDirsMax = 2000
+
+// lostDir is the directory that a broker reports for a single replica that has failed.
+var lostDir = cluster.DirectoryID{15: 1}
 
 // assignDirs records in which log directories a broker has its replicas. It skips
 // unchanged assignments and deleted replicas.
@@ -22,9 +27,12 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	if len(r.Dirs) > assignDirsMax {
 		return nil, request.Refuse(request.ErrInvalidRequest, "%d assignments at once, at most %d", len(r.Dirs), assignDirsMax)
 	}
+	if err := c.settled(); err != nil {
+		return nil, err
+	}
 	record := command.DirsAssigned{Broker: b.ID}
 	for tp, dir := range r.Dirs {
-		if !slices.Contains(b.LogDirs, dir) {
+		if dir != lostDir && !slices.Contains(b.LogDirs, dir) {
 			return nil, request.Refuse(request.ErrInvalidRequest, "broker %d has no log directory %s", b.ID, dir)
 		}
 		_, p, ok := c.img.Partition(tp)
@@ -32,16 +40,57 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 			record.Assignments = append(record.Assignments, command.DirAssignment{Partition: tp, Dir: dir})
 		}
 	}
-	if len(record.Assignments) == 0 {
-		return nil, nil
-	}
 	slices.SortFunc(record.Assignments, func(a, b command.DirAssignment) int {
 		return cmp.Or(bytes.Compare(a.Partition.Topic[:], b.Partition.Topic[:]), cmp.Compare(a.Partition.Partition, b.Partition.Partition))
 	})
+	// A failed replica leaves the ISR in the same record, which notes its true directory.
+	pass := c.newPass()
+	for _, a := range record.Assignments {
+		if t, _ := c.img.TopicByID(a.Partition.Topic); a.Dir == lostDir && pass.clustered {
+			d := pass.draft(t, a.Partition.Partition)
+			d.setDir(b.ID, lostDir)
+			pass.add(d)
+		}
+	}
+	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == lostDir })
+	if err := pass.propose(); err != nil || len(record.Assignments) == 0 {
+		return nil, err
+	}
 	if err := c.propose([]command.Record{record}); err != nil {
 		return nil, err
 	}
 	c.dirty = true // a replica that left a failed directory may lead again
 	c.reconcile()
 	return nil, nil
+}
+
+// endIncarnation prepares a broker's replicas for a registration with the directories
+// next. Two kinds of replica cannot show later that they kept their records, so they
+// count as replaced: one in an unknown directory if any directory is gone, and a failed
+// one, whose folder the operator may have removed. b is nil for a new broker.
+func (c *Controller) endIncarnation(b *image.Broker, next []cluster.DirectoryID) error {
+	if err := c.settled(); err != nil || b == nil || !c.img.Clustered() {
+		return err
+	}
+	gone := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !slices.Contains(next, dir) })
+	pass, ended := c.newPass(), *b
+	ended.Fenced = true
+	pass.brokers[b.ID] = &ended
+	for t := range c.img.Topics() {
+		for n, p := range t.Partitions {
+			dir := p.Dir(b.ID)
+			if slices.Contains(p.Replicas, b.ID) && (gone && dir.IsZero() || dir == lostDir && len(p.Replicas) > 1) {
+				d := pass.draft(t, int32(n))
+				d.distrust(b.ID)
+				pass.add(d)
+			}
+		}
+	}
+	return pass.propose()
+}
+
+// distrust makes a replica count as replaced until it is in the ISR again.
+func (d *draft) distrust(id cluster.BrokerID) {
+	others := slices.DeleteFunc(slices.Clone(d.OutOfSync), func(c command.Copy) bool { return c.Broker == id })
+	d.OutOfSync = slices.Concat(others, []command.Copy{{Broker: id, Dir: lostDir}})
 }

@@ -1,231 +1,138 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"strandline/metadata/cluster"
-	"strandline/metadata/command"
-	"strandline/metadata/image"
+	"strandline/metadata/planted"
 )
 
-// standing gives the election rules the state of each replica's broker.
-type standing struct {
-	// acceptable: it may lead and be in the ISR.
-	acceptable func(cluster.BrokerID) bool
-	// lost reports a broker that may have lost acknowledged records and must leave
-	// the ELR.
-	lost func(cluster.BrokerID) bool
-	// leaving reports a broker in controlled shutdown. It stays leader if no
-	// replica can take over.
-	leaving func(cluster.BrokerID) bool
+// settle gives a partition the leader, ISR and ELR that follow from the state of the
+// brokers, and completes its reassignment if it can.
+func (d *draft) settle() {
+	if planted.On(planted.CountWipedFollower) {
+		d.countWiped()
+	}
+	// A leader in controlled shutdown stays while no replica can take over.
+	stays := d.leaving(d.Leader) && !slices.ContainsFunc(union(d.ISR, d.eligible()), d.electable)
+	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.available(id) || stays && id == d.Leader })
+	if !slices.Contains(d.ISR, d.Leader) {
+		d.elect()
+	}
+	d.completeReassignment()
 
-	minISR  int
-	unclean bool // unclean.leader.election.enable
+	// Replicas outside the ISR stay complete only while the high watermark stands still.
+	need := d.minISR(d.Replication())
+	d.ELR = nil
+	if d.Leader == cluster.NoBroker || len(d.ISR) < need {
+		d.ELR = d.eligible()
+	}
+	d.LastKnownELR = nil
+	if last := d.lastLeader(); d.Leader == cluster.NoBroker && d.isReplica(last) {
+		d.LastKnownELR = []cluster.BrokerID{last}
+	}
+	if d.pass.clustered {
+		d.MinISR = int32(need)
+		d.recordDirs()
+	}
 }
 
-// staying is the standing in which the leader keeps its place although it is
-// leaving, since no other replica can take it.
-func (s standing) staying(leader cluster.BrokerID) standing {
-	others := s.acceptable
-	s.acceptable = func(id cluster.BrokerID) bool { return id == leader || others(id) }
-	s.leaving = func(cluster.BrokerID) bool { return false }
-	return s
-}
-
-// desiredState gives the state that a partition should have now, and whether it
-// differs from the one it has. It is the only place that elects.
-func desiredState(number int32, p *image.Partition, s standing) (command.PartitionChange, bool) {
-	n := command.PartitionChange{Partition: number, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LastKnownELR: p.LastKnownELR}
-	n.ISR = filter(p.ISR, s.acceptable)
-	n.ELR = nextELR(p, n.ISR, s.minISR)
-	n.ELR = filter(n.ELR, func(id cluster.BrokerID) bool { return !s.lost(id) })
-
-	if leader := elect(p, &n, s); leader != p.Leader {
-		if leader == cluster.NoBroker && s.leaving(p.Leader) {
-			return desiredState(number, p, s.staying(p.Leader))
-		}
-		n.Leader = leader
-		n.LeaderEpoch++
-	}
-	switch {
-	case n.Leader != cluster.NoBroker:
-		n.LastKnownELR = nil
-	case p.Leader != cluster.NoBroker:
-		n.LastKnownELR = []cluster.BrokerID{p.Leader}
-	}
-	if n.Leader == p.Leader && slices.Equal(n.ISR, p.ISR) && slices.Equal(n.ELR, p.ELR) &&
-		slices.Equal(n.LastKnownELR, p.LastKnownELR) {
-		return n, false
-	}
-	n.PartitionEpoch = p.PartitionEpoch + 1
-	return n, true
-}
-
-// elect picks the leader and adjusts ISR and ELR to it.
-func elect(p *image.Partition, n *command.PartitionChange, s standing) cluster.BrokerID {
-	valid := func(id cluster.BrokerID) bool {
-		return s.acceptable(id) && (slices.Contains(n.ISR, id) || len(n.ISR) == 0 && slices.Contains(n.ELR, id))
-	}
-	leader := p.Leader
-	if leader == cluster.NoBroker || !valid(leader) {
-		leader = cluster.NoBroker
-		if at := slices.IndexFunc(p.Replicas, valid); at >= 0 {
-			leader = p.Replicas[at]
-		}
-	}
-	if leader != cluster.NoBroker {
-		if !slices.Contains(n.ISR, leader) {
-			n.ISR = []cluster.BrokerID{leader}
-			n.ELR = filter(n.ELR, func(id cluster.BrokerID) bool { return id != leader })
-		}
-		return leader
-	}
-	// No replica is known to have everything. The last leader comes back
-	// whatever the topic says; others only where it allows that.
-	if len(n.ELR) == 0 && len(p.LastKnownELR) == 1 && s.acceptable(p.LastKnownELR[0]) {
-		leader = p.LastKnownELR[0]
-	} else if at := slices.IndexFunc(p.Replicas, s.acceptable); s.unclean && at >= 0 {
-		leader = p.Replicas[at]
-	}
-	if leader != cluster.NoBroker {
-		n.ISR, n.ELR = []cluster.BrokerID{leader}, nil
-	}
-	return leader
-}
-
-// nextELR returns the replicas outside the ISR that have every record below the
-// high watermark. The list is empty while the ISR has minISR members. Below that
-// the high watermark stops, so former ISR and ELR members stay complete.
-func nextELR(p *image.Partition, isr []cluster.BrokerID, minISR int) []cluster.BrokerID {
-	if len(isr) >= minISR {
+// eligible returns the replicas outside the ISR that have every committed record.
+func (d *draft) eligible() []cluster.BrokerID {
+	if d.uncleanly {
 		return nil
 	}
-	var elr []cluster.BrokerID
-	for _, id := range slices.Concat(p.ELR, p.ISR) {
-		if !slices.Contains(isr, id) && !slices.Contains(elr, id) {
-			elr = append(elr, id)
-		}
-	}
-	return elr
+	return filter(without(union(d.old.ELR, d.old.ISR), d.ISR), func(id cluster.BrokerID) bool {
+		return d.isReplica(id) && !d.lost(id)
+	})
 }
 
-func filter(ids []cluster.BrokerID, keep func(cluster.BrokerID) bool) []cluster.BrokerID {
-	var out []cluster.BrokerID
-	for _, id := range ids {
-		if keep(id) {
-			out = append(out, id)
-		}
+// lastLeader returns the latest leader before this change, or NoBroker.
+func (d *draft) lastLeader() cluster.BrokerID {
+	if len(d.old.LastKnownELR) > 0 {
+		return d.old.LastKnownELR[0]
 	}
-	return out
+	return d.old.Leader
 }
 
-// reconcile proposes every change that partitions need because of the state of
-// brokers, as far as one call may go. The work follows from the image alone, so a
-// new controller goes on where the last one stopped.
-func (c *Controller) reconcile() {
-	if !c.dirty {
+// elect chooses from the ISR, then the ELR, then the last leader, and then, if the topic
+// allows it, from the rest.
+func (d *draft) elect() {
+	if d.Leader = d.successor(d.ISR); d.Leader != cluster.NoBroker {
 		return
 	}
-	states := map[cluster.BrokerID]*image.Broker{}
-	for _, b := range c.img.Brokers() {
-		states[b.ID] = b
-	}
-	pack := packer{limits: c.limits}
-	more := false
-	for t := range c.img.Topics() {
-		if pack.full() {
-			more = true
-			break
-		}
-		settings := c.topicConfig
-		var cached *standing
-		for n, p := range t.Partitions {
-			if quiet(p, states) {
-				continue
-			}
-			if cached == nil {
-				e := settings(t)
-				cached = &standing{minISR: int(e.MinInsyncReplicas), unclean: e.UncleanLeaderElection && !t.Internal}
-			}
-			s := standingOf(p, states, *cached)
-			s.minISR = min(s.minISR, len(p.Replicas))
-			if change, ok := desiredState(int32(n), p, s); ok {
-				pack.add(t.ID, change)
-			}
+	elr, last := d.eligible(), d.lastLeader()
+	for _, id := range d.outOfSync() {
+		// Members of the ISR that are yet to be heard from have more than any but the last leader.
+		if slices.Contains(elr, id) && d.electable(id) && (len(d.ISR) == 0 || id == last) {
+			d.Leader, d.ISR = id, []cluster.BrokerID{id}
+			return
 		}
 	}
-	c.dirty = more
-	if err := c.propose(pack.records()); err != nil {
-		c.dirty = true
+	switch {
+	case len(d.ISR) > 0:
+	case len(elr) == 0 && d.isReplica(last) && d.electable(last) && !d.replaced(last):
+		d.Leader, d.ISR = last, []cluster.BrokerID{last}
+	case d.uncleanAllowed():
+		d.electUnclean()
 	}
 }
 
-// quiet tells cheaply that a partition needs nothing: it has a leader, and all
-// brokers in its ISR and ELR are as they should be.
-func quiet(p *image.Partition, states map[cluster.BrokerID]*image.Broker) bool {
-	if p.Leader == cluster.NoBroker {
-		return false
+func (d *draft) uncleanAllowed() bool { return d.settings.Unclean && !d.topic.Internal }
+
+// successor picks a leader among in-sync replicas: the preferred one, else the one that
+// has won the fewest elections in this pass. That spreads a failed broker's partitions.
+func (d *draft) successor(isr []cluster.BrokerID) cluster.BrokerID {
+	candidates := filter(d.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(isr, id) && d.electable(id) })
+	if len(candidates) == 0 {
+		return cluster.NoBroker
 	}
-	for _, ids := range [][]cluster.BrokerID{p.ISR, p.ELR} {
-		for _, id := range ids {
-			if b := states[id]; b == nil || !b.Active() || len(b.OfflineDirs) > 0 {
-				return false
-			}
+	if candidates[0] == d.Replicas[0] || !d.pass.clustered {
+		return candidates[0]
+	}
+	won := d.pass.won
+	id := slices.MinFunc(candidates, func(a, b cluster.BrokerID) int { return cmp.Compare(won[a], won[b]) })
+	won[id]++
+	return id
+}
+
+// electPreferred makes the first replica the leader if it is in sync.
+func (d *draft) electPreferred() bool {
+	first := d.Replicas[0]
+	ok := slices.Contains(d.ISR, first) && d.electable(first)
+	if ok {
+		d.Leader = first
+	}
+	return ok
+}
+
+// electUnclean elects the running replica that was in sync most recently. It takes a
+// replaced disk only if every replica's disk was replaced.
+func (d *draft) electUnclean() bool {
+	all := union(d.ISR, d.outOfSync())
+	candidates := without(all, filter(all, d.replaced))
+	if len(candidates) == 0 {
+		candidates = all
+	}
+	at := slices.IndexFunc(candidates, d.electable)
+	if at >= 0 {
+		d.impose(candidates[at])
+	}
+	return at >= 0
+}
+
+// impose makes one replica's log the partition's, whatever the others have.
+func (d *draft) impose(id cluster.BrokerID) {
+	d.Leader, d.ISR, d.uncleanly = id, []cluster.BrokerID{id}, true
+}
+
+// countWiped is a planted bug: a replica on a new disk takes the place of the old one.
+func (d *draft) countWiped() {
+	for _, id := range d.outOfSync() {
+		if d.available(id) && d.replaced(id) {
+			d.ISR = append(slices.Clip(d.ISR), id)
+			d.electPreferred()
 		}
 	}
-	return true
-}
-
-func standingOf(p *image.Partition, states map[cluster.BrokerID]*image.Broker, s standing) standing {
-	offline := func(b *image.Broker, id cluster.BrokerID) bool {
-		d := p.Dir(id)
-		return !d.IsZero() && slices.Contains(b.OfflineDirs, d)
-	}
-	s.acceptable = func(id cluster.BrokerID) bool {
-		b := states[id]
-		return b != nil && b.Active() && !offline(b, id)
-	}
-	s.lost = func(id cluster.BrokerID) bool {
-		b := states[id]
-		return b == nil || b.Fenced && b.Unclean || offline(b, id)
-	}
-	s.leaving = func(id cluster.BrokerID) bool {
-		b := states[id]
-		return b != nil && !b.Fenced && b.ShuttingDown && !offline(b, id)
-	}
-	return s
-}
-
-// packer groups partition changes into records that fit commands.
-type packer struct {
-	limits limits
-	bytes  int
-	out    []command.Record
-	open   command.PartitionsChanged
-	size   int
-}
-
-func (k *packer) full() bool { return k.bytes >= k.limits.reconcileBytes }
-
-func (k *packer) add(topic cluster.TopicID, c command.PartitionChange) {
-	if k.open.Topic != topic || k.size >= k.limits.changesBytes {
-		k.flush()
-		k.open = command.PartitionsChanged{Topic: topic}
-	}
-	size := 4*5 + 5*(1+len(c.ISR)+len(c.ELR)+len(c.LastKnownELR))
-	k.open.Changes = append(k.open.Changes, c)
-	k.size += size
-	k.bytes += size
-}
-
-func (k *packer) flush() {
-	if len(k.open.Changes) > 0 {
-		k.out = append(k.out, k.open)
-	}
-	k.open, k.size = command.PartitionsChanged{}, 0
-}
-
-func (k *packer) records() []command.Record {
-	k.flush()
-	return k.out
 }

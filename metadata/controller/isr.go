@@ -4,61 +4,78 @@ import (
 	"slices"
 
 	"strandline/metadata/cluster"
-	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
 
-// changeISR takes a leader's proposal of a new ISR. Only the leader of the
-// current leader epoch, knowing the current partition epoch, may make one.
+// changeISRs takes leaders' proposals, each on its own, in as few commands as possible.
+func (c *Controller) changeISRs(r request.ChangeISRs) (request.ISRsChanged, error) {
+	result := request.ISRsChanged{States: make([]request.PartitionState, len(r.Changes)), Errs: make([]error, len(r.Changes))}
+	if err := c.settled(); err != nil {
+		return result, err
+	}
+	pass := c.newPass()
+	for n, change := range r.Changes {
+		result.States[n], result.Errs[n] = pass.changeISR(change)
+	}
+	return result, pass.propose()
+}
+
 func (c *Controller) changeISR(r request.ChangeISR) (request.Result, error) {
-	if _, err := c.checkBroker(r.Broker, r.BrokerEpoch); err != nil {
-		return nil, err
-	}
-	t, p, ok := c.img.Partition(r.Partition)
-	if !ok {
-		if _, known := c.img.TopicByID(r.Partition.Topic); !known {
-			return nil, request.Refuse(request.ErrUnknownTopicID, "This server does not host this topic ID.")
-		}
-		return nil, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
-	}
-	switch {
-	case r.LeaderEpoch > p.LeaderEpoch:
-		return nil, request.Refuse(request.ErrNotController, "leader epoch %d is above %d", r.LeaderEpoch, p.LeaderEpoch)
-	case r.PartitionEpoch > p.PartitionEpoch:
-		return nil, request.Refuse(request.ErrNotController, "partition epoch %d is above %d", r.PartitionEpoch, p.PartitionEpoch)
-	case r.LeaderEpoch < p.LeaderEpoch:
-		return nil, request.Refuse(request.ErrFencedLeaderEpoch, "leader epoch %d, the current one is %d", r.LeaderEpoch, p.LeaderEpoch)
-	case r.Broker != p.Leader:
-		return nil, request.Refuse(request.ErrInvalidRequest, "broker %d does not lead, %d does", r.Broker, p.Leader)
-	case r.PartitionEpoch < p.PartitionEpoch:
-		return nil, request.Refuse(request.ErrStalePartitionEpoch, "partition epoch %d, the current one is %d", r.PartitionEpoch, p.PartitionEpoch)
-	case !validISR(r.ISR, p.Replicas) || !slices.Contains(r.ISR, p.Leader):
-		return nil, request.Refuse(request.ErrInvalidRequest, "the ISR %v does not fit replicas %v and leader %d", r.ISR, p.Replicas, p.Leader)
-	}
-	for _, id := range r.ISR {
-		if b, ok := c.img.Broker(id); !ok || !b.Active() {
-			return nil, request.Refuse(request.ErrIneligibleReplica, "broker %d is fenced, shutting down or not registered", id)
-		}
-	}
-	state := request.PartitionState{
-		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR,
-	}
-	minISR := c.topicConfig(t).MinISR(len(p.Replicas))
-	elr := nextELR(p, r.ISR, minISR)
-	if slices.Equal(r.ISR, p.ISR) && slices.Equal(elr, p.ELR) {
-		return state, nil
-	}
-	state.ISR, state.PartitionEpoch = slices.Clone(r.ISR), p.PartitionEpoch+1
-	err := c.propose([]command.Record{command.PartitionsChanged{
-		Topic: t.ID, Changes: []command.PartitionChange{{
-			Partition: r.Partition.Partition, PartitionEpoch: state.PartitionEpoch, Leader: p.Leader,
-			LeaderEpoch: p.LeaderEpoch, ISR: state.ISR, ELR: elr,
-		}},
-	}})
+	result, err := c.changeISRs(request.ChangeISRs{Changes: []request.ChangeISR{r}})
 	if err != nil {
 		return nil, err
 	}
-	return state, nil
+	return result.States[0], result.Errs[0]
+}
+
+// changeISR takes one proposal. It raises the partition epoch even for an unchanged
+// ISR, which is how a leader voids a proposal whose outcome it does not know.
+func (p *pass) changeISR(r request.ChangeISR) (state request.PartitionState, err error) {
+	if _, err := p.c.checkBroker(r.Broker, r.BrokerEpoch); err != nil {
+		return state, err
+	}
+	t, _, ok := p.c.img.Partition(r.Partition)
+	if !ok {
+		if _, known := p.c.img.TopicByID(r.Partition.Topic); !known {
+			return state, request.Refuse(request.ErrUnknownTopicID, "This server does not host this topic ID.")
+		}
+		return state, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
+	}
+	d := p.draft(t, r.Partition.Partition)
+	if err := d.checkProposal(r); err != nil {
+		return state, err
+	}
+	d.ISR, d.forced = slices.Clone(r.ISR), true
+	p.add(d)
+	return request.PartitionState{Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, PartitionEpoch: d.PartitionEpoch, ISR: d.ISR}, nil
+}
+
+// checkProposal accepts only the current leader, and only if it knows the current state.
+func (d *draft) checkProposal(r request.ChangeISR) error {
+	switch {
+	case r.LeaderEpoch > d.LeaderEpoch:
+		return request.Refuse(request.ErrNotController, "leader epoch %d is above %d", r.LeaderEpoch, d.LeaderEpoch)
+	case r.PartitionEpoch > d.PartitionEpoch:
+		return request.Refuse(request.ErrNotController, "partition epoch %d is above %d", r.PartitionEpoch, d.PartitionEpoch)
+	case r.LeaderEpoch < d.LeaderEpoch:
+		return request.Refuse(request.ErrFencedLeaderEpoch, "leader epoch %d, the current one is %d", r.LeaderEpoch, d.LeaderEpoch)
+	case r.Broker != d.Leader:
+		return request.Refuse(request.ErrInvalidRequest, "broker %d does not lead, %d does", r.Broker, d.Leader)
+	case r.PartitionEpoch < d.PartitionEpoch:
+		return request.Refuse(request.ErrStalePartitionEpoch, "partition epoch %d, the current one is %d", r.PartitionEpoch, d.PartitionEpoch)
+	case !validISR(r.ISR, d.Replicas) || !slices.Contains(r.ISR, d.Leader):
+		return request.Refuse(request.ErrInvalidRequest, "the ISR %v does not fit replicas %v and leader %d", r.ISR, d.Replicas, d.Leader)
+	}
+	for n, id := range r.ISR {
+		switch {
+		case slices.Contains(d.ISR, id): // a restart would have removed it and raised the partition epoch
+		case !d.available(id):
+			return request.Refuse(request.ErrIneligibleReplica, "broker %d is fenced, shutting down or not registered, or its replica is offline", id)
+		case n >= len(r.Epochs) || r.Epochs[n] != d.pass.brokers[id].Epoch:
+			return request.Refuse(request.ErrIneligibleReplica, "broker %d has not fetched under its current epoch %d", id, d.pass.brokers[id].Epoch)
+		}
+	}
+	return nil
 }
 
 // validISR tells whether an ISR holds replicas only, each once.
@@ -69,14 +86,4 @@ func validISR(isr, replicas []cluster.BrokerID) bool {
 		}
 	}
 	return len(isr) > 0
-}
-
-func (c *Controller) changeISRs(r request.ChangeISRs) (request.Result, error) {
-	result := request.ISRsChanged{States: make([]request.PartitionState, len(r.Changes)), Errs: make([]error, len(r.Changes))}
-	for n, change := range r.Changes {
-		state, err := c.changeISR(change)
-		result.States[n], _ = state.(request.PartitionState)
-		result.Errs[n] = err
-	}
-	return result, nil
 }

@@ -143,7 +143,7 @@ func (r *randomRun) isr() {
 			}
 			r.handle(request.ChangeISR{
 				Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}, Broker: p.Leader, BrokerEpoch: b.Epoch,
-				LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: isr,
+				LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: isr, Epochs: r.w.epochs(isr),
 			})
 			return
 		}

@@ -35,11 +35,12 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 		} else {
 			records = append(records, command.TopicCreated{
 				ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
-				TieredByDefault: t.TieredByDefault, Internal: cluster.InternalTopic(t.Name), CreatedMs: c.now.UnixMilli(),
+				TieredByDefault: t.TieredByDefault, Internal: cluster.InternalTopic(t.Name), CreatedMs: c.wall.UnixMilli(),
 			})
 		}
 		records = append(records, partitionRecords(t.ID, have, slices.Repeat(one, int(max(0, t.Partitions-have))))...)
 	}
+	c.dirty = c.dirty || c.img.Clustered() // the partitions need their MinISR
 	return c.propose(records)
 }
 
@@ -100,7 +101,7 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 			return err
 		}
 		for _, ev := range []catalog.Event{
-			catalog.StartedEvent{LeaderEpoch: p.LeaderEpoch, Span: s.SegmentSpan, DeadlineMs: c.now.UnixMilli() + 1},
+			catalog.StartedEvent{LeaderEpoch: p.LeaderEpoch, Span: s.SegmentSpan, DeadlineMs: c.wall.UnixMilli() + 1},
 			catalog.PublishedEvent{LeaderEpoch: p.LeaderEpoch, ID: s.ID, Object: s.Object},
 		} {
 			if _, err := c.segmentEvent(r.Partition, ev); err != nil {
@@ -114,9 +115,9 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 // dropIntent removes the intent of an upload that turned out to be complete. The
 // catalog keeps an intent until its deadline, so the command is dated to that time.
 func (c *Controller) dropIntent(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, s catalog.Segment) error {
-	now := c.now
-	defer func() { c.now = now }()
-	c.now = time.UnixMilli(max(now.UnixMilli(), s.DeadlineMs))
+	now := c.wall
+	defer func() { c.wall = now }()
+	c.wall = time.UnixMilli(max(now.UnixMilli(), s.DeadlineMs))
 	_, err := c.segmentEvent(tp, catalog.RemovedEvent{LeaderEpoch: epoch, IDs: []cluster.SegmentID{s.ID}})
 	return err
 }

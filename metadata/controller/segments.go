@@ -51,7 +51,7 @@ func (c *Controller) segmentRequest(req request.Request) (request.Result, error)
 
 // segmentEvent judges an event and puts it in flight where it changes anything.
 func (c *Controller) segmentEvent(tp cluster.TopicPartition, ev catalog.Event) (catalog.Summary, error) {
-	ctx := catalog.Context{NowMs: c.now.UnixMilli()}
+	ctx := catalog.Context{NowMs: c.wall.UnixMilli()}
 	if _, p, ok := c.img.Partition(tp); ok {
 		ctx.LeaderEpoch = p.LeaderEpoch
 	} else {

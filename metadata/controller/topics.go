@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -30,7 +31,7 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 		total += int64(c.partitionCount(nt))
 	}
 	var records []command.Record
-	load := c.newDirLoad()
+	load := c.newLoad()
 	unified := map[string]string{} // names of this request, '.' as '_'
 	for n, nt := range r.Topics {
 		out := &result.Topics[n]
@@ -58,6 +59,7 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 	for n, nt := range r.Topics {
 		if result.Topics[n].Err == nil {
 			c.warn(nt.Name, nt.Configs)
+			c.dirty = c.dirty || c.img.Clustered() && cluster.InternalTopic(nt.Name) // it may have to grow
 		}
 	}
 	return result, nil
@@ -75,21 +77,21 @@ func (c *Controller) partitionCount(nt request.NewTopic) int32 {
 	case len(nt.Assignment) > 0:
 		return int32(len(nt.Assignment))
 	case nt.Partitions == -1:
-		return max(1, c.cfg.Broker.NumPartitions)
+		return c.defaults().Partitions
 	}
 	return max(0, nt.Partitions)
 }
 
 // createTopic checks one topic, in Kafka's order, and gives its records.
 func (c *Controller) createTopic(
-	nt request.NewTopic, out *request.CreatedTopic, load *dirLoad, unified map[string]string,
+	nt request.NewTopic, out *request.CreatedTopic, load *load, unified map[string]string,
 ) []command.Record {
 	if out.Err = c.checkNewName(nt.Name, unified); out.Err != nil {
 		return nil
 	}
 	internal := nt.Internal || cluster.InternalTopic(nt.Name)
 	layers := c.layers(nt.Configs, false)
-	layers.TieredByDefault = !internal && config.TierOf(layers, c.cfg.Broker.TierByDefault)
+	layers.TieredByDefault = !internal && config.TierOf(layers, c.defaults().Tiered)
 	if out.Err = c.checkTopicConfigs(nt.Configs, layers, false); out.Err != nil {
 		return nil
 	}
@@ -100,7 +102,7 @@ func (c *Controller) createTopic(
 	}
 	created := command.TopicCreated{
 		ID: c.cfg.NewID(), Name: nt.Name, Partitions: int32(len(parts)), Configs: maps.Clone(nt.Configs),
-		TieredByDefault: layers.TieredByDefault, Internal: internal, CreatedMs: c.now.UnixMilli(),
+		TieredByDefault: layers.TieredByDefault, Internal: internal, CreatedMs: c.wall.UnixMilli(),
 	}
 	if command.Size(created) > command.RecordsMaxBytes {
 		out.Err = request.Refuse(request.ErrInvalidConfig, "The configs of topic %s are too large together.", nt.Name)
@@ -108,7 +110,7 @@ func (c *Controller) createTopic(
 	}
 	unified[unify(nt.Name)] = nt.Name
 	out.ID, out.Partitions, out.Replication = created.ID, int32(len(parts)), int16(len(parts[0].Replicas))
-	return append([]command.Record{created}, partitionRecords(created.ID, 0, parts)...)
+	return append([]command.Record{created}, partitionRecords(created.ID, 0, c.withMinISR(parts, nt.Configs))...)
 }
 
 // partitionRecords adds partitions from first on, in records that fit commands.
@@ -145,7 +147,7 @@ func (c *Controller) checkNewName(name string, unified map[string]string) error 
 }
 
 // newPartitions places the partitions of a new topic.
-func (c *Controller) newPartitions(nt request.NewTopic, load *dirLoad) ([]command.NewPartition, error) {
+func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.NewPartition, error) {
 	if len(nt.Assignment) > 0 {
 		if nt.Replication != -1 {
 			return nil, request.Refuse(request.ErrInvalidRequest,
@@ -167,11 +169,11 @@ func (c *Controller) newPartitions(nt request.NewTopic, load *dirLoad) ([]comman
 	}
 	replication := int(nt.Replication)
 	if nt.Replication == -1 {
-		replication = max(1, int(c.cfg.Broker.DefaultReplication))
+		replication = c.defaults().Replication
 	}
-	parts, err := c.placed(int(c.partitionCount(nt)), replication, load)
+	parts, err := c.placed(nil, int(c.partitionCount(nt)), replication, load)
 	if err != nil {
-		return nil, request.Refuse(request.ErrInvalidReplicas, "Unable to replicate the partition %d time(s): %v", replication, err)
+		return nil, request.Refuse(errors.Unwrap(err), "Unable to replicate the partition %d time(s): %v", replication, err)
 	}
 	return parts, nil
 }
@@ -232,7 +234,7 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 		}
 	}
 	var records []command.Record
-	load := c.newDirLoad()
+	load := c.newLoad()
 	for n, mp := range r.Topics {
 		switch {
 		case counts[mp.Name] > 1:
@@ -254,7 +256,7 @@ func (c *Controller) createPartitions(r request.CreatePartitions) (request.Resul
 	return result, nil
 }
 
-func (c *Controller) morePartitions(mp request.MorePartitions, load *dirLoad) ([]command.Record, error) {
+func (c *Controller) morePartitions(mp request.MorePartitions, load *load) ([]command.Record, error) {
 	t, err := c.findTopic(request.TopicRef{Name: mp.Name})
 	if err != nil || mp.Name == "" {
 		return nil, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
@@ -268,7 +270,7 @@ func (c *Controller) morePartitions(mp request.MorePartitions, load *dirLoad) ([
 			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, mp.Total)
 	}
 	additional := int(mp.Total - have)
-	replication := len(t.Partitions[0].Replicas)
+	replication := len(t.Partitions[0].Replicas) - len(t.Partitions[0].Removing)
 	var parts []command.NewPartition
 	if mp.Assignment != nil {
 		if len(mp.Assignment) != additional {
@@ -276,11 +278,11 @@ func (c *Controller) morePartitions(mp request.MorePartitions, load *dirLoad) ([
 				"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", additional, len(mp.Assignment))
 		}
 		parts, err = c.assigned(mp.Assignment, have, replication, load)
-	} else if parts, err = c.placed(additional, replication, load); err != nil {
-		err = request.Refuse(request.ErrInvalidReplicas, "%v", err)
+	} else {
+		parts, err = c.placed(t.Partitions, additional, replication, load)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return partitionRecords(t.ID, have, parts), nil
+	return partitionRecords(t.ID, have, c.withMinISR(parts, t.Configs)), nil
 }

@@ -137,11 +137,23 @@ func (w *world) brokerRequest(a args) request.Request {
 	}
 	tp, p := w.partition(a)
 	r := request.ChangeISR{Partition: tp, Broker: id, BrokerEpoch: epoch, ISR: a.brokers("isr")}
+	r.Epochs = w.epochs(r.ISR)
 	if p != nil {
 		r.LeaderEpoch = cluster.LeaderEpoch(a.num("leaderEpoch", int64(p.LeaderEpoch)))
 		r.PartitionEpoch = cluster.PartitionEpoch(a.num("partitionEpoch", int64(p.PartitionEpoch)))
 	}
 	return r
+}
+
+// epochs returns the current epochs of brokers.
+func (w *world) epochs(ids []cluster.BrokerID) []cluster.BrokerEpoch {
+	epochs := make([]cluster.BrokerEpoch, len(ids))
+	for n, id := range ids {
+		if b, ok := w.img.Broker(id); ok {
+			epochs[n] = b.Epoch
+		}
+	}
+	return epochs
 }
 
 // partition finds topic=NAME partition=N.

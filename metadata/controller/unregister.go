@@ -8,21 +8,32 @@ import (
 	"strandline/metadata/request"
 )
 
-// unregisterBroker forgets a broker. One that runs would go on without leading
-// anything, so it has to be stopped first.
+// unregisterBroker forgets a broker and its node. One that runs would go on without
+// leading anything, so it has to be stopped first.
 func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
-	b, ok := c.img.Broker(r.Broker)
-	switch {
-	case !ok:
-		return request.Refuse(request.ErrUnknownBroker, "Broker ID %d is not currently registered", r.Broker)
-	case !b.Fenced || c.alive(b):
-		return request.Refuse(request.ErrInvalidRequest, "Broker %d is running. Stop it before it is unregistered.", r.Broker)
+	var records []command.Record
+	if b, ok := c.img.Broker(r.Broker); ok {
+		if !b.Fenced || c.alive(b) {
+			return request.Refuse(request.ErrInvalidRequest, "Broker %d is running. Stop it before it is unregistered.", r.Broker)
+		}
+		if err := c.endIncarnation(b, nil); err != nil {
+			return err
+		}
+		records = append(records, command.BrokerUnregistered{ID: b.ID, Epoch: b.Epoch})
 	}
-	delete(c.sessions, b.ID)
-	if err := c.propose([]command.Record{command.BrokerUnregistered{ID: b.ID, Epoch: b.Epoch}}); err != nil {
+	if _, ok := c.img.Node(r.Broker); ok {
+		records = append(records, command.NodeUnregistered{ID: r.Broker})
+	}
+	if len(records) == 0 {
+		return request.Refuse(request.ErrUnknownBroker, "Broker ID %d is not currently registered", r.Broker)
+	}
+	delete(c.sessions, r.Broker)
+	if err := c.propose(records); err != nil {
 		return err
 	}
-	c.log.Info("broker unregistered", "broker", b.ID, "epoch", b.Epoch)
+	c.log.Info("broker unregistered", "broker", r.Broker)
+	c.dirty = true // elections stop waiting for it
+	c.reconcile()
 	return nil
 }
 

@@ -144,6 +144,8 @@ func (b *builder) record(r command.Record) error {
 		return b.featureSet(r)
 	case command.NodeRegistered:
 		b.to.nodes, b.delta.Meta = withNode(b.to.nodes, r.Node), true
+	case command.NodeUnregistered:
+		b.to.nodes, b.delta.Meta = withoutNode(b.to.nodes, r.ID), true
 	case command.BrokerRegistered:
 		b.brokerRegistered(r)
 	case command.BrokerState:

@@ -150,9 +150,7 @@ func (i *Image) configEntry(id cluster.BrokerID) Entry {
 // those of To.
 func (d *Delta) Entries() (put []Entry, del [][]byte) {
 	put = append(put, d.To.MetaEntry())
-	if d.Meta {
-		put = append(put, d.To.nodeEntries()...)
-	}
+	put, del = d.nodeEntries(put, del)
 	for _, c := range d.Brokers {
 		if c.New == nil {
 			del = append(del, numberKey(brokerKey, nil, int32(c.Old.ID)))
@@ -194,6 +192,18 @@ func (d *Delta) Entries() (put []Entry, del [][]byte) {
 		put, del = pendingDelta(id, d.From.pending[id], d.To.pending[id], put, del)
 	}
 	return put, del
+}
+
+func (d *Delta) nodeEntries(put []Entry, del [][]byte) ([]Entry, [][]byte) {
+	if !d.Meta {
+		return put, del
+	}
+	for _, n := range d.From.nodes {
+		if _, kept := d.To.Node(n.ID); !kept {
+			del = append(del, numberKey(nodeKey, nil, int32(n.ID)))
+		}
+	}
+	return append(put, d.To.nodeEntries()...), del
 }
 
 func pendingDelta(id cluster.TopicID, from, to *pending, put []Entry, del [][]byte) ([]Entry, [][]byte) {

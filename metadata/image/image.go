@@ -245,6 +245,12 @@ func (p *Partition) Dir(id cluster.BrokerID) cluster.DirectoryID {
 	return cluster.DirectoryID{}
 }
 
+// Reassigning reports whether a reassignment is running.
+func (p *Partition) Reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+// Replication is the number of replicas without those that are being added.
+func (p *Partition) Replication() int { return len(p.Replicas) - len(p.Adding) }
+
 // Feature is a feature with a level.
 type Feature struct {
 	Name  string

@@ -2,7 +2,9 @@ package image
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"strconv"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/request"
@@ -33,8 +35,34 @@ func (i *Image) Node(id cluster.BrokerID) (request.Node, bool) {
 
 // withNode returns a copy of nodes, sorted by id, in which n replaces any node with its id.
 func withNode(nodes []request.Node, n request.Node) []request.Node {
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(old request.Node) bool { return old.ID == n.ID })
-	nodes = append(nodes, n)
+	nodes = append(withoutNode(nodes, n.ID), n)
 	slices.SortFunc(nodes, func(a, b request.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return nodes
+}
+
+func withoutNode(nodes []request.Node, id cluster.BrokerID) []request.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n request.Node) bool { return n.ID == id })
+}
+
+// WithDefaults lays the topic defaults that the brokers registered over a node's static
+// configuration, so that every node arrives at the same values. Where brokers differ,
+// the highest number counts, and of other values that of the lowest broker id. Read only.
+func (i *Image) WithDefaults(static map[string]string) map[string]string {
+	if !i.Clustered() {
+		return static
+	}
+	shared := map[string]string{}
+	for _, b := range i.brokers {
+		for key, value := range b.Defaults {
+			old, seen := shared[key]
+			was, _ := strconv.Atoi(old)
+			if now, _ := strconv.Atoi(value); !seen || now > was {
+				shared[key] = value
+			}
+		}
+	}
+	all := make(map[string]string, len(static)+len(shared))
+	maps.Copy(all, static)
+	maps.Copy(all, shared)
+	return all
 }

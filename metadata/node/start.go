@@ -56,12 +56,12 @@ func (n *Node) Start(ctx context.Context, logDirsClusterID string) error {
 // run starts Raft and the controller's loop.
 func (n *Node) run() error {
 	ctrl := controller.New(controller.Config{
-		Node: n.id, Broker: n.cfg.Broker, ClusterID: n.dir.clusterID, Catalog: n.state, Logger: n.log,
+		Node: n.id, Broker: n.cfg.Broker, ClusterID: n.dir.clusterID, Catalog: n.state, Logger: n.log, Wall: n.cfg.Now,
 	})
 	if err := n.quorum.Start(); err != nil {
 		return err
 	}
-	n.loop = startLoop(ctrl, n.quorum, n.state, n.cfg.Now, n.log)
+	n.loop = startLoop(ctrl, n.quorum, n.state, time.Now, n.log)
 	n.serveForwarded()
 	n.members.running.Store(true)
 	if n.cfg.Mesh != nil {

@@ -1,0 +1,100 @@
+package config
+
+import (
+	"strconv"
+	"time"
+)
+
+// fullReplication is the replication factor that defaults aim at.
+const fullReplication = 3
+
+// votersDefault carries the number of configured voters among the shared defaults.
+const votersDefault = "voters"
+
+// leaderBalanceKeys returns the broker keys that move leaders back to preferred replicas.
+func leaderBalanceKeys() []Key {
+	return []Key{
+		def("auto.leader.rebalance.enable", Bool, "true", nil,
+			"Whether the controller regularly makes each partition's first replica its leader again."),
+		def("leader.imbalance.check.interval.seconds", Long, "300", atLeast(1), "How often auto.leader.rebalance.enable acts."),
+	}
+}
+
+// LeaderBalanceEvery is how often leaders return to their preferred replicas, or Forever.
+func (b *Broker) LeaderBalanceEvery() time.Duration {
+	v := values(b.Static)
+	seconds := v.int64("leader.imbalance.check.interval.seconds")
+	if !v.bool("auto.leader.rebalance.enable") || seconds > int64(Forever/time.Second) {
+		return Forever
+	}
+	return time.Duration(seconds) * time.Second
+}
+
+// SharedDefaults returns the settings that the controller applies to topics. A broker
+// registers them, so they do not depend on which node is the controller.
+func (b *Broker) SharedDefaults() map[string]string {
+	shared := map[string]string{
+		votersDefault: strconv.Itoa(b.ConfiguredVoters()), "log.remote.storage.enable": strconv.FormatBool(b.TierByDefault),
+	}
+	for _, key := range []string{
+		"num.partitions", "default.replication.factor", "offsets.topic.replication.factor",
+		"min.insync.replicas", "unclean.leader.election.enable",
+	} {
+		if value, set := b.Static[key]; set {
+			shared[key] = value
+		}
+	}
+	return shared
+}
+
+// TopicDefaults are the values of a new topic that does not name its own.
+type TopicDefaults struct {
+	Partitions  int32
+	Replication int
+	// InternalReplication is the factor that internal topics grow to.
+	InternalReplication int
+	Voters              int // configured ones
+	Tiered              bool
+}
+
+// TopicDefaults returns the defaults in force. static is b.Static with the brokers'
+// shared defaults laid over it.
+func (b *Broker) TopicDefaults(static map[string]string) TopicDefaults {
+	v := values(static)
+	voters, _ := strconv.Atoi(static[votersDefault])
+	d := TopicDefaults{
+		Partitions: v.int32("num.partitions"), InternalReplication: int(v.int64("offsets.topic.replication.factor")),
+		Voters: max(voters, b.ConfiguredVoters()), Tiered: b.TierByDefault,
+	}
+	d.Replication = min(fullReplication, d.Voters)
+	if _, set := static["default.replication.factor"]; set {
+		d.Replication = int(v.int64("default.replication.factor"))
+	}
+	if text, set := static["log.remote.storage.enable"]; set && voters > 0 {
+		d.Tiered = text == "true"
+	}
+	return d
+}
+
+// DefaultMinISR is min.insync.replicas in a cluster where no level sets it.
+func DefaultMinISR(replicas int) int32 {
+	if replicas >= fullReplication {
+		return 2
+	}
+	return 1
+}
+
+// Election holds the settings of a topic that elections depend on.
+type Election struct {
+	MinInsyncReplicas int32 // 0: no level sets it
+	Unclean           bool
+}
+
+// EffectiveElection is the small part of EffectiveTopic that the controller needs.
+func EffectiveElection(l Layers) Election {
+	e := Election{Unclean: l.bool("unclean.leader.election.enable")}
+	if l.resolve(topicTable.byName["min.insync.replicas"]).source != SourceDefault {
+		e.MinInsyncReplicas = int32(l.int("min.insync.replicas"))
+	}
+	return e
+}

@@ -1,0 +1,188 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// draft is a partition on its way to the next state. A request edits it, settle applies
+// the rules, and change gives the record. Its slices are shared with the image, so they
+// are replaced and never written to.
+type draft struct {
+	image.Partition
+	old      *image.Partition
+	topic    *image.Topic
+	number   int32
+	settings config.Election
+	pass     *pass
+
+	// uncleanly is set if the new leader may lack committed records.
+	uncleanly bool
+	// forced raises the partition epoch even if nothing else changes.
+	forced bool
+}
+
+// minISR returns how many of that many replicas must be in sync.
+func minISR(img *image.Image, settings config.Election, replicas int) int32 {
+	byDefault := int32(1)
+	if img.Clustered() {
+		byDefault = config.DefaultMinISR(replicas)
+	}
+	return min(cmp.Or(settings.MinInsyncReplicas, byDefault), int32(replicas))
+}
+
+func (d *draft) minISR(replicas int) int { return int(minISR(d.pass.c.img, d.settings, replicas)) }
+
+// offline reports a replica that has failed, alone or with its directory.
+func (d *draft) offline(b *image.Broker) bool {
+	dir := d.Dir(b.ID)
+	return dir == lostDir || !dir.IsZero() && slices.Contains(b.OfflineDirs, dir)
+}
+
+// available reports a replica that may be in the ISR.
+func (d *draft) available(id cluster.BrokerID) bool {
+	b := d.pass.brokers[id]
+	return b != nil && b.Active() && !d.offline(b)
+}
+
+// electable reports an available replica whose broker this controller has heard from.
+// After all brokers were killed, the image still shows the dead as unfenced. Electing
+// one would replace the record of the true last leader.
+func (d *draft) electable(id cluster.BrokerID) bool {
+	s := d.pass.c.sessions[id]
+	return d.available(id) && (!d.pass.clustered || s != nil && s.heard)
+}
+
+// leaving reports a working replica whose broker is in controlled shutdown.
+func (d *draft) leaving(id cluster.BrokerID) bool {
+	b := d.pass.brokers[id]
+	return b != nil && !b.Fenced && b.ShuttingDown && !d.offline(b)
+}
+
+// syncedDir returns the directory that a replica had when it was last in the ISR.
+func (d *draft) syncedDir(id cluster.BrokerID) cluster.DirectoryID {
+	for _, c := range d.OutOfSync {
+		if c.Broker == id {
+			return c.Dir
+		}
+	}
+	if dir := d.old.Dir(id); !dir.IsZero() {
+		return dir
+	}
+	return d.Dir(id)
+}
+
+// replaced reports a replica that no longer has the directory in which it was in sync.
+// A lone broker has no followers to harm, and goes on with what it has.
+func (d *draft) replaced(id cluster.BrokerID) bool {
+	b := d.pass.brokers[id]
+	if b == nil {
+		return true
+	}
+	if !d.pass.clustered || d.offline(b) {
+		return false
+	}
+	dir := d.Dir(id)
+	return dir != d.syncedDir(id) || !dir.IsZero() && !slices.Contains(b.LogDirs, dir)
+}
+
+// lost reports a replica that may have lost records since it was in sync.
+func (d *draft) lost(id cluster.BrokerID) bool {
+	b := d.pass.brokers[id]
+	return d.replaced(id) || b.Fenced && b.Unclean || d.offline(b)
+}
+
+func (d *draft) isReplica(id cluster.BrokerID) bool { return slices.Contains(d.Replicas, id) }
+
+func (d *draft) setDir(id cluster.BrokerID, dir cluster.DirectoryID) {
+	dirs := make([]cluster.DirectoryID, len(d.Replicas))
+	copy(dirs, d.Dirs)
+	dirs[slices.Index(d.Replicas, id)] = dir
+	d.Dirs = dirs
+}
+
+// outOfSync lists the replicas outside the ISR, those with the most recent logs first.
+func (d *draft) outOfSync() []cluster.BrokerID {
+	earlier := make([]cluster.BrokerID, len(d.OutOfSync))
+	for n, c := range d.OutOfSync {
+		earlier[n] = c.Broker
+	}
+	all := union([]cluster.BrokerID{d.old.Leader}, d.old.LastKnownELR, d.old.ISR, earlier, d.Replicas)
+	return without(filter(all, d.isReplica), d.ISR)
+}
+
+// recordDirs notes the directories of replicas that have left the ISR. It also forgets
+// the old disk of a replica that is in sync on a new one, because that disk may return.
+func (d *draft) recordDirs() {
+	var copies []command.Copy
+	for _, id := range d.outOfSync() {
+		copies = append(copies, command.Copy{Broker: id, Dir: d.syncedDir(id)})
+	}
+	d.OutOfSync = copies
+	for _, id := range d.ISR {
+		switch dirs := d.pass.brokers[id].LogDirs; {
+		case slices.Contains(dirs, d.Dir(id)):
+		case len(dirs) == 1:
+			d.setDir(id, dirs[0])
+		default:
+			d.setDir(id, cluster.DirectoryID{}) // until the broker reports it
+		}
+	}
+}
+
+// change raises the epochs of a settled draft and returns its record, or false if
+// nothing has changed.
+func (d *draft) change() (command.PartitionChange, bool) {
+	old := d.old
+	sameLayout := d.MinISR == old.MinISR && slices.Equal(d.Replicas, old.Replicas) && slices.Equal(d.Dirs, old.Dirs) &&
+		slices.Equal(d.Adding, old.Adding) && slices.Equal(d.Removing, old.Removing) && slices.Equal(d.OutOfSync, old.OutOfSync)
+	if !d.forced && sameLayout && d.Leader == old.Leader && slices.Equal(d.ISR, old.ISR) &&
+		slices.Equal(d.ELR, old.ELR) && slices.Equal(d.LastKnownELR, old.LastKnownELR) {
+		return command.PartitionChange{}, false
+	}
+	d.PartitionEpoch++
+	// A removed replica deletes its log, so the leader must forget how far it was.
+	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 {
+		d.LeaderEpoch++
+	}
+	change := command.PartitionChange{
+		Partition: d.number, PartitionEpoch: d.PartitionEpoch, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch,
+		ISR: d.ISR, ELR: d.ELR, LastKnownELR: d.LastKnownELR,
+	}
+	if !sameLayout {
+		change.Layout = &command.Layout{
+			Replicas: d.Replicas, Dirs: d.Dirs, Adding: d.Adding, Removing: d.Removing, OutOfSync: d.OutOfSync, MinISR: d.MinISR,
+		}
+	}
+	return change, true
+}
+
+func filter(ids []cluster.BrokerID, keep func(cluster.BrokerID) bool) []cluster.BrokerID {
+	var out []cluster.BrokerID
+	for _, id := range ids {
+		if keep(id) {
+			out = append(out, id)
+		}
+	}
+	return out
+}
+
+func without(ids, drop []cluster.BrokerID) []cluster.BrokerID {
+	return filter(ids, func(id cluster.BrokerID) bool { return !slices.Contains(drop, id) })
+}
+
+// union joins lists in order and keeps the first of equal ids.
+func union(lists ...[]cluster.BrokerID) []cluster.BrokerID {
+	var out []cluster.BrokerID
+	for _, id := range slices.Concat(lists...) {
+		if !slices.Contains(out, id) {
+			out = append(out, id)
+		}
+	}
+	return out
+}

@@ -1,0 +1,85 @@
+package controller
+
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// balanceMax bounds the leaders that one tick moves back to their preferred replicas.
+const balanceMax = 1000
+
+// electLeaders holds the elections that an operator asks for. They may be unclean for
+// any topic, internal ones included.
+func (c *Controller) electLeaders(r request.ElectLeaders) (request.Result, error) {
+	if r.Kind < request.ElectPreferred || r.Kind > request.ElectNamed {
+		return nil, request.Refuse(request.ErrInvalidRequest, "Unknown election type %d", r.Kind)
+	}
+	if err := c.settled(); err != nil {
+		return nil, err
+	}
+	result := request.Outcomes{Errs: make([]error, len(r.Partitions))}
+	pass := c.newPass()
+	for n, e := range r.Partitions {
+		d, err := pass.named(e.Topic, e.Partition)
+		if err == nil {
+			err = d.electAsked(r.Kind, e)
+		}
+		if result.Errs[n] = err; err == nil {
+			pass.add(d)
+		}
+	}
+	return result, pass.propose()
+}
+
+func (d *draft) electAsked(kind request.ElectionKind, e request.Election) error {
+	switch {
+	case d.Leader == d.Replicas[0], kind != request.ElectPreferred && d.Leader != cluster.NoBroker:
+		return request.Refuse(request.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
+	case kind == request.ElectNamed:
+		return d.electNamed(e)
+	case kind == request.ElectPreferred && !d.electPreferred():
+		return request.Refuse(request.ErrPreferredUnavailable, "The preferred leader was not available.")
+	case kind == request.ElectUnclean && !d.electUnclean():
+		return request.Refuse(request.ErrNoEligibleLeader, "No replica that still has its disk is running. Start one of the brokers %v.", d.Replicas)
+	}
+	return nil
+}
+
+func (d *draft) electNamed(e request.Election) error {
+	if !d.isReplica(e.Leader) || !d.available(e.Leader) {
+		return request.Refuse(request.ErrNoEligibleLeader, "Broker %d has no running replica of the partition.", e.Leader)
+	}
+	if e.LeaderEpoch != d.LeaderEpoch {
+		return request.Refuse(request.ErrFencedLeaderEpoch, "The partition has had another leader since its logs were compared. Try again.")
+	}
+	if e.BrokerEpoch != d.pass.brokers[e.Leader].Epoch {
+		return request.Refuse(request.ErrStaleBrokerEpoch, "Broker %d has restarted since the logs were compared. Try again.", e.Leader)
+	}
+	d.impose(e.Leader)
+	return nil
+}
+
+// balanceLeaders implements auto.leader.rebalance.enable.
+func (c *Controller) balanceLeaders() {
+	if !c.img.Clustered() || c.dirty || c.now.Sub(c.balanced) < c.cfg.Broker.LeaderBalanceEvery() {
+		return
+	}
+	pass := c.newPass()
+	for t := range c.img.Topics() {
+		for n, p := range t.Partitions {
+			if p.Leader == p.Replicas[0] || p.Reassigning() || len(pass.changed) >= balanceMax {
+				continue
+			}
+			if d := pass.draft(t, int32(n)); d.electPreferred() {
+				pass.add(d)
+			}
+		}
+	}
+	moved := len(pass.changed)
+	if moved < balanceMax {
+		c.balanced = c.now
+	}
+	if pass.propose() == nil && moved > 0 {
+		c.log.Info("leaders moved back to their preferred replicas", "partitions", moved)
+	}
+}

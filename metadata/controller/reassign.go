@@ -1,0 +1,136 @@
+package controller
+
+import (
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// reassign starts, replaces or cancels reassignments. While one runs, the target is
+// Replicas without Removing, and the origin is Replicas without Adding.
+func (c *Controller) reassign(r request.Reassign) (request.Result, error) {
+	if err := c.settled(); err != nil {
+		return nil, err
+	}
+	result := request.Outcomes{Errs: make([]error, len(r.Partitions))}
+	pass := c.newPass()
+	for n, a := range r.Partitions {
+		d, err := pass.named(a.Topic, a.Partition)
+		switch {
+		case err != nil:
+		case a.Cancel:
+			err = d.cancelReassignment()
+		default:
+			err = d.reassign(a.Replicas, r.KeepReplication)
+		}
+		if result.Errs[n] = err; err == nil {
+			pass.add(d)
+		}
+	}
+	return result, pass.propose()
+}
+
+func (d *draft) reassign(target []cluster.BrokerID, keepReplication bool) error {
+	if err := d.pass.c.checkReplicas(target); err != nil {
+		return err
+	}
+	now := len(d.Replicas) - len(d.Removing)
+	switch {
+	case keepReplication && len(target) != now:
+		return request.Refuse(request.ErrInvalidReplicas, "The replication factor is changed from %d to %d", now, len(target))
+	case d.pass.clustered:
+		d.moveTo(target)
+	case !slices.Equal(target, d.Replicas):
+		return request.Refuse(request.ErrInvalidAssignment, "Replicas cannot move until a second node has joined.")
+	}
+	return nil
+}
+
+// moveTo sets the target. A replica that an earlier target added is dropped at once,
+// unless elections count on it.
+func (d *draft) moveTo(target []cluster.BrokerID) {
+	origin := without(d.Replicas, d.Adding)
+	d.Removing = without(union(origin, d.ISR, d.ELR, d.LastKnownELR), target)
+	d.setReplicas(slices.Concat(target, d.Removing))
+	d.Adding = without(d.Replicas, origin)
+	slices.Sort(d.Adding)
+	slices.Sort(d.Removing)
+}
+
+func (d *draft) setReplicas(replicas []cluster.BrokerID) {
+	dirs := make([]cluster.DirectoryID, len(replicas))
+	for n, id := range replicas {
+		if dirs[n] = d.Dir(id); !d.isReplica(id) {
+			dirs[n] = d.pass.load.pickDir(d.pass.brokers[id])
+		}
+	}
+	d.Replicas, d.Dirs = replicas, dirs
+	d.ISR = filter(d.ISR, d.isReplica)
+}
+
+// cancelReassignment returns to the origin, unless only added replicas have the records.
+func (d *draft) cancelReassignment() error {
+	if !d.Reassigning() {
+		return request.Refuse(request.ErrNoReassignment, "No partition reassignment is in progress.")
+	}
+	holders := d.ISR
+	if len(holders) == 0 {
+		holders = d.ELR
+	}
+	if len(holders) == 0 {
+		holders = without(d.LastKnownELR, filter(d.LastKnownELR, d.replaced))
+	}
+	if len(d.Adding) > 0 && len(without(holders, d.Adding)) == 0 && !d.uncleanAllowed() {
+		return request.Refuse(request.ErrInvalidAssignment, "The reassignment of %s-%d cannot be cancelled without an "+
+			"unclean leader election. Wait until one of its original replicas is in sync.", d.topic.Name, d.number)
+	}
+	d.setReplicas(without(d.Replicas, d.Adding))
+	d.Adding, d.Removing = nil, nil
+	return nil
+}
+
+// completeReassignment switches to the target once its new replicas are in sync. It
+// waits if that would trade replicas that are in sync for some that are not.
+func (d *draft) completeReassignment() {
+	if !d.Reassigning() || d.Leader == cluster.NoBroker {
+		return
+	}
+	target, isr := without(d.Replicas, d.Removing), without(d.ISR, d.Removing)
+	need := max(d.minISR(len(target)), min(len(target), len(without(d.ISR, d.Adding))))
+	if len(isr) < need || len(without(without(d.Adding, d.Removing), isr)) > 0 {
+		return
+	}
+	if !slices.Contains(isr, d.Leader) {
+		next := d.successor(isr)
+		if next == cluster.NoBroker {
+			return
+		}
+		d.Leader = next
+	}
+	grown := d.topic.Internal && len(d.Removing) == 0 && len(target) == d.pass.defaults.InternalReplication
+	d.setReplicas(target)
+	d.Adding, d.Removing = nil, nil
+	if grown {
+		d.electPreferred() // or the first broker would coordinate every group
+	}
+}
+
+// shouldGrow reports a partition of an internal topic that has too few replicas.
+func (p *pass) shouldGrow(t *image.Topic, part *image.Partition) bool {
+	return p.clustered && t.Internal && len(part.Removing) == 0 && len(part.Replicas) < p.defaults.InternalReplication
+}
+
+// grow adds running brokers to an internal topic, and spreads its preferred leaders.
+func (d *draft) grow() {
+	if !d.pass.shouldGrow(d.topic, d.old) {
+		return
+	}
+	target := d.pass.load.extend(d.Replicas, d.pass.defaults.InternalReplication, (*image.Broker).Active)
+	if len(target) > len(d.Replicas) {
+		slices.Sort(target)
+		first := int(d.number) % len(target)
+		d.moveTo(slices.Concat(target[first:], target[:first]))
+	}
+}
