@@ -154,7 +154,7 @@ func (c *Controller) heartbeatResult(r request.Heartbeat, caughtUp bool) (reques
 		c.reconcile()
 		b, _ = c.img.Broker(r.Broker)
 	}
-	return request.HeartbeatResult{CaughtUp: caughtUp, Fenced: b.Fenced, ShouldShutDown: done}, nil
+	return request.HeartbeatResult{CaughtUp: caughtUp, Fenced: b.Fenced, ShouldShutDown: done, Session: c.cfg.Broker.SessionTimeout}, nil
 }
 
 func (c *Controller) othersActive(id cluster.BrokerID) bool {

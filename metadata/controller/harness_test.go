@@ -222,6 +222,9 @@ func (w *world) answer(r request.Result, err error) string {
 		}
 		return b.String()
 	}
+	if h, ok := r.(request.HeartbeatResult); ok && h.Session > 0 {
+		return fmt.Sprintf("ok: {CaughtUp:%t Fenced:%t ShouldShutDown:%t}\n", h.CaughtUp, h.Fenced, h.ShouldShutDown)
+	}
 	return fmt.Sprintf("ok: %+v\n", r)
 }
 

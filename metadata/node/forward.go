@@ -68,7 +68,7 @@ func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result,
 			pause = forwardRetryFirst
 		case <-time.After(pause):
 		case <-ctx.Done():
-		case <-n.loop.stop:
+		case <-n.detached:
 			return nil, cmp.Or(unknown, errNodeStopped)
 		case <-n.gone:
 			return nil, cmp.Or(unknown, errNodeStopped)
@@ -125,6 +125,11 @@ func (n *Node) attempt(ctx context.Context, leader cluster.BrokerID, req request
 }
 
 func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request.Request) (answer forwardedReply, err error) {
+	select {
+	case <-n.detached:
+		return answer, errNodeStopped
+	default:
+	}
 	to, ok := n.endpoint(leader)
 	if !ok {
 		return answer, errNotActive
@@ -172,7 +177,7 @@ func (n *Node) awaitSuccessor(ctx context.Context, leader cluster.BrokerID) {
 			continue
 		case <-grace:
 		case <-ctx.Done():
-		case <-n.loop.stop:
+		case <-n.detached:
 		case <-n.gone:
 		}
 		return
@@ -187,7 +192,7 @@ func (n *Node) control(ctx context.Context, req request.Request) (request.Result
 	return n.loop.submit(ctx, req, n.gone)
 }
 
-// serveForwarded begins to take the requests of other nodes.
+// serveForwarded begins to take the requests of other nodes, and to watch them.
 func (n *Node) serveForwarded() {
 	if n.cfg.Mesh == nil {
 		return
@@ -195,6 +200,8 @@ func (n *Node) serveForwarded() {
 	for _, method := range []string{methodSubmit, methodHeartbeat, methodCatchUp} {
 		peer.Handle(n.cfg.Mesh, method, peer.Controller, n.answerForwarded)
 	}
+	peer.Handle(n.cfg.Mesh, methodOutlook, peer.Controller, n.answerOutlook)
+	n.live.wg.Go(n.live.run)
 }
 
 func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwarded) (forwardedReply, error) {
@@ -209,6 +216,7 @@ func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwarded
 	if err != nil {
 		reply.Err = request.Refuse(request.ErrInvalidRequest, "controller %d: %v", n.id, err)
 	} else {
+		n.live.arrived(req)
 		reply.Result, reply.Err = n.control(ctx, req)
 	}
 	if errors.Is(reply.Err, errNotActive) || errors.Is(reply.Err, errNodeStopped) {

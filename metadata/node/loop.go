@@ -56,6 +56,8 @@ type loop struct {
 	now   func() time.Time
 	log   *slog.Logger
 
+	live     *liveness
+	yielding atomic.Bool // the role is being handed over
 	barriers *barriers
 	requests chan *call
 	queue    chan *item // to wait
@@ -72,10 +74,11 @@ type loop struct {
 	foundOnce  sync.Once
 
 	// The rest belongs to run.
-	generation uint64
-	inFlight   int
-	tenure     quorum.Tenure
-	beginning  bool
+	generation  uint64
+	inFlight    int
+	tenure      quorum.Tenure
+	beginning   bool
+	activeSince time.Time
 }
 
 // begin says that everything committed before a tenure is applied.
@@ -85,10 +88,10 @@ type begin struct {
 }
 
 func startLoop(
-	ctrl *controller.Controller, q *quorum.Quorum, s *state.State, now func() time.Time, log *slog.Logger,
+	ctrl *controller.Controller, q *quorum.Quorum, s *state.State, live *liveness, now func() time.Time, log *slog.Logger,
 ) *loop {
 	l := &loop{
-		ctrl: ctrl, q: q, state: s, now: now, log: log,
+		ctrl: ctrl, q: q, state: s, live: live, now: now, log: log,
 		requests: make(chan *call), queue: make(chan *item, queueItems), done: make(chan *item, queueItems),
 		began: make(chan begin), stop: make(chan struct{}), stopped: make(chan struct{}), led: make(chan struct{}),
 	}
@@ -117,6 +120,7 @@ func (l *loop) run() {
 	defer close(l.stopped)
 	ticker := time.NewTicker(controller.TickInterval)
 	defer ticker.Stop()
+	died := l.live.deaths.next()
 	for {
 		tenure, changed := l.q.Tenure()
 		if tenure.Count != l.tenure.Count {
@@ -136,6 +140,9 @@ func (l *loop) run() {
 			l.start(b)
 		case <-ticker.C:
 			l.tick()
+		case <-died:
+			died = l.live.deaths.next()
+			l.fenceDead()
 		case <-changed:
 		case <-l.stop:
 			l.drain()
@@ -147,12 +154,15 @@ func (l *loop) run() {
 // handle takes a request. A nil request changes nothing, and only gets confirmed.
 func (l *loop) handle(c *call) {
 	switch {
-	case !l.ctrl.Active():
+	case !l.ctrl.Active() || l.yielding.Load():
 		c.reply <- outcome{err: errNotActive}
 	case c.req == nil:
 		l.emit(controller.Output{Reply: func(*image.Image) (request.Result, error) { return nil, nil }}, c)
 	default:
 		l.emit(l.ctrl.Handle(c.req, l.now()), c)
+		if _, ok := c.req.(request.Heartbeat); ok {
+			l.fenceDead() // the roll call may be complete
+		}
 	}
 }
 
@@ -198,11 +208,17 @@ func (l *loop) start(b begin) {
 	}
 	l.log.Info("this node is the active controller", "epoch", l.tenure.Term)
 	l.foundOnce.Do(func() { l.foundIndex = l.state.Image().Index() })
+	previous := l.state.Image().Controller()
+	l.activeSince = time.Now()
 	l.emit(l.ctrl.Start(l.state.Image(), cluster.ControllerEpoch(l.tenure.Term), l.now()), nil)
+	if heard := l.q.LeaderHeard(); !heard.IsZero() {
+		l.ctrl.Backdate(previous, l.activeSince.Sub(heard))
+	}
 }
 
 func (l *loop) tick() {
 	if l.ctrl.Active() {
+		l.fenceDead()
 		l.emit(l.ctrl.Tick(l.now()), nil)
 	} else if l.tenure.Leader {
 		l.prepare()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"strandline/metadata/cluster"
@@ -68,6 +69,11 @@ type Node struct {
 	members  members
 	moved    broadcast // the applied index
 
+	live       *liveness
+	retiring   atomic.Bool   // see HandOver
+	detached   chan struct{} // closed by Detach
+	detachOnce sync.Once
+
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -89,6 +95,7 @@ func Open(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n.dir = dir
+	n.live, n.detached = newLiveness(n), make(chan struct{})
 	n.initMembers()
 	return n, nil
 }
@@ -180,6 +187,12 @@ func (n *Node) Close() error {
 }
 
 func (n *Node) shut() error {
+	if n.loop != nil {
+		n.HandOver(n.live.ctx)
+	}
+	n.Detach()
+	n.live.cancel()
+	defer n.live.wg.Wait()
 	n.closeMembers()
 	select {
 	case <-n.gone:

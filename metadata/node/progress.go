@@ -61,7 +61,7 @@ func (n *Node) awaitApplied(ctx context.Context, index uint64) error {
 		case <-moved:
 		case <-ctx.Done():
 			return fmt.Errorf("the metadata of node %d lags behind the controller: %w", n.id, ctx.Err())
-		case <-n.loop.stop:
+		case <-n.detached:
 			return quorum.ErrClosed
 		case <-n.gone:
 			return n.failErr

@@ -61,7 +61,7 @@ func (n *Node) run() error {
 	if err := n.quorum.Start(); err != nil {
 		return err
 	}
-	n.loop = startLoop(ctrl, n.quorum, n.state, time.Now, n.log)
+	n.loop = startLoop(ctrl, n.quorum, n.state, n.live, time.Now, n.log)
 	n.serveForwarded()
 	n.members.running.Store(true)
 	if n.cfg.Mesh != nil {

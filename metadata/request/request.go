@@ -61,6 +61,7 @@ type HeartbeatResult struct {
 	CaughtUp       bool
 	Fenced         bool
 	ShouldShutDown bool
+	Session        time.Duration // the controller's broker.session.timeout.ms
 }
 
 // UnregisterBroker forgets a broker that does not run. The answer is nil.

@@ -1,0 +1,216 @@
+package node
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+	"strandline/metadata/request"
+)
+
+// streamPresence carries the 16 bytes of the accepting node's incarnation id, and
+// then stays open and silent. The kernel closes it when the process ends.
+const streamPresence = "presence"
+
+const (
+	probeEvery     = 25 * time.Millisecond // while refusals add up
+	probeIdleEvery = time.Second           // once a node is down or unreachable
+	probeMax       = 2 * time.Second       // of one attempt
+)
+
+// liveness notices the end of other nodes' processes. It keeps a connection to each,
+// so a new controller has the evidence from its first moment.
+type liveness struct {
+	n           *Node
+	incarnation cluster.IncarnationID
+	ctx         context.Context // ends when the node closes or fails
+	cancel      context.CancelFunc
+	wg          sync.WaitGroup
+	deaths      broadcast // a process has ended
+	visits      broadcast // a node has connected, so it may be back
+
+	mu    sync.Mutex
+	nodes map[cluster.BrokerID]evidence
+}
+
+func newLiveness(n *Node) *liveness {
+	v := &liveness{n: n, incarnation: cluster.NewIncarnationID(), nodes: map[cluster.BrokerID]evidence{}}
+	v.ctx, v.cancel = context.WithCancel(context.Background())
+	if n.cfg.Mesh != nil {
+		n.cfg.Mesh.HandleStream(streamPresence, peer.Controller, v.present)
+	}
+	return v
+}
+
+// Incarnation identifies this run of the process. The broker must register with it.
+func (n *Node) Incarnation() cluster.IncarnationID { return n.live.incarnation }
+
+func (v *liveness) present(c net.Conn, _ peer.Identity) {
+	defer c.Close()
+	defer context.AfterFunc(v.ctx, func() { _ = c.Close() })()
+	if v.ctx.Err() != nil {
+		return
+	}
+	v.visits.wake()
+	if _, err := c.Write(v.incarnation[:]); err == nil {
+		_, _ = io.Copy(io.Discard, c)
+	}
+}
+
+// run keeps one watcher for each other node of the image.
+func (v *liveness) run() {
+	defer v.cancel()
+	watched := map[peer.Endpoint]context.CancelFunc{}
+	for {
+		moved := v.n.moved.next()
+		others := v.n.others()
+		for to, cancel := range watched {
+			if !slices.Contains(others, to) {
+				cancel()
+				delete(watched, to)
+				v.update(to.Node, func(e *evidence) { *e = evidence{} })
+			}
+		}
+		for _, to := range others {
+			if watched[to] == nil {
+				ctx, cancel := context.WithCancel(v.ctx)
+				watched[to] = cancel
+				v.wg.Go(func() { v.watch(ctx, to) })
+			}
+		}
+		select {
+		case <-moved:
+		case <-v.ctx.Done():
+			return
+		case <-v.n.gone:
+			return
+		}
+	}
+}
+
+// others returns the endpoints of all other nodes.
+func (n *Node) others() (all []peer.Endpoint) {
+	for _, node := range n.Image().Nodes() {
+		if to, ok := n.endpoint(node.ID); ok && node.ID != n.id {
+			all = append(all, to)
+		}
+	}
+	return all
+}
+
+func (v *liveness) watch(ctx context.Context, to peer.Endpoint) {
+	for {
+		visited, began := v.visits.next(), time.Now()
+		err := v.attend(ctx, to)
+		if ctx.Err() != nil {
+			return
+		}
+		pause, died := probeEvery, false
+		v.update(to.Node, func(e *evidence) {
+			if err == nil {
+				e.closed = time.Now()
+			} else if died = e.failed(err, time.Now()); e.refusals == 0 || !e.downSince.IsZero() {
+				pause = probeIdleEvery
+			}
+		})
+		if died {
+			v.died(to.Node)
+		}
+		if pause == probeEvery {
+			visited = nil
+		}
+		select {
+		case <-time.After(pause - time.Since(began)):
+		case <-visited:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// attend connects to a node. It returns nil once that connection has ended.
+func (v *liveness) attend(ctx context.Context, to peer.Endpoint) error {
+	opening, cancel := context.WithTimeout(ctx, probeMax)
+	defer cancel()
+	c, _, err := v.n.cfg.Mesh.Open(opening, to, streamPresence)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	var run cluster.IncarnationID
+	if _, err := io.ReadFull(c, run[:]); err != nil {
+		return err
+	}
+	unnoticed := false
+	v.update(to.Node, func(e *evidence) {
+		known := !e.downSince.IsZero()
+		unnoticed = e.connected(run) && !known
+	})
+	if unnoticed {
+		v.died(to.Node)
+	}
+	_, _ = io.Copy(io.Discard, c)
+	return nil
+}
+
+func (v *liveness) died(id cluster.BrokerID) {
+	v.deaths.wake()
+	v.wg.Go(func() { v.n.hastenElection(v.ctx, id) })
+}
+
+func (v *liveness) update(id cluster.BrokerID, change func(*evidence)) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	e := v.nodes[id]
+	change(&e)
+	v.nodes[id] = e
+}
+
+func (v *liveness) of(id cluster.BrokerID) evidence {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.nodes[id]
+}
+
+// arrived notes the requests that prove a broker alive.
+func (v *liveness) arrived(req request.Request) {
+	heard := func(e *evidence) { e.heard = time.Now() }
+	switch r := req.(type) {
+	case request.Heartbeat:
+		v.update(r.Broker, heard)
+	case request.RegisterBroker:
+		v.update(r.Broker, heard)
+	}
+}
+
+// rollCallMax is how long a new controller waits for the live brokers before it
+// fences the dead. It elects only brokers that it has heard.
+const rollCallMax = 100 * time.Millisecond
+
+// fenceDead fences the brokers whose process has ended.
+func (l *loop) fenceDead() {
+	img := l.state.Image()
+	if !l.ctrl.Active() || !img.Clustered() {
+		return
+	}
+	var dead []*image.Broker
+	for _, b := range img.Brokers() {
+		switch {
+		case b.Fenced:
+		case l.live.of(b.ID).ended(b.Incarnation):
+			dead = append(dead, b)
+		case !l.ctrl.Heard(b.ID) && time.Since(l.activeSince) < rollCallMax:
+			return
+		}
+	}
+	for _, b := range dead {
+		l.emit(l.ctrl.Suspect(b.ID, b.Epoch, l.now()), nil)
+	}
+}

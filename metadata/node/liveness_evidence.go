@@ -1,0 +1,77 @@
+package node
+
+import (
+	"errors"
+	"io"
+	"syscall"
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+const (
+	// A node is down once it has refused refusalsMin connections in a row, over at
+	// least refusedFor.
+	refusalsMin = 3
+	refusedFor  = 100 * time.Millisecond
+	// unseenRefusedFor replaces refusedFor for a node that this process never reached.
+	// It may be starting together with this one.
+	unseenRefusedFor = time.Second
+)
+
+// evidence is what one node has observed of another's process. It is pure.
+type evidence struct {
+	running  cluster.IncarnationID // the last one that answered
+	replaced cluster.IncarnationID // the one before it, which has therefore ended
+	closed   time.Time             // when the last connection ended
+	heard    time.Time             // when its last registration or heartbeat arrived
+
+	refusals     int // in a row
+	firstRefusal time.Time
+	downSince    time.Time // zero: not known to be down
+}
+
+// connected records an answer. It reports whether the node has restarted.
+func (e *evidence) connected(run cluster.IncarnationID) (restarted bool) {
+	if restarted = e.seen() && run != e.running; restarted {
+		e.replaced = e.running
+	}
+	e.running, e.refusals, e.downSince = run, 0, time.Time{}
+	return restarted
+}
+
+// failed records a failed attempt to connect. It reports whether the node has just
+// turned out to be down.
+func (e *evidence) failed(err error, now time.Time) bool {
+	if !isRefusal(err) {
+		e.refusals, e.downSince = 0, time.Time{}
+		return false
+	}
+	if e.refusals++; e.refusals == 1 {
+		e.firstRefusal = now
+	}
+	window := unseenRefusedFor
+	if e.seen() {
+		window = refusedFor
+	}
+	if !e.downSince.IsZero() || e.refusals < refusalsMin || now.Sub(e.firstRefusal) < window {
+		return false
+	}
+	e.downSince = now
+	return true
+}
+
+func (e evidence) seen() bool { return e.running != cluster.IncarnationID{} }
+
+// down reports whether no process of the node runs. A later heartbeat disproves it.
+func (e evidence) down() bool { return e.downSince.After(e.heard) }
+
+// ended reports whether one incarnation of the node is known to have ended.
+func (e evidence) ended(run cluster.IncarnationID) bool { return e.down() || run == e.replaced }
+
+// isRefusal reports whether the other machine answered that nothing listens. A proxy
+// says so by accepting and closing. A timeout or a missing route says nothing.
+func isRefusal(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
+}

@@ -1,0 +1,103 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+)
+
+const methodOutlook = "node.outlook"
+
+// lostRecently is how long a closed connection to the leader supports an early election.
+const lostRecently = time.Second
+
+type outlookQuery struct {
+	// After delays the answer until the node has applied this index.
+	After uint64 `json:"after,omitempty"`
+}
+
+// outlook is how one node sees the quorum and the node that asks.
+type outlook struct {
+	Node       cluster.BrokerID `json:"node"`
+	Leader     cluster.BrokerID `json:"leader"`
+	Term       uint64           `json:"term"`
+	LastIndex  uint64           `json:"lastIndex"`
+	LeaderLost bool             `json:"leaderLost"` // its connection to Leader has closed
+	Retiring   bool             `json:"retiring"`
+	// Unfenced is the asking broker's incarnation, if the image shows it unfenced.
+	Unfenced cluster.IncarnationID `json:"unfenced"`
+}
+
+func (n *Node) outlook(asker cluster.BrokerID) outlook {
+	o := outlook{Node: n.id, Term: n.quorum.Term(), LastIndex: n.quorum.LastIndex(), Retiring: n.retiring.Load()}
+	o.Leader, _ = n.Controller()
+	o.LeaderLost = time.Since(n.live.of(o.Leader).closed) < lostRecently
+	if b, ok := n.Image().Broker(asker); ok && !b.Fenced {
+		o.Unfenced = b.Incarnation
+	}
+	return o
+}
+
+func (n *Node) answerOutlook(ctx context.Context, from peer.Identity, q outlookQuery) (outlook, error) {
+	err := n.awaitApplied(ctx, q.After)
+	return n.outlook(from.Node), err
+}
+
+// canvass asks the other nodes that wanted selects, and returns the answers that
+// arrive before ctx ends.
+func (n *Node) canvass(ctx context.Context, q outlookQuery, wanted func(cluster.BrokerID) bool) (answers []outlook) {
+	if n.cfg.Mesh == nil {
+		return nil
+	}
+	var (
+		mu    sync.Mutex
+		calls sync.WaitGroup
+	)
+	for _, to := range n.others() {
+		if !wanted(to.Node) {
+			continue
+		}
+		calls.Go(func() {
+			if o, err := peer.Call[outlook](ctx, n.cfg.Mesh, to, methodOutlook, q); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers = append(answers, o)
+			}
+		})
+	}
+	calls.Wait()
+	return answers
+}
+
+// AwaitSpread waits until the unfenced brokers have an image as new as this node's,
+// or ctx ends.
+func (n *Node) AwaitSpread(ctx context.Context) {
+	img := n.Image()
+	n.canvass(ctx, outlookQuery{After: img.Index()}, func(id cluster.BrokerID) bool {
+		b, ok := img.Broker(id)
+		return ok && !b.Fenced
+	})
+}
+
+// Witnesses finds the nodes that cannot have taken over this broker's partitions.
+// The vouching ones know no controller and see this broker unfenced. The others have
+// been down since the given time.
+func (n *Node) Witnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) {
+	answers := n.canvass(ctx, outlookQuery{}, func(cluster.BrokerID) bool { return true })
+	down = map[cluster.BrokerID]time.Time{}
+	for _, to := range n.others() {
+		if e := n.live.of(to.Node); e.down() {
+			down[to.Node] = e.firstRefusal
+		}
+	}
+	for _, o := range answers {
+		delete(down, o.Node)
+		if o.Leader == cluster.NoBroker && o.Unfenced == n.Incarnation() {
+			vouching = append(vouching, o.Node)
+		}
+	}
+	return vouching, down
+}
