@@ -131,7 +131,7 @@ func (h *Handler) appendAll(p *production, blocked map[cluster.TopicPartition]er
 			at, records := waiting{topic: i, partition: j}, from.Partitions[j].Records
 			full := blocked[cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}]
 			if full == nil {
-				at.ack, full = h.appendOne(p, topic, records, result)
+				at.ack, full = h.appendAsLeader(p, topic, records, result)
 			}
 			if full != nil {
 				held = append(held, heldBatch{of: p, at: at, topic: topic, records: bytes.Clone(records), cause: full})
@@ -159,6 +159,10 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 	}
 	if code != codeNone {
 		result.ErrorCode = code
+		return nil, nil
+	}
+	if h.deposed(topic, result.Partition) {
+		result.ErrorCode = codeNotLeaderOrFollower
 		return nil, nil
 	}
 	if topic.Internal {

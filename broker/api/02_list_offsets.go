@@ -90,7 +90,9 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 		p.ErrorCode = code
 		return
 	}
-	if req.Version == 0 {
+	// A replica's own refusal comes first, because it may be about the leader epoch.
+	deposed := req.ReplicaID == -1 && h.deposed(topic, asked.Partition)
+	if req.Version == 0 && !deposed {
 		h.offsetsBefore(req, asked, replica, p)
 		return
 	}
@@ -102,6 +104,10 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 		if p.ErrorCode = codeOf(err); p.ErrorCode == codeUnknownServerError {
 			h.cfg.Logger.Error("offset lookup failed", "topic", topic.Name, "partition", asked.Partition, "error", err)
 		}
+		return
+	}
+	if deposed {
+		p.ErrorCode = codeNotLeaderOrFollower
 		return
 	}
 	p.Offset, p.Timestamp, p.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.LeaderEpoch)

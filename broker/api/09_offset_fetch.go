@@ -89,6 +89,8 @@ func (h *Handler) fetchGroup(
 	switch {
 	case err != nil:
 		answer.ErrorCode = h.groupCode(9, asked.Group, err)
+	case h.deposedAsCoordinator(img, asked.Group):
+		answer.ErrorCode = codeNotCoordinator
 	case req.All:
 		answer.Topics = allTopics(img, version, res.Offsets)
 	default:

@@ -39,6 +39,8 @@ type Config struct {
 	Cluster  Cluster
 	Replicas Replicas
 	LogDirs  LogDirs
+	// Leadership is nil for a lone broker.
+	Leadership Leadership
 	// Groups and GroupAdmin serve consumer groups; nil: none are available.
 	Groups     Groups
 	GroupAdmin GroupAdmin

@@ -3,13 +3,13 @@
 // shut down.
 //
 // Owns: machine, the pure rules that choose the next request and interpret
-// responses, and Lifecycle, which sends the requests.
+// responses, the lease, and Lifecycle, which sends the requests.
 //
 // May not touch: replicas (told through Config.Activate), sockets, files.
 //
 // # Goroutines
 //
-// One, which sends; Close ends it.
+// One sends. In a cluster, another asks for witnesses. Close ends them.
 //
 // # Invariants
 //
@@ -20,6 +20,9 @@
 //     reports it.
 //   - F3 The broker is unfenced only by an answer to a heartbeat that said that
 //     the image of its registration was applied.
+//   - F4 Leads is false once the session may have expired, counted from the sending
+//     of the last answered heartbeat. It stays true for a partition while witnesses
+//     show that no other replica has taken over.
 //
 // Errors: ErrReplaced, ErrNotRegistered.
 package lifecycle

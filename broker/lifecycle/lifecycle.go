@@ -2,20 +2,35 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 )
 
-// Config configures a Lifecycle. All fields but Logger are required.
+// Cluster is the metadata plane of a broker that may have peers.
+type Cluster interface {
+	Image() *image.Image
+	// Controller returns the controller, and a channel that is closed when it changes.
+	Controller() (cluster.BrokerID, <-chan struct{})
+	// Witnesses returns the nodes that know no controller and see this broker
+	// unfenced, and since when others are known to be down.
+	Witnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time)
+}
+
+// Config configures a Lifecycle. All fields but Cluster, Failed and Logger are required.
 type Config struct {
 	Submit       watch.Submitter
 	Registration request.RegisterBroker
+	// Cluster is nil for a lone broker, which must not call Leads.
+	Cluster Cluster
 
 	HeartbeatEvery time.Duration // broker.heartbeat.interval.ms
 	// RequestTimeout bounds one request; it should be below the session timeout.
@@ -30,7 +45,9 @@ type Config struct {
 	AppliedIndex func() uint64
 	// OfflineDirs are the log directories that failed.
 	OfflineDirs func() []cluster.DirectoryID
-	Logger      *slog.Logger
+	// Failed is called if the broker has lost its registration and must stop.
+	Failed func(error)
+	Logger *slog.Logger
 }
 
 // Lifecycle is one incarnation's registration. See the package comment.
@@ -38,7 +55,8 @@ type Lifecycle struct {
 	cfg    Config
 	ctx    context.Context
 	cancel context.CancelFunc
-	done   chan struct{}
+	wg     sync.WaitGroup
+	lease  atomic.Pointer[lease]
 	poke   chan struct{} // cap 1: look again at once
 
 	mu       sync.Mutex
@@ -53,15 +71,19 @@ func Start(cfg Config) *Lifecycle {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	l := &Lifecycle{cfg: cfg, done: make(chan struct{}), poke: make(chan struct{}, 1), changed: make(chan struct{})}
+	l := &Lifecycle{cfg: cfg, poke: make(chan struct{}, 1), changed: make(chan struct{})}
 	l.machine = newMachine(cfg, time.Now())
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	go l.run()
+	l.lease.Store(&lease{})
+	l.wg.Go(l.run)
+	if cfg.Cluster != nil {
+		l.wg.Go(l.keepWitnesses)
+	}
 	return l
 }
 
 func (l *Lifecycle) run() {
-	defer close(l.done)
+	var elected <-chan struct{}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -70,9 +92,16 @@ func (l *Lifecycle) run() {
 			return
 		case <-timer.C:
 		case <-l.poke:
+		case <-elected: // a new controller elects only brokers that it has heard
+		}
+		if l.cfg.Cluster != nil {
+			_, elected = l.cfg.Cluster.Controller()
 		}
 		wait, more := l.step()
 		if !more {
+			if err := l.Err(); errors.Is(err, ErrReplaced) && l.cfg.Failed != nil {
+				l.cfg.Failed(err)
+			}
 			return
 		}
 		timer.Reset(wait)
@@ -91,10 +120,14 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 		return 0, false
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.cfg.RequestTimeout)
+	sent := time.Now()
 	result, err := l.cfg.Submit.Submit(ctx, req)
 	cancel()
 	if l.ctx.Err() != nil {
 		return 0, false
+	}
+	if r, ok := result.(request.HeartbeatResult); ok && err == nil {
+		l.lease.Store(&lease{session: r.Session, until: sent.Add(r.Session)})
 	}
 	l.mu.Lock()
 	before = l.machine.phase
@@ -205,6 +238,6 @@ func (l *Lifecycle) Poke() {
 // Close stops the heartbeats. Idempotent.
 func (l *Lifecycle) Close() error {
 	l.cancel()
-	<-l.done
+	l.wg.Wait()
 	return nil
 }

@@ -44,6 +44,7 @@ type machine struct {
 	registration   request.RegisterBroker
 	heartbeatEvery time.Duration
 	registerWithin time.Duration
+	leased         bool
 
 	phase    Phase
 	began    time.Time // of the registration
@@ -56,7 +57,7 @@ type machine struct {
 func newMachine(cfg Config, now time.Time) *machine {
 	return &machine{
 		registration: cfg.Registration, heartbeatEvery: cfg.HeartbeatEvery, registerWithin: cfg.RegistrationTimeout,
-		began: now, epoch: cluster.NoBrokerEpoch,
+		leased: cfg.Cluster != nil, began: now, epoch: cluster.NoBrokerEpoch,
 	}
 }
 
@@ -92,6 +93,9 @@ func (m *machine) answered(result request.Result, err error, now time.Time) time
 		return 0
 	case request.HeartbeatResult:
 		m.beat(r)
+		if m.leased && r.Session > 0 {
+			m.heartbeatEvery = min(m.heartbeatEvery, r.Session/3) // or the lease would lapse
+		}
 	default:
 		return m.refused(fmt.Errorf("unexpected answer %T", result), now)
 	}
@@ -119,7 +123,7 @@ func (m *machine) beat(r request.HeartbeatResult) {
 func (m *machine) refused(err error, now time.Time) time.Duration {
 	switch {
 	case errors.Is(err, request.ErrStaleBrokerEpoch), errors.Is(err, request.ErrDuplicateBroker) && m.phase != Registering:
-		m.phase, m.fatal = Stopped, fmt.Errorf("%w: %w", ErrReplaced, err)
+		m.phase, m.fatal = Stopped, fmt.Errorf("%w, or it was unregistered (%w): give each node its own node.id and start this one again", ErrReplaced, err)
 		return 0
 	case m.phase == Registering && m.registerWithin > 0 && now.Sub(m.began) >= m.registerWithin:
 		m.phase, m.fatal = Stopped, fmt.Errorf("%w within %v: %w", ErrNotRegistered, m.registerWithin, err)

@@ -65,8 +65,16 @@ func (n *Node) readiness() admin.Readiness {
 		r.Ready = r.Ready && ok
 		r.Reasons = append(r.Reasons, reasons...)
 	}
+	if r.Ready && n.leadership != nil {
+		ok, reasons := n.leadership.inSync()
+		r.Ready, r.Reasons = ok, append(r.Reasons, reasons...)
+	}
 	return r
 }
+
+// peersPatience bounds how long a broker of a cluster waits for its partitions and
+// coordinators before it announces itself. They may depend on other brokers.
+const peersPatience = 2 * time.Second
 
 // becomeReady waits until every replica that this broker leads can be written
 // and read and their coordinators are loaded, and says so once. One whose log does
@@ -74,11 +82,11 @@ func (n *Node) readiness() admin.Readiness {
 // Clients are served while coordinators load, too: they answer that they do.
 func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	var served time.Time
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for {
+	for unfenced := time.Now(); ; {
+		clustered := n.meta.Image().Clustered()
 		servable, unopened := n.replicas.Servable()
-		if servable && !n.ready.Load() {
+		// In a cluster, the other brokers already send clients here.
+		if (servable || clustered) && !n.ready.Load() {
 			if err := n.server.Serve(); err != nil {
 				return err
 			}
@@ -95,8 +103,12 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 		if servable && len(unopened) == 0 && n.coordinates.Load() {
 			break
 		}
+		if clustered && time.Since(unfenced) >= peersPatience {
+			n.coordinates.Store(true)
+			break
+		}
 		select {
-		case <-tick.C:
+		case <-time.After(min(max(time.Since(unfenced)/50, time.Millisecond), 100*time.Millisecond)):
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

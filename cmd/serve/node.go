@@ -92,6 +92,8 @@ type Node struct {
 
 	coordinated coordinated
 	groups      *groups.Groups
+	leadership  *leadership // nil for a lone broker
+	turnstile   turnstile
 
 	closers []closer
 }

@@ -15,21 +15,36 @@ import (
 func (n *Node) register(ctx context.Context) error {
 	b := n.cfg.Broker
 	reg := request.RegisterBroker{
-		Broker: cluster.BrokerID(b.NodeID), Incarnation: cluster.NewIncarnationID(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
+		Broker: cluster.BrokerID(b.NodeID), Incarnation: n.meta.Incarnation(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
 		Features: image.SupportedFeatures(), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
 	}
 	for _, a := range b.AdvertisedListeners {
 		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})
 	}
+	var peers lifecycle.Cluster
+	if n.mayCluster() {
+		peers = n.meta
+	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
+		Cluster: peers, Failed: n.failed,
 		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
 		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
 		OfflineDirs: n.replicas.OfflineDirs, Logger: n.cfg.Logger,
 	})
 	n.registered.Store(n.lifecycle)
+	unfollow := func() {}
+	if n.mayCluster() {
+		unfollow = n.meta.Subscribe(n.leadership.follow)
+	}
 	n.onClose("registration", func(ctx context.Context) error {
+		defer n.meta.Detach()
+		unfollow()
 		var err error
-		if b.ControlledShutdown {
+		switch {
+		case !b.ControlledShutdown:
+		case n.meta.Image().Clustered():
+			n.handOver(ctx)
+		default:
 			err = n.lifecycle.Shutdown(ctx)
 		}
 		return errors.Join(err, n.lifecycle.Close())

@@ -19,10 +19,15 @@ import (
 // serve begins to answer requests. Until the broker is registered and unfenced
 // its partitions have no leader, so produce and fetch answer a retriable code.
 func (n *Node) serve(context.Context) error {
+	var leads api.Leadership
+	if n.mayCluster() {
+		n.leadership = &leadership{n: n}
+		leads = n.leadership
+	}
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.pageForClient,
-		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() },
+		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads,
 		LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
 	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
@@ -54,9 +59,21 @@ func (s servingCluster) Submit(ctx context.Context, req request.Request) (reques
 			return nil, err
 		}
 	}
+	if _, bounded := ctx.Deadline(); !bounded && s.n.mayCluster() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.n.cfg.Broker.RequestTimeout)
+		defer cancel()
+	}
 	result, err := s.n.meta.Submit(ctx, req)
+	if errors.Is(err, request.ErrNotController) && ctx.Err() != nil {
+		return nil, request.Refuse(request.ErrOutcomeUnknown, "%v", err) // REQUEST_TIMED_OUT, as in Kafka
+	}
 	if err != nil {
 		return result, err
+	}
+	if create, ok := req.(request.CreateTopics); ok {
+		created, _ := result.(request.CreateTopicsResult)
+		awaitBrokers(ctx, s.n.meta, create, created.Topics)
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()
@@ -118,5 +135,8 @@ type handlerOf struct{ n *Node }
 
 // Serve hands a request to the handler.
 func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+	if h.n.leadership != nil && h.n.turnstile.enter(q) {
+		defer h.n.turnstile.leave()
+	}
 	return h.n.handler.Serve(ctx, c, q, out)
 }

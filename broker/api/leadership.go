@@ -1,0 +1,46 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
+
+// Leadership knows of leader changes that a replica has not taken in yet.
+type Leadership interface {
+	// Leads reports whether this broker can be sure that it leads a partition.
+	Leads(tp cluster.TopicPartition) bool
+	// AwaitRole waits briefly if this broker has just been elected. It reports
+	// whether the replica now leads.
+	AwaitRole(tp cluster.TopicPartition) bool
+}
+
+// deposed reports whether another broker may lead a partition.
+func (h *Handler) deposed(t *image.Topic, partition int32) bool {
+	return h.cfg.Leadership != nil && !h.cfg.Leadership.Leads(cluster.TopicPartition{Topic: t.ID, Partition: partition})
+}
+
+// deposedAsCoordinator reports whether another broker may coordinate a group.
+func (h *Handler) deposedAsCoordinator(img *image.Image, group string) bool {
+	t, ok := img.Topic(groupsTopic)
+	return ok && len(t.Partitions) > 0 && h.deposed(t, cluster.CoordinatorPartition(group, int32(len(t.Partitions))))
+}
+
+// appendAsLeader is appendOne across a change of leader. A client that arrives just
+// before the new role is spared an error and its back-off.
+func (h *Handler) appendAsLeader(p *production, topic *image.Topic, records []byte, result *kmsg.ProduceResponseTopicPartition) (ack PendingAck, full error) {
+	ack, full = h.appendOne(p, topic, records, result)
+	if result.ErrorCode == codeNotLeaderOrFollower && h.cfg.Leadership != nil &&
+		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}) {
+		result.ErrorCode = codeNone
+		ack, full = h.appendOne(p, topic, records, result)
+	}
+	// The process may have been frozen during the append. With acks=all, the followers notice.
+	if p.req.Acks == 1 && full == nil && result.ErrorCode == codeNone && h.deposed(topic, result.Partition) {
+		h.refuse(result, partition.ErrNotLeader)
+		return nil, nil
+	}
+	return ack, full
+}
