@@ -43,6 +43,10 @@
 //     reached, and the entries kept after it are bounded too.
 //   - Q6 A server's id is never used by another state: it names the node and
 //     the id of its metadata directory. Votes are kept by it.
+//   - Q7 After a received snapshot, the log has the snapshot's index and term, and
+//     no entry before it that was never committed. Raft by itself keeps such entries
+//     and could pass them on. It also rejects, without end, a repeated request that
+//     continues the snapshot.
 //
 // Errors: ErrNotLeader, ErrOutcomeUnknown, ErrClosed; *CorruptError for a
 // snapshot or log entry that cannot be read; else those of store and disk.

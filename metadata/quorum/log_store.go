@@ -139,6 +139,28 @@ func (l *logStore) DeleteRange(low, high uint64) error {
 	if err := l.commit(func(b *store.Batch) { b.DeleteRange(store.RaftLogRange(low, high)) }); err != nil {
 		return err
 	}
+	return l.measure()
+}
+
+// restartAt makes the log begin at a received snapshot, with an empty entry in the place
+// of the snapshot's last one (Q7). That entry is never sent, since the one before it is gone.
+func (l *logStore) restartAt(index, term uint64) error {
+	var at raft.Log
+	if l.GetLog(index, &at) == nil && at.Term == term {
+		return nil // the log agrees with the snapshot
+	}
+	err := l.commit(func(b *store.Batch) {
+		b.DeleteRange(store.RaftLogRange(0, index))
+		b.Set(store.RaftLogKey(index), appendEntry(nil, &raft.Log{Term: term, Type: raft.LogNoop}))
+	})
+	if err != nil {
+		return err
+	}
+	return l.measure()
+}
+
+// measure reads first and last from the database.
+func (l *logStore) measure() error {
 	first, last, err := l.bounds()
 	if err != nil {
 		return err

@@ -86,5 +86,6 @@ func routine(level hclog.Level, msg string, args []any) bool {
 		err, ok := a.(error)
 		return ok && errors.Is(err, raft.ErrLogNotFound)
 	})
-	return level == hclog.Error && (trimmed || slices.Contains(peerErrors, msg))
+	returned := msg == "failed to take snapshot" // to Quorum.Snapshot
+	return level == hclog.Error && (trimmed || returned || slices.Contains(peerErrors, msg))
 }

@@ -32,7 +32,11 @@ type Machine interface {
 // fsm is the bridge from Raft to the machine.
 type fsm struct{ machine Machine }
 
-var _ raft.FSM = (*fsm)(nil)
+var _ raft.ConfigurationStore = (*fsm)(nil)
+
+// StoreConfiguration makes Raft count a change of membership as applied. Without it,
+// Raft refuses snapshots until the next command.
+func (f *fsm) StoreConfiguration(uint64, raft.Configuration) {}
 
 func (f *fsm) Apply(l *raft.Log) any { return f.machine.Apply(l.Index, l.Term, l.Data) }
 
@@ -43,6 +47,9 @@ func (f *fsm) Restore(rc io.ReadCloser) error {
 	inner := rc
 	for {
 		if r, ok := inner.(*snapshotReader); ok {
+			if f.machine.Applied() > r.checkpointed {
+				return nil // a repeated snapshot must not take the state back
+			}
 			return f.machine.Restore(r.dir)
 		}
 		w, ok := inner.(raft.ReadCloserWrapper)

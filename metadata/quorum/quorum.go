@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"path"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -168,6 +169,10 @@ func (q *Quorum) open() (err error) {
 	if last > 0 && last < q.cfg.Machine.Applied() && !meta.Received {
 		return &CorruptError{Name: path.Join(q.cfg.Dir, "raft"), Cause: fmt.Errorf(
 			"the log ends at %d, but the state is of index %d: restore the directory from a backup", last, q.cfg.Machine.Applied())}
+	}
+	q.snaps.received = q.logs.restartAt
+	if meta.Received { // a stop may have come in between
+		return q.logs.restartAt(meta.Index, meta.Term)
 	}
 	return nil
 }
@@ -370,7 +375,8 @@ func (q *Quorum) Snapshot() error {
 		return err
 	}
 	err := q.raft.Snapshot().Error()
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	// Raft has no sentinel for a change of membership that overtakes the snapshot.
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) || err != nil && strings.HasPrefix(err.Error(), "cannot take snapshot now") {
 		return nil
 	}
 	return err

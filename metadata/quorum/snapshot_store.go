@@ -68,6 +68,8 @@ type snapshotStore struct {
 	fs  disk.FS
 	dir string
 	log *slog.Logger
+	// received, if set, is called once a snapshot from another server is durable.
+	received func(index, term uint64) error
 
 	mu      sync.Mutex
 	readers map[string]int
@@ -168,7 +170,7 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	}
 	dir := s.checkpointDir(id)
 	return m.raft(id), &snapshotReader{
-		streamReader: newStreamReader(s.fs, dir, m.Applied, m.Files), store: s, id: id,
+		streamReader: newStreamReader(s.fs, dir, m.Applied, m.Files), store: s, id: id, checkpointed: m.Applied,
 	}, nil
 }
 
@@ -217,6 +219,8 @@ type snapshotReader struct {
 	store *snapshotStore
 	id    string
 	once  sync.Once
+	// checkpointed is snapshotMeta.Applied.
+	checkpointed uint64
 }
 
 // Close implements io.Closer.
@@ -308,6 +312,9 @@ func (k *snapshotSink) Close() error {
 	}
 	k.done = true
 	k.store.reap()
+	if k.meta.Received && k.store.received != nil {
+		return k.store.received(k.meta.Index, k.meta.Term)
+	}
 	return nil
 }
 
