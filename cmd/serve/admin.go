@@ -56,7 +56,7 @@ func (n *Node) readiness() admin.Readiness {
 	if !n.ready.Load() {
 		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: "starting"}
 	}
-	if n.line.controllerOnly {
+	if n.replicas == nil {
 		return n.controllerReadiness()
 	}
 	r := admin.Readiness{Ready: true, Reasons: []string{}, Tier: n.tierWord()}

@@ -20,7 +20,7 @@ func (n *Node) startController(ctx context.Context, began time.Time) error {
 		return err
 	}
 	own := n.cfg.Broker.ControllerEndpoint()
-	n.line.Listeners, n.line.controllerOnly = []string{own.Name + "://" + own.Address()}, true
+	n.line.Listeners = []string{own.Name + "://" + own.Address()}
 	n.line.Data, n.line.Tier, n.line.StartMS = n.cfg.Broker.MetadataLogDir, tierOff, time.Since(began).Milliseconds()
 	n.ready.Store(true)
 	n.cfg.Logger.Info("controller ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", n.line.Listeners[0],

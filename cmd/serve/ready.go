@@ -21,8 +21,6 @@ type readyLine struct {
 	Data      string   `json:"data"`
 	Tier      string   `json:"tier"`
 	StartMS   int64    `json:"start_ms"`
-
-	controllerOnly bool
 }
 
 // tierOff is the ready line's tier if no store is configured and no topic is tiered.
@@ -105,11 +103,6 @@ func checkReadyFile(name string, made []string) error {
 // banner is the one thing that goes to standard output. command is how the
 // program was called, so that the lines can be pasted.
 func banner(out io.Writer, command, version string, b config.Broker, line readyLine) {
-	if line.controllerOnly {
-		fmt.Fprintf(out, "strandline %s is ready, as a controller without a broker\n  nodes      %s\n  admin      %s\n  data       %s\n",
-			version, line.Listeners[0], line.Admin, line.Data)
-		return
-	}
 	if line.Tier == tierOff {
 		line.Tier += " (topics stay on the local disk; set remote.store.url to tier them)"
 	}

@@ -1,9 +1,10 @@
 // Package node runs the metadata plane of one node: it joins the state to the
 // quorum, drives the controller where this node leads, and implements watch.
 //
-// Owns: metadata.log.dir with its lock and meta.properties, the start of a new
-// cluster, the controller's goroutine and timers, delivery of changes to
-// subscribers. May not touch: log directories, sockets.
+// Owns: metadata.log.dir with its lock and meta.properties, founding and joining a
+// cluster, the Raft membership, the controller's goroutine and timers, delivery of
+// changes to subscribers. May not touch: log directories, other than through Logs;
+// sockets, other than through the mesh.
 //
 // Goroutines: those of state and quorum; the controller's loop, the one that
 // waits for its proposals, and the dispatcher. Close ends them, in that order.
@@ -13,6 +14,7 @@
 //	.lock             held while the node runs, with the process id
 //	meta.properties   Kafka's: version, cluster.id, node.id, directory.id; and
 //	                  strandline.format
+//	rejoin            made by an operator: fetch the metadata from the cluster again
 //	state/            package state
 //	raft/ snapshots/  package quorum
 //
@@ -30,7 +32,21 @@
 //     in-flight commands, and their requests fail with ErrOutcomeUnknown.
 //   - D5 A node that has failed (Config.Fatal) answers nothing more, and its
 //     Close touches neither quorum nor state.
+//   - D6 The lowest voter founds a cluster only if every other voter is empty and
+//     names that very process as the founder. It begins as the only voter, and every
+//     other node joins.
+//   - D7 The first join marks the metadata directory, then the log directories, then
+//     raises the level, and only then changes the Raft membership.
+//   - D8 A directory that has lost Raft entries or votes never takes part under its
+//     old id. Only a node with log directories can notice an older copy.
 //
-// Errors: *DirError from Open and Start; from Submit the sentinels of package
-// request.
+// # Joining
+//
+// A node greets the others (survey.go) and judges their answers (view.go). It then
+// applies to the controller, follows the log, and reports that it has caught up
+// (join.go). One goroutine repeats that report until Close. The controller checks and
+// records the node (admit.go) and changes the voters (roster.go, voters.go).
+//
+// Errors: *DirError from Open and Start; *ConfigError from Start; from Submit the
+// sentinels of package request.
 package node
