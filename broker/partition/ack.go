@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/planted"
 )
 
 // PendingAck is an append that is not yet as durable as its acks ask.
@@ -17,7 +18,8 @@ type PendingAck struct {
 func (c *PendingAck) Done() <-chan struct{} { return c.done }
 
 // Err returns the outcome once Done is closed: nil, ErrNotLeader, ErrDiskFull,
-// ErrStorage or ErrClosed. On an error the append may or may not survive.
+// ErrNotEnoughReplicasAfterAppend, ErrStorage or ErrClosed.
+// On an error the append may or may not survive.
 func (c *PendingAck) Err() error {
 	<-c.done
 	return c.err
@@ -80,6 +82,7 @@ func (q *ackQueue) failAll(err error) {
 func (p *Partition) failAcksLocked(err error) {
 	p.mu.flush.failAll(err)
 	p.mu.replicated.failAll(err)
+	p.mu.flusherDone.failAll(err)
 }
 
 // awaitLocked returns an ack that is done once everything below next is as
@@ -89,7 +92,7 @@ func (p *Partition) awaitLocked(acks int16, next cluster.Offset, flush bool) *Pe
 		return nil
 	}
 	needFlush := flush && p.log.FlushedOffset() < next
-	needReplicas := acks < 0 && p.HighWatermark() < next
+	needReplicas := acks < 0 && p.HighWatermark() < next && !planted.On(planted.AckBeforeReplication)
 	if !needFlush && !needReplicas {
 		return nil
 	}

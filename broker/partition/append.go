@@ -50,12 +50,17 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled bool, settings *config.Topic) *PendingAck {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.takeEndLocked(p.role.Load())
+	r := p.role.Load()
+	p.takeEndLocked(r)
+	wakeAll(p.mu.followerWaiters)
 	unflushed := int64(p.log.EndOffset() - p.log.FlushedOffset())
 	due := flushed(settings) || unflushed >= settings.FlushMessages
 	var ack *PendingAck
 	if !req.FlushLater {
 		ack = p.awaitLocked(req.RequiredAcks, result.LastOffset+1, due)
+	}
+	if ack != nil && len(r.ISR) < r.minISR(settings) { // the ISR shrank after admit
+		p.advanceLocked(r)
 	}
 	if due && unflushed > 0 || rolled {
 		p.dueLocked(!req.FlushLater)
@@ -97,7 +102,7 @@ func (p *Partition) fence(r *role, epoch cluster.LeaderEpoch) error {
 
 // admit runs the checks that do not depend on the records.
 func (p *Partition) admit(req AppendRequest, r *role, settings *config.Topic) error {
-	if need := settings.MinISR(len(r.Replicas)); req.RequiredAcks < 0 && len(r.ISR) < need {
+	if need := r.minISR(settings); req.RequiredAcks < 0 && len(r.ISR) < need {
 		return fmt.Errorf("%s: %w: %d in sync, %d needed", p.name, ErrNotEnoughReplicas, len(r.ISR), need)
 	}
 	if req.Origin == FromClient && p.cfg.DiskFull != nil && p.cfg.DiskFull() {

@@ -16,6 +16,8 @@ var (
 	ErrUnknownLeaderEpoch = errors.New("unknown leader epoch")
 	// ErrOffsetOutOfRange: below LogStartOffset or past the end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
+	// ErrMovedToTier: a follower asked for an offset that only the remote tier has.
+	ErrMovedToTier = errors.New("offset moved to the remote tier")
 	// ErrOffsetNotAvailable: the high watermark has not reached this leader's
 	// first offset yet.
 	ErrOffsetNotAvailable = errors.New("offset not available yet")

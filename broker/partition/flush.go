@@ -1,5 +1,10 @@
 package partition
 
+import (
+	"cmp"
+	"errors"
+)
+
 // FlushSoon syncs the log in the background, where there is anything to sync.
 func (p *Partition) FlushSoon() {
 	p.mu.Lock()
@@ -82,6 +87,9 @@ func (p *Partition) runFlusher() {
 		if err == nil {
 			p.handOverSealed()
 		}
+		if err == nil || errors.Is(err, ErrDiskFull) { // a full disk must not stop a deletion
+			err = cmp.Or(p.adoptLogStart(), err)
+		}
 		p.mu.Lock()
 		if err != nil {
 			p.mu.flush.failAll(err) // the next sweep tries the sync again
@@ -89,6 +97,7 @@ func (p *Partition) runFlusher() {
 		more := p.mu.flushAgain || !p.mu.flush.empty() || flushed(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset()
 		if err != nil || p.mu.closed || !more {
 			p.mu.flushing = false
+			p.mu.flusherDone.complete(0, err)
 			p.mu.Unlock()
 			return
 		}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"time"
 
 	"strandline/metadata/cluster"
 )
@@ -23,7 +24,7 @@ func (p *Partition) Become(ctx context.Context, l Leadership) error {
 	if l.Leader != p.cfg.Self {
 		p.writeMu.Lock()
 		defer p.writeMu.Unlock()
-		p.setRole(&role{Leadership: l}, true)
+		p.setRole(&role{Leadership: l}, old.leading)
 		return nil
 	}
 	if old.leading && l.LeaderEpoch == old.LeaderEpoch {
@@ -39,6 +40,10 @@ func (p *Partition) Become(ctx context.Context, l Leadership) error {
 	}
 	return p.lead(l, state)
 }
+
+// Role returns the leadership that the replica last took. Its Leader is NoBroker after
+// Resign.
+func (p *Partition) Role() Leadership { return p.role.Load().Leadership }
 
 // lead makes this replica the leader under a new epoch.
 func (p *Partition) lead(l Leadership, state RemoteState) error {
@@ -59,15 +64,24 @@ func (p *Partition) lead(l Leadership, state RemoteState) error {
 	return nil
 }
 
-// setRole stores a role; writeMu is held. With reset, it fails pending acks and
-// forgets the followers' progress. The watermarks advance before the role is
+// setRole stores a role; writeMu is held. With reset, it fails pending acks.
+// The watermarks advance before the role is
 // published, so a sole leader is never seen with a stale high watermark.
 func (p *Partition) setRole(r *role, reset bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if reset {
 		p.failAcksLocked(p.wrap(ErrNotLeader, nil))
-		clear(p.mu.followers)
+	}
+	if r.leading {
+		p.hasLed = true
+		shrank, grew := p.mu.sync.adopt(r.Leadership, time.Now())
+		if shrank {
+			p.cfg.Counters.Shrinks.Add(1)
+		}
+		if grew {
+			p.cfg.Counters.Expands.Add(1)
+		}
 	}
 	p.takeEndLocked(r)
 	p.role.Store(r)
@@ -99,8 +113,4 @@ func (p *Partition) reachLogStart(start cluster.Offset) error {
 	}
 	p.log.SetStartOffset(start)
 	return nil
-}
-
-func (p *Partition) restartAt(end cluster.Offset, state RemoteState) error {
-	return p.storage(p.log.Reset(end, state.Epochs, state.ProducerSnapshot))
 }

@@ -23,7 +23,8 @@ func (p *Partition) remoteEnd() cluster.Offset {
 }
 
 // DeleteRecords moves LogStartOffset to offset (NoOffset: the high watermark)
-// and returns it once it is durable. An offset at or below LogStartOffset
+// and returns it once it is durable, on the followers too (P9).
+// An offset at or below LogStartOffset
 // changes nothing; one past the high watermark, or another negative one, fails
 // with ErrOffsetOutOfRange.
 func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (cluster.Offset, error) {
@@ -34,6 +35,18 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 	if !p.settings.Load().CleanupPolicy.Delete() {
 		return cluster.NoOffset, p.wrap(ErrPolicyViolation, nil)
 	}
+	if offset == cluster.NoOffset || offset > p.HighWatermark() && offset <= r.epochStart {
+		// A new leader's high watermark may still be below the one that clients saw.
+		err := p.awaitAsLeader(ctx, r, func() error {
+			if b := p.bounds(); b.mark < r.epochStart {
+				return p.notAvailable(b, r)
+			}
+			return nil
+		})
+		if err != nil {
+			return cluster.NoOffset, err
+		}
+	}
 	mark := p.HighWatermark()
 	if offset == cluster.NoOffset {
 		offset = mark
@@ -41,7 +54,14 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 	if offset < 0 || offset > mark {
 		return cluster.NoOffset, fmt.Errorf("%s: %w: delete below %d, high watermark %d", p.name, ErrOffsetOutOfRange, offset, mark)
 	}
-	return p.advanceLogStart(ctx, r, offset)
+	start, err := p.advanceLogStart(ctx, r, offset)
+	if err != nil || len(r.Replicas) == 1 || p.tiered() { // every leader reads the catalog
+		return start, err
+	}
+	if err := p.awaitLogStart(ctx, r, start); err != nil {
+		return cluster.NoOffset, err
+	}
+	return start, nil
 }
 
 // AdvanceLogStart moves LogStartOffset forward for retention; an offset at or
@@ -73,30 +93,35 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 		}
 		p.advance()
 	}
-	if err := p.persistLogStart(ctx, r, &to); err != nil {
+	if p.tiered() {
+		base, err := p.BatchBase(to)
+		if err != nil {
+			return cluster.NoOffset, err
+		}
+		kept, err := p.cfg.Keeper.Advance(ctx, p.cfg.TopicPartition, r.LeaderEpoch, to, base)
+		if err != nil {
+			return cluster.NoOffset, fmt.Errorf("%s: keep log start %d: %w", p.name, to, err)
+		}
+		return p.showLogStart(max(to, kept)), nil
+	}
+	p.startMu.Lock()
+	defer p.startMu.Unlock()
+	if p.role.Load().LeaderEpoch != r.LeaderEpoch { // the log may have been truncated
+		return cluster.NoOffset, p.wrap(ErrNotLeader, nil)
+	}
+	if err := p.checkpointLogStart(ctx, to); err != nil {
 		return cluster.NoOffset, err
 	}
 	return p.showLogStart(to), nil
 }
 
-func (p *Partition) persistLogStart(ctx context.Context, r *role, to *cluster.Offset) error {
-	if p.tiered() {
-		base, err := p.BatchBase(*to)
-		if err != nil {
-			return err
-		}
-		kept, err := p.cfg.Keeper.Advance(ctx, p.cfg.TopicPartition, r.LeaderEpoch, *to, base)
-		if err != nil {
-			return fmt.Errorf("%s: keep log start %d: %w", p.name, *to, err)
-		}
-		*to = max(*to, kept)
-		return nil
-	}
+// checkpointLogStart makes a log start offset durable; startMu is held.
+func (p *Partition) checkpointLogStart(ctx context.Context, to cluster.Offset) error {
 	if p.cfg.Checkpoint == nil {
 		return nil
 	}
-	if err := p.cfg.Checkpoint.Persist(ctx, p.cfg.TopicPartition, *to); err != nil {
-		return fmt.Errorf("%s: keep log start %d: %w", p.name, *to, err)
+	if err := p.cfg.Checkpoint.Persist(ctx, p.cfg.TopicPartition, to); err != nil {
+		return fmt.Errorf("%s: keep log start %d: %w", p.name, to, err)
 	}
 	return nil
 }
@@ -118,6 +143,10 @@ func (p *Partition) tiered() bool {
 func (p *Partition) showLogStart(to cluster.Offset) cluster.Offset {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
+	return p.showLogStartLocked(to)
+}
+
+func (p *Partition) showLogStartLocked(to cluster.Offset) cluster.Offset {
 	if to = min(to, p.log.EndOffset()); to > p.log.StartOffset() {
 		// The bounds above move first, so that no reader sees them below it.
 		p.raise(to)

@@ -12,7 +12,8 @@ import (
 // max of them. LatestTimestamp and EarliestTimestamp start at the end and at the
 // log's start. The remote part counts as one segment that is older than all.
 func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.BrokerID) ([]cluster.Offset, error) {
-	if _, err := p.leader(cluster.NoLeaderEpoch); err != nil {
+	r, err := p.leader(cluster.NoLeaderEpoch)
+	if err != nil {
 		return nil, err
 	}
 	type place struct {
@@ -20,6 +21,9 @@ func (p *Partition) OffsetsBefore(timestamp int64, max int, replica cluster.Brok
 		modified time.Time
 	}
 	b := p.bounds()
+	if timestamp == LatestTimestamp && replica < 0 && b.mark < r.epochStart {
+		return nil, p.notAvailable(b, r)
+	}
 	end := b.visible(replica, false)
 	places := []place{{offset: b.start}}
 	for _, s := range p.log.Segments() {

@@ -31,6 +31,14 @@ type Config struct {
 	Remote     RemoteLog          // nil: no tier
 	Keeper     LogStartKeeper     // nil: no tier
 	Checkpoint LogStartCheckpoint // nil: log starts of partitions without a tier are not kept
+	// Lower durably lowers the replica's checkpoints to at most these offsets. It may
+	// be nil.
+	Lower func(Checkpoints) error
+	ISR   ISRChanger // nil: the leader proposes no changes
+	// Broker returns a broker's epoch, and whether it is neither fenced nor shutting
+	// down. It must not block. Nil: every follower is eligible.
+	Broker   func(cluster.BrokerID) (epoch cluster.BrokerEpoch, active bool)
+	Counters *Counters // may be nil
 	// FlushSlots bounds the syncs of the log directory that run at once: a
 	// value is sent before one and received after it. Nil: no bound.
 	FlushSlots func() chan struct{}
@@ -75,11 +83,19 @@ type Partition struct {
 	highWatermark atomic.Int64
 	lastStable    atomic.Int64
 
+	// leaderStart is a leader's log start offset that the flusher has yet to persist, or 0.
+	leaderStart atomic.Int64
+	// ceiling caps the checkpoints while the log is being cut.
+	ceiling atomic.Pointer[Checkpoints]
+
+	// startMu keeps truncations out while a log start offset goes into the checkpoint.
+	startMu sync.Mutex
 	// structure serialises the removal and replacement of segments. It is taken
 	// before writeMu.
 	structure sync.Mutex
 	// writeMu is the single-writer rule of the log; see the package comment.
 	writeMu sync.Mutex
+	hasLed  bool // since the log was opened; under writeMu
 
 	flushers sync.WaitGroup
 	ctx      context.Context // ends with Close
@@ -87,10 +103,9 @@ type Partition struct {
 
 	mu struct {
 		sync.Mutex
-		waiters map[*Waiter]struct{}
-		// followers are the log end offsets of the other replicas, as their
-		// fetches under the present leader epoch told.
-		followers map[cluster.BrokerID]cluster.Offset
+		waiters, followerWaiters map[*Waiter]struct{}
+		sync                     syncState      // as leader
+		leaderMark               cluster.Offset // as follower: the leader's high watermark, within this log
 		// end is the log's end offset as far as unstable takes it into account.
 		end cluster.Offset
 		// unstable is the first offset of a transaction that is open, or whose
@@ -99,6 +114,7 @@ type Partition struct {
 		flush         ackQueue // appends that wait for FlushedOffset
 		unsyncedBytes int64    // appended since the last sync began
 		replicated    ackQueue // appends that wait for HighWatermark
+		flusherDone   ackQueue // callers of AwaitSynced
 		flushing      bool
 		// flushAgain is set if a sync was requested after the last one began.
 		flushAgain bool
@@ -113,6 +129,14 @@ type role struct {
 	epochStart cluster.Offset // of this leader, where leading
 }
 
+// minISR returns the effective min.insync.replicas.
+func (r *role) minISR(t *config.Topic) int {
+	if r.MinISR > 0 {
+		return r.MinISR
+	}
+	return t.MinISR(len(r.Replicas) - len(r.Adding))
+}
+
 type offlineError struct{ err error }
 
 // New wraps an open log in a replica. The replica has no role until Become.
@@ -123,10 +147,13 @@ func New(cfg Config) *Partition {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Counters == nil {
+		cfg.Counters = &Counters{}
+	}
 	p := &Partition{cfg: cfg, log: newMovable(cfg.Log), name: fmt.Sprintf("%s-%d", cfg.Topic, cfg.TopicPartition.Partition)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.waiters = map[*Waiter]struct{}{}
-	p.mu.followers = map[cluster.BrokerID]cluster.Offset{}
+	p.mu.followerWaiters = map[*Waiter]struct{}{}
 	settings := cfg.Settings
 	p.settings.Store(&settings)
 	p.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})

@@ -84,8 +84,23 @@ type LogStartCheckpoint interface {
 	Persist(ctx context.Context, tp cluster.TopicPartition, offset cluster.Offset) error
 }
 
-// ISRChanger proposes a new in-sync set to the controller. It does not wait: the
-// outcome arrives with the image.
+// ISRChanger sends proposals to the controller.
 type ISRChanger interface {
-	Propose(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, partitionEpoch cluster.PartitionEpoch, isr []cluster.BrokerID)
+	// Propose must not block. A partition has one proposal open under each partition
+	// epoch, and proposes again by itself after a failure.
+	Propose(ISRProposal)
+}
+
+// ISRProposal asks the controller for a new in-sync set.
+type ISRProposal struct {
+	Partition      cluster.TopicPartition
+	LeaderEpoch    cluster.LeaderEpoch
+	PartitionEpoch cluster.PartitionEpoch
+	ISR            []cluster.BrokerID
+	// Epochs is parallel to ISR: the broker epoch under which each new member fetched,
+	// and NoBrokerEpoch for the others.
+	Epochs []cluster.BrokerEpoch
+	// Done must be called once: with nil if the controller raised the partition epoch,
+	// else with its refusal or the reason why it gave no answer.
+	Done func(error)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sort"
 
 	"strandline/broker/locallog"
 	"strandline/metadata/cluster"
@@ -49,9 +50,12 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 			return p.result(req, b, ReadResult{Diverging: diverging}), err
 		}
 	}
-	result, err := p.readLocal(req)
-	if err == nil && req.Replica >= 0 {
-		p.followerAt(r, req.Replica, req.Offset)
+	if req.Replica < 0 {
+		return p.readLocal(req)
+	}
+	result, err := p.readForFollower(r, req)
+	if err != nil {
+		result = p.result(req, p.bounds(), result)
 	}
 	return result, err
 }
@@ -187,7 +191,30 @@ func (p *Partition) diverges(req ReadRequest) (*Divergence, error) {
 	if found < req.LastFetchedEpoch || end < req.Offset {
 		return &Divergence{LeaderEpoch: found, EndOffset: end}, nil
 	}
+	if req.Replica >= 0 && found < p.role.Load().LeaderEpoch && p.settings.Load().CleanupPolicy.Compact() {
+		return p.divergesInGap(req.Offset, found, end)
+	}
 	return nil, nil
+}
+
+// divergesInGap handles a follower whose last record lies in a gap of this log, just
+// before the end of its epoch. A replica that copied a compacted log knows only that
+// the epoch ended somewhere in that gap. The follower truncates to the gap's start.
+func (p *Partition) divergesInGap(offset cluster.Offset, epoch cluster.LeaderEpoch, end cluster.Offset) (*Divergence, error) {
+	var failure error
+	inGap := func(o cluster.Offset) bool {
+		next, err := p.log.FindBatch(o)
+		if err != nil && !errors.Is(err, locallog.ErrOffsetOutOfRange) && !errors.Is(err, locallog.ErrNotLocal) {
+			failure = err
+		}
+		return err == nil && next.Base >= end
+	}
+	start := p.log.LocalStartOffset()
+	if offset <= start || !inGap(offset-1) {
+		return nil, p.storage(failure)
+	}
+	kept := sort.Search(int(offset-1-start), func(i int) bool { return inGap(start + cluster.Offset(i)) })
+	return &Divergence{LeaderEpoch: epoch, EndOffset: start + cluster.Offset(kept)}, p.storage(failure)
 }
 
 // EpochEnd answers OffsetForLeaderEpoch: the largest epoch at or below the

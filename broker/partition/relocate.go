@@ -78,11 +78,6 @@ func (c *current) DeleteSealedBelow(o cluster.Offset) (int, int64, error) {
 	return c.log.Load().DeleteSealedBelow(o)
 }
 
-func (c *current) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot []byte) error {
-	c.changes.Add(1)
-	return c.log.Load().Reset(start, epochs, snapshot)
-}
-
 func (c *current) Close(clean bool) error { return c.log.Load().Close(clean) }
 
 // Read and the methods below touch files beside the writer.

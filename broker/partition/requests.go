@@ -76,10 +76,14 @@ type ReadRequest struct {
 	CurrentLeaderEpoch cluster.LeaderEpoch // NoLeaderEpoch: not checked
 	LastFetchedEpoch   cluster.LeaderEpoch // NoLeaderEpoch: not checked
 	Replica            cluster.BrokerID    // NoBroker: a consumer
+	// ReplicaEpoch and ReplicaLogStart are a follower's broker epoch and log start offset.
+	ReplicaEpoch    cluster.BrokerEpoch
+	ReplicaLogStart cluster.Offset
 }
 
 // ReadResult is the result of a read. Offsets are always set where the error is
-// nil. The caller owns the regions and releases each of them once.
+// nil, and for a follower also with ErrOffsetOutOfRange and ErrMovedToTier.
+// The caller owns the regions and releases each of them once.
 type ReadResult struct {
 	Regions          []disk.Region
 	Bytes            int
@@ -95,6 +99,9 @@ type ReadResult struct {
 	// Diverging is set where LastFetchedEpoch does not fit this log: nothing
 	// was read, the follower truncates.
 	Diverging *Divergence
+	// TombstonesBelow tells a follower that tombstones below this offset may be missing
+	// from the leader's log. It is 0 if that cannot concern the follower.
+	TombstonesBelow cluster.Offset
 }
 
 // Divergence is the end of the newest epoch that both logs may share.
@@ -140,7 +147,17 @@ type ListOffsetResult struct {
 // when the high watermark, the last stable offset, the log start offset or the
 // role changed. C has room for one value; a Waiter may be added to several
 // partitions. To miss nothing, add first, then read, then wait.
-type Waiter struct{ C chan struct{} }
+type Waiter struct {
+	C chan struct{}
+	// Notify, if set, is called in place of the send on C. It runs under the
+	// partition's lock: it must not block, and may only read the partition's offsets.
+	Notify   func()
+	follower bool
+}
+
+// NewFollowerWaiter returns a waiter for a follower's fetch. It is woken by appends
+// and by changes of the log start offset or the role, but not by the watermarks.
+func NewFollowerWaiter() *Waiter { return &Waiter{C: make(chan struct{}, 1), follower: true} }
 
 // NewWaiter returns a waiter.
 func NewWaiter() *Waiter { return &Waiter{C: make(chan struct{}, 1)} }
@@ -152,6 +169,10 @@ type Leadership struct {
 	PartitionEpoch cluster.PartitionEpoch
 	Replicas       []cluster.BrokerID
 	ISR            []cluster.BrokerID
+	ELR            []cluster.BrokerID // outside the ISR, but still electable
+	Adding         []cluster.BrokerID // the replicas that a reassignment is adding
+	// MinISR is the minimum by which the controller keeps ELR; 0: the topic's setting applies.
+	MinISR int
 }
 
 // Status describes the replica for tools.

@@ -2,46 +2,9 @@ package partition
 
 import (
 	"math"
-	"slices"
 
 	"strandline/metadata/cluster"
 )
-
-// progress holds the inputs of the high watermark.
-type progress struct {
-	end     cluster.Offset // of the leader's log
-	flushed cluster.Offset
-	strict  bool // flush.messages=1 or flush.ms=0
-	minISR  int  // already bounded by the number of replicas
-	self    cluster.BrokerID
-	isr     []cluster.BrokerID
-	// followers are log end offsets; a member of the set that never fetched
-	// is absent and holds the watermark where it is.
-	followers map[cluster.BrokerID]cluster.Offset
-}
-
-// watermark returns the high watermark that follows, and false where it must
-// stay: the in-sync set is below its minimum (KIP-966) or a member is unknown.
-func (p progress) watermark() (cluster.Offset, bool) {
-	if len(p.isr) < p.minISR {
-		return 0, false
-	}
-	mark := p.end
-	if p.strict {
-		mark = min(mark, p.flushed) // P2
-	}
-	for _, id := range p.isr {
-		if id == p.self {
-			continue
-		}
-		end, known := p.followers[id]
-		if !known {
-			return 0, false
-		}
-		mark = min(mark, end)
-	}
-	return mark, true
-}
 
 // noUnstable stands for no transaction that bounds the last stable offset.
 const noUnstable = cluster.Offset(math.MaxInt64)
@@ -93,15 +56,19 @@ func (p *Partition) advanceLocked(r *role) {
 	settings := p.settings.Load()
 	mark, changed := p.HighWatermark(), false
 	flushedOffset := p.log.FlushedOffset()
-	if r.leading {
-		state := progress{
-			end: p.mu.end, flushed: flushedOffset, strict: flushed(settings),
-			minISR: settings.MinISR(len(r.Replicas)), self: p.cfg.Self, isr: r.ISR, followers: p.mu.followers,
-		}
-		if next, ok := state.watermark(); ok && next > mark {
-			mark, changed = next, true
-			p.highWatermark.Store(int64(mark))
-		}
+	next, starved := p.mu.leaderMark, r.leading && len(r.ISR) < r.minISR(settings)
+	switch {
+	case !r.leading:
+	case starved:
+		next = mark // the eligible leader replicas must keep all that is committed (KIP-966)
+	case flushed(settings):
+		next = p.mu.sync.replicated(min(p.mu.end, flushedOffset)) // P2
+	default:
+		next = p.mu.sync.replicated(p.mu.end)
+	}
+	if next > mark {
+		mark, changed = next, true
+		p.highWatermark.Store(int64(mark))
 	}
 	if stable := min(mark, max(p.mu.unstable, p.log.StartOffset())); stable > p.LastStableOffset() {
 		p.lastStable.Store(int64(stable))
@@ -109,8 +76,11 @@ func (p *Partition) advanceLocked(r *role) {
 	}
 	p.mu.flush.complete(flushedOffset, nil)
 	p.mu.replicated.complete(mark, nil)
+	if starved && !p.mu.replicated.empty() {
+		p.mu.replicated.failAll(p.wrap(ErrNotEnoughReplicasAfterAppend, nil))
+	}
 	if changed {
-		p.wakeLocked()
+		wakeAll(p.mu.waiters)
 	}
 }
 
@@ -127,14 +97,21 @@ func (p *Partition) raise(to cluster.Offset) {
 func (p *Partition) AddWaiter(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.waiters[w] = struct{}{}
+	p.waitersLike(w)[w] = struct{}{}
 }
 
 // RemoveWaiter undoes AddWaiter.
 func (p *Partition) RemoveWaiter(w *Waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.mu.waiters, w)
+	delete(p.waitersLike(w), w)
+}
+
+func (p *Partition) waitersLike(w *Waiter) map[*Waiter]struct{} {
+	if w.follower {
+		return p.mu.followerWaiters
+	}
+	return p.mu.waiters
 }
 
 func (p *Partition) wake() {
@@ -144,26 +121,19 @@ func (p *Partition) wake() {
 }
 
 func (p *Partition) wakeLocked() {
-	for w := range p.mu.waiters {
+	wakeAll(p.mu.waiters)
+	wakeAll(p.mu.followerWaiters)
+}
+
+func wakeAll(waiters map[*Waiter]struct{}) {
+	for w := range waiters {
+		if w.Notify != nil {
+			w.Notify()
+			continue
+		}
 		select {
 		case w.C <- struct{}{}:
 		default: // a wake-up is already pending
 		}
-	}
-}
-
-// followerAt records how far a follower has got.
-func (p *Partition) followerAt(r *role, replica cluster.BrokerID, end cluster.Offset) {
-	if !r.leading || replica == p.cfg.Self || !slices.Contains(r.Replicas, replica) {
-		return
-	}
-	p.mu.Lock()
-	current := p.role.Load() == r
-	if current {
-		p.mu.followers[replica] = end
-	}
-	p.mu.Unlock()
-	if current {
-		p.advance()
 	}
 }

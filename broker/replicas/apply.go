@@ -259,13 +259,22 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 
 // takeRole hands the image's leadership on; M1.
 func (m *Manager) takeRole(p *partition.Partition, want *image.Partition) error {
+	if len(want.Replicas) > 1 {
+		m.replicatedOnce.Do(func() { close(m.replicated) })
+	}
+	before := p.Role()
+	defer func() {
+		if now := p.Role(); m.cfg.Replication != nil && (now.Leader != before.Leader || now.LeaderEpoch != before.LeaderEpoch) {
+			m.cfg.Replication.RoleChanged(p)
+		}
+	}()
 	if want.Leader == m.self && !m.leading {
 		p.Resign()
 		return nil
 	}
 	err := p.Become(m.ctx, partition.Leadership{
 		Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch,
-		Replicas: want.Replicas, ISR: want.ISR,
+		Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding,
 	})
 	if errors.Is(err, partition.ErrStorage) || errors.Is(err, partition.ErrClosed) {
 		return nil // offline; another try would not help
@@ -308,7 +317,8 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		home := r.home
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.key.topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
-			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m,
+			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m, ISR: m.cfg.ISR, Broker: m.registration, Counters: &m.counters,
+			Lower:          func(to partition.Checkpoints) error { return m.lower(home.Load(), f.key, to) },
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
 			DiskFull:       func() bool { return m.diskFull(home.Load()) },

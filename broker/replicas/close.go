@@ -80,9 +80,9 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 func (m *Manager) attest(d *dir) error {
 	for _, r := range m.replicas() {
 		if r.dir == d {
-			m.raise(&d.recovery, r, r.p.FlushedOffset())
-			m.raise(&d.starts, r, r.p.LogStartOffset())
-			m.raise(&d.marks, r, r.p.HighWatermark())
+			m.raise(recoveryPoints, r)
+			m.raise(logStarts, r)
+			m.raise(highWatermarks, r)
 		}
 	}
 	if !m.copiesRenewed {

@@ -52,6 +52,9 @@ type Config struct {
 	Failed       func(error)
 	// Hosting, if set, is notified of the replicas hosted here.
 	Hosting HostingListener
+	// Replication and ISR connect the replicas to other brokers. Both may be nil.
+	Replication Replication
+	ISR         partition.ISRChanger
 	// Index is the key index of compaction. Nil: nothing is compacted.
 	Index *keyindex.Index
 	// OnCompaction, if set, is called with true when compaction starts and with
@@ -154,6 +157,11 @@ type Manager struct {
 	// misplaced says that the controller may not know where each replica is.
 	misplaced atomic.Bool
 
+	// replicated is closed once a hosted partition has a second replica.
+	replicated     chan struct{}
+	replicatedOnce sync.Once
+	counters       partition.Counters
+
 	stats       stats
 	compactions compactions
 }
@@ -195,6 +203,7 @@ func New(cfg Config) *Manager {
 		m.handles, m.ownsHand = disk.NewHandleCache(cfg.FS, handlesMax), true
 	}
 	m.compactions.init()
+	m.replicated = make(chan struct{})
 	m.moves.by, m.moves.slots = map[cluster.TopicPartition]*move{}, make(chan struct{}, movesMax)
 	m.misplaced.Store(true)
 	m.epoch.Store(int64(cluster.NoBrokerEpoch))
@@ -220,6 +229,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runRetention)
 	m.workers.Go(m.runCompaction)
 	m.workers.Go(m.runAssigner)
+	m.workers.Go(m.runISRChecks)
 	m.unsub = append(m.unsub, m.cfg.Watch.Subscribe(m.inbox.image))
 	if catalog := m.cfg.Watch.Catalog(); catalog != nil {
 		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.catalog))
@@ -413,21 +423,11 @@ func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset c
 	if r = m.lookup(tp); r == nil { // it may have moved
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
-	change, ok := m.raise(&r.dir.starts, r, offset)
+	change, ok := r.dir.starts.raise(r.key, func() (cluster.Offset, bool) { return offset, m.lookup(tp) == r })
 	if !ok {
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
-	err := r.dir.starts.write(change)
-	switch {
-	case err == nil:
-		return nil
-	case noSpace(err):
-		r.dir.hadNoSpace(err)
-		return fmt.Errorf("%w: %w", partition.ErrDiskFull, err)
-	default:
-		m.dirTrouble(r.dir, err)
-		return fmt.Errorf("%w: %w", partition.ErrStorage, err)
-	}
+	return m.checkpointError(r.dir, r.dir.starts.write(change))
 }
 
 // settings returns a topic's effective configuration here.

@@ -82,7 +82,7 @@ func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
 	return offsets, lines.Err()
 }
 
-// offsetFile is a checkpoint file and its contents. Offsets never fall.
+// offsetFile is a checkpoint file and its contents. Only a truncation lowers an offset.
 type offsetFile struct {
 	fs   disk.FS
 	name string
@@ -93,7 +93,7 @@ type offsetFile struct {
 	offsets map[folderKey]cluster.Offset
 	absent  bool   // load found no file
 	changes uint64 // of offsets
-	dropped uint64 // the last change that removed an entry
+	dropped uint64 // the last change that removed or lowered an entry
 
 	writing sync.Mutex // held over the write, taken before mu
 	written uint64     // changes that are durable; under writing
@@ -136,10 +136,12 @@ func (f *offsetFile) all() map[folderKey]cluster.Offset {
 // one. It returns the change number that a write must cover. It returns false for
 // a deleted replica, whose entry a later partition of the same name would
 // inherit. Deletion removes a replica from the hosted set before it calls keep.
-func (f *offsetFile) raise(k folderKey, o cluster.Offset, hosted func() bool) (change uint64, ok bool) {
+// The offset is read under the lock, so a value from before a truncation cannot undo lower.
+func (f *offsetFile) raise(k folderKey, read func() (o cluster.Offset, hosted bool)) (change uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !hosted() {
+	o, hosted := read()
+	if !hosted {
 		return 0, false
 	}
 	if old, ok := f.offsets[k]; !ok || o > old {
@@ -147,6 +149,17 @@ func (f *offsetFile) raise(k folderKey, o cluster.Offset, hosted func() bool) (c
 		f.changes++
 	}
 	return f.changes, true
+}
+
+// lower caps a replica's offset. writeDropped makes that durable.
+func (f *offsetFile) lower(k folderKey, o cluster.Offset) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.offsets[k] > o {
+		f.offsets[k] = o
+		f.changes++
+		f.dropped = f.changes
+	}
 }
 
 // set enters an offset of a replica that is not hosted yet.

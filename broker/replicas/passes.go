@@ -173,7 +173,7 @@ func (m *Manager) retainOne(r *replica) (future int) {
 		return 0
 	}
 	future, err := m.retain(r)
-	if err == nil || m.ctx.Err() != nil || errors.Is(err, partition.ErrClosed) {
+	if err == nil || m.ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) {
 		return future
 	}
 	if _, ok := m.cfg.Watch.Image().TopicByID(r.meta.topic); !ok {
@@ -291,25 +291,25 @@ func (m *Manager) Outlook(tp cluster.TopicPartition) (Outlook, error) {
 // checkpointed says which offset of a replica goes into which file.
 type checkpointed struct {
 	file   func(*dir) *offsetFile
-	offset func(*partition.Partition) cluster.Offset
+	offset func(partition.Checkpoints) cluster.Offset
 }
 
 var (
-	recoveryPoints = checkpointed{func(d *dir) *offsetFile { return &d.recovery }, (*partition.Partition).FlushedOffset}
-	logStarts      = checkpointed{func(d *dir) *offsetFile { return &d.starts }, (*partition.Partition).LogStartOffset}
-	highWatermarks = checkpointed{func(d *dir) *offsetFile { return &d.marks }, (*partition.Partition).HighWatermark}
+	recoveryPoints = checkpointed{func(d *dir) *offsetFile { return &d.recovery }, func(c partition.Checkpoints) cluster.Offset { return c.RecoveryPoint }}
+	logStarts      = checkpointed{func(d *dir) *offsetFile { return &d.starts }, func(c partition.Checkpoints) cluster.Offset { return c.LogStart }}
+	highWatermarks = checkpointed{func(d *dir) *offsetFile { return &d.marks }, func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark }}
 )
 
 // raise enters a replica's offset into a file while the replica is hosted.
-func (m *Manager) raise(f *offsetFile, r *replica, o cluster.Offset) (change uint64, ok bool) {
-	return f.raise(r.key, o, func() bool { return m.lookup(r.tp()) == r })
+func (m *Manager) raise(c checkpointed, r *replica) {
+	c.file(r.dir).raise(r.key, func() (cluster.Offset, bool) { return c.offset(r.p.Checkpoints()), m.lookup(r.tp()) == r })
 }
 
 // checkpoint writes one kind of file in every directory where it changed.
 func (m *Manager) checkpoint(c checkpointed) {
 	for _, r := range m.replicas() {
 		if r.p != nil && r.dir.offlineErr() == nil {
-			m.raise(c.file(r.dir), r, c.offset(r.p))
+			m.raise(c, r)
 		}
 	}
 	for _, d := range m.cfg.Dirs.dirs {

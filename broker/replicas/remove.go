@@ -39,6 +39,9 @@ func (m *Manager) removeReplicas(gone []*replica) {
 		if m.cfg.Hosting != nil {
 			m.cfg.Hosting.Unhosted(r.key.topic, r.tp())
 		}
+		if m.cfg.Replication != nil {
+			m.cfg.Replication.Removed(r.tp())
+		}
 		m.discard(r.folder, delay)
 		dirs[r.dir] = struct{}{}
 	}

@@ -46,6 +46,7 @@ type Broker struct {
 	RecoveryCheckpointEvery      time.Duration // log.flush.offset.checkpoint.interval.ms
 	LogStartCheckpointEvery      time.Duration
 	HighWatermarkCheckpointEvery time.Duration
+	ReplicaLagMax                time.Duration // replica.lag.time.max.ms
 	DiskReservedBytes            int64
 
 	SocketReceiveBytes    int32 // -1: the system's

@@ -57,8 +57,7 @@ func brokerKeys() []Key {
 		clusterWide(def("producer.id.expiration.ms", Int, "86400000", atLeast(1), "How long a partition keeps the sequence numbers of an idle producer.")),
 		internal(def("producer.id.expiration.check.interval.ms", Int, "600000", atLeast(1), "How often idle producers are forgotten.").
 			ignored("idle producers are forgotten within a second of their expiration")),
-		def("replica.lag.time.max.ms", Long, "30000", atLeast(1), "How long a follower may lag before it leaves the in-sync replicas.").
-			ignored("a partition has one replica, there are no followers yet"),
+		def("replica.lag.time.max.ms", Long, "30000", atLeast(1), "How long a follower may lag before it leaves the in-sync replicas."),
 		def("socket.send.buffer.bytes", Int, "-1", atLeast(-1), "Size of a connection's send buffer. -1 lets the operating system fit it to the connection."),
 		def("socket.receive.buffer.bytes", Int, "-1", atLeast(-1), "Size of a connection's receive buffer. -1 lets the operating system fit it to the connection."),
 		def("socket.request.max.bytes", Int, "104857600", atLeast(1), "Maximum size of a request. A larger request closes its connection."),

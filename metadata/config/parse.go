@@ -161,6 +161,7 @@ func scalars(v values) Broker {
 		RecoveryCheckpointEvery:      v.ms("log.flush.offset.checkpoint.interval.ms"),
 		LogStartCheckpointEvery:      v.ms("log.flush.start.offset.checkpoint.interval.ms"),
 		HighWatermarkCheckpointEvery: v.ms("replica.high.watermark.checkpoint.interval.ms"),
+		ReplicaLagMax:                v.ms("replica.lag.time.max.ms"),
 		DiskReservedBytes:            v.bytes("disk.reserved.bytes"),
 
 		SocketReceiveBytes:    v.int32("socket.receive.buffer.bytes"),

@@ -1,0 +1,230 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/broker/locallog"
+	"strandline/broker/recordbatch"
+	"strandline/metadata/cluster"
+	"strandline/metadata/planted"
+)
+
+// FetchPosition is what a follower asks its leader for next.
+type FetchPosition struct {
+	Leader         cluster.BrokerID
+	LeaderEpoch    cluster.LeaderEpoch
+	Offset         cluster.Offset
+	LastEpoch      cluster.LeaderEpoch // of the last record; NoLeaderEpoch in an empty log
+	LogStartOffset cluster.Offset      // durable
+	HighWatermark  cluster.Offset
+	// Unsynced says that the position must not be sent yet, because the leader would
+	// take it as durable. Call AwaitSynced and ask again.
+	Unsynced bool
+}
+
+// Fetched is a leader's answer without an error or a divergence.
+type Fetched struct {
+	LeaderEpoch cluster.LeaderEpoch // as asked
+	Offset      cluster.Offset      // as asked
+	// Records holds batches, of which the last may be cut off. They are not kept.
+	Records         []byte
+	HighWatermark   cluster.Offset
+	LogStartOffset  cluster.Offset
+	TombstonesBelow cluster.Offset // see ReadResult
+}
+
+// FetchPosition returns false unless the replica is online and follows a leader. It
+// does not wait for the disk.
+func (p *Partition) FetchPosition() (FetchPosition, bool) {
+	r := p.role.Load()
+	if r.leading || r.Leader == cluster.NoBroker || p.online() != nil {
+		return FetchPosition{}, false
+	}
+	b := p.bounds()
+	at := FetchPosition{
+		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Offset: b.end, LastEpoch: cluster.NoLeaderEpoch,
+		LogStartOffset: b.start, HighWatermark: b.mark, Unsynced: p.unsynced(b),
+	}
+	if epoch, ok := p.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
+		at.LastEpoch = epoch
+	}
+	return at, true
+}
+
+func (p *Partition) unsynced(b bounds) bool {
+	return flushed(p.settings.Load()) && p.log.FlushedOffset() < b.end || cluster.Offset(p.leaderStart.Load()) > b.start
+}
+
+// AwaitSynced waits for the sync that FetchPosition.Unsynced asks for. AppendFetched
+// has started it, so the syncs of all partitions in a response run in parallel.
+func (p *Partition) AwaitSynced(ctx context.Context) error {
+	p.mu.Lock()
+	if err := p.online(); err != nil || !p.unsynced(p.bounds()) {
+		p.mu.Unlock()
+		return err
+	}
+	ack := &PendingAck{done: make(chan struct{})}
+	p.mu.flusherDone.add(0, ack)
+	p.flushLocked()
+	p.mu.Unlock()
+	select {
+	case <-ack.Done():
+		return ack.Err()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// following returns nil if the replica is online and a follower under the epoch.
+func (p *Partition) following(epoch cluster.LeaderEpoch) error {
+	if err := p.online(); err != nil {
+		return err
+	}
+	if r := p.role.Load(); r.leading || r.LeaderEpoch != epoch {
+		return fmt.Errorf("%s: %w: fetched under %d, now %d", p.name, ErrFencedLeaderEpoch, epoch, r.LeaderEpoch)
+	}
+	return nil
+}
+
+// AppendFetched appends the leader's batches unchanged and adopts its high watermark
+// and log start offset. It may instead shorten the log, and it ignores an answer for
+// another offset than the log's end. FetchPosition tells how to go on in every case.
+func (p *Partition) AppendFetched(f Fetched) error {
+	var err error
+	if f.Records, err = verifyFetched(f); err != nil {
+		return p.wrap(ErrCorruptBatch, err)
+	}
+	if p.needsAlignment(f) {
+		return p.restructure(f.LeaderEpoch, func() error { return p.alignAndAppend(f) })
+	}
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	if err := p.following(f.LeaderEpoch); err != nil || f.Offset != p.log.EndOffset() {
+		return err
+	}
+	return p.writeFetched(f)
+}
+
+// verifyFetched checks the batches' checksums and returns the whole ones.
+func verifyFetched(f Fetched) ([]byte, error) {
+	rest := f.Records
+	for len(rest) > 0 {
+		b, more, err := recordbatch.First(rest)
+		if errors.Is(err, recordbatch.ErrTruncated) {
+			break
+		}
+		if err == nil {
+			err = b.Verify()
+		}
+		if err == nil && (b.PartitionLeaderEpoch() > f.LeaderEpoch || b.NextOffset() <= f.Offset) {
+			err = fmt.Errorf("unexpected batch at offset %d with leader epoch %d", b.BaseOffset(), b.PartitionLeaderEpoch())
+		}
+		if err != nil && len(rest) == len(f.Records) {
+			return nil, fmt.Errorf("fetched at offset %d: %w", f.Offset, err)
+		}
+		if err != nil {
+			break // the next fetch begins with this batch
+		}
+		if planted.On(planted.SkipTruncation) && b.BaseOffset() < f.Offset {
+			f.Records = more
+		}
+		rest = more
+	}
+	return f.Records[:len(f.Records)-len(rest)], nil
+}
+
+// needsAlignment reports whether the batches cannot simply be appended.
+func (p *Partition) needsAlignment(f Fetched) bool {
+	if len(f.Records) == 0 {
+		return false
+	}
+	return recordbatch.Batch(f.Records).BaseOffset() < f.Offset || max(f.Offset, f.TombstonesBelow) != max(f.Offset, p.log.CompactedTombstonesBelow())
+}
+
+// alignAndAppend handles removed tombstones (P10) and a first batch that begins below
+// the log's end. The locks of restructure are held.
+func (p *Partition) alignAndAppend(f Fetched) error {
+	if f.Offset != p.log.EndOffset() {
+		return nil
+	}
+	start, base := p.log.StartOffset(), recordbatch.Batch(f.Records).BaseOffset()
+	empty := max(start, f.LogStartOffset) >= f.Offset
+	own, leaders := max(f.Offset, p.log.CompactedTombstonesBelow()), max(f.Offset, f.TombstonesBelow)
+	switch {
+	case empty:
+	case leaders > own && !p.tiered():
+		p.cfg.Logger.Info("follower copies the log again: the leader has removed tombstones that it has not seen",
+			"partition", p.name, "log_end_offset", f.Offset, "tombstones_below", f.TombstonesBelow)
+		return p.emptyAt(f.LogStartOffset)
+	case base < f.Offset:
+		return p.truncateTo(base)
+	}
+	if leaders != own {
+		if err := p.storage(p.log.log.Load().SetCompactedTombstonesBelow(leaders)); err != nil {
+			return err
+		}
+	}
+	if base < f.Offset { // DeleteRecords put the log start inside this batch
+		if err := p.restartAt(base, RemoteState{}); err != nil {
+			return err
+		}
+		defer p.showLogStartLocked(start)
+	}
+	return p.writeFetched(f)
+}
+
+// writeFetched appends verified batches; writeMu is held. The offsets are adopted on
+// a full disk too, since a higher log start is what frees it.
+func (p *Partition) writeFetched(f Fetched) error {
+	rolled, err := p.writeReplicated(f.Records)
+	end, settings := p.log.EndOffset(), p.settings.Load()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.leaderMark = min(f.HighWatermark, end)
+	p.takeEndLocked(p.role.Load())
+	unflushed := int64(end - p.log.FlushedOffset())
+	switch start := min(f.LogStartOffset, end); {
+	case start > p.log.StartOffset():
+		p.leaderStart.Store(int64(start))
+		p.flushLocked()
+	case rolled || unflushed > 0 && (flushed(settings) || unflushed >= settings.FlushMessages):
+		p.flushLocked()
+	case err == nil:
+		p.syncEarlyLocked(len(f.Records))
+	}
+	return err
+}
+
+func (p *Partition) writeReplicated(batches []byte) (rolled bool, err error) {
+	if len(batches) == 0 {
+		return false, nil
+	}
+	// Internal topics may use the reserve, as they do on the leader.
+	if p.cfg.DiskFull != nil && p.cfg.DiskFull() && !cluster.InternalTopic(p.cfg.Topic) {
+		return false, p.diskFull()
+	}
+	rolled, err = p.log.log.Load().AppendReplicated(batches)
+	if errors.Is(err, locallog.ErrBadAppend) { // the fault is in the answer, not in this log
+		return rolled, p.wrap(ErrCorruptBatch, err)
+	}
+	return rolled, p.storage(err)
+}
+
+// adoptLogStart persists and then publishes the log start offset that the leader
+// sent. The flusher calls it. After a failure the leader's next answer asks again.
+func (p *Partition) adoptLogStart() error {
+	if p.leaderStart.Load() == 0 {
+		return nil
+	}
+	p.startMu.Lock()
+	defer p.startMu.Unlock()
+	to := p.leaderStart.Load()
+	defer p.leaderStart.CompareAndSwap(to, 0)
+	if err := p.checkpointLogStart(p.ctx, cluster.Offset(to)); err != nil {
+		return err
+	}
+	p.showLogStart(cluster.Offset(to))
+	return nil
+}

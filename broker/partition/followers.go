@@ -1,0 +1,218 @@
+package partition
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+// Counters counts events of replication. Partitions may share one.
+type Counters struct {
+	Shrinks, Expands, FailedProposals atomic.Int64
+	Truncations                       atomic.Int64
+}
+
+// readForFollower records a follower's progress and then reads, so the answer carries
+// the high watermark that this fetch produced.
+func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error) {
+	tombstones := p.log.CompactedTombstonesBelow()
+	electable, err := p.fetchedBy(r, req, tombstones)
+	if err != nil {
+		return ReadResult{}, err
+	}
+	result, err := p.readLocal(req)
+	switch {
+	case err != nil:
+		return ReadResult{}, err
+	case result.Remote:
+		return ReadResult{}, p.wrap(ErrMovedToTier, nil)
+	case p.role.Load().LeaderEpoch != r.LeaderEpoch:
+		result.Release() // the bytes may be from after a truncation
+		return ReadResult{}, p.wrap(ErrNotLeader, nil)
+	}
+	// An electable follower has every record below the high watermark, so it has
+	// missed no tombstone and must not start over (P10).
+	if !electable {
+		// A bound that rose during the read says nothing about the bytes at hand.
+		if result.TombstonesBelow = p.log.CompactedTombstonesBelow(); result.TombstonesBelow != tombstones {
+			result.Release()
+			result.Bytes, result.NextOffset = 0, req.Offset
+		}
+	}
+	return result, nil
+}
+
+// fetchedBy records a fetch that does not diverge. It reports whether the controller
+// could elect that follower.
+func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offset) (electable bool, err error) {
+	p.mu.Lock()
+	current := p.role.Load()
+	f := p.mu.sync.find(req.Replica)
+	if !current.leading || current.LeaderEpoch != r.LeaderEpoch || f == nil {
+		p.mu.Unlock()
+		return false, p.wrap(ErrNotLeader, nil)
+	}
+	electable = f.counts() || slices.Contains(current.ELR, f.id)
+	if err := p.admitFetch(f, req, electable); err != nil {
+		p.mu.Unlock()
+		return false, err
+	}
+	moved := !f.known || f.end != req.Offset
+	if f.start != req.ReplicaLogStart {
+		wakeAll(p.mu.waiters) // for awaitLogStart
+	}
+	f.known, f.epoch, f.start, f.end = true, req.ReplicaEpoch, req.ReplicaLogStart, req.Offset
+	if req.Offset < tombstones && moved {
+		f.copyUntil, f.movedAt = p.mu.end, time.Now()
+	}
+	var proposal *ISRProposal
+	if !f.counts() {
+		proposal = p.proposalLocked(current, nil, time.Now())
+	} else if moved {
+		p.advanceLocked(current)
+	}
+	refresh := p.mu.unstable < p.HighWatermark()
+	p.mu.Unlock()
+	if refresh {
+		p.advance()
+	}
+	p.send(proposal)
+	return electable, nil
+}
+
+// admitFetch checks that a fetch proves what its follower holds.
+func (p *Partition) admitFetch(f *follower, req ReadRequest, electable bool) error {
+	if (!f.known || f.epoch != req.ReplicaEpoch) && p.cfg.Broker != nil {
+		if epoch, _ := p.cfg.Broker(f.id); req.ReplicaEpoch < epoch {
+			return fmt.Errorf("%s: %w: broker %d fetches under broker epoch %d, now %d", p.name, ErrNotLeader, f.id, req.ReplicaEpoch, epoch)
+		}
+		f.known = false // another incarnation
+	}
+	b := p.bounds()
+	// An empty log has no epoch to compare. If it starts after this one, an unclean
+	// election may have put new records at the offsets in between.
+	unproven := !electable && req.LastFetchedEpoch < 0 && req.ReplicaLogStart == req.Offset && req.Offset > p.catalogStart()
+	if req.Offset < b.start || req.Offset > b.end || unproven {
+		return p.outOfRange(req.Offset, b)
+	}
+	return nil
+}
+
+// CheckISR proposes to remove the followers for which a record has waited longer than
+// lagMax, and repeats failed proposals. Call it several times within lagMax, with the
+// monotonic clock. A follower that has all records stays in sync without fetching.
+func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) {
+	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.online() != nil {
+		return
+	}
+	var proposal *ISRProposal
+	p.mu.Lock()
+	if r := p.role.Load(); r.leading {
+		proposal = p.proposalLocked(r, p.mu.sync.lagging(p.leaderLogLocked(r), lagMax, now), now)
+	}
+	p.mu.Unlock()
+	p.send(proposal)
+}
+
+func (p *Partition) leaderLogLocked(r *role) leaderLog {
+	return leaderLog{start: p.log.StartOffset(), epochStart: r.epochStart, mark: p.HighWatermark(), end: p.mu.end}
+}
+
+func (p *Partition) eligible(id cluster.BrokerID, epoch cluster.BrokerEpoch) bool {
+	if p.cfg.Broker == nil {
+		return true
+	}
+	registered, active := p.cfg.Broker(id)
+	return active && registered == epoch
+}
+
+// proposalLocked returns the proposal that is due, or nil.
+func (p *Partition) proposalLocked(r *role, late []cluster.BrokerID, now time.Time) *ISRProposal {
+	if p.cfg.ISR == nil {
+		return nil
+	}
+	isr := p.mu.sync.propose(r.ISR, late, p.leaderLogLocked(r), p.eligible, now)
+	if isr == nil {
+		return nil
+	}
+	epochs := make([]cluster.BrokerEpoch, len(isr))
+	for i, id := range isr {
+		epochs[i] = cluster.NoBrokerEpoch
+		if f := p.mu.sync.find(id); f != nil && !f.inSync {
+			epochs[i] = f.epoch
+		}
+	}
+	done := func(err error) {
+		if err == nil {
+			if len(late) > 0 {
+				p.cfg.Logger.Info("lagging followers left the ISR", "partition", p.name, "followers", late, "isr", isr)
+			}
+			return
+		}
+		p.cfg.Counters.FailedProposals.Add(1)
+		p.cfg.Logger.Debug("ISR change failed", "partition", p.name, "isr", isr, "err", err)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.mu.sync.failed(r.LeaderEpoch, r.PartitionEpoch, time.Now())
+	}
+	return &ISRProposal{Partition: p.cfg.TopicPartition, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, ISR: isr, Epochs: epochs, Done: done}
+}
+
+func (p *Partition) send(proposal *ISRProposal) {
+	if proposal != nil {
+		p.cfg.ISR.Propose(*proposal)
+	}
+}
+
+// ISRHealth reports whether this replica leads with fewer in-sync replicas than the
+// replication factor, and than min.insync.replicas.
+func (p *Partition) ISRHealth() (underReplicated, underMinISR bool) {
+	r := p.role.Load()
+	return r.leading && len(r.ISR) < len(r.Replicas)-len(r.Adding), r.leading && len(r.ISR) < r.minISR(p.settings.Load())
+}
+
+// BeingCopied reports whether a follower is copying the compacted part of this log.
+// Compaction should wait: if it removed another tombstone, the copy would start over.
+func (p *Partition) BeingCopied() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.role.Load().leading && slices.ContainsFunc(p.mu.sync.followers, func(f follower) bool { return f.end < f.copyUntil })
+}
+
+// awaitLogStart waits until the followers hold the log start offset durably (P9).
+func (p *Partition) awaitLogStart(ctx context.Context, r *role, start cluster.Offset) error {
+	return p.awaitAsLeader(ctx, r, func() error {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if id, behind := p.mu.sync.keepsBelow(start, p.role.Load().ELR, p.eligible); behind {
+			return fmt.Errorf("broker %d has not confirmed log start offset %d", id, start)
+		}
+		return nil
+	})
+}
+
+// awaitAsLeader waits until obstacle returns nil under r's leader epoch.
+func (p *Partition) awaitAsLeader(ctx context.Context, r *role, obstacle func() error) error {
+	w := NewWaiter()
+	p.AddWaiter(w)
+	defer p.RemoveWaiter(w)
+	for {
+		why := obstacle()
+		if epoch, leads := p.Leading(); !leads || epoch != r.LeaderEpoch {
+			return p.wrap(ErrNotLeader, nil)
+		}
+		if why == nil {
+			return nil
+		}
+		select {
+		case <-w.C:
+		case <-time.After(time.Second): // fencing a broker outside the ISR wakes no waiter
+		case <-ctx.Done():
+			return fmt.Errorf("%s: %s: %w", p.name, why.Error(), ctx.Err())
+		}
+	}
+}

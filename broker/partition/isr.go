@@ -1,0 +1,182 @@
+package partition
+
+import (
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+const (
+	// proposeAgain is the pause after a failed proposal, and expandAgain the pause
+	// before the next one may add a replica.
+	proposeAgain = 100 * time.Millisecond
+	expandAgain  = 500 * time.Millisecond
+	// lostAfter is how long a member may fetch below the high watermark. One such
+	// fetch may be a late duplicate. If it goes on, the member has lost records.
+	lostAfter = 2 * time.Second
+)
+
+// follower is the leader's knowledge of another replica.
+type follower struct {
+	id cluster.BrokerID
+	// inSync says that the image has it in the ISR. proposed says that a proposal
+	// under the current partition epoch added it, so the controller may have too.
+	inSync, proposed bool
+
+	// known says that it has fetched, under this broker epoch and with these offsets.
+	known      bool
+	epoch      cluster.BrokerEpoch
+	start, end cluster.Offset
+
+	// owes was the leader's end offset at owedSince. The periodic check renews both
+	// once the follower has got that far, so a fetch needs no clock.
+	owes      cluster.Offset
+	owedSince time.Time
+
+	// copyUntil is where a copy of a compacted log is complete. checkedEnd and
+	// movedAt tell whether that copy still advances.
+	copyUntil, checkedEnd cluster.Offset
+	movedAt               time.Time
+}
+
+// counts reports whether the high watermark waits for the follower (P8).
+func (f *follower) counts() bool { return f.inSync || f.proposed }
+
+// syncState holds the leader's rules for the ISR. It does no I/O and reads no clock.
+//
+// The ISR itself comes only from the image. Even a refused proposal may have a
+// duplicate on its way to the controller, so only a new partition epoch ends the
+// doubt about it. After a failure the leader proposes the unchanged ISR to get one.
+type syncState struct {
+	leaderEpoch    cluster.LeaderEpoch
+	partitionEpoch cluster.PartitionEpoch
+	followers      []follower
+	// waiting says that a proposal is unanswered, or accepted and not in the image yet.
+	waiting  bool
+	failedAt time.Time
+}
+
+// leaderLog holds the leader's offsets.
+type leaderLog struct{ start, epochStart, mark, end cluster.Offset }
+
+// eligibility reports whether a broker may join an ISR under a broker epoch.
+type eligibility func(cluster.BrokerID, cluster.BrokerEpoch) bool
+
+func (s *syncState) find(id cluster.BrokerID) *follower {
+	for i := range s.followers {
+		if s.followers[i].id == id {
+			return &s.followers[i]
+		}
+	}
+	return nil
+}
+
+// adopt takes the state from the image. It reports how the ISR changed within one
+// leader epoch.
+func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
+	if l.LeaderEpoch != s.leaderEpoch {
+		*s = syncState{leaderEpoch: l.LeaderEpoch}
+	}
+	settled := l.PartitionEpoch != s.partitionEpoch
+	var next []follower
+	for _, id := range l.Replicas {
+		if id == l.Leader {
+			continue
+		}
+		f, member := follower{id: id, owedSince: now}, slices.Contains(l.ISR, id)
+		switch old := s.find(id); {
+		case old == nil:
+		case old.inSync && !member:
+			shrank = true // only a new fetch brings it back
+		default:
+			f, grew = *old, grew || member && !old.inSync
+		}
+		f.inSync, f.proposed = member, f.proposed && !settled
+		next = append(next, f)
+	}
+	s.followers, s.partitionEpoch, s.waiting = next, l.PartitionEpoch, s.waiting && !settled
+	return shrank, grew
+}
+
+// replicated returns the offset, at most own, that every counting follower has
+// reached. It is NoOffset while one of them has not fetched.
+func (s *syncState) replicated(own cluster.Offset) cluster.Offset {
+	for i := range s.followers {
+		switch f := &s.followers[i]; {
+		case !f.counts():
+		case !f.known:
+			return cluster.NoOffset
+		default:
+			own = min(own, f.end)
+		}
+	}
+	return own
+}
+
+// lagging updates the followers' clocks and returns the members that must leave.
+func (s *syncState) lagging(log leaderLog, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
+	for i := range s.followers {
+		f := &s.followers[i]
+		if f.end != f.checkedEnd {
+			f.checkedEnd, f.movedAt = f.end, now
+		} else if now.Sub(f.movedAt) > lagMax {
+			f.copyUntil = 0
+		}
+		if f.known && f.end >= f.owes {
+			f.owes, f.owedSince = log.end, now
+		}
+		lag := now.Sub(f.owedSince)
+		if f.inSync && (lag > lagMax || lag > lostAfter && f.known && f.end < log.mark) {
+			late = append(late, f.id)
+		}
+	}
+	return late
+}
+
+// caughtUp reports whether the follower holds all that any leader may have
+// acknowledged, and none of the deleted records.
+func (f *follower) caughtUp(log leaderLog) bool {
+	return f.known && f.end >= max(log.mark, log.epochStart) && f.start >= log.start
+}
+
+// propose returns the next ISR to send to the controller, or nil. The followers that
+// it adds count from now on.
+func (s *syncState) propose(isr, late []cluster.BrokerID, log leaderLog, eligible eligibility, now time.Time) []cluster.BrokerID {
+	pause := now.Sub(s.failedAt)
+	if s.waiting || pause < proposeAgain {
+		return nil
+	}
+	doubt := slices.ContainsFunc(s.followers, func(f follower) bool { return f.proposed })
+	var added []cluster.BrokerID
+	for i := range s.followers {
+		if f := &s.followers[i]; !doubt && pause >= expandAgain && !f.inSync && f.caughtUp(log) && eligible(f.id, f.epoch) {
+			f.proposed, f.owes, f.owedSince = true, log.end, now
+			added = append(added, f.id)
+		}
+	}
+	if !doubt && len(added)+len(late) == 0 {
+		return nil
+	}
+	s.waiting = true
+	return slices.DeleteFunc(slices.Concat(isr, added), func(id cluster.BrokerID) bool { return slices.Contains(late, id) })
+}
+
+// failed notes that the proposal under these epochs was refused or got no answer.
+func (s *syncState) failed(leader cluster.LeaderEpoch, partition cluster.PartitionEpoch, now time.Time) {
+	if leader == s.leaderEpoch && partition == s.partitionEpoch {
+		s.waiting, s.failedAt = false, now
+	}
+}
+
+// keepsBelow returns a follower that has not confirmed the log start offset and
+// either could be elected or is alive and fetching.
+func (s *syncState) keepsBelow(start cluster.Offset, elr []cluster.BrokerID, eligible eligibility) (cluster.BrokerID, bool) {
+	for i := range s.followers {
+		f := &s.followers[i]
+		if f.start < start && (f.counts() || slices.Contains(elr, f.id) || f.known && eligible(f.id, f.epoch)) {
+			return f.id, true
+		}
+	}
+	return cluster.NoBroker, false
+}

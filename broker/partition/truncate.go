@@ -1,0 +1,176 @@
+package partition
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+
+	"strandline/broker/locallog"
+	"strandline/metadata/cluster"
+)
+
+// Checkpoints holds the offsets that a log directory keeps for a replica.
+type Checkpoints struct{ LogStart, RecoveryPoint, HighWatermark cluster.Offset }
+
+// unbounded is a ceiling that lowers nothing.
+const unbounded = cluster.Offset(math.MaxInt64)
+
+// Checkpoints returns the offsets that are safe to persist, during a truncation too.
+// The caller must read and record them under a lock that Config.Lower also takes.
+func (p *Partition) Checkpoints() Checkpoints {
+	ceiling := p.ceiling.Load()
+	c := Checkpoints{p.log.StartOffset(), p.log.FlushedOffset(), p.HighWatermark()}
+	if ceiling == nil {
+		return c
+	}
+	return Checkpoints{min(c.LogStart, ceiling.LogStart), min(c.RecoveryPoint, ceiling.RecoveryPoint), min(c.HighWatermark, ceiling.HighWatermark)}
+}
+
+// TruncateToLeader removes the records that the leader of the epoch does not have. The
+// next fetch may diverge again, at an older epoch.
+func (p *Partition) TruncateToLeader(epoch cluster.LeaderEpoch, d Divergence) error {
+	if d.EndOffset < 0 {
+		return fmt.Errorf("%s: %w: the leader diverges at %d", p.name, ErrOffsetOutOfRange, d.EndOffset)
+	}
+	return p.restructure(epoch, func() error {
+		to := d.EndOffset
+		if _, own, ok := p.log.EpochEnd(d.LeaderEpoch); ok {
+			to = min(to, own)
+		}
+		return p.truncateTo(to)
+	})
+}
+
+// RestartAtLogStart handles a leader's ErrOffsetOutOfRange: the log starts again,
+// empty, at the leader's log start offset. It refuses to discard records at or above
+// that offset. Only a divergence can show that those are wrong.
+func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart cluster.Offset) error {
+	return p.restructure(epoch, func() error {
+		b := p.bounds()
+		if leaderStart < 0 || leaderStart == b.end || leaderStart < b.end && b.start < b.end {
+			return fmt.Errorf("%s: %w: the leader refuses offset %d, though its log starts at %d", p.name, ErrOffsetOutOfRange, b.end, leaderStart)
+		}
+		p.cfg.Logger.Info("follower starts again at the leader's log start offset", "partition", p.name, "log_end_offset", b.end, "log_start_offset", leaderStart)
+		return p.emptyAt(leaderStart)
+	})
+}
+
+// restructure runs fn with all of the writer's locks, if the replica follows under
+// the epoch. It then persists a log start offset that fn has moved.
+func (p *Partition) restructure(epoch cluster.LeaderEpoch, fn func() error) error {
+	p.startMu.Lock()
+	defer p.startMu.Unlock()
+	before := p.log.StartOffset()
+	if err := p.asFollower(epoch, fn); err != nil || p.log.StartOffset() == before {
+		return err
+	}
+	// The checkpoint may wait for a move, which waits for structure.
+	return p.checkpointLogStart(p.ctx, p.log.StartOffset())
+}
+
+func (p *Partition) asFollower(epoch cluster.LeaderEpoch, fn func() error) error {
+	p.structure.Lock()
+	defer p.structure.Unlock()
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	if err := p.following(epoch); err != nil {
+		return err
+	}
+	return fn()
+}
+
+// truncateTo removes the records from an offset on; structure and writeMu are held.
+func (p *Partition) truncateTo(to cluster.Offset) error {
+	b := p.bounds()
+	if to >= b.end {
+		return nil
+	}
+	level, message := slog.LevelInfo, "follower removes uncommitted records that the leader does not have"
+	if to < b.mark {
+		level, message = slog.LevelWarn, "follower removes committed records that the leader does not have, as after an unclean election"
+	}
+	p.cfg.Logger.Log(p.ctx, level, message, "partition", p.name, "from", to, "log_end_offset", b.end, "high_watermark", b.mark)
+	p.cfg.Counters.Truncations.Add(1)
+	if to < b.start {
+		return p.restartAt(b.start, RemoteState{})
+	}
+	to, err := p.BatchBase(to)
+	if err != nil {
+		return err
+	}
+	// A gap may leave the end below to, but not below the base of its segment.
+	ceiling := Checkpoints{unbounded, p.log.log.Load().SegmentBase(to), to}
+	if to < ceiling.RecoveryPoint {
+		ceiling.RecoveryPoint = 0 // every local segment goes
+	}
+	if err := p.cut(ceiling, func(log *locallog.Log) error { return log.TruncateTo(to) }); err != nil {
+		return err
+	}
+	if p.log.EndOffset() < b.start {
+		return p.restartAt(b.start, RemoteState{})
+	}
+	if !p.hasLed {
+		return nil
+	}
+	// A response from this replica's time as leader may still refer to the removed
+	// bytes. Sealing the file keeps other records from taking their place.
+	return p.afterRoll(p.log.Roll())
+}
+
+// restartAt empties the log and continues it at end, which may be below the present
+// one; structure and writeMu are held.
+func (p *Partition) restartAt(end cluster.Offset, state RemoteState) error {
+	return p.cut(Checkpoints{unbounded, 0, end}, func(log *locallog.Log) error {
+		return log.Reset(end, state.Epochs, state.ProducerSnapshot)
+	})
+}
+
+// emptyAt empties the log and moves its start, up or down. It runs in restructure.
+func (p *Partition) emptyAt(start cluster.Offset) error {
+	return p.cut(Checkpoints{start, 0, start}, func(log *locallog.Log) error {
+		err := log.Reset(start, nil, nil)
+		if err == nil {
+			p.raise(start)
+			log.SetStartOffset(start)
+		}
+		return err
+	})
+}
+
+// cut runs a change that shortens the log; structure and writeMu are held. It lowers
+// the checkpoints first (P11), and keeps out reads, syncs, compaction and moves.
+func (p *Partition) cut(ceiling Checkpoints, change func(*locallog.Log) error) error {
+	p.ceiling.Store(&ceiling)
+	defer func() {
+		if p.log.Err() == nil { // the offsets of a log that failed midway stay capped
+			p.ceiling.Store(nil)
+		}
+	}()
+	if p.cfg.Lower != nil {
+		if err := p.cfg.Lower(ceiling); err != nil {
+			return fmt.Errorf("%s: lower the checkpoints: %w", p.name, err)
+		}
+	}
+	p.leaderStart.Store(0)
+	p.lowerMarks(ceiling.HighWatermark)
+	p.log.moving.Lock()
+	p.log.changes.Add(1)
+	err := change(p.log.log.Load())
+	p.log.moving.Unlock()
+	if err != nil {
+		return p.storage(err)
+	}
+	p.lowerMarks(p.log.EndOffset())
+	p.raise(min(p.log.LocalStartOffset(), p.log.EndOffset()))
+	p.takeEnd()
+	p.wake()
+	return nil
+}
+
+func (p *Partition) lowerMarks(to cluster.Offset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.leaderMark = 0
+	p.lastStable.Store(min(p.lastStable.Load(), int64(to)))
+	p.highWatermark.Store(min(p.highWatermark.Load(), int64(to)))
+}

@@ -1,0 +1,104 @@
+package replicas
+
+import (
+	"fmt"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+)
+
+// Replication keeps the followers among the hosted replicas up to date. Calls about
+// one partition come one after the other. None may block or call the manager.
+type Replication interface {
+	// RoleChanged says that the replica is new or has another leader or leader epoch.
+	// Its FetchPosition tells whether it follows, and which broker.
+	RoleChanged(p *partition.Partition)
+	// Removed says that the replica is closed for good.
+	Removed(tp cluster.TopicPartition)
+}
+
+// ReplicationStats describes the partitions that this broker leads, and counts events
+// since its start.
+type ReplicationStats struct {
+	UnderReplicated, UnderMinISR                   int
+	Shrinks, Expands, FailedProposals, Truncations int64
+}
+
+// ReplicationStats returns the current figures.
+func (m *Manager) ReplicationStats() ReplicationStats {
+	c := &m.counters
+	s := ReplicationStats{Shrinks: c.Shrinks.Load(), Expands: c.Expands.Load(), FailedProposals: c.FailedProposals.Load(), Truncations: c.Truncations.Load()}
+	for p := range m.All() {
+		replicated, minimum := p.ISRHealth()
+		if replicated {
+			s.UnderReplicated++
+		}
+		if minimum {
+			s.UnderMinISR++
+		}
+	}
+	return s
+}
+
+// The ISRs are checked four times within replica.lag.time.max.ms, inside these bounds.
+const (
+	isrCheckMin = 25 * time.Millisecond
+	isrCheckMax = 250 * time.Millisecond
+)
+
+// runISRChecks has its own goroutine, so that a slow disk does not delay it.
+func (m *Manager) runISRChecks() {
+	if m.cfg.ISR == nil {
+		return
+	}
+	select {
+	case <-m.replicated:
+	case <-m.ctx.Done():
+		return
+	}
+	lagMax := m.cfg.Broker.ReplicaLagMax
+	tick := time.NewTicker(min(max(lagMax/4, isrCheckMin), isrCheckMax))
+	defer tick.Stop()
+	for {
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-tick.C:
+		}
+		now := time.Now()
+		for p := range m.All() {
+			p.CheckISR(now, lagMax)
+		}
+	}
+}
+
+// registration is partition.Config.Broker.
+func (m *Manager) registration(id cluster.BrokerID) (epoch cluster.BrokerEpoch, active bool) {
+	b, ok := m.cfg.Watch.Image().Broker(id)
+	if !ok {
+		return cluster.NoBrokerEpoch, false
+	}
+	return b.Epoch, b.Active()
+}
+
+// lower is partition.Config.Lower. The partition's locks keep the replica in d.
+func (m *Manager) lower(d *dir, k folderKey, to partition.Checkpoints) error {
+	for _, c := range []checkpointed{recoveryPoints, highWatermarks, logStarts} {
+		c.file(d).lower(k, c.offset(to))
+	}
+	return m.checkpointError(d, d.forgotten())
+}
+
+// checkpointError reacts to a failed write of a checkpoint and returns the
+// partition's error for it.
+func (m *Manager) checkpointError(d *dir, err error) error {
+	if err == nil {
+		return nil
+	}
+	m.dirTrouble(d, err)
+	if noSpace(err) {
+		return fmt.Errorf("%w: %w", partition.ErrDiskFull, err)
+	}
+	return fmt.Errorf("%w: %w", partition.ErrStorage, err)
+}
