@@ -274,7 +274,7 @@ func (m *Manager) takeRole(p *partition.Partition, want *image.Partition) error 
 	}
 	err := p.Become(m.ctx, partition.Leadership{
 		Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch,
-		Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding,
+		Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR),
 	})
 	if errors.Is(err, partition.ErrStorage) || errors.Is(err, partition.ErrClosed) {
 		return nil // offline; another try would not help
