@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"time"
 
@@ -25,11 +24,12 @@ import (
 // 8 name topics and have no tags; 8 adds the records that were refused; 10 names
 // the leader where it is another; 13 names topics by id.
 type production struct {
-	req     kmsg.ProduceRequest
-	resp    kmsg.ProduceResponse
-	waiting []waiting
-	failed  bool
-	errors  *ErrorCounts
+	req      kmsg.ProduceRequest
+	resp     kmsg.ProduceResponse
+	waiting  []waiting
+	failed   bool
+	h        *Handler
+	listener string
 	// Set only for a deferred response.
 	header   wire.Request
 	deadline time.Time
@@ -55,7 +55,7 @@ func (p *production) free() {
 	}
 	clear(p.waiting)
 	p.waiting = p.waiting[:0]
-	p.failed, p.conn = false, nil
+	p.failed, p.conn, p.h = false, nil, nil
 	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID = nil
@@ -72,23 +72,22 @@ func (h *Handler) produce(ctx context.Context, c *Conn, q *wire.Request, out *wi
 		p.free()
 		return nil, err
 	}
-	p.errors = h.cfg.Errors
+	p.h, p.listener = h, c.Listener
 	held := h.appendAll(p, c.holds.retry())
 	if p.req.Acks == 0 {
 		defer p.free()
 		for i := range held { // the client does not wait, so neither do they
 			h.cfg.Refusals.lackedSpace(held[i].cause)
-			p.errors.add(wire.KeyProduce, codeNotEnoughReplicas)
+			h.cfg.Errors.add(wire.KeyProduce, codeNotEnoughReplicas)
 		}
 		if p.failed || len(held) > 0 {
-			p.errors.addProduce(&p.resp)
+			h.cfg.Errors.addProduce(&p.resp)
 			return nil, ErrNoAnswer
 		}
 		return nil, nil
 	}
 	if len(p.waiting) == 0 && len(held) == 0 {
-		p.errors.addProduce(&p.resp)
-		respond(out, q, &p.resp)
+		p.respond(out, q)
 		p.free()
 		return nil, nil
 	}
@@ -141,7 +140,6 @@ func (h *Handler) appendAll(p *production, blocked map[cluster.TopicPartition]er
 			if result.ErrorCode != codeNone {
 				p.failed = true
 				h.cfg.Refusals.answered(result.ErrorCode)
-				h.nameLeader(p, img, topic, result)
 			}
 		}
 	}
@@ -300,97 +298,6 @@ func (h *Handler) logFailedProduce(err error) {
 	if minute := time.Now().Unix() / 60; h.badBatchMinute.Swap(minute) != minute {
 		h.cfg.Logger.Warn("refused a malformed batch; check the producer's compression library (logged once a minute)", "error", err)
 	}
-}
-
-// nameLeader adds the current leader to the response for a client that asked the
-// wrong broker.
-func (h *Handler) nameLeader(p *production, img *image.Image, topic *image.Topic, result *kmsg.ProduceResponseTopicPartition) {
-	if p.req.Version < 10 || result.ErrorCode != codeNotLeaderOrFollower && result.ErrorCode != codeFencedLeaderEpoch {
-		return
-	}
-	leader := topic.Partitions[result.Partition]
-	result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = int32(leader.Leader), int32(leader.LeaderEpoch)
-	for i := range p.resp.Brokers {
-		if p.resp.Brokers[i].NodeID == int32(leader.Leader) {
-			return
-		}
-	}
-	if e, ok := endpointOf(img, leader.Leader, ""); ok {
-		b := kmsg.NewProduceResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack = e.id, e.host, e.port, e.rack
-		p.resp.Brokers = append(p.resp.Brokers, b)
-	}
-}
-
-// detach makes the response independent of the frame.
-func (p *production) detach(q *wire.Request) {
-	for i := range p.resp.Topics {
-		p.resp.Topics[i].Topic = strings.Clone(p.resp.Topics[i].Topic)
-	}
-	p.header = *q
-	p.header.ClientID, p.header.Body = nil, nil
-	p.deadline = time.Now().Add(time.Duration(max(p.req.TimeoutMillis, 0)) * time.Millisecond)
-}
-
-// Complete waits for the appends to be as durable as the request asks, each
-// until the request's timeout.
-func (p *production) Complete(ctx context.Context, out *wire.Out) error {
-	if p.conn != nil {
-		p.awaitRoom(ctx)
-	}
-	timer := time.NewTimer(time.Until(p.deadline))
-	defer timer.Stop()
-	late := false
-	for _, w := range p.waiting {
-		result := &p.resp.Topics[w.topic].Partitions[w.partition]
-		if late {
-			select {
-			case <-w.ack.Done():
-				p.answerAck(result, w.ack)
-			default:
-				timedOut(result)
-			}
-			continue
-		}
-		select {
-		case <-w.ack.Done():
-			p.answerAck(result, w.ack)
-		case <-timer.C:
-			late = true
-			timedOut(result)
-		case <-ctx.Done():
-			p.free()
-			return ctx.Err()
-		}
-	}
-	p.errors.addProduce(&p.resp)
-	respond(out, &p.header, &p.resp)
-	p.free()
-	return nil
-}
-
-func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c PendingAck) {
-	if err := c.Err(); err != nil {
-		result.ErrorCode = codeOf(err)
-		if lacksSpace(err) {
-			result.ErrorCode = codeNotEnoughReplicasAppended
-		}
-		result.ErrorMessage = kmsg.StringPtr(err.Error())
-		result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
-	}
-}
-
-func timedOut(result *kmsg.ProduceResponseTopicPartition) {
-	result.ErrorCode = codeRequestTimedOut
-	result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
-}
-
-// Abandon drops the response; the appends stay, held batches are dropped.
-func (p *production) Abandon() {
-	if p.conn != nil {
-		p.conn.holds.refuse()
-	}
-	p.free()
 }
 
 // resize returns a slice of n elements, reusing the elements of s and their

@@ -26,8 +26,14 @@ type Deferred interface {
 	// Complete waits until the response can be given and writes it, whole
 	// frames only, to out. It is called once, by another goroutine than the
 	// one that reads the connection, when every earlier response has been
-	// written. An error closes the connection.
+	// completed. An error closes the connection.
 	Complete(ctx context.Context, out *wire.Out) error
 	// Abandon is called instead of Complete where the connection has ended.
 	Abandon()
+}
+
+// Pollable is a Deferred that can share a write with the response before it.
+type Pollable interface {
+	// Ready reports whether Complete would return without waiting.
+	Ready() bool
 }

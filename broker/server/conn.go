@@ -225,20 +225,20 @@ func (c *conn) write() {
 			return
 		}
 		out := e.out
-		if e.deferred != nil {
+		if out == nil {
 			out = c.sender.NewOut()
-			c.executing.Add(1)
-			err := e.deferred.Complete(c.ctx, out)
-			c.executing.Add(-1)
-			if err != nil {
-				out.Free()
-				c.queue.taken()
-				c.fail(err)
-				return
-			}
 		}
-		c.server.cfg.Metrics.observe(e.key, time.Since(e.started))
-		err := c.sender.Send(out)
+		err := c.complete(e, out)
+		// One fetch of a follower often completes several produce requests.
+		for err == nil && out.Bytes() < coalesceBytes {
+			if e, ok = c.queue.nextReady(); !ok {
+				break
+			}
+			err = c.complete(e, out)
+		}
+		if err == nil {
+			err = c.sender.Send(out)
+		}
 		out.Free()
 		c.queue.taken()
 		if err != nil {
@@ -246,6 +246,19 @@ func (c *conn) write() {
 			return
 		}
 	}
+}
+
+// complete adds an entry's response to out, if it was deferred.
+func (c *conn) complete(e entry, out *wire.Out) error {
+	if e.deferred != nil {
+		c.executing.Add(1)
+		defer c.executing.Add(-1)
+		if err := e.deferred.Complete(c.ctx, out); err != nil {
+			return err
+		}
+	}
+	c.server.cfg.Metrics.observe(e.key, time.Since(e.started))
+	return nil
 }
 
 // fail ends the connection from the writing goroutine.

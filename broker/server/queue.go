@@ -89,9 +89,22 @@ func (q *queue) head(ctx context.Context) (entry, bool) {
 	}
 }
 
-// taken removes the head.
-func (q *queue) taken() {
+// nextReady replaces the head by the next entry, if that can be completed at once. The
+// queue does not become empty, so the caller remains the only writer (S3).
+func (q *queue) nextReady() (entry, bool) {
 	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.entries) < 2 {
+		return entry{}, false
+	}
+	if next, ok := q.entries[1].deferred.(api.Pollable); !ok || !next.Ready() {
+		return entry{}, false
+	}
+	q.removeHeadLocked()
+	return q.entries[0], true
+}
+
+func (q *queue) removeHeadLocked() {
 	e := q.entries[0]
 	n := copy(q.entries, q.entries[1:])
 	q.entries[n] = entry{}
@@ -100,6 +113,12 @@ func (q *queue) taken() {
 	if e.key == wire.KeyFetch {
 		q.fetches--
 	}
+}
+
+// taken removes the head.
+func (q *queue) taken() {
+	q.mu.Lock()
+	q.removeHeadLocked()
 	q.busy = false
 	closed := q.closed
 	q.mu.Unlock()

@@ -1,0 +1,139 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/wire"
+)
+
+// respond writes the response, with errors in the form that its version has.
+func (p *production) respond(out *wire.Out, q *wire.Request) {
+	for i := range p.resp.Topics {
+		t := &p.resp.Topics[i]
+		for j := range t.Partitions {
+			switch result := &t.Partitions[j]; {
+			case result.ErrorCode == codeKafkaStorageError && q.Version < 4:
+				result.ErrorCode = codeNotLeaderOrFollower // such a client would not retry
+			case q.Version >= 10 && (result.ErrorCode == codeNotLeaderOrFollower || result.ErrorCode == codeFencedLeaderEpoch):
+				p.nameLeader(t, result)
+			}
+		}
+	}
+	p.h.cfg.Errors.addProduce(&p.resp)
+	respond(out, q, &p.resp)
+}
+
+// nameLeader adds the current leader to the response for a client that asked the
+// wrong broker.
+func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.ProduceResponseTopicPartition) {
+	img := p.h.cfg.Cluster.Image()
+	topic, code := topicFor(img, p.req.Version >= 13, t.Topic, t.TopicID)
+	if code != codeNone || int(result.Partition) >= len(topic.Partitions) { // deleted meanwhile
+		return
+	}
+	leader := topic.Partitions[result.Partition]
+	result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = int32(leader.Leader), int32(leader.LeaderEpoch)
+	for i := range p.resp.Brokers {
+		if p.resp.Brokers[i].NodeID == int32(leader.Leader) {
+			return
+		}
+	}
+	if e, ok := endpointOf(img, leader.Leader, p.listener); ok {
+		b := kmsg.NewProduceResponseBroker()
+		b.NodeID, b.Host, b.Port, b.Rack = e.id, e.host, e.port, e.rack
+		p.resp.Brokers = append(p.resp.Brokers, b)
+	}
+}
+
+// detach makes the response independent of the frame.
+func (p *production) detach(q *wire.Request) {
+	for i := range p.resp.Topics {
+		p.resp.Topics[i].Topic = strings.Clone(p.resp.Topics[i].Topic)
+	}
+	p.header = *q
+	p.header.ClientID, p.header.Body = nil, nil
+	p.deadline = time.Now().Add(time.Duration(max(p.req.TimeoutMillis, 0)) * time.Millisecond)
+}
+
+// Complete waits for the appends to be as durable as the request asks, each
+// until the request's timeout.
+func (p *production) Complete(ctx context.Context, out *wire.Out) error {
+	if p.conn != nil {
+		p.awaitRoom(ctx)
+	}
+	defer p.free()
+	if err := p.awaitAcks(ctx); err != nil {
+		return err
+	}
+	for _, w := range p.waiting {
+		if result := &p.resp.Topics[w.topic].Partitions[w.partition]; w.pending() {
+			timedOut(result)
+		} else {
+			p.answerAck(result, w.ack)
+		}
+	}
+	p.respond(out, &p.header)
+	return nil
+}
+
+// Ready reports whether every append has its outcome.
+func (p *production) Ready() bool {
+	return p.conn == nil && !slices.ContainsFunc(p.waiting, waiting.pending)
+}
+
+func (w waiting) pending() bool {
+	select {
+	case <-w.ack.Done():
+		return false
+	default:
+		return true
+	}
+}
+
+// awaitAcks returns nil when all acks are done or the request has timed out.
+func (p *production) awaitAcks(ctx context.Context) error {
+	if p.Ready() {
+		return nil
+	}
+	timer := time.NewTimer(time.Until(p.deadline))
+	defer timer.Stop()
+	for _, w := range p.waiting {
+		select {
+		case <-w.ack.Done():
+		case <-timer.C:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c PendingAck) {
+	if err := c.Err(); err != nil {
+		result.ErrorCode = codeOf(err)
+		if lacksSpace(err) {
+			result.ErrorCode = codeNotEnoughReplicasAppended
+		}
+		result.ErrorMessage = kmsg.StringPtr(err.Error())
+		result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
+	}
+}
+
+func timedOut(result *kmsg.ProduceResponseTopicPartition) {
+	result.ErrorCode = codeRequestTimedOut
+	result.BaseOffset, result.LogAppendTime, result.LogStartOffset = -1, -1, -1
+}
+
+// Abandon drops the response; the appends stay, held batches are dropped.
+func (p *production) Abandon() {
+	if p.conn != nil {
+		p.conn.holds.refuse()
+	}
+	p.free()
+}
