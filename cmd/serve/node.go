@@ -19,6 +19,7 @@ import (
 	"strandline/broker/keyindex"
 	"strandline/broker/lifecycle"
 	"strandline/broker/replicas"
+	"strandline/broker/replication"
 	"strandline/broker/server"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
@@ -90,6 +91,7 @@ type Node struct {
 	sweeper    *sweep.Sweeper
 	metrics    *server.Metrics
 
+	replication *replication.Manager
 	coordinated coordinated
 	groups      *groups.Groups
 	leadership  *leadership // nil for a lone broker
@@ -147,6 +149,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.openKeyIndex,
 		n.startTier,
 		n.startGroups,
+		n.startReplication,
 		n.startReplicas,
 		n.followLogs,
 		n.serve,

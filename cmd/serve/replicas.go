@@ -17,6 +17,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 				l.Poke()
 			}
 		},
+		Replication: replicated{n.replication}, ISR: n.replication,
 		Hosting: n.coordinated, Index: n.keyIndex, OnCompaction: scheduler.compacting,
 		OnOffer: func(tp cluster.TopicPartition) {
 			if a := n.offers.Load(); a != nil {

@@ -59,6 +59,12 @@ type Broker struct {
 	RequestTimeout        time.Duration
 	PartitionSeriesMax    int32 // metrics.partition.series.max
 
+	ReplicaFetchBytes    int32 // replica.fetch.max.bytes
+	ReplicaResponseBytes int32 // replica.fetch.response.max.bytes
+	ReplicaFetchWait     time.Duration
+	ReplicaFetchBackoff  time.Duration
+	ReplicaSocketTimeout time.Duration
+
 	Store  Store
 	Cache  Cache
 	Groups Groups

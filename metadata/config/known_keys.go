@@ -18,6 +18,11 @@ group.coordinator.cached.buffer.max.bytes INT 1048588 cluster 524288
 group.coordinator.threads INT 4
 offsets.load.buffer.size INT 5242880
 `},
+	{"a follower has one connection to each leader, which sends records as soon as it has any; the operating system sizes the buffers", `
+num.replica.fetchers INT 1 cluster 1
+replica.fetch.min.bytes INT 1
+replica.socket.receive.buffer.bytes INT 65536
+`},
 	{"share groups are not implemented yet", `
 errors.deadletterqueue.auto.create.topics.enable BOOLEAN false cluster
 errors.deadletterqueue.topic.name.prefix STRING dlq. cluster
@@ -103,15 +108,7 @@ transactional.id.expiration.ms INT 604800000
 	{"replication between brokers is not implemented yet", `
 follower.fetch.last.tiered.offset.enable BOOLEAN false cluster
 num.replica.alter.log.dirs.threads INT -
-num.replica.fetchers INT 1 cluster 1
-replica.fetch.backoff.ms INT 1000
-replica.fetch.max.bytes INT 1048576
-replica.fetch.min.bytes INT 1
-replica.fetch.response.max.bytes INT 10485760
-replica.fetch.wait.max.ms INT 500
 replica.selector.class STRING -
-replica.socket.receive.buffer.bytes INT 65536
-replica.socket.timeout.ms INT 30000
 unclean.leader.election.interval.ms LONG 300000
 `},
 	{"the metadata quorum is not Kafka's and has no such setting", `

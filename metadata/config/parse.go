@@ -172,6 +172,12 @@ func scalars(v values) Broker {
 		LegacyClients:         v.bool("compat.legacy.clients"),
 		FetchSessionSlots:     v.int32("max.incremental.fetch.session.cache.slots"),
 
+		ReplicaFetchBytes:    v.int32("replica.fetch.max.bytes"),
+		ReplicaResponseBytes: v.int32("replica.fetch.response.max.bytes"),
+		ReplicaFetchWait:     v.ms("replica.fetch.wait.max.ms"),
+		ReplicaFetchBackoff:  v.ms("replica.fetch.backoff.ms"),
+		ReplicaSocketTimeout: v.ms("replica.socket.timeout.ms"),
+
 		TierTaskEvery:      v.ms("remote.log.manager.task.interval.ms"),
 		RemoteListTimeout:  v.ms("remote.list.offsets.request.timeout.ms"),
 		TierUploadDeadline: v.timeout("remote.upload.deadline.ms"),

@@ -1,0 +1,75 @@
+package replication
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+	"strandline/metadata/watch"
+)
+
+// LimitPendingBytes names the bound on fetched records that wait for slow partitions.
+const LimitPendingBytes = "replication_pending_bytes"
+
+// Partition is a hosted replica. See partition.Partition for the methods.
+type Partition interface {
+	Topic() string
+	TopicPartition() cluster.TopicPartition
+
+	// As the leader:
+	Read(req partition.ReadRequest) (partition.ReadResult, error)
+	AddWaiter(w *partition.Waiter)
+	RemoveWaiter(w *partition.Waiter)
+
+	// As a follower:
+	FetchPosition() (partition.FetchPosition, bool)
+	AppendFetched(f partition.Fetched) error
+	AwaitSynced(ctx context.Context) error
+	TruncateToLeader(epoch cluster.LeaderEpoch, d partition.Divergence) error
+	RestartAtLogStart(epoch cluster.LeaderEpoch, start cluster.Offset) error
+	PrefersTier() bool
+	RestartFromTier(ctx context.Context, epoch cluster.LeaderEpoch) error
+}
+
+// Source is one registration of a broker. Its Address is "" if none is known.
+type Source struct {
+	peer.Endpoint
+	Epoch cluster.BrokerEpoch
+}
+
+// Config configures a Manager. Every field must be set.
+type Config struct {
+	Self        cluster.BrokerID
+	BrokerEpoch func() cluster.BrokerEpoch
+	Mesh        *peer.Mesh
+	// Source looks a broker up in the latest image.
+	Source     func(cluster.BrokerID) Source
+	Controller watch.Submitter
+	LogDirs    []string
+
+	PartitionBytes int32         // replica.fetch.max.bytes
+	ResponseBytes  int32         // replica.fetch.response.max.bytes
+	Wait           time.Duration // replica.fetch.wait.max.ms
+	Backoff        time.Duration // replica.fetch.backoff.ms
+	SocketTimeout  time.Duration // replica.socket.timeout.ms
+	LagMax         time.Duration // replica.lag.time.max.ms
+
+	Logger   *slog.Logger
+	Registry prometheus.Registerer
+	LimitHit func(limit string)
+}
+
+// waitMax is the duration of a long poll. Several fit into the lag time.
+func (c *Config) waitMax() time.Duration { return max(min(c.Wait, c.LagMax/4), 2*linger) }
+
+// silenceMax is how long a connection may be silent. A follower gives up a dead one
+// early enough to stay in the ISR.
+func (c *Config) silenceMax() time.Duration {
+	const least = 100 * time.Millisecond
+	return c.waitMax() + max(min(c.SocketTimeout, c.LagMax/3), least)
+}

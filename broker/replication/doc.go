@@ -1,0 +1,37 @@
+// Package replication moves records from leaders to followers, and ISR proposals from
+// leaders to the controller. broker/partition decides what the records mean.
+//
+// Owns: a fetcher for each broker that leads a replica hosted here, a session for each
+// broker that follows this one, and their connections.
+// May not touch: files, the image, client connections.
+//
+// # Protocol
+//
+// A follower opens a peer stream to the leader's inter-broker listener and sends Kafka's
+// Fetch requests, one at a time. The connection is the fetch session: a request names
+// only new positions, and a response only partitions with news. An empty frame from the
+// follower ends a long poll. docs/decisions/0015-replication-stream.md gives the reasons.
+//
+// # Goroutines
+//
+// A fetcher has its loop and a watcher of stuck appends. A session has one goroutine.
+// Each connection has a watcher of silence. A follower has a goroutine only while it
+// syncs, repairs its log, appends slowly or waits to retry. One goroutine sends
+// proposals. Manager.Close ends them all.
+//
+// # Errors
+//
+// A connection's error restarts its session. A partition's error pauses only that
+// partition. Both are retried for as long as the role lasts.
+//
+// # Invariants
+//
+//	R1  One goroutine at a time works on a follower. An answer is applied with the leader
+//	    epoch and the offset that were asked for, so the partition can refuse a late one.
+//	R2  After records, an error or a divergence, the leader leaves a partition out until
+//	    the follower sends a position again.
+//	R3  A partition that found no room in a response comes first in the next. While there
+//	    is room, a partition yields at least one batch of any size.
+//	R4  A position acknowledges the records before it. It is sent only once they are as
+//	    durable as the topic demands.
+package replication

@@ -1,0 +1,251 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/cluster"
+)
+
+// asideWait is how long a request without news waits for work that has just been set
+// aside. A sync often ends within it, which saves a round trip.
+const asideWait = time.Millisecond
+
+// fetcher copies the partitions that one broker leads, over one connection.
+type fetcher struct {
+	m      *Manager
+	source Source
+	ctx    context.Context
+	cancel context.CancelFunc
+	// assigned counts its followers, under the manager's lock.
+	assigned int
+	relief   relief
+	signal   chan struct{} // inbox has grown
+
+	// The loop's goroutine owns these.
+	parts     map[cluster.TopicPartition]*follower
+	due       []*follower // their positions go into the next request
+	jobs      []job       // from the last response
+	done      int         // of jobs
+	setAside  bool        // the last response left work in the background
+	formatter *kmsg.RequestFormatter
+	req       kmsg.FetchRequest
+	resp      kmsg.FetchResponse
+	frame     []byte
+	retry     retry
+
+	mu    sync.Mutex
+	link  *link       // nil: not connected; only the loop writes it
+	inbox []*follower // followers that are ready to fetch, or have been cancelled
+
+	linkTrouble, partitionTrouble reminder
+}
+
+func (m *Manager) startFetcher(source Source) *fetcher {
+	f := &fetcher{
+		m: m, source: source, signal: make(chan struct{}, 1), parts: map[cluster.TopicPartition]*follower{}, req: kmsg.NewFetchRequest(),
+		formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(fmt.Sprintf("strandline-replica-%d", m.cfg.Self))),
+	}
+	f.req.Version, f.req.ReplicaState.ID = fetchVersion, int32(m.cfg.Self)
+	f.req.MinBytes, f.req.MaxBytes, f.req.MaxWaitMillis = 1, m.cfg.ResponseBytes, int32(m.cfg.waitMax().Milliseconds())
+	f.ctx, f.cancel = context.WithCancel(m.ctx)
+	f.relief.busy = make(chan struct{}, 1)
+	m.wg.Go(f.run)
+	m.wg.Go(f.relieve)
+	return f
+}
+
+// post hands a follower to the loop and interrupts a long poll.
+func (f *fetcher) post(p *follower) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.inbox = append(f.inbox, p)
+	signal(f.signal)
+	if f.link != nil {
+		f.link.wake()
+	}
+}
+
+// run is the fetch loop. It returns early if another goroutine has taken it over.
+func (f *fetcher) run() {
+	for f.runJobs() {
+		err := f.round()
+		if err == nil {
+			if f.retry.lasting() {
+				f.m.cfg.Logger.Info("fetching from the leader again", "leader", f.source.Node)
+			}
+			f.retry = retry{}
+			continue
+		}
+		err = f.disconnect(err)
+		if f.ctx.Err() != nil {
+			return
+		}
+		f.m.metrics.linkErrors.Inc()
+		if f.retry.lasting() && f.linkTrouble.due() {
+			f.m.cfg.Logger.Warn("cannot fetch from a leader; check that it runs and that this broker can reach its inter-broker listener",
+				"leader", f.source.Node, "address", f.source.Address, "error", err)
+		}
+		f.takeInbox()
+		f.pause(f.retry.next(f.m.cfg.Backoff))
+	}
+}
+
+// pause waits for d, or until the inbox grows.
+func (f *fetcher) pause(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-f.signal:
+	case <-f.ctx.Done():
+	}
+}
+
+func (f *fetcher) connect() error {
+	if f.source.Address == "" {
+		return errors.New("it has registered no listener of the name in inter.broker.listener.name")
+	}
+	conn, _, err := f.m.cfg.Mesh.Open(f.ctx, f.source.Endpoint, Stream)
+	if err != nil {
+		return err
+	}
+	f.req.SessionID, f.req.SessionEpoch = 0, 0
+	f.setLink(f.m.newLink(f.ctx, conn))
+	return nil
+}
+
+func (f *fetcher) setLink(l *link) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.link = l
+}
+
+// disconnect ends the session. The next one starts with every position.
+func (f *fetcher) disconnect(cause error) error {
+	if f.link != nil {
+		cause = f.link.close(cause)
+		f.setLink(nil)
+	}
+	f.req.ForgottenTopics, f.due = nil, nil
+	for _, p := range f.parts {
+		if p.state != aside {
+			f.makeDue(p)
+		}
+	}
+	return cause
+}
+
+func (f *fetcher) makeDue(p *follower) {
+	p.state = due
+	f.due = append(f.due, p)
+}
+
+// round sends one request and turns its response into jobs.
+func (f *fetcher) round() error {
+	if err := f.ctx.Err(); err != nil {
+		return err
+	}
+	if f.link == nil {
+		if err := f.connect(); err != nil {
+			return err
+		}
+	}
+	if f.setAside && len(f.due) == 0 {
+		f.pause(asideWait)
+	}
+	f.setAside = false
+	f.takeInbox()
+	if err := f.send(); err != nil {
+		return err
+	}
+	frame, err := f.receive()
+	if err != nil {
+		return err
+	}
+	if err := decodeResponse(frame, f.req.SessionEpoch, &f.resp); err != nil {
+		return err
+	}
+	f.req.SessionID, f.req.SessionEpoch = f.resp.SessionID, f.req.SessionEpoch%math.MaxInt32+1
+	f.m.metrics.fetches.Inc()
+	for i := range f.resp.Topics {
+		t := &f.resp.Topics[i]
+		for j := range t.Partitions {
+			a := &t.Partitions[j]
+			// A follower that is set aside will ask again.
+			if p := f.parts[cluster.TopicPartition{Topic: t.TopicID, Partition: a.Partition}]; p != nil && p.state == asked {
+				p.state = aside
+				f.jobs = append(f.jobs, job{p, answerOf(a, p.position)})
+			}
+			f.m.metrics.received.Add(float64(len(a.RecordBatches)))
+		}
+	}
+	return nil
+}
+
+func (f *fetcher) takeInbox() {
+	f.mu.Lock()
+	inbox := f.inbox
+	f.inbox = nil
+	select {
+	case <-f.signal:
+	default:
+	}
+	f.mu.Unlock()
+	for _, p := range inbox {
+		if p.ctx.Err() == nil {
+			f.parts[p.tp] = p
+			f.makeDue(p)
+		} else if f.parts[p.tp] == p {
+			delete(f.parts, p.tp)
+			f.req.ForgottenTopics = append(f.req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{TopicID: p.tp.Topic, Partitions: []int32{p.tp.Partition}})
+		}
+	}
+}
+
+func (f *fetcher) send() error {
+	epoch := f.m.cfg.BrokerEpoch()
+	if epoch == cluster.NoBrokerEpoch {
+		return errors.New("this broker is not registered")
+	}
+	f.req.ReplicaState.Epoch, f.req.Topics = int64(epoch), f.req.Topics[:0]
+	for _, p := range f.due {
+		if f.parts[p.tp] == p {
+			p.state = asked
+			addPosition(&f.req, p.tp, p.position, f.m.cfg.PartitionBytes)
+		}
+	}
+	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)
+	clear(f.due)
+	f.due, f.req.ForgottenTopics = f.due[:0], nil
+	_, err := f.link.conn.Write(f.frame)
+	return err
+}
+
+// receive waits for the response. If the inbox grows meanwhile, an empty frame asks
+// the leader to respond at once.
+func (f *fetcher) receive() ([]byte, error) {
+	for hurried := false; ; {
+		frame, err := f.link.next()
+		if !errors.Is(err, errWoken) {
+			return frame, err
+		}
+		if !hurried && len(f.signal) > 0 {
+			hurried = true
+			if _, err := f.link.conn.Write(make([]byte, sizeBytes)); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,148 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+)
+
+const (
+	// tierPreferredMax bounds an empty replica's attempt to start from the tier. The
+	// leader may have the records too.
+	tierPreferredMax = 5 * time.Second
+	// tierNeededMax bounds an attempt when only the tier has them.
+	tierNeededMax = time.Minute
+)
+
+var errNotFollowing = errors.New("the replica is offline or has another role")
+
+// followerState says where a follower is in the fetch loop.
+type followerState int8
+
+const (
+	aside followerState = iota // a job or a background goroutine has it
+	due                        // its position goes into the next request
+	asked                      // the leader has its position
+)
+
+// follower is one replica under one leader epoch.
+type follower struct {
+	replica Partition
+	tp      cluster.TopicPartition
+	epoch   cluster.LeaderEpoch
+	fetcher *fetcher
+	ctx     context.Context // ends with the role
+	cancel  context.CancelFunc
+
+	state followerState // belongs to the loop
+
+	// These belong to the goroutine that has the follower (R1).
+	position partition.FetchPosition
+	slow     bool // its last append was
+	retry    retry
+}
+
+// start finds the first position.
+func (p *follower) start() {
+	if p.replica.PrefersTier() {
+		_ = p.restartFromTier(tierPreferredMax)
+	}
+	p.rejoin(p.locate())
+}
+
+// apply changes the replica as the leader's answer demands, and finds the next position.
+func (p *follower) apply(a *answer) (err error) {
+	switch {
+	case a.refusal == nil && a.diverging == nil:
+		began := time.Now()
+		err = p.replica.AppendFetched(a.Fetched)
+		p.slow = time.Since(began) > slowAppend
+	case a.refusal == nil:
+		err = p.replica.TruncateToLeader(p.epoch, *a.diverging)
+	case errors.Is(a.refusal, kerr.OffsetOutOfRange):
+		err = p.replica.RestartAtLogStart(p.epoch, a.LogStartOffset)
+	case errors.Is(a.refusal, kerr.OffsetMovedToTieredStorage):
+		err = p.restartFromTier(tierNeededMax)
+	default:
+		err = fmt.Errorf("the leader answered %w", a.refusal)
+	}
+	if err != nil {
+		return err
+	}
+	before := p.position
+	if err := p.locate(); err != nil {
+		return err
+	}
+	if a.final() && p.position == before {
+		return fmt.Errorf("the leader's answer left the replica at offset %d", before.Offset)
+	}
+	if a.final() {
+		p.retry = retry{}
+	}
+	return nil
+}
+
+// final reports whether the leader now waits for a new position (R2).
+func (a *answer) final() bool { return len(a.Records) > 0 || a.refusal != nil || a.diverging != nil }
+
+func (p *follower) locate() error {
+	position, ok := p.replica.FetchPosition()
+	if !ok || position.LeaderEpoch != p.epoch {
+		return errNotFollowing
+	}
+	p.position = position
+	return nil
+}
+
+func (p *follower) restartFromTier(limit time.Duration) error {
+	slots := p.fetcher.m.tierSlots
+	ctx, cancel := context.WithTimeout(p.ctx, limit)
+	defer cancel()
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+		return p.replica.RestartFromTier(ctx, p.epoch)
+	case <-ctx.Done():
+		return fmt.Errorf("waiting for the object store: %w", ctx.Err())
+	}
+}
+
+// rejoin returns the follower to the loop once it has a position that may be sent. err
+// is the outcome of its last step. It runs in the background.
+func (p *follower) rejoin(err error) {
+	for p.ctx.Err() == nil {
+		switch {
+		case err != nil:
+			p.backOff(err)
+			err = p.locate()
+		case p.position.Unsynced:
+			if err = p.replica.AwaitSynced(p.ctx); err == nil {
+				err = p.locate()
+			}
+		default:
+			p.fetcher.post(p)
+			return
+		}
+	}
+}
+
+func (p *follower) backOff(cause error) {
+	f := p.fetcher
+	f.m.metrics.partitionErrors.Inc()
+	f.m.metrics.failing.Inc()
+	defer f.m.metrics.failing.Dec()
+	if p.retry.lasting() && f.partitionTrouble.due() {
+		f.m.cfg.Logger.Warn("a replica cannot follow its leader and keeps trying; `strandline cluster status` lists all that are behind",
+			"topic", p.replica.Topic(), "partition", p.tp.Partition, "leader", f.source.Node, "error", cause)
+	}
+	select {
+	case <-time.After(p.retry.next(f.m.cfg.Backoff)):
+	case <-p.ctx.Done():
+	}
+}

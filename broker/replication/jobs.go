@@ -1,0 +1,130 @@
+package replication
+
+import (
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/wire"
+)
+
+// The fetch loop appends straight from the receive buffer, which is cheapest. The rules
+// in this file move work to the background when it would delay other partitions.
+const (
+	// slowAppend is the duration above which a partition's next append is set aside.
+	slowAppend = 5 * time.Millisecond
+	// stuckAppend is the duration after which the loop goes on without an append.
+	stuckAppend = 50 * time.Millisecond
+	// waryFor is how long every append is set aside after one was stuck. Other
+	// partitions probably share its disk.
+	waryFor = time.Second
+	// asideBytesMax bounds a fetcher's records in the background. At the bound, the
+	// loop waits for its appends.
+	asideBytesMax = 128 << 20
+)
+
+// job is an answer that has yet to be applied.
+type job struct {
+	follower *follower
+	answer   answer
+}
+
+// relief is the state by which a stuck loop is replaced.
+type relief struct {
+	// turn rises before and after each append of the loop, so it is odd during one.
+	// The goroutine that makes it even again owns the loop.
+	turn  atomic.Uint64
+	busy  chan struct{} // the loop has had jobs
+	bytes atomic.Int64  // in the background
+	// waryUntil belongs to the loop.
+	waryUntil time.Time
+}
+
+// runJobs applies the last response. It returns false if the caller has lost the loop.
+func (f *fetcher) runJobs() bool {
+	wary := time.Now().Before(f.relief.waryUntil)
+	for f.done < len(f.jobs) {
+		j := f.jobs[f.done]
+		f.done++
+		repair := j.answer.refusal != nil || j.answer.diverging != nil
+		if repair || (wary || j.follower.slow) && f.roomAside() {
+			f.runAside(j)
+		} else if !f.runInline(j) {
+			return false
+		}
+	}
+	clear(f.jobs)
+	f.jobs, f.done = f.jobs[:0], 0
+	return true
+}
+
+func (f *fetcher) roomAside() bool {
+	room := f.relief.bytes.Load() < asideBytesMax
+	if !room {
+		f.m.cfg.LimitHit(LimitPendingBytes)
+	}
+	return room
+}
+
+func (f *fetcher) runAside(j job) {
+	records := wire.GetBuffer(len(j.answer.Records))
+	records.B = append(records.B, j.answer.Records...)
+	j.answer.Records, f.setAside = records.B, true
+	f.relief.bytes.Add(int64(cap(records.B)))
+	f.m.wg.Go(func() {
+		err := j.follower.apply(&j.answer)
+		f.release(records)
+		j.follower.rejoin(err)
+	})
+}
+
+func (f *fetcher) release(b *wire.Buffer) {
+	f.relief.bytes.Add(-int64(cap(b.B)))
+	b.Free()
+}
+
+// runInline returns false if the caller has lost the loop.
+func (f *fetcher) runInline(j job) bool {
+	p, frameBytes, start := j.follower, int64(cap(f.link.buf.B)), j.follower.position.LogStartOffset
+	turn := f.relief.turn.Add(1)
+	signal(f.relief.busy)
+	err := p.apply(&j.answer)
+	switch {
+	case !f.relief.turn.CompareAndSwap(turn, turn+1):
+		f.relief.bytes.Add(-frameBytes)
+		p.rejoin(err)
+		return false
+	case err != nil || p.position.Unsynced:
+		f.setAside = true
+		f.m.wg.Go(func() { p.rejoin(err) })
+	case j.answer.final() || p.position.Offset != j.answer.Offset || p.position.LogStartOffset != start:
+		f.makeDue(p)
+	default:
+		p.state = asked
+	}
+	return true
+}
+
+// relieve watches the loop while it has jobs. If an append is stuck, it continues the
+// loop on a new goroutine. The old one keeps its follower and the receive buffer.
+func (f *fetcher) relieve() {
+	r := &f.relief
+	for f.ctx.Err() == nil {
+		if r.turn.Load()%2 == 0 {
+			select {
+			case <-r.busy:
+			case <-f.ctx.Done():
+			}
+		}
+		turn := r.turn.Load()
+		select {
+		case <-time.After(stuckAppend):
+		case <-f.ctx.Done():
+			return
+		}
+		if turn%2 == 1 && f.roomAside() && r.turn.CompareAndSwap(turn, turn+1) {
+			r.bytes.Add(int64(cap(f.link.replaceBuffer(0).B)))
+			r.waryUntil = time.Now().Add(waryFor)
+			f.m.wg.Go(f.run)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package replication
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/wire"
+)
+
+var (
+	errWoken  = errors.New("the read was interrupted")
+	errSilent = errors.New("the connection has been silent for too long")
+)
+
+const (
+	sizeBytes = 4
+	// trustBytes is the most memory that a frame's length can claim before its bytes
+	// have arrived.
+	trustBytes = 2 << 20
+	// silenceChecks is how often a link is checked within its timeout. With several
+	// checks, a pause of this process does not count as the peer's silence.
+	silenceChecks = 4
+)
+
+// link is a connection that one goroutine reads and writes. That goroutine waits for
+// frames and for local events in the same read, so a round needs no hand-over.
+type link struct {
+	conn net.Conn
+	ctx  context.Context // ends with the link
+	end  context.CancelCauseFunc
+	// progress rises whenever bytes pass.
+	progress atomic.Uint64
+	woken    atomic.Bool
+
+	buf  *wire.Buffer // B holds what has been received
+	used int          // bytes of buf that next has returned
+}
+
+// newLink takes over conn. It is closed when ctx ends or the peer is silent.
+func (m *Manager) newLink(ctx context.Context, conn net.Conn) *link {
+	l := &link{conn: conn, buf: wire.GetBuffer(4 << 10)}
+	l.ctx, l.end = context.WithCancelCause(ctx)
+	m.wg.Go(func() { l.watch(m.cfg.silenceMax()) })
+	return l
+}
+
+func (l *link) watch(timeout time.Duration) {
+	defer func() { _ = l.conn.Close() }()
+	tick := time.NewTicker(timeout / silenceChecks)
+	defer tick.Stop()
+	var seen uint64
+	for still := 0; still < silenceChecks; {
+		select {
+		case <-tick.C:
+		case <-l.ctx.Done():
+			return
+		}
+		still++
+		if now := l.progress.Load(); now != seen {
+			seen, still = now, 0
+		}
+	}
+	l.end(errSilent)
+}
+
+// wake makes the current or the next read return errWoken. Any goroutine may call it.
+func (l *link) wake() {
+	if !l.woken.Swap(true) {
+		_ = l.conn.SetReadDeadline(time.Unix(1, 0))
+	}
+}
+
+// next returns a frame, which is valid until the next call. After errWoken, the next
+// call continues with the same frame.
+func (l *link) next() ([]byte, error) {
+	if l.used > 0 {
+		l.buf.B, l.used = l.buf.B[:copy(l.buf.B, l.buf.B[l.used:])], 0
+	}
+	if err := l.fill(sizeBytes); err != nil {
+		return nil, err
+	}
+	size := int(int32(binary.BigEndian.Uint32(l.buf.B)))
+	if size < 0 {
+		return nil, fmt.Errorf("%w: %d bytes", wire.ErrFrameSize, size)
+	}
+	if err := l.fill(sizeBytes + size); err != nil {
+		return nil, err
+	}
+	l.used = sizeBytes + size
+	return l.buf.B[sizeBytes:l.used], nil
+}
+
+func (l *link) fill(n int) error {
+	for len(l.buf.B) < n {
+		if room := cap(l.buf.B); room < n && (room < trustBytes || room == len(l.buf.B)) {
+			l.replaceBuffer(min(n, max(trustBytes, 2*room))).Free()
+		}
+		b := l.buf.B
+		got, err := l.conn.Read(b[len(b):cap(b)])
+		l.buf.B = b[:len(b)+got]
+		switch {
+		case got > 0:
+			l.progress.Add(1)
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			if err := l.conn.SetReadDeadline(time.Time{}); err != nil {
+				return err
+			}
+			l.woken.Store(false)
+			return errWoken
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceBuffer moves the unread bytes to a buffer of at least n bytes. It returns the
+// old buffer, which still holds the last frame.
+func (l *link) replaceBuffer(n int) *wire.Buffer {
+	old := l.buf
+	l.buf = wire.GetBuffer(n)
+	l.buf.B, l.used = append(l.buf.B, old.B[l.used:]...), 0
+	return old
+}
+
+// close ends the link and returns the first cause of its end.
+func (l *link) close(cause error) error {
+	l.end(cause)
+	l.buf.Free()
+	return context.Cause(l.ctx)
+}

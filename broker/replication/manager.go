@@ -1,0 +1,195 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+
+	"strandline/broker/wire"
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+)
+
+// tierRestartsMax bounds the replicas that read their state from the store at once.
+const tierRestartsMax = 16
+
+// Manager runs a broker's fetchers, serves its followers and sends its ISR proposals.
+// All methods may be called from several goroutines, and only Close blocks.
+type Manager struct {
+	cfg       Config
+	metrics   *metrics
+	gate      *wire.Gate
+	tierSlots chan struct{}
+	proposals proposals
+	replicas  sync.Map // cluster.TopicPartition to Partition
+
+	ctx    context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu        sync.Mutex
+	followers map[cluster.TopicPartition]*follower
+	fetchers  map[cluster.BrokerID]*fetcher
+	sessions  map[cluster.BrokerID]*session
+}
+
+// Start returns a manager that accepts followers' connections.
+func Start(cfg Config) *Manager {
+	m := &Manager{
+		cfg: cfg, metrics: newMetrics(cfg.Registry), gate: wire.NewGate(cfg.LogDirs, nil), tierSlots: make(chan struct{}, tierRestartsMax),
+		followers: map[cluster.TopicPartition]*follower{}, fetchers: map[cluster.BrokerID]*fetcher{}, sessions: map[cluster.BrokerID]*session{},
+	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.proposals.added = make(chan struct{}, 1)
+	m.wg.Go(m.sendProposals)
+	cfg.Mesh.HandleStream(Stream, peer.InterBroker, m.accept)
+	return m
+}
+
+// Close ends all replication. If ctx ends first, a disk operation may still be running.
+// It may be called more than once.
+func (m *Manager) Close(ctx context.Context) error {
+	m.mu.Lock()
+	m.cancel()
+	m.mu.Unlock()
+	done := make(chan struct{})
+	go func() {
+		m.wg.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// RoleChanged is called after a replica has taken a role. Calls for one partition come
+// one at a time.
+func (m *Manager) RoleChanged(replica Partition) {
+	tp := replica.TopicPartition()
+	m.replicas.Store(tp, replica)
+	at, follows := replica.FetchPosition()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch old := m.followers[tp]; {
+	case !follows:
+		m.unfollowLocked(tp)
+	case old == nil || old.replica != replica || old.epoch != at.LeaderEpoch || old.fetcher.source.Node != at.Leader:
+		m.unfollowLocked(tp)
+		m.followLocked(replica, at.Leader, at.LeaderEpoch)
+	}
+	for _, s := range m.sessions {
+		s.roleChanged(tp)
+	}
+}
+
+// Removed is called when this broker no longer hosts a replica.
+func (m *Manager) Removed(tp cluster.TopicPartition) {
+	m.replicas.Delete(tp)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unfollowLocked(tp)
+}
+
+// BrokersChanged is called when registrations have changed. A leader with a new
+// registration gets a new connection, and an unfenced follower may join ISRs.
+func (m *Manager) BrokersChanged() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	stale := map[*fetcher]bool{}
+	for id, f := range m.fetchers {
+		stale[f] = m.cfg.Source(id) != f.source
+	}
+	var moved []*follower
+	for tp, p := range m.followers {
+		if stale[p.fetcher] {
+			moved = append(moved, p)
+			m.unfollowLocked(tp)
+		}
+	}
+	for _, p := range moved {
+		m.followLocked(p.replica, p.fetcher.source.Node, p.epoch)
+	}
+	for _, s := range m.sessions {
+		s.sweepDue.Store(true)
+		s.link.wake()
+	}
+}
+
+func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch cluster.LeaderEpoch) {
+	if m.ctx.Err() != nil {
+		return
+	}
+	f := m.fetchers[leader]
+	if f == nil {
+		f = m.startFetcher(m.cfg.Source(leader))
+		m.fetchers[leader] = f
+	}
+	f.assigned++
+	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f}
+	p.ctx, p.cancel = context.WithCancel(f.ctx)
+	m.followers[p.tp] = p
+	m.wg.Go(p.start)
+}
+
+func (m *Manager) unfollowLocked(tp cluster.TopicPartition) {
+	p := m.followers[tp]
+	if p == nil {
+		return
+	}
+	delete(m.followers, tp)
+	p.cancel()
+	f := p.fetcher
+	if f.assigned--; f.assigned > 0 {
+		f.post(p)
+		return
+	}
+	f.cancel()
+	delete(m.fetchers, f.source.Node)
+}
+
+// replica returns nil for a partition that is not hosted here.
+func (m *Manager) replica(tp cluster.TopicPartition) Partition {
+	v, _ := m.replicas.Load(tp)
+	p, _ := v.(Partition)
+	return p
+}
+
+// accept takes a follower's connection. The mesh has refused other clusters.
+func (m *Manager) accept(conn net.Conn, from peer.Identity) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ctx.Err() != nil || from.ClusterID == "" || from.Node < 0 {
+		_ = conn.Close()
+		return
+	}
+	s := &session{m: m, follower: from.Node, epoch: cluster.NoBrokerEpoch, link: m.newLink(m.ctx, conn), parts: map[cluster.TopicPartition]*served{}}
+	s.sender = wire.NewSender(conn, m.gate, &m.metrics.sent, &s.link.progress)
+	m.wg.Go(func() {
+		err := s.link.close(s.run())
+		m.cfg.Logger.Debug("a follower's connection ended", "follower", s.follower, "error", err)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.sessions[s.follower] == s {
+			delete(m.sessions, s.follower)
+		}
+	})
+}
+
+// admit makes s the only session of its follower, unless a later incarnation has one.
+func (m *Manager) admit(s *session, epoch cluster.BrokerEpoch) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if old := m.sessions[s.follower]; old != nil && old != s {
+		if epoch < old.epoch {
+			return fmt.Errorf("broker epoch %d is older than %d", epoch, old.epoch)
+		}
+		old.link.end(errors.New("the follower has connected again"))
+	}
+	s.epoch, m.sessions[s.follower] = epoch, s
+	return nil
+}

@@ -1,0 +1,199 @@
+package replication
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/partition"
+	"strandline/broker/wire"
+	"strandline/metadata/cluster"
+)
+
+const (
+	// Stream is the kind of peer stream that carries fetches. Another Fetch version
+	// needs another name.
+	Stream       = "fetch"
+	fetchVersion = 18
+	// sessionID is the id of every session, since a connection has only one.
+	sessionID = 1
+
+	// Tagged fields of a partition in a response. The second is not Kafka's.
+	tagDiverging       = 0
+	tagTombstonesBelow = 10_000
+
+	codeNone int16 = 0
+)
+
+// codeOf returns the code for the error of a leader's read.
+func codeOf(err error) int16 {
+	switch {
+	case err == nil:
+		return codeNone
+	case errors.Is(err, partition.ErrMovedToTier):
+		return kerr.OffsetMovedToTieredStorage.Code
+	case errors.Is(err, partition.ErrOffsetOutOfRange):
+		return kerr.OffsetOutOfRange.Code
+	case errors.Is(err, partition.ErrFencedLeaderEpoch):
+		return kerr.FencedLeaderEpoch.Code
+	case errors.Is(err, partition.ErrClosed):
+		return kerr.NotLeaderForPartition.Code
+	}
+	return kerr.KafkaStorageError.Code
+}
+
+// addPosition adds a partition to a request. It reuses the slices of earlier requests.
+func addPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32) {
+	if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != tp.Topic {
+		var spare []kmsg.FetchRequestTopicPartition
+		if n < cap(req.Topics) {
+			spare = req.Topics[:n+1][n].Partitions[:0]
+		}
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: tp.Topic, Partitions: spare})
+	}
+	t := &req.Topics[len(req.Topics)-1]
+	t.Partitions = append(t.Partitions, kmsg.FetchRequestTopicPartition{
+		Partition: tp.Partition, CurrentLeaderEpoch: int32(at.LeaderEpoch), FetchOffset: int64(at.Offset), LastFetchedEpoch: int32(at.LastEpoch),
+		LogStartOffset: int64(at.LogStartOffset), HighWatermark: int64(at.HighWatermark), PartitionMaxBytes: maxBytes,
+	})
+}
+
+func readOf(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID) partition.ReadRequest {
+	return partition.ReadRequest{
+		Offset: cluster.Offset(a.FetchOffset), MaxBytes: int(a.PartitionMaxBytes),
+		CurrentLeaderEpoch: cluster.LeaderEpoch(a.CurrentLeaderEpoch), LastFetchedEpoch: cluster.LeaderEpoch(a.LastFetchedEpoch),
+		Replica: follower, ReplicaLogStart: cluster.Offset(a.LogStartOffset),
+	}
+}
+
+func decodeRequest(frame []byte, req *kmsg.FetchRequest) (correlation int32, err error) {
+	q, err := wire.ParseRequest(frame)
+	if err != nil {
+		return 0, err
+	}
+	if q.Key != wire.KeyFetch || q.Version != fetchVersion {
+		return 0, fmt.Errorf("%w: key %d version %d", wire.ErrUnsupported, q.Key, q.Version)
+	}
+	if err := wire.CheckShape(&q); err != nil {
+		return 0, err
+	}
+	*req = kmsg.FetchRequest{Version: fetchVersion, Topics: req.Topics[:0]}
+	return q.CorrelationID, req.ReadFrom(q.Body)
+}
+
+// encodeResponse takes over the regions of parts. kmsg cannot encode file regions.
+func encodeResponse(out *wire.Out, correlation int32, parts []*served) {
+	out.Begin(correlation, true)
+	out.Buf = kbin.AppendInt32(out.Buf, 0) // throttle
+	out.Buf = kbin.AppendInt16(out.Buf, codeNone)
+	out.Buf = kbin.AppendInt32(out.Buf, sessionID)
+	topics := 0
+	for rest := parts; len(rest) > 0; rest = rest[sameTopic(rest):] {
+		topics++
+	}
+	out.Buf = kbin.AppendCompactArrayLen(out.Buf, topics)
+	for len(parts) > 0 {
+		n := sameTopic(parts)
+		out.Buf = kbin.AppendUuid(out.Buf, parts[0].tp.Topic)
+		out.Buf = kbin.AppendCompactArrayLen(out.Buf, n)
+		for _, p := range parts[:n] {
+			if mark := out.Mark(); !encodePartition(out, p) {
+				out.Rollback(mark)
+				p.result, p.code = partition.ReadResult{}, kerr.KafkaStorageError.Code
+				encodePartition(out, p)
+			}
+		}
+		out.Buf, parts = append(out.Buf, 0), parts[n:]
+	}
+	out.Buf = append(out.Buf, 0)
+	out.End()
+}
+
+// sameTopic counts the leading parts that share a topic.
+func sameTopic(parts []*served) int {
+	n := 1
+	for n < len(parts) && parts[n].tp.Topic == parts[0].tp.Topic {
+		n++
+	}
+	return n
+}
+
+// encodePartition returns false if a region cannot be read.
+func encodePartition(out *wire.Out, p *served) bool {
+	r := &p.result
+	defer r.Release()
+	b := kbin.AppendInt32(out.Buf, p.tp.Partition)
+	b = kbin.AppendInt16(b, p.code)
+	b = kbin.AppendInt64(b, int64(r.HighWatermark))
+	b = kbin.AppendInt64(b, int64(r.LastStableOffset))
+	b = kbin.AppendInt64(b, int64(r.LogStartOffset))
+	b = append(b, 0)                                 // no aborted transactions
+	b = kbin.AppendInt32(b, int32(cluster.NoBroker)) // no preferred replica
+	out.Buf = kbin.AppendCompactArrayLen(b, r.Bytes)
+	for len(r.Regions) > 0 {
+		region := r.Regions[0]
+		r.Regions = r.Regions[1:]
+		if out.Place(region, wire.LocalTier) != nil {
+			return false
+		}
+	}
+	switch b = out.Buf; { // the tagged fields: their count, then tag, size and value
+	case r.Diverging != nil:
+		b = kbin.AppendInt32(append(b, 1, tagDiverging, 13), int32(r.Diverging.LeaderEpoch))
+		b = append(kbin.AppendInt64(b, int64(r.Diverging.EndOffset)), 0)
+	case r.TombstonesBelow > 0:
+		b = kbin.AppendUvarint(append(b, 1), tagTombstonesBelow)
+		b = kbin.AppendInt64(append(b, 8), int64(r.TombstonesBelow))
+	default:
+		b = append(b, 0)
+	}
+	out.Buf = b
+	return true
+}
+
+// decodeResponse leaves the records as views of the frame.
+func decodeResponse(frame []byte, correlation int32, resp *kmsg.FetchResponse) error {
+	const headerBytes = 5 // the correlation id and no tagged fields
+	if len(frame) < headerBytes || int32(binary.BigEndian.Uint32(frame)) != correlation {
+		return errors.New("the response does not match the request")
+	}
+	*resp = kmsg.FetchResponse{Version: fetchVersion, Topics: resp.Topics[:0]}
+	if err := resp.ReadFrom(frame[headerBytes:]); err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// answer is the leader's response for one partition.
+type answer struct {
+	partition.Fetched
+	refusal   error // a *kerr.Error
+	diverging *partition.Divergence
+}
+
+func answerOf(p *kmsg.FetchResponseTopicPartition, asked partition.FetchPosition) answer {
+	a := answer{Fetched: partition.Fetched{
+		LeaderEpoch: asked.LeaderEpoch, Offset: asked.Offset, Records: p.RecordBatches,
+		HighWatermark: cluster.Offset(p.HighWatermark), LogStartOffset: cluster.Offset(p.LogStartOffset),
+	}, refusal: kerr.ErrorForCode(p.ErrorCode)}
+	if d := &p.DivergingEpoch; d.EndOffset >= 0 {
+		a.diverging = &partition.Divergence{LeaderEpoch: cluster.LeaderEpoch(d.Epoch), EndOffset: cluster.Offset(d.EndOffset)}
+	}
+	if p.UnknownTags.Len() > 0 {
+		a.TombstonesBelow = tombstonesBelow(&p.UnknownTags)
+	}
+	return a
+}
+
+func tombstonesBelow(tags *kmsg.Tags) (below cluster.Offset) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == tagTombstonesBelow && len(value) == 8 {
+			below = cluster.Offset(binary.BigEndian.Uint64(value))
+		}
+	})
+	return below
+}

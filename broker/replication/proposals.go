@@ -1,0 +1,76 @@
+package replication
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/metadata/request"
+)
+
+const (
+	proposalsPerRequest = 1000
+	proposalTimeout     = 5 * time.Second
+)
+
+// proposals wait for the request in flight. A partition makes one at a time.
+type proposals struct {
+	mu      sync.Mutex
+	waiting []partition.ISRProposal
+	added   chan struct{}
+}
+
+// Propose implements partition.ISRChanger. It makes one attempt; the partition retries.
+func (m *Manager) Propose(p partition.ISRProposal) {
+	q := &m.proposals
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = append(q.waiting, p)
+	signal(q.added)
+}
+
+func (m *Manager) sendProposals() {
+	for q := &m.proposals; ; {
+		select {
+		case <-q.added:
+		case <-m.ctx.Done():
+			return
+		}
+		q.mu.Lock()
+		waiting := q.waiting
+		q.waiting = nil
+		q.mu.Unlock()
+		for batch := range slices.Chunk(waiting, proposalsPerRequest) {
+			for i, err := range m.submit(batch) {
+				batch[i].Done(err)
+			}
+		}
+	}
+}
+
+// submit returns an outcome for each proposal. If the request fails as a whole, the
+// controller may still have committed any of them.
+func (m *Manager) submit(batch []partition.ISRProposal) []error {
+	var req request.ChangeISRs
+	epoch := m.cfg.BrokerEpoch()
+	for _, p := range batch {
+		req.Changes = append(req.Changes, request.ChangeISR{
+			Partition: p.Partition, Broker: m.cfg.Self, BrokerEpoch: epoch,
+			LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, ISR: p.ISR, Epochs: p.Epochs,
+		})
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, proposalTimeout)
+	defer cancel()
+	result, err := m.cfg.Controller.Submit(ctx, req)
+	if err == nil {
+		if changed, ok := result.(request.ISRsChanged); ok && len(changed.Errs) == len(batch) {
+			return changed.Errs
+		}
+		err = fmt.Errorf("the controller answered with an unfitting %T", result)
+	}
+	// The cause is only quoted, so that it cannot pass for a refusal.
+	return slices.Repeat([]error{fmt.Errorf("%w: %s", request.ErrOutcomeUnknown, err.Error())}, len(batch))
+}

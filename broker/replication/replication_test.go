@@ -1,0 +1,306 @@
+package replication
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+func TestAnAppendCostsOneRoundAndNothingForIdlePartitions(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		leader, follower := w.pair(0, nil)
+		idleLeader, idleFollower := w.pair(1, nil)
+		rounds, calls := w.two.counted("fetches"), idleLeader.calls.Load()+idleFollower.calls.Load()
+		for range 100 {
+			leader.write(100)
+			require.True(w, leader.committed())
+			pass(time.Millisecond)
+		}
+		require.Equal(w, rounds+100, w.two.counted("fetches"))
+		pass(2 * linger)
+		w.same(leader, follower)
+		require.Equal(w, calls, idleLeader.calls.Load()+idleFollower.calls.Load())
+		pass(time.Minute)
+		require.Equal(w, rounds+101+120, w.two.counted("fetches"))
+		require.Zero(w, w.two.counted("errors"))
+	})
+}
+
+func TestALeaderThatLearnsItsRoleLateCostsNoTime(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		w.pair(0, nil)
+		leader, follower := w.one.open(1), w.two.open(1)
+		for epoch := range cluster.LeaderEpoch(2) { // first it is not hosted, then it has an older epoch
+			follower.become(1, epoch)
+			pass(700 * time.Millisecond)
+			leader.become(1, epoch)
+			leader.write(10)
+			require.True(w, leader.committed())
+		}
+	})
+}
+
+func TestAFollowerAdoptsTheLogStart(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		leader, follower := w.one.open(0), w.two.open(0)
+		leader.become(1, 0, 1)
+		for range 5 {
+			leader.write(10)
+		}
+		_, err := leader.DeleteRecords(w.Context(), 2)
+		require.NoError(w, err)
+		leader.become(1, 1)
+		follower.become(1, 1)
+		pass(2 * linger)
+		w.same(leader, follower)
+		ctx, cancel := context.WithTimeout(w.Context(), 3*linger)
+		defer cancel()
+		_, err = leader.DeleteRecords(ctx, 4)
+		require.NoError(w, err)
+		require.EqualValues(w, 4, follower.LogStartOffset())
+	})
+}
+
+func TestTroubleStaysWithItsPartition(t *testing.T) {
+	until := func(mended chan struct{}, err error) error {
+		select {
+		case <-mended:
+			return nil
+		default:
+			return err
+		}
+	}
+	hang := func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	for name, trouble := range map[string]func(l, f *replica, mended chan struct{}){
+		"full disk": func(_, f *replica, mended chan struct{}) {
+			f.onAppend = func(partition.Fetched) error { return until(mended, partition.ErrDiskFull) }
+		},
+		"stuck append": func(_, f *replica, mended chan struct{}) {
+			f.onAppend = func(partition.Fetched) error { <-mended; return nil }
+		},
+		"stuck sync": func(_, f *replica, mended chan struct{}) { f.synced = mended },
+		"unreadable leader": func(l, _ *replica, mended chan struct{}) {
+			l.onRead = func(*partition.ReadResult) error { return until(mended, partition.ErrStorage) }
+		},
+		"needed store hangs": func(l, f *replica, mended chan struct{}) {
+			l.onRead, f.onTier = func(*partition.ReadResult) error { return until(mended, partition.ErrMovedToTier) }, hang
+		},
+		"preferred store hangs": func(_, f *replica, _ chan struct{}) { f.prefers, f.onTier = true, hang },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, nil, func(w *world) {
+				mended := make(chan struct{})
+				healthy, _ := w.pair(0, nil)
+				leader, follower := w.pair(1, func(l, f *replica) { trouble(l, f, mended) })
+				leader.write(100)
+				pass(2 * stuckAppend)
+				for range 400 {
+					healthy.write(200)
+					pass(asideWait)
+					require.True(w, healthy.committed())
+					pass(10 * time.Millisecond)
+				}
+				require.False(w, leader.committed())
+				failures := w.two.counted("errors")
+				require.Less(w, failures, 30)
+				close(mended)
+				pass(2 * time.Second)
+				require.Equal(w, failures, w.two.counted("errors"), "held records must stay intact")
+				pass(tierNeededMax)
+				w.same(leader, follower)
+				require.LessOrEqual(w, w.two.log.count("WARN"), 1)
+			})
+		})
+	}
+}
+
+func TestPartitionsTakeTurnsUnderTheByteLimits(t *testing.T) {
+	simulate(t, func(c *Config) { c.PartitionBytes, c.ResponseBytes = 100, 100 }, func(w *world) {
+		w.settings = map[string]string{"max.message.bytes": "9000000"}
+		w.net.Cut("one", "two")
+		const partitions, batches = 4, 5
+		order := make(chan int32, partitions*batches)
+		for i := range int32(partitions) {
+			leader, follower := w.pair(i, func(_, f *replica) {
+				f.onAppend = func(partition.Fetched) error { order <- i; return nil }
+			})
+			leader.write(5 << 20)
+			for range batches - 1 {
+				leader.write(1000)
+			}
+			defer w.same(leader, follower)
+		}
+		w.net.MendAll()
+		pass(5 * time.Second)
+		require.Len(w, order, partitions*batches)
+		require.GreaterOrEqual(w, w.two.counted("fetches"), partitions*batches)
+		for range batches {
+			require.ElementsMatch(w, []int32{0, 1, 2, 3}, []int32{<-order, <-order, <-order, <-order})
+		}
+	})
+}
+
+func TestTheCompactionBoundReachesTheFollower(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		var got atomic.Int64
+		leader, _ := w.pair(0, func(l, f *replica) {
+			l.onRead = func(r *partition.ReadResult) error { r.TombstonesBelow = 1 << 40; return nil }
+			f.onAppend = func(f partition.Fetched) error { got.Store(int64(f.TombstonesBelow)); return nil }
+		})
+		leader.write(10)
+		require.EqualValues(w, 1<<40, got.Load())
+	})
+}
+
+func TestADeadLinkEndsOnBothSidesAndIsLoggedOnce(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		leader, follower := w.pair(0, nil)
+		w.net.Cut("one", "two")
+		leader.write(900_000)
+		pass(15 * time.Second)
+		require.Positive(w, w.two.counted("errors"))
+		require.Empty(w, w.one.sessions)
+		pass(2 * time.Minute)
+		require.Equal(w, 1, w.two.log.count("WARN"))
+		w.net.MendAll()
+		pass(7 * time.Second)
+		w.same(leader, follower)
+	})
+}
+
+func TestOnlyTheLeaderItselfIsFollowed(t *testing.T) {
+	for want, id := range map[string]cluster.BrokerID{"another cluster": 1, "another node": 3} {
+		simulate(t, nil, func(w *world) {
+			w.start(id, "other", map[cluster.BrokerID]string{1: "theirs", 3: "ours"}[id])
+			w.sources.Store(cluster.BrokerID(1), "other:9092")
+			leader, _ := w.pair(0, nil)
+			leader.write(10)
+			pass(10 * time.Second)
+			require.Equal(w, 1, w.two.log.count(want))
+			w.one.listen("one:9999")
+			w.two.BrokersChanged()
+			synctest.Wait()
+			require.True(w, leader.committed(), "a new address is used at once")
+		})
+	}
+}
+
+func TestARemovedReplicaLeavesTheSession(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		leader, follower := w.pair(0, nil)
+		_, last := w.pair(1, nil)
+		w.two.Removed(follower.TopicPartition())
+		synctest.Wait()
+		leader.write(10)
+		require.Zero(w, w.two.counted("received_bytes"))
+		w.two.Removed(last.TopicPartition())
+		synctest.Wait()
+		require.Empty(w, w.one.sessions)
+	})
+}
+
+func TestBadRequestsEndOnlyTheirConnection(t *testing.T) {
+	fetch := func(version int16, id int32, epoch int64) []byte {
+		req := kmsg.NewPtrFetchRequest()
+		req.Version, req.ReplicaState.ID, req.ReplicaState.Epoch = version, id, epoch
+		return kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)
+	}
+	simulate(t, nil, func(w *world) {
+		leader, _ := w.pair(0, nil)
+		for name, frame := range map[string][]byte{
+			"negative length": {0xff, 0, 0, 0}, "short": {0, 0, 0, 1, 1}, "never complete": {0x7f, 0, 0, 0, 1},
+			"old version": fetch(15, 2, 7), "another broker": fetch(fetchVersion, 3, 7), "earlier incarnation": fetch(fetchVersion, 2, 6),
+		} {
+			conn, _, err := w.two.cfg.Mesh.Open(w.Context(), w.two.cfg.Source(1).Endpoint, Stream)
+			require.NoError(w, err)
+			_, err = conn.Write(frame)
+			require.NoError(w, err)
+			got, _ := io.ReadAll(conn)
+			require.Empty(w, got, name)
+			leader.write(10)
+			require.True(w, leader.committed(), name)
+		}
+	})
+}
+
+// The brokers learn of each election in either order, and the old leader keeps writing.
+func TestReplicasConvergeUnderElectionsAndFaults(t *testing.T) {
+	for seed := range uint64(30) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			simulate(t, func(c *Config) { c.ResponseBytes = 5000 }, func(w *world) { converge(w, rand.New(rand.NewPCG(seed, 0))) })
+		})
+	}
+}
+
+func converge(w *world, rng *rand.Rand) {
+	w.net.SetLatency(time.Millisecond)
+	sometimesSlow := func(f partition.Fetched) error {
+		<-time.After(map[int]time.Duration{0: 2 * slowAppend, 1: 3 * stuckAppend}[len(f.Records)%16])
+		return nil
+	}
+	var pairs [4][2]*replica
+	for i := range pairs {
+		w.settings = map[string]string{"flush.messages": fmt.Sprint(1 + 1000*i)}
+		pairs[i][0], pairs[i][1] = w.pair(int32(i), func(l, f *replica) { l.onAppend, f.onAppend = sometimesSlow, sometimesSlow })
+	}
+	for epoch := range cluster.LeaderEpoch(150) {
+		pair, leader, event := pairs[rng.IntN(len(pairs))], cluster.BrokerID(1+rng.IntN(2)), rng.IntN(12)
+		for _, i := range rng.Perm(2) {
+			if _, leads := pair[i].Leading(); leads {
+				pair[i].write(rng.IntN(4000))
+			}
+			if event < 3 {
+				pair[i].become(leader, epoch+1)
+			}
+			pass(time.Duration(rng.IntN(8)) * time.Millisecond)
+		}
+		if event == 3 {
+			w.net.Reset("one", "two")
+		}
+	}
+	pass(time.Second)
+	for _, pair := range pairs {
+		w.same(pair[0], pair[1])
+	}
+}
+
+type submitFunc func(context.Context, request.ChangeISRs) (request.Result, error)
+
+func (f submitFunc) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	return f(ctx, req.(request.ChangeISRs))
+}
+
+func TestProposalsAreBatchedAndAlwaysAnswered(t *testing.T) {
+	controller := submitFunc(func(ctx context.Context, req request.ChangeISRs) (request.Result, error) {
+		if len(req.Changes) == 2 && req.Changes[1].BrokerEpoch == 7 {
+			return request.ISRsChanged{Errs: []error{nil, request.ErrIneligibleReplica}}, nil
+		}
+		<-ctx.Done()
+		return nil, ctx.Err()
+	})
+	simulate(t, func(c *Config) { c.Controller = controller }, func(w *world) {
+		outcomes := make(chan error, 3)
+		for range 3 {
+			w.one.Propose(partition.ISRProposal{Done: func(err error) { outcomes <- err }})
+			synctest.Wait()
+		}
+		require.ErrorIs(w, <-outcomes, request.ErrOutcomeUnknown)
+		require.NoError(w, <-outcomes)
+		require.ErrorIs(w, <-outcomes, request.ErrIneligibleReplica)
+	})
+}

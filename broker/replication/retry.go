@@ -1,0 +1,43 @@
+package replication
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	firstPause = 2 * time.Millisecond
+	// quietFor is how long failures stay out of the log. Those of a failover end sooner.
+	quietFor    = 3 * time.Second
+	remindEvery = 5 * time.Minute
+)
+
+// retry is a series of failures. The zero value has none.
+type retry struct{ since time.Time }
+
+// next returns the pause after a failure: half of the time since the first one.
+func (r *retry) next(longest time.Duration) time.Duration {
+	if r.since.IsZero() {
+		r.since = time.Now()
+	}
+	return max(min(time.Since(r.since)/2, longest), firstPause)
+}
+
+// lasting reports whether the failures are worth a log line.
+func (r *retry) lasting() bool { return !r.since.IsZero() && time.Since(r.since) >= quietFor }
+
+// reminder limits how often a problem is logged.
+type reminder struct {
+	mu   sync.Mutex
+	last time.Time
+}
+
+func (r *reminder) due() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.last.IsZero() && time.Since(r.last) < remindEvery {
+		return false
+	}
+	r.last = time.Now()
+	return true
+}

@@ -1,0 +1,53 @@
+package serve
+
+import (
+	"context"
+
+	"strandline/broker/partition"
+	"strandline/broker/replication"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
+
+// startReplication runs before the replicas start, since they report their roles to it.
+func (n *Node) startReplication(context.Context) error {
+	b := n.cfg.Broker
+	n.replication = replication.Start(replication.Config{
+		Self: cluster.BrokerID(b.NodeID), Mesh: n.mesh, Source: n.replicationSource, Controller: n.meta, LogDirs: b.LogDirs,
+		BrokerEpoch: func() cluster.BrokerEpoch {
+			if l := n.registered.Load(); l != nil {
+				return l.Epoch()
+			}
+			return cluster.NoBrokerEpoch
+		},
+		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
+		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
+		Logger: n.cfg.Logger, Registry: n.registry, LimitHit: n.metrics.LimitHit,
+	})
+	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
+		if len(d.Brokers) > 0 {
+			n.replication.BrokersChanged()
+		}
+	})
+	n.onClose("replication", func(ctx context.Context) error {
+		unsubscribe()
+		return n.replication.Close(ctx)
+	})
+	return nil
+}
+
+func (n *Node) replicationSource(id cluster.BrokerID) (s replication.Source) {
+	s.Node = id
+	if b, ok := n.meta.Image().Broker(id); ok {
+		s.Epoch = b.Epoch
+	}
+	if e, ok := n.brokerEndpoint(id); ok {
+		s.Endpoint = e
+	}
+	return s
+}
+
+// replicated passes the replicas' roles to replication.
+type replicated struct{ *replication.Manager }
+
+func (r replicated) RoleChanged(p *partition.Partition) { r.Manager.RoleChanged(p) }
