@@ -30,6 +30,10 @@ none is given:
   make test TESTFLAGS=./cmd/...
   make test TESTFLAGS="-run=TestGroup ./integration/conformance"`
 
+// simulation keeps every processor busy, so it runs after the tests on the real clock.
+// Its build has the planted bugs, which stay off except in the test that looks for them.
+const simulation = "strandline/integration/simulation"
+
 func main() {
 	if slices.ContainsFunc(os.Args[1:], func(a string) bool { return a == "-h" || a == "-help" || a == "--help" }) {
 		fmt.Println(usage)
@@ -49,8 +53,13 @@ func main() {
 	go func() {
 		productOK <- len(product) == 0 || timed("tests", func() bool { return testProduct(t, flags, product) })
 	}()
+	simulates := slices.Contains(integration, simulation)
+	integration = slices.DeleteFunc(integration, func(p string) bool { return p == simulation })
 	if len(integration) > 0 {
 		ok = timed("integration", func() bool { return testIntegration(t, flags, integration) }) && ok
+	}
+	if simulates {
+		ok = timed("simulation", func() bool { return t.test(nil, append([]string{"-tags=planted"}, flags...), []string{simulation}) }) && ok
 	}
 	ok = <-productOK && ok
 	printSlowest("packages", 12, t.packageSeconds)
