@@ -1,0 +1,122 @@
+package lifecycle
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+const session = 9 * time.Second
+
+// Broker 1 leads the first two.
+var (
+	replicated   = cluster.TopicPartition{Topic: cluster.TopicID{1}}
+	unreplicated = cluster.TopicPartition{Topic: cluster.TopicID{1}, Partition: 1}
+	followed     = cluster.TopicPartition{Topic: cluster.TopicID{1}, Partition: 2}
+)
+
+// fakeCluster is a controller whose answers take a second, and two other brokers.
+type fakeCluster struct {
+	fakeController
+	img      *image.Image
+	elected  chan struct{}
+	failed   chan error
+	vouching []cluster.BrokerID
+	dead     map[cluster.BrokerID]time.Time
+}
+
+func (c *fakeCluster) Image() *image.Image { return c.img }
+
+func (c *fakeCluster) Controller() (cluster.BrokerID, <-chan struct{}) { return 2, c.elected }
+
+func (c *fakeCluster) Witnesses(context.Context) ([]cluster.BrokerID, map[cluster.BrokerID]time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.vouching, c.dead
+}
+
+func (c *fakeCluster) Submit(ctx context.Context, req request.Request) (request.Result, error) {
+	defer time.Sleep(time.Second)
+	return c.fakeController.Submit(ctx, req)
+}
+
+// withLease runs test when the first heartbeat has just been answered.
+func withLease(t *testing.T, test func(*testing.T, *fakeCluster, *Lifecycle)) {
+	on := func(ids ...cluster.BrokerID) command.NewPartition {
+		return command.NewPartition{Leader: ids[0], Replicas: ids, ISR: ids, Dirs: make([]cluster.DirectoryID, len(ids))}
+	}
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: 1, ControllerEpoch: 1, Records: []command.Record{
+		command.ControllerStarted{Node: 2},
+		command.TopicCreated{ID: replicated.Topic, Name: "t", Partitions: 3},
+		command.PartitionsAdded{Topic: replicated.Topic, Total: 3, Partitions: []command.NewPartition{on(1, 2, 3), on(1), on(2, 1)}},
+	}})
+	require.NoError(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := &fakeCluster{img: img, elected: make(chan struct{}), failed: make(chan error, 1)}
+		l := Start(Config{
+			Submit: c, Cluster: c, Registration: request.RegisterBroker{Broker: 1}, HeartbeatEvery: session - time.Second, RequestTimeout: session / 2,
+			Activate: func(cluster.BrokerEpoch) {}, AppliedIndex: func() uint64 { return 42 },
+			OfflineDirs: func() []cluster.DirectoryID { return nil }, Failed: func(err error) { c.failed <- err },
+		})
+		defer l.Close()
+		require.False(t, l.Leads(replicated))
+		require.NoError(t, l.WaitPhase(t.Context(), Running))
+		test(t, c, l)
+	})
+}
+
+func requireLeadsThroughout(t *testing.T, l *Lifecycle, want bool) {
+	for range 500 {
+		require.Equal(t, want, l.Leads(replicated))
+		time.Sleep(session / 100)
+	}
+}
+
+func TestLeaseCountsFromTheSending(t *testing.T) {
+	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+		require.False(t, l.Leads(followed))
+		require.Zero(t, testing.AllocsPerRun(10, func() { l.Leads(replicated) }))
+		c.set(func() { c.down = request.ErrNotController })
+		time.Sleep(session - time.Second - 1)
+		require.True(t, l.Leads(replicated))
+		time.Sleep(1)
+		requireLeadsThroughout(t, l, false)
+		require.True(t, l.Leads(unreplicated))
+		c.set(func() { c.down = nil })
+		time.Sleep(4 * time.Second)
+		requireLeadsThroughout(t, l, true)
+	})
+}
+
+func TestWitnessesStandInForTheController(t *testing.T) {
+	withLease(t, func(t *testing.T, c *fakeCluster, l *Lifecycle) {
+		c.set(func() {
+			c.down, c.vouching, c.dead = request.ErrNotController, []cluster.BrokerID{2}, map[cluster.BrokerID]time.Time{3: time.Now()}
+		})
+		requireLeadsThroughout(t, l, true)
+		c.set(func() { c.vouching = nil })
+		time.Sleep(session / 2)
+		requireLeadsThroughout(t, l, false)
+		// Broker 2 may have led before it died.
+		c.set(func() { c.dead = map[cluster.BrokerID]time.Time{2: time.Now(), 3: c.dead[3]} })
+		requireLeadsThroughout(t, l, false)
+	})
+}
+
+func TestNewControllerHearsAtOnceAndMayEndTheBroker(t *testing.T) {
+	withLease(t, func(t *testing.T, c *fakeCluster, _ *Lifecycle) {
+		c.set(func() { c.down = request.ErrStaleBrokerEpoch })
+		began := time.Now()
+		close(c.elected)
+		require.ErrorIs(t, <-c.failed, ErrReplaced)
+		require.Equal(t, time.Second, time.Since(began))
+	})
+}

@@ -1,0 +1,102 @@
+package node_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/cluster"
+)
+
+func TestTimeToFence(t *testing.T) {
+	const soon = 200 * time.Millisecond
+	for name, fault := range map[string]struct {
+		strike      func(*testing.T, trio, *beatingNode)
+		least, most time.Duration
+	}{
+		"killed": {func(_ *testing.T, _ trio, n *beatingNode) { n.host.Kill() }, 100 * time.Millisecond, soon},
+		"restarted at once": {func(t *testing.T, c trio, n *beatingNode) {
+			n.host.Kill()
+			openBeating(t, c.net, n.id)
+		}, 0, soon},
+		"killed behind a proxy": {func(t *testing.T, c trio, n *beatingNode) {
+			n.host.Kill()
+			l, err := c.net.Host(n.name).Listen(":9093")
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = l.Close() })
+			go func() {
+				for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+					_ = conn.Close()
+				}
+			}()
+		}, 100 * time.Millisecond, soon},
+		"frozen": {func(_ *testing.T, _ trio, n *beatingNode) { n.host.Freeze() }, defaultSession - 300*time.Millisecond, defaultSession + soon},
+		"reset and then silent": {func(_ *testing.T, c trio, n *beatingNode) {
+			n.host.Freeze()
+			for _, other := range []*beatingNode{c.boss, c.a, c.b} {
+				c.net.Reset(n.name, other.name)
+			}
+		}, defaultSession - 300*time.Millisecond, defaultSession + soon},
+	} {
+		for _, role := range []string{"controller", "follower"} {
+			t.Run(role+" "+name, func(t *testing.T) {
+				withTrio(t, func(t *testing.T, c trio) {
+					victim := c.b
+					if role == "controller" {
+						victim = c.boss
+					}
+					fault.strike(t, c, victim)
+					took := c.a.timeToFence(victim)
+					t.Log(took)
+					require.GreaterOrEqual(t, took, fault.least)
+					require.LessOrEqual(t, took, fault.most)
+					require.False(t, c.a.fences(c.a))
+				})
+			})
+		}
+	}
+}
+
+func TestBrokenConnectionsAreNoEvidence(t *testing.T) {
+	withTrio(t, func(t *testing.T, c trio) {
+		before := c.a.Image().Index()
+		for range 20 {
+			c.net.Reset(c.boss.name, c.a.name)
+			time.Sleep(70 * time.Millisecond)
+		}
+		require.NoError(t, c.a.CatchUp(t.Context()))
+		require.Equal(t, before, c.a.Image().Index(), "no fencing and no election")
+	})
+}
+
+func TestReturningControllerFencesNoBroker(t *testing.T) {
+	withTrio(t, func(t *testing.T, c trio) {
+		c.boss.host.Freeze()
+		time.Sleep(3 * defaultSession)
+		c.boss.host.Thaw()
+		for range 1000 {
+			time.Sleep(time.Millisecond)
+			require.False(t, c.a.fences(c.a) || c.a.fences(c.b))
+		}
+		require.False(t, c.a.fences(c.boss))
+	})
+}
+
+func TestLastNodeKnowsThatTheOthersAreDown(t *testing.T) {
+	withTrio(t, func(t *testing.T, c trio) {
+		vouching, down := c.a.Witnesses(t.Context())
+		require.Empty(t, vouching)
+		require.Empty(t, down)
+
+		c.boss.host.Kill()
+		c.b.host.Kill()
+		killed := time.Now()
+		c.a.AwaitQuorumLoss(t.Context())
+		require.Less(t, time.Since(killed), time.Second)
+		_, down = c.a.Witnesses(t.Context())
+		for _, id := range []cluster.BrokerID{c.boss.id, c.b.id} {
+			require.WithinDuration(t, killed, down[id], 10*time.Millisecond)
+		}
+	})
+}
