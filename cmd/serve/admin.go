@@ -66,7 +66,7 @@ func (n *Node) readiness() admin.Readiness {
 		r.Reasons = append(r.Reasons, reasons...)
 	}
 	if r.Ready && n.leadership != nil {
-		ok, reasons := n.leadership.inSync()
+		ok, reasons := n.leadership.ready()
 		r.Ready, r.Reasons = ok, append(r.Reasons, reasons...)
 	}
 	return r

@@ -50,6 +50,19 @@ func (s *leadership) AwaitRole(tp cluster.TopicPartition) bool {
 	return false
 }
 
+// ready is the part of readiness that only a cluster has.
+func (s *leadership) ready() (bool, []string) {
+	self := cluster.BrokerID(s.n.cfg.Broker.NodeID)
+	for replica := range s.n.replicas.All() {
+		tp := replica.TopicPartition()
+		sure := s.Leads(tp)
+		if _, p, ok := s.n.meta.Image().Partition(tp); ok && p.Leader == self && !sure {
+			return false, []string{"broker: cut off from the controller and the other replicas, which may have taken over its partitions"}
+		}
+	}
+	return s.inSync()
+}
+
 // inSync is the part of readiness that paces a rolling restart. It ignores replicas
 // that waiting would not help: those without a leader, offline, or being added.
 func (s *leadership) inSync() (bool, []string) {

@@ -214,7 +214,10 @@ func (n *Node) failed(err error) {
 // Close stops the parts in the opposite order of their start. It may be called
 // more than once.
 func (n *Node) Close(ctx context.Context) error {
-	n.ready.Store(false)
+	if n.ready.Swap(false) && n.lifecycle == nil { // a broker does this with its registration
+		n.meta.HandOver(ctx)
+		n.meta.Detach()
+	}
 	var errs []error
 	for i := len(n.closers) - 1; i >= 0; i-- {
 		c := n.closers[i]

@@ -123,6 +123,8 @@ func TestThawedLeaderAcknowledgesNothing(t *testing.T) {
 	for _, p := range probes {
 		require.Equal(t, p.want.Code, soleErrorCode(socket.Call(p.req)), "%T", p.req)
 	}
+	_, body := c.Node(old).Get("/readyz")
+	require.Contains(t, body, `"ready":false`)
 	for _, s := range c.Nodes {
 		s.Signal(syscall.SIGCONT)
 	}
@@ -218,6 +220,27 @@ func TestAllNodesStopTogether(t *testing.T) {
 	c.Node(2).Freeze()
 	c.Node(3).Signal(syscall.SIGTERM)
 	requireOrderlyExit(t, c.Node(3))
+}
+
+func TestBrokersServeWithoutTheirController(t *testing.T) {
+	c := kit.NewCluster(t, 1, briefSessions)
+	c.Node(1).Set("process.roles", "controller")
+	c.Node(1).Set("listeners", "CONTROLLER://"+c.Site(1).Controller)
+	for range 2 {
+		s := c.Add(map[string]string{"process.roles": "broker"})
+		s.Set("listeners", "PLAINTEXT://"+s.Addr)
+	}
+	c.Start()
+	c.CreateTopic("t", 1, 2)
+	socket := kit.Dial(t, c.Node(c.Leader("t", 0)).Addr)
+	c.Node(1).Freeze()
+	frozen := time.Now()
+	kit.Eventually(t, kit.ClusterPatience, "the leader accepts after its session", func() bool {
+		return time.Since(frozen) > 2*time.Second && soleErrorCode(socket.Call(produceOfValue("t", -1, "v"))) == 0
+	})
+	c.Node(1).Signal(syscall.SIGCONT)
+	c.CreateTopic("later", 1, 2)
+	require.NotContains(t, c.Node(1).Log(), "broker fenced")
 }
 
 func TestLastNodeServesAndStopsWithoutAQuorum(t *testing.T) {

@@ -211,6 +211,9 @@ func (l *loop) fenceDead() {
 		}
 	}
 	for _, b := range dead {
-		l.emit(l.ctrl.Suspect(b.ID, b.Epoch, l.now()), nil)
+		if out := l.ctrl.Suspect(b.ID, b.Epoch, l.now()); len(out.Commands) > 0 {
+			l.log.Warn("broker fenced, its process has ended or its port refuses connections", "broker", b.ID, "epoch", b.Epoch)
+			l.emit(out, nil)
+		}
 	}
 }
