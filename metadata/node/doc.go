@@ -31,7 +31,7 @@
 //   - D4 One goroutine computes changes. After any failure, it drops the
 //     in-flight commands, and their requests fail with ErrOutcomeUnknown.
 //   - D5 A node that has failed (Config.Fatal) answers nothing more, and its
-//     Close touches neither quorum nor state.
+//     Close neither waits for quorum and state nor closes their files.
 //   - D6 The lowest voter founds a cluster only if every other voter is empty and
 //     names that very process as the founder. It begins as the only voter, and every
 //     other node joins.

@@ -179,7 +179,7 @@ func (n *Node) Status() Status {
 func (n *Node) Snapshot() error { return n.quorum.Snapshot() }
 
 // Close ends the node in order: requests in flight are answered first. Of a
-// node that has failed it lets go of the lock alone. A second Close answers the
+// node that has failed it closes no store. A second Close answers the
 // same.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() { n.closeErr = n.shut() })
@@ -196,7 +196,10 @@ func (n *Node) shut() error {
 	n.closeMembers()
 	select {
 	case <-n.gone:
-		return n.dir.lock.Close()
+		if n.loop != nil {
+			close(n.loop.stop)
+		}
+		return n.abandon()
 	default:
 	}
 	if n.loop != nil {
@@ -208,10 +211,21 @@ func (n *Node) shut() error {
 		select {
 		case <-stopped:
 		case <-n.gone: // closing the rest would wait for the failed part
-			return n.dir.lock.Close()
+			return n.abandon()
 		}
 	}
 	return errors.Join(n.closeStores(), n.dir.lock.Close())
+}
+
+// abandon tells the parts of a failed node to stop, and waits for none of them.
+func (n *Node) abandon() error {
+	if n.quorum != nil {
+		n.quorum.Abandon()
+	}
+	if n.dispatch != nil {
+		close(n.dispatch.stop)
+	}
+	return n.dir.lock.Close()
 }
 
 func (n *Node) closeStores() error {

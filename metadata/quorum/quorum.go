@@ -442,3 +442,15 @@ func (q *Quorum) Close() error {
 	})
 	return q.closeErr
 }
+
+// Abandon takes the place of Close after a store has failed. It stops Raft without
+// waiting for it, and leaves the files open.
+func (q *Quorum) Abandon() {
+	q.close.Do(func() {
+		if q.raft != nil {
+			q.raft.Shutdown()
+			q.closeErr = q.transport.Close()
+		}
+		close(q.stop)
+	})
+}
