@@ -14,6 +14,7 @@ var walk = map[int16]walkRow{
 	8: offsetCommitRow, 9: offsetFetchRow, 10: findCoordinatorRow, 11: joinGroupRow, 12: heartbeatRow, 13: leaveGroupRow, 14: syncGroupRow, 15: describeGroupsRow, 16: listGroupsRow,
 	42: deleteGroupsRow, 47: offsetDeleteRow, 68: consumerHeartbeatRow, 69: consumerDescribeRow,
 	44: incrementalRow, 55: quorumRow, 57: featuresRow, 60: clusterRow, 61: producersRow, 64: unregisterRow, 74: configResourcesRow, 75: topicPartitionsRow,
+	80: addVoterRow, 81: removeVoterRow,
 }
 
 // walkDiffers names answers that are not Apache Kafka's: a pattern over "API
@@ -449,6 +450,21 @@ func producersOf(topic string, partition int32) kmsg.Request {
 
 var unregisterRow = walkRow{scenarios: []scenario{
 	{name: "no such broker", ask: func(*world, int16) kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: 77} }},
+}}
+
+var addVoterRow = walkRow{scenarios: []scenario{
+	{name: "of another cluster", ask: func(*world, int16) kmsg.Request {
+		req := kmsg.NewPtrAddRaftVoterRequest()
+		req.ClusterID, req.VoterID, req.VoterDirectoryID = kmsg.StringPtr("elsewhere"), 77, [16]byte{7}
+		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: "localhost", Port: 1}}
+		return req
+	}},
+}}
+
+var removeVoterRow = walkRow{scenarios: []scenario{
+	{name: "of another cluster", ask: func(*world, int16) kmsg.Request {
+		return &kmsg.RemoveRaftVoterRequest{ClusterID: kmsg.StringPtr("elsewhere"), VoterID: 77, VoterDirectoryID: [16]byte{7}}
+	}},
 }}
 
 func resourcesOf(kinds ...int8) func(*world, int16) kmsg.Request {
