@@ -242,7 +242,7 @@ func (n *Node) layers(t *image.Topic) config.Layers {
 	img := n.meta.Image()
 	return config.Layers{
 		Topic: t.Configs, Broker: img.BrokerConfig(cluster.BrokerID(n.cfg.Broker.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker),
-		Static: n.cfg.Broker.Static, TieredByDefault: t.Tiered,
+		Static: img.WithDefaults(n.cfg.Broker.Static), TieredByDefault: t.Tiered, MinISRByDefault: t.Partitions[0].MinISR,
 	}
 }
 

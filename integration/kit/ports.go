@@ -48,3 +48,19 @@ func reservePort(t testing.TB, port int) (int, error) {
 	}
 	return bound.(*syscall.SockaddrInet4).Port, nil
 }
+
+// FreePorts reserves count consecutive ports as FreeAddr does, and returns the first.
+func FreePorts(t testing.TB, count int) int {
+	t.Helper()
+	for range 100 {
+		first, err := reservePort(t, 0)
+		for i := 1; i < count && err == nil; i++ {
+			_, err = reservePort(t, first+i)
+		}
+		if err == nil {
+			return first
+		}
+	}
+	t.Fatalf("found no %d consecutive free ports", count)
+	return 0
+}

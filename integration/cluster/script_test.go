@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+func TestMakeClusterScript(t *testing.T) {
+	dir, port := filepath.Join(t.TempDir(), "50% of a folder"), kit.FreePorts(t, 6)
+	script := func() *exec.Cmd {
+		cmd := exec.Command("bash", "../../cmd/cluster.sh", kit.Binary(t))
+		cmd.Env = append(os.Environ(), "CLUSTER_DIR="+dir, fmt.Sprint("CLUSTER_PORT=", port), "CLUSTER_ADMIN_PORT=0")
+		return cmd
+	}
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	defer log.Close()
+	printed := func(pattern string) (match []string) {
+		t.Helper()
+		kit.Eventually(t, kit.ClusterPatience, "the script prints "+pattern, func() bool {
+			text, _ := os.ReadFile(log.Name())
+			match = regexp.MustCompile(pattern).FindStringSubmatch(string(text))
+			return match != nil
+		})
+		return match
+	}
+	running := script()
+	running.Stdout, running.Stderr = log, log
+	require.NoError(t, kit.StartChild(running))
+	defer func() {
+		_ = running.Process.Signal(syscall.SIGTERM)
+		_ = running.Wait()
+	}()
+	var pids []int
+	for _, number := range printed(`pid (\d+)\n(?s:.*)pid (\d+)\n(?s:.*)  pid (\d+)\n`)[1:] {
+		pid, _ := strconv.Atoi(number)
+		pids = append(pids, pid)
+	}
+	printed(`node 3  \| .*broker ready`)
+
+	out, err := script().CombinedOutput()
+	require.ErrorContains(t, err, "exit status 4")
+	require.Contains(t, string(out), fmt.Sprintf("port %d is in use", port))
+
+	pasted := printed(`(?s)export STRANDLINE_BOOTSTRAP.*--last 3\n`)[0]
+	out, err = exec.Command("bash", "-ec", regexp.MustCompile(`(?m)^node \d.*$`).ReplaceAllString(pasted, "")).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Contains(t, string(out), "999999\n1000000\n")
+	printed(`broker 2 has ended with status 137`)
+	kit.Eventually(t, kit.ClusterPatience, "the tier is at work", func() bool {
+		objects, _ := filepath.Glob(filepath.Join(dir, "tier/*/*/*/*/*.seg"))
+		return len(objects) > 0
+	})
+
+	require.NoError(t, running.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, running.Wait())
+	for _, pid := range pids {
+		require.ErrorIs(t, syscall.Kill(pid, 0), syscall.ESRCH)
+	}
+	require.FileExists(t, filepath.Join(dir, "1/logs/.kafka_cleanshutdown"))
+}
