@@ -164,6 +164,8 @@ type Manager struct {
 
 	stats       stats
 	compactions compactions
+
+	missing []cluster.TopicPartition // see Missing; fixed once the logs are open
 }
 
 // replica is one hosted replica.

@@ -66,6 +66,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 		m.hook(StepStartupRecovery)
 	})
 	m.hostDamaged(img)
+	m.noteMissing(img)
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("start cancelled: %w", err)
 	}

@@ -52,7 +52,7 @@ func TestYAMLScalarsFollowTheTypeOfTheirKey(t *testing.T) {
 	for typed, want := range map[string]int32{"010": 10, "1_000": 1000, "1e3": 1000, "0x10": 16, `"7"`: 7, "~": 1} {
 		b, _, err := parseText(t, "a.yaml", "delete.topic.enable: no\nnum.partitions: "+typed)
 		require.NoError(t, err)
-		require.Equal(t, want, b.NumPartitions)
+		require.Equal(t, want, b.TopicDefaults(b.Static).Partitions)
 		require.False(t, b.DeleteTopicEnable)
 	}
 }

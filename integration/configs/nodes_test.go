@@ -85,6 +85,8 @@ var nodeRows = map[string]func(t *testing.T){
 		n := with(t, "default.replication.factor=2")
 		require.ErrorIs(t, kerr.ErrorForCode(n.tryCreate("t", 1, -1).ErrorCode), kerr.InvalidReplicationFactor)
 	},
+	"auto.leader.rebalance.enable":            leaderBalance,
+	"leader.imbalance.check.interval.seconds": leaderBalance,
 	"delete.topic.enable": func(t *testing.T) {
 		n := with(t, "delete.topic.enable=false")
 		require.ErrorIs(t, kerr.ErrorForCode(n.remove(n.create(1))), kerr.TopicDeletionDisabled)

@@ -138,11 +138,26 @@ func minInsyncReplicas(w way) {
 	topic, _ := p.Image().Topic("t")
 	p.submit(request.ChangeISR{
 		Partition: cluster.TopicPartition{Topic: topic.ID}, Broker: 1, BrokerEpoch: p.epochs[1],
-		LeaderEpoch: part.LeaderEpoch, PartitionEpoch: part.PartitionEpoch, ISR: []cluster.BrokerID{1, 2},
+		LeaderEpoch: part.LeaderEpoch, PartitionEpoch: part.PartitionEpoch, ISR: []cluster.BrokerID{1, 2}, Epochs: p.epochs[1:],
 	})
 	p.set(w, "2")
 	p.fenced(2, true)
 	require.Equal(w.t, []cluster.BrokerID{2}, p.partition().ELR, "two are needed")
+}
+
+// leaderBalance needs a preferred replica that is in sync and does not lead.
+func leaderBalance(t *testing.T) {
+	displaced := func(enable, seconds string) *plane {
+		p := newPlane(t, map[string]string{"auto.leader.rebalance.enable": enable, "leader.imbalance.check.interval.seconds": seconds})
+		p.submit(request.RegisterNode{Node: request.Node{ID: 2}})
+		p.pair()
+		p.submit(request.Reassign{Partitions: []request.Reassignment{{Topic: "t", Replicas: []cluster.BrokerID{2, 1}}}})
+		return p
+	}
+	off, rare, often := displaced("false", "1"), displaced("true", "300"), displaced("true", "1")
+	kit.Eventually(t, patience, "the preferred replica leads", func() bool { return often.partition().Leader == 2 })
+	require.NotEqual(t, cluster.BrokerID(2), off.partition().Leader)
+	require.NotEqual(t, cluster.BrokerID(2), rare.partition().Leader)
 }
 
 // sessionTimeout needs a broker that falls silent.

@@ -33,8 +33,6 @@ type Broker struct {
 
 	AutoCreateTopics             bool
 	DeleteTopicEnable            bool
-	NumPartitions                int32
-	DefaultReplication           int16
 	MaxRequestPartitions         int32 // max.request.partition.size.limit
 	ControlledShutdown           bool
 	HeartbeatInterval            time.Duration

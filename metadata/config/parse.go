@@ -145,8 +145,6 @@ func scalars(v values) Broker {
 
 		AutoCreateTopics:     v.bool("auto.create.topics.enable"),
 		DeleteTopicEnable:    v.bool("delete.topic.enable"),
-		NumPartitions:        v.int32("num.partitions"),
-		DefaultReplication:   int16(v.int64("default.replication.factor")),
 		MaxRequestPartitions: v.int32("max.request.partition.size.limit"),
 		ControlledShutdown:   v.bool("controlled.shutdown.enable"),
 		HeartbeatInterval:    v.ms("broker.heartbeat.interval.ms"),

@@ -27,7 +27,7 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 	if !known || old.Incarnation != r.Incarnation {
 		clean := known && r.PreviousEpoch >= 0 && r.PreviousEpoch == old.Epoch
 		unclean := !clean && (known || c.hosts(r.Broker))
-		if err := c.endIncarnation(old, r.LogDirs); err != nil {
+		if err := c.endIncarnation(old, r); err != nil {
 			return c.answer(nil, err)
 		}
 		if !known && c.img.Clustered() {

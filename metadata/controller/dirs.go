@@ -64,26 +64,37 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	return nil, nil
 }
 
-// endIncarnation prepares a broker's replicas for a registration with the directories
-// next. Two kinds of replica cannot show later that they kept their records, so they
-// count as replaced: one in an unknown directory if any directory is gone, and a failed
-// one, whose folder the operator may have removed. b is nil for a new broker.
-func (c *Controller) endIncarnation(b *image.Broker, next []cluster.DirectoryID) error {
+// endIncarnation records what a broker's next registration reveals about its replicas,
+// where directory ids would not show it. b is nil for a new broker.
+func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker) error {
 	if err := c.settled(); err != nil || b == nil || !c.img.Clustered() {
 		return err
 	}
-	gone := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !slices.Contains(next, dir) })
+	gone := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !slices.Contains(next.LogDirs, dir) })
+	missing := make(map[cluster.TopicPartition]bool, len(next.Missing))
+	for _, tp := range next.Missing {
+		missing[tp] = true
+	}
 	pass, ended := c.newPass(), *b
 	ended.Fenced = true
 	pass.brokers[b.ID] = &ended
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
-			dir := p.Dir(b.ID)
-			if slices.Contains(p.Replicas, b.ID) && (gone && dir.IsZero() || dir == lostDir && len(p.Replicas) > 1) {
-				d := pass.draft(t, int32(n))
-				d.distrust(b.ID)
-				pass.add(d)
+			unknown := gone && p.Dir(b.ID).IsZero() // it may have been in the directory that is gone
+			empty := missing[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]
+			if !slices.Contains(p.Replicas, b.ID) || !unknown && !empty {
+				continue
 			}
+			d := pass.draft(t, int32(n))
+			switch dir := d.syncedDir(b.ID); {
+			case unknown:
+				d.distrust(b.ID)
+			case dir.IsZero() || slices.Contains(next.LogDirs, dir):
+				d.emptied = []cluster.BrokerID{b.ID}
+			default:
+				continue // a replaced disk, which the directory id shows
+			}
+			pass.add(d)
 		}
 	}
 	return pass.propose()

@@ -23,6 +23,8 @@ type draft struct {
 
 	// uncleanly is set if the new leader may lack committed records.
 	uncleanly bool
+	// emptied are replicas whose folder is gone from a directory that is still there.
+	emptied []cluster.BrokerID
 	// forced raises the partition epoch even if nothing else changes.
 	forced bool
 }
@@ -94,7 +96,7 @@ func (d *draft) replaced(id cluster.BrokerID) bool {
 // lost reports a replica that may have lost records since it was in sync.
 func (d *draft) lost(id cluster.BrokerID) bool {
 	b := d.pass.brokers[id]
-	return d.replaced(id) || b.Fenced && b.Unclean || d.offline(b)
+	return d.replaced(id) || b.Fenced && b.Unclean || d.offline(b) || slices.Contains(d.emptied, id)
 }
 
 func (d *draft) isReplica(id cluster.BrokerID) bool { return slices.Contains(d.Replicas, id) }
@@ -106,14 +108,17 @@ func (d *draft) setDir(id cluster.BrokerID, dir cluster.DirectoryID) {
 	d.Dirs = dirs
 }
 
-// outOfSync lists the replicas outside the ISR, those with the most recent logs first.
-func (d *draft) outOfSync() []cluster.BrokerID {
+// outOfSync lists the replicas outside the ISR, in the order of byRecency.
+func (d *draft) outOfSync() []cluster.BrokerID { return without(d.byRecency(), d.ISR) }
+
+// byRecency lists the replicas, those with the most recent logs first.
+func (d *draft) byRecency() []cluster.BrokerID {
 	earlier := make([]cluster.BrokerID, len(d.OutOfSync))
 	for n, c := range d.OutOfSync {
 		earlier[n] = c.Broker
 	}
 	all := union([]cluster.BrokerID{d.old.Leader}, d.old.LastKnownELR, d.old.ISR, earlier, d.Replicas)
-	return without(filter(all, d.isReplica), d.ISR)
+	return filter(append(without(all, d.emptied), d.emptied...), d.isReplica)
 }
 
 // recordDirs notes the directories of replicas that have left the ISR. It also forgets

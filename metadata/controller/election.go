@@ -48,12 +48,18 @@ func (d *draft) eligible() []cluster.BrokerID {
 	})
 }
 
-// lastLeader returns the latest leader before this change, or NoBroker.
+// lastLeader returns the latest leader before this change, or NoBroker. If its folder is
+// gone, the next most recent replica takes its place. That needs no operator, because a
+// kill just after a topic's creation leaves no folder either.
 func (d *draft) lastLeader() cluster.BrokerID {
+	last := d.old.Leader
 	if len(d.old.LastKnownELR) > 0 {
-		return d.old.LastKnownELR[0]
+		last = d.old.LastKnownELR[0]
 	}
-	return d.old.Leader
+	if slices.Contains(d.emptied, last) {
+		return d.byRecency()[0]
+	}
+	return last
 }
 
 // elect chooses from the ISR, then the ELR, then the last leader, and then, if the topic

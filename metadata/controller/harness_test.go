@@ -38,8 +38,9 @@ type world struct {
 	held    []command.Command
 	waiting []waiting
 	hold    bool
-	quiet   bool // print no records
-	small   bool // commands and calls hold little
+	quiet   bool                                // print no records
+	small   bool                                // commands and calls hold little
+	applied func(command.Command, *image.Delta) // may be nil
 }
 
 // controller makes a new controller on this node.
@@ -118,6 +119,9 @@ func (w *world) apply(cmd command.Command) error {
 		}
 	}
 	w.img = img
+	if w.applied != nil {
+		w.applied(cmd, d)
+	}
 	return nil
 }
 

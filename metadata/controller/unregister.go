@@ -16,7 +16,7 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 		if !b.Fenced || c.alive(b) {
 			return request.Refuse(request.ErrInvalidRequest, "Broker %d is running. Stop it before it is unregistered.", r.Broker)
 		}
-		if err := c.endIncarnation(b, nil); err != nil {
+		if err := c.endIncarnation(b, request.RegisterBroker{}); err != nil {
 			return err
 		}
 		records = append(records, command.BrokerUnregistered{ID: b.ID, Epoch: b.Epoch})

@@ -39,6 +39,8 @@ type RegisterBroker struct {
 	PreviousEpoch cluster.BrokerEpoch
 	// Defaults are the topic defaults in the broker's configuration.
 	Defaults map[string]string
+	// Missing are the broker's replicas that had no folder at its start, and begin empty.
+	Missing []cluster.TopicPartition
 }
 
 // BrokerRegistered answers RegisterBroker.
