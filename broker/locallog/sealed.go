@@ -22,8 +22,7 @@ type SealedView struct {
 	// OffsetIndex and TimeIndex are the whole indexes.
 	OffsetIndex []segment.OffsetEntry
 	TimeIndex   []segment.TimeEntry
-	// Epochs are the leader epochs of the segment's records, the first one
-	// starting at Base at the earliest.
+	// Epochs are the leader epochs from the log start up to Next.
 	Epochs []leaderepoch.Entry
 	// ProducerSnapshot is the producer state at Next in Kafka's snapshot format.
 	ProducerSnapshot []byte
@@ -73,7 +72,7 @@ func (l *Log) view(s *segments, i int) (_ *SealedView, err error) {
 		return nil, err
 	}
 	v.EndsEarly = slices.ContainsFunc(l.missing, func(m Missing) bool { return m.To == v.Next })
-	v.Epochs = l.Epochs().Range(v.Base, v.Next).Entries()
+	v.Epochs = l.Epochs().Range(cluster.NoOffset, v.Next).Entries()
 	v.Handle, err = seg.Acquire()
 	return v, err
 }

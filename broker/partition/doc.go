@@ -37,12 +37,14 @@
 //   - P3 (I3) Nothing is appended unless this replica leads under the epoch that
 //     it checked, and the epoch is in the epoch list before anything is served.
 //   - P4 (I4) No local segment at or above LogStartOffset is removed unless it
-//     lies below RemoteEndOffset as the catalog last published it.
+//     lies below RemoteEndOffset as the catalog last published it, and this broker
+//     can reach its objects.
 //   - P5 (I6) Segments offered to the archive lie below the last stable and the
 //     flushed offset of a leader.
 //   - P6 (I8) A read in range returns a batch that reaches past its offset, or
 //     nothing because the offset is at the bound of what the reader may see.
-//   - P7 (I9) A serving leader's log reaches RemoteEndOffset.
+//   - P7 (I9) A serving leader's log reaches RemoteEndOffset, with the tier's
+//     leader epoch there.
 //
 // # Errors
 //

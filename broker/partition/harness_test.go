@@ -203,6 +203,20 @@ func (r *fakeRemote) LogStartOffset(cluster.TopicPartition) (cluster.Offset, boo
 	return r.start, r.known
 }
 
+func (r *fakeRemote) LastEpoch(cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.batches) == 0 {
+		return cluster.NoLeaderEpoch, r.end
+	}
+	return r.batches[len(r.batches)-1].PartitionLeaderEpoch(), r.end
+}
+
+func (r *fakeRemote) ReachableEnd(tp cluster.TopicPartition, _ cluster.Offset) cluster.Offset {
+	end, _ := r.RemoteEndOffset(tp)
+	return end
+}
+
 func (r *fakeRemote) LiveBytes(cluster.TopicPartition) int64 { return 0 }
 
 // publish takes a sealed segment of the partition in.

@@ -61,6 +61,10 @@ func (p *Partition) lead(l Leadership, state RemoteState) error {
 	if flushed(p.settings.Load()) && p.log.FlushedOffset() < p.log.EndOffset() {
 		p.FlushSoon()
 	}
+	if len(l.Replicas) > 1 {
+		p.offered.Store(0) // the last leader may have left uploads
+		p.handOverSealed()
+	}
 	return nil
 }
 

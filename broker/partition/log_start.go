@@ -226,7 +226,7 @@ func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, e
 	if err := p.online(); err != nil {
 		return 0, 0, err
 	}
-	removed, bytes, err = p.log.DeleteSealedBelow(min(below, p.remoteEnd()))
+	removed, bytes, err = p.log.DeleteSealedBelow(min(below, p.trimBound()))
 	return removed, bytes, p.storage(err)
 }
 
@@ -242,6 +242,9 @@ func (p *Partition) Sweep() error {
 	p.writeMu.Unlock()
 	if p.online() != nil {
 		return nil
+	}
+	if p.settings.Load().Tiered {
+		p.reachableEnd()
 	}
 	_, err := p.log.RunDeferred(now)
 	return p.storage(err)

@@ -19,6 +19,12 @@ type RemoteLog interface {
 	RemoteEndOffset(tp cluster.TopicPartition) (end cluster.Offset, known bool)
 	// LogStartOffset returns the log start offset that the catalog holds.
 	LogStartOffset(tp cluster.TopicPartition) (start cluster.Offset, known bool)
+	// LastEpoch returns the leader epoch of the last published batch, with
+	// RemoteEndOffset. It is NoLeaderEpoch if no other replica can have published one.
+	LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset)
+	// ReachableEnd returns how far this broker is known to reach the objects from an
+	// offset on. It is at most RemoteEndOffset.
+	ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset
 	// LiveBytes returns the bytes of the live remote segments, 0 if unknown.
 	LiveBytes(tp cluster.TopicPartition) int64
 	// Read returns whole batches from the one that holds the offset on. It

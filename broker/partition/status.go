@@ -6,6 +6,7 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
 	"strandline/metadata/cluster"
+	"strandline/metadata/planted"
 )
 
 // Leading returns the leader epoch, and whether this replica leads under it.
@@ -49,7 +50,7 @@ func (p *Partition) Status() Status {
 // replica does not lead.
 func (p *Partition) Archivable(from cluster.Offset) ([]locallog.SegmentInfo, cluster.LeaderEpoch) {
 	r := p.role.Load()
-	if !r.leading || p.online() != nil {
+	if !r.leading && !planted.On(planted.PublishUnderOldEpoch) || p.online() != nil {
 		return nil, r.LeaderEpoch
 	}
 	bound := min(p.LastStableOffset(), p.log.FlushedOffset())

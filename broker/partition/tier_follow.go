@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"fmt"
+	"log/slog"
 
 	"strandline/metadata/cluster"
 )
@@ -23,22 +24,33 @@ func (p *Partition) RestartFromTier(ctx context.Context, epoch cluster.LeaderEpo
 	if err != nil {
 		return err
 	}
-	p.structure.Lock()
-	defer p.structure.Unlock()
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	if err := p.online(); err != nil {
-		return err
+	return p.restructure(epoch, func() error {
+		if end := p.log.EndOffset(); state.End <= end && !p.contradictsTier(state) {
+			return fmt.Errorf("%s: %w: this broker's catalog has no segment at offset %d yet", p.name, ErrRemote, end)
+		}
+		return p.continueTier(state, slog.LevelInfo)
+	})
+}
+
+// trimBound returns the offset below which local segments may go (P4): their records
+// are deleted, or this broker can read the same ones from the tier.
+func (p *Partition) trimBound() cluster.Offset {
+	start := p.log.StartOffset()
+	if p.cfg.Remote == nil || p.contradictsTier(RemoteState{}) {
+		return start
 	}
-	if r := p.role.Load(); r.leading || r.LeaderEpoch != epoch {
-		return p.wrap(ErrFencedLeaderEpoch, nil)
+	bound := p.reachableEnd()
+	if p.log.EndOffset() < p.remoteEnd() {
+		// A short log cannot be compared with the tier, and may end with uncommitted records.
+		bound = min(bound, p.HighWatermark())
 	}
-	if end := p.log.EndOffset(); state.End <= end {
-		return fmt.Errorf("%s: %w: this broker's catalog has no segment at offset %d yet", p.name, ErrRemote, end)
+	return max(start, bound)
+}
+
+// reachableEnd also makes the tier look for new objects, ahead of the next trim.
+func (p *Partition) reachableEnd() cluster.Offset {
+	if p.cfg.Remote == nil {
+		return 0
 	}
-	if err := p.reachRemoteEnd(state); err != nil {
-		return err
-	}
-	p.takeEnd()
-	return nil
+	return p.cfg.Remote.ReachableEnd(p.cfg.TopicPartition, p.log.LocalStartOffset())
 }

@@ -3,23 +3,26 @@ package partition
 import (
 	"context"
 	"fmt"
+	"log/slog"
 
+	"strandline/broker/leaderepoch"
 	"strandline/metadata/cluster"
 )
 
 // remoteState reads what the log needs to continue at RemoteEndOffset, where it
-// ends before it; RemoteEndOffset is exact at an election (I9), because only a
-// leader of this epoch may move it further.
+// ends before it or contradicts the tier. Otherwise it does not ask the store.
+// RemoteEndOffset is exact at an election (I9), because only a leader of this epoch
+// may move it further.
 func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 	end := p.remoteEnd()
-	if end <= p.log.EndOffset() || end <= p.catalogStart() {
+	if end <= p.catalogStart() || end <= p.log.EndOffset() && !p.contradictsTier(RemoteState{}) {
 		return RemoteState{}, nil
 	}
 	state, err := p.cfg.Remote.State(ctx, p.cfg.TopicPartition)
 	if err != nil {
 		return RemoteState{}, p.remoteError(ctx, fmt.Errorf("state at %d: %w", end, err))
 	}
-	if state.End != end {
+	if state.End < end {
 		return RemoteState{}, fmt.Errorf("%s: %w: state at %d, remote end offset %d", p.name, ErrRemote, state.End, end)
 	}
 	return state, nil
@@ -39,16 +42,53 @@ func (p *Partition) catalogStart() cluster.Offset {
 // reachRemoteEnd makes the log reach RemoteEndOffset and LogStartOffset (P7);
 // writeMu is held.
 func (p *Partition) reachRemoteEnd(state RemoteState) error {
-	if state.End > p.log.EndOffset() {
-		p.cfg.Logger.Warn("log ends before its remote part: it starts again there",
+	return p.continueTier(state, slog.LevelWarn)
+}
+
+// continueTier is reachRemoteEnd with the level at which a short log is reported.
+func (p *Partition) continueTier(state RemoteState, level slog.Level) error {
+	var err error
+	switch at := max(state.End, p.catalogStart()); {
+	case state.End > p.log.EndOffset():
+		p.cfg.Logger.Log(p.ctx, level, "log ends before its remote part: it starts again there",
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "remote_end_offset", state.End)
-		if err := p.restartAt(state.End, state); err != nil {
-			return err
-		}
+		err = p.restartAt(state.End, state)
+	case !p.contradictsTier(state):
+	case at < p.remoteEnd() || state.End > 0 && at > state.End:
+		err = fmt.Errorf("%s: %w: the catalog changed while the log was compared with it", p.name, ErrRemote)
+	default:
+		p.cfg.Logger.Warn("log has other leader epochs than the tier, as after an unclean election: it starts again at the tier's end",
+			"partition", p.name, "log_end_offset", p.log.EndOffset(), "remote_end_offset", at)
+		err = p.restartAt(at, state)
+	}
+	if err != nil {
+		return err
 	}
 	if err := p.reachLogStart(p.catalogStart()); err != nil {
 		return err
 	}
 	p.raise(max(p.log.StartOffset(), min(p.remoteEnd(), p.log.EndOffset())))
 	return nil
+}
+
+// contradictsTier reports whether the log and the tier hold different histories. Two
+// logs with the same epoch at an offset are equal up to there (I3), so it compares
+// them at the tier's end. The object's epochs in state, if any, overrule the catalog:
+// they also cover offsets that were lost after its last batch.
+func (p *Partition) contradictsTier(state RemoteState) bool {
+	if p.cfg.Remote == nil {
+		return false
+	}
+	last, end := p.cfg.Remote.LastEpoch(p.cfg.TopicPartition)
+	if last == cluster.NoLeaderEpoch || end > p.log.EndOffset() {
+		return false
+	}
+	start := p.catalogStart()
+	if own, ok := p.log.EpochAt(end - 1); ok && end > start && own != last {
+		listed, _ := leaderepoch.FromEntries(state.Epochs).EpochAt(end - 1)
+		return state.End != end || own != listed
+	}
+	next := max(start, end)
+	own, ok := p.log.EpochAt(next)
+	return ok && next < p.log.EndOffset() && own < last
 }

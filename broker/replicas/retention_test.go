@@ -188,6 +188,15 @@ func (r *tier) Advance(_ context.Context, _ cluster.TopicPartition, _ cluster.Le
 
 var errNoObjects = errors.New("no objects here")
 
+func (r *tier) LastEpoch(cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset) {
+	return cluster.NoLeaderEpoch, 0
+}
+
+func (r *tier) ReachableEnd(tp cluster.TopicPartition, _ cluster.Offset) cluster.Offset {
+	end, _ := r.RemoteEndOffset(tp)
+	return end
+}
+
 func (r *tier) LiveBytes(cluster.TopicPartition) int64 { return 0 }
 func (r *tier) Read(context.Context, cluster.TopicPartition, partition.RemoteRead) (partition.RemoteSlice, error) {
 	return partition.RemoteSlice{}, errNoObjects

@@ -24,9 +24,12 @@
 //     alone for a while.
 //   - R6 When the store is down, only calls that take a context block, and only
 //     until it ends.
+//   - R7 (I4) In a cluster, ReachableEnd passes a segment only after this broker
+//     has found its object in its own store.
 //
 // Goroutines: reading ahead into the next segment, at most Config.AheadSegments
-// at a time; Close cancels them and waits. Fills are the cache's own.
+// at a time, and up to eight that look for objects (R7). Close cancels them and
+// waits. Fills are the cache's own.
 //
 // Files: none of its own; see tiering/rangecache. The caller opens and closes the
 // cache.

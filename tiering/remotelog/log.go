@@ -45,6 +45,8 @@ type Config struct {
 	// CatchUp returns once this node has applied all changes committed before the
 	// call; nil: the catalog is always up to date.
 	CatchUp func(ctx context.Context) error
+	// Clustered reports whether other brokers may publish segments. Nil: never.
+	Clustered func() bool
 	// Location is the id of the store's location, false while it is not known
 	// because the store could not be asked yet. Nil: not compared.
 	Location func() (id string, known bool)
@@ -98,6 +100,9 @@ func (c *Config) setDefaults() {
 	if c.BadFor <= 0 {
 		c.BadFor = DefaultBadFor
 	}
+	if c.Clustered == nil {
+		c.Clustered = func() bool { return false }
+	}
 	if c.CatchUp == nil {
 		c.CatchUp = func(context.Context) error { return nil }
 	}
@@ -118,6 +123,7 @@ type Log struct {
 	indexes indexCache
 	readers readers
 	bad     badObjects
+	reach   reach
 	counts  counts
 
 	mu     sync.Mutex // guards closed against jobs
@@ -134,6 +140,7 @@ func New(cfg Config) *Log {
 	cfg.setDefaults()
 	l := &Log{cfg: cfg, slots: make(chan struct{}, cfg.AheadSegments)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.reach.partitions = map[cluster.TopicPartition]*reached{}
 	l.indexes.limit = cfg.IndexBytes
 	return l
 }

@@ -137,7 +137,7 @@ func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.R
 	}, func(seg catalog.Segment) error {
 		x, err := l.index(ctx, seg)
 		if err == nil {
-			state.Epochs, state.ProducerSnapshot = x.Epochs(), x.ProducerSnapshot()
+			state.Epochs, state.ProducerSnapshot = l.history(ctx, tp, x.Epochs(), sum.LogStart), x.ProducerSnapshot()
 		}
 		return err
 	})

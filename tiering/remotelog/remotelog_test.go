@@ -413,7 +413,7 @@ func TestEpochsAndState(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, end, state.End)
 	require.Equal(t, fmt.Sprintf("snapshot at %d", end), string(state.ProducerSnapshot))
-	require.Equal(t, cluster.LeaderEpoch(4), state.Epochs[0].Epoch)
+	require.Equal(t, cluster.LeaderEpoch(4), state.Epochs[len(state.Epochs)-1].Epoch)
 
 	found, at, ok := w.log.EpochEnd(r.TP, 2)
 	require.True(t, ok)

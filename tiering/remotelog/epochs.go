@@ -1,0 +1,53 @@
+package remotelog
+
+import (
+	"context"
+	"slices"
+
+	"strandline/broker/leaderepoch"
+	"strandline/metadata/cluster"
+)
+
+// historyReadsMax bounds the objects that are read for one epoch history.
+const historyReadsMax = 32
+
+// LastEpoch implements partition.RemoteLog.
+func (l *Log) LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset) {
+	sum, known := l.cfg.Catalog.Summary(tp)
+	if !known || !l.cfg.Clustered() {
+		return cluster.NoLeaderEpoch, sum.RemoteEnd
+	}
+	return sum.LastEpoch, sum.RemoteEnd
+}
+
+// history extends an object's leader epochs back to the log start. Objects of older
+// releases list only their own epochs. It stops at the first failure, because a
+// damaged old object must not keep a replica from starting. EpochEnd covers the rest.
+func (l *Log) history(ctx context.Context, tp cluster.TopicPartition, epochs []leaderepoch.Entry, logStart cluster.Offset) []leaderepoch.Entry {
+	epochs = slices.Clone(epochs)
+	for reads := 0; len(epochs) > 0 && epochs[0].Start > logStart && reads < historyReadsMax; {
+		first := epochs[0]
+		seg, ok, err := l.cfg.Catalog.FindEpoch(tp, first.Epoch-1)
+		if err != nil {
+			break
+		}
+		if !ok {
+			epochs[0].Start = logStart
+			break
+		}
+		older := []leaderepoch.Entry{{Epoch: seg.Object.FirstEpoch, Start: seg.Base}}
+		if seg.Object.FirstEpoch != seg.Object.LastEpoch {
+			reads++
+			x, err := l.index(ctx, seg)
+			if err != nil {
+				break
+			}
+			older = x.Epochs()
+		}
+		epochs[0].Start = min(first.Start, seg.End)
+		if epochs = leaderepoch.FromEntries(slices.Concat(older, epochs)).Entries(); epochs[0].Epoch >= first.Epoch {
+			break
+		}
+	}
+	return epochs
+}
