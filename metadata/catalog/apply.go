@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/planted"
 	"strandline/metadata/request"
 )
 
@@ -64,6 +65,8 @@ func checkEpoch(ctx Context, asked cluster.LeaderEpoch) error {
 	case ctx.Deleted && asked != cluster.NoLeaderEpoch:
 		return request.Refuse(request.ErrUnknownTopicID, "the topic is deleted")
 	case ctx.Deleted || asked == ctx.LeaderEpoch:
+		return nil
+	case asked < ctx.LeaderEpoch && planted.On(planted.PublishUnderOldEpoch):
 		return nil
 	case asked < ctx.LeaderEpoch:
 		return request.Refuse(request.ErrFencedLeaderEpoch,
@@ -162,7 +165,8 @@ func checkObject(sum Summary, ev PublishedEvent) error {
 	ok := o.SegmentBytes > 0 && o.IndexPosition >= o.SegmentBytes && o.IndexBytes >= 0 && o.FooterBytes >= 0 &&
 		o.IndexPosition <= o.ObjectBytes && o.IndexBytes <= o.ObjectBytes-o.IndexPosition &&
 		o.FooterBytes <= o.ObjectBytes-o.IndexPosition-o.IndexBytes &&
-		o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch && o.LastEpoch <= ev.LeaderEpoch
+		o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch &&
+		(o.LastEpoch <= ev.LeaderEpoch || planted.On(planted.PublishUnderOldEpoch))
 	if !ok {
 		return request.Refuse(request.ErrInvalidRequest, "segment %s: the object's summary contradicts itself", ev.ID)
 	}

@@ -117,6 +117,9 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if !exists {
 		return nil, request.Refuse(request.ErrUnknownTopic, "The topic '%s' does not exist.", a.Name)
 	}
+	if err := checkTierIsOn(a.NoTier, c.layers(after, t.TieredByDefault), t.Tiered); err != nil {
+		return nil, err
+	}
 	rec := command.ConfigsChanged{Kind: a.Kind, Topic: t.ID, Broker: cluster.NoBroker, Changes: diff}
 	switch {
 	case len(diff) == 0:

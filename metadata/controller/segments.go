@@ -23,7 +23,7 @@ func (c *Controller) segmentRequest(req request.Request) (request.Result, error)
 			return nil, request.Refuse(request.ErrInvalidRequest, "topic %s is not tiered", t.Name)
 		}
 		_, err := c.segmentEvent(r.Partition, catalog.StartedEvent{
-			LeaderEpoch: r.LeaderEpoch, Span: r.Span, DeadlineMs: r.Deadline.UnixMilli(),
+			LeaderEpoch: r.LeaderEpoch, Span: r.Span, DeadlineMs: max(r.Deadline.UnixMilli(), c.wall.Add(r.Lasts).UnixMilli()),
 		})
 		return nil, err
 	case request.PublishSegment:

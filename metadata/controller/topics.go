@@ -91,8 +91,11 @@ func (c *Controller) createTopic(
 	}
 	internal := nt.Internal || cluster.InternalTopic(nt.Name)
 	layers := c.layers(nt.Configs, false)
-	layers.TieredByDefault = !internal && config.TierOf(layers, c.defaults().Tiered)
+	layers.TieredByDefault = !internal && nt.NoTier == "" && config.TierOf(layers, c.defaults().Tiered)
 	if out.Err = c.checkTopicConfigs(nt.Configs, layers, false); out.Err != nil {
+		return nil
+	}
+	if out.Err = checkTierIsOn(nt.NoTier, layers, false); out.Err != nil {
 		return nil
 	}
 	parts, err := c.newPartitions(nt, load)

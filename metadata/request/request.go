@@ -109,6 +109,8 @@ type NewTopic struct {
 	Assignment  [][]cluster.BrokerID // by partition; nil: placed by the controller
 	Configs     map[string]string
 	Internal    bool
+	// NoTier, if set, says why the topic must not become tiered.
+	NoTier string
 }
 
 // CreateTopicsResult answers CreateTopics.
@@ -185,6 +187,8 @@ type AlterConfig struct {
 	// Replace makes the operations the whole set of overrides (AlterConfigs),
 	// instead of changes to it.
 	Replace bool
+	// NoTier, if set, says why the topic must not become tiered.
+	NoTier string
 }
 
 // AlterConfigs changes configs. The answer is an Outcomes.
@@ -256,6 +260,9 @@ type StartSegment struct {
 	// Deadline is when the upload is given up for certain; the intent is
 	// kept for the sweeper until then, and longer.
 	Deadline time.Time
+	// Lasts is the time until Deadline. The intent lasts at least this long by the
+	// controller's clock too.
+	Lasts time.Duration
 }
 
 // PublishSegment makes an uploaded segment live. The answer is nil; after it

@@ -64,6 +64,9 @@ type Config struct {
 	// Replicas yields the partitions hosted here, Replica finds one.
 	Replicas func() iter.Seq[Replica]
 	Replica  func(tp cluster.TopicPartition) (Replica, bool)
+	// Permit returns why nothing may be uploaded now, or nil. It logs the cause itself.
+	// Nil: uploads are always permitted.
+	Permit func() error
 	// Workers bounds the uploads at a time.
 	Workers int
 	// Interval is how often all partitions are looked at, and how long after
@@ -92,6 +95,9 @@ func (c *Config) setDefaults() {
 	if c.ProbeInterval <= 0 {
 		c.ProbeInterval = DefaultProbeInterval
 	}
+	if c.Permit == nil {
+		c.Permit = func() error { return nil }
+	}
 	if c.Hook == nil {
 		c.Hook = func(string) {}
 	}
@@ -104,7 +110,7 @@ func (c *Config) setDefaults() {
 }
 
 // task is the work on one partition. Its fields are guarded by Archiver.mu,
-// except intent, which belongs to the running worker.
+// except intent and ledUnder, which belong to the running worker.
 type task struct {
 	tp       cluster.TopicPartition
 	queued   bool
@@ -114,6 +120,18 @@ type task struct {
 	timer    *time.Timer // of the pause after a failure
 	lastErr  error
 	intent   *intent
+	// rechecks counts the looks at a sealed segment that was not replicated yet.
+	rechecks int
+	recheck  *time.Timer
+	ledUnder *cluster.LeaderEpoch // only for planted.PublishUnderOldEpoch
+}
+
+func (t *task) stopTimers() {
+	for _, timer := range []*time.Timer{t.timer, t.recheck} {
+		if timer != nil {
+			timer.Stop()
+		}
+	}
 }
 
 // Archiver copies segments up.
@@ -163,9 +181,7 @@ func (a *Archiver) Close() error {
 	a.mu.Lock()
 	a.closed = true
 	for _, t := range a.tasks {
-		if t.timer != nil {
-			t.timer.Stop()
-		}
+		t.stopTimers()
 	}
 	a.work.Broadcast()
 	a.mu.Unlock()
@@ -182,9 +198,32 @@ func (a *Archiver) Wake(tp cluster.TopicPartition) {
 		t = &task{tp: tp}
 		a.tasks[tp] = t
 	}
-	if t.timer == nil {
+	if t.rechecks = 0; t.timer == nil {
 		a.enqueueLocked(t)
 	}
+}
+
+// A sealed segment that the followers still lack is looked at again after pauses
+// that double. After the last one it waits for the periodic scan.
+const (
+	recheckFirst = 20 * time.Millisecond
+	rechecksMax  = 9
+)
+
+func (a *Archiver) recheckSoon(t *task) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed || t.recheck != nil || t.rechecks >= rechecksMax {
+		return
+	}
+	t.recheck = time.AfterFunc(recheckFirst<<t.rechecks, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if t.recheck = nil; t.timer == nil {
+			a.enqueueLocked(t)
+		}
+	})
+	t.rechecks++
 }
 
 // Rescan makes every partition be looked at now, pauses after failures
@@ -242,9 +281,7 @@ func (a *Archiver) scan(eager bool) {
 	defer a.mu.Unlock()
 	for tp, t := range a.tasks {
 		if !hosted[tp] && !t.queued && !t.running {
-			if t.timer != nil {
-				t.timer.Stop()
-			}
+			t.stopTimers()
 			delete(a.tasks, tp)
 		}
 	}
@@ -326,8 +363,11 @@ func (a *Archiver) finish(t *task, more bool, err error) {
 		}
 		return
 	}
-	a.counts.failures.Add(1)
-	if (t.lastErr == nil || t.lastErr.Error() != err.Error()) && !errors.Is(err, manifest.ErrCopy) {
+	withheld := errors.Is(err, errWithheld)
+	if !withheld {
+		a.counts.failures.Add(1)
+	}
+	if !withheld && (t.lastErr == nil || t.lastErr.Error() != err.Error()) && !errors.Is(err, manifest.ErrCopy) {
 		a.cfg.Logger.Warn("copying a segment to the store failed and is tried again", "topic", topic, "topic_id", t.tp.Topic, "partition", t.tp.Partition, "error", err)
 	}
 	t.lastErr = err

@@ -19,6 +19,7 @@
 //   - A5 One partition's failures never delay another. A failed upload releases
 //     its worker and retries indefinitely with its own backoff.
 //   - A6 A store that does not answer delays nothing but uploads.
+//   - A7 Replicas roll at different offsets, so an upload may start inside a segment.
 //
 // Goroutines: a scheduler, Config.Workers workers, and four that probe, ping,
 // watch and inspect the store; Close cancels them and waits.

@@ -10,6 +10,7 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
 	"strandline/metadata/cluster"
+	"strandline/metadata/planted"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -22,12 +23,15 @@ const submitTimeout = 30 * time.Second
 // uploadMinTime is how much of an intent's time must be left to try it again.
 const uploadMinTime = 50 * time.Millisecond
 
+// errWithheld wraps a refusal of Config.Permit.
+var errWithheld = errors.New("uploads wait")
+
 // intent is an upload that the catalog knows of.
 type intent struct {
 	span    request.SegmentSpan
 	epoch   cluster.LeaderEpoch
 	created time.Time
-	giveUp  time.Time // when the upload is cancelled
+	giveUp  time.Time // when the upload is cancelled, by the monotonic clock
 }
 
 // fits tells whether the intent can be carried out for a segment.
@@ -49,6 +53,17 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	s.offered, epoch = r.Archivable(s.summary.RemoteEnd)
 	if len(s.offered) > 0 {
 		s.tailBytes = tailBytes(r, s.offered[len(s.offered)-1].Next)
+	} else if st := r.Status(); st.Leading && st.PendingSegments > 0 {
+		a.recheckSoon(t)
+	}
+	if planted.On(planted.PublishUnderOldEpoch) {
+		if r.Status().Leading {
+			t.ledUnder = new(cluster.LeaderEpoch)
+			*t.ledUnder = epoch
+		} else if t.ledUnder == nil {
+			return false, nil
+		}
+		epoch = *t.ledUnder
 	}
 	switch decide(s) {
 	case align:
@@ -57,7 +72,14 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 		if err := a.health.Err(); err != nil {
 			return false, err
 		}
+		if err := a.cfg.Permit(); err != nil {
+			return false, fmt.Errorf("%w: %w", errWithheld, err)
+		}
 		err := a.copy(ctx, t, r, s.offered[0], s.summary.RemoteEnd, epoch)
+		if errors.Is(err, request.ErrFencedLeaderEpoch) {
+			a.cfg.Logger.Debug("an upload ends with its leader epoch", "partition", t.tp, "why", err)
+			return false, nil // the next leader takes over
+		}
 		if err != nil && a.overtaken(t.tp, s.summary.RemoteEnd) {
 			a.cfg.Logger.Debug("a segment need not be copied any more", "partition", t.tp, "why", err)
 			return true, nil
@@ -116,7 +138,7 @@ func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallo
 		a.health.failed(err)
 		return err
 	}
-	if !t.intent.fits(from, segment.Next, epoch, layout.Location, a.cfg.Now()) {
+	if !t.intent.fits(from, segment.Next, epoch, layout.Location, time.Now()) {
 		if t.intent != nil && t.intent.span.Base < from {
 			t.intent = nil // published, though the answer was lost; or the log start passed it
 		}
@@ -176,16 +198,14 @@ func retriableOutcome(err error) bool {
 // announce puts an intent into the catalog (A1).
 func (a *Archiver) announce(ctx context.Context, r Replica, layout manifest.Layout, base, end cluster.Offset, epoch cluster.LeaderEpoch) (*intent, error) {
 	now, tp := a.cfg.Now(), r.TopicPartition()
-	in := &intent{epoch: epoch, created: now, giveUp: now.Add(a.cfg.UploadDeadline)}
+	in := &intent{epoch: epoch, created: now, giveUp: time.Now().Add(a.cfg.UploadDeadline)}
 	in.span = request.SegmentSpan{
 		ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: epoch, Location: layout.Location,
 	}
 	in.span.Key = layout.SegmentKey(tp, base, in.span.ID)
-	err := a.submit(ctx, request.StartSegment{
-		Partition: tp, LeaderEpoch: epoch, Span: in.span,
-		// A request that was cancelled may still reach the store for a while.
-		Deadline: in.giveUp.Add(max(time.Second, a.cfg.UploadDeadline/10)),
-	})
+	// A request that was cancelled may still reach the store for a while.
+	lasts := a.cfg.UploadDeadline + max(time.Second, a.cfg.UploadDeadline/10)
+	err := a.submit(ctx, request.StartSegment{Partition: tp, LeaderEpoch: epoch, Span: in.span, Deadline: now.Add(lasts), Lasts: lasts})
 	if err != nil {
 		return nil, fmt.Errorf("announce the upload of offsets %d to %d: %w", base, end-1, err)
 	}

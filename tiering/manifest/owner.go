@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -54,6 +55,8 @@ type OwnershipConfig struct {
 	// where it holds none. A store without an owner object is then the emptied
 	// one, and is claimed under that id again. Nil: none are expected.
 	Expected func() string
+	// Together says that several brokers may find the store without an owner at once.
+	Together bool
 	Logger   *slog.Logger // nil: none
 	// ValidFor is how long a check counts. Default 30 seconds.
 	ValidFor time.Duration
@@ -86,7 +89,15 @@ func NewOwnership(cfg OwnershipConfig) *Ownership {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: cluster.NewUUID().String(), turn: make(chan struct{}, 1)}
+	id := cluster.NewUUID()
+	if cfg.Together {
+		// All brokers propose one id, because some stores ignore the condition of a put.
+		where := cfg.Store.Location()
+		sum := sha256.Sum256([]byte(cfg.ClusterID + "/" + where.Bucket + "/" + where.Prefix))
+		copy(id[:], sum[:])
+		id[0] &= 0x7f // the name must not start with a dash
+	}
+	return &Ownership{cfg: cfg, lease: newLease(cfg.Lease), newLocation: id.String(), turn: make(chan struct{}, 1)}
 }
 
 // Location returns the location's id, and whether it is known yet.

@@ -29,6 +29,7 @@ func Check(ctx context.Context, store objstore.Store, c watch.Catalog) error {
 		if sum.LiveCount == 0 || deleted[tp.Topic] {
 			continue
 		}
+		// Other brokers may publish during the listing, so later segments do not count.
 		sizes := map[string]int64{}
 		layout := manifest.Layout{Store: store.Location(), Location: sum.Location}
 		for info, err := range store.List(ctx, layout.PartitionPrefix(tp), "") {
@@ -40,6 +41,9 @@ func Check(ctx context.Context, store objstore.Store, c watch.Catalog) error {
 		for s, err := range c.Live(tp, 0) {
 			if err != nil {
 				return err
+			}
+			if s.End > sum.RemoteEnd {
+				break
 			}
 			if total++; sizes[s.Key] != s.Object.ObjectBytes {
 				bad, example = bad+1, s.Key

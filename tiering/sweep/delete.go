@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"time"
 
 	"strandline/metadata/catalog"
@@ -36,7 +37,7 @@ func (s *Sweeper) due(seg catalog.Segment, omitted func(catalog.Segment) (time.T
 		return false
 	}
 	since, ok := omitted(seg)
-	return ok && now.Sub(since) >= s.cfg.RecoveryWindow
+	return ok && time.Since(since) >= s.cfg.RecoveryWindow
 }
 
 // deleteDead deletes the expired objects of a partition that this broker leads.
@@ -47,7 +48,7 @@ func (s *Sweeper) deleteDead(ctx context.Context, tp cluster.TopicPartition, epo
 		return nil
 	}
 	omitted := func(seg catalog.Segment) (time.Time, bool) {
-		since, ok := s.omits(tp, seg.End)
+		since, ok := s.omits(tp, epoch, seg.End)
 		if !ok {
 			s.mark(tp) // a manifest that omits it is missing
 		}
@@ -68,6 +69,10 @@ func (s *Sweeper) deleteDead(ctx context.Context, tp cluster.TopicPartition, epo
 			if left--; left <= 0 || len(batch) == deleteBatch {
 				break
 			}
+		}
+		batch, err := s.condemn(ctx, tp, epoch, batch)
+		if err != nil {
+			return err
 		}
 		if err := s.deleteObjects(ctx, tp, epoch, batch); err != nil || len(batch) < deleteBatch {
 			return err
@@ -159,6 +164,9 @@ func (s *Sweeper) deleteTopic(ctx context.Context, topic catalog.DeletedTopic) e
 	if err != nil {
 		return err
 	}
+	if err := s.confirm(ctx); err != nil || !s.awaitsSweep(topic.Topic) {
+		return err
+	}
 	remaining, intents := false, false
 	var failures []error
 	for n := range topic.Partitions {
@@ -218,7 +226,7 @@ func (s *Sweeper) mayEmpty(topic catalog.DeletedTopic) bool {
 	defer s.mu.Unlock()
 	for n := range topic.Partitions {
 		since, ok := s.finals[cluster.TopicPartition{Topic: topic.Topic, Partition: n}]
-		if ok && s.cfg.Now().Sub(since) < s.cfg.grace() {
+		if ok && time.Since(since) < s.cfg.grace() {
 			return false
 		}
 	}
@@ -280,6 +288,10 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 			m.Configs = p.latest.Configs
 			m.Version = manifest.Version{LeaderEpoch: p.latest.LeaderEpoch, Sequence: p.latest.Sequence + 1}
 		}
+		if s.cfg.Clustered() {
+			// The last leader may still be writing its first manifest.
+			m.LeaderEpoch = math.MaxInt32
+		}
 		none := func(cluster.Offset) iter.Seq2[manifest.Segment, error] {
 			return func(func(manifest.Segment, error) bool) {}
 		}
@@ -287,8 +299,11 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 			return time.Time{}, err
 		}
 		s.counts.manifests.Add(1)
+		if s.confirm(ctx) == nil && !s.awaitsSweep(tp.Topic) {
+			s.retract(ctx, layout.ManifestKey(tp, m.Version))
+		}
 	}
-	since = s.cfg.Now()
+	since = time.Now()
 	s.mu.Lock()
 	s.finals[tp] = since
 	s.mu.Unlock()

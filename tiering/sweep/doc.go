@@ -24,6 +24,9 @@
 //     claim (manifest M5). Retention decisions do not.
 //   - W8 An unfinished upload is aborted only if its key belongs to a segment or
 //     topic whose objects have been deleted. No deletion waits for that.
+//   - W9 (I3) In a cluster the sweeper catches up with the controller before it
+//     deletes or writes manifests, and acts only under the current leader epoch. It
+//     deletes only what no later leader can use, so a late deletion is harmless.
 //
 // Goroutines: one for retention and deletion, one for manifests, one for the
 // scrubber, one for unfinished uploads; Close cancels them and waits.

@@ -18,6 +18,7 @@ import (
 
 // published tracks a partition's manifests under one leader epoch.
 type published struct {
+	epoch  cluster.LeaderEpoch
 	latest *manifest.Manifest
 	at     time.Time // when latest was durable
 	// summary is the catalog's summary when latest was written. No new manifest is
@@ -54,10 +55,17 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	}
 	slots, failed := make(chan struct{}, manifestWriters), make(chan struct{}, 1)
 	var writers sync.WaitGroup
+	confirmed := sync.OnceValue(func() error { return s.confirm(ctx) })
 	for r := range s.cfg.Replicas() {
 		tp := r.TopicPartition()
 		epoch, leading := r.Leading()
 		if !leading || !dirty[tp] {
+			continue
+		}
+		if err := confirmed(); err != nil {
+			s.mu.Lock()
+			s.manifestErrs[tp] = err
+			s.mu.Unlock()
 			continue
 		}
 		slots <- struct{}{}
@@ -86,6 +94,10 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	delete(s.dirty, tp) // before the catalog is read, so a later change marks it again
 	s.mu.Unlock()
 	err := s.writeManifest(ctx, r, epoch)
+	if deposed(err) {
+		s.mark(tp)
+		return true
+	}
 	s.mu.Lock()
 	failedBefore := s.manifestErrs[tp] != nil
 	if s.manifestErrs[tp] = err; err == nil {
@@ -123,6 +135,9 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	if !known || !exists {
 		return nil
 	}
+	if !s.current(tp, epoch) {
+		return errDeposed
+	}
 	layout, err := s.cfg.Ownership.Check(ctx)
 	if err != nil {
 		return err
@@ -131,8 +146,8 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	s.mu.Lock()
 	p := s.manifests[tp]
 	s.mu.Unlock()
-	if p == nil || p.unsure || p.latest != nil && p.latest.LeaderEpoch != epoch {
-		if p, err = s.adopt(ctx, w, tp); err != nil {
+	if p == nil || p.unsure || p.epoch != epoch {
+		if p, err = s.takeOver(ctx, w, tp, epoch); err != nil {
 			return err
 		}
 	}
@@ -155,6 +170,10 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 		return nil
 	}
 	written, err := w.Write(ctx, p.latest, m, s.live(tp))
+	if _, exists := s.cfg.Topic(tp.Topic); !exists && s.cfg.Clustered() {
+		s.retract(ctx, layout.ManifestKey(tp, m.Version))
+		return nil
+	}
 	if errors.Is(err, manifest.ErrSuperseded) {
 		s.mu.Lock()
 		delete(s.manifests, tp) // list the manifests again
@@ -166,7 +185,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := &published{latest: written, at: s.cfg.Now(), summary: sum, superseded: p.superseded}
+	next := &published{epoch: epoch, latest: written, at: time.Now(), summary: sum, superseded: p.superseded}
 	if p.latest != nil {
 		next.supersede(layout.ManifestKey(tp, p.latest.Version), next.at)
 		for _, run := range p.latest.Runs {
@@ -193,6 +212,17 @@ func (p *published) supersede(key string, since time.Time) {
 	p.superseded = append(p.superseded, supersededObject{key, since})
 }
 
+// takeOver adopts the manifests for a leader epoch. A manifest of a later epoch is a
+// successor's, unless the controller confirms this epoch after the listing. In that
+// case it dates from before a restore of the metadata, and is continued.
+func (s *Sweeper) takeOver(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (*published, error) {
+	p, err := s.adopt(ctx, w, tp)
+	if err == nil && p.latest != nil && p.latest.LeaderEpoch > epoch {
+		err = s.confirmLeader(ctx, tp, epoch)
+	}
+	return p, err
+}
+
 // adopt finds out what manifests a partition has, after a start or an election.
 func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*published, error) {
 	list, err := w.List(ctx, tp)
@@ -210,7 +240,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 		p.latest = &manifest.Manifest{Partition: tp, Version: last.Version}
 	}
 	for _, old := range list[:len(list)-1] {
-		p.supersede(old.Key, s.cfg.Now())
+		p.supersede(old.Key, time.Now())
 	}
 	if len(p.latest.Runs) == 0 {
 		return p, nil
@@ -218,7 +248,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 	runs, err := w.ListRuns(ctx, tp)
 	for _, key := range runs {
 		if !slices.ContainsFunc(p.latest.Runs, func(r manifest.RunRef) bool { return r.Key == key }) {
-			p.supersede(key, s.cfg.Now())
+			p.supersede(key, time.Now())
 		}
 	}
 	return p, err
@@ -253,12 +283,14 @@ func (s *Sweeper) live(tp cluster.TopicPartition) func(from cluster.Offset) iter
 
 // dropSuperseded deletes the manifests and runs of a partition that were
 // superseded before the recovery window.
-func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition) error {
+func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
 	var keys []string
 	s.mu.Lock()
-	if p := s.manifests[tp]; p != nil {
+	if p := s.manifests[tp]; p != nil && p.epoch != epoch {
+		s.dirty[tp] = true // other leaders may have written since
+	} else if p != nil {
 		for _, o := range p.superseded {
-			if s.cfg.Now().Sub(o.since) >= s.cfg.RecoveryWindow && len(keys) < deleteBatch {
+			if time.Since(o.since) >= s.cfg.RecoveryWindow && len(keys) < deleteBatch {
 				keys = append(keys, o.key)
 			}
 		}
@@ -268,6 +300,9 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition)
 		return nil
 	}
 	if _, err := s.cfg.Ownership.Check(ctx); err != nil {
+		return err
+	}
+	if err := s.confirmLeader(ctx, tp, epoch); err != nil {
 		return err
 	}
 	keys, err := s.deleteKeys(ctx, keys)
@@ -284,11 +319,11 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition)
 
 // omits tells since when the durable manifests of a partition have not named a
 // segment that ends at end; false: one may.
-func (s *Sweeper) omits(tp cluster.TopicPartition, end cluster.Offset) (since time.Time, ok bool) {
+func (s *Sweeper) omits(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, end cluster.Offset) (since time.Time, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]
-	if p == nil || p.latest == nil || p.latest.Names(end) {
+	if p == nil || p.epoch != epoch || p.latest == nil || p.latest.Names(end) {
 		return time.Time{}, false
 	}
 	return p.at, true

@@ -62,6 +62,9 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 	if err != nil {
 		return ScrubReport{}, err
 	}
+	if err := s.confirm(ctx); err != nil {
+		return ScrubReport{}, err
+	}
 	report := ScrubReport{At: s.cfg.Now()}
 	c := &comparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}
 	for info, err := range s.cfg.Store.List(ctx, layout.Root(), "") {

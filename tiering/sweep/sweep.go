@@ -52,9 +52,14 @@ type Config struct {
 	// Replicas yields the partitions hosted here.
 	Replicas func() iter.Seq[Replica]
 	// Responsible tells whether this broker sees to deleted topics and scrubs:
-	// one of the cluster at a time.
+	// one of the cluster at a time. It is asked only when there is work.
 	Responsible func() bool
-	ClusterID   string
+	// Clustered reports whether there may be other brokers. Nil: never.
+	Clustered func() bool
+	// Confirm returns nil once image and catalog have all that the controller had
+	// committed at the call, and this broker may change the store. A cluster needs it.
+	Confirm   func(ctx context.Context) error
+	ClusterID string
 	// Dropped, if set, is called for each segment whose object was deleted.
 	Dropped func(id cluster.SegmentID)
 
@@ -80,6 +85,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Dropped == nil {
 		c.Dropped = func(cluster.SegmentID) {}
+	}
+	if c.Clustered == nil {
+		c.Clustered = func() bool { return false }
 	}
 	if c.Responsible == nil {
 		c.Responsible = func() bool { return true }
@@ -215,12 +223,15 @@ func (s *Sweeper) pass(ctx context.Context) {
 					return s.retain(ctx, r)
 				}
 				// One failing does not keep the others from being done.
-				return errors.Join(s.retain(ctx, r), s.deleteDead(ctx, tp, epoch), s.dropSuperseded(ctx, tp))
+				err := errors.Join(s.retain(ctx, r), s.deleteDead(ctx, tp, epoch), s.dropSuperseded(ctx, tp, epoch))
+				alone = !errors.Is(err, errUnconfirmed)
+				return err
 			})
 		}
 	}
-	if alone && s.cfg.Responsible() {
-		for _, topic := range s.cfg.Catalog.DeletedTopics() {
+	deleted := s.cfg.Catalog.DeletedTopics()
+	if alone && len(deleted) > 0 && s.cfg.Responsible() {
+		for _, topic := range deleted {
 			tp := cluster.TopicPartition{Topic: topic.Topic, Partition: -1}
 			hosted[tp] = true
 			s.attempt(topic.Name, tp, func() error { return s.deleteTopic(ctx, topic) })
@@ -234,6 +245,13 @@ func (s *Sweeper) pass(ctx context.Context) {
 		}
 	}
 	maps.DeleteFunc(s.manifestErrs, func(tp cluster.TopicPartition, _ error) bool { return !hosted[tp] })
+	// Another broker may have finished a deleted topic.
+	waiting := make(map[cluster.TopicID]bool, len(deleted))
+	for _, topic := range deleted {
+		waiting[topic.Topic] = true
+	}
+	maps.DeleteFunc(s.finals, func(tp cluster.TopicPartition, _ time.Time) bool { return !waiting[tp.Topic] })
+	maps.DeleteFunc(s.emptied, func(id cluster.TopicID, _ bool) bool { return !waiting[id] })
 }
 
 // Pauses after failures.
@@ -251,7 +269,7 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 		s.progress[tp] = p
 	}
 	s.mu.Unlock()
-	if s.cfg.Now().Before(p.notUntil) {
+	if time.Now().Before(p.notUntil) {
 		return
 	}
 	err := f()
@@ -260,7 +278,7 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil {
+	if err == nil || deposed(err) {
 		*p = progress{}
 		return
 	}
@@ -270,7 +288,7 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 	}
 	wait := min(pauseMax, pauseMin<<min(p.failures, 10))
 	p.failures++
-	p.notUntil = s.cfg.Now().Add(wait/2 + rand.N(wait/2))
+	p.notUntil = time.Now().Add(wait/2 + rand.N(wait/2))
 	p.lastErr = err
 }
 

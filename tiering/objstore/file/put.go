@@ -47,6 +47,12 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 // write makes the temporary file, complete and synced, and compares checksums.
 func (s *Store) write(ctx context.Context, tmp, key string, body objstore.Body, o objstore.PutOptions) (uint32, error) {
 	f, err := s.fs.Create(tmp)
+	if errors.Is(err, os.ErrNotExist) {
+		// A process that could not see this one's lock has removed its temporary folder.
+		if _, serr := s.fs.Stat(path.Join(s.root, tmpFolder)); serr == nil && s.fs.MkdirAll(path.Dir(tmp)) == nil {
+			f, err = s.fs.Create(tmp)
+		}
+	}
 	if err != nil {
 		return 0, s.fail(objstore.VerbPut, key, notExists(err))
 	}

@@ -1,0 +1,44 @@
+package archive_test
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestUploadWaitsForFollowersAndPermitButNotForAScan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		var withheld atomic.Bool
+		w.cfg.Interval = time.Hour
+		w.cfg.Permit = func() error {
+			if withheld.Load() {
+				return errors.New("different stores")
+			}
+			return nil
+		}
+		w.start()
+		r := w.replicas[0]
+		putsAfter := func(d time.Duration) int64 {
+			time.Sleep(d)
+			return w.store.puts.Load()
+		}
+		end := r.AddSegment(3, 10).Next
+		r.SetStable(0)
+		w.a.Wake(r.TP)
+		require.Zero(t, putsAfter(100*time.Millisecond))
+		r.SetStable(end)
+		require.EqualValues(t, 1, putsAfter(time.Second))
+
+		withheld.Store(true)
+		r.AddSegment(3, 10)
+		w.a.Wake(r.TP)
+		require.EqualValues(t, 1, putsAfter(time.Minute))
+		withheld.Store(false)
+		require.EqualValues(t, 2, putsAfter(time.Minute))
+	})
+}

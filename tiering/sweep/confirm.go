@@ -1,0 +1,109 @@
+package sweep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// confirmMax bounds one wait for the controller.
+const confirmMax = 10 * time.Second
+
+var (
+	// errDeposed ends the work on a partition that has a new leader epoch. It is no failure.
+	errDeposed = errors.New("the leader epoch is over")
+	// errUnconfirmed ends a round, because the other partitions would wait in vain too.
+	errUnconfirmed = errors.New("the cluster has not confirmed that this broker may change the store")
+)
+
+// deposed reports whether an error only says that the partition has left this broker.
+func deposed(err error) bool {
+	return errors.Is(err, errDeposed) || errors.Is(err, request.ErrFencedLeaderEpoch)
+}
+
+// confirm brings image and catalog up to date with the controller (W9).
+func (s *Sweeper) confirm(ctx context.Context) error {
+	if !s.cfg.Clustered() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, confirmMax)
+	defer cancel()
+	if err := s.cfg.Confirm(ctx); err != nil {
+		return fmt.Errorf("%w: %w", errUnconfirmed, err)
+	}
+	return nil
+}
+
+// current reports whether the image has the partition at this leader epoch. A replica
+// learns of a change later than the image does.
+func (s *Sweeper) current(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) bool {
+	if !s.cfg.Clustered() {
+		return true
+	}
+	t, ok := s.cfg.Topic(tp.Topic)
+	return ok && int(tp.Partition) < len(t.Partitions) && t.Partitions[tp.Partition].LeaderEpoch == epoch
+}
+
+// confirmLeader fails unless the epoch was still the partition's when the call began.
+func (s *Sweeper) confirmLeader(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
+	if err := s.confirm(ctx); err != nil {
+		return err
+	}
+	if !s.current(tp, epoch) {
+		return errDeposed
+	}
+	return nil
+}
+
+// condemn returns the segments that can never be live again. An upload that looks
+// overdue may be published already, or a moment later by a controller with another
+// clock. It is therefore abandoned in the catalog first.
+func (s *Sweeper) condemn(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, due []catalog.Segment) (dead []catalog.Segment, _ error) {
+	if len(due) == 0 {
+		return nil, nil
+	}
+	mayGoLive := func(seg catalog.Segment) bool {
+		return seg.State == catalog.Started && !seg.Abandoned && seg.StartEpoch >= epoch
+	}
+	for _, seg := range due {
+		if !mayGoLive(seg) {
+			continue
+		}
+		err := s.submit(ctx, request.AbandonSegment{Partition: tp, LeaderEpoch: epoch, ID: seg.ID})
+		if err != nil && !errors.Is(err, request.ErrInvalidSegmentState) && !errors.Is(err, request.ErrUnknownSegment) {
+			return nil, fmt.Errorf("abandon the upload of %q: %w", seg.Key, err)
+		}
+	}
+	if err := s.confirmLeader(ctx, tp, epoch); err != nil {
+		return nil, err
+	}
+	for _, seg := range due {
+		now, ok, err := s.cfg.Catalog.Find(tp, seg.ID)
+		if err != nil {
+			return nil, err
+		}
+		if ok && now.State == seg.State && !mayGoLive(now) {
+			dead = append(dead, now)
+		}
+	}
+	return dead, nil
+}
+
+// awaitsSweep reports whether the catalog has the tombstone of a deleted topic.
+func (s *Sweeper) awaitsSweep(id cluster.TopicID) bool {
+	return slices.ContainsFunc(s.cfg.Catalog.DeletedTopics(), func(d catalog.DeletedTopic) bool { return d.Topic == id })
+}
+
+// retract deletes a manifest that may have arrived after another broker emptied the
+// prefix of its deleted topic. If that fails, the scrubber reports the object.
+func (s *Sweeper) retract(ctx context.Context, key string) {
+	if err := s.cfg.Ownership.Delete(ctx, key); err != nil {
+		s.cfg.Logger.Debug("a late manifest of a deleted topic stays in the store", "key", key, "error", err)
+	}
+}
