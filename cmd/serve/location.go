@@ -39,9 +39,14 @@ func DriverConfig(s config.Store, fs disk.FS, logger *slog.Logger) drivers.Confi
 // say whether it is the one before.
 const storeLookMax = 5 * time.Second
 
-// checkStore refuses a store that lacks the live remote segments. It asks the store
-// only if its address differs from the recorded one.
+// checkStore refuses a store that lacks the live remote segments, or that the
+// running brokers do not share. A lone broker asks the store only if its address
+// differs from the recorded one.
 func (n *Node) checkStore(ctx context.Context) error {
+	proved, err := n.sharing.Admit(ctx)
+	if err != nil {
+		return &ExitError{Code: ExitDirectory, Err: err}
+	}
 	here := n.store.Location()
 	if here.Scheme == objstore.SchemeMem {
 		return nil // no store in memory is ever the one before
@@ -52,17 +57,21 @@ func (n *Node) checkStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	switch {
+	case len(live) == 0 || proved:
+	case before != here && before != (objstore.Location{}):
+		err = n.compareStores(ctx, before, here, live)
+	case n.clustered() && n.topicsNeedStore() && (before != here || here.Scheme == objstore.SchemeFile):
+		err = n.checkOwner(ctx, live)
+	}
+	if errors.Is(err, errUnanswered) {
+		n.cfg.Logger.Warn("the store under the new remote.store.endpoint does not answer; whether it holds the remote segments is not known yet", "err", err)
+		return nil
+	} else if err != nil {
+		return &ExitError{Code: ExitDirectory, Err: err}
+	}
 	if before == here {
 		return nil
-	}
-	if len(live) > 0 && before != (objstore.Location{}) {
-		if err := n.compareStores(ctx, before, here, live); err != nil {
-			if !errors.Is(err, errUnanswered) {
-				return &ExitError{Code: ExitDirectory, Err: err}
-			}
-			n.cfg.Logger.Warn("the store under the new remote.store.endpoint does not answer; whether it holds the remote segments is not known yet", "err", err)
-			return nil
-		}
 	}
 	data, err := json.Marshal(here)
 	if err != nil {
@@ -84,6 +93,9 @@ func (n *Node) liveLocations() map[string]int64 {
 
 // expectedLocation is the location that the catalog's live segments are in.
 func (n *Node) expectedLocation() string {
+	if n.clustered() && !n.topicsNeedStore() {
+		return "" // the segments of deleted topics may be in another broker's directory
+	}
 	best, most := "", int64(0)
 	for location, count := range n.liveLocations() {
 		if count > most {

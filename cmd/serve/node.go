@@ -34,6 +34,7 @@ import (
 	"strandline/tiering/rangecache"
 	"strandline/tiering/recovery"
 	"strandline/tiering/remotelog"
+	"strandline/tiering/sharing"
 	"strandline/tiering/sweep"
 )
 
@@ -80,6 +81,7 @@ type Node struct {
 	server     *server.Server
 	admin      *admin.Server
 	store      objstore.Store
+	sharing    *sharing.Checker
 	ownership  *manifest.Ownership
 	remote     *remotelog.Log
 	replicas   *replicas.Manager
@@ -142,6 +144,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.openMesh,
 		n.openDirectories,
 		n.listen,
+		n.shareStore,
 		n.startMetadata,
 		n.inspectMetadata,
 		n.followConfig,
@@ -244,6 +247,10 @@ func (n *Node) tierWord() string {
 	switch {
 	case n.archiver == nil:
 		return "starting"
+	case n.tierIsOff():
+		return tierOff
+	case n.sharing.Problem() != nil:
+		return "degraded"
 	case n.archiver.Store().OK:
 		return "ok"
 	case n.archiver.Store().LastError != "":

@@ -29,6 +29,9 @@ const tierOff = "off"
 // tierInUse returns the URL of the store, or tierOff.
 func (n *Node) tierInUse() string {
 	b := &n.cfg.Broker
+	if n.tierIsOff() {
+		return tierOff
+	}
 	if b.Store.Explicit || b.TierByDefault {
 		return b.Store.URL
 	}

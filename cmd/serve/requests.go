@@ -64,7 +64,7 @@ func (s servingCluster) Submit(ctx context.Context, req request.Request) (reques
 		ctx, cancel = context.WithTimeout(ctx, s.n.cfg.Broker.RequestTimeout)
 		defer cancel()
 	}
-	result, err := s.n.meta.Submit(ctx, req)
+	result, err := tierLimited(s).Submit(ctx, req)
 	if errors.Is(err, request.ErrNotController) && ctx.Err() != nil {
 		return nil, request.Refuse(request.ErrOutcomeUnknown, "%v", err) // REQUEST_TIMED_OUT, as in Kafka
 	}
@@ -73,7 +73,7 @@ func (s servingCluster) Submit(ctx context.Context, req request.Request) (reques
 	}
 	if create, ok := req.(request.CreateTopics); ok {
 		created, _ := result.(request.CreateTopicsResult)
-		awaitBrokers(ctx, s.n.meta, create, created.Topics)
+		awaitBrokers(ctx, tierLimited(s), create, created.Topics)
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()

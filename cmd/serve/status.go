@@ -119,7 +119,7 @@ type (
 // localTier is this broker's view of the tier, with a row for each of its replicas.
 func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 	status := tierStatus{Partitions: []tierPartition{}, Deleting: []string{}}
-	store := n.archiver.Store()
+	store := n.storeStatus()
 	status.Store = storeStatus{OK: store.OK, URL: n.cfg.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, n.sweeper.Warnings()...)
 	cache := n.cache.Stats()

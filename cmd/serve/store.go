@@ -10,9 +10,11 @@ import (
 	"strandline/tiering/remotelog"
 )
 
-// startTier opens the store. A start depends on it only after a restore or a
-// change of its address.
-func (n *Node) startTier(ctx context.Context) error {
+// openStore opens the store unless it is open. It sends no request.
+func (n *Node) openStore(ctx context.Context) error {
+	if n.store != nil {
+		return nil
+	}
 	b, s := n.cfg.Broker, n.cfg.Broker.Store
 	n.store = n.cfg.Store
 	if n.store == nil {
@@ -26,16 +28,28 @@ func (n *Node) startTier(ctx context.Context) error {
 		n.store = store
 	}
 	n.onClose("object store", func(context.Context) error { return n.store.Close() })
+	n.sharing = n.newSharing()
+	return nil
+}
+
+// startTier checks the store and prepares remote reads. A start depends on the store
+// only after a restore or a change of its address.
+func (n *Node) startTier(ctx context.Context) error {
+	if err := n.openStore(ctx); err != nil {
+		return err
+	}
+	b := n.cfg.Broker
 	n.ownership = manifest.NewOwnership(manifest.OwnershipConfig{
 		Store: n.store, ClusterID: n.meta.ClusterID(), Logger: n.cfg.Logger, Expected: n.expectedLocation,
-		Lease: n.leaseConfig(),
+		Lease: n.leaseConfig(), Together: len(b.Peers()) > 0 && n.store.Location().Scheme == objstore.SchemeS3,
 	})
 	if err := n.reconcileStore(ctx); err != nil {
 		return err
 	}
+	n.startSharing()
 	n.remote = remotelog.New(remotelog.Config{
 		Store: n.store, Catalog: n.Catalog(), Submitter: n.meta, Cache: n.cache, ChunkBytes: b.Cache.ChunkBytes,
-		Location: n.ownership.Location, Logger: n.cfg.Logger,
+		Location: n.ownership.Location, Clustered: n.clustered, CatchUp: n.catchUpCatalog, Logger: n.cfg.Logger,
 		TopicName: func(id cluster.TopicID) (string, bool) {
 			topic, ok := n.meta.Image().TopicByID(id)
 			if !ok {
@@ -44,7 +58,23 @@ func (n *Node) startTier(ctx context.Context) error {
 			return topic.Name, true
 		},
 	})
-	n.onClose("remote reads", func(context.Context) error { return n.remote.Close() })
+	cancel := n.meta.Catalog().SubscribeCatalog(func(tp cluster.TopicPartition) {
+		if _, exists := n.meta.Image().TopicByID(tp.Topic); !exists {
+			n.remote.Forget(tp)
+		}
+	})
+	n.onClose("remote reads", func(context.Context) error {
+		cancel()
+		return n.remote.Close()
+	})
 	n.registry.MustRegister(n.remote.Collectors()...)
 	return nil
+}
+
+// catchUpCatalog waits until the catalog is up to date. A lone broker's always is.
+func (n *Node) catchUpCatalog(ctx context.Context) error {
+	if !n.clustered() {
+		return nil
+	}
+	return n.meta.CatchUp(ctx)
 }

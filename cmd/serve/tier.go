@@ -22,7 +22,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Replicas: n.archivable, Replica: n.archivableOne, Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
-		UploadDeadline: b.TierUploadDeadline, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		UploadDeadline: b.TierUploadDeadline, Permit: n.sharing.MayUpload, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)
 	n.archiver.Start()
@@ -31,7 +31,8 @@ func (n *Node) startArchive(context.Context) error {
 	n.sweeper = sweep.New(sweep.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return n.meta.Image().TopicByID(id) },
-		Subscribe: n.meta.Subscribe, Replicas: n.sweepable, Responsible: func() bool { return true }, ClusterID: n.meta.ClusterID(),
+		Subscribe: n.meta.Subscribe, Replicas: n.sweepable, ClusterID: n.meta.ClusterID(),
+		Responsible: n.sweepsDeletedTopics, Clustered: n.clustered, Confirm: n.confirmSweep,
 		Dropped: n.cache.Drop, Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
 		RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})

@@ -25,7 +25,7 @@ func newTierMove(c *clientFlags) *cobra.Command {
 			"The command reads the server's configuration (--config, environment, --set) and talks to the two\n" +
 			"stores, not to a broker. FROM-URL defaults to remote.store.url. The source is never changed.\n" +
 			"A second run copies only what is missing: run it once while the broker serves, stop the broker,\n" +
-			"run it again, and start the broker with the new remote.store.url.",
+			"run it again, and start the broker with the new remote.store.url. In a cluster, stop all brokers.",
 		Example: "  strandline tier move s3://events/prod --set remote.store.endpoint=http://localhost:9000\n" +
 			"  strandline tier move s3://new/prod --config server.properties --to-set remote.store.region=eu-west-1",
 		RunE: func(cmd *cobra.Command, args []string) error {

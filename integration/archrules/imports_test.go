@@ -71,6 +71,7 @@ var table = map[string][]string{
 	"tiering/archive":       archive,
 	"tiering/move":          archive,
 	"tiering/recovery":      append([]string{"broker/replicas"}, archive...),
+	"tiering/sharing":       {"metadata/peer", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
 }
 

@@ -24,9 +24,8 @@ const (
 )
 
 type joinRequest struct {
-	Card  card   `json:"card"`
-	Stage stage  `json:"stage"`
-	Proof []byte `json:"proof,omitempty"` // Config.JoinProof
+	Card  card  `json:"card"`
+	Stage stage `json:"stage"`
 }
 
 type joinReply struct {
@@ -194,7 +193,7 @@ func (n *Node) examineNew(ctx context.Context, self *card, req *joinRequest) err
 	if n.cfg.CheckJoin == nil {
 		return nil
 	}
-	return hookError(ctx, n.cfg.CheckJoin(ctx, c.Node, req.Proof))
+	return hookError(ctx, n.cfg.CheckJoin(ctx, c.Node))
 }
 
 // enrol records a node and makes it a member, in the order of D7.

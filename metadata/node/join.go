@@ -67,11 +67,6 @@ func (n *Node) findCluster(ctx context.Context) error {
 // apply asks whether this node may join, before anything is written on either side.
 func (n *Node) apply(ctx context.Context, controller peer.Endpoint) (err error) {
 	req := joinRequest{Stage: applying}
-	if n.cfg.JoinProof != nil {
-		if req.Proof, err = n.cfg.JoinProof(ctx); err != nil {
-			return hookError(ctx, err)
-		}
-	}
 	reply, err := n.askToJoin(ctx, controller, req)
 	if err != nil {
 		return err
@@ -83,7 +78,7 @@ func (n *Node) apply(ctx context.Context, controller peer.Endpoint) (err error) 
 	return n.dir.name(n.id, reply.Card.ClusterID, clusterFormat)
 }
 
-// hookError makes an error of Config.JoinProof or Config.CheckJoin final, unless it may pass.
+// hookError makes an error of Config.CheckJoin final, unless it may pass.
 func hookError(ctx context.Context, err error) error {
 	if err == nil || errors.Is(err, ErrNotYet) || ctx.Err() != nil {
 		return err

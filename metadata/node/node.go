@@ -40,12 +40,10 @@ type Config struct {
 	// Limits bound the Raft log; quorum.DefaultLimits where zero.
 	Limits quorum.Limits
 
-	// JoinProof is called on a node without metadata before each attempt to join. The
-	// active controller passes the result to CheckJoin before it changes anything.
-	// An error of either ends the start of the joining node, unless it wraps
-	// ErrNotYet. Both may be nil, and may be called before Start returns.
-	JoinProof func(ctx context.Context) ([]byte, error)
-	CheckJoin func(ctx context.Context, joiner request.Node, proof []byte) error
+	// CheckJoin is called on the active controller before a join changes anything.
+	// Its error ends the start of the joining node, unless it wraps ErrNotYet. It may
+	// be nil, and may be called before Start returns.
+	CheckJoin func(ctx context.Context, joiner request.Node) error
 }
 
 // ErrNotYet makes a joining node wait and try again.

@@ -1,0 +1,182 @@
+package sharing
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/peer"
+	"strandline/tiering/objstore"
+)
+
+const (
+	// A comparison without an outcome is repeated after a pause that doubles between
+	// these bounds.
+	pauseMin = 200 * time.Millisecond
+	pauseMax = 15 * time.Second
+	// differentFor is how long it takes to notice a folder that was mounted late.
+	differentFor = 5 * time.Minute
+)
+
+// Broker is another node that has the broker role.
+type Broker struct {
+	peer.Endpoint
+	Epoch    cluster.BrokerEpoch // changes when the broker restarts
+	Unfenced bool
+}
+
+// Config configures a Checker. Its functions are called only once the caller uses a
+// method, so New may come before the metadata is open.
+type Config struct {
+	Mesh  *peer.Mesh
+	Store objstore.Store
+	// Private says that the store belongs to one machine unless proved otherwise.
+	Private bool
+	// Others lists the other brokers by id.
+	Others func() []Broker
+	// Forming reports whether a new cluster still waits for some of its voters.
+	Forming func() bool
+	// InUse reports whether any topic depends on the store.
+	InUse  func() bool
+	Logger *slog.Logger
+}
+
+// finding is the last verdict on a broker, and when to compare again.
+type finding struct {
+	verdict
+	broker Broker // as it was at the last comparison
+	pause  time.Duration
+	due    time.Time // zero: not before the broker changes
+}
+
+// Checker compares this broker's store with those of the others. All methods may be
+// called from several goroutines.
+type Checker struct {
+	cfg    Config
+	ctx    context.Context
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+	wake   chan struct{}
+	holds  atomic.Pointer[func() bool] // set by Start
+
+	mu       sync.Mutex
+	findings map[cluster.BrokerID]finding
+	changed  chan struct{} // closed and replaced with each finding
+	claims   claims
+}
+
+// New returns a Checker that answers other brokers at once.
+func New(cfg Config) *Checker {
+	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1), findings: map[cluster.BrokerID]finding{}, changed: make(chan struct{})}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.serve()
+	return c
+}
+
+// Start makes this broker's store the one that later starts must match, and begins
+// to compare in the background. holds reports whether the broker holds its claim.
+func (c *Checker) Start(holds func() bool) {
+	c.holds.Store(&holds)
+	c.done.Go(c.run)
+}
+
+// Wake says that Config.Others may have changed. It does not block.
+func (c *Checker) Wake() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Close ends the comparisons. It may be called more than once.
+func (c *Checker) Close() {
+	c.cancel()
+	c.done.Wait()
+}
+
+func (c *Checker) run() {
+	for said := false; ; {
+		c.compareDue(c.ctx)
+		if problem := c.Problem(); said != (problem != nil) {
+			said = problem != nil
+			c.report(problem)
+		}
+		select {
+		case <-c.ctx.Done():
+			return
+		case <-c.wake:
+		case <-c.nextDue():
+		}
+	}
+}
+
+func (c *Checker) report(problem error) {
+	level := slog.LevelInfo
+	switch {
+	case problem == nil:
+		c.cfg.Logger.Info("no broker has a different object store any more")
+		return
+	case c.cfg.InUse():
+		level = slog.LevelError
+	case !c.cfg.Private:
+		level = slog.LevelWarn
+	}
+	c.cfg.Logger.Log(c.ctx, level, problem.Error())
+}
+
+// nextDue returns a channel that fires when a comparison is due, or nil.
+func (c *Checker) nextDue() <-chan time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var next time.Time
+	for _, f := range c.findings {
+		if !f.due.IsZero() && (next.IsZero() || f.due.Before(next)) {
+			next = f.due
+		}
+	}
+	if next.IsZero() {
+		return nil
+	}
+	return time.After(time.Until(next))
+}
+
+// compareDue compares with every broker that is new, has restarted or is due.
+func (c *Checker) compareDue(ctx context.Context) {
+	others := c.cfg.Others()
+	var comparing sync.WaitGroup
+	defer comparing.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.findings, func(id cluster.BrokerID, _ finding) bool {
+		return !slices.ContainsFunc(others, func(b Broker) bool { return b.Node == id })
+	})
+	for _, b := range others {
+		if f, known := c.findings[b.Node]; !known || f.broker.Epoch != b.Epoch || !f.due.IsZero() && !time.Now().Before(f.due) {
+			comparing.Go(func() { c.record(b, c.compare(ctx, b.Endpoint)) })
+		}
+	}
+}
+
+func (c *Checker) record(b Broker, v verdict) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f := finding{verdict: v, broker: b}
+	switch old, known := c.findings[b.Node]; {
+	case v.different():
+		f.due = time.Now().Add(differentFor)
+	case v.err != nil:
+		f.pause = min(max(2*old.pause, pauseMin), pauseMax)
+		f.due = time.Now().Add(f.pause)
+		if known && (old.err == nil || old.different()) {
+			f.verdict = old.verdict // S5
+		}
+	}
+	c.findings[b.Node] = f
+	close(c.changed)
+	c.changed = make(chan struct{})
+}

@@ -1,0 +1,69 @@
+package sharing
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"strandline/tiering/manifest"
+)
+
+// claimsValidFor is how long the brokers' answers about their claims are used.
+const claimsValidFor = time.Second
+
+// claims sums up what the other brokers said about their claims to the store.
+type claims struct {
+	at         time.Time
+	held, not  int
+	lowerHolds bool // an unfenced broker with a lower id holds its claim
+}
+
+func (c *Checker) askClaims(ctx context.Context) claims {
+	c.mu.Lock()
+	sum := c.claims
+	c.mu.Unlock()
+	if time.Since(sum.at) < claimsValidFor {
+		return sum
+	}
+	sum = claims{}
+	self := c.cfg.Mesh.Self().Node
+	var asking sync.WaitGroup
+	for _, b := range c.cfg.Others() {
+		asking.Go(func() {
+			d, err := c.describe(ctx, b.Endpoint)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if d.Holds {
+				sum.held++
+				sum.lowerHolds = sum.lowerHolds || b.Unfenced && b.Node < self
+			} else if err == nil {
+				sum.not++
+			}
+		})
+	}
+	asking.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if sum.at = time.Now(); ctx.Err() == nil {
+		c.claims = sum
+	}
+	return sum
+}
+
+// MayDelete returns why a broker that holds its own claim must not delete or write
+// manifests now, or nil (S4).
+func (c *Checker) MayDelete(ctx context.Context) error {
+	if different := c.count(unfenced).different; different != nil && c.cfg.InUse() {
+		return different
+	}
+	if sum := c.askClaims(ctx); sum.not > sum.held {
+		return fmt.Errorf("%w: %d of %d running brokers do not hold their claims, and their logs say why",
+			manifest.ErrUnsettled, sum.not, sum.not+sum.held+1)
+	}
+	return ctx.Err()
+}
+
+// Responsible reports whether this broker sweeps deleted topics and scrubs. That is
+// the job of the unfenced broker with the lowest id that holds its claim.
+func (c *Checker) Responsible() bool { return !c.askClaims(c.ctx).lowerHolds }

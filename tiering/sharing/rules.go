@@ -1,0 +1,145 @@
+package sharing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"strandline/metadata/peer"
+)
+
+const (
+	// admitMax bounds how long a hanging store or broker delays a start.
+	admitMax = 2 * time.Second
+	// decideMax bounds how long the first tiered topic waits for comparisons.
+	decideMax = 3 * time.Second
+)
+
+// tally sums up the verdicts on a set of brokers.
+type tally struct {
+	brokers, shared int
+	pending         bool // a broker was not compared since it registered
+	different       error
+	unproved        error // leaves out buckets with this broker's own address
+}
+
+// count sums up the brokers that include selects.
+func (c *Checker) count(include func(Broker, verdict) bool) (t tally) {
+	others := c.cfg.Others()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, b := range others {
+		f, known := c.findings[b.Node]
+		if !known {
+			f.err = ErrUnproved
+		}
+		if !include(b, f.verdict) {
+			continue
+		}
+		t.brokers++
+		t.pending = t.pending || !known || f.broker.Epoch != b.Epoch
+		switch {
+		case f.err == nil:
+			t.shared++
+		case f.different():
+			t.different = cmp.Or(t.different, f.err)
+		case c.cfg.Private || f.Store != c.cfg.Store.Location():
+			t.unproved = cmp.Or(t.unproved, f.err)
+		}
+	}
+	return t
+}
+
+func all(Broker, verdict) bool          { return true }
+func unfenced(b Broker, _ verdict) bool { return b.Unfenced }
+func admitted(_ Broker, v verdict) bool { return v.Admitted }
+
+func refuse(err error) error {
+	return fmt.Errorf("the cluster has tiered topics, but %w", err)
+}
+
+// CheckJoin decides whether a new broker may join (S1). ErrUnproved means not yet.
+// A bucket that is down keeps no broker out.
+func (c *Checker) CheckJoin(ctx context.Context, joiner peer.Endpoint) error {
+	if !c.cfg.InUse() {
+		return nil
+	}
+	if c.holds.Load() == nil {
+		return fmt.Errorf("%w: the controller is still checking its own store", ErrUnproved)
+	}
+	ctx, cancel := context.WithTimeout(ctx, admitMax)
+	defer cancel()
+	if v := c.compare(ctx, joiner); v.different() || v.err != nil && c.cfg.Private {
+		return refuse(v.err)
+	}
+	return nil
+}
+
+// Admit decides whether this broker may start (S1), and comes before Start. proved
+// says that a running broker shares the store.
+func (c *Checker) Admit(ctx context.Context) (proved bool, err error) {
+	if len(c.cfg.Others()) == 0 || !c.cfg.InUse() {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, admitMax)
+	defer cancel()
+	c.compareDue(ctx)
+	t := c.count(admitted)
+	if t.shared == 0 && t.different != nil {
+		return false, refuse(t.different)
+	}
+	return t.shared > 0, nil
+}
+
+// Problem describes different stores and their effect, or returns nil.
+func (c *Checker) Problem() error {
+	different := c.count(all).different
+	if different == nil {
+		return nil
+	}
+	if !c.cfg.InUse() {
+		return fmt.Errorf("the tier is off because %w", different)
+	}
+	if different = c.count(unfenced).different; different != nil {
+		return fmt.Errorf("uploads and deletions in the tier have stopped because %w", different)
+	}
+	return nil
+}
+
+// MayTier returns why no topic may become tiered, or nil (S2). It waits a short time
+// for comparisons that are under way.
+func (c *Checker) MayTier(ctx context.Context) error {
+	if c.cfg.InUse() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, decideMax)
+	defer cancel()
+	for {
+		c.mu.Lock()
+		changed := c.changed
+		c.mu.Unlock()
+		t := c.count(all)
+		err, open := t.different, t.pending
+		if err == nil && c.cfg.Private && t.shared == 0 && (t.brokers > 0 || c.cfg.Forming()) {
+			err, open = fmt.Errorf("%w. %s", cmp.Or(t.unproved, ErrUnproved), remedy), true
+		}
+		if !open {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// MayUpload returns why this broker must not upload now, or nil (S3).
+func (c *Checker) MayUpload() error {
+	t := c.count(unfenced)
+	if t.different == nil && t.shared == 0 {
+		return t.unproved
+	}
+	return t.different
+}
