@@ -1,0 +1,233 @@
+package cluster
+
+import (
+	"encoding/json"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/integration/kit"
+)
+
+const (
+	tierTopic = "events"
+	// A tierBatch has 20 values of about 1 KB, and a segment holds three batches.
+	tierBatch    = 20
+	tierSegments = "internal.segment.bytes=65536"
+)
+
+// tiered is a cluster with short tier timers, and the values written to tierTopic.
+type tiered struct {
+	*kit.Cluster
+	t      *testing.T
+	admin  *kadm.Client
+	values map[int32][]string
+}
+
+func newTiered(t *testing.T, store map[string]string) *tiered {
+	set := map[string]string{
+		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "log.segment.delete.delay.ms": "100",
+		"remote.log.manager.task.interval.ms": "100", "remote.manifest.interval.ms": "300", "remote.object.delete.delay.ms": "200",
+		"remote.upload.deadline.ms": "3000",
+	}
+	maps.Copy(set, store)
+	c := kit.NewCluster(t, 3, set)
+	return &tiered{Cluster: c, t: t, admin: kadm.NewClient(c.Client()), values: map[int32][]string{}}
+}
+
+func tierFolder(dir string) map[string]string {
+	return map[string]string{"remote.store.url": "file://" + dir}
+}
+
+func (c *tiered) write(partition int32, batches int) {
+	for range batches {
+		values := kit.Numbered(strconv.Itoa(len(c.values[partition]))+strings.Repeat("x", 1000), tierBatch)
+		c.Write(tierTopic, partition, values...)
+		c.values[partition] = append(c.values[partition], values...)
+	}
+}
+
+func (c *tiered) requireAllReadable() {
+	c.t.Helper()
+	for partition, want := range c.values {
+		require.True(c.t, slices.Equal(want, c.Read(tierTopic, partition, len(want))), "partition %d", partition)
+	}
+}
+
+// assign gives a partition these replicas and makes the first one its leader.
+func (c *tiered) assign(partition int32, replicas ...int32) {
+	c.t.Helper()
+	moved, err := c.admin.AlterPartitionAssignments(c.t.Context(), kadm.AlterPartitionAssignmentsReq{tierTopic: {partition: replicas}})
+	require.NoError(c.t, err)
+	require.NoError(c.t, moved.Error())
+	c.Await("the partition has moved", func(m *kmsg.MetadataResponse) bool {
+		p := kit.PartitionsOf(m, tierTopic)[partition]
+		if p.Leader != replicas[0] {
+			_, _ = c.admin.ElectLeaders(c.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{tierTopic: {partition: {}}})
+		}
+		return p.Leader == replicas[0] && slices.Equal(p.Replicas, replicas) && len(p.ISR) == len(replicas)
+	})
+}
+
+// localBases returns the base offsets of a replica's segment files, in order.
+func (c *tiered) localBases(node, partition int32) (bases []int64) {
+	entries, _ := os.ReadDir(filepath.Join(c.Node(node).Dir, "logs", tierTopic+"-"+strconv.Itoa(int(partition))))
+	for _, e := range entries {
+		if base, err := strconv.ParseInt(strings.TrimSuffix(e.Name(), ".log"), 10, 64); err == nil {
+			bases = append(bases, base)
+		}
+	}
+	return bases
+}
+
+// awaitTrimmed waits until the nodes keep only their active segments, and at most one
+// that reaches past the tier's end.
+func (c *tiered) awaitTrimmed(nodes ...int32) {
+	c.t.Helper()
+	for partition := range c.values {
+		kit.Eventually(c.t, kit.ClusterPatience, "every replica has dropped what the tier holds", func() bool {
+			return !slices.ContainsFunc(nodes, func(node int32) bool {
+				bases := c.localBases(node, partition)
+				return len(bases) == 0 || len(bases) > 2 || bases[0] == 0
+			})
+		})
+	}
+}
+
+// remoteEnds checks that the live segments touch, and returns where each partition's end.
+func (c *tiered) remoteEnds(node int32) map[int32]int64 {
+	c.t.Helper()
+	out, stderr, code := c.Node(node).CLI("", "tier", "ls", tierTopic, "-o", "json")
+	require.Zero(c.t, code, stderr)
+	ends := map[int32]int64{}
+	for line := range strings.Lines(out) {
+		var s struct {
+			Partition              int32
+			BaseOffset, LastOffset int64
+			State                  string
+		}
+		require.NoError(c.t, json.Unmarshal([]byte(line), &s))
+		if s.State == "live" {
+			require.Equal(c.t, ends[s.Partition], s.BaseOffset, out)
+			ends[s.Partition] = s.LastOffset + 1
+		}
+	}
+	return ends
+}
+
+// The leader has every record locally too, so it is the new replica that chooses the
+// tier. RP-09: that replica then answers for epochs that it never held.
+func TestFourthBrokerCopiesOnlyWhatIsNotTiered(t *testing.T) {
+	c := newTiered(t, tierFolder(t.TempDir()))
+	c.Start()
+	c.CreateTopic(tierTopic, 1, 3, tierSegments)
+	epochEnds := map[int32]int64{1000: -1}
+	for i := range int32(5) {
+		c.assign(0, i%3+1, (i+1)%3+1, (i+2)%3+1)
+		c.write(0, 12)
+		epochEnds[kit.PartitionsOf(c.Metadata(1), tierTopic)[0].LeaderEpoch] = int64(len(c.values[0]))
+	}
+	active := slices.Max(c.localBases(2, 0))
+	kit.Eventually(t, kit.ClusterPatience, "all sealed segments are tiered", func() bool { return c.remoteEnds(2)[0] >= active })
+	total := float64(kit.FileBytes(t, filepath.Join(c.Node(2).Dir, "logs", tierTopic+"-0"), ".log"))
+
+	fourth := c.Add(nil)
+	c.Start(4)
+	c.assign(0, 4, 2, 1)
+	received := fourth.Metric("strandline_replication_received_bytes_total")
+	t.Logf("%.0f of %.0f bytes (%.1f %%) passed between brokers", received, total, 100*received/total)
+	require.Positive(t, received)
+	require.Less(t, received, 0.06*total)
+	c.requireAllReadable()
+	for epoch, want := range epochEnds {
+		got, err := c.admin.OffsetForLeaderEpoch(t.Context(), kadm.OffsetForLeaderEpochRequest{tierTopic: {0: epoch}})
+		require.NoError(t, err)
+		require.NoError(t, got[tierTopic][0].Err)
+		require.Equal(t, want, got[tierTopic][0].EndOffset, "epoch %d", epoch)
+	}
+
+	// A replica that falls behind the leader's local log also skips to the tier's end.
+	require.Zero(t, c.Node(1).Stop())
+	_, stderr, code := fourth.CLI("", "topic", "alter", tierTopic, "--config", "local.retention.bytes=1")
+	require.Zero(t, code, stderr)
+	c.write(0, 15)
+	c.awaitTrimmed(2, 4)
+	c.Start(1)
+	c.AwaitInSync(tierTopic)
+	require.Less(t, c.Node(1).Metric("strandline_replication_received_bytes_total"), 0.12*total)
+
+	// It serves remote records as a follower.
+	fetched := kit.Dial(t, c.Node(1).Addr)
+	kit.Eventually(t, kit.ClusterPatience, "a follower serves offset 0", func() bool {
+		p := fetched.Call(kit.Fetch(11, tierTopic, 0, 0, 1<<20)).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		require.Zero(t, p.ErrorCode)
+		return strings.Contains(string(p.RecordBatches), c.values[0][0])
+	})
+	for _, s := range c.Nodes {
+		require.NotContains(t, s.Log(), "level=ERROR")
+	}
+}
+
+// TI-25, TI-35 and TI-15. Uploads are slow, so leaders move while they run, and each
+// broker rolls at a size of its own.
+func TestLeadersMoveDuringUploads(t *testing.T) {
+	partitions, rounds := int32(2), int32(4)
+	if kit.Long() {
+		partitions, rounds = 50, 12
+	}
+	store := kit.StartMinIO(t, "tier")
+	proxy := kit.StartProxy(t, store.Addr)
+	set := store.Properties("c")
+	set["remote.store.endpoint"] = "http://" + proxy.Addr
+	c := newTiered(t, set)
+	for i, s := range c.Nodes {
+		s.Set("log.roll.ms", strconv.Itoa(100+70*i))
+	}
+	c.Start()
+	c.CreateTopic(tierTopic, partitions, 3, tierSegments, "local.retention.bytes=1")
+	var down atomic.Bool
+	proxy.Set(func(r *http.Request) kit.Fault {
+		switch segment := strings.HasSuffix(r.URL.Path, ".seg"); {
+		case down.Load() || segment && rand.N(20) == 0:
+			return kit.Fault{Status: http.StatusServiceUnavailable}
+		case segment && r.Method == http.MethodPut:
+			return kit.Fault{Delay: 60 * time.Millisecond, LoseAnswer: rand.N(20) == 0}
+		}
+		return kit.Fault{}
+	})
+	for i := range rounds {
+		for p := range partitions {
+			c.write(p, 4+int(p%3))
+			c.assign(p, i%3+1, (i+1)%3+1, (i+2)%3+1)
+		}
+		c.requireAllReadable()
+	}
+	c.awaitTrimmed(1, 2, 3)
+	require.Len(t, c.remoteEnds(1), int(partitions))
+	c.requireAllReadable()
+
+	// Neither a failover nor a deletion needs the store, or the broker that would sweep.
+	c.assign(0, 1, 2, 3)
+	c.write(0, 4)
+	down.Store(true)
+	c.Node(1).Kill()
+	c.write(0, 1)
+	_, err := c.admin.DeleteTopic(t.Context(), tierTopic)
+	require.NoError(t, err)
+	down.Store(false)
+	kit.Eventually(t, kit.ClusterPatience, "the topic's objects are gone", func() bool {
+		return !slices.ContainsFunc(store.Keys("c/"), func(key string) bool { return !strings.HasPrefix(key, "c/owner/") })
+	})
+}
