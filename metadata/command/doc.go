@@ -13,7 +13,7 @@
 //
 // Numbers are varints (signed ones zigzag), identifiers 16 bytes, strings and
 // lists are led by their length. A new version may change a payload's whole
-// layout, so readers branch on the version. An unknown kind or version gives an
+// layout, so readers branch on the version. An unknown level, kind or version gives an
 // *UnknownRecordError, which names the required metadata level and stops the
 // broker.
 //
@@ -24,6 +24,7 @@
 //     decodes to the same.
 //   - K3 Bytes once written stay readable: testdata holds a golden file of
 //     every kind and version for ever.
+//   - K4 A command holds only records of its level or below (levels.go).
 //
-// Errors: *CorruptError, *UnknownRecordError, ErrTooLarge.
+// Errors: *CorruptError, *UnknownRecordError, ErrAboveLevel, ErrTooLarge.
 package command

@@ -81,7 +81,6 @@ type Controller struct {
 	partitions map[cluster.TopicPartition]*overlay
 	sessions   map[cluster.BrokerID]*session
 	dirty      bool // partitions may need a change because of a broker's state
-	started    time.Time
 	lastTick   time.Time
 	suspectAt  time.Time                      // since when too many brokers are silent together
 	balanced   time.Time                      // when leaders last returned to their preferred replicas
@@ -114,7 +113,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.begin(now)
 	c.active, c.epoch = true, epoch
 	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*overlay{}
-	c.sessions, c.started, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*session{}, now, now, time.Time{}, true
+	c.sessions, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*session{}, now, time.Time{}, true
 	c.balanced, c.joining, c.stranded = now, map[cluster.BrokerID]time.Time{}, 0
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
 	if img.ClusterID() == "" {
@@ -251,8 +250,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	return c.answer(c.segmentRequest(req))
 }
 
-// Tick fences brokers whose session is over and continues unfinished work. The
-// output has no Reply.
+// Tick fences brokers whose session is over, continues unfinished work and balances
+// leaders. The output has no Reply.
 func (c *Controller) Tick(now time.Time) Output {
 	if !c.active {
 		return Output{}

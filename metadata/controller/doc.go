@@ -3,8 +3,8 @@
 // time. They return commands and a response.
 //
 // Owns: validation and outcomes of every request of package request, replica
-// placement, leader election, sessions and fencing of brokers. May not touch:
-// files, sockets, Raft, clocks. Goroutines: none; one goroutine of the node
+// placement, elections, reassignments, sessions and fencing. May not touch:
+// files, sockets, Raft, timers. Goroutines: none; one goroutine of the node
 // drives a Controller, which is not safe for concurrent use.
 //
 // # How it is driven
@@ -19,6 +19,9 @@
 // committed image. Reset drops all in-flight commands, and their requests fail
 // with request.ErrOutcomeUnknown. The node calls Stop when it loses leadership.
 //
+// A partition changes through a draft (draft.go): the request edits it, settle
+// (election.go) applies the rules, and a pass (pass.go) collects the records.
+//
 // # Invariants
 //
 //   - N1 Records follow from the image with everything in flight applied, so
@@ -31,6 +34,11 @@
 //     unclean stop.
 //   - N4 A leader epoch rises whenever the leader changes, to none included.
 //   - N5 Validate-only runs the same checks as the real request.
+//   - N6 A command has the finalised level. Only RegisterNode raises it.
+//   - N7 In a cluster, a replica counts in an election only with the directory in
+//     which it was last in sync, unless no replica has that or an operator names it.
+//   - N8 In a cluster, ISR, ELR and min ISR of a partition change in one record. The
+//     ELR is empty whenever the leader may advance the high watermark.
 //
 // Errors: *request.Error with one of that package's sentinels.
 package controller

@@ -56,8 +56,7 @@ func (d *draft) available(id cluster.BrokerID) bool {
 // After all brokers were killed, the image still shows the dead as unfenced. Electing
 // one would replace the record of the true last leader.
 func (d *draft) electable(id cluster.BrokerID) bool {
-	s := d.pass.c.sessions[id]
-	return d.available(id) && (!d.pass.clustered || s != nil && s.heard)
+	return d.available(id) && (!d.pass.clustered || d.pass.c.Heard(id))
 }
 
 // leaving reports a working replica whose broker is in controlled shutdown.

@@ -141,3 +141,17 @@ func TestLevelRisesOnce(t *testing.T) {
 	require.Len(t, f.img.Nodes(), 1)
 	require.True(t, f.img.Clustered())
 }
+
+// kafka-reassign-partitions --verify deletes the throttles, whether or not they are set.
+func TestThrottlesCanBeDeleted(t *testing.T) {
+	f := newFleet(t, 2).on(1)
+	remove := func(kind request.ConfigResourceKind, name, key string) {
+		ops := []request.ConfigOp{{Key: key, Op: request.ConfigDelete}}
+		f.must(request.AlterConfigs{Resources: []request.AlterConfig{{Kind: kind, Name: name, Ops: ops}}})
+	}
+	for _, side := range []string{"leader", "follower"} {
+		remove(request.TopicResource, "t", side+".replication.throttled.replicas")
+		remove(request.BrokerResource, "2", side+".replication.throttled.rate")
+	}
+	remove(request.BrokerResource, "2", "replica.alter.log.dirs.io.max.bytes.per.second")
+}

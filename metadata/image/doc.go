@@ -1,4 +1,4 @@
-// Package image is the immutable snapshot of the cluster: brokers, topics,
+// Package image is the immutable snapshot of the cluster: nodes, brokers, topics,
 // partitions, configs, feature levels. A change builds a new image that shares
 // the unchanged parts, so callers may hold an image indefinitely.
 //
@@ -19,5 +19,6 @@
 //   - M6 Load(Entries(i)) = i, and storing each Delta's Entries in turn keeps
 //     the stored entries equal to Entries of the last image.
 //
-// Errors: *RefusedError for a command that does not follow from the image.
+// Errors: *RefusedError for a command that does not follow from the image;
+// *command.UnknownRecordError for a level that this build lacks.
 package image
