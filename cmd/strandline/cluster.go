@@ -98,7 +98,7 @@ func startingNode(ctx context.Context, address string) error {
 	defer mesh.Close()
 	node, err := peer.Call[report.Probed](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
 	if err == nil && !node.Serving {
-		return &serverError{fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. With no quorum a node cannot start: check that a majority of the voters run, and see its log",
+		return &serverError{fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node cannot start while there is no quorum; see its log",
 			kerr.BrokerNotAvailable.Message, node.Node, address, cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"))}
 	}
 	return nil

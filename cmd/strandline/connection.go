@@ -200,7 +200,10 @@ func (c *clientFlags) attempt(ctx context.Context, deadline time.Time, do func(c
 		kerr.RequestTimedOut.Message, c.bootstrap, c.timeout)}
 	// The client library ignores the request's context during its handshake.
 	defer time.AfterFunc(time.Until(deadline)+lateAnswerMax, func() { conn.abort(late) }).Stop()
-	switch err = do(ctx, conn); {
+	if err = conn.firstContact(ctx); err == nil {
+		err = do(ctx, conn)
+	}
+	switch {
 	case err == nil:
 		return nil
 	case conn.failure() != nil:

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -20,7 +21,7 @@ const (
 	failoverMax = 15 * time.Second
 	retryPause  = 200 * time.Millisecond
 	// firstDialMax is how long one of several brokers may take at first. Each miss
-	// adds as much again, up to dialMax, so a slow link works too.
+	// adds a third, up to dialMax, so a slow link works too.
 	firstDialMax = 1500 * time.Millisecond
 )
 
@@ -61,7 +62,10 @@ func (b *brokerBook) missed(address string) {
 func (b *brokerBook) dialLimit(address string) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return min(time.Duration(1+b.misses[address])*firstDialMax, dialMax)
+	if len(b.listed) == 0 {
+		return dialMax // firstContact does not wait for it
+	}
+	return min(firstDialMax+time.Duration(b.misses[address])*firstDialMax/3, dialMax)
 }
 
 // seeds returns the given addresses and those of a cluster, the most reliable first.
@@ -74,13 +78,18 @@ func (b *brokerBook) seeds(given []string) []string {
 			seeds = append(seeds, address)
 		}
 	}
-	slices.SortStableFunc(seeds, func(x, y string) int { return b.misses[x] - b.misses[y] })
+	slices.SortStableFunc(seeds, func(x, y string) int { return b.misses[withPort(x)] - b.misses[withPort(y)] })
 	return seeds
+}
+
+// hasAlternatives reports whether a broker has answered and is not the only one known.
+func (c *clientFlags) hasAlternatives() bool {
+	return c.brokers.several() || len(c.seeds) > 1 && c.cluster.id() != ""
 }
 
 // failingOver reports whether err may pass once another broker has taken over.
 func (c *clientFlags) failingOver(err error) bool {
-	if err == nil || !c.brokers.several() || errors.As(err, new(*serverError)) {
+	if err == nil || !c.hasAlternatives() || errors.As(err, new(*serverError)) {
 		return false
 	}
 	err = ofOneBroker(err)
@@ -100,11 +109,55 @@ func connectionLost(err error) bool {
 func (c *clientFlags) withConn(ctx context.Context, do func(context.Context, *connection) error) error {
 	defer c.noteIfSlow("an answer from " + c.bootstrap)()
 	for began := time.Now(); ; {
+		last := time.Since(began) > failoverMax
 		err := c.attempt(ctx, began.Add(c.timeout), do)
-		if !c.failingOver(err) || time.Since(began)+retryPause > min(c.timeout, failoverMax) || !pause(ctx, retryPause) {
+		if !c.failingOver(err) {
+			return err
+		}
+		if last || time.Since(began)+retryPause > c.timeout || !pause(ctx, retryPause) {
+			if dial, ok := errors.AsType[*net.OpError](ofOneBroker(err)); ok {
+				return &serverError{fmt.Errorf("%s: the broker at %v does not answer (%w), and no other has taken over; see `strandline cluster status`",
+					kerr.BrokerNotAvailable.Message, dial.Addr, dial.Err)}
+			}
 			return err
 		}
 	}
+}
+
+// firstContact finds one of several bootstrap servers that answers, and puts it
+// first. For some requests, the client library tries only the first.
+func (conn *connection) firstContact(ctx context.Context) error {
+	c := conn.flags
+	if len(c.seeds) == 1 || c.cluster.id() != "" {
+		return nil
+	}
+	ctx, found := context.WithCancel(ctx)
+	defer found()
+	var dialing sync.WaitGroup
+	for _, address := range c.seeds {
+		if ctx.Err() != nil {
+			break
+		}
+		turn, next := context.WithTimeout(ctx, hedgeDelay)
+		dialing.Go(func() {
+			defer next()
+			if socket, err := conn.dial(ctx, "tcp", withPort(address)); err == nil {
+				_ = socket.Close()
+				found()
+			}
+		})
+		<-turn.Done()
+	}
+	dialing.Wait()
+	return conn.UpdateSeedBrokers(c.brokers.seeds(c.seeds)...)
+}
+
+// withPort adds Kafka's default port to an address that has none.
+func withPort(address string) string {
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		return net.JoinHostPort(strings.Trim(address, "[]"), "9092")
+	}
+	return address
 }
 
 // pause waits for d, and returns false if ctx ends first.

@@ -199,7 +199,7 @@ func (p *produceFlags) newWatchdog(conn *connection, topic string, exists bool) 
 			switch err := conn.unreachable(); {
 			case err != nil:
 				return explain(err)
-			case exists && (p.brokers.several() || len(p.seeds) > 1):
+			case exists && p.hasAlternatives():
 				return "a leader hangs, or too few replicas are in sync; see `strandline cluster status`"
 			case !exists && p.acked.Load() == 0:
 				return "the topic did not exist at the start; try `strandline topic create " + topic + "`"

@@ -87,6 +87,7 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 
 	// The commands start before the cluster has noticed the loss.
 	c.Node(1).Kill()
+	require.Contains(t, c.does("group describe g"), "Empty")
 	require.Equal(t, 6, strings.Count(c.does("consume t --exit-at-end"), "\n"))
 	c.run(0, "last\n", "produce t")
 	require.Equal(t, "last\n", c.does("consume t --group g --exit-at-end"))
@@ -95,6 +96,9 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 	}
 	s := c.awaitStatus("all partitions miss a replica", func(s report.Cluster) bool { return s.UnderReplicated == 9 })
 	require.Equal(t, []any{report.Fenced, 0, 0}, []any{s.Nodes[0].State, s.UnderMinISR, s.Offline})
+	for _, line := range []string{"list", "reset-offsets g --all-topics --shift-by -1 --execute", "delete-offsets g --topic t:0", "delete g"} {
+		c.does("group " + line)
+	}
 	c.says(1, "cluster status --check", "node 1 is fenced")
 	require.Contains(t, c.does("topic alter plain --replication-factor 2"), "all copies are complete")
 

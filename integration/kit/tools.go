@@ -25,7 +25,7 @@ var sharable = []string{
 	"org.apache.kafka.tools.GetOffsetShell", "org.apache.kafka.tools.LogDirsCommand", "org.apache.kafka.tools.MetadataQuorumCommand",
 	"org.apache.kafka.tools.TopicCommand", "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 	"org.apache.kafka.tools.GroupsCommand", "org.apache.kafka.tools.consumer.ConsoleConsumer", "org.apache.kafka.tools.ProducerPerformance",
-	"kafka.tools.StorageTool",
+	"kafka.tools.StorageTool", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand", "org.apache.kafka.tools.LeaderElectionCommand",
 }
 
 //go:embed testdata/Tools.java
