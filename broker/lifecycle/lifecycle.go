@@ -132,7 +132,7 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 	l.mu.Lock()
 	before = l.machine.phase
 	wait = l.machine.answered(result, err, time.Now())
-	epoch, failed := l.machine.epoch, err != nil && l.lastErr == nil
+	epoch, failed := l.machine.epoch, err != nil && l.lastErr == nil && l.machine.fatal == nil
 	l.lastErr = err
 	l.mu.Unlock()
 	if failed {

@@ -42,7 +42,7 @@ func (n *Node) register(ctx context.Context) error {
 		unfollow()
 		var err error
 		switch {
-		case !b.ControlledShutdown:
+		case !b.ControlledShutdown, n.lifecycle.Err() != nil:
 		case n.meta.Image().Clustered():
 			n.handOver(ctx)
 		default:

@@ -138,5 +138,8 @@ func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out 
 	if h.n.leadership != nil && h.n.turnstile.enter(q) {
 		defer h.n.turnstile.leave()
 	}
+	if h.n.leadership != nil && (q.Key == wire.KeyMetadata || q.Key == wire.KeyFindCoordinator) {
+		h.n.meta.AwaitFailover(ctx)
+	}
 	return h.n.handler.Serve(ctx, c, q, out)
 }

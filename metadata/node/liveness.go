@@ -114,7 +114,7 @@ func (v *liveness) watch(ctx context.Context, to peer.Endpoint) {
 		pause, died := probeEvery, false
 		v.update(to.Node, func(e *evidence) {
 			if err == nil {
-				e.closed = time.Now()
+				e.open, e.closed = false, time.Now()
 			} else if died = e.failed(err, time.Now()); e.refusals == 0 || !e.downSince.IsZero() {
 				pause = probeIdleEvery
 			}

@@ -24,6 +24,7 @@ type evidence struct {
 	running  cluster.IncarnationID // the last one that answered
 	replaced cluster.IncarnationID // the one before it, which has therefore ended
 	closed   time.Time             // when the last connection ended
+	open     bool                  // a connection is open
 	heard    time.Time             // when its last registration or heartbeat arrived
 
 	refusals     int // in a row
@@ -36,7 +37,7 @@ func (e *evidence) connected(run cluster.IncarnationID) (restarted bool) {
 	if restarted = e.seen() && run != e.running; restarted {
 		e.replaced = e.running
 	}
-	e.running, e.refusals, e.downSince = run, 0, time.Time{}
+	e.running, e.open, e.refusals, e.downSince = run, true, 0, time.Time{}
 	return restarted
 }
 
@@ -68,6 +69,11 @@ func (e evidence) down() bool { return e.downSince.After(e.heard) }
 
 // ended reports whether one incarnation of the node is known to have ended.
 func (e evidence) ended(run cluster.IncarnationID) bool { return e.down() || run == e.replaced }
+
+// doubted reports whether an incarnation has ended, or its connection has closed.
+func (e evidence) doubted(run cluster.IncarnationID) bool {
+	return run == e.replaced || run == e.running && !e.open
+}
 
 // isRefusal reports whether the other machine answered that nothing listens. A proxy
 // says so by accepting and closing. A timeout or a missing route says nothing.

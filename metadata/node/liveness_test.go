@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/request"
 )
 
 func TestTimeToFence(t *testing.T) {
@@ -56,6 +57,31 @@ func TestTimeToFence(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAwaitFailover(t *testing.T) {
+	withTrio(t, func(t *testing.T, c trio) {
+		submit[request.CreateTopicsResult](t, c.a.Node, request.CreateTopics{Topics: []request.NewTopic{{
+			Name: "t", Partitions: -1, Replication: -1, Assignment: [][]cluster.BrokerID{{c.boss.id, c.b.id, c.a.id}},
+		}}})
+		expect := func(leader *beatingNode, within time.Duration) {
+			time.Sleep(2 * time.Millisecond)
+			began := time.Now()
+			c.a.AwaitFailover(t.Context())
+			require.LessOrEqual(t, time.Since(began), within)
+			topic, _ := c.a.Image().Topic("t")
+			require.Equal(t, leader.id, topic.Partitions[0].Leader)
+		}
+		expect(c.boss, 0)
+		c.net.Reset(c.a.name, c.boss.name)
+		expect(c.boss, 50*time.Millisecond)
+		time.Sleep(time.Second)
+		c.boss.host.Kill()
+		expect(c.b, 200*time.Millisecond)
+		c.b.host.Kill() // no quorum is left
+		expect(c.b, time.Second)
+		expect(c.b, 0)
+	})
 }
 
 func TestBrokenConnectionsAreNoEvidence(t *testing.T) {

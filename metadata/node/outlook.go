@@ -11,7 +11,7 @@ import (
 
 const methodOutlook = "node.outlook"
 
-// lostRecently is how long a closed connection to the leader supports an early election.
+// lostRecently is how long after a connection has closed a failover is expected.
 const lostRecently = time.Second
 
 type outlookQuery struct {
