@@ -23,7 +23,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		logs = ownLogs{n}
 	}
 	n.meta, err = node.Open(node.Config{
-		FS: n.ballast, Dir: b.MetadataLogDir, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
+		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
 		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
 		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoinersStore,
 	})

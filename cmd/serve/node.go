@@ -26,6 +26,7 @@ import (
 	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/peer"
+	"strandline/metadata/quorum"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
 	"strandline/tiering/manifest"
@@ -49,6 +50,8 @@ type Config struct {
 	Logger  *slog.Logger
 	// Store replaces the one that Broker.Store names, for tests.
 	Store objstore.Store
+	// RaftLimits replaces quorum.DefaultLimits, for tests.
+	RaftLimits quorum.Limits
 	// Hook is called at named steps, for tests.
 	Hook func(step string)
 	// Failed is called once on a fatal error.

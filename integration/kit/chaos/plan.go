@@ -21,6 +21,8 @@ type Plan struct {
 	Grows bool
 	// Flushed gives every topic flush.messages=1, so any number of machines may lose power.
 	Flushed bool
+	// Recreates gives each topic a deleted predecessor of the same name.
+	Recreates bool
 	// Episodes is the number of rounds of faults, of about four seconds each.
 	Episodes int
 	// Pace is the mean pause of a client between two rounds of requests.
@@ -37,7 +39,7 @@ func NewPlan(seed uint64) Plan {
 	if p.Nodes == 5 {
 		p.Voters = pick[int32](r, 3, 5)
 	}
-	p.Grows, p.Flushed = r.IntN(6) == 0, r.IntN(4) == 0
+	p.Grows, p.Flushed, p.Recreates = r.IntN(6) == 0, r.IntN(4) == 0, r.IntN(6) == 0
 	return p
 }
 

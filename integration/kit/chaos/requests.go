@@ -20,8 +20,8 @@ func (c *client) metadata(node int32) (*kmsg.MetadataResponse, error) {
 	return ask(c, node, &kmsg.MetadataRequest{Version: 12}, func(*kmsg.MetadataResponse) int16 { return 0 })
 }
 
-func (c *client) createTopic(node int32, name string, replicas int16, config map[string]string) error {
-	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: replicas}
+func (c *client) createTopic(node int32, name string, partitions int32, replicas int16, config map[string]string) error {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: replicas}
 	for key, value := range config {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}

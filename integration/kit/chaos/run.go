@@ -61,7 +61,12 @@ func Run(plan Plan, cluster Cluster, recorder *history.Recorder) {
 		r.addNodes(plan.Nodes)
 	}
 	r.heal(plan.rand(2))
-	if !r.await("creating the topics", r.createTopics) || !r.settle() {
+	if plan.Recreates {
+		r.leavePredecessors()
+	}
+	r.await("creating the topics", func() error { return r.createTopics(1) })
+	r.heal(plan.rand(2))
+	if r.stuck || !r.settle() {
 		return
 	}
 	r.underLoad()
@@ -76,9 +81,9 @@ func (r *run) addNodes(upTo int32) {
 
 func (r *run) replicas() int { return min(replicationFactor, len(r.nodes)) }
 
-func (r *run) createTopics() error {
+func (r *run) createTopics(partitions int32) error {
 	for _, t := range r.plan.topics() {
-		if err := r.admin.createTopic(1, t.name, int16(r.replicas()), r.plan.configOf(t)); err != nil {
+		if err := r.admin.createTopic(1, t.name, partitions, int16(r.replicas()), r.plan.configOf(t)); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
 	}

@@ -152,7 +152,7 @@ type tenure struct {
 
 func placementIn(m *kmsg.MetadataResponse, topic string) (placement, bool) {
 	for _, t := range m.Topics {
-		if *t.Topic == topic && len(t.Partitions) > 0 {
+		if *t.Topic == topic && len(t.Partitions) == 1 {
 			return t.Partitions[0], true
 		}
 	}

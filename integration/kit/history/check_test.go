@@ -115,6 +115,7 @@ func TestLegalHistoriesPass(t *testing.T) {
 		"a retry is recognised":  {span(Acked, 0, "ab"), span(Acked, 0, "ab"), span(Final, 0, "ab")},
 		"a late request":         {span(AckedByLeader, 0, "b"), span(Final, 0, "ba")},
 		"deleted records":        {span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), span(Final, 1, "b"), span(Replica, 0, "ab")},
+		"a partial deletion":     {mark(DeleteSent, 0, 1), span(Final, 0, "ab"), span(Replica, 1, "b")},
 		"compaction":             {span(Acked, 0, "klKm"), span(Final, 0, "...m"), span(Replica, 0, ".lKm")},
 		"above the watermark":    {span(Final, 0, "a"), span(Replica, 0, "ax")},
 		"a trimmed replica":      {tierEnd(2, 2), published(1, 0, 2), span(Final, 0, "abc"), span(Replica, 2, "c")},

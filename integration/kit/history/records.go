@@ -132,7 +132,8 @@ func (c *checker) checkFinal(final Event) {
 }
 
 func (c *checker) checkReplica(final, replica Event) {
-	if covered := max(final.Offset, c.highest(TierEnd)); replica.Offset > covered {
+	// A DeleteRecords without an answer may have reached some replicas only, as in Kafka.
+	if covered := max(c.highest(DeleteSent), c.highest(TierEnd)); replica.Offset > covered {
 		c.fail(NoGap, "node %d starts at %d, but only offsets below %d are deleted or in the tier", replica.Node, replica.Offset, covered)
 	}
 	if r, ok := c.missing(replica.Records, max(replica.Offset, final.Offset), final.End); ok {

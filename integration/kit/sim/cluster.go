@@ -25,6 +25,7 @@ import (
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/memnet"
 	"strandline/metadata/disk"
+	"strandline/metadata/quorum"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 	"strandline/tiering/objstore/mem"
@@ -41,6 +42,7 @@ type Cluster struct {
 	net      *memnet.Net
 	store    objstore.Store
 	logDirs  []string
+	limits   quorum.Limits
 	machines []*machine
 
 	stopObserver context.CancelFunc
@@ -54,6 +56,9 @@ func New(plan chaos.Plan, recorder *history.Recorder, log io.Writer) *Cluster {
 	c := &Cluster{plan: plan, history: recorder, log: log, rng: rand.New(rand.NewPCG(plan.Seed, 1)), net: memnet.New(), store: mem.New()}
 	c.net.SetLatency(100 * time.Microsecond << c.rng.IntN(7))
 	c.logDirs = []string{logsRoot + "a", logsRoot + "b"}[:1+c.rng.IntN(2)]
+	if c.limits = quorum.DefaultLimits; c.rng.IntN(2) == 0 { // a node that was away needs a snapshot
+		c.limits.SnapshotEntries, c.limits.TrailingEntries = 48, 8
+	}
 	for id := range plan.Nodes {
 		c.machines = append(c.machines, &machine{id: id + 1, disk: disk.NewCrash(c.rng.Uint64())})
 	}

@@ -32,6 +32,9 @@ func (c *Cluster) observe(ctx context.Context) {
 			img := node.Image()
 			index = img.Index()
 			for topic := range img.Topics() {
+				if len(topic.Partitions) > 1 {
+					continue // a predecessor of the workload's topic
+				}
 				if seen[topic.Name] == nil {
 					seen[topic.Name] = &observed{}
 				}

@@ -79,7 +79,7 @@ func (p *process) run(settings map[string]string) error {
 		return err
 	}
 	node, err := serve.Start(p.ctx, serve.Config{
-		Broker: broker, Version: "simulated", Logger: p.logger, Network: p.host, Now: p.machine.now,
+		Broker: broker, Version: "simulated", Logger: p.logger, Network: p.host, Now: p.machine.now, RaftLimits: p.cluster.limits,
 		FS:     sizedDisk{disk.NewFault(p.disk, p.onDiskCall), p.machine},
 		Store:  objstore.NewGuard(p.storeFaults, objstore.DefaultGuard()),
 		Failed: func(err error) { p.die(chaos.Kill, err) },
