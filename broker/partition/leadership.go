@@ -14,31 +14,57 @@ import (
 // Becoming leader may read the remote tier (P7) and fails where that fails; the
 // replica then serves nothing and the caller tries again.
 func (p *Partition) Become(ctx context.Context, l Leadership) error {
+	finish, err := p.BeginRole(l)
+	if finish != nil {
+		return finish(ctx)
+	}
+	return err
+}
+
+// BeginRole is the part of Become that needs no store. If it returns a function, the
+// replica neither leads nor follows until that has succeeded. The function may run
+// beside later role changes, and does nothing if one has overtaken it.
+func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error, err error) {
 	if err := p.online(); err != nil {
-		return err
+		return nil, err
 	}
+	elected := p.enterRole(l)
+	if elected == nil {
+		return nil, nil
+	}
+	if !p.needsTier() {
+		return nil, p.lead(elected, RemoteState{})
+	}
+	return func(ctx context.Context) error {
+		state, err := p.remoteState(ctx)
+		if err != nil {
+			return err
+		}
+		return p.lead(elected, state)
+	}, nil
+}
+
+// enterRole applies any change but the start of a leadership. For that it returns an
+// interim role, which already refuses the former leader's batches.
+func (p *Partition) enterRole(l Leadership) (elected *role) {
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
 	old := p.role.Load()
-	if l.LeaderEpoch < old.LeaderEpoch || l.LeaderEpoch == old.LeaderEpoch && l.PartitionEpoch < old.PartitionEpoch {
-		return nil
-	}
-	if l.Leader != p.cfg.Self {
-		p.writeMu.Lock()
-		defer p.writeMu.Unlock()
+	same := l.LeaderEpoch == old.LeaderEpoch
+	switch {
+	case l.LeaderEpoch < old.LeaderEpoch, same && l.PartitionEpoch < old.PartitionEpoch:
+	case l.Leader != p.cfg.Self:
 		p.setRole(&role{Leadership: l}, old.leading)
-		return nil
-	}
-	if old.leading && l.LeaderEpoch == old.LeaderEpoch {
-		p.writeMu.Lock()
-		defer p.writeMu.Unlock()
+	case same && old.leading:
 		p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart}, false)
-		return nil
+	case same && old.elected && l.PartitionEpoch == old.PartitionEpoch:
+		return old
+	default:
+		l.Leader = cluster.NoBroker
+		elected = &role{Leadership: l, elected: true}
+		p.setRole(elected, old.leading)
 	}
-	p.Resign()
-	state, err := p.remoteState(ctx)
-	if err != nil {
-		return err
-	}
-	return p.lead(l, state)
+	return elected
 }
 
 // Role returns the leadership that the replica last took. Its Leader is NoBroker after
@@ -46,11 +72,21 @@ func (p *Partition) Become(ctx context.Context, l Leadership) error {
 func (p *Partition) Role() Leadership { return p.role.Load().Leadership }
 
 // lead makes this replica the leader under a new epoch.
-func (p *Partition) lead(l Leadership, state RemoteState) error {
+func (p *Partition) lead(elected *role, state RemoteState) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
+	if err := p.online(); err != nil || p.role.Load() != elected {
+		return err
+	}
+	l := elected.Leadership
+	l.Leader = p.cfg.Self
+	if end := p.log.EndOffset(); p.log.CompactedTombstonesBelow() > end { // elected halfway through a copy
+		if err := p.storage(p.log.log.Load().SetCompactedTombstonesBelow(end)); err != nil {
+			return err
+		}
+	}
 	if err := p.reachRemoteEnd(state); err != nil {
 		return err
 	}
@@ -97,7 +133,7 @@ func (p *Partition) Resign() {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	old := p.role.Load()
-	if !old.leading {
+	if !old.leading && !old.elected {
 		return
 	}
 	l := old.Leadership

@@ -126,6 +126,7 @@ type Partition struct {
 type role struct {
 	Leadership
 	leading    bool
+	elected    bool           // about to lead
 	epochStart cluster.Offset // of this leader, where leading
 }
 

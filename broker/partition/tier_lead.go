@@ -15,7 +15,7 @@ import (
 // may move it further.
 func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 	end := p.remoteEnd()
-	if end <= p.catalogStart() || end <= p.log.EndOffset() && !p.contradictsTier(RemoteState{}) {
+	if !p.needsTier() {
 		return RemoteState{}, nil
 	}
 	state, err := p.cfg.Remote.State(ctx, p.cfg.TopicPartition)
@@ -26,6 +26,12 @@ func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 		return RemoteState{}, fmt.Errorf("%s: %w: state at %d, remote end offset %d", p.name, ErrRemote, state.End, end)
 	}
 	return state, nil
+}
+
+// needsTier reports whether remoteState would ask the store.
+func (p *Partition) needsTier() bool {
+	end := p.remoteEnd()
+	return end > p.catalogStart() && (end > p.log.EndOffset() || p.contradictsTier(RemoteState{}))
 }
 
 // catalogStart returns LogStartOffset, that of the catalog where it has one.

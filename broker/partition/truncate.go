@@ -55,6 +55,18 @@ func (p *Partition) RestartAtLogStart(epoch cluster.LeaderEpoch, leaderStart clu
 	})
 }
 
+// Refetch removes a follower's records from a lost segment on, so that it fetches the
+// segment again. The replica must be in neither the ISR nor the ELR.
+func (p *Partition) Refetch(epoch cluster.LeaderEpoch, from cluster.Offset) error {
+	return p.restructure(epoch, func() error {
+		p.cfg.Logger.Warn("follower has lost a segment and copies the log again from there", "partition", p.name, "from", from)
+		if from < p.log.LocalStartOffset() {
+			return p.emptyAt(from)
+		}
+		return p.shorten(from)
+	})
+}
+
 // restructure runs fn with all of the writer's locks, if the replica follows under
 // the epoch. It then persists a log start offset that fn has moved.
 func (p *Partition) restructure(epoch cluster.LeaderEpoch, fn func() error) error {
@@ -91,6 +103,11 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 	}
 	p.cfg.Logger.Log(p.ctx, level, message, "partition", p.name, "from", to, "log_end_offset", b.end, "high_watermark", b.mark)
 	p.cfg.Counters.Truncations.Add(1)
+	return p.shorten(to)
+}
+
+func (p *Partition) shorten(to cluster.Offset) error {
+	b := p.bounds()
 	if to < b.start {
 		return p.restartAt(b.start, RemoteState{})
 	}

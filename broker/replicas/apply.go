@@ -19,8 +19,7 @@ import (
 	"strandline/metadata/image"
 )
 
-// retryEvery is how long the applier waits before it retries a failed replica,
-// such as a leader that needs an object of a store that is down.
+// retryEvery is how long the applier waits before it retries a failed replica.
 const retryEvery = time.Second
 
 // occupiedMax is how long the folder of a deleted topic may be in the way of one
@@ -59,7 +58,7 @@ func (m *Manager) apply(w work) {
 	leads := m.mayLead(img)
 	all := w.all || leads != m.leading
 	m.leading, m.last = leads, img
-	m.resolveUnknown(img)
+	all = m.resolveUnknown(img) || all
 	m.resumeMoves()
 	for _, tp := range m.revive() {
 		m.retry[tp] = struct{}{}
@@ -156,6 +155,11 @@ func (m *Manager) todo(img *image.Image, w work, all bool) todo {
 // hostReplicas opens, makes and promotes replicas, several at once.
 func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 	clear(m.retry)
+	undecided := map[cluster.TopicPartition]bool{} // until resolveUnknown
+	for _, f := range slices.Concat(m.unknown, m.vanished) {
+		undecided[f.tp()] = true
+	}
+	all = slices.DeleteFunc(all, func(w wanted) bool { return undecided[w.tp] })
 	for i := range all {
 		if m.lookup(all[i].tp) == nil {
 			if f, found := m.damagedAs(folderKey{all[i].topic.Name, all[i].tp.Partition}); found {
@@ -205,12 +209,12 @@ func parallel(n, atOnce int, fn func(int)) {
 		return
 	}
 	var wg sync.WaitGroup
-	slots := make(chan struct{}, max(1, atOnce))
-	for i := range n {
-		slots <- struct{}{}
+	var taken atomic.Int64
+	for range min(n, max(1, atOnce)) {
 		wg.Go(func() {
-			defer func() { <-slots }()
-			fn(i)
+			for i := taken.Add(1) - 1; i < int64(n); i = taken.Add(1) - 1 {
+				fn(int(i))
+			}
 		})
 	}
 	wg.Wait()
@@ -254,32 +258,7 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 	if w.settings != r.p.Settings() {
 		r.p.SetConfig(w.settings)
 	}
-	return m.takeRole(r.p, w.p)
-}
-
-// takeRole hands the image's leadership on; M1.
-func (m *Manager) takeRole(p *partition.Partition, want *image.Partition) error {
-	if len(want.Replicas) > 1 {
-		m.replicatedOnce.Do(func() { close(m.replicated) })
-	}
-	before := p.Role()
-	defer func() {
-		if now := p.Role(); m.cfg.Replication != nil && (now.Leader != before.Leader || now.LeaderEpoch != before.LeaderEpoch) {
-			m.cfg.Replication.RoleChanged(p)
-		}
-	}()
-	if want.Leader == m.self && !m.leading {
-		p.Resign()
-		return nil
-	}
-	err := p.Become(m.ctx, partition.Leadership{
-		Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch,
-		Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR),
-	})
-	if errors.Is(err, partition.ErrStorage) || errors.Is(err, partition.ErrClosed) {
-		return nil // offline; another try would not help
-	}
-	return err
+	return m.takeRole(r)
 }
 
 // opening says where a replica's log comes from.
@@ -314,6 +293,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		}
 	} else {
 		m.reportMissing(settings, f, log)
+		r.role = &roleState{hole: m.firstHole(tp, settings, cfg, log), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
 		home := r.home
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.key.topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
@@ -411,6 +391,7 @@ func (m *Manager) replicaFailed(f failure) {
 	default:
 		m.dirTrouble(r.dir, f.err)
 	}
+	m.reportDirsNow()
 }
 
 // dirTrouble takes a directory offline with all its replicas, unless the error

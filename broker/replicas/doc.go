@@ -16,7 +16,9 @@
 // short periodic tasks (free space, checkpoints, delayed deletions); reports
 // replica directories to the controller. Compaction adds one per log, up to
 // log.cleaner.threads. Each replica move adds one, though only a few copy at a
-// time. Recovery at start uses a bounded, temporary pool. Close stops them all.
+// time. Once a partition has a second replica, one more changes roles and one checks
+// the ISRs. A new leader that must read the store adds one. Recovery at start
+// uses a bounded, temporary pool. Close stops them all.
 //
 // # Files
 //
@@ -63,6 +65,12 @@
 //
 //   - M8 A folder's name and its partition.metadata are durable before the first
 //     offset in it counts as flushed, not when it is made.
+//
+//   - M9 A role change waits neither for the store nor for other replicas' logs to
+//     be opened or deleted.
+//
+//   - M10 A replica that has lost records takes no role before the controller knows:
+//     from the registration (Incomplete), or from a report of its directory as lost.
 //
 // # Errors
 //

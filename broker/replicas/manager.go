@@ -133,6 +133,7 @@ type Manager struct {
 	applying sync.Mutex
 	unknown  []folder        // found at start, of topics that the image did not have
 	damaged  []damagedFolder // found at start, until unknown is settled
+	vanished []folder        // missed at start, until unknown is settled
 	settled  bool            // unknown has been dealt with
 	retry    map[cluster.TopicPartition]struct{}
 	occupied map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
@@ -150,17 +151,23 @@ type Manager struct {
 	// that it has made flush.
 	sweeping []*replica
 	flushing []*partition.Partition
+	// marksDue asks for the high watermarks' checkpoint ahead of its schedule.
+	marksDue bool
 	// copiesRenewed says that this run has rewritten the checkpoints' copies.
 	copiesRenewed bool
 
 	moves moves
 	// misplaced says that the controller may not know where each replica is.
 	misplaced atomic.Bool
+	assignNow chan struct{} // cap 1
 
 	// replicated is closed once a hosted partition has a second replica.
 	replicated     chan struct{}
 	replicatedOnce sync.Once
 	counters       partition.Counters
+	telling        sync.Mutex               // held over calls of Config.Replication
+	promotions     chan struct{}            // slots, see promotionsMax
+	incomplete     []cluster.TopicPartition // fixed by Start
 
 	stats       stats
 	compactions compactions
@@ -175,6 +182,7 @@ type replica struct {
 	err  error                // why not
 	home *atomic.Pointer[dir] // folder.dir, for p, which outlives a move
 	keep *sync.RWMutex        // held over writing a log start; a move holds it alone
+	role *roleState           // set with p
 }
 
 // New makes a manager; Start begins.
@@ -205,7 +213,7 @@ func New(cfg Config) *Manager {
 		m.handles, m.ownsHand = disk.NewHandleCache(cfg.FS, handlesMax), true
 	}
 	m.compactions.init()
-	m.replicated = make(chan struct{})
+	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, promotionsMax), make(chan struct{}, 1)
 	m.moves.by, m.moves.slots = map[cluster.TopicPartition]*move{}, make(chan struct{}, movesMax)
 	m.misplaced.Store(true)
 	m.epoch.Store(int64(cluster.NoBrokerEpoch))
@@ -232,6 +240,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runCompaction)
 	m.workers.Go(m.runAssigner)
 	m.workers.Go(m.runISRChecks)
+	m.workers.Go(m.runRoles)
 	m.unsub = append(m.unsub, m.cfg.Watch.Subscribe(m.inbox.image))
 	if catalog := m.cfg.Watch.Catalog(); catalog != nil {
 		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.catalog))

@@ -258,7 +258,7 @@ func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, 
 	}
 	r.keep.Lock() // no log start is persisted in between
 	defer r.keep.Unlock()
-	moved := &replica{folder: f, p: r.p, home: r.home, keep: r.keep}
+	moved := &replica{folder: f, p: r.p, home: r.home, keep: r.keep, role: r.role}
 	err := r.p.Exchange(changes, func(old *locallog.Log) (*locallog.Log, error) {
 		for {
 			if n, err := old.CopyOn(log, moveBytes); err != nil {

@@ -77,7 +77,8 @@ func (m *Manager) runHousekeeping() {
 		if starts.due(now) {
 			m.checkpoint(logStarts)
 		}
-		if marks.due(now) {
+		if marks.due(now) || m.marksDue {
+			m.marksDue = false
 			m.checkpoint(highWatermarks)
 		}
 	}
@@ -130,6 +131,7 @@ func (m *Manager) sweepOne(r *replica) {
 	if r.p == nil || m.ctx.Err() != nil {
 		return
 	}
+	m.marksDue = m.marksDue || r.firstRecords()
 	err := r.p.RollIfDue()
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = r.p.Sweep()

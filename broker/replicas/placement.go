@@ -27,6 +27,7 @@ func (m *Manager) runAssigner() {
 		case <-m.ctx.Done():
 			return
 		case <-tick.C:
+		case <-m.assignNow:
 		}
 		if m.cfg.Assign == nil || m.epoch.Load() < 0 || !m.misplaced.Swap(false) {
 			continue
@@ -45,12 +46,21 @@ func (m *Manager) runAssigner() {
 	}
 }
 
+// reportDirsNow wakes the assigner ahead of its schedule.
+func (m *Manager) reportDirsNow() {
+	m.misplaced.Store(true)
+	select {
+	case m.assignNow <- struct{}{}:
+	default:
+	}
+}
+
 func (m *Manager) wrongDirs() map[cluster.TopicPartition]cluster.DirectoryID {
 	img := m.cfg.Watch.Image()
 	wrong := map[cluster.TopicPartition]cluster.DirectoryID{}
 	for tp, r := range m.replicas() {
-		if _, p, ok := img.Partition(tp); ok && !r.dir.absent && p.Dir(m.self) != r.dir.id && slices.Contains(p.Replicas, m.self) {
-			if wrong[tp] = r.dir.id; len(wrong) == assignMax {
+		if _, p, ok := img.Partition(tp); ok && !r.dir.absent && p.Dir(m.self) != r.reportedDir(p) && slices.Contains(p.Replicas, m.self) {
+			if wrong[tp] = r.reportedDir(p); len(wrong) == assignMax {
 				break
 			}
 		}

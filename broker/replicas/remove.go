@@ -39,9 +39,7 @@ func (m *Manager) removeReplicas(gone []*replica) {
 		if m.cfg.Hosting != nil {
 			m.cfg.Hosting.Unhosted(r.key.topic, r.tp())
 		}
-		if m.cfg.Replication != nil {
-			m.cfg.Replication.Removed(r.tp())
-		}
+		m.tellRemoved(r.tp())
 		m.discard(r.folder, delay)
 		dirs[r.dir] = struct{}{}
 	}
@@ -73,7 +71,7 @@ func (m *Manager) forget(d *dir) {
 			hosted[r.key] = struct{}{}
 		}
 	}
-	for _, f := range m.unknown {
+	for _, f := range slices.Concat(m.unknown, m.vanished) {
 		if f.dir == d {
 			hosted[f.key] = struct{}{}
 		}
@@ -136,9 +134,10 @@ func (m *Manager) removeDue(now time.Time) {
 // resolveUnknown decides about the folders of topics that the image did not have
 // at start, once it has caught up with this incarnation's registration: hosted
 // after all, deleted while the broker was down, or a stray that is kept (M2).
-func (m *Manager) resolveUnknown(img *image.Image) {
+// It reports whether this call decided.
+func (m *Manager) resolveUnknown(img *image.Image) bool {
 	if m.settled || m.epoch.Load() < 0 || img.Index() < uint64(m.epoch.Load()) {
-		return
+		return false
 	}
 	m.settled = true
 	unknown := m.unknown
@@ -169,9 +168,14 @@ func (m *Manager) resolveUnknown(img *image.Image) {
 		dirs[f.dir] = struct{}{}
 	}
 	m.setAsideUnclaimed()
+	for _, f := range m.vanished {
+		dirs[f.dir] = struct{}{}
+	}
+	m.vanished = nil
 	for d := range dirs {
 		m.forget(d)
 	}
+	return true
 }
 
 // setStray keeps a folder under a name that nothing looks at, and returns it.

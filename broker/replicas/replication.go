@@ -47,14 +47,20 @@ const (
 	isrCheckMax = 250 * time.Millisecond
 )
 
-// runISRChecks has its own goroutine, so that a slow disk does not delay it.
-func (m *Manager) runISRChecks() {
-	if m.cfg.ISR == nil {
-		return
-	}
+// awaitReplicated spares a lone broker the work of replication. It returns false if
+// the manager closes first.
+func (m *Manager) awaitReplicated() bool {
 	select {
 	case <-m.replicated:
+		return true
 	case <-m.ctx.Done():
+		return false
+	}
+}
+
+// runISRChecks has its own goroutine, so that a slow disk does not delay it.
+func (m *Manager) runISRChecks() {
+	if m.cfg.ISR == nil || !m.awaitReplicated() {
 		return
 	}
 	lagMax := m.cfg.Broker.ReplicaLagMax

@@ -316,15 +316,19 @@ func (m *Manager) revive() []cluster.TopicPartition {
 			delete(m.starved, tp)
 			continue
 		}
-		topic, ok := m.cfg.Watch.Image().TopicByID(tp.Topic)
+		topic, p, ok := m.cfg.Watch.Image().Partition(tp)
 		if !ok || r.dir.room.full.Load() || now.Before(at) {
 			continue
+		}
+		if len(p.Replicas) > 1 && p.Dir(m.self) != cluster.LostDirectory {
+			continue // the log may come back shorter, so it leaves the ISR and its epoch first
 		}
 		delete(m.starved, tp) // a new failure enters it again
 		from := openAgain
 		if r.p != nil {
 			_ = r.p.Close(false)
-			from.flushed, from.start, from.mark = r.p.FlushedOffset(), r.p.LogStartOffset(), r.p.HighWatermark()
+			last := r.p.Checkpoints()
+			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
 		}
 		if m.openReplica(m.settings(m.cfg.Watch.Image(), topic), r.folder, from).p != nil {
 			m.cfg.Logger.Info("replica is online again", "partition", r.key.String(), "dir", r.dir.path)

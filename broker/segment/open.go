@@ -512,6 +512,11 @@ func (s *Segment) TruncateFiles(position int64, next cluster.Offset) error {
 	if err := s.truncateLog(position); err != nil {
 		return err
 	}
+	if position == 0 { // a new file, so that older handles never see the next batches
+		if err := disk.WriteFileAtomic(s.where.FS, s.logName, nil); err != nil {
+			return err
+		}
+	}
 	return s.rewriteIndexes(&st, true)
 }
 

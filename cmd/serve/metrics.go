@@ -117,7 +117,7 @@ func describeMetrics() ([]metricDesc, error) {
 	api.NewConversions(r)
 	api.NewErrorCounts(r)
 	r.MustRegister((&Node{}).fetchSessionCollectors()...)
-	r.MustRegister(nodeCollector{}, viewsCollector{}, compactionCollector{}, groupsCollector{}, lagCollector{}, prometheus.NewGauge(prometheus.GaugeOpts{
+	r.MustRegister(nodeCollector{}, viewsCollector{}, compactionCollector{}, isrCollector{}, groupsCollector{}, lagCollector{}, prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "strandline_build_info", Help: "Always 1. The labels give the binary's version and commit.", ConstLabels: prometheus.Labels{"version": "", "commit": ""},
 	}))
 	api.NewRefusals(r)

@@ -1,0 +1,167 @@
+package replicas
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
+
+const (
+	// roleChangersMax bounds the role changes that run at once. One may wait for a
+	// write to its own log.
+	roleChangersMax = 16
+	// promotionsMax bounds the new leaders that read the object store at once.
+	promotionsMax = 8
+)
+
+// roleState is the manager's record of an open replica's role. Its lock orders the
+// replica's role changes, and is not held while the store is read.
+type roleState struct {
+	sync.Mutex
+	taken     *image.Partition // the last state that was applied in full
+	mayLead   bool             // M1, at that time
+	told      partition.Leadership
+	promoting bool           // a goroutine runs promote
+	hole      cluster.Offset // see firstHole
+}
+
+// runRoles applies leadership changes to the open replicas. The applier does so too,
+// but may be busy for seconds with opening or deleting logs (M9).
+func (m *Manager) runRoles() {
+	if !m.awaitReplicated() {
+		return
+	}
+	changes := inbox{kick: make(chan struct{}, 1)}
+	defer m.cfg.Watch.Subscribe(changes.image)()
+	for {
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-changes.kick:
+		}
+		w := changes.take()
+		var touched []*replica
+		for tp, r := range m.replicas() {
+			if _, ok := w.topics[tp.Topic]; (ok || w.all) && r.p != nil {
+				touched = append(touched, r)
+			}
+		}
+		// The applier sees the same image, and retries and reports a failure.
+		parallel(len(touched), roleChangersMax, func(i int) { _ = m.takeRole(touched[i]) })
+	}
+}
+
+// takeRole gives an open replica its role in the newest image. A leader that needs
+// the store gets there in the background. Errors are retriable.
+func (m *Manager) takeRole(r *replica) error {
+	r.role.Lock()
+	defer r.role.Unlock()
+	finish, err := m.beginRole(r)
+	if finish != nil && !r.role.promoting {
+		r.role.promoting = true
+		m.workers.Go(func() { m.promote(r) })
+	}
+	return err
+}
+
+// beginRole does the local part of a role change; r.role is locked.
+func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err error) {
+	img := m.cfg.Watch.Image()
+	_, want, ok := img.Partition(r.tp())
+	mayLead := m.mayLead(img)
+	switch {
+	case !ok, want == r.role.taken && mayLead == r.role.mayLead:
+		return nil, nil
+	case want.Leader == m.self && !mayLead, !slices.Contains(want.Replicas, m.self):
+		r.p.Resign()
+	case r.role.hole != cluster.NoOffset && (!mayLead || want.Leader == cluster.NoBroker):
+		// The replica keeps what it has until the controller has chosen a leader.
+	default:
+		finish, err = r.p.BeginRole(partition.Leadership{
+			Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch,
+			Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR),
+		})
+		if err == nil {
+			err = m.mendHole(r, want)
+		}
+	}
+	if errors.Is(err, partition.ErrStorage) || errors.Is(err, partition.ErrClosed) {
+		return nil, nil // offline; another try would not help
+	}
+	r.role.taken = nil
+	if err != nil {
+		return nil, err
+	}
+	if finish == nil {
+		r.role.taken, r.role.mayLead = want, mayLead
+	}
+	if len(want.Replicas) > 1 {
+		m.replicatedOnce.Do(func() { close(m.replicated) })
+	}
+	m.tellRole(r)
+	return finish, nil
+}
+
+// promote reads the store for a new leader, until it leads or has another role.
+func (m *Manager) promote(r *replica) {
+	for reported := false; ; {
+		select {
+		case m.promotions <- struct{}{}:
+		case <-m.ctx.Done():
+			return
+		}
+		r.role.Lock()
+		finish, err := m.beginRole(r)
+		done := finish == nil && err == nil
+		r.role.promoting = !done
+		r.role.Unlock()
+		if finish != nil {
+			err = finish(m.ctx)
+		}
+		<-m.promotions
+		if done || m.ctx.Err() != nil {
+			return
+		}
+		if err == nil {
+			continue
+		}
+		if !reported {
+			reported = true
+			m.cfg.Logger.Warn("replica cannot take its role yet", "topic", r.key.topic, "partition", r.key.partition, "err", err)
+		}
+		select {
+		case <-time.After(retryEvery):
+		case <-m.ctx.Done():
+			return
+		}
+	}
+}
+
+// tellRole notifies Config.Replication of a new leader or epoch; r.role is locked.
+func (m *Manager) tellRole(r *replica) {
+	now, told := r.p.Role(), r.role.told
+	if m.cfg.Replication == nil || now.Leader == told.Leader && now.LeaderEpoch == told.LeaderEpoch {
+		return
+	}
+	r.role.told = now
+	m.telling.Lock()
+	defer m.telling.Unlock()
+	if hosted := m.lookup(r.tp()); hosted != nil && hosted.p == r.p {
+		m.cfg.Replication.RoleChanged(r.p)
+	}
+}
+
+// tellRemoved notifies Config.Replication of a replica that is no longer hosted.
+func (m *Manager) tellRemoved(tp cluster.TopicPartition) {
+	if m.cfg.Replication != nil {
+		m.telling.Lock()
+		defer m.telling.Unlock()
+		m.cfg.Replication.Removed(tp)
+	}
+}
