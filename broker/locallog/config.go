@@ -42,6 +42,8 @@ type Config struct {
 	// be durable: the last FlushedOffset that was persisted. After an unclean stop
 	// the log past it is scanned. A log that ends below it does not open.
 	RecoveryPoint cluster.Offset
+	// Replicated lets such a log open all the same, with its lost tail in Missing.
+	Replicated bool
 	// CleanStop says that the log was closed with Close(true) and that everything
 	// has been synced since.
 	CleanStop bool

@@ -39,6 +39,13 @@ func (l *Log) LatestEpoch() (leaderepoch.Entry, bool) {
 	return l.mu.epochs.Latest()
 }
 
+// EarliestEpoch is the oldest epoch in the list.
+func (l *Log) EarliestEpoch() (leaderepoch.Entry, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.epochs.Earliest()
+}
+
 // EpochEnd answers OffsetForLeaderEpoch, see leaderepoch.List.EndOffset.
 func (l *Log) EpochEnd(e cluster.LeaderEpoch) (found cluster.LeaderEpoch, end cluster.Offset, ok bool) {
 	l.mu.Lock()

@@ -12,7 +12,8 @@ import (
 type Missing struct{ From, To cluster.Offset } // To is exclusive
 
 // Missing returns the ranges between two segments that Open found without
-// batches: gaps left by compaction or by a removed file.
+// batches: gaps left by compaction or by a removed file. With Config.Replicated the
+// last range may be a lost tail.
 func (l *Log) Missing() []Missing { return l.missing }
 
 func (l *Log) noteMissing(end, next cluster.Offset) {
@@ -29,6 +30,10 @@ var errShort = errors.New("the log ends below its recovery point")
 func (l *Log) checkEnd(start, end cluster.Offset) error {
 	point := l.config.RecoveryPoint
 	if max(start, end, l.config.RemoteEnd) >= point {
+		return nil
+	}
+	if l.config.Replicated {
+		l.noteMissing(end, point)
 		return nil
 	}
 	return &segment.CorruptError{

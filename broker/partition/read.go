@@ -238,8 +238,7 @@ func (p *Partition) epochEnd(epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cl
 	if p.cfg.Remote == nil {
 		return found, end, ok
 	}
-	entries := p.log.Epochs().Entries()
-	if len(entries) > 0 && epoch < entries[0].Epoch && entries[0].Start > p.log.StartOffset() {
+	if first, listed := p.log.log.Load().EarliestEpoch(); listed && epoch < first.Epoch && first.Start > p.log.StartOffset() {
 		if f, e, known := p.cfg.Remote.EpochEnd(p.cfg.TopicPartition, epoch); known {
 			return f, e, true
 		}

@@ -283,6 +283,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &sync.RWMutex{}}
 	r.home.Store(f.dir)
 	tp := f.tp()
+	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail
 	log, err := locallog.Open(cfg)
 	if err != nil {
 		r.err = err
@@ -293,7 +294,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		}
 	} else {
 		m.reportMissing(settings, f, log)
-		r.role = &roleState{hole: m.firstHole(tp, settings, cfg, log), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
+		r.role = &roleState{hole: firstHole(settings, cfg, log), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
 		home := r.home
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.key.topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,

@@ -61,21 +61,30 @@ func (m *Manager) listIncomplete(img *image.Image) {
 }
 
 // firstHole returns the first offset of a lost segment that the tier does not have and
-// a peer may, or NoOffset. In a compacted log a gap proves nothing.
-func (m *Manager) firstHole(tp cluster.TopicPartition, settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
-	if settings.CleanupPolicy.Compact() || log.Compacted() || !hasPeers(m.cfg.Watch.Image(), tp) {
+// a peer may, or NoOffset. In a compacted log only a lost tail can be told from a gap.
+func firstHole(settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
+	if !cfg.Replicated {
 		return cluster.NoOffset
 	}
-	needed := max(cfg.LogStart, cfg.RemoteEnd)
-	if cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
+	dense, needed := !settings.CleanupPolicy.Compact() && !log.Compacted(), max(cfg.LogStart, cfg.RemoteEnd)
+	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
 		return cfg.LogStart
 	}
 	for _, gone := range log.Missing() {
-		if gone.To > needed {
+		if gone.To > needed && (dense || gone.To > log.EndOffset()) {
 			return gone.From
 		}
 	}
 	return cluster.NoOffset
+}
+
+// acceptLoss lowers the checkpoints of a log that lost its tail, before it is written
+// again. They were the evidence of the loss until the controller knew.
+func (m *Manager) acceptLoss(r *replica) error {
+	if r.role.hole == cluster.NoOffset {
+		return nil
+	}
+	return m.lower(r.home.Load(), r.key, r.p.Checkpoints())
 }
 
 // mendHole makes a follower fetch its lost segment again; r.role is locked. A replica

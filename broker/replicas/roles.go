@@ -83,6 +83,9 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 	case r.role.hole != cluster.NoOffset && (!mayLead || want.Leader == cluster.NoBroker):
 		// The replica keeps what it has until the controller has chosen a leader.
 	default:
+		if err := m.acceptLoss(r); err != nil {
+			return nil, err
+		}
 		finish, err = r.p.BeginRole(partition.Leadership{
 			Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch,
 			Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR),

@@ -1,0 +1,196 @@
+package replicas
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/partition"
+	"strandline/broker/segment"
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/disk"
+)
+
+const (
+	peer   = cluster.BrokerID(2)
+	oneDir = "/data/logs"
+)
+
+// place starts a leader epoch, with the leader alone in the ISR.
+func (c *controller) place(tp cluster.TopicPartition, leader cluster.BrokerID, replicas ...cluster.BrokerID) cluster.LeaderEpoch {
+	_, p, _ := c.Image().Partition(tp)
+	c.apply(command.PartitionsChanged{Topic: tp.Topic, Changes: []command.PartitionChange{{
+		PartitionEpoch: p.PartitionEpoch + 1, Leader: leader, LeaderEpoch: p.LeaderEpoch + 1, ISR: []cluster.BrokerID{leader},
+		Layout: &command.Layout{Replicas: replicas, Dirs: make([]cluster.DirectoryID, len(replicas))},
+	}}})
+	synctest.Wait()
+	return p.LeaderEpoch + 1
+}
+
+// rejoin registers the node without making it a leader.
+func (n *node) rejoin() {
+	n.ctl.apply(command.BrokerRegistered{ID: self, Incarnation: cluster.NewIncarnationID()})
+	n.epoch = cluster.BrokerEpoch(n.ctl.Image().Index())
+	n.m.Activate(n.epoch)
+	n.ctl.unfence(n.epoch)
+	synctest.Wait()
+}
+
+// withPeer starts a node that leads t-0, which has segments at 0, 10 and 20.
+func withPeer(t *testing.T, fs disk.FS) (*node, cluster.TopicPartition) {
+	n := startNode(t, fs, newController(t), nil, oneDir)
+	t.Cleanup(n.kill)
+	n.activate()
+	tp := cluster.TopicPartition{Topic: n.ctl.create("t", 1, map[string]string{"internal.segment.bytes": "300"})}
+	n.ctl.place(tp, self, self, peer)
+	for range 3 {
+		n.produce(tp.Topic, 0, 10)
+	}
+	return n, tp
+}
+
+func (n *node) next(fs disk.FS) *node {
+	next := startNode(n.t, fs, n.ctl, nil, oneDir)
+	n.t.Cleanup(next.kill)
+	synctest.Wait()
+	return next
+}
+
+func TestTruncationLowersTheCheckpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := disk.NewCrash(1)
+		n, tp := withPeer(t, fs)
+		time.Sleep(2 * time.Minute)
+		epoch := n.ctl.place(tp, peer, self, peer)
+		require.NoError(t, n.get(tp.Topic, 0).TruncateToLeader(epoch, partition.Divergence{LeaderEpoch: epoch - 1, EndOffset: 10}))
+		after := fs.Clone(nil)
+		n.kill()
+		n = n.next(after)
+		require.EqualValues(t, 10, n.get(tp.Topic, 0).LogEndOffset())
+		mark, _ := n.dirs.dirs[0].marks.get(folderKey{"t", 0})
+		require.EqualValues(t, 10, mark)
+		require.Empty(t, n.m.Incomplete())
+	})
+}
+
+func TestVanishedFolderIsReportedUntilTheBrokerHasRegistered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := disk.NewCrash(1)
+		n, tp := withPeer(t, fs)
+		time.Sleep(2 * housekeepingEvery)
+		n.kill()
+		require.NoError(t, fs.RemoveAll(oneDir+"/t-0"))
+		n.ctl.place(tp, peer, self, peer)
+		n.next(fs).kill()
+		n = n.next(fs)
+		require.Equal(t, []cluster.TopicPartition{tp}, n.m.Incomplete())
+		n.rejoin()
+		require.Equal(t, peer, n.get(tp.Topic, 0).Role().Leader)
+		n.stop()
+		require.Empty(t, n.next(fs).m.Incomplete())
+	})
+}
+
+func TestLostSegmentIsReportedAndFetchedAgain(t *testing.T) {
+	for _, base := range []cluster.Offset{0, 10, 20} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := disk.NewCrash(1)
+			n, tp := withPeer(t, fs)
+			n.stop()
+			require.NoError(t, fs.Remove(oneDir+"/t-0/"+segment.Name(base, segment.LogSuffix)))
+			n.ctl.place(tp, peer, self, peer)
+			n = n.next(fs)
+			require.Equal(t, []cluster.TopicPartition{tp}, n.m.Incomplete())
+			n.rejoin()
+			at, _ := n.get(tp.Topic, 0).FetchPosition()
+			require.Equal(t, peer, at.Leader)
+			require.Equal(t, base, at.Offset)
+			require.Zero(t, at.LogStartOffset)
+		})
+	}
+}
+
+func TestFailedReplicaIsReportedAsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, tp := withPeer(t, disk.NewCrash(1))
+		reports := make(chan cluster.DirectoryID, 1)
+		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID) error {
+			reports <- dirs[tp]
+			return nil
+		}
+		n.get(tp.Topic, 0).TakeOffline(&segment.CorruptError{Cause: errors.New("bad batch")})
+		synctest.Wait()
+		require.Len(t, reports, 1)
+		require.Equal(t, cluster.LostDirectory, <-reports)
+	})
+}
+
+func TestReplicaMovedAwayWhileDownLeavesNoFolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := disk.NewCrash(1)
+		n, tp := withPeer(t, fs)
+		n.stop()
+		n.ctl.place(tp, peer, peer)
+		n = n.next(fs)
+		n.rejoin()
+		time.Sleep(time.Second)
+		require.NotContains(t, strings.Join(list(t, fs, oneDir), " "), "t-0")
+		n.ctl.place(tp, peer, peer, self)
+		require.Zero(t, n.get(tp.Topic, 0).LogEndOffset())
+	})
+}
+
+// hangingTier has records of one topic and never delivers their state.
+type hangingTier struct {
+	partition.RemoteLog
+	topic cluster.TopicID
+}
+
+func (h hangingTier) RemoteEndOffset(tp cluster.TopicPartition) (cluster.Offset, bool) {
+	return 5, tp.Topic == h.topic
+}
+
+func (h hangingTier) LogStartOffset(tp cluster.TopicPartition) (cluster.Offset, bool) {
+	return 0, tp.Topic == h.topic
+}
+
+func (hangingTier) State(ctx context.Context, _ cluster.TopicPartition) (partition.RemoteState, error) {
+	<-ctx.Done()
+	return partition.RemoteState{}, ctx.Err()
+}
+
+func TestRolesWaitNeitherForTheStoreNorForOtherLogs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := disk.NewFault(disk.NewCrash(1), nil)
+		n, tp := withPeer(t, fs)
+		n.m.applying.Lock()
+		tiered := cluster.TopicPartition{Topic: n.ctl.create("tiered", 2*roleChangersMax, nil)}
+		n.m.cfg.Remote = hangingTier{topic: tiered.Topic}
+		n.m.applying.Unlock()
+		synctest.Wait()
+		require.False(t, n.m.LeadershipApplied(tiered))
+		require.Equal(t, n.ctl.Image().Index(), n.m.AppliedIndex())
+
+		fs.SetInjector(func(op disk.Op) error {
+			if strings.Contains(op.Name, "slow-0") {
+				<-t.Context().Done()
+				return disk.ErrInjected
+			}
+			return nil
+		})
+		n.ctl.create("slow", 1, nil)
+		synctest.Wait()
+		for _, tp := range []cluster.TopicPartition{tp, tiered} {
+			n.ctl.place(tp, peer, self, peer)
+			require.Equal(t, peer, n.get(tp.Topic, 0).Role().Leader)
+		}
+		n.ctl.place(tp, self, self, peer)
+		require.True(t, n.m.LeadershipApplied(tp))
+	})
+}
