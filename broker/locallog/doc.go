@@ -14,7 +14,7 @@
 // Goroutines: none. Flush runs in its caller, and concurrent callers share one
 // sync. RunDeferred removes expired files on its caller's goroutine.
 //
-// Concurrency: one writer at a time calls Append, Roll, RollIfDue, TruncateTo,
+// Concurrency: one writer at a time calls Append, AppendReplicated, Roll, RollIfDue, TruncateTo,
 // Reset, DeleteSealedBelow, SetStartOffset, AssignEpoch, Producers,
 // Rewrite.Publish and Close. The partition serialises these calls, and blocks
 // segment removal between Rewrite.Prepare and Rewrite.Finish. All other methods

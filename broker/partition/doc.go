@@ -1,8 +1,9 @@
 // Package partition holds the rules of one hosted replica: what a leader may
-// append and acknowledge, how far a reader may see, and which tier serves it.
+// append and acknowledge, what a follower copies, how far a reader may see, and
+// which tier serves it.
 //
 // Owns: leader and follower roles and their fencing, the high watermark, the
-// last stable offset, the in-sync set as the image gives it, the choice between
+// last stable offset, proposals for the in-sync set, truncation, the choice between
 // local and remote reads, log start offsets, and the single-writer rule of the
 // log below it. It declares the ports RemoteLog, LogStartKeeper,
 // LogStartCheckpoint and ISRChanger.
@@ -14,14 +15,16 @@
 //
 // writeMu serialises changes to the log: append, roll, truncate and role changes.
 // It is held during the file write. mu guards the watermarks, the waiters and the
-// pending acks, and is never held over I/O. Reads take neither lock; they load
+// pending acks, and is never held over I/O. A consumer's read takes neither; it loads
 // role, settings and offsets atomically. structure serialises the rare operations
 // that remove, truncate or replace segments, so a rewrite can wait for the disk
-// without blocking appends. Order: structure, writeMu, mu.
+// without blocking appends. startMu orders writes of the log start checkpoint
+// with truncations. Order: startMu, structure, writeMu, mu.
 //
 // # Goroutines
 //
-// One flusher while a sync is due, an early one included. It ends by itself
+// One flusher while a sync is due, an early one included. It also persists a
+// follower's log start offset. It ends by itself
 // when nothing waits, and Close waits for it. No other.
 //
 // # Files
@@ -31,10 +34,10 @@
 // # Invariants
 //
 //   - P1 (I1) LogStartOffset <= LastStableOffset <= HighWatermark <=
-//     LogEndOffset, each rising only, within one leader epoch.
+//     LogEndOffset, each rising only, unless the log is truncated or restarted.
 //   - P2 (I2) With flush.messages=1 neither an acknowledgement nor the high
-//     watermark passes the flushed offset.
-//   - P3 (I3) Nothing is appended unless this replica leads under the epoch that
+//     watermark of a leader passes its flushed offset, or that of a follower that counts.
+//   - P3 (I3) Nothing is appended unless this replica leads or follows under the epoch that
 //     it checked, and the epoch is in the epoch list before anything is served.
 //   - P4 (I4) No local segment at or above LogStartOffset is removed unless it
 //     lies below RemoteEndOffset as the catalog last published it, and this broker
@@ -45,6 +48,13 @@
 //     nothing because the offset is at the bound of what the reader may see.
 //   - P7 (I9) A serving leader's log reaches RemoteEndOffset, with the tier's
 //     leader epoch there.
+//   - P8 (I2) The high watermark waits for every follower that the controller has,
+//     or may yet put, in the ISR. Below min ISR it stands still.
+//   - P9 DeleteRecords is answered once every electable replica, or the catalog,
+//     holds the new log start offset durably.
+//   - P10 A follower that may have missed a removed tombstone copies the log again,
+//     unless it is electable.
+//   - P11 The checkpoints are lowered durably before the log is shortened.
 //
 // # Errors
 //

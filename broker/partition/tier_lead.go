@@ -31,7 +31,7 @@ func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 // needsTier reports whether remoteState would ask the store.
 func (p *Partition) needsTier() bool {
 	end := p.remoteEnd()
-	return end > p.catalogStart() && end > p.log.EndOffset()
+	return end > p.catalogStart() && (end > p.log.EndOffset() || p.contradictsTier(RemoteState{}))
 }
 
 // catalogStart returns LogStartOffset, that of the catalog where it has one.

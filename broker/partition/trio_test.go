@@ -151,6 +151,7 @@ func (c *trio) tellAll() {
 
 // ask sends a member's next fetch and leaves the answer in arrive.
 func (c *trio) ask(m *member, maxBytes int) {
+	m.arrive = nil
 	require.NoError(c.t, m.AwaitSynced(c.t.Context()))
 	at, ok := m.FetchPosition()
 	if !ok {

@@ -30,15 +30,16 @@ func checkpointBesideADeletion(t *testing.T, kind checkpointed) {
 	old := ctl.create("t", 1, flushedTopic)
 	synctest.Wait()
 	var topic cluster.TopicID
-	n.m.checkpoint(checkpointed{file: kind.file, offset: func(p *partition.Partition) cluster.Offset {
-		if p.TopicPartition().Topic != old {
-			return kind.offset(p)
+	deleteFirst := func(d *dir) *offsetFile {
+		if topic == (cluster.TopicID{}) {
+			ctl.apply(command.TopicDeleted{Topic: old})
+			topic = ctl.create("t", 1, flushedTopic)
+			synctest.Wait()
 		}
-		ctl.apply(command.TopicDeleted{Topic: old})
-		topic = ctl.create("t", 1, flushedTopic)
-		synctest.Wait()
-		return 500
-	}})
+		return kind.file(d)
+	}
+	n.m.raise(checkpointed{deleteFirst, func(partition.Checkpoints) cluster.Offset { return 500 }}, n.m.lookup(cluster.TopicPartition{Topic: old}))
+	n.m.checkpoint(kind)
 	n.produce(topic, 0, 3)
 	noted, _ := kind.file(n.dirs.dirs[0]).get(folderKey{"t", 0})
 	require.Zero(t, noted)

@@ -160,6 +160,10 @@ func (h hangingTier) LogStartOffset(tp cluster.TopicPartition) (cluster.Offset, 
 	return 0, tp.Topic == h.topic
 }
 
+func (hangingTier) LastEpoch(cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset) {
+	return cluster.NoLeaderEpoch, 0
+}
+
 func (hangingTier) State(ctx context.Context, _ cluster.TopicPartition) (partition.RemoteState, error) {
 	<-ctx.Done()
 	return partition.RemoteState{}, ctx.Err()
