@@ -155,10 +155,7 @@ func (m *Manager) todo(img *image.Image, w work, all bool) todo {
 // hostReplicas opens, makes and promotes replicas, several at once.
 func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 	clear(m.retry)
-	undecided := map[cluster.TopicPartition]bool{} // until resolveUnknown
-	for _, f := range slices.Concat(m.unknown, m.vanished) {
-		undecided[f.tp()] = true
-	}
+	undecided := m.undecided()
 	all = slices.DeleteFunc(all, func(w wanted) bool { return undecided[w.tp] })
 	for i := range all {
 		if m.lookup(all[i].tp) == nil {
@@ -283,7 +280,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &sync.RWMutex{}}
 	r.home.Store(f.dir)
 	tp := f.tp()
-	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail
+	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Missing reports a lost tail
 	log, err := locallog.Open(cfg)
 	if err != nil {
 		r.err = err

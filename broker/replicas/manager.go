@@ -133,7 +133,6 @@ type Manager struct {
 	applying sync.Mutex
 	unknown  []folder        // found at start, of topics that the image did not have
 	damaged  []damagedFolder // found at start, until unknown is settled
-	vanished []folder        // missed at start, until unknown is settled
 	settled  bool            // unknown has been dealt with
 	retry    map[cluster.TopicPartition]struct{}
 	occupied map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
@@ -151,8 +150,6 @@ type Manager struct {
 	// that it has made flush.
 	sweeping []*replica
 	flushing []*partition.Partition
-	// marksDue asks for the high watermarks' checkpoint ahead of its schedule.
-	marksDue bool
 	// copiesRenewed says that this run has rewritten the checkpoints' copies.
 	copiesRenewed bool
 
@@ -165,9 +162,8 @@ type Manager struct {
 	replicated     chan struct{}
 	replicatedOnce sync.Once
 	counters       partition.Counters
-	telling        sync.Mutex               // held over calls of Config.Replication
-	promotions     chan struct{}            // slots, see promotionsMax
-	incomplete     []cluster.TopicPartition // fixed by Start
+	telling        sync.Mutex    // held over calls of Config.Replication
+	promotions     chan struct{} // slots, see promotionsMax
 
 	stats       stats
 	compactions compactions

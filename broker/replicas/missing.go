@@ -3,11 +3,14 @@ package replicas
 import (
 	"slices"
 
+	"strandline/broker/locallog"
 	"strandline/metadata/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
-// noteMissing lists the replicas that the image places here and that were not found.
+// noteMissing lists the replicas that the image places here and that were not found,
+// or not whole.
 func (m *Manager) noteMissing(img *image.Image) {
 	if !img.Clustered() {
 		return
@@ -15,13 +18,84 @@ func (m *Manager) noteMissing(img *image.Image) {
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
-			if slices.Contains(p.Replicas, m.self) && m.lookup(tp) == nil {
+			r := m.lookup(tp)
+			if slices.Contains(p.Replicas, m.self) && (r == nil || isDamaged(r.err) || r.p != nil && r.role.hole != cluster.NoOffset) {
 				m.missing = append(m.missing, tp)
 			}
 		}
 	}
 }
 
-// Missing returns the replicas that had no folder at the start. The broker registers
-// them, so that the controller does not elect them for what they once had.
+// Missing returns the replicas that lacked their folder or records at the start. The broker
+// registers them, so that the controller does not elect them for what they once had.
 func (m *Manager) Missing() []cluster.TopicPartition { return m.missing }
+
+// undecided returns the replicas that get no new folder before the broker is registered.
+// An empty folder would hide the loss after a crash, or double one that was found.
+func (m *Manager) undecided() map[cluster.TopicPartition]bool {
+	if m.settled {
+		return nil
+	}
+	all := map[cluster.TopicPartition]bool{}
+	for _, tp := range m.missing {
+		all[tp] = true
+	}
+	for _, f := range m.unknown {
+		all[f.tp()] = true
+	}
+	return all
+}
+
+// hasPeers reports whether the partition has a replica on another broker too.
+func hasPeers(img *image.Image, tp cluster.TopicPartition) bool {
+	_, p, ok := img.Partition(tp)
+	return ok && len(p.Replicas) > 1
+}
+
+// firstHole returns the first offset of a lost segment that the tier does not have and
+// a peer may, or NoOffset. In a compacted log only a lost tail can be told from a gap.
+func firstHole(settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
+	if !cfg.Replicated {
+		return cluster.NoOffset
+	}
+	dense, needed := !settings.CleanupPolicy.Compact() && !log.Compacted(), max(cfg.LogStart, cfg.RemoteEnd)
+	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
+		return cfg.LogStart
+	}
+	for _, gone := range log.Missing() {
+		if gone.To > needed && (dense || gone.To > log.EndOffset()) {
+			return gone.From
+		}
+	}
+	return cluster.NoOffset
+}
+
+// acceptLoss lowers the checkpoints of a log that lost its tail, before it is written
+// again. They were the evidence of the loss until the controller knew.
+func (m *Manager) acceptLoss(r *replica) error {
+	if r.role.hole == cluster.NoOffset {
+		return nil
+	}
+	return m.lower(r.home.Load(), r.key, r.p.Checkpoints())
+}
+
+// mendHole makes a follower fetch its lost segment again; r.role is locked. A replica
+// that the controller still counts on keeps its records.
+func (m *Manager) mendHole(r *replica, want *image.Partition) error {
+	if r.role.hole != cluster.NoOffset && !slices.Contains(want.ISR, m.self) && !slices.Contains(want.ELR, m.self) {
+		if err := r.p.Refetch(want.LeaderEpoch, r.role.hole); err != nil {
+			return err
+		}
+	}
+	r.role.hole = cluster.NoOffset
+	return nil
+}
+
+// reportedDir returns the directory that the controller should have on record. A
+// replica that failed alone is reported as lost, so that a peer takes over.
+func (r *replica) reportedDir(p *image.Partition) cluster.DirectoryID {
+	if len(p.Replicas) > 1 && r.dir.offlineErr() == nil && (r.p == nil || r.p.LogState().Offline != nil) {
+		return cluster.LostDirectory
+	}
+	return r.dir.id
+}

@@ -24,7 +24,6 @@ func (m *Manager) openAll(ctx context.Context) error {
 			return m.metadataLost(d.path, "was closed", uint64(d.epoch))
 		}
 	}
-	m.vanished = m.findVanished(m.cfg.Watch.Image())
 	for _, d := range m.cfg.Dirs.dirs {
 		d.slots, d.earlySlots = make(chan struct{}, flushesMax), make(chan struct{}, earlySyncsMax)
 		folders, err := m.openDir(d)
@@ -73,9 +72,8 @@ func (m *Manager) openAll(ctx context.Context) error {
 	}
 	for _, d := range m.cfg.Dirs.dirs {
 		m.reportLostFolders(img, d, found)
-		m.dropEntries(d, slices.Concat(found, m.vanished))
+		m.dropEntries(d, found)
 	}
-	m.listIncomplete(img)
 	return nil
 }
 

@@ -77,8 +77,7 @@ func (m *Manager) runHousekeeping() {
 		if starts.due(now) {
 			m.checkpoint(logStarts)
 		}
-		if marks.due(now) || m.marksDue {
-			m.marksDue = false
+		if marks.due(now) {
 			m.checkpoint(highWatermarks)
 		}
 	}
@@ -131,7 +130,6 @@ func (m *Manager) sweepOne(r *replica) {
 	if r.p == nil || m.ctx.Err() != nil {
 		return
 	}
-	m.marksDue = m.marksDue || r.firstRecords()
 	err := r.p.RollIfDue()
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = r.p.Sweep()

@@ -71,7 +71,7 @@ func (m *Manager) forget(d *dir) {
 			hosted[r.key] = struct{}{}
 		}
 	}
-	for _, f := range slices.Concat(m.unknown, m.vanished) {
+	for _, f := range m.unknown {
 		if f.dir == d {
 			hosted[f.key] = struct{}{}
 		}
@@ -168,10 +168,6 @@ func (m *Manager) resolveUnknown(img *image.Image) bool {
 		dirs[f.dir] = struct{}{}
 	}
 	m.setAsideUnclaimed()
-	for _, f := range m.vanished {
-		dirs[f.dir] = struct{}{}
-	}
-	m.vanished = nil
 	for d := range dirs {
 		m.forget(d)
 	}

@@ -15,6 +15,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/disk"
+	"strandline/metadata/image"
 )
 
 const (
@@ -46,6 +47,7 @@ func (n *node) rejoin() {
 func withPeer(t *testing.T, fs disk.FS) (*node, cluster.TopicPartition) {
 	n := startNode(t, fs, newController(t), nil, oneDir)
 	t.Cleanup(n.kill)
+	n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
 	n.activate()
 	tp := cluster.TopicPartition{Topic: n.ctl.create("t", 1, map[string]string{"internal.segment.bytes": "300"})}
 	n.ctl.place(tp, self, self, peer)
@@ -75,7 +77,7 @@ func TestTruncationLowersTheCheckpoints(t *testing.T) {
 		require.EqualValues(t, 10, n.get(tp.Topic, 0).LogEndOffset())
 		mark, _ := n.dirs.dirs[0].marks.get(folderKey{"t", 0})
 		require.EqualValues(t, 10, mark)
-		require.Empty(t, n.m.Incomplete())
+		require.Empty(t, n.m.Missing())
 	})
 }
 
@@ -83,17 +85,16 @@ func TestVanishedFolderIsReportedUntilTheBrokerHasRegistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := disk.NewCrash(1)
 		n, tp := withPeer(t, fs)
-		time.Sleep(2 * housekeepingEvery)
 		n.kill()
 		require.NoError(t, fs.RemoveAll(oneDir+"/t-0"))
 		n.ctl.place(tp, peer, self, peer)
 		n.next(fs).kill()
 		n = n.next(fs)
-		require.Equal(t, []cluster.TopicPartition{tp}, n.m.Incomplete())
+		require.Equal(t, []cluster.TopicPartition{tp}, n.m.Missing())
 		n.rejoin()
 		require.Equal(t, peer, n.get(tp.Topic, 0).Role().Leader)
 		n.stop()
-		require.Empty(t, n.next(fs).m.Incomplete())
+		require.Empty(t, n.next(fs).m.Missing())
 	})
 }
 
@@ -106,7 +107,7 @@ func TestLostSegmentIsReportedAndFetchedAgain(t *testing.T) {
 			require.NoError(t, fs.Remove(oneDir+"/t-0/"+segment.Name(base, segment.LogSuffix)))
 			n.ctl.place(tp, peer, self, peer)
 			n = n.next(fs)
-			require.Equal(t, []cluster.TopicPartition{tp}, n.m.Incomplete())
+			require.Equal(t, []cluster.TopicPartition{tp}, n.m.Missing())
 			n.rejoin()
 			at, _ := n.get(tp.Topic, 0).FetchPosition()
 			require.Equal(t, peer, at.Leader)

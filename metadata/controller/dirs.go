@@ -15,7 +15,7 @@ import (
 const assignDirsMax = 2000
 
 // lostDir is the directory that a broker reports for a single replica that has failed.
-var lostDir = cluster.DirectoryID{15: 1}
+var lostDir = cluster.LostDirectory
 
 // assignDirs records in which log directories a broker has its replicas. It skips
 // unchanged assignments and deleted replicas.

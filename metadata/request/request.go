@@ -39,7 +39,7 @@ type RegisterBroker struct {
 	PreviousEpoch cluster.BrokerEpoch
 	// Defaults are the topic defaults in the broker's configuration.
 	Defaults map[string]string
-	// Missing are the broker's replicas that had no folder at its start, and begin empty.
+	// Missing are the broker's replicas that had no folder at its start, or lacked records.
 	Missing []cluster.TopicPartition
 }
 
