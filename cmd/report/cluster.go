@@ -49,6 +49,8 @@ type Node struct {
 	// QuorumAddress and Directory identify the node in the metadata quorum.
 	QuorumAddress string `json:"quorumAddress"`
 	Directory     string `json:"directoryId"`
+	// VoteLost says that the node runs on a new disk, and the vote is still the old one's.
+	VoteLost bool `json:"voteLost,omitempty"`
 	// Note says why the node does not answer or is not ready.
 	Note string `json:"note,omitempty"`
 }

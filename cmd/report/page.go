@@ -50,8 +50,9 @@ type Probe struct {
 
 // Probed is a node's answer to a Probe.
 type Probed struct {
-	Node    cluster.BrokerID `json:"node"`
-	Serving bool             `json:"serving"`
-	Reasons []string         `json:"reasons"` // why it is not ready
-	Copies  []Copy           `json:"copies"`  // in the order asked; none unless Serving
+	Node      cluster.BrokerID `json:"node"`
+	Directory string           `json:"directoryId"` // of metadata.log.dir
+	Serving   bool             `json:"serving"`
+	Reasons   []string         `json:"reasons"` // why it is not ready
+	Copies    []Copy           `json:"copies"`  // in the order asked; none unless Serving
 }

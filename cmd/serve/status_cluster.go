@@ -167,6 +167,9 @@ func (n *Node) probeNode(ctx context.Context, img *image.Image, node *report.Nod
 	case !answer.Serving:
 		found = report.Starting
 	}
+	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
+		node.Note = join("it cannot vote yet: its disk is new or not open", node.Note)
+	}
 	if node.State == report.Active {
 		node.State = found
 	}
@@ -186,6 +189,7 @@ func (n *Node) probeNode(ctx context.Context, img *image.Image, node *report.Nod
 // probed is this node's answer to a probe.
 func (n *Node) probed(probe report.Probe) report.Probed {
 	answer := report.Probed{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Serving: n.ready.Load(), Reasons: n.readiness().Reasons}
+	answer.Directory = n.mesh.Self().Directory.String()
 	if !answer.Serving || n.replicas == nil {
 		return answer
 	}

@@ -56,6 +56,9 @@ func unhealthy(s *report.Cluster) error {
 		if n.State != report.Active {
 			return fmt.Errorf("not healthy: node %d is %s", n.ID, n.State)
 		}
+		if n.VoteLost {
+			return fmt.Errorf("not healthy: node %d cannot vote yet", n.ID)
+		}
 	}
 	if len(s.Partitions) > 0 {
 		return fmt.Errorf("not healthy: %s not in sync or moving", counted(int64(len(s.Partitions)), "partition"))

@@ -50,7 +50,7 @@ func votersText(s *report.Cluster) string {
 		if n.Voter {
 			voters++
 		}
-		if n.Voter && n.Answers {
+		if n.Voter && n.Answers && !n.VoteLost {
 			answering++
 		}
 	}

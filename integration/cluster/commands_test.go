@@ -112,7 +112,13 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 
 	c.Node(2).Freeze()
 	defer c.Node(2).Signal(syscall.SIGCONT)
-	require.Contains(t, c.does("cluster status"), "no quorum: node 3 reaches no controller (1 of 3 voters reachable")
+	// A voter on an empty disk answers, but does not count.
+	c.Wipe(1)
+	c.Node(1).Spawn()
+	kit.Eventually(t, kit.ClusterPatience, "node 1 listens", func() bool { return strings.Contains(c.Node(1).Log(), "waiting for the cluster") })
+	status := c.does("cluster status")
+	require.Contains(t, status, "node 1: it cannot vote yet")
+	require.Contains(t, status, "no quorum: node 3 reaches no controller (1 of 3 voters reachable")
 }
 
 // Node 1 is the only voter, so the quorum outlives the brokers that hold the replicas.
