@@ -28,6 +28,7 @@ const remoteGrace = 10 * time.Millisecond
 type fetching struct {
 	h        *Handler
 	header   wire.Request
+	listener string
 	req      kmsg.FetchRequest
 	img      *image.Image
 	code     int16 // of the whole request
@@ -71,13 +72,14 @@ type fetchPart struct {
 	read      partition.ReadRequest
 	result    partition.ReadResult
 	code      int16
-	known     bool // result has offsets
-	left      bool // omitted from the response: unchanged in this session
+	redirect  *image.Broker // the replica that the consumer should read instead
+	known     bool          // result has offsets
+	left      bool          // omitted from the response: unchanged in this session
 }
 
 func (h *Handler) fetch(c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
 	f := fetchings.Get().(*fetching)
-	f.h, f.draining, f.img = h, c.Draining, h.cfg.Cluster.Image()
+	f.h, f.listener, f.draining, f.img = h, c.Listener, c.Draining, h.cfg.Cluster.Image()
 	if err := h.decode(q, &f.req, false); err != nil {
 		f.free()
 		return nil, err
@@ -109,15 +111,15 @@ func (f *fetching) prepare() {
 		f.code = codeInvalidRequest
 		return
 	}
-	replica := consumerOr(req.ReplicaID)
+	replica := cluster.BrokerID(req.ReplicaID)
 	if req.Version >= 15 {
-		replica = consumerOr(req.ReplicaState.ID)
+		replica = cluster.BrokerID(req.ReplicaState.ID)
 	}
-	if f.code = f.openSession(replica); f.code != codeNone {
+	if f.code = f.openSession(); f.code != codeNone {
 		return
 	}
 	f.maxBytes = max(int(req.MaxBytes), 0)
-	if most := int(f.h.cfg.Broker.FetchMaxBytes); replica < 0 && most > 0 {
+	if most := int(f.h.cfg.Broker.FetchMaxBytes); most > 0 {
 		f.maxBytes = min(f.maxBytes, most)
 	}
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
@@ -162,28 +164,23 @@ func (f *fetching) ask(t *kmsg.FetchRequestTopic, p *kmsg.FetchRequestTopicParti
 func (f *fetching) add(a *fetchsession.Ask, replica cluster.BrokerID, topic *image.Topic, code int16) {
 	f.parts = append(f.parts, fetchPart{key: a.Key, maxBytes: max(int(a.MaxBytes), 0), code: code, read: partition.ReadRequest{
 		Offset: a.Offset, ReadCommitted: f.req.IsolationLevel == 1, CurrentLeaderEpoch: a.CurrentLeaderEpoch,
-		LastFetchedEpoch: a.LastFetchedEpoch, Replica: replica,
+		LastFetchedEpoch: a.LastFetchedEpoch, Replica: cluster.NoBroker, AnyReplica: f.req.Version >= 11 || replica == debuggingReplica,
 	}})
 	if code == codeNone {
-		f.find(&f.parts[len(f.parts)-1], topic, a.Partition)
+		f.find(&f.parts[len(f.parts)-1], topic, replica)
 	}
 }
 
-func (f *fetching) find(p *fetchPart, topic *image.Topic, index int32) {
+func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.BrokerID) {
+	index := p.key.Partition
 	if p.partition, p.code = f.h.replica(topic, index); p.code == codeUnknownTopicOrPartition {
 		return
 	}
 	p.image = topic.Partitions[index]
-	if follower := p.read.Replica; p.code == codeNone && follower != cluster.NoBroker &&
-		(!slices.Contains(p.image.Replicas, follower) || follower == p.image.Leader) {
-		p.code = codeNotLeaderOrFollower
+	if p.code == codeNone && replica >= 0 {
+		p.code = codeForFollower(p.image, replica)
 	}
 	f.failed = f.failed || p.code != codeNone
-}
-
-// consumerOr returns the requesting broker's id, or NoBroker for a consumer.
-func consumerOr(replica int32) cluster.BrokerID {
-	return max(cluster.BrokerID(replica), cluster.NoBroker)
 }
 
 // readLocal reads every partition in order within the budget. It reserves budget
@@ -200,12 +197,13 @@ func (f *fetching) readLocal() {
 		p.read.MaxBytes, p.read.MinOneBatch = min(p.maxBytes, budget), first || f.req.Version < 3
 		res, err := p.partition.Read(p.read)
 		if err != nil {
-			p.code = f.codeOfRead(err)
+			p.code = f.codeOfRead(p, err)
 			f.failed = true
 			continue
 		}
 		p.result, p.known = res, true
 		switch {
+		case f.redirects(p):
 		case res.Remote:
 			f.remote = true
 			budget, first = budget-p.read.MaxBytes, false
@@ -216,8 +214,11 @@ func (f *fetching) readLocal() {
 	}
 }
 
-func (f *fetching) codeOfRead(err error) int16 {
+func (f *fetching) codeOfRead(p *fetchPart, err error) int16 {
 	code := codeOf(err)
+	if code == codeOffsetOutOfRange && f.mayBeSucceeded(p) {
+		return codeNotLeaderOrFollower
+	}
 	if code == codeUnknownServerError {
 		f.h.cfg.Logger.Error("fetch failed", "error", err)
 	}
@@ -230,7 +231,7 @@ func (f *fetching) enough(now time.Time) bool {
 		return true
 	}
 	for i := range f.parts {
-		if f.parts[i].result.Diverging != nil {
+		if p := &f.parts[i]; p.result.Diverging != nil || p.redirect != nil {
 			return true
 		}
 	}
@@ -362,7 +363,7 @@ func (f *fetching) takeRemote(p *fetchPart, result partition.ReadResult, err err
 		f.bytes += result.Bytes
 	case errors.Is(err, partition.ErrRemoteTimeout), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 	default:
-		p.code = f.codeOfRead(err)
+		p.code = f.codeOfRead(p, err)
 		f.failed = true
 	}
 }
@@ -391,13 +392,13 @@ func (f *fetching) trim() {
 func (f *fetching) rereadLocal() {
 	for i := range f.parts {
 		p := &f.parts[i]
-		if p.partition == nil || p.code != codeNone || p.result.Remote || p.read.MinOneBatch {
+		if p.partition == nil || p.code != codeNone || p.redirect != nil || p.result.Remote || p.read.MinOneBatch {
 			continue
 		}
 		p.read.MaxBytes, p.read.MinOneBatch = min(p.maxBytes, f.maxBytes-f.bytes), f.bytes == 0
 		res, err := p.partition.Read(p.read)
 		if err != nil {
-			p.code = f.codeOfRead(err)
+			p.code = f.codeOfRead(p, err)
 			f.failed = true
 			continue
 		}

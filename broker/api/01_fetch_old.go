@@ -109,7 +109,7 @@ func (f *fetching) downgrade(ctx context.Context) {
 		p.result.Release()
 		p.result.Bytes = len(set)
 		if err != nil {
-			p.code = f.codeOfRead(err)
+			p.code = f.codeOfRead(p, err)
 			f.failed = true
 		}
 		if len(set) > 0 {

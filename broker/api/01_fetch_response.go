@@ -95,6 +95,9 @@ func (e *fetchEncoder) part(index int32, p *fetchPart) {
 		p.code = codeKafkaStorageError
 	}
 	p.result.Release()
+	if p.code == codeKafkaStorageError && e.version <= 5 {
+		p.code = codeNotLeaderOrFollower // such a client would not retry
+	}
 	e.f.h.cfg.Errors.add(wire.KeyFetch, p.code)
 	e.int32(index)
 	e.int16(p.code)
@@ -127,7 +130,7 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 	}
 	e.aborted(r.Aborted, p.read.ReadCommitted)
 	if e.version >= 11 {
-		e.int32(int32(cluster.NoBroker)) // preferred read replica
+		e.int32(int32(p.preferredReplica()))
 	}
 	size := 0
 	for _, region := range r.Regions {
@@ -197,6 +200,11 @@ func (e *fetchEncoder) leaderTag(p *fetchPart) {
 		e.uvarint(0)
 		return
 	}
+	// The leader may have changed during a long poll.
+	e.f.img = e.f.h.cfg.Cluster.Image()
+	if t, ok := e.f.img.TopicByID(p.key.ID); ok {
+		p.image = t.Partitions[p.key.Partition]
+	}
 	e.uvarint(1) // one tag: number 1, 9 bytes
 	e.uvarint(1)
 	e.uvarint(9)
@@ -218,7 +226,7 @@ func (e *fetchEncoder) leaders() {
 	}
 	var found []endpoint
 	for _, id := range e.others {
-		if b, ok := endpointOf(e.f.img, id, ""); ok {
+		if b, ok := endpointOf(e.f.img, id, e.f.listener); ok {
 			found = append(found, b)
 		}
 	}

@@ -17,10 +17,9 @@ type fetchSession struct {
 
 // openSession applies an incremental request's changes to its session. It returns
 // the request's top-level error code.
-func (f *fetching) openSession(replica cluster.BrokerID) int16 {
+func (f *fetching) openSession() int16 {
 	req, s := &f.req, &f.session
-	_, isBroker := f.img.Broker(replica)
-	s.head = fetchsession.Head{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13, Follower: isBroker}
+	s.head = fetchsession.Head{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13}
 	var asks []fetchsession.Ask
 	var forget []fetchsession.Key
 	if !s.head.IsFull() {
@@ -106,6 +105,6 @@ func (p *fetchPart) answer() fetchsession.Answer {
 	r := &p.result
 	return fetchsession.Answer{
 		HighWatermark: r.HighWatermark, LastStableOffset: r.LastStableOffset, LogStartOffset: r.LogStartOffset,
-		Data: r.Bytes > 0, Failed: p.code != codeNone || !p.known, Diverging: r.Diverging != nil,
+		Data: r.Bytes > 0 || p.redirect != nil, Failed: p.code != codeNone || !p.known, Diverging: r.Diverging != nil,
 	}
 }

@@ -99,9 +99,13 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 	found, err := replica.ListOffset(ctx, partition.ListOffsetRequest{
 		Timestamp: asked.Timestamp, ReadCommitted: req.IsolationLevel == 1,
 		Replica: consumerOr(req.ReplicaID), CurrentLeaderEpoch: cluster.LeaderEpoch(asked.CurrentLeaderEpoch),
+		AnyReplica: req.ReplicaID == debuggingReplica,
 	})
 	if err != nil {
-		if p.ErrorCode = codeOf(err); p.ErrorCode == codeUnknownServerError {
+		switch p.ErrorCode = codeOf(err); {
+		case p.ErrorCode == codeOffsetNotAvailable && req.Version < 5:
+			p.ErrorCode = codeLeaderNotAvailable // such a client would not retry
+		case p.ErrorCode == codeUnknownServerError:
 			h.cfg.Logger.Error("offset lookup failed", "topic", topic.Name, "partition", asked.Partition, "error", err)
 		}
 		return
@@ -116,7 +120,9 @@ func (h *Handler) listOffset(ctx context.Context, req *kmsg.ListOffsetsRequest, 
 // offsetsBefore answers version 0.
 func (h *Handler) offsetsBefore(req *kmsg.ListOffsetsRequest, asked *kmsg.ListOffsetsRequestTopicPartition, replica Partition, p *kmsg.ListOffsetsResponseTopicPartition) {
 	found, err := replica.OffsetsBefore(asked.Timestamp, int(max(asked.MaxNumOffsets, 0)), consumerOr(req.ReplicaID))
-	p.ErrorCode = codeOf(err)
+	if p.ErrorCode = codeOf(err); p.ErrorCode == codeOffsetNotAvailable {
+		p.ErrorCode = codeLeaderNotAvailable
+	}
 	for _, o := range found {
 		p.OldStyleOffsets = append(p.OldStyleOffsets, int64(o))
 	}

@@ -2,11 +2,15 @@ package api
 
 import (
 	"context"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/metadata/cluster"
 )
+
+// deletionsAtOnce bounds the partitions of one request that wait for their followers.
+const deletionsAtOnce = 256
 
 // deleteRecords moves log start offsets forward. An answer means that the new
 // one is durable.
@@ -15,27 +19,39 @@ func (h *Handler) deleteRecords(ctx context.Context, req *kmsg.DeleteRecordsRequ
 	defer cancel()
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDeleteRecordsResponse()
+	var deletions sync.WaitGroup
+	slots := make(chan struct{}, deletionsAtOnce)
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewDeleteRecordsResponseTopic()
 		t.Topic = asked.Topic
 		topic, code := topicFor(img, false, asked.Topic, [16]byte{})
+		t.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(asked.Partitions))
+		if code == codeNone && topic.Internal {
+			code = codeInvalidTopic
+		}
 		for j := range asked.Partitions {
-			a := &asked.Partitions[j]
-			p := kmsg.NewDeleteRecordsResponseTopicPartition()
+			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode, p.LowWatermark = a.Partition, code, int64(cluster.NoOffset)
-			if code == codeNone && topic.Internal {
-				p.ErrorCode = codeInvalidTopic
-			} else if code == codeNone {
-				var replica Partition
-				if replica, p.ErrorCode = h.replica(topic, a.Partition); p.ErrorCode == codeNone {
-					p.LowWatermark, p.ErrorCode = h.deleteTo(ctx, replica, topic.Name, a)
-				}
+			var replica Partition
+			if code == codeNone {
+				replica, p.ErrorCode = h.replica(topic, a.Partition)
 			}
-			t.Partitions = append(t.Partitions, p)
+			switch {
+			case p.ErrorCode != codeNone:
+			case len(topic.Partitions[a.Partition].Replicas) == 1:
+				p.LowWatermark, p.ErrorCode = h.deleteTo(ctx, replica, topic.Name, a)
+			default:
+				slots <- struct{}{}
+				deletions.Go(func() {
+					p.LowWatermark, p.ErrorCode = h.deleteTo(ctx, replica, topic.Name, a)
+					<-slots
+				})
+			}
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
+	deletions.Wait()
 	return resp
 }
 

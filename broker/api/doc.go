@@ -1,15 +1,16 @@
 // Package api answers Kafka requests: one file per API key, named after it. It
 // decodes a request, asks its collaborators, and encodes the response.
 //
-// Owns: the meaning of each request, the mapping of errors to Kafka codes (only
-// in codes.go), the ports that it needs of the replicas hosted here (Replicas,
+// Owns: the meaning of each request, the mapping of errors to Kafka codes (in
+// codes.go), the ports that it needs of the replicas hosted here (Replicas,
 // Partition), of the cluster (Cluster) and of the configuration (Configs).
 //
 // May not touch: sockets, files, the log's format beyond the header of a
 // produced batch, the controller's rules.
 //
 // Goroutines: a fetch reads several remote partitions in parallel, and
-// Deferred.Complete waits for them. Up to AutoCreateMax goroutines create topics
+// Deferred.Complete waits for them. ListOffsets and DeleteRecords also work on
+// several partitions at once. Up to AutoCreateMax goroutines create topics
 // automatically, and Handler.Close waits for them.
 //
 // Errors: Serve returns an error only where the connection must be closed, as

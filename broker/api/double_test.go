@@ -378,3 +378,26 @@ func TestAppendsThatWait(t *testing.T) {
 	require.Zero(t, answer(4).ErrorCode)
 	require.Equal(t, int16(3), answer(5).ErrorCode)
 }
+
+func TestOldVersionsGetCodesThatTheyRetry(t *testing.T) {
+	k := newKit(t, nil)
+	broken, elected := newDouble(k, 0, 10), newDouble(k, 0, 10)
+	broken.failure, elected.failure = partition.ErrStorage, partition.ErrOffsetNotAvailable
+	broken.commit = func(partition.AppendRequest) (partition.AppendResult, api.PendingAck, error) {
+		return partition.AppendResult{}, nil, partition.ErrStorage
+	}
+	id, c := doubles(k, broken, elected), k.dial()
+	for version, want := range map[int16]int16{3: 6, 4: 56} {
+		req := produceRequest(1, "t", id, map[int32][]byte{0: batch(now(), "x")})
+		require.Equal(t, want, ask[*kmsg.ProduceResponse](c, req, version).Topics[0].Partitions[0].ErrorCode)
+	}
+	for version, want := range map[int16]int16{5: 6, 6: 56} {
+		require.Equal(t, want, ask[*kmsg.FetchResponse](c, fetchRequest("t", id, 0), version).Topics[0].Partitions[0].ErrorCode)
+	}
+	for version, want := range map[int16]int16{4: 5, 5: 78} {
+		req := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: 1, Timestamp: -1}},
+		}}}
+		require.Equal(t, want, ask[*kmsg.ListOffsetsResponse](c, req, version).Topics[0].Partitions[0].ErrorCode)
+	}
+}

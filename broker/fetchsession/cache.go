@@ -49,19 +49,16 @@ type Cache struct {
 	used     list.List // of *Session, the longest unused first
 	parts    int
 	evicted  uint64
-	// Sessions that any new session may evict, and those that a follower's may,
-	// smallest first.
-	byAnyone, byFollowers evictable
+	old      evictable // sessions that a larger one may evict
 }
 
 // place is a session's part of the cache's index, guarded by its lock.
 type place struct {
-	element    *list.Element // nil: not in the cache
-	created    time.Time
-	lastUsed   time.Time
-	size       int
-	byAnyone   int // position, -1: none
-	byFollower int
+	element  *list.Element // nil: not in the cache
+	created  time.Time
+	lastUsed time.Time
+	size     int
+	index    int // in the heap of old sessions, -1: none
 }
 
 // New returns an empty cache.
@@ -75,18 +72,13 @@ func New(cfg Config) *Cache {
 	if cfg.Random == nil {
 		cfg.Random = func() int32 { return rand.Int32N(math.MaxInt32) + 1 }
 	}
-	return &Cache{
-		cfg: cfg, sessions: map[int32]*Session{},
-		byAnyone:    evictable{at: func(s *Session) *int { return &s.byAnyone }},
-		byFollowers: evictable{at: func(s *Session) *int { return &s.byFollower }},
-	}
+	return &Cache{cfg: cfg, sessions: map[int32]*Session{}}
 }
 
 // Head holds a request's session fields.
 type Head struct {
 	ID, Epoch int32
 	ByID      bool // it names topics by id
-	Follower  bool
 }
 
 // IsFull tells whether the request names everything that it asks for.
@@ -144,7 +136,7 @@ func (s *Session) begin(h Head, asks []Ask, forget []Key) (Turn, int, error) {
 func (c *Cache) Create(now time.Time, h Head, size int, fill func(add func(Ask, string, Answer))) int32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.room(now, h, size) {
+	if !c.room(now, size) {
 		return NoSession
 	}
 	id := c.cfg.Random()
@@ -159,7 +151,7 @@ func (c *Cache) Create(now time.Time, h Head, size int, fill func(add func(Ask, 
 			p.said = unseen
 		}
 	})
-	s.place = place{created: now, byAnyone: -1, byFollower: -1}
+	s.place = place{created: now, index: -1}
 	s.element = c.used.PushBack(s)
 	c.sessions[id] = s
 	c.place(s, now, len(s.parts))
@@ -167,31 +159,26 @@ func (c *Cache) Create(now time.Time, h Head, size int, fill func(add func(Ask, 
 }
 
 // room makes room for a new session.
-func (c *Cache) room(now time.Time, h Head, size int) bool {
+func (c *Cache) room(now time.Time, size int) bool {
 	full := len(c.sessions) >= c.cfg.Slots
 	tooMany := c.parts+size > c.cfg.Partitions
 	if full || tooMany {
 		c.cfg.LimitHit()
 	}
-	return !tooMany && (!full || c.evict(now, h, size))
+	return !tooMany && (!full || c.evict(now, size))
 }
 
-func (c *Cache) evict(now time.Time, h Head, size int) bool {
+func (c *Cache) evict(now time.Time, size int) bool {
 	first := c.used.Front()
 	if first == nil {
 		return false
 	}
 	victim := first.Value.(*Session)
 	if now.Sub(victim.lastUsed) <= idleMax {
-		candidates := &c.byAnyone
-		if h.Follower {
-			candidates = &c.byFollowers
-		}
-		if len(candidates.sessions) == 0 {
+		if len(c.old.sessions) == 0 {
 			return false
 		}
-		victim = candidates.sessions[0]
-		if rank(h.Follower, size, NoSession, victim) < 0 {
+		if victim = c.old.sessions[0]; size <= victim.size {
 			return false
 		}
 	}
@@ -221,9 +208,7 @@ func (c *Cache) place(s *Session, now time.Time, size int) {
 	c.parts += size - s.size
 	resized := s.size != size
 	s.lastUsed, s.size = now, size
-	old := now.Sub(s.created) > idleMax
-	c.byFollowers.set(s, !s.privileged || old, resized)
-	c.byAnyone.set(s, old, resized)
+	c.old.set(s, now.Sub(s.created) > idleMax, resized)
 }
 
 func (c *Cache) end(id int32) {
@@ -239,8 +224,7 @@ func (c *Cache) remove(s *Session) {
 	c.used.Remove(s.element)
 	s.element = nil
 	c.parts -= s.size
-	c.byAnyone.drop(s)
-	c.byFollowers.drop(s)
+	c.old.drop(s)
 }
 
 // Stats holds the cache's size and its eviction count.
@@ -256,15 +240,13 @@ func (c *Cache) Stats() Stats {
 	return Stats{Sessions: len(c.sessions), Partitions: c.parts, Evicted: c.evicted}
 }
 
-// evictable is a heap of sessions, the first to be evicted on top. at finds a
-// session's position.
+// evictable is a heap of sessions, the first to be evicted on top.
 type evictable struct {
 	sessions []*Session
-	at       func(*Session) *int
 }
 
 func (e *evictable) set(s *Session, member, resized bool) {
-	switch at := *e.at(s); {
+	switch at := s.index; {
 	case member && at < 0:
 		heap.Push(e, s)
 	case member && resized:
@@ -275,7 +257,7 @@ func (e *evictable) set(s *Session, member, resized bool) {
 }
 
 func (e *evictable) drop(s *Session) {
-	if at := *e.at(s); at >= 0 {
+	if at := s.index; at >= 0 {
 		heap.Remove(e, at)
 	}
 }
@@ -283,18 +265,18 @@ func (e *evictable) drop(s *Session) {
 func (e *evictable) Len() int { return len(e.sessions) }
 
 func (e *evictable) Less(i, j int) bool {
-	a := e.sessions[i]
-	return rank(a.privileged, a.size, a.id, e.sessions[j]) < 0
+	a, b := e.sessions[i], e.sessions[j]
+	return cmp.Or(cmp.Compare(a.size, b.size), cmp.Compare(a.id, b.id)) < 0
 }
 
 func (e *evictable) Swap(i, j int) {
 	e.sessions[i], e.sessions[j] = e.sessions[j], e.sessions[i]
-	*e.at(e.sessions[i]), *e.at(e.sessions[j]) = i, j
+	e.sessions[i].index, e.sessions[j].index = i, j
 }
 
 func (e *evictable) Push(x any) {
 	s := x.(*Session)
-	*e.at(s) = len(e.sessions)
+	s.index = len(e.sessions)
 	e.sessions = append(e.sessions, s)
 }
 
@@ -303,22 +285,6 @@ func (e *evictable) Pop() any {
 	s := e.sessions[last]
 	e.sessions[last] = nil
 	e.sessions = e.sessions[:last]
-	*e.at(s) = -1
+	s.index = -1
 	return s
-}
-
-// rank orders sessions by their right to a slot: followers above consumers, then
-// larger above smaller.
-func rank(privileged bool, size int, id int32, s *Session) int {
-	return cmp.Or(compareBool(privileged, s.privileged), cmp.Compare(size, s.size), cmp.Compare(id, s.id))
-}
-
-func compareBool(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
-	}
-	return 1
 }

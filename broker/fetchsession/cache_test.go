@@ -62,7 +62,7 @@ func TestTheIndexStaysTrue(t *testing.T) {
 		epochs := map[int32]int32{}
 		for range 400 {
 			now = now.Add(time.Duration(rng.IntN(20)) * time.Second)
-			h := Head{Follower: rng.IntN(4) == 0}
+			h := Head{}
 			if rng.IntN(3) == 0 {
 				if id := create(c, now, h, 1+rng.IntN(12)); id != NoSession {
 					epochs[id] = 1
@@ -103,23 +103,17 @@ func check(t *testing.T, c *Cache, now time.Time) {
 		}
 		require.Equal(t, s.size, n)
 		parts += n
-		if s.byAnyone >= 0 {
-			require.Same(t, s, c.byAnyone.sessions[s.byAnyone])
+		if s.index >= 0 {
+			require.Same(t, s, c.old.sessions[s.index])
 		}
-		if s.byFollower >= 0 {
-			require.Same(t, s, c.byFollowers.sessions[s.byFollower])
-		}
-		require.True(t, s.byFollower >= 0 || s.privileged)
 	}
 	require.Equal(t, parts, c.parts)
 	require.LessOrEqual(t, parts, c.cfg.Partitions)
 	require.LessOrEqual(t, len(c.sessions), c.cfg.Slots)
 	require.Equal(t, len(c.sessions), c.used.Len())
-	for _, e := range []*evictable{&c.byAnyone, &c.byFollowers} {
-		require.LessOrEqual(t, len(e.sessions), len(c.sessions))
-		for i := 1; i < len(e.sessions); i++ {
-			require.False(t, e.Less(i, 0), "the first to go is on top")
-		}
+	require.LessOrEqual(t, len(c.old.sessions), len(c.sessions))
+	for i := 1; i < len(c.old.sessions); i++ {
+		require.False(t, c.old.Less(i, 0), "the first to go is on top")
 	}
 }
 

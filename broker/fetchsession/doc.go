@@ -14,8 +14,7 @@
 // Limits: at most Config.Slots sessions, with Config.Partitions partitions in
 // total. A full cache first evicts a session that has been idle for two minutes.
 // Next it evicts the smallest session older than two minutes, if that is smaller
-// than the new one. A follower's session may also evict the smallest consumer
-// session of any age. If none can be evicted, the client continues with full
+// than the new one. If none can be evicted, the client continues with full
 // fetches. A session that grows past the partition limit is closed, and its
 // client asks for a new one. Each case is counted.
 //

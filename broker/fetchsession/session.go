@@ -54,9 +54,8 @@ type Part struct {
 // Session is one client's fetch session. mu guards its content, except for fields
 // marked as guarded by the cache's lock.
 type Session struct {
-	id         int32
-	byID       bool
-	privileged bool
+	id   int32
+	byID bool
 	place
 
 	mu    sync.Mutex
@@ -68,7 +67,7 @@ type Session struct {
 }
 
 func newSession(id int32, h Head, size int) *Session {
-	s := &Session{id: id, byID: h.ByID, privileged: h.Follower, epoch: 1, parts: make(map[Key]*Part, size)}
+	s := &Session{id: id, byID: h.ByID, epoch: 1, parts: make(map[Key]*Part, size)}
 	s.ring.next, s.ring.prev = &s.ring, &s.ring
 	s.saying = s.say
 	return s

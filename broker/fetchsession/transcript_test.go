@@ -16,7 +16,7 @@ import (
 //
 //	cache slots=N [partitions=N]
 //	pass TIME
-//	fetch id=N epoch=N [ids] [follower]     lines: partition [data] [hw=N] [lso=N] [start=N] [error] [diverging]
+//	fetch id=N epoch=N [ids]                lines: partition [data] [hw=N] [lso=N] [start=N] [error] [diverging]
 //	forget id=N epoch=N                     lines: partitions to forget
 //	stats
 //
@@ -63,7 +63,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 }
 
 func (s *script) fetch(d *datadriven.TestData) string {
-	h := Head{ByID: d.HasArg("ids"), Follower: d.HasArg("follower")}
+	h := Head{ByID: d.HasArg("ids")}
 	d.ScanArgs(s.t, "id", &h.ID)
 	d.ScanArgs(s.t, "epoch", &h.Epoch)
 	var asks []Ask

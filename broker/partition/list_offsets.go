@@ -15,7 +15,7 @@ var noOffset = ListOffsetResult{Offset: cluster.NoOffset, Timestamp: -1, LeaderE
 // ListOffset looks an offset up, by time over both tiers; only a lookup by time
 // of a partition with a remote part may block.
 func (p *Partition) ListOffset(ctx context.Context, req ListOffsetRequest) (ListOffsetResult, error) {
-	r, err := p.leader(req.CurrentLeaderEpoch)
+	r, err := p.reader(req.CurrentLeaderEpoch, req.AnyReplica)
 	if err != nil {
 		return noOffset, err
 	}

@@ -39,7 +39,7 @@ func (b bounds) visible(replica cluster.BrokerID, committed bool) cluster.Offset
 // Read reads the local log and never blocks on the remote tier. A read at the
 // bound of what the reader may see, or between it and the log's end, is empty.
 func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
-	r, err := p.leader(req.CurrentLeaderEpoch)
+	r, err := p.reader(req.CurrentLeaderEpoch, p.followerMayServe(req))
 	if err != nil {
 		return ReadResult{}, err
 	}
@@ -58,6 +58,21 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		result = p.result(req, p.bounds(), result)
 	}
 	return result, err
+}
+
+// reader is leader, except that with anyReplica it also accepts a follower.
+func (p *Partition) reader(epoch cluster.LeaderEpoch, anyReplica bool) (*role, error) {
+	r := p.role.Load()
+	if !anyReplica || r.leading || r.Leader == cluster.NoBroker || p.online() != nil {
+		return p.leader(epoch)
+	}
+	return r, p.fence(r, epoch)
+}
+
+// followerMayServe leaves offsets past this log to the leader. ErrOffsetOutOfRange from a
+// follower that lags could make a consumer give up a valid position.
+func (p *Partition) followerMayServe(req ReadRequest) bool {
+	return req.AnyReplica && req.Replica < 0 && req.Offset <= p.log.EndOffset()
 }
 
 // attempts bounds how often a read starts over because a trim overtook it. A
@@ -128,7 +143,7 @@ func (p *Partition) result(req ReadRequest, b bounds, r ReadResult) ReadResult {
 // first it fails with ErrRemoteTimeout while the read goes on into the cache.
 func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult, error) {
 	for range attempts {
-		if _, err := p.leader(req.CurrentLeaderEpoch); err != nil {
+		if _, err := p.reader(req.CurrentLeaderEpoch, p.followerMayServe(req)); err != nil {
 			return ReadResult{}, err
 		}
 		b := p.bounds()

@@ -79,6 +79,8 @@ type ReadRequest struct {
 	// ReplicaEpoch and ReplicaLogStart are a follower's broker epoch and log start offset.
 	ReplicaEpoch    cluster.BrokerEpoch
 	ReplicaLogStart cluster.Offset
+	// AnyReplica lets a follower serve a consumer, up to its own high watermark.
+	AnyReplica bool
 }
 
 // ReadResult is the result of a read. Offsets are always set where the error is
@@ -134,6 +136,7 @@ type ListOffsetRequest struct {
 	ReadCommitted      bool
 	Replica            cluster.BrokerID    // NoBroker: a consumer
 	CurrentLeaderEpoch cluster.LeaderEpoch // NoLeaderEpoch: not checked
+	AnyReplica         bool                // a follower may answer too
 }
 
 // ListOffsetResult answers it: offset -1 and timestamp -1 where there is none.

@@ -12,6 +12,9 @@ import (
 // startReplication runs before the replicas start, since they report their roles to it.
 func (n *Node) startReplication(context.Context) error {
 	b := n.cfg.Broker
+	if class := b.Static["replica.selector.class"]; class != "" && !b.RackAwareReads {
+		n.cfg.Logger.Warn("replica.selector.class is ignored: only Kafka's RackAwareReplicaSelector is built in", "class", class)
+	}
 	n.replication = replication.Start(replication.Config{
 		Self: cluster.BrokerID(b.NodeID), Mesh: n.mesh, Source: n.replicationSource, Controller: n.meta, LogDirs: b.LogDirs,
 		BrokerEpoch: func() cluster.BrokerEpoch {

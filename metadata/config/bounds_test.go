@@ -16,7 +16,7 @@ func TestBrokerBoundsLikeKafka(t *testing.T) {
 		"initial.broker.registration.timeout.ms", "log.flush.interval.ms", "log.flush.scheduler.interval.ms",
 		"replica.high.watermark.checkpoint.interval.ms", "request.timeout.ms",
 		// Kafka's answer depends on other keys.
-		"node.id", "broker.id", "log.cleaner.threads",
+		"node.id", "broker.id", "log.cleaner.threads", "replica.fetch.wait.max.ms", "replica.socket.timeout.ms",
 	}
 	forLines(t, "testdata/kafka_broker_bounds.txt", func(f []string) {
 		if k, _ := BrokerKey(f[0]); k.Effect != Effective || slices.Contains(different, k.Name) {

@@ -62,6 +62,7 @@ type Broker struct {
 	ReplicaFetchWait     time.Duration
 	ReplicaFetchBackoff  time.Duration
 	ReplicaSocketTimeout time.Duration
+	RackAwareReads       bool // replica.selector.class
 
 	Store  Store
 	Cache  Cache
@@ -126,3 +127,6 @@ type Warning struct {
 	Key  string
 	Text string
 }
+
+// rackAwareSelector is the only replica selector that is built in.
+const rackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"

@@ -105,12 +105,9 @@ transaction.state.log.segment.bytes INT 104857600
 transaction.two.phase.commit.enable BOOLEAN false
 transactional.id.expiration.ms INT 604800000
 `},
-	{"replication between brokers is not implemented yet", `
-follower.fetch.last.tiered.offset.enable BOOLEAN false cluster
-num.replica.alter.log.dirs.threads INT -
-replica.selector.class STRING -
-unclean.leader.election.interval.ms LONG 300000
-`},
+	{"an empty replica always starts after the tiered records", `follower.fetch.last.tiered.offset.enable BOOLEAN false cluster`},
+	{"moves between log directories have no thread pool", `num.replica.alter.log.dirs.threads INT -`},
+	{"elections follow changes of the cluster, not a timer", `unclean.leader.election.interval.ms LONG 300000`},
 	{"the metadata quorum is not Kafka's and has no such setting", `
 controller.performance.always.log.threshold.ms LONG 2000
 controller.performance.sample.period.ms LONG 60000
@@ -188,8 +185,8 @@ producer.purgatory.purge.interval.requests INT 1000
 	{"listeners open once the broker is ready", `early.start.listeners LIST -`},
 	{"a failed directory goes offline without shutting the broker down", `log.dir.failure.timeout.ms LONG 30000`},
 	{"start-up has no time limit", `server.max.startup.time.ms LONG 9223372036854775807`},
-	{"replication between brokers is not implemented yet", `socket.connection.setup.timeout.max.ms LONG 30000`},
-	{"replication between brokers is not implemented yet", `socket.connection.setup.timeout.ms LONG 10000`},
+	{"a connection between nodes has 5 seconds to open", `socket.connection.setup.timeout.max.ms LONG 30000`},
+	{"a connection between nodes has 5 seconds to open", `socket.connection.setup.timeout.ms LONG 10000`},
 	{"the backlog is the operating system's (net.core.somaxconn)", `socket.listen.backlog.size INT 50`},
 	{"there are no unstable versions", `unstable.api.versions.enable BOOLEAN false`},
 	{"there are no unstable versions", `unstable.feature.versions.enable BOOLEAN false`},
@@ -335,8 +332,8 @@ func ignoredKeys() []Key {
 		return internal(clusterWide(null(name, Long, atLeast(0), "Throttle in bytes per second.").ignored(reason)))
 	}
 	return append(readGroups(ignoredGroups, Ignored),
-		throttle("leader.replication.throttled.rate", "replication between brokers is not implemented yet"),
-		throttle("follower.replication.throttled.rate", "replication between brokers is not implemented yet"),
+		throttle("leader.replication.throttled.rate", "replication is not throttled yet"),
+		throttle("follower.replication.throttled.rate", "replication is not throttled yet"),
 		throttle("replica.alter.log.dirs.io.max.bytes.per.second", "moves between log directories are not throttled"),
 	)
 }

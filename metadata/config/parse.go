@@ -175,6 +175,7 @@ func scalars(v values) Broker {
 		ReplicaFetchWait:     v.ms("replica.fetch.wait.max.ms"),
 		ReplicaFetchBackoff:  v.ms("replica.fetch.backoff.ms"),
 		ReplicaSocketTimeout: v.ms("replica.socket.timeout.ms"),
+		RackAwareReads:       v.text("replica.selector.class") == rackAwareSelector,
 
 		TierTaskEvery:      v.ms("remote.log.manager.task.interval.ms"),
 		RemoteListTimeout:  v.ms("remote.list.offsets.request.timeout.ms"),

@@ -67,13 +67,13 @@ func topicKeys() []Key {
 		def("flush.ms", Long, maxInt64, atLeast(0), "Force the log to disk once a record has waited so long. With 0, every record is on disk before it is acknowledged.").
 			synonyms("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
 		def("follower.replication.throttled.replicas", List, "", throttled{}, "Replicas whose follower traffic is throttled.").
-			ignored("there is no replication traffic to throttle yet"),
+			ignored("replication is not throttled yet"),
 		def("index.interval.bytes", Int, "4096", atLeast(0), "Number of log bytes between two entries of the offset index.").
 			synonyms("log.index.interval.bytes"),
 		internal(null("internal.segment.bytes", Int, nil,
 			"Segment size below the floor of segment.bytes, for tests and demonstrations.")),
 		def("leader.replication.throttled.replicas", List, "", throttled{}, "Replicas whose leader traffic is throttled.").
-			ignored("there is no replication traffic to throttle yet"),
+			ignored("replication is not throttled yet"),
 		def("local.retention.bytes", Long, "-2", atLeast(-2),
 			"Bytes of a tiered partition to keep on the local disk. Older data is read from the tier. -2 uses retention.bytes. If neither this key nor local.retention.ms is set at any level, 1 GiB is kept.").
 			synonyms("log.local.retention.bytes"),
