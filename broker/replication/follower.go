@@ -39,26 +39,35 @@ type follower struct {
 	fetcher *fetcher
 	ctx     context.Context // ends with the role
 	cancel  context.CancelFunc
+	// turn is held while the replica is changed. A follower that replaces another under
+	// the same epoch shares it, since the partition cannot tell their answers apart.
+	turn chan struct{}
 
 	state followerState // belongs to the loop
 
 	// These belong to the goroutine that has the follower (R1).
 	position partition.FetchPosition
-	slow     bool // its last append was
+	slow     bool // its last append took longer than slowAppend
 	retry    retry
 }
 
 // start finds the first position.
 func (p *follower) start() {
-	if p.replica.PrefersTier() {
+	p.turn <- struct{}{}
+	if p.ctx.Err() == nil && p.replica.PrefersTier() {
 		_ = p.restartFromTier(tierPreferredMax)
 	}
+	<-p.turn
 	p.rejoin(p.locate())
 }
 
 // apply changes the replica as the leader's answer demands, and finds the next position.
 func (p *follower) apply(a *answer) (err error) {
+	p.turn <- struct{}{}
+	defer func() { <-p.turn }()
 	switch {
+	case p.ctx.Err() != nil:
+		err = errNotFollowing
 	case a.refusal == nil && a.diverging == nil:
 		began := time.Now()
 		err = p.replica.AppendFetched(a.Fetched)

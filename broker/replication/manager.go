@@ -80,7 +80,7 @@ func (m *Manager) RoleChanged(replica Partition) {
 		m.unfollowLocked(tp)
 	case old == nil || old.replica != replica || old.epoch != at.LeaderEpoch || old.fetcher.source.Node != at.Leader:
 		m.unfollowLocked(tp)
-		m.followLocked(replica, at.Leader, at.LeaderEpoch)
+		m.followLocked(replica, at.Leader, at.LeaderEpoch, make(chan struct{}, 1))
 	}
 	for _, s := range m.sessions {
 		s.roleChanged(tp)
@@ -112,7 +112,7 @@ func (m *Manager) BrokersChanged() {
 		}
 	}
 	for _, p := range moved {
-		m.followLocked(p.replica, p.fetcher.source.Node, p.epoch)
+		m.followLocked(p.replica, p.fetcher.source.Node, p.epoch, p.turn)
 	}
 	for _, s := range m.sessions {
 		s.sweepDue.Store(true)
@@ -120,7 +120,7 @@ func (m *Manager) BrokersChanged() {
 	}
 }
 
-func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch cluster.LeaderEpoch) {
+func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch cluster.LeaderEpoch, turn chan struct{}) {
 	if m.ctx.Err() != nil {
 		return
 	}
@@ -130,7 +130,7 @@ func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch
 		m.fetchers[leader] = f
 	}
 	f.assigned++
-	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f}
+	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f, turn: turn}
 	p.ctx, p.cancel = context.WithCancel(f.ctx)
 	m.followers[p.tp] = p
 	m.wg.Go(p.start)
@@ -169,6 +169,7 @@ func (m *Manager) accept(conn net.Conn, from peer.Identity) {
 	}
 	s := &session{m: m, follower: from.Node, epoch: cluster.NoBrokerEpoch, link: m.newLink(m.ctx, conn), parts: map[cluster.TopicPartition]*served{}}
 	s.sender = wire.NewSender(conn, m.gate, &m.metrics.sent, &s.link.progress)
+	s.sender.AlwaysCork()
 	m.wg.Go(func() {
 		err := s.link.close(s.run())
 		m.cfg.Logger.Debug("a follower's connection ended", "follower", s.follower, "error", err)

@@ -200,6 +200,25 @@ func TestOnlyTheLeaderItselfIsFollowed(t *testing.T) {
 	}
 }
 
+func TestANewConnectionWaitsForTheOldOnesWork(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		var appends atomic.Int32
+		leader, follower := w.pair(0, func(_, f *replica) {
+			f.onAppend = func(partition.Fetched) error {
+				appends.Add(1)
+				<-time.After(time.Second)
+				return nil
+			}
+		})
+		leader.write(10)
+		w.one.listen("one:9999")
+		w.two.BrokersChanged()
+		pass(2 * time.Second)
+		w.same(leader, follower)
+		require.EqualValues(w, 1, appends.Load())
+	})
+}
+
 func TestARemovedReplicaLeavesTheSession(t *testing.T) {
 	simulate(t, nil, func(w *world) {
 		leader, follower := w.pair(0, nil)

@@ -23,6 +23,9 @@ const linger = 5 * time.Millisecond
 // compaction can come back empty, and no waiter announces that it would now succeed.
 const sweepEvery = 2 * time.Second
 
+// responseBytesMax keeps a response and its last batch within a frame's length.
+const responseBytesMax = 1 << 30
+
 // session is the leader's end of one follower's connection.
 type session struct {
 	m        *Manager
@@ -270,7 +273,7 @@ func (s *session) takeChanged() {
 // readChanged reports whether the response must leave now.
 func (s *session) readChanged() (urgent bool) {
 	s.takeChanged()
-	room := max(int(s.req.MaxBytes), 1)
+	room := min(max(int(s.req.MaxBytes), 1), responseBytesMax)
 	unserved := s.reading[:0]
 	for _, p := range s.reading {
 		if !p.asked || !s.read(p, room) {

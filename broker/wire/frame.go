@@ -116,6 +116,9 @@ func (f *Reader) fill(n int) error {
 	}
 	if cap(f.buf.B) < n {
 		f.setBuffer(n)
+	} else if f.w == len(f.buf.B) && f.w > startAhead && f.w < mostAhead {
+		// The last read filled the buffer, so the client has several requests in flight.
+		f.setBuffer(mostAhead)
 	}
 	if f.r > 0 {
 		f.w = copy(f.buf.B, f.buf.B[f.r:f.w])

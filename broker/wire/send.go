@@ -46,6 +46,7 @@ type Sender struct {
 	gate     *Gate
 	stats    *Stats
 	progress *atomic.Uint64
+	corkOne  bool // cork for a single region too
 
 	// The Out being sent, for step.
 	out        *Out
@@ -73,6 +74,10 @@ func NewSender(conn net.Conn, gate *Gate, stats *Stats, progress *atomic.Uint64)
 	s.stepFn = s.step
 	return s
 }
+
+// AlwaysCork keeps the bytes after a single region in that region's last packet. It costs
+// two system calls, and saves a packet and a wake-up of the receiver.
+func (s *Sender) AlwaysCork() { s.corkOne = true }
 
 // Send writes everything in o and empties it. After an error the connection is
 // of no more use (W2). The regions are released either way (W1).

@@ -16,7 +16,7 @@ const canSendfile = true
 // returns false where it has to become writable first.
 func (s *Sender) step(fd uintptr) bool {
 	o := s.out
-	if len(o.regions) > 1 && !s.corked {
+	if (len(o.regions) > 1 || s.corkOne) && !s.corked {
 		s.corked = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, 1) == nil
 	}
 	for s.next < len(o.regions) {
