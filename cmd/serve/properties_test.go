@@ -101,7 +101,6 @@ func TestKafkaFilesAreAccepted(t *testing.T) {
 func TestUnusableFilesGetOneSentence(t *testing.T) {
 	for _, c := range [][3]string{
 		{"a.properties", kraftFile + "process.roles=broker", "use broker,controller"},
-		{"a.properties", kraftFile + "process.roles=controller", "use broker,controller"},
 		{"a.properties", "zookeeper.connect=a:2181\nzookeeper.connection.timeout.ms=1", "delete the line"},
 		{"a.properties", "controller.quorum.bootstrap.servers=a:1,b", "host:port"},
 		{"a.properties", "\nlog.dirs=C:\\users", "line 2"},

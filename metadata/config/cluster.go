@@ -144,6 +144,9 @@ func bootstrapServers(b *Broker, v values, advertised []Endpoint) error {
 	if others || len(servers) > 1 && len(b.Voters) == 0 {
 		b.BootstrapServers = servers
 	}
+	if !b.HasRole(RoleController) && len(b.Peers()) == 0 {
+		return keyErr("process.roles", "process.roles=broker needs controllers to join: name them in %s, or use broker,controller to run alone", votersKey)
+	}
 	return nil
 }
 
@@ -174,8 +177,6 @@ func clusterAgrees(b *Broker) error {
 	switch {
 	case votes && !b.HasRole(RoleController):
 		return keyErr("process.roles", "process.roles=broker, but node.id=%d is in %s: use broker,controller, or a node.id that is not a voter's", b.NodeID, votersKey)
-	case !b.HasRole(RoleController) && len(b.Peers()) == 0:
-		return keyErr("process.roles", "process.roles=broker needs controllers to join: name them in %s, or use broker,controller to run alone", votersKey)
 	case listens || b.HasRole(RoleBroker) && (!votes || len(b.Voters) == 1):
 		return reachable(b)
 	case !votes:

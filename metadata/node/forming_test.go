@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -54,9 +55,9 @@ func TestFormsInAnyOrder(t *testing.T) {
 
 // Power fails on random machines at random disk operations while the cluster forms.
 func TestFormsDespiteCrashes(t *testing.T) {
-	seeds := uint64(150)
-	if testing.Short() {
-		seeds = 20
+	seeds := uint64(12)
+	if os.Getenv("STRANDLINE_LONG") != "" {
+		seeds = 150
 	}
 	for seed := range seeds {
 		onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {

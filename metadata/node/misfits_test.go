@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -40,6 +41,7 @@ func TestMisfitsLeaveTheClusterAlone(t *testing.T) {
 
 		m = f.add(5, "advertised.listeners=CONTROLLER://elsewhere:9093").spawn()
 		time.Sleep(3 * time.Second)
+		synctest.Wait()
 		require.Contains(t, m.Waiting(), "cannot reach node 5 at elsewhere:9093")
 
 		reply, err := peer.Call[struct{ Refusal string }](t.Context(), m.mesh, peer.Endpoint{Node: 1, Address: "m1:9093"}, "quorum.join",
@@ -66,6 +68,7 @@ func TestMisfitAmongNewVoters(t *testing.T) {
 			refused[*node.ConfigError](c.set("controller.quorum.voters="+threeVoters, "node.id=2"), "already in use")
 			c.set("node.id=3", "listeners=PLAINTEXT://:9092,CONTROLLER://:9094").spawn()
 			time.Sleep(5 * time.Second)
+			synctest.Wait()
 			require.Contains(t, c.log.String(), "cannot reach itself at m3:9093")
 			c.stop()
 			require.Empty(t, a.properties())
@@ -80,6 +83,7 @@ func TestOnlyOneOfTwoLowestVotersFounds(t *testing.T) {
 		b.spawn()
 		c.spawn()
 		time.Sleep(5 * time.Second)
+		synctest.Wait()
 		f.up(a, b, c)
 		require.ErrorContains(t, twin.outcome(), "already in use")
 		require.Empty(t, twin.properties())
