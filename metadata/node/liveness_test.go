@@ -59,6 +59,24 @@ func TestTimeToFence(t *testing.T) {
 	}
 }
 
+func TestEarlyElectionOverStaleConnections(t *testing.T) {
+	withTrio(t, func(t *testing.T, c trio) {
+		// The first controller becomes a follower, and keeps its pooled connections.
+		c.boss.host.Freeze()
+		time.Sleep(3 * time.Second)
+		c.boss.host.Thaw()
+		time.Sleep(time.Second)
+		victim, survivor := c.a, c.b
+		if id, _ := c.a.Controller(); id == c.b.id {
+			victim, survivor = c.b, c.a
+		}
+		c.net.Reset(c.boss.name, survivor.name)
+		time.Sleep(time.Second)
+		victim.host.Kill()
+		require.Less(t, survivor.timeToFence(victim), 200*time.Millisecond)
+	})
+}
+
 func TestAwaitFailover(t *testing.T) {
 	withTrio(t, func(t *testing.T, c trio) {
 		submit[request.CreateTopicsResult](t, c.a.Node, request.CreateTopics{Topics: []request.NewTopic{{

@@ -31,7 +31,7 @@ type tracked struct {
 	reported bool
 }
 
-// transport is Raft's network transport, with two additions. It records each server's
+// transport is Raft's network transport, with additions. It records each server's
 // progress. It also keeps a request to an unreachable server until a heartbeat gets
 // through: Raft doubles its pause after every failure, up to 10 s, and a server that
 // returns would have to sit that out. To Raft, a kept request is a slow network.
@@ -53,7 +53,7 @@ func newTransport(q *Quorum) *transport {
 		q: q, started: make(chan struct{}), servers: map[raft.ServerID]tracked{},
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
-			MaxPool: 3, Timeout: 5 * time.Second, MsgpackUseNewTimeFormat: true,
+			MaxPool: pooledMax, Timeout: 5 * time.Second, MsgpackUseNewTimeFormat: true,
 			MaxRPCsInFlight: 1, // a pipeline would go around AppendEntries
 		}),
 	}
