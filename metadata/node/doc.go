@@ -7,7 +7,8 @@
 // sockets, other than through the mesh.
 //
 // Goroutines: those of state and quorum; the controller's loop, the one that
-// waits for its proposals, and the dispatcher. Close ends them, in that order.
+// waits for its proposals, one for barriers, the dispatcher, and a watcher for each
+// other node. Close ends them.
 //
 // Files, under Config.Dir:
 //
@@ -27,7 +28,7 @@
 //     is a loss, and refused.
 //   - D3 Submit succeeds only after the change is committed and visible in Image
 //     and Catalog. A request that changes nothing waits for the commands then in
-//     flight, and fails if they do.
+//     flight, and for proof that the controller still leads.
 //   - D4 One goroutine computes changes. After any failure, it drops the
 //     in-flight commands, and their requests fail with ErrOutcomeUnknown.
 //   - D5 A node that has failed (Config.Fatal) answers nothing more, and its
@@ -46,6 +47,13 @@
 // applies to the controller, follows the log, and reports that it has caught up
 // (join.go). One goroutine repeats that report until Close. The controller checks and
 // records the node (admit.go) and changes the voters (roster.go, voters.go).
+//
+// # Failover
+//
+// Submit forwards to the quorum's leader (forward.go). It repeats a request only if
+// that was not carried out, or if twice is as good as once. Every node watches the
+// others' processes (liveness.go). The controller fences the dead, and the voters
+// replace a dead or stopping controller (succession.go). See docs/decisions/0011.
 //
 // Errors: *DirError from Open and Start; *ConfigError from Start; from Submit the
 // sentinels of package request.

@@ -15,7 +15,7 @@ import (
 )
 
 // streamPresence carries the 16 bytes of the accepting node's incarnation id, and
-// then stays open and silent. The kernel closes it when the process ends.
+// then echoes single bytes. The kernel closes it when the process ends.
 const streamPresence = "presence"
 
 const (
@@ -33,14 +33,17 @@ type liveness struct {
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
 	deaths      broadcast // a process has ended
+	echoes      broadcast // a node has answered a ping
 	visits      broadcast // a node has connected, so it may be back
 
-	mu    sync.Mutex
-	nodes map[cluster.BrokerID]evidence
+	mu      sync.Mutex
+	nodes   map[cluster.BrokerID]evidence
+	streams map[cluster.BrokerID]net.Conn // the last outgoing presence streams
 }
 
 func newLiveness(n *Node) *liveness {
 	v := &liveness{n: n, incarnation: cluster.NewIncarnationID(), nodes: map[cluster.BrokerID]evidence{}}
+	v.streams = map[cluster.BrokerID]net.Conn{}
 	v.ctx, v.cancel = context.WithCancel(context.Background())
 	if n.cfg.Mesh != nil {
 		n.cfg.Mesh.HandleStream(streamPresence, peer.Controller, v.present)
@@ -59,7 +62,7 @@ func (v *liveness) present(c net.Conn, _ peer.Identity) {
 	}
 	v.visits.wake()
 	if _, err := c.Write(v.incarnation[:]); err == nil {
-		_, _ = io.Copy(io.Discard, c)
+		echo(c)
 	}
 }
 
@@ -150,13 +153,14 @@ func (v *liveness) attend(ctx context.Context, to peer.Endpoint) error {
 	}
 	unnoticed := false
 	v.update(to.Node, func(e *evidence) {
+		v.streams[to.Node], e.pinged = c, time.Time{}
 		known := !e.downSince.IsZero()
 		unnoticed = e.connected(run) && !known
 	})
 	if unnoticed {
 		v.died(to.Node)
 	}
-	_, _ = io.Copy(io.Discard, c)
+	v.readEchoes(to.Node, c)
 	return nil
 }
 

@@ -27,6 +27,9 @@ type evidence struct {
 	open     bool                  // a connection is open
 	heard    time.Time             // when its last registration or heartbeat arrived
 
+	pinged time.Time // when the unanswered ping was sent; zero: there is none
+	echoed time.Time // when the last answered one was sent
+
 	refusals     int // in a row
 	firstRefusal time.Time
 	downSince    time.Time // zero: not known to be down

@@ -83,21 +83,25 @@ func TestAwaitFailover(t *testing.T) {
 			Name: "t", Partitions: -1, Replication: -1, Assignment: [][]cluster.BrokerID{{c.boss.id, c.b.id, c.a.id}},
 		}}})
 		expect := func(leader *beatingNode, within time.Duration) {
-			time.Sleep(2 * time.Millisecond)
 			began := time.Now()
 			c.a.AwaitFailover(t.Context())
 			require.LessOrEqual(t, time.Since(began), within)
 			topic, _ := c.a.Image().Topic("t")
 			require.Equal(t, leader.id, topic.Partitions[0].Leader)
 		}
-		expect(c.boss, 0)
+		expect(c.boss, 2*time.Millisecond)
+		c.b.host.Freeze()
+		expect(c.boss, 75*time.Millisecond)
+		expect(c.boss, 2*time.Millisecond)
+		c.b.host.Thaw()
 		c.net.Reset(c.a.name, c.boss.name)
 		expect(c.boss, 50*time.Millisecond)
 		time.Sleep(time.Second)
 		c.boss.host.Kill()
 		expect(c.b, 200*time.Millisecond)
 		c.b.host.Kill() // no quorum is left
-		expect(c.b, time.Second)
+		expect(c.b, 1100*time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
 		expect(c.b, 0)
 	})
 }

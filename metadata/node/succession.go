@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"strandline/metadata/cluster"
-	"strandline/metadata/image"
 )
 
 const (
@@ -69,39 +68,6 @@ func nominee(own outlook, others []outlook, voters int) (cluster.BrokerID, bool)
 		return cluster.NoBroker, false
 	}
 	return bereft[0].Node, true
-}
-
-// AwaitFailover waits while the image names a leader that seems to have just died,
-// for lostRecently at most. A client asks for metadata as soon as its connection
-// breaks, and after a stale answer it may not ask again for seconds.
-func (n *Node) AwaitFailover(ctx context.Context) {
-	for began := time.Now(); time.Since(began) < lostRecently; {
-		moved := n.moved.next()
-		img := n.Image()
-		if !slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool {
-			e := n.live.of(b.ID)
-			return time.Since(e.closed) < lostRecently && e.doubted(b.Incarnation) && leadsAny(img, b.ID)
-		}) {
-			return
-		}
-		select {
-		case <-moved:
-		case <-time.After(probeEvery): // the broker may answer again
-		case <-n.detached:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-func leadsAny(img *image.Image, id cluster.BrokerID) bool {
-	for topic := range img.Topics() {
-		if slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Leader == id }) {
-			return true
-		}
-	}
-	return false
 }
 
 // HandOver passes the controller's role to another voter, if this node has it. Other

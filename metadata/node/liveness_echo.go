@@ -1,0 +1,96 @@
+package node
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
+
+const (
+	// echoFresh is how long an echo counts as a sign of life. It bounds the rate of pings.
+	echoFresh = 2 * time.Millisecond
+	// echoMax is how long an unanswered ping delays clients.
+	echoMax = 50 * time.Millisecond
+)
+
+// AwaitFailover waits while the image names a leader that seems to have just died,
+// for lostRecently at most. A client asks for metadata as soon as its connection
+// breaks, and after a stale answer it may not ask again for seconds.
+func (n *Node) AwaitFailover(ctx context.Context) {
+	for began := time.Now(); time.Since(began) < lostRecently; {
+		moved, echoed := n.moved.next(), n.live.echoes.next()
+		img, unsure := n.Image(), false
+		for _, b := range img.Brokers() {
+			silent := !b.Fenced && n.live.awaitsEcho(b.ID, began)
+			e := n.live.of(b.ID)
+			unsure = unsure || silent || time.Since(e.closed) < lostRecently && e.doubted(b.Incarnation) && leadsAny(img, b.ID)
+		}
+		if !unsure {
+			return
+		}
+		select {
+		case <-moved:
+		case <-echoed:
+		case <-time.After(probeEvery): // the broker may answer again
+		case <-n.detached:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func leadsAny(img *image.Image, id cluster.BrokerID) bool {
+	for topic := range img.Topics() {
+		if slices.ContainsFunc(topic.Partitions, func(p *image.Partition) bool { return p.Leader == id }) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsEcho pings a node unless it has answered lately, and reports whether the echo
+// is worth waiting for. The kernel closes the sockets of a dead process one by one, so
+// a client often notices before this node does. At most one ping is under way.
+func (v *liveness) awaitsEcho(id cluster.BrokerID, asked time.Time) (waits bool) {
+	var ping net.Conn
+	v.update(id, func(e *evidence) {
+		if !e.open || asked.Sub(e.echoed) < echoFresh {
+			return
+		}
+		if e.pinged.IsZero() {
+			e.pinged, ping = time.Now(), v.streams[id]
+		}
+		waits = time.Since(e.pinged) < echoMax
+	})
+	if ping != nil {
+		_, _ = ping.Write([]byte{0}) // the reader notices a failure
+	}
+	return waits
+}
+
+// readEchoes returns when a node's presence stream ends.
+func (v *liveness) readEchoes(id cluster.BrokerID, c net.Conn) {
+	for b := make([]byte, 1); ; v.echoes.wake() {
+		if _, err := c.Read(b); err != nil {
+			return
+		}
+		v.update(id, func(e *evidence) { e.echoed, e.pinged = e.pinged, time.Time{} })
+	}
+}
+
+// echo answers the pings of a presence stream until it ends.
+func echo(c net.Conn) {
+	for b := make([]byte, 1); ; {
+		if _, err := c.Read(b); err != nil {
+			return
+		}
+		if _, err := c.Write(b); err != nil {
+			return
+		}
+	}
+}
