@@ -146,7 +146,7 @@ func TestLoneBrokerGrows(t *testing.T) {
 		f.runAlone(lone)
 		var diskWorks, agrees atomic.Bool
 		lone.change = func(cfg *node.Config) {
-			cfg.CheckJoin = func(context.Context, request.Node, []byte) error {
+			cfg.CheckJoin = func(context.Context, request.Node) error {
 				if !agrees.Load() {
 					return errors.New("the stores differ")
 				}
