@@ -117,7 +117,7 @@ func banner(out io.Writer, command, version string, b config.Broker, line readyL
 	if bootstrap != "localhost:9092" {
 		flag = " -b " + bootstrap
 	}
-	member := len(b.Peers()) > 0
+	member := len(b.Peers()) > 0 || !b.HasRole(config.RoleBroker)
 	fmt.Fprintf(out, "strandline %s is ready\n", version)
 	if member {
 		fmt.Fprintf(out, "  node       %d (%s) of cluster %s\n", line.NodeID, strings.Join(b.Roles, ", "), line.ClusterID)

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -198,6 +199,9 @@ func join(a, b string) string {
 
 // segmentsPage lists the catalog, of which every node has a whole copy.
 func (n *Node) segmentsPage(_ context.Context, q pageQuery) (any, error) {
+	if n.store == nil { // the keys depend on the store's location
+		return nil, errors.New("this node runs no broker; ask a broker for the tier's segments")
+	}
 	segments := []tierSegment{}
 	for t := range q.img.Topics() {
 		if !q.wants(t) {

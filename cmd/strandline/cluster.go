@@ -92,9 +92,9 @@ func (c *clientFlags) confirmedStatus(ctx context.Context) (*report.Cluster, err
 	return s, err
 }
 
-// startingNode describes a node that has hung up on this client because it does not
-// serve yet. It returns nil if there is no such node at address.
-func startingNode(ctx context.Context, address string) error {
+// whyHungUp asks a node why it has hung up on this client. It returns nil if no
+// node answers at address.
+func whyHungUp(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: version})
@@ -103,6 +103,9 @@ func startingNode(ctx context.Context, address string) error {
 	if err == nil && !node.Serving {
 		return &serverError{fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node cannot start while there is no quorum; see its log",
 			kerr.BrokerNotAvailable.Message, node.Node, address, cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"))}
+	}
+	if err == nil {
+		return &serverError{fmt.Errorf("node %d takes no clients at %s; if that is its controller listener, give -b a broker's client listener", node.Node, address)}
 	}
 	return nil
 }

@@ -209,7 +209,7 @@ func (c *clientFlags) attempt(ctx context.Context, deadline time.Time, do func(c
 	case conn.failure() != nil:
 		return conn.failure()
 	case c.cluster.id() == "" && conn.hungUp.Load() != nil && ctx.Err() == nil:
-		return cmp.Or(startingNode(ctx, *conn.hungUp.Load()), err)
+		return cmp.Or(whyHungUp(ctx, *conn.hungUp.Load()), err)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*serverError)) && !errors.As(err, new(*kerr.Error)):
 		return cmp.Or(conn.unreachable(), error(late))
 	}

@@ -124,6 +124,8 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 // Node 1 is the only voter, so the quorum outlives the brokers that hold the replicas.
 func TestStatusNamesTheCommandThatElectsTheLongest(t *testing.T) {
 	c := console{kit.NewCluster(t, 1, nil), t}
+	c.Node(1).Set("process.roles", "controller")
+	c.Node(1).Set("listeners", "CONTROLLER://"+c.Site(1).Controller)
 	for range 3 {
 		c.Add(nil)
 	}
@@ -137,6 +139,7 @@ func TestStatusNamesTheCommandThatElectsTheLongest(t *testing.T) {
 	_, err := create.RequestWith(t.Context(), c.Client())
 	require.NoError(t, err)
 	c.AwaitInSync("t")
+	c.says(1, "tier ls --admin "+c.Node(1).Admin, "runs no broker")
 	c.says(0, "cluster elect t", "nothing to elect")
 	for id := int32(2); id <= 4; id++ {
 		c.Write("t", 0, fmt.Sprint("until ", id))
