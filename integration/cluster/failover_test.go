@@ -27,13 +27,19 @@ var (
 	}
 )
 
-// createLedBy creates a topic with one partition on three brokers.
-func createLedBy(t testing.TB, c *kit.Cluster, topic string, leader int32) {
+// creationOn builds the request for a topic with one partition.
+func creationOn(topic string, replicas ...int32) *kmsg.CreateTopicsRequest {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.Topics = 4, []kmsg.CreateTopicsRequestTopic{{
 		Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
-		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader, leader%3 + 1, (leader+1)%3 + 1}}},
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
 	}}
+	return req
+}
+
+// createLedBy creates such a topic on three brokers.
+func createLedBy(t testing.TB, c *kit.Cluster, topic string, leader int32) {
+	req := creationOn(topic, leader, leader%3+1, (leader+1)%3+1)
 	require.Zero(t, kit.Dial(t, c.Node(leader).Addr).Call(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	c.AwaitInSync(topic)
 }
