@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -40,5 +41,25 @@ func TestUploadWaitsForFollowersAndPermitButNotForAScan(t *testing.T) {
 		require.EqualValues(t, 1, putsAfter(time.Minute))
 		withheld.Store(false)
 		require.EqualValues(t, 2, putsAfter(time.Minute))
+	})
+}
+
+func TestHolesInsideASegmentAreUploadedButDamagedOffsetsAreNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 4)
+		for i, r := range w.replicas[:3] {
+			b := r.AddSegment(3, 10).Batches[i]
+			f, err := w.fs.Open(fmt.Sprintf("/%s-%d/%020d.log", r.Name, i, 0))
+			require.NoError(t, err)
+			_, err = f.WriteAt([]byte{byte(b.BaseOffset() + 1)}, b.Position+7)
+			require.NoError(t, errors.Join(err, f.Close()))
+		}
+		holed := w.replicas[3]
+		holed.Gap = 5
+		holed.AddSegment(3, 10)
+		w.start()
+		w.pass(time.Minute)
+		require.Len(t, w.live(holed), 1)
+		require.EqualValues(t, 1, w.store.puts.Load())
 	})
 }

@@ -185,7 +185,7 @@ func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallo
 	a.counts.segments.Add(1)
 	a.counts.bytes.Add(object.Size())
 	a.cfg.Logger.Debug("segment copied to the store", "topic", r.Topic(), "partition", r.TopicPartition().Partition,
-		"base_offset", in.span.Base, "end_offset", in.span.End, "bytes", object.Size(), "took", time.Since(began))
+		"base_offset", in.span.Base, "end_offset", in.span.End, "mid_segment", from > segment.Base, "bytes", object.Size(), "took", time.Since(began))
 	return nil
 }
 
@@ -237,7 +237,7 @@ func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedVi
 		return nil, err
 	}
 	tp := r.TopicPartition()
-	return segmentobject.Build(ctx, segmentobject.Source{
+	source := segmentobject.Source{
 		TopicName: r.Topic(), Topic: tp.Topic, Partition: tp.Partition, Segment: in.span.ID,
 		Base: in.span.Base, End: in.span.End, LeaderEpoch: in.epoch,
 		Batches: file, Position: position, Bytes: view.Bytes - position,
@@ -245,10 +245,18 @@ func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedVi
 		Created: in.created,
 		// The object also covers lost offsets next to it, so that uploads can go on (I4).
 		Sparse: in.span.Base < view.Base || view.EndsEarly,
-	})
+	}
+	object, err := segmentobject.Build(ctx, source)
+	if errors.Is(err, segmentobject.ErrCorrupt) && !source.Sparse {
+		// A follower copies its leader's holes into the middle of a segment. A damaged
+		// base offset still fails, because it overlaps another batch or the end.
+		source.Sparse = true
+		return segmentobject.Build(ctx, source)
+	}
+	return object, err
 }
 
-// positionOf finds where the batch begins that starts at an offset (A2).
+// positionOf finds the first batch at or after an offset, which must not cut one (A2).
 func positionOf(file io.ReaderAt, size int64, base cluster.Offset) (int64, error) {
 	var header [recordbatch.HeaderBytes]byte
 	for position := int64(0); position+recordbatch.HeaderBytes <= size; {
@@ -257,12 +265,9 @@ func positionOf(file io.ReaderAt, size int64, base cluster.Offset) (int64, error
 		}
 		b := recordbatch.Batch(header[:])
 		if b.BaseOffset() >= base {
-			if b.BaseOffset() > base {
-				break
-			}
 			return position, nil
 		}
-		if b.Bytes() < recordbatch.HeaderBytes {
+		if b.NextOffset() > base || b.Bytes() < recordbatch.HeaderBytes {
 			break
 		}
 		position += int64(b.Bytes())

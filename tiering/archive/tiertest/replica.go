@@ -41,6 +41,8 @@ type Replica struct {
 	Name    string
 	// Aborted is the result of AbortedTxns.
 	Aborted []producerstate.AbortedTxn
+	// Gap is how many offsets are left out before each new batch.
+	Gap cluster.Offset
 	// Opened is called before a segment is opened; may be nil.
 	Opened func(base cluster.Offset) error
 
@@ -81,7 +83,7 @@ func (r *Replica) AddSegment(batches, valueBytes int) *Segment {
 	s := &Segment{SegmentInfo: locallog.SegmentInfo{Base: base, Next: base, Sealed: true, MaxTimestamp: -1, Created: time.Now(), Modified: time.Now()}}
 	var data []byte
 	for range batches {
-		b := r.batchLocked(s.Next, valueBytes)
+		b := r.batchLocked(s.Next+r.Gap, valueBytes)
 		s.Batches = append(s.Batches, Batch{b, int64(len(data))})
 		data = append(data, b...)
 		s.Next = b.NextOffset()
