@@ -34,6 +34,7 @@ type tiered struct {
 	t      *testing.T
 	admin  *kadm.Client
 	values map[int32][]string
+	size   int // of a value
 }
 
 func newTiered(t *testing.T, store map[string]string) *tiered {
@@ -44,7 +45,7 @@ func newTiered(t *testing.T, store map[string]string) *tiered {
 	}
 	maps.Copy(set, store)
 	c := kit.NewCluster(t, 3, set)
-	return &tiered{Cluster: c, t: t, admin: kadm.NewClient(c.Client()), values: map[int32][]string{}}
+	return &tiered{Cluster: c, t: t, admin: kadm.NewClient(c.Client()), values: map[int32][]string{}, size: 1000}
 }
 
 func tierFolder(dir string) map[string]string {
@@ -53,7 +54,7 @@ func tierFolder(dir string) map[string]string {
 
 func (c *tiered) write(partition int32, batches int) {
 	for range batches {
-		values := kit.Numbered(strconv.Itoa(len(c.values[partition]))+strings.Repeat("x", 1000), tierBatch)
+		values := kit.Numbered(strconv.Itoa(len(c.values[partition]))+strings.Repeat("x", c.size), tierBatch)
 		c.Write(tierTopic, partition, values...)
 		c.values[partition] = append(c.values[partition], values...)
 	}
@@ -185,18 +186,20 @@ func TestFourthBrokerCopiesOnlyWhatIsNotTiered(t *testing.T) {
 func TestLeadersMoveDuringUploads(t *testing.T) {
 	partitions, rounds := int32(2), int32(4)
 	if kit.Long() {
-		partitions, rounds = 50, 12
+		partitions, rounds = 20, 7
 	}
 	store := kit.StartMinIO(t, "tier")
 	proxy := kit.StartProxy(t, store.Addr)
 	set := store.Properties("c")
 	set["remote.store.endpoint"] = "http://" + proxy.Addr
+	set["log.level"] = "debug"
 	c := newTiered(t, set)
+	c.size = 15_000
 	for i, s := range c.Nodes {
-		s.Set("log.roll.ms", strconv.Itoa(100+70*i))
+		s.Set("log.segment.bytes", strconv.Itoa(1<<20+i*tierBatch*c.size))
 	}
 	c.Start()
-	c.CreateTopic(tierTopic, partitions, 3, tierSegments, "local.retention.bytes=1")
+	c.CreateTopic(tierTopic, partitions, 3, "local.retention.bytes=1")
 	var down atomic.Bool
 	proxy.Set(func(r *http.Request) kit.Fault {
 		switch segment := strings.HasSuffix(r.URL.Path, ".seg"); {
@@ -207,7 +210,10 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 		}
 		return kit.Fault{}
 	})
-	for i := range rounds {
+	c.assign(0, 1, 2, 3)
+	c.write(0, 4)
+	c.awaitTrimmed(1) // the tier now ends inside a segment of the others
+	for i := int32(1); i <= rounds; i++ {
 		for p := range partitions {
 			c.write(p, 4+int(p%3))
 			c.assign(p, i%3+1, (i+1)%3+1, (i+2)%3+1)
@@ -217,6 +223,18 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 	c.awaitTrimmed(1, 2, 3)
 	require.Len(t, c.remoteEnds(1), int(partitions))
 	c.requireAllReadable()
+
+	kit.Eventually(t, kit.ClusterPatience, "an upload began inside a segment", func() bool {
+		return strings.Contains(c.Node(2).Log()+c.Node(3).Log(), "mid_segment=true")
+	})
+
+	// Another prefix is refused, and so is the same bucket name at an endpoint that lacks the objects.
+	elsewhere := kit.StartProxy(t, store.Addr)
+	elsewhere.Set(func(*http.Request) kit.Fault { return kit.Fault{Status: http.StatusNotFound, Code: "NoSuchKey"} })
+	fourth := c.Add(nil)
+	c.requireRefused(4, "s3://tier/other", 2)
+	fourth.Set("remote.store.endpoint", "http://"+elsewhere.Addr)
+	c.requireRefused(4, "s3://tier/c", 2)
 
 	// Neither a failover nor a deletion needs the store, or the broker that would sweep.
 	c.assign(0, 1, 2, 3)
@@ -230,4 +248,49 @@ func TestLeadersMoveDuringUploads(t *testing.T) {
 	kit.Eventually(t, kit.ClusterPatience, "the topic's objects are gone", func() bool {
 		return !slices.ContainsFunc(store.Keys("c/"), func(key string) bool { return !strings.HasPrefix(key, "c/owner/") })
 	})
+}
+
+// The log start lies inside a batch and past the tier's end when the wiped broker
+// returns. Later the same broker wins an unclean election with a log that is too short.
+func TestWipedAndUncleanLeadersContinueTheTier(t *testing.T) {
+	dir := t.TempDir()
+	c := newTiered(t, tierFolder(dir))
+	c.Start()
+	c.CreateTopic(tierTopic, 1, 2, tierSegments, "local.retention.bytes=1", "min.insync.replicas=1", "unclean.leader.election.enable=true")
+	c.assign(0, 2, 3)
+	deleted := 0
+	deleteAllBut := func(kept int) {
+		old := kit.Files(t, dir, ".seg")
+		require.NotEmpty(t, old)
+		gone := len(c.values[0]) - kept
+		deleted, c.values[0] = deleted+gone, c.values[0][gone:]
+		result, err := c.admin.DeleteRecords(t.Context(), kadm.Offsets{tierTopic: {0: {Topic: tierTopic, At: int64(deleted)}}})
+		require.NoError(t, err)
+		require.NoError(t, result.Error())
+		kit.Eventually(t, kit.ClusterPatience, "the expired objects are gone", func() bool { return len(kit.Files(t, dir, ".seg")) == 0 })
+	}
+	c.write(0, 8)
+	c.awaitTrimmed(2, 3)
+	deleteAllBut(5)
+	c.Wipe(3)
+	c.Start(3)
+	c.assign(0, 3, 2)
+	c.write(0, 9)
+	c.awaitTrimmed(2, 3)
+	c.requireAllReadable()
+
+	require.Zero(t, c.Node(3).Stop())
+	c.write(0, 9)
+	kit.Eventually(t, kit.ClusterPatience, "all sealed segments are tiered", func() bool { return len(c.localBases(2, 0)) == 1 })
+	c.values[0] = c.values[0][:int(c.localBases(2, 0)[0])-deleted]
+	c.Node(2).Kill()
+	c.Start(3)
+	c.write(0, 8)
+	c.Start(2)
+	c.AwaitInSync(tierTopic)
+	c.awaitTrimmed(2, 3)
+	c.requireAllReadable()
+	deleteAllBut(5)
+	c.assign(0, 2, 3)
+	c.requireAllReadable()
 }
