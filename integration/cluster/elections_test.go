@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
@@ -113,6 +116,31 @@ func TestReplicationDefaults(t *testing.T) {
 	admin := kadm.NewClient(c.Client())
 	_, err := admin.CreateTopic(t.Context(), 1, 4, nil, "four")
 	require.ErrorIs(t, err, kerr.InvalidReplicationFactor)
+
+	// A producer that never retries notices nothing of a growth from one replica to three.
+	c.CreateTopic("grown", 1, 1)
+	c.Write("grown", 0, kit.Numbered("old", 1000)...)
+	producer := c.Client(kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.ProducerLinger(0), kgo.DefaultProduceTopic("grown"))
+	var grown atomic.Bool
+	failed := make(chan error, 1)
+	go func() {
+		var err error
+		for err == nil && !grown.Load() {
+			err = producer.ProduceSync(t.Context(), kgo.StringRecord("new")).FirstErr()
+		}
+		failed <- err
+	}()
+	_, err = admin.AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"grown": {0: {1, 2, 3}}})
+	require.NoError(t, err)
+	c.Await("it has grown", func(m *kmsg.MetadataResponse) bool { return len(kit.PartitionsOf(m, "grown")[0].ISR) == 3 })
+	described, err := admin.DescribeTopicConfigs(t.Context(), "grown")
+	require.NoError(t, err)
+	require.True(t, slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
+		return c.Key == "min.insync.replicas" && c.MaybeValue() == "2"
+	}))
+	grown.Store(true)
+	require.NoError(t, <-failed)
+
 	require.Zero(t, c.Node(3).Stop())
 	made, err := admin.CreateTopic(t.Context(), 1, -1, nil, "t")
 	require.NoError(t, err)
