@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"reflect"
 	"runtime"
@@ -94,10 +95,11 @@ func TestShapesAgreeWithTheDecoder(t *testing.T) {
 }
 
 func TestTheTableIsWhatKmsgKnows(t *testing.T) {
+	kmsgNames := map[int16]string{KeyInitProducerID: "InitProducerID", KeyAlterReassignments: "AlterPartitionAssignments"}
 	for _, api := range Supported() {
 		req := kmsg.RequestForKey(api.Key)
 		require.NotNil(t, req, api.Name)
-		require.Equal(t, kmsg.NameForKey(api.Key), map[bool]string{true: "InitProducerID", false: api.Name}[api.Key == KeyInitProducerID])
+		require.Equal(t, kmsg.NameForKey(api.Key), cmp.Or(kmsgNames[api.Key], api.Name))
 		require.LessOrEqual(t, api.Max, req.MaxVersion(), api.Name)
 		require.LessOrEqual(t, api.AdvertisedMin, api.Min, api.Name)
 		found, ok := Lookup(api.Key)
