@@ -33,7 +33,33 @@ type Kafka struct {
 // the test is skipped.
 func NewKafka(t testing.TB, dir, heap string, set map[string]string) *Kafka {
 	t.Helper()
-	addr, controller := FreeAddr(t), FreeAddr(t)
+	return newKafka(t, dir, heap, FreeAddr(t), FreeAddr(t), set)
+}
+
+// StartKafkaCluster starts voters and waits until each lists all of them as brokers.
+func StartKafkaCluster(t testing.TB, voters int, heap string) (nodes []*Kafka) {
+	t.Helper()
+	var controllers, entries []string
+	for i := range voters {
+		controllers = append(controllers, FreeAddr(t))
+		entries = append(entries, fmt.Sprintf("%d@%s", i+1, controllers[i]))
+	}
+	for i, controller := range controllers {
+		nodes = append(nodes, newKafka(t, t.TempDir(), heap, FreeAddr(t), controller, map[string]string{
+			"node.id": fmt.Sprint(i + 1), "controller.quorum.voters": strings.Join(entries, ","),
+		}))
+	}
+	for _, k := range nodes {
+		k.Spawn()
+	}
+	for _, k := range nodes {
+		k.awaitBrokers(voters)
+	}
+	return nodes
+}
+
+func newKafka(t testing.TB, dir, heap, addr, controller string, set map[string]string) *Kafka {
+	t.Helper()
 	all := map[string]string{
 		"process.roles": "broker,controller", "node.id": "1", "controller.quorum.voters": "1@" + controller,
 		"listeners":            "PLAINTEXT://" + addr + ",CONTROLLER://" + controller,
@@ -93,6 +119,12 @@ func (k *Kafka) Spawn() {
 func (k *Kafka) Start() *Raw {
 	k.t.Helper()
 	k.Spawn()
+	k.awaitBrokers(1)
+	return Dial(k.t, k.Addr)
+}
+
+func (k *Kafka) awaitBrokers(n int) {
+	k.t.Helper()
 	Eventually(k.t, 3*time.Minute, "Apache Kafka answers", func() bool {
 		conn, err := TryDial(k.t, k.Addr)
 		if err != nil {
@@ -100,9 +132,8 @@ func (k *Kafka) Start() *Raw {
 		}
 		defer conn.Close()
 		resp, err := conn.Try(&kmsg.MetadataRequest{Version: 9})
-		return err == nil && len(resp.(*kmsg.MetadataResponse).Brokers) > 0
+		return err == nil && len(resp.(*kmsg.MetadataResponse).Brokers) >= n
 	})
-	return Dial(k.t, k.Addr)
 }
 
 // Pid returns the process id.
