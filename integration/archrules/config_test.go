@@ -20,6 +20,8 @@ import (
 // decide about other values, or about what is refused.
 var usedWhileParsing = map[string]string{
 	"process.roles":                             "config.Broker.HasRole reads it",
+	"num.partitions":                            "config.Broker.TopicDefaults reads it",
+	"default.replication.factor":                "config.Broker.TopicDefaults reads it",
 	"controller.listener.names":                 "these listeners are not advertised",
 	"max.connections":                           "config.EffectiveConnections passes it to the server",
 	"max.connection.creation.rate":              "config.EffectiveConnections passes it to the server",

@@ -33,7 +33,8 @@ type Broker struct {
 
 	AutoCreateTopics             bool
 	DeleteTopicEnable            bool
-	MaxRequestPartitions         int32 // max.request.partition.size.limit
+	MaxRequestPartitions         int32         // max.request.partition.size.limit
+	LeaderBalanceEvery           time.Duration // Forever without auto.leader.rebalance.enable
 	ControlledShutdown           bool
 	HeartbeatInterval            time.Duration
 	SessionTimeout               time.Duration

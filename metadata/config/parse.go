@@ -146,6 +146,7 @@ func scalars(v values) Broker {
 		AutoCreateTopics:     v.bool("auto.create.topics.enable"),
 		DeleteTopicEnable:    v.bool("delete.topic.enable"),
 		MaxRequestPartitions: v.int32("max.request.partition.size.limit"),
+		LeaderBalanceEvery:   leaderBalanceEvery(v),
 		ControlledShutdown:   v.bool("controlled.shutdown.enable"),
 		HeartbeatInterval:    v.ms("broker.heartbeat.interval.ms"),
 		SessionTimeout:       v.ms("broker.session.timeout.ms"),

@@ -20,9 +20,8 @@ func leaderBalanceKeys() []Key {
 	}
 }
 
-// LeaderBalanceEvery is how often leaders return to their preferred replicas, or Forever.
-func (b *Broker) LeaderBalanceEvery() time.Duration {
-	v := values(b.Static)
+// leaderBalanceEvery is how often leaders return to their preferred replicas, or Forever.
+func leaderBalanceEvery(v values) time.Duration {
 	seconds := v.int64("leader.imbalance.check.interval.seconds")
 	if !v.bool("auto.leader.rebalance.enable") || seconds > int64(Forever/time.Second) {
 		return Forever
@@ -86,13 +85,13 @@ func DefaultMinISR(replicas int) int32 {
 
 // Election holds the settings of a topic that elections depend on.
 type Election struct {
-	MinInsyncReplicas int32 // 0: no level sets it
-	Unclean           bool
+	MinInsyncReplicas     int32 // 0: no level sets it
+	UncleanLeaderElection bool
 }
 
 // EffectiveElection is the small part of EffectiveTopic that the controller needs.
 func EffectiveElection(l Layers) Election {
-	e := Election{Unclean: l.bool("unclean.leader.election.enable")}
+	e := Election{UncleanLeaderElection: l.bool("unclean.leader.election.enable")}
 	if l.resolve(topicTable.byName["min.insync.replicas"]).source != SourceDefault {
 		e.MinInsyncReplicas = int32(l.int("min.insync.replicas"))
 	}

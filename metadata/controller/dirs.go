@@ -14,9 +14,6 @@ import (
 // assignDirsMax bounds the assignments of one request, which is one command.
 const assignDirsMax = 2000
 
-// lostDir is the directory that a broker reports for a single replica that has failed.
-var lostDir = cluster.LostDirectory
-
 // assignDirs records in which log directories a broker has its replicas. It skips
 // unchanged assignments and deleted replicas.
 func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
@@ -32,7 +29,7 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	}
 	record := command.DirsAssigned{Broker: b.ID}
 	for tp, dir := range r.Dirs {
-		if dir != lostDir && !slices.Contains(b.LogDirs, dir) {
+		if dir != cluster.LostDirectory && !slices.Contains(b.LogDirs, dir) {
 			return nil, request.Refuse(request.ErrInvalidRequest, "broker %d has no log directory %s", b.ID, dir)
 		}
 		_, p, ok := c.img.Partition(tp)
@@ -46,13 +43,13 @@ func (c *Controller) assignDirs(r request.AssignDirs) (request.Result, error) {
 	// A failed replica leaves the ISR in the same record, which notes its true directory.
 	pass := c.newPass()
 	for _, a := range record.Assignments {
-		if t, _ := c.img.TopicByID(a.Partition.Topic); a.Dir == lostDir && pass.clustered {
+		if t, _ := c.img.TopicByID(a.Partition.Topic); a.Dir == cluster.LostDirectory && pass.clustered {
 			d := pass.draft(t, a.Partition.Partition)
-			d.setDir(b.ID, lostDir)
+			d.setDir(b.ID, cluster.LostDirectory)
 			pass.add(d)
 		}
 	}
-	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == lostDir })
+	record.Assignments = slices.DeleteFunc(record.Assignments, func(a command.DirAssignment) bool { return a.Dir == cluster.LostDirectory })
 	if err := pass.propose(); err != nil || len(record.Assignments) == 0 {
 		return nil, err
 	}
@@ -103,5 +100,5 @@ func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker
 // distrust makes a replica count as replaced until it is in the ISR again.
 func (d *draft) distrust(id cluster.BrokerID) {
 	others := slices.DeleteFunc(slices.Clone(d.OutOfSync), func(c command.Copy) bool { return c.Broker == id })
-	d.OutOfSync = slices.Concat(others, []command.Copy{{Broker: id, Dir: lostDir}})
+	d.OutOfSync = slices.Concat(others, []command.Copy{{Broker: id, Dir: cluster.LostDirectory}})
 }

@@ -43,7 +43,7 @@ func (d *draft) minISR(replicas int) int { return int(minISR(d.pass.c.img, d.set
 // offline reports a replica that has failed, alone or with its directory.
 func (d *draft) offline(b *image.Broker) bool {
 	dir := d.Dir(b.ID)
-	return dir == lostDir || !dir.IsZero() && slices.Contains(b.OfflineDirs, dir)
+	return dir == cluster.LostDirectory || !dir.IsZero() && slices.Contains(b.OfflineDirs, dir)
 }
 
 // available reports a replica that may be in the ISR.

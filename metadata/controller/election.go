@@ -85,7 +85,7 @@ func (d *draft) elect() {
 	}
 }
 
-func (d *draft) uncleanAllowed() bool { return d.settings.Unclean && !d.topic.Internal }
+func (d *draft) uncleanAllowed() bool { return d.settings.UncleanLeaderElection && !d.topic.Internal }
 
 // successor picks a leader among in-sync replicas: the preferred one, else the one that
 // has won the fewest elections in this pass. That spreads a failed broker's partitions.

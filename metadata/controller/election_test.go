@@ -79,7 +79,7 @@ func TestLastLeadersDisk(t *testing.T) {
 		},
 		"fails and recovers": func(_ *testing.T, f *fleet) {
 			f.boot(1)
-			f.assign(1, lostDir)
+			f.assign(1, cluster.LostDirectory)
 			f.has("leader=-1")
 			f.assign(1, f.machine(1).LogDirs[0])
 			f.has("leader=1")

@@ -61,7 +61,7 @@ func (d *draft) electNamed(e request.Election) error {
 
 // balanceLeaders implements auto.leader.rebalance.enable.
 func (c *Controller) balanceLeaders() {
-	if !c.img.Clustered() || c.dirty || c.now.Sub(c.balanced) < c.cfg.Broker.LeaderBalanceEvery() {
+	if !c.img.Clustered() || c.dirty || c.now.Sub(c.balanced) < c.cfg.Broker.LeaderBalanceEvery {
 		return
 	}
 	pass := c.newPass()
