@@ -102,7 +102,7 @@ func Pass(s State, limits Limits) Plan {
 // reason returns why the oldest remaining segment is removed, "" if it stays, and
 // whether LogStartOffset moves with it. bytes is the size of the remaining log.
 func (s State) reason(logStart cluster.Offset, segment Segment, age time.Duration, bytes int64, limits Limits) (Reason, bool) {
-	if segment.Sealed && segment.Next <= logStart {
+	if (segment.Sealed || !s.Leading) && segment.Next <= logStart {
 		return ReasonLogStart, false
 	}
 	if s.Tiered && segment.Sealed && segment.Next <= s.RemoteEnd {

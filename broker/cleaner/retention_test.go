@@ -167,3 +167,12 @@ func randomState(rng *rand.Rand) (State, Limits) {
 	s.RemoteEnd = min(cluster.Offset(rng.IntN(100)), s.HighWatermark)
 	return s, limits
 }
+
+func TestFollowerRemovesAnActiveSegmentThatItsLeaderExpired(t *testing.T) {
+	s := State{LogStart: 9, HighWatermark: 10, Segments: []Segment{{Next: 10, Bytes: 100}}}
+	require.Empty(t, Pass(s, Limits{Delete: true}).Removals)
+	s.LogStart = 10
+	plan := Pass(s, Limits{Delete: true})
+	require.True(t, plan.Roll)
+	require.EqualValues(t, 10, plan.TrimBelow)
+}

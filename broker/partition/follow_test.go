@@ -105,6 +105,7 @@ func TestExpansionOfUnknownOutcomeCountsUntilItIsSettled(t *testing.T) {
 		c.tellAll()
 		require.NoError(t, ack.Err())
 		require.Error(t, c.decide(expansion))
+		require.False(t, a.mu.sync.find(b.id).known, "only a new fetch leads to a new proposal")
 	})
 }
 

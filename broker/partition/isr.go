@@ -89,6 +89,7 @@ func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {
 		case old == nil:
 		case old.inSync && !member:
 			shrank = true // only a new fetch brings it back
+		case old.proposed && settled && !member: // refused, perhaps because its replica has failed
 		default:
 			f, grew = *old, grew || member && !old.inSync
 		}

@@ -280,7 +280,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &sync.RWMutex{}}
 	r.home.Store(f.dir)
 	tp := f.tp()
-	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Missing reports a lost tail
+	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail
 	log, err := locallog.Open(cfg)
 	if err != nil {
 		r.err = err

@@ -70,7 +70,7 @@
 //     be opened or deleted.
 //
 //   - M10 A replica that has lost records takes no role before the controller knows:
-//     from the registration (Missing), or from a report of its directory as lost.
+//     from the registration (Missing, Incomplete), or from a report of its directory as lost.
 //
 // # Errors
 //

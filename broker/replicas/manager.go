@@ -168,7 +168,7 @@ type Manager struct {
 	stats       stats
 	compactions compactions
 
-	missing []cluster.TopicPartition // see Missing; fixed once the logs are open
+	missing, incomplete []cluster.TopicPartition // fixed once the logs are open
 }
 
 // replica is one hosted replica.

@@ -18,17 +18,24 @@ func (m *Manager) noteMissing(img *image.Image) {
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
-			r := m.lookup(tp)
-			if slices.Contains(p.Replicas, m.self) && (r == nil || isDamaged(r.err) || r.p != nil && r.role.hole != cluster.NoOffset) {
+			switch r := m.lookup(tp); {
+			case !slices.Contains(p.Replicas, m.self):
+			case r == nil:
 				m.missing = append(m.missing, tp)
+			case len(p.Replicas) > 1 && (isDamaged(r.err) || r.p != nil && r.role.hole != cluster.NoOffset):
+				m.incomplete = append(m.incomplete, tp)
 			}
 		}
 	}
 }
 
-// Missing returns the replicas that lacked their folder or records at the start. The broker
-// registers them, so that the controller does not elect them for what they once had.
+// Missing returns the replicas that had no folder at the start. The broker registers
+// them, so that the controller does not elect them for what they once had.
 func (m *Manager) Missing() []cluster.TopicPartition { return m.missing }
+
+// Incomplete returns the replicas with peers that were corrupt or lacked a segment at the
+// start. They may still hold the only copy of other records.
+func (m *Manager) Incomplete() []cluster.TopicPartition { return m.incomplete }
 
 // undecided returns the replicas that get no new folder before the broker is registered.
 // An empty folder would hide the loss after a crash, or double one that was found.

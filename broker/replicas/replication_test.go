@@ -77,7 +77,7 @@ func TestTruncationLowersTheCheckpoints(t *testing.T) {
 		require.EqualValues(t, 10, n.get(tp.Topic, 0).LogEndOffset())
 		mark, _ := n.dirs.dirs[0].marks.get(folderKey{"t", 0})
 		require.EqualValues(t, 10, mark)
-		require.Empty(t, n.m.Missing())
+		require.Empty(t, n.m.Incomplete())
 	})
 }
 
@@ -107,7 +107,7 @@ func TestLostSegmentIsReportedAndFetchedAgain(t *testing.T) {
 			require.NoError(t, fs.Remove(oneDir+"/t-0/"+segment.Name(base, segment.LogSuffix)))
 			n.ctl.place(tp, peer, self, peer)
 			n = n.next(fs)
-			require.Equal(t, []cluster.TopicPartition{tp}, n.m.Missing())
+			require.Equal(t, []cluster.TopicPartition{tp}, n.m.Incomplete())
 			n.rejoin()
 			at, _ := n.get(tp.Topic, 0).FetchPosition()
 			require.Equal(t, peer, at.Leader)

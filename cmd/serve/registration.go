@@ -17,7 +17,7 @@ func (n *Node) register(ctx context.Context) error {
 	reg := request.RegisterBroker{
 		Broker: cluster.BrokerID(b.NodeID), Incarnation: n.meta.Incarnation(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
 		Features: image.SupportedFeatures(), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
-		Missing: n.replicas.Missing(),
+		Missing: n.replicas.Missing(), Incomplete: n.replicas.Incomplete(),
 	}
 	for _, a := range b.AdvertisedListeners {
 		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})

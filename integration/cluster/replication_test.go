@@ -167,3 +167,25 @@ func TestBelowMinISRAndAVanishedFolder(t *testing.T) {
 	c.moveLeader("pair", 2, 1)
 	require.Equal(t, []string{"committed", "alone"}, c.Read("pair", 0, 2))
 }
+
+// A replica that lost an old segment copies it again. If it alone has the newest records,
+// a stale replica must not take over and make it truncate them.
+func TestLostSegment(t *testing.T) {
+	c := startPlaced(t)
+	for topic, peer := range map[string]int32{"mended": 3, "only-copy": 2} {
+		c.create(topic, map[string]string{"min.insync.replicas": "1", "internal.segment.bytes": "100"}, 1, peer)
+		c.Write(topic, 0, "oldest")
+		c.Write(topic, 0, "older")
+	}
+	require.Zero(t, c.Node(2).Stop())
+	c.Write("only-copy", 0, "newest")
+	require.Zero(t, c.Node(1).Stop())
+	for _, topic := range []string{"mended", "only-copy"} {
+		require.NoError(t, os.Remove(filepath.Join(c.folder(1, topic), "00000000000000000000.log")))
+	}
+	c.Start(1, 2)
+	c.AwaitInSync("mended")
+	require.True(t, c.stores(1, "mended", "oldest"))
+	require.EqualValues(t, -1, kit.PartitionsOf(c.Metadata(2), "only-copy")[0].Leader)
+	require.True(t, c.stores(1, "only-copy", "newest"))
+}

@@ -37,6 +37,15 @@ var fetcherRows = map[string]func(*testing.T){
 		defer leader.Kill()
 		awaitCount(t, follower, before+1, fetchErrorsMetric, `scope="connection"`)
 	},
+	"replica.lag.time.max.ms": func(t *testing.T) {
+		leader, follower := following(t, "replica.lag.time.max.ms=1000", "broker.session.timeout.ms=600000")
+		follower.Freeze()
+		defer follower.Kill()
+		req := kit.Produce(9, "t", 0, batch(1, time.Now()))
+		req.Acks = 1
+		require.Zero(t, kit.Dial(t, leader.Addr).Call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+		awaitCount(t, leader, 1, "strandline_isr_shrinks_total")
+	},
 	"replica.selector.class": func(t *testing.T) {
 		leader, _ := following(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 		req := kit.Fetch(12, "t", 0, 0, 1<<20)

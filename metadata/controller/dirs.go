@@ -78,6 +78,7 @@ func (c *Controller) endIncarnation(b *image.Broker, next request.RegisterBroker
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
 			unknown := gone && p.Dir(b.ID).IsZero() // it may have been in the directory that is gone
+			unknown = unknown || slices.Contains(next.Incomplete, cluster.TopicPartition{Topic: t.ID, Partition: int32(n)})
 			empty := missing[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]
 			if !slices.Contains(p.Replicas, b.ID) || !unknown && !empty {
 				continue

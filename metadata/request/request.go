@@ -39,8 +39,10 @@ type RegisterBroker struct {
 	PreviousEpoch cluster.BrokerEpoch
 	// Defaults are the topic defaults in the broker's configuration.
 	Defaults map[string]string
-	// Missing are the broker's replicas that had no folder at its start, or lacked records.
+	// Missing are the broker's replicas that had no folder at its start, and begin empty.
 	Missing []cluster.TopicPartition
+	// Incomplete are those that have lost some records. They count as on a replaced disk.
+	Incomplete []cluster.TopicPartition
 }
 
 // BrokerRegistered answers RegisterBroker.
