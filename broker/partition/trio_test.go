@@ -92,6 +92,7 @@ func (m *member) Persist(_ context.Context, _ cluster.TopicPartition, start clus
 }
 
 func (m *member) lower(to Checkpoints) error {
+	defer m.checkpoint() // the worst moment for a periodic one
 	m.saving.Lock()
 	defer m.saving.Unlock()
 	m.saved = Checkpoints{min(m.saved.LogStart, to.LogStart), min(m.saved.RecoveryPoint, to.RecoveryPoint), min(m.saved.HighWatermark, to.HighWatermark)}
