@@ -58,11 +58,11 @@ func TestFollowerWithAFullDiskDropsOutAndReturns(t *testing.T) {
 	withTrio(t, settings, func(t *testing.T, c *trio, a, b, z *member) {
 		c.fetch(1, b, z)
 		for range 3 {
-			time.Sleep(2 * testLag)
+			c.wait(2 * testLag)
 			a.CheckISR(time.Now(), testLag)
 		}
 		ack := c.write(a, 1)
-		time.Sleep(2 * testLag)
+		c.wait(2 * testLag)
 		a.CheckISR(time.Now(), testLag)
 		require.Empty(t, c.proposals, "idle time and a pause of the leader are no lag")
 
@@ -70,7 +70,7 @@ func TestFollowerWithAFullDiskDropsOutAndReturns(t *testing.T) {
 		c.fetch(2, b)
 		c.ask(z, 1000)
 		require.ErrorIs(t, z.arrive(), ErrDiskFull)
-		time.Sleep(testLag + 1)
+		c.wait(testLag + 1)
 		a.CheckISR(time.Now(), testLag)
 		require.NoError(t, c.decide(c.takeProposal()))
 		require.Equal(t, []cluster.BrokerID{a.id, b.id}, c.state.ISR)
@@ -98,7 +98,7 @@ func TestExpansionOfUnknownOutcomeCountsUntilItIsSettled(t *testing.T) {
 		expansion := c.takeProposal()
 		expansion.Done(context.DeadlineExceeded)
 		ack := c.write(a, 1)
-		time.Sleep(proposeAgain)
+		c.wait(proposeAgain)
 		a.CheckISR(time.Now(), testLag)
 		require.False(t, answered(ack))
 		require.NoError(t, c.decide(c.takeProposal()))
@@ -214,9 +214,9 @@ func TestFollowerThatMissedATombstoneCopiesTheLogOnce(t *testing.T) {
 		c.tellAll()
 		c.fetch(1, a)
 		require.EqualValues(t, 10, a.LogEndOffset(), "an electable replica is never emptied")
-		time.Sleep(testLag)
+		c.wait(testLag)
 		b.CheckISR(time.Now(), testLag)
-		time.Sleep(testLag + 1)
+		c.wait(testLag + 1)
 		b.CheckISR(time.Now(), testLag)
 		require.False(t, b.BeingCopied(), "a copy that stands still does not hold up compaction")
 	})

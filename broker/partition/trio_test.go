@@ -246,3 +246,6 @@ func answered(ack *PendingAck) bool {
 		return false
 	}
 }
+
+// wait moves the fake clock.
+func (*trio) wait(d time.Duration) { time.Sleep(d) }
