@@ -192,21 +192,12 @@ func offline(img *image.Image, p *image.Partition) []int32 {
 	var out []int32
 	for _, id := range p.Replicas {
 		b, ok := img.Broker(id)
-		if ok && !b.Fenced && !offlineDir(b, p.Dir(id)) {
+		if ok && !b.Fenced && !p.FailedOn(b) {
 			continue
 		}
 		out = append(out, int32(id))
 	}
 	return out
-}
-
-func offlineDir(b *image.Broker, dir cluster.DirectoryID) bool {
-	for _, d := range b.OfflineDirs {
-		if d == dir {
-			return true
-		}
-	}
-	return false
 }
 
 // creations are the topics being created because clients asked for them.

@@ -295,7 +295,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		home := r.home
 		r.p = partition.New(partition.Config{
 			TopicPartition: tp, Topic: f.key.topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
-			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m, ISR: m.cfg.ISR, Broker: m.registration, Counters: &m.counters,
+			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m, ISR: m.cfg.ISR, Broker: m.registration(tp), Counters: &m.counters,
 			Lower:          func(to partition.Checkpoints) error { return m.lower(home.Load(), f.key, to) },
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },

@@ -79,13 +79,18 @@ func (m *Manager) runISRChecks() {
 	}
 }
 
-// registration is partition.Config.Broker.
-func (m *Manager) registration(id cluster.BrokerID) (epoch cluster.BrokerEpoch, active bool) {
-	b, ok := m.cfg.Watch.Image().Broker(id)
-	if !ok {
-		return cluster.NoBrokerEpoch, false
+// registration returns partition.Config.Broker. A failed replica is not active: its last
+// position stays in the fetch session, and the leader would propose it again and again.
+func (m *Manager) registration(tp cluster.TopicPartition) func(cluster.BrokerID) (cluster.BrokerEpoch, bool) {
+	return func(id cluster.BrokerID) (epoch cluster.BrokerEpoch, active bool) {
+		img := m.cfg.Watch.Image()
+		b, ok := img.Broker(id)
+		if !ok {
+			return cluster.NoBrokerEpoch, false
+		}
+		_, p, ok := img.Partition(tp)
+		return b.Epoch, ok && b.Active() && !p.FailedOn(b)
 	}
-	return b.Epoch, b.Active()
 }
 
 // lower is partition.Config.Lower. The partition's locks keep the replica in d.
