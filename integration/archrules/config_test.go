@@ -48,7 +48,8 @@ func candidates(k config.Key) []string {
 		list = append(list, strconv.FormatInt(n+1, 10), strconv.FormatInt(n-1, 10))
 	}
 	return append(list, "0.25", "7", "4096", "2097152", "LogAppendTime", "gzip", "compact", "json", "debug", "md5", "minio",
-		"upgrade", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x")
+		"upgrade", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x",
+		"org.apache.kafka.common.replica.RackAwareReplicaSelector")
 }
 
 // base holds the settings that other keys need in order to have an effect.
