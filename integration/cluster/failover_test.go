@@ -197,8 +197,9 @@ func TestReadyzWaitsForISRsThatHaveALeader(t *testing.T) {
 		return strings.Contains(body, "t-0")
 	})
 	// Both members of the ISR crash, and the last leader stays away.
-	c.Node(2).Restart(true)
+	c.Node(2).Kill()
 	c.Node(1).Kill()
+	c.Start(2)
 	awaitReadyz(t, c.Node(3))
 	require.EqualValues(t, -1, kit.PartitionsOf(c.Metadata(3), "t")[0].Leader)
 }

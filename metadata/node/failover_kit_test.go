@@ -37,25 +37,24 @@ type trio struct {
 	boss, a, b *beatingNode
 }
 
-func withTrio(t *testing.T, test func(*testing.T, trio)) {
-	synctest.Test(t, func(t *testing.T) {
-		net := memnet.New()
-		net.SetLatency(time.Millisecond)
-		var nodes []*beatingNode
-		var brokers sync.WaitGroup
-		for id := range cluster.BrokerID(3) {
-			n := openBeating(t, net, id+1)
-			nodes = append(nodes, n)
-			brokers.Go(func() { n.beat(t) })
-		}
-		t.Cleanup(brokers.Wait)
-		time.Sleep(5 * time.Second)
-		boss, _ := nodes[0].Controller()
-		for _, n := range nodes {
-			require.False(t, n.fences(n))
-		}
-		test(t, trio{net, nodes[boss-1], nodes[boss%3], nodes[(boss+1)%3]})
-	})
+func startTrio(t *testing.T) trio {
+	net := memnet.New()
+	net.SetLatency(time.Millisecond)
+	var nodes []*beatingNode
+	var brokers sync.WaitGroup
+	for id := range cluster.BrokerID(3) {
+		n := openBeating(t, net, id+1)
+		nodes = append(nodes, n)
+		brokers.Go(func() { n.beat(t) })
+	}
+	t.Cleanup(brokers.Wait)
+	time.Sleep(5 * time.Second)
+	synctest.Wait()
+	boss, _ := nodes[0].Controller()
+	for _, n := range nodes {
+		require.False(t, n.fences(n))
+	}
+	return trio{net, nodes[boss-1], nodes[boss%3], nodes[(boss+1)%3]}
 }
 
 func openBeating(t *testing.T, net *memnet.Net, id cluster.BrokerID) *beatingNode {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -14,7 +15,8 @@ import (
 )
 
 func TestForwardedOutcomesShowInTheLocalImage(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		for i := range 5 {
 			began := time.Now()
 			create(t, c.a.Node, fmt.Sprint("quick", i))
@@ -43,7 +45,8 @@ func TestForwardedOutcomesShowInTheLocalImage(t *testing.T) {
 }
 
 func TestSubmitWaitsThroughAnElection(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		c.boss.host.Kill()
 		time.Sleep(5 * time.Millisecond)
 		create(t, c.a.Node, "t")
@@ -51,7 +54,8 @@ func TestSubmitWaitsThroughAnElection(t *testing.T) {
 }
 
 func TestOnlyRepeatableRequestsOutliveAFrozenController(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		create(t, c.a.Node, "opens-the-connection")
 		require.NoError(t, c.a.CatchUp(t.Context()))
 		c.boss.host.Freeze()
@@ -64,7 +68,8 @@ func TestOnlyRepeatableRequestsOutliveAFrozenController(t *testing.T) {
 }
 
 func TestCutOffControllerAnswersNothing(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		create(t, c.boss.Node, "t")
 		c.net.Cut(c.boss.name, c.a.name)
 		c.net.Cut(c.boss.name, c.b.name)
@@ -82,7 +87,8 @@ func TestCutOffControllerAnswersNothing(t *testing.T) {
 }
 
 func TestHandOverFailsNoRequest(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		var clients sync.WaitGroup
 		for _, n := range []*beatingNode{c.a, c.b} {
 			clients.Go(func() {

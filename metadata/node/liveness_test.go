@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -42,7 +43,8 @@ func TestTimeToFence(t *testing.T) {
 	} {
 		for _, role := range []string{"controller", "follower"} {
 			t.Run(role+" "+name, func(t *testing.T) {
-				withTrio(t, func(t *testing.T, c trio) {
+				synctest.Test(t, func(t *testing.T) {
+					c := startTrio(t)
 					victim := c.b
 					if role == "controller" {
 						victim = c.boss
@@ -60,7 +62,8 @@ func TestTimeToFence(t *testing.T) {
 }
 
 func TestEarlyElectionOverStaleConnections(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		// The first controller becomes a follower, and keeps its pooled connections.
 		c.boss.host.Freeze()
 		time.Sleep(3 * time.Second)
@@ -78,7 +81,8 @@ func TestEarlyElectionOverStaleConnections(t *testing.T) {
 }
 
 func TestAwaitFailover(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		submit[request.CreateTopicsResult](t, c.a.Node, request.CreateTopics{Topics: []request.NewTopic{{
 			Name: "t", Partitions: -1, Replication: -1, Assignment: [][]cluster.BrokerID{{c.boss.id, c.b.id, c.a.id}},
 		}}})
@@ -107,7 +111,8 @@ func TestAwaitFailover(t *testing.T) {
 }
 
 func TestBrokenConnectionsAreNoEvidence(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		before := c.a.Image().Index()
 		for range 20 {
 			c.net.Reset(c.boss.name, c.a.name)
@@ -119,7 +124,8 @@ func TestBrokenConnectionsAreNoEvidence(t *testing.T) {
 }
 
 func TestReturningControllerFencesNoBroker(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		c.boss.host.Freeze()
 		time.Sleep(3 * defaultSession)
 		c.boss.host.Thaw()
@@ -132,7 +138,8 @@ func TestReturningControllerFencesNoBroker(t *testing.T) {
 }
 
 func TestLastNodeKnowsThatTheOthersAreDown(t *testing.T) {
-	withTrio(t, func(t *testing.T, c trio) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTrio(t)
 		vouching, down := c.a.Witnesses(t.Context())
 		require.Empty(t, vouching)
 		require.Empty(t, down)
