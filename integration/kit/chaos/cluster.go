@@ -79,6 +79,8 @@ type Fault struct {
 	// Abrupt asks for a Kill or PowerLoss this instant. Otherwise the cluster may
 	// wait briefly for an awkward moment.
 	Abrupt bool
+	// Topic, if set, suggests that moment: while files of the topic are cut, renamed or removed.
+	Topic string
 }
 
 func (f Fault) String() string {

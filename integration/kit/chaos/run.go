@@ -60,7 +60,7 @@ func Run(plan Plan, cluster Cluster, recorder *history.Recorder) {
 	} else {
 		r.addNodes(plan.Nodes)
 	}
-	r.heal(plan.rand(2))
+	episode{run: r, rng: plan.rand(5)}.form()
 	if plan.Recreates {
 		r.leavePredecessors()
 	}

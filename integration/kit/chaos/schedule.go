@@ -34,6 +34,7 @@ var scenarios = []scenario{
 	{"a full disk", 1, FillDisk, false, episode.fillDisk},
 	{"a failing disk", 1, FailDisk, true, episode.failDisk},
 	{"a power loss", 2, PowerLoss, true, episode.losePower},
+	{"crashes while catching up", 4, Kill, true, episode.crashCatchingUp},
 	{"a wiped follower is asked to lead", 2, Wipe, true, episode.promoteWiped},
 	{"a wiped disk among other faults", 2, Wipe, true, episode.wipeInTrouble},
 }
@@ -64,11 +65,7 @@ func (r *run) grow() {
 	e.outlastSession()
 	e.hit(pick(e.rng, Stop, e.crash()), 1)
 	r.addNodes(r.plan.Nodes)
-	r.heal(e.rng)
-	if e.rng.IntN(2) == 0 {
-		e.hit(e.crash(), e.victim())
-		r.heal(e.rng)
-	}
+	e.form()
 	for _, t := range r.plan.topics() {
 		replicas := shuffled(e.rng, r.nodes)[:r.replicas()]
 		r.await("spreading "+t.name, func() error { return r.admin.reassign(1, t.name, replicas) })
@@ -213,6 +210,43 @@ func (e episode) losePower() {
 	e.pause()
 }
 
+// crashCatchingUp interrupts a replica that truncates, or starts again from the tier or
+// the leader's log start. Afterwards that replica is asked to lead.
+func (e episode) crashCatchingUp() {
+	cast, how := e.cast(), pick(e.rng, Kill, PowerLoss)
+	if !e.cluster.Supports(how) {
+		how = Kill
+	}
+	e.around(Cut, cast[0], 0)
+	time.Sleep(sessionTimeout + upTo(e.rng, 3*sessionTimeout))
+	e.mend()
+	for range 1 + e.rng.IntN(2) {
+		e.inject(Fault{Kind: how, Node: cast[0], Topic: e.p.name})
+		e.start(cast[0])
+	}
+	e.settle()
+	e.move(cast[1], e.p, cast[:replicationFactor])
+}
+
+// crashJoining interrupts nodes that found or join the cluster.
+func (e episode) crashJoining() {
+	for range pick(e.rng, 0, 0, 1, 3) {
+		time.Sleep(upTo(e.rng, pick(e.rng, time.Millisecond, 300*time.Millisecond)))
+		e.restart(e.crash(), pick(e.rng, e.nodes...))
+	}
+}
+
+// form starts new nodes, either in their own time or together and with crashes.
+func (e episode) form() {
+	if e.rng.IntN(2) == 0 {
+		e.heal(e.rng)
+	}
+	for _, node := range e.nodes {
+		e.start(node)
+	}
+	e.crashJoining()
+}
+
 func (e episode) wipe(node int32) {
 	e.hit(Kill, node)
 	e.hit(Wipe, node)
@@ -236,4 +270,6 @@ func (e episode) wipeInTrouble() {
 	node := e.victim()
 	pick(e.rng, e.killAll, e.lastStanding, e.mix)()
 	e.wipe(node)
+	e.mend()
+	e.form()
 }

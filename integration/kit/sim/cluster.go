@@ -127,7 +127,7 @@ func (c *Cluster) Inject(f chaos.Fault) {
 	switch f.Kind {
 	case chaos.Kill, chaos.PowerLoss:
 		if !f.Abrupt {
-			p.dieAtDiskCall(f.Kind, 1+c.rng.Int64N(40), c.rng.IntN(2) == 0)
+			p.burn(newFuse(f, c.rng))
 		}
 		p.die(f.Kind, errKilled)
 	case chaos.Stop:

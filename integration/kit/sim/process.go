@@ -27,8 +27,6 @@ const (
 	// the time within which it promises to exit.
 	closeMax = 8 * time.Second
 	exitMax  = 10 * time.Second
-	// fuseMax is how long a kill waits for its disk call.
-	fuseMax = 300 * time.Millisecond
 )
 
 var (
@@ -52,13 +50,6 @@ type process struct {
 	thawed atomic.Pointer[chan struct{}] // set while it is frozen
 	dying  sync.Once
 	dead   chan struct{} // closed once it can affect nothing
-}
-
-// fuse ends a process after a number of disk calls.
-type fuse struct {
-	kind        chaos.Kind
-	calls       atomic.Int64
-	foldersOnly bool
 }
 
 // Start implements chaos.Cluster.
@@ -106,25 +97,10 @@ func (p *process) onDiskCall(op disk.Op) error {
 	if rand.IntN(4) == 0 {
 		runtime.Gosched()
 	}
-	onData := op.Kind == disk.OpWriteAt || op.Kind == disk.OpWriteV || op.Kind == disk.OpSyncData
-	if f := p.fuse.Load(); f != nil && (!f.foldersOnly || !onData) && f.calls.Add(-1) == 0 {
+	if f := p.fuse.Load(); f != nil && f.endsAt(op) {
 		p.die(f.kind, errKilled)
 	}
 	return p.machine.diskError(op)
-}
-
-// dieAtDiskCall ends the process in the middle of its work, if it has enough of that.
-func (p *process) dieAtDiskCall(kind chaos.Kind, calls int64, foldersOnly bool) {
-	f := &fuse{kind: kind, foldersOnly: foldersOnly}
-	if foldersOnly {
-		calls = 1 + calls/4
-	}
-	f.calls.Store(calls)
-	p.fuse.Store(f)
-	select {
-	case <-p.dead:
-	case <-time.After(fuseMax):
-	}
 }
 
 // die cuts the process off before it copies the disk, so the copy has everything that
