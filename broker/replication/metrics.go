@@ -13,6 +13,9 @@ type metrics struct {
 	failing                     prometheus.Gauge
 }
 
+// DescribeMetrics registers unused copies of the metrics, for the generated reference.
+func DescribeMetrics(reg prometheus.Registerer) { newMetrics(reg) }
+
 func newMetrics(reg prometheus.Registerer) *metrics {
 	counters := func(name, help string, labels ...string) *prometheus.CounterVec {
 		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)

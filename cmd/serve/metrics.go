@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"strandline/broker/api"
+	"strandline/broker/replication"
 	"strandline/broker/server"
 	"strandline/tiering/objstore"
 )
@@ -114,6 +115,7 @@ func describeMetrics() ([]metricDesc, error) {
 	r := &collectorRecorder{}
 	server.NewMetrics(r)
 	objstore.NewMetrics(r)
+	replication.DescribeMetrics(r)
 	api.NewConversions(r)
 	api.NewErrorCounts(r)
 	r.MustRegister((&Node{}).fetchSessionCollectors()...)
