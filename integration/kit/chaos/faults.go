@@ -121,9 +121,9 @@ func (e episode) pause() {
 // outlastSession waits until a silent node has probably been fenced.
 func (e episode) outlastSession() { time.Sleep(sessionTimeout + upTo(e.rng, sessionTimeout)) }
 
-// crash returns a way to end a node that keeps all acknowledged records on its disk.
+// crash returns a way to end a node that the plan allows for any number of nodes.
 func (e episode) crash() Kind {
-	if e.rng.IntN(3) > 0 && e.plan.Flushed && e.cluster.Supports(PowerLoss) {
+	if e.rng.IntN(3) > 0 && (e.plan.Flushed || e.plan.Blackouts) && e.cluster.Supports(PowerLoss) {
 		return PowerLoss
 	}
 	return Kill

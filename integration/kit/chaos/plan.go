@@ -21,6 +21,9 @@ type Plan struct {
 	Grows bool
 	// Flushed gives every topic flush.messages=1, so any number of machines may lose power.
 	Flushed bool
+	// Blackouts lets any number of machines lose power although topics are not flushed.
+	// Those topics may lose records, but their replicas and tiers must agree again.
+	Blackouts bool
 	// Recreates gives each topic a deleted predecessor of the same name.
 	Recreates bool
 	// Episodes is the number of rounds of faults, of about four seconds each.
@@ -40,6 +43,7 @@ func NewPlan(seed uint64) Plan {
 		p.Voters = pick[int32](r, 3, 5)
 	}
 	p.Grows, p.Flushed, p.Recreates = r.IntN(6) == 0, r.IntN(4) == 0, r.IntN(6) == 0
+	p.Blackouts = !p.Flushed && r.IntN(5) == 0
 	return p
 }
 
@@ -86,15 +90,19 @@ type topic struct {
 
 func (p Plan) topics() []topic {
 	r := p.rand(1)
+	extra := r.IntN(4)
 	return []topic{
 		{name: "plain"},
 		{name: "tiered", tiered: true},
 		{name: "compacted", compacted: true},
-		{name: "flushed", flushed: true},
+		{name: "flushed", flushed: true, tiered: extra == 0, compacted: extra == 1},
 		{name: "trimmed", trimmed: true, tiered: r.IntN(2) == 0},
-		{name: "unclean", unclean: true, tiered: r.IntN(3) > 0},
+		{name: "unclean", unclean: true, tiered: extra < 2, compacted: extra == 2, trimmed: extra%2 == 1},
 	}
 }
+
+// mayLose reports whether the faults go beyond what a topic's settings cover.
+func (p Plan) mayLose(t topic) bool { return t.unclean || p.Blackouts && !t.flushed }
 
 func (p Plan) configOf(t topic) map[string]string {
 	c := map[string]string{"min.insync.replicas": "2", "internal.segment.bytes": "8192", "index.interval.bytes": "512"}

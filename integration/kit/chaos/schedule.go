@@ -31,8 +31,8 @@ var scenarios = []scenario{
 	{"a long absence", 1, Kill, false, episode.longAbsence},
 	{"reassignments", 2, Kill, false, episode.reassignments},
 	{"an upload outlives its leader", 2, StoreSlow, false, episode.lateUpload},
-	{"a full disk", 1, FillDisk, false, episode.fillDisk},
-	{"a failing disk", 1, FailDisk, true, episode.failDisk},
+	{"a full disk", 2, FillDisk, false, episode.fillDisk},
+	{"a failing disk", 2, FailDisk, true, episode.failDisk},
 	{"a power loss", 2, PowerLoss, true, episode.losePower},
 	{"crashes while catching up", 4, Kill, true, episode.crashCatchingUp},
 	{"a wiped follower is asked to lead", 2, Wipe, true, episode.promoteWiped},
@@ -183,17 +183,27 @@ func (e episode) lateUpload() {
 }
 
 func (e episode) fillDisk() {
-	e.hit(FillDisk, e.victim())
-	e.pause()
-	e.disturb()
+	e.troubleDisk(FillDisk)
 	e.outlastSession()
 }
 
-func (e episode) failDisk() {
-	e.hit(FailDisk, e.victim())
+func (e episode) failDisk() { e.troubleDisk(FailDisk) }
+
+// troubleDisk applies a disk fault, often to a replica that is about to truncate.
+func (e episode) troubleDisk(kind Kind) {
+	node := e.victim()
+	if e.rng.IntN(2) == 0 {
+		e.around(Cut, node, 0)
+		e.outlastSession()
+		e.mend()
+	}
+	e.hit(kind, node)
 	e.pause()
 	e.disturb()
 	e.pause()
+	if e.rng.IntN(3) == 0 {
+		e.hit(Stop, node)
+	}
 }
 
 // losePower kills no second node. The controller cannot tell a killed process from a

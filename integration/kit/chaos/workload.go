@@ -102,7 +102,7 @@ func (r *run) startWorkload(ctx context.Context) {
 		case p.name == offsetsTopic:
 			r.spawn(ctx, p, pace/2, (&committer{topic: r.partitions[0].name}).round)
 			continue
-		case p.unclean: // an unclean election would end an idempotent producer
+		case r.plan.mayLose(p.topic): // a loss would end an idempotent producer
 			r.history.Add(history.Event{Kind: history.Unprotected, Partition: p.name})
 			r.spawn(ctx, p, pace/3, newProducer(2).sendOnce)
 		default:
@@ -232,7 +232,7 @@ func (w *worker) produce(acks int16, kind history.Kind, batches ...batch) (acked
 			continue
 		}
 		acked++
-		if kind == history.Acked || w.p.unclean {
+		if kind == history.Acked || w.run.plan.mayLose(w.p.topic) {
 			w.p.acks.Add(1)
 			w.p.ackedAt.Store(answer.BaseOffset)
 		}

@@ -64,7 +64,7 @@ type checker struct {
 
 func (c *checker) check() {
 	if len(c.of(Unprotected)) > 0 {
-		// An unclean election takes back what clients saw. The other rules still hold.
+		// A loss takes back what clients saw. The other rules still hold.
 		c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Corrupt)
 	}
 	c.buildLog()

@@ -41,7 +41,7 @@ const (
 
 // Events of observers and of the final audit.
 const (
-	// Unprotected: the partition allows unclean elections, so it may lose records.
+	// Unprotected: the partition may lose records, as in an unclean election.
 	Unprotected Kind = "unprotected"
 	// TierEnd: the tier ended at End when the leader epoch had reached Epoch.
 	TierEnd Kind = "tier-end"
