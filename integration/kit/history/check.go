@@ -60,12 +60,18 @@ type checker struct {
 	log []Record
 	// newest is the highest offset of each key in log.
 	newest map[string]int64
+	// lastSent is the number of each key's last record, in an unprotected partition only.
+	lastSent map[string]int32
 }
 
 func (c *checker) check() {
 	if len(c.of(Unprotected)) > 0 {
 		// A loss takes back what clients saw. The other rules still hold.
 		c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Corrupt)
+		c.lastSent = map[string]int32{}
+		for sent := range c.contents(Sent) {
+			c.lastSent[sent.Key] = max(c.lastSent[sent.Key], sent.Number)
+		}
 	}
 	c.buildLog()
 	c.checkProducers()

@@ -64,6 +64,12 @@ func search(records []Record, offset int64) (int, bool) {
 	return slices.BinarySearchFunc(records, offset, func(r Record, o int64) int { return cmp.Compare(r.Offset, o) })
 }
 
+// removable reports whether compaction may have removed a record. In an unprotected
+// partition, the record that superseded it may have been lost since, as in Kafka.
+func (c *checker) removable(r Record) bool {
+	return r.Key != "" && (r.Tombstone || c.newest[r.Key] > r.Offset || c.lastSent[r.Key] > r.Number)
+}
+
 // missing returns the first committed record in [from, to) that records lack,
 // although compaction may not remove it.
 func (c *checker) missing(records []Record, from, to int64) (Record, bool) {
@@ -72,8 +78,7 @@ func (c *checker) missing(records []Record, from, to int64) (Record, bool) {
 		if want.Offset >= to {
 			break
 		}
-		removable := want.Key != "" && (want.Tombstone || c.newest[want.Key] > want.Offset)
-		if i, ok := search(records, want.Offset); !removable && (!ok || records[i].Content != want.Content) {
+		if i, ok := search(records, want.Offset); !c.removable(want) && (!ok || records[i].Content != want.Content) {
 			return want, true
 		}
 	}
@@ -147,7 +152,7 @@ func (c *checker) checkReplica(final, replica Event) {
 			c.fail(ReplicasIdentical, "node %d has %v, but the leader has %v", replica.Node, r, final.Records[i])
 		}
 		i, known := search(c.log, r.Offset)
-		if known && c.log[i].Content != r.Content || !known && !r.Tombstone && c.newest[r.Key] < r.Offset {
+		if known && c.log[i].Content != r.Content || !known && !c.removable(r) {
 			c.fail(ReplicasIdentical, "node %d has %v, which was not committed", replica.Node, r)
 		}
 	}
