@@ -1,0 +1,110 @@
+package peer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/cluster"
+)
+
+func listening(t *testing.T, id cluster.BrokerID, clusterID string) (*Mesh, Endpoint, net.Listener) {
+	l, err := TCP{}.Listen("127.0.0.1:0")
+	require.NoError(t, err)
+	m := New(TCP{}, Identity{Node: id, ClusterID: clusterID})
+	t.Cleanup(func() { _ = m.Close() })
+	add := func(_ context.Context, from Identity, n int) (int, error) {
+		if n < 0 {
+			return 0, errors.New("negative")
+		}
+		return n + int(from.Node), nil
+	}
+	Handle(m, "add", InterBroker, add)
+	Handle(m, "control", Controller, add)
+	return m, Endpoint{Node: id, Address: l.Addr().String()}, m.Split(l, InterBroker)
+}
+
+func TestEachCallGetsItsOwnReply(t *testing.T) {
+	a, _, _ := listening(t, 1, "c")
+	_, to, _ := listening(t, 2, "c")
+	var calls sync.WaitGroup
+	for n := range 3 * callsMax {
+		calls.Go(func() {
+			sum, err := Call[int](t.Context(), a, to, "add", n)
+			assert.NoError(t, err)
+			assert.Equal(t, n+1, sum)
+		})
+	}
+	calls.Wait()
+}
+
+func TestErrorsSayWhetherAHandlerRan(t *testing.T) {
+	a, _, _ := listening(t, 1, "c")
+	b, to, _ := listening(t, 2, "c")
+	_, foreign, _ := listening(t, 3, "other")
+	for method, unserved := range map[string]bool{"add": false, "control": true, "unknown": true} {
+		var remote *RemoteError
+		_, err := Call[int](t.Context(), a, to, method, -1)
+		require.ErrorAs(t, err, &remote)
+		require.Equal(t, unserved, remote.Unserved, method)
+	}
+	refused := func(to Endpoint, cause error) {
+		var dial *DialError
+		_, _, err := a.Open(t.Context(), to, "stream")
+		require.ErrorAs(t, err, &dial)
+		require.ErrorIs(t, err, cause)
+	}
+	refused(foreign, ErrOtherCluster)
+	refused(Endpoint{Node: 7, Address: to.Address}, ErrOtherNode)
+	refused(to, ErrNotServed)
+	require.NoError(t, b.Close())
+	refused(to, syscall.ECONNREFUSED)
+}
+
+func TestCancelledCallEndsItsHandler(t *testing.T) {
+	a, _, _ := listening(t, 1, "c")
+	b, to, _ := listening(t, 2, "c")
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	Handle(b, "wait", InterBroker, func(ctx context.Context, _ Identity, _ int) (int, error) {
+		cancel()
+		<-ctx.Done()
+		close(ended)
+		return 0, nil
+	})
+	_, err := Call[int](ctx, a, to, "wait", 0)
+	require.ErrorIs(t, err, context.Canceled)
+	<-ended
+}
+
+func TestKafkaClientKeepsItsSocketAndBytes(t *testing.T) {
+	_, to, others := listening(t, 1, "c")
+	out, err := TCP{}.Dial(t.Context(), to.Address)
+	require.NoError(t, err)
+	_, err = out.Write([]byte{0, 0, 0, 1, 9})
+	require.NoError(t, errors.Join(err, out.Close()))
+	in, err := others.Accept()
+	require.NoError(t, err)
+	defer in.Close()
+	require.IsType(t, &net.TCPConn{}, in, "sendfile needs the socket itself")
+	got, err := io.ReadAll(in)
+	require.NoError(t, err)
+	require.Equal(t, []byte{0, 0, 0, 1, 9}, got)
+}
+
+// TestGreetingBytes pins what other releases read.
+func TestGreetingBytes(t *testing.T) {
+	b, err := appendFrame(nil, greeting{Identity{ClusterID: "c", Node: 2, Version: "v"}, callStream})
+	require.NoError(t, err)
+	require.JSONEq(t, `{"clusterId":"c","node":2,"directory":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"version":"v","stream":"calls"}`, string(b[4:]))
+	require.ErrorContains(t, readFrame(bytes.NewReader(b), 10, new(greeting)), "exceeds the limit")
+	require.Error(t, readFrame(bytes.NewReader(b[:20]), greetingMaxBytes, new(greeting)))
+}
