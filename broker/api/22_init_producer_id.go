@@ -2,7 +2,7 @@ package api
 
 import (
 	"context"
-	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,9 +10,13 @@ import (
 	"strandline/metadata/request"
 )
 
+// producerIDWait bounds the wait for a block. The client then asks again, perhaps
+// another broker.
+const producerIDWait = 5 * time.Second
+
 // producerIDs hands out ids of the block that this broker holds.
 type producerIDs struct {
-	mu   sync.Mutex
+	turn chan struct{} // holds a value while one request uses the block
 	next cluster.ProducerID
 	left int32
 }
@@ -39,20 +43,25 @@ func (h *Handler) initProducerID(ctx context.Context, req *kmsg.InitProducerIDRe
 	}
 	id, err := h.newProducerID(ctx)
 	if err != nil {
-		resp.ErrorCode = codeOf(err)
+		// Java's producer takes most other codes as final here.
+		resp.ErrorCode = codeCoordinatorLoadInProgress
 		return resp
 	}
 	resp.ProducerID, resp.ProducerEpoch = int64(id), 0
 	return resp
 }
 
-// newProducerID takes the next id. The lock is held while a block is asked for,
+// newProducerID takes the next id. The turn is held while a block is asked for,
 // so that one request serves all waiting callers.
 func (h *Handler) newProducerID(ctx context.Context) (cluster.ProducerID, error) {
-	ctx, cancel := h.withTimeout(ctx, 0)
+	ctx, cancel := context.WithTimeout(ctx, producerIDWait)
 	defer cancel()
-	h.ids.mu.Lock()
-	defer h.ids.mu.Unlock()
+	select {
+	case h.ids.turn <- struct{}{}:
+		defer func() { <-h.ids.turn }()
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
 	if h.ids.left == 0 {
 		block, err := submit[request.ProducerIDBlock](ctx, h, request.AllocateProducerIDs{
 			Broker: cluster.BrokerID(h.cfg.Broker.NodeID), Epoch: h.cfg.BrokerEpoch(),

@@ -720,7 +720,7 @@ func TestInitProducerID(t *testing.T) {
 	k.mu.Unlock()
 	for range 4 {
 		if code := ask[*kmsg.InitProducerIDResponse](c, kmsg.NewPtrInitProducerIDRequest(), 4).ErrorCode; code != 0 {
-			require.Equal(t, int16(7), code)
+			require.Equal(t, int16(14), code)
 			return
 		}
 	}

@@ -53,17 +53,18 @@ func clientOf(c *Conn, q *wire.Request) group.Client {
 }
 
 // controllerFor is the broker that admin clients send their requests to: the
-// controller where it is a live broker, else any live one, since each forwards.
+// controller where it is a live broker, else any live one, since each forwards. A
+// broker that is shutting down is the last choice.
 func controllerFor(img *image.Image, listener string) int32 {
 	found := int32(cluster.NoBroker)
 	for _, b := range img.Brokers() {
 		if _, ok := endpointOn(b, listener); !ok || b.Fenced {
 			continue
 		}
-		if b.ID == img.Controller() {
+		if b.ID == img.Controller() && b.Active() {
 			return int32(b.ID)
 		}
-		if found < 0 {
+		if found < 0 || b.Active() {
 			found = int32(b.ID)
 		}
 	}

@@ -106,6 +106,7 @@ func New(cfg Config) *Handler {
 		Slots: int(cfg.Broker.FetchSessionSlots), LimitHit: func() { cfg.LimitHit(LimitFetchSessions) },
 	})}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
+	h.ids.turn = make(chan struct{}, 1)
 	h.create.names, h.create.refused = map[string]struct{}{}, map[string]time.Time{}
 	h.downgrades = newDowngrades()
 	return h
