@@ -110,7 +110,7 @@ func (r *Runtime) watch() {
 }
 
 func (r *Runtime) look() {
-	now := r.cfg.Now()
+	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, rep := range r.mu.replicas {
@@ -195,7 +195,7 @@ func (r *Runtime) applyLocked(rep *replica, work func(*replica) error) {
 func (r *Runtime) endedLocked(rep *replica, err error) {
 	defer r.poke()
 	if errors.Is(err, errTurn) {
-		rep.retryAt = r.cfg.Now().Add(retryEvery)
+		rep.retryAt = time.Now().Add(retryEvery)
 		return
 	}
 	if now := r.mu.replicas[rep.tp]; now != nil && now != rep {
@@ -205,7 +205,7 @@ func (r *Runtime) endedLocked(rep *replica, err error) {
 		rep.lastErr = ""
 		return
 	}
-	rep.retryAt = r.cfg.Now().Add(retryEvery)
+	rep.retryAt = time.Now().Add(retryEvery)
 	if errors.Is(err, errReplaced) || errors.Is(err, store.ErrClosed) || rep.lastErr == err.Error() {
 		return
 	}
@@ -285,10 +285,10 @@ func (r *Runtime) openView(rep *replica) (*view, error) {
 func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool, err error) {
 	if why := v.disagrees(st, rep.p); why != "" {
 		if v.known {
-			if v.rebuilt {
+			if v.rebuilt && v.rebuiltIn == st.LeaderEpoch {
 				return false, fmt.Errorf("%w: %s", errContradiction, why)
 			}
-			v.rebuilt = true
+			v.rebuilt, v.rebuiltIn = true, st.LeaderEpoch
 			r.rebuilt.Add(1)
 			r.cfg.Logger.Warn("a coordinator's view is not one of its log: it is built again", "topic", r.cfg.Topic,
 				"partition", rep.tp.Partition, "view_at", v.next, "leader_epoch", v.epoch, "reason", why)
@@ -309,7 +309,7 @@ func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool,
 func (r *Runtime) keep() {
 	tick := time.NewTicker(retryEvery)
 	defer tick.Stop()
-	synced := r.cfg.Now()
+	synced := time.Now()
 	for {
 		select {
 		case <-r.cfg.Views.ill:
@@ -322,7 +322,7 @@ func (r *Runtime) keep() {
 		if r.cfg.Views.db.Load() != db {
 			r.reopen()
 		}
-		if now := r.cfg.Now(); now.Sub(synced) >= syncEvery {
+		if now := time.Now(); now.Sub(synced) >= syncEvery {
 			synced = now
 			if err := r.cfg.Views.Sync(); err != nil {
 				r.cfg.Logger.Error("coordinators' views cannot be synced", "err", err)

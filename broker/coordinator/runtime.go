@@ -184,6 +184,10 @@ func (r *Runtime) Read(partition int32, fn func(Reader) error) error {
 	if err := s.readable(); err != nil {
 		return r.explain(partition, err)
 	}
+	// The shard may not have noticed yet that a successor takes commits.
+	if st := s.rep.p.LogState(); !st.Leading || st.LeaderEpoch != s.epoch {
+		return r.explain(partition, errEnded)
+	}
 	err = fn(snapshotReader{snap: snap, tp: s.rep.tp})
 	if err != nil {
 		r.cfg.Views.damaged(s.db, err)

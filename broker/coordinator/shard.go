@@ -467,7 +467,7 @@ func (s *shard) unload(err error) {
 	}
 	s.machine.Unload(err)
 	level := slog.LevelInfo
-	if errors.Is(err, ErrClosed) { // of every one, as the broker stops
+	if _, lost := s.led(); errors.Is(lost, ErrClosed) || errors.Is(lost, ErrNotCoordinator) { // happens to dozens at once
 		level = slog.LevelDebug
 	}
 	s.r.cfg.Logger.Log(context.Background(), level, "coordinator unloaded", "topic", s.r.cfg.Topic, "partition", s.rep.tp.Partition,

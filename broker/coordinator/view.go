@@ -37,8 +37,10 @@ type view struct {
 	position
 	known bool // there is a position; else the view must be begun
 	// rebuilt is set once the view has been rebuilt since it was opened. A second
-	// mismatch is an error (errContradiction).
-	rebuilt bool
+	// mismatch in that leader epoch is an error (errContradiction). Each new leader
+	// may truncate a follower's log again.
+	rebuilt   bool
+	rebuiltIn cluster.LeaderEpoch
 	// pending counts the undecided records under a view key.
 	pending map[string]int
 
