@@ -96,7 +96,7 @@ func (c *Cluster) Add(set map[string]string) *Server {
 		"listeners":       "PLAINTEXT://" + site.BindClient + ",CONTROLLER://" + site.BindController,
 		"admin.listeners": "http://" + site.Admin + ":0",
 	}
-	if site.Client != site.BindClient {
+	if !strings.HasSuffix(site.Client, site.BindClient) { // behind a proxy
 		all["advertised.listeners"] = "PLAINTEXT://" + site.Client + ",CONTROLLER://" + site.Controller
 	}
 	maps.Copy(all, c.set)

@@ -1,0 +1,33 @@
+package kit
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// EarlierBuild builds the server of an earlier commit. It returns false in a
+// checkout without that history, where the long forms fail instead.
+func EarlierBuild(t testing.TB, commit string) (binary string, ok bool) {
+	t.Helper()
+	run := func(dir, name string, args ...string) string {
+		cmd := exec.Command(name, args...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s %v: %s", name, args, out)
+		return strings.TrimSpace(string(out))
+	}
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		require.False(t, Long(), "this checkout lacks commit %s; run git fetch --unshallow", commit)
+		t.Logf("this checkout lacks commit %s, so that build takes no part", commit)
+		return "", false
+	}
+	dir := t.TempDir()
+	run(run("", "git", "rev-parse", "--show-toplevel"), "git", "archive", "-o", filepath.Join(dir, "source.tar"), commit)
+	run(dir, "tar", "xf", "source.tar")
+	run(dir, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-w -X main.version="+commit, "-o", "server", "./cmd/strandline")
+	return filepath.Join(dir, "server"), true
+}

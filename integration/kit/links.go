@@ -1,0 +1,141 @@
+package kit
+
+import (
+	"context"
+	"io"
+	"net"
+	"regexp"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Links is a Network with a TCP proxy in front of every listener. It cuts and slows
+// the links between nodes and needs no privileges. Clients always get through.
+type Links struct {
+	t       testing.TB
+	ctx     context.Context
+	running sync.WaitGroup
+
+	mu     sync.Mutex
+	cuts   map[link]chan struct{} // closed by Heal
+	delays map[link]time.Duration
+}
+
+// link is one direction between two nodes. Node 0 stands for clients.
+type link struct{ from, to int32 }
+
+// NewLinks returns a network without faults.
+func NewLinks(t testing.TB) *Links {
+	l := &Links{t: t, ctx: t.Context(), cuts: map[link]chan struct{}{}, delays: map[link]time.Duration{}}
+	t.Cleanup(l.running.Wait)
+	return l
+}
+
+// Site implements Network.
+func (l *Links) Site(node int32) Site {
+	s := loopback{l.t}.Site(node)
+	s.Client, s.Controller = l.proxy(node, s.BindClient), l.proxy(node, s.BindController)
+	return s
+}
+
+// Cut holds back what one node sends to another, a close included, until Heal.
+func (l *Links) Cut(from, to int32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.cuts[link{from, to}] == nil {
+		l.cuts[link{from, to}] = make(chan struct{})
+	}
+}
+
+// Slow delays what one node sends to another, until Heal.
+func (l *Links) Slow(from, to int32, delay time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.delays[link{from, to}] = delay
+}
+
+// Heal ends all faults. Held bytes arrive late, as TCP's retransmissions do.
+func (l *Links) Heal() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, healed := range l.cuts {
+		close(healed)
+	}
+	clear(l.cuts)
+	clear(l.delays)
+}
+
+func (l *Links) proxy(node int32, target string) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(l.t, err)
+	context.AfterFunc(l.ctx, func() { _ = listener.Close() })
+	l.running.Go(func() {
+		for {
+			c, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			l.running.Go(func() { l.relay(c, node, target) })
+		}
+	})
+	return listener.Addr().String()
+}
+
+// sender finds the node in a connection's first bytes: a greeting, or the client id
+// of a follower.
+var sender = regexp.MustCompile(`(?:"node":|strandline-replica-)(\d)`)
+
+func (l *Links) relay(in net.Conn, to int32, target string) {
+	defer in.Close()
+	defer context.AfterFunc(l.ctx, func() { _ = in.Close() })()
+	first := make([]byte, 512)
+	n, err := in.Read(first)
+	if err != nil {
+		return
+	}
+	var from int
+	if found := sender.FindSubmatch(first[:n]); found != nil {
+		from, _ = strconv.Atoi(string(found[1]))
+	}
+	there, back := link{int32(from), to}, link{to, int32(from)}
+	l.cross(there) // a handshake needs both directions
+	l.cross(back)
+	out, err := net.Dial("tcp", target)
+	if err != nil {
+		return
+	}
+	defer context.AfterFunc(l.ctx, func() { _ = out.Close() })()
+	_, _ = out.Write(first[:n]) // the next read meets the error too
+	l.running.Go(func() { l.pump(out, in, there) })
+	l.pump(in, out, back)
+}
+
+func (l *Links) pump(dst io.WriteCloser, src io.Reader, way link) {
+	defer dst.Close()
+	buf := make([]byte, 64<<10)
+	for {
+		n, err := src.Read(buf)
+		l.cross(way)
+		if _, werr := dst.Write(buf[:n]); err != nil || werr != nil {
+			return
+		}
+	}
+}
+
+// cross waits as long as bytes take over a link.
+func (l *Links) cross(way link) {
+	l.mu.Lock()
+	healed, delay := l.cuts[way], l.delays[way]
+	l.mu.Unlock()
+	time.Sleep(delay)
+	if healed != nil {
+		select {
+		case <-healed:
+		case <-l.ctx.Done():
+		}
+	}
+}
