@@ -99,9 +99,10 @@ LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
 GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
 LINT = $(STATIC) $(GOLANGCI) run
 
-lint: ## golangci-lint on all code, also that behind the build tag `steps` or for other systems
+lint: ## golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) ./...
 	$(LINT) --build-tags steps ./cmd/...
+	$(LINT) --build-tags planted ./metadata/planted ./integration/simulation
 	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./metadata/background ./metadata/disk
 
 bench: ## Go benchmarks of the hot path

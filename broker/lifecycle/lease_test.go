@@ -87,7 +87,7 @@ func TestLeaseCountsFromTheSending(t *testing.T) {
 		c.set(func() { c.down = request.ErrNotController })
 		time.Sleep(session - time.Second - 1)
 		require.True(t, l.Leads(replicated))
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		requireLeadsThroughout(t, l, false)
 		require.True(t, l.Leads(unreplicated))
 		c.set(func() { c.down = nil })
