@@ -102,7 +102,7 @@ func franzMember(ctx context.Context, v *voice) error {
 		}
 	}
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(v.addr), kgo.ConsumeTopics(v.topic), kgo.ConsumerGroup(v.group), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.SeedBrokers(strings.Split(v.addr, ",")...), kgo.ConsumeTopics(v.topic), kgo.ConsumerGroup(v.group), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.SessionTimeout(v.session), kgo.HeartbeatInterval(heartbeatInterval), kgo.FetchMaxWait(100 * time.Millisecond),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil)),
 		kgo.OnPartitionsAssigned(hold(true)), kgo.OnPartitionsRevoked(hold(false)), kgo.OnPartitionsLost(hold(false)),
@@ -193,7 +193,7 @@ func saramaMember(ctx context.Context, v *voice) error {
 	c.Consumer.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{sarama.NewBalanceStrategyRoundRobin()}
 	c.Consumer.Group.InstanceId = v.instance
 	c.Metadata.Retry.Max, c.Metadata.Retry.Backoff = 50, 100*time.Millisecond
-	g, err := sarama.NewConsumerGroup([]string{v.addr}, v.group, c)
+	g, err := sarama.NewConsumerGroup(strings.Split(v.addr, ","), v.group, c)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func saramaMember(ctx context.Context, v *voice) error {
 // it was given.
 func kafkaGoMember(ctx context.Context, v *voice) error {
 	g, err := kafkago.NewConsumerGroup(kafkago.ConsumerGroupConfig{
-		ID: v.group, Brokers: []string{v.addr}, Topics: []string{v.topic}, GroupBalancers: []kafkago.GroupBalancer{kafkago.RoundRobinGroupBalancer{}},
+		ID: v.group, Brokers: strings.Split(v.addr, ","), Topics: []string{v.topic}, GroupBalancers: []kafkago.GroupBalancer{kafkago.RoundRobinGroupBalancer{}},
 		HeartbeatInterval: heartbeatInterval, SessionTimeout: v.session, RebalanceTimeout: 5 * time.Second, JoinGroupBackoff: 100 * time.Millisecond,
 		StartOffset: kafkago.FirstOffset,
 	})
@@ -245,7 +245,7 @@ func kafkaGoMember(ctx context.Context, v *voice) error {
 
 // kafkaGoRead reads a partition until its generation ends.
 func kafkaGoRead(ctx context.Context, v *voice, gen *kafkago.Generation, a kafkago.PartitionAssignment) {
-	r := kafkago.NewReader(kafkago.ReaderConfig{Brokers: []string{v.addr}, Topic: v.topic, Partition: a.ID, MaxWait: 100 * time.Millisecond})
+	r := kafkago.NewReader(kafkago.ReaderConfig{Brokers: strings.Split(v.addr, ","), Topic: v.topic, Partition: a.ID, MaxWait: 100 * time.Millisecond})
 	defer r.Close()
 	if err := r.SetOffset(a.Offset); err != nil {
 		v.say("failed", err)

@@ -30,6 +30,7 @@ type group struct {
 	subscription     string // of members that are prepared: topic, or an expression
 	session          time.Duration
 	server           *kit.Server
+	bootstrap        string
 	kgo              *kgo.Client
 	admin            *kadm.Client
 	readers          sync.WaitGroup
@@ -49,6 +50,7 @@ func newGroup(t *testing.T, client, protocol string, session time.Duration) *gro
 		"group.consumer.min.heartbeat.interval.ms": "100", "group.consumer.heartbeat.interval.ms": "300",
 	})
 	g.server.Set("listeners", "PLAINTEXT://"+g.server.Addr) // the same after a restart
+	g.bootstrap = g.server.Addr
 	t.Cleanup(g.tell)
 	var err error
 	g.kgo, err = kgo.NewClient(kgo.SeedBrokers(g.server.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),

@@ -65,7 +65,7 @@ func (g *group) join(m *member) {
 // while on a busy machine.
 func (g *group) prepare(instance string) *member {
 	g.t.Helper()
-	args := []string{g.server.Addr, g.name, g.subscription, g.protocol, instance, strconv.FormatInt(g.session.Milliseconds(), 10)}
+	args := []string{g.bootstrap, g.name, g.subscription, g.protocol, instance, strconv.FormatInt(g.session.Milliseconds(), 10)}
 	var cmd *exec.Cmd
 	switch g.client {
 	case "java":
@@ -75,7 +75,7 @@ func (g *group) prepare(instance string) *member {
 	case "confluent", "kafka-python", "aiokafka":
 		cmd = exec.Command(kit.PythonClients(g.t), slices.Concat([]string{"testdata/member.py", g.client}, args)...)
 	case "kcat":
-		cmd = exec.Command(kit.Tool(g.t, "kcat"), "-b", g.server.Addr, "-u", "-G", g.name, "-f", `read %p %o\n`,
+		cmd = exec.Command(kit.Tool(g.t, "kcat"), "-b", g.bootstrap, "-u", "-G", g.name, "-f", `read %p %o\n`,
 			"-X", "session.timeout.ms="+args[5], "-X", "heartbeat.interval.ms=300", "-X", "auto.commit.interval.ms=100", "-X", "auto.offset.reset=earliest",
 			"-X", "fetch.wait.max.ms=100", "-X", "reconnect.backoff.max.ms=500", "-X", "group.instance.id="+instance, g.topic)
 	default:

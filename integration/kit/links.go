@@ -85,9 +85,8 @@ func (l *Links) proxy(node int32, target string) string {
 	return listener.Addr().String()
 }
 
-// sender finds the node in a connection's first bytes: a greeting, or the client id
-// of a follower.
-var sender = regexp.MustCompile(`(?:"node":|strandline-replica-)(\d)`)
+// sender finds the node in the greeting that opens its connections.
+var sender = regexp.MustCompile(`"node":(\d+)`)
 
 func (l *Links) relay(in net.Conn, to int32, target string) {
 	defer in.Close()

@@ -86,14 +86,18 @@ func TestOpenSamples(t *testing.T) {
 	}
 }
 
-func open(t *testing.T, sample string) {
-	var want Expected
+// restore unpacks a sample into dir and returns what clients saw of it.
+func restore(t *testing.T, sample, dir string) (want Expected) {
 	text, err := os.ReadFile(filepath.Join(sample, "expected.json"))
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &want))
-	dir := t.TempDir()
 	unpack(t, filepath.Join(sample, "data.tar.gz"), dir)
+	return want
+}
 
+func open(t *testing.T, sample string) {
+	dir := t.TempDir()
+	want := restore(t, sample, dir)
 	s := kit.New(t, dir, settings(dir))
 	s.MustStart()
 	require.Equal(t, want, observe(t, s.Addr))

@@ -5,7 +5,7 @@ const path = require('path')
 const { Kafka, logLevel, PartitionAssigners } = require(path.join(process.argv[2], 'kafkajs'))
 const [address, groupId, topic, , , session] = process.argv.slice(3)
 
-const kafka = new Kafka({ clientId: 'kafkajs', brokers: [address], logLevel: logLevel.NOTHING, retry: { initialRetryTime: 50, maxRetryTime: 500, retries: 100 } })
+const kafka = new Kafka({ clientId: 'kafkajs', brokers: address.split(','), logLevel: logLevel.NOTHING, retry: { initialRetryTime: 50, maxRetryTime: 500, retries: 100 } })
 const say = (...words) => process.stdout.write(words.join(' ').replace(/\n/g, ' ') + '\n')
 
 async function main() {
