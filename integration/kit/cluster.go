@@ -44,6 +44,7 @@ type Site struct {
 	Client, Controller         string   // addresses that others dial
 	BindClient, BindController string   // addresses that the node listens on
 	Admin                      string   // host of the admin listener
+	Outside                    string   // host at which the node reaches the test
 	Wrapper                    []string // command that runs the binary there
 }
 
@@ -52,7 +53,7 @@ type loopback struct{ t testing.TB }
 
 func (l loopback) Site(int32) Site {
 	client, controller := FreeAddr(l.t), FreeAddr(l.t)
-	return Site{Client: client, BindClient: client, Controller: controller, BindController: controller, Admin: "127.0.0.1"}
+	return Site{Client: client, BindClient: client, Controller: controller, BindController: controller, Admin: "127.0.0.1", Outside: "127.0.0.1"}
 }
 
 // StartCluster starts voters with the properties in set, and waits until all serve.

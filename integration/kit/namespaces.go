@@ -21,6 +21,7 @@ const isolatedVariable = "TEST_IN_NAMESPACE"
 func Isolated(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(isolatedVariable) != "" {
+		require.NoError(t, exec.Command("ip", "link", "set", "lo", "up").Run())
 		return true
 	}
 	if exec.Command(Tool(t, "unshare"), "--net", Tool(t, "ip"), "link", "add", "name", "hub", "type", "bridge").Run() != nil {
@@ -49,7 +50,6 @@ var subnets atomic.Int32
 func NewNamespaces(t testing.TB) *Namespaces {
 	require.NotEmpty(t, os.Getenv(isolatedVariable), "the test is not Isolated")
 	n := &Namespaces{t: t, subnet: subnets.Add(1), holders: map[int32]int{0: os.Getpid()}, undo: map[repair]bool{}}
-	n.run(0, "ip link set lo up")
 	n.run(0, "ip link add name hub%d up type bridge", n.subnet)
 	n.run(0, "ip address add %s/24 dev hub%d", n.host(254), n.subnet)
 	// Without an address of its own, a bridge changes it as ports are added.
@@ -90,7 +90,7 @@ func (n *Namespaces) Site(node int32) Site {
 	n.run(node, "ip address add %s/24 dev eth0", host)
 	n.run(node, "ip link set eth0 up")
 	n.run(node, "ip link set lo up")
-	return Site{Client: host + ":9092", Controller: host + ":9093", BindClient: ":9092", BindController: ":9093", Admin: host, Wrapper: n.enter(node)}
+	return Site{Client: host + ":9092", Controller: host + ":9093", BindClient: ":9092", BindController: ":9093", Admin: host, Outside: n.host(254), Wrapper: n.enter(node)}
 }
 
 // Cut drops the packets that one node sends to another, until Heal. It addresses

@@ -44,7 +44,13 @@ type Fault struct {
 // StartProxy starts a proxy to target (host:port).
 func StartProxy(t testing.TB, target string) *Proxy {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	return StartProxyOn(t, "127.0.0.1", target)
+}
+
+// StartProxyOn is StartProxy on another address of this machine.
+func StartProxyOn(t testing.TB, host, target string) *Proxy {
+	t.Helper()
+	ln, err := net.Listen("tcp", host+":0")
 	if err != nil {
 		t.Fatal(err)
 	}

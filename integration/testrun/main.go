@@ -34,6 +34,10 @@ none is given:
 // Its build has the planted bugs, which stay off except in the test that looks for them.
 const simulation = "strandline/integration/simulation"
 
+// cluster runs last and alone. Its dozens of processes would starve the other tests,
+// and its elections need a processor within a quarter of a second.
+const cluster = "strandline/integration/cluster"
+
 func main() {
 	if slices.ContainsFunc(os.Args[1:], func(a string) bool { return a == "-h" || a == "-help" || a == "--help" }) {
 		fmt.Println(usage)
@@ -53,8 +57,8 @@ func main() {
 	go func() {
 		productOK <- len(product) == 0 || timed("tests", func() bool { return testProduct(t, flags, product) })
 	}()
-	simulates := slices.Contains(integration, simulation)
-	integration = slices.DeleteFunc(integration, func(p string) bool { return p == simulation })
+	simulates, clusters := slices.Contains(integration, simulation), slices.Contains(integration, cluster)
+	integration = slices.DeleteFunc(integration, func(p string) bool { return p == simulation || p == cluster })
 	if len(integration) > 0 {
 		ok = timed("integration", func() bool { return testIntegration(t, flags, integration) }) && ok
 	}
@@ -62,6 +66,9 @@ func main() {
 		ok = timed("simulation", func() bool { return t.test(nil, append([]string{"-tags=planted"}, flags...), []string{simulation}) }) && ok
 	}
 	ok = <-productOK && ok
+	if clusters {
+		ok = timed("clusters", func() bool { return testIntegration(t, flags, []string{cluster}) }) && ok
+	}
 	printSlowest("packages", 12, t.packageSeconds)
 	printSlowest("tests", 30, t.testSeconds)
 	if requireTools && t.skipped > 0 {

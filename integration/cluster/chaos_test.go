@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
+)
+
+// TestChaos runs the simulation's workload, faults and checker against processes
+// behind TCP proxies, with MinIO as their store.
+func TestChaos(t *testing.T) {
+	t.Parallel()
+	if !kit.Long() {
+		runChaos(t, chaos.Seeds(t, 2), false)
+		return
+	}
+	runChaos(t, chaos.Seeds(t, 40), false)
+}
+
+// TestChaosOnMachines gives each process a network namespace and a file system that
+// can fail or fill up. It needs root, so only the long form runs seeds.
+func TestChaosOnMachines(t *testing.T) {
+	t.Parallel()
+	if kit.Long() && kit.Isolated(t) {
+		runChaos(t, slices.DeleteFunc(chaos.Seeds(t, 50), func(seed uint64) bool { return seed <= 40 }), true)
+	}
+}
+
+func runChaos(t *testing.T, seeds []uint64, machines bool) {
+	store := kit.StartMinIO(t, "chaos")
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			plan := chaos.NewPlan(seed)
+			plan.Blackouts = false // a process cannot lose power
+			if !kit.Long() {
+				plan.Episodes = 3
+			}
+			evidence, err := os.MkdirTemp("", "strandline-chaos-")
+			require.NoError(t, err)
+			var recorder history.Recorder
+			c := newProcesses(t, plan, store, evidence, machines)
+			chaos.Run(plan, c, &recorder)
+			c.close()
+			t.Logf("%d events; faults: %v", len(recorder.Events()), c.injected)
+			if violations := history.Check(recorder.Events()); len(violations) > 0 || t.Failed() {
+				require.NoError(t, chaos.Save(evidence, recorder.Events()))
+				chaos.Fail(t, seed, evidence, violations)
+				return
+			}
+			require.NoError(t, os.RemoveAll(evidence))
+		})
+	}
+}

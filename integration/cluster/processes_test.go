@@ -1,0 +1,173 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+	"strandline/integration/kit/chaos"
+	"strandline/metadata/disk"
+)
+
+type faultyNetwork interface {
+	kit.Network
+	Cut(from, to int32)
+	Slow(from, to int32, delay time.Duration)
+	Heal()
+}
+
+// processes is a chaos.Cluster of real processes.
+type processes struct {
+	t        *testing.T
+	cluster  *kit.Cluster
+	network  faultyNetwork
+	stores   map[int32]*kit.Proxy
+	disks    map[int32]*kit.Disk // of the logs; empty without root
+	evidence string
+	logs     int
+	repairs  []func()
+	injected map[chaos.Kind]int
+}
+
+func newProcesses(t *testing.T, plan chaos.Plan, store *kit.MinIO, evidence string, machines bool) *processes {
+	p := &processes{
+		t: t, network: kit.NewLinks(t), evidence: evidence,
+		stores: map[int32]*kit.Proxy{}, disks: map[int32]*kit.Disk{}, injected: map[chaos.Kind]int{},
+	}
+	set := plan.Settings()
+	maps.Copy(set, store.Properties(fmt.Sprint("seed-", plan.Seed)))
+	if machines {
+		p.network, set["disk.reserved.bytes"] = kit.NewNamespaces(t), "1000000"
+		for id := range plan.Nodes {
+			p.disks[id+1] = kit.NewDisk(t, 64<<20)
+		}
+	}
+	p.cluster = kit.NewClusterOn(t, p.network, int(plan.Voters), set)
+	for id := int32(1); id <= plan.Nodes; id++ {
+		if id > plan.Voters {
+			p.cluster.Add(nil)
+		}
+		p.stores[id] = kit.StartProxyOn(t, p.cluster.Site(id).Outside, store.Addr)
+		p.cluster.Node(id).Set("remote.store.endpoint", "http://"+p.stores[id].Addr)
+		p.cluster.Node(id).Set("log.dirs", p.logDir(id))
+	}
+	return p
+}
+
+func (p *processes) logDir(node int32) string {
+	if d := p.disks[node]; d != nil {
+		return filepath.Join(d.Path, "logs")
+	}
+	return filepath.Join(p.cluster.Node(node).Dir, "logs")
+}
+
+func (p *processes) saveLog(node int32) {
+	p.logs++
+	name := filepath.Join(p.evidence, fmt.Sprintf("node%d-%03d.log", node, p.logs))
+	require.NoError(p.t, os.WriteFile(name, []byte(p.cluster.Node(node).Log()), 0o644))
+}
+
+func (p *processes) close() {
+	p.cluster.KillAll()
+	for node := range p.stores {
+		p.saveLog(node)
+	}
+}
+
+func (p *processes) Address(node int32) string { return p.cluster.Site(node).Client }
+
+func (p *processes) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+func (p *processes) Files(node int32) (disk.FS, []string) { return disk.OS(), []string{p.logDir(node)} }
+
+func (p *processes) Start(node int32, alone bool) {
+	p.saveLog(node)
+	voters := p.cluster.Voters
+	if alone {
+		voters = fmt.Sprintf("%d@%s", node, p.cluster.Site(node).Controller)
+	}
+	p.cluster.Node(node).Set("controller.quorum.voters", voters)
+	p.cluster.Node(node).Spawn()
+}
+
+func (p *processes) Exited(node int32) error {
+	if s := p.cluster.Node(node); !s.Running() {
+		return fmt.Errorf("exit code %d", s.Wait(time.Second))
+	}
+	return nil
+}
+
+func (p *processes) Supports(kind chaos.Kind) bool {
+	if kind == chaos.FailDisk || kind == chaos.FillDisk {
+		return len(p.disks) > 0
+	}
+	return kind != chaos.PowerLoss && kind != chaos.ClockJump && kind != chaos.Reset
+}
+
+func (p *processes) Inject(f chaos.Fault) {
+	p.injected[f.Kind]++
+	s, store := p.cluster.Node(f.Node), p.stores[f.Node]
+	switch f.Kind {
+	case chaos.Kill:
+		s.Kill()
+	case chaos.Stop:
+		assert.NotEqual(p.t, 2, s.Stop(), "node %d panicked as it stopped", f.Node)
+	case chaos.Wipe:
+		p.cluster.Wipe(f.Node)
+		require.NoError(p.t, os.RemoveAll(p.logDir(f.Node)))
+	case chaos.Freeze:
+		s.Signal(syscall.SIGSTOP)
+	case chaos.Cut:
+		p.network.Cut(f.Node, f.Peer)
+		p.network.Cut(f.Peer, f.Node)
+	case chaos.CutOneWay:
+		p.network.Cut(f.Node, f.Peer)
+	case chaos.Slow:
+		p.network.Slow(f.Node, f.Peer, f.Amount)
+		p.network.Slow(f.Peer, f.Node, f.Amount)
+	case chaos.FailDisk:
+		p.disks[f.Node].Break()
+		p.repairs = append(p.repairs, p.disks[f.Node].Repair)
+	case chaos.FillDisk:
+		filler := kit.FillUp(p.t, p.disks[f.Node].Path)
+		p.repairs = append(p.repairs, func() { require.NoError(p.t, os.RemoveAll(filler)) })
+	case chaos.StoreDown:
+		store.Set(func(*http.Request) kit.Fault { return kit.Fault{Drop: true} })
+	case chaos.StoreSlow:
+		store.Set(func(*http.Request) kit.Fault { return kit.Fault{Delay: f.Amount} })
+	case chaos.StoreFlaky:
+		faults := []kit.Fault{{}, {}, {Status: http.StatusServiceUnavailable}, {LoseAnswer: true}, {CutAfter: 100}}
+		store.Set(func(*http.Request) kit.Fault { return faults[rand.IntN(len(faults))] })
+	default:
+		p.t.Fatalf("processes do not support %v", f)
+	}
+}
+
+func (p *processes) Heal() {
+	p.network.Heal()
+	for _, repair := range slices.Backward(p.repairs) {
+		repair()
+	}
+	p.repairs = nil
+	for node, store := range p.stores {
+		store.Set(nil)
+		if s := p.cluster.Node(node); s.Running() {
+			s.Signal(syscall.SIGCONT)
+		}
+	}
+}
