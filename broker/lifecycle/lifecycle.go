@@ -152,7 +152,11 @@ func (l *Lifecycle) noteLocked(before Phase) {
 	if l.machine.phase == before {
 		return
 	}
-	l.cfg.Logger.Info("broker "+l.machine.phase.String(), "node.id", int32(l.machine.registration.Broker), "broker_epoch", int64(l.machine.epoch))
+	log := l.cfg.Logger.Info
+	if before == Registering && l.machine.phase == Fenced {
+		log = l.cfg.Logger.Debug // every healthy start passes through this phase
+	}
+	log("broker "+l.machine.phase.String(), "node.id", int32(l.machine.registration.Broker), "broker_epoch", int64(l.machine.epoch))
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
