@@ -15,6 +15,10 @@ import (
 // listedMax bounds the partitions with a leader that the text lists.
 const listedMax = 20
 
+// listedInternalMax bounds the listed partitions of internal topics that still accept
+// writes. One stopped broker affects dozens of them alike.
+const listedInternalMax = 3
+
 func (c *clientFlags) printCluster(out io.Writer, s *report.Cluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "cluster\t%s\n", s.ClusterID)
@@ -95,8 +99,12 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 		return n
 	}
 	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return rank(a) - rank(b) })
+	listed := min(len(partitions), listedMax)
+	if i := slices.IndexFunc(partitions, func(p report.Partition) bool { return cluster.InternalTopic(p.Topic) && !p.UnderMinISR }); i >= 0 {
+		listed = min(listed, i+listedInternalMax)
+	}
 	fmt.Fprintln(w, "\ntopic\tpartition\tleader\treplicas\tin sync\tstate")
-	for _, p := range partitions[:min(len(partitions), listedMax)] {
+	for _, p := range partitions[:listed] {
 		var states []string
 		switch {
 		case p.UnderMinISR:
@@ -109,7 +117,7 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, idList(p.Replicas), idList(p.ISR), strings.Join(states, "; "))
 	}
-	if more := len(partitions) - listedMax; more > 0 {
+	if more := len(partitions) - listed; more > 0 {
 		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
 	}
 }
