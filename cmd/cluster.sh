@@ -136,7 +136,7 @@ Try, in another terminal:
   $binary consume numbers --last 3
   $(start_command 2)
 
-The last line starts broker 2 again. Ctrl-C here stops the cluster.
+The last line starts broker 2 again. Ctrl-C here stops the brokers of this terminal.
 
 EOF
 }
