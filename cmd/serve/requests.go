@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"strandline/broker/api"
 	"strandline/broker/partition"
@@ -23,6 +22,7 @@ func (n *Node) serve(context.Context) error {
 	if n.mayCluster() {
 		n.leadership = &leadership{n: n}
 		leads = n.leadership
+		n.offerSettling()
 	}
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
@@ -36,13 +36,8 @@ func (n *Node) serve(context.Context) error {
 	return nil
 }
 
-// settleMax bounds how long the answer to a creation waits for this broker's own
-// replicas. After that, clients get a retriable error until the replicas are
-// open.
-const settleMax = time.Second
-
 // servingCluster is the cluster as the handlers see it: a creation is answered once
-// the new partitions can be written here, so that a client's first produce need
+// the new partitions can be written, so that a client's first produce need
 // not be repeated.
 type servingCluster struct{ n *Node }
 
@@ -75,44 +70,8 @@ func (s servingCluster) Submit(ctx context.Context, req request.Request) (reques
 		created, _ := result.(request.CreateTopicsResult)
 		awaitBrokers(ctx, tierLimited(s), create, created.Topics)
 	}
-	ctx, cancel := context.WithTimeout(ctx, settleMax)
-	defer cancel()
-	switch req := req.(type) {
-	case request.CreateTopics:
-		created, ok := result.(request.CreateTopicsResult)
-		for _, topic := range created.Topics {
-			if ok && topic.Err == nil && !req.ValidateOnly {
-				s.awaitLeadership(ctx, topic.Name)
-			}
-		}
-	case request.CreatePartitions:
-		outcomes, ok := result.(request.Outcomes)
-		for i, topic := range req.Topics {
-			if ok && outcomes.Errs[i] == nil && !req.ValidateOnly {
-				s.awaitLeadership(ctx, topic.Name)
-			}
-		}
-	}
+	s.n.settle(ctx, grownTopics(req, result))
 	return result, nil
-}
-
-// awaitLeadership waits until this broker leads its partitions of a topic.
-func (s servingCluster) awaitLeadership(ctx context.Context, name string) {
-	topic, ok := s.n.meta.Image().Topic(name)
-	if !ok {
-		return // deleted meanwhile
-	}
-	tick := time.NewTicker(200 * time.Microsecond)
-	defer tick.Stop()
-	for p := range topic.Partitions {
-		for !s.n.replicas.LeadershipApplied(cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}
 }
 
 // hosted is how the handlers find replicas.
