@@ -22,8 +22,10 @@ type leadership struct {
 	rejoined atomic.Bool
 }
 
-// mayCluster reports whether other nodes can join this one.
-func (n *Node) mayCluster() bool { return len(n.cfg.Broker.ControllerListeners) > 0 }
+// mayCluster reports whether this node can join others, or they can join it.
+func (n *Node) mayCluster() bool {
+	return len(n.cfg.Broker.ControllerListeners)+len(n.cfg.Broker.Peers()) > 0
+}
 
 // follow takes in a new image.
 func (s *leadership) follow(img *image.Image, _ *image.Delta) {

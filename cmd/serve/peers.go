@@ -25,7 +25,7 @@ func (n *Node) openMesh(context.Context) error {
 func (n *Node) shareListener(name string, l net.Listener) net.Listener {
 	b := n.cfg.Broker
 	switch {
-	case len(b.ControllerListeners)+len(b.Peers()) == 0:
+	case !n.mayCluster():
 		return l // not configured for a cluster
 	case slices.Contains(b.ControllerListeners, name):
 		return n.mesh.Split(l, peer.Controller)

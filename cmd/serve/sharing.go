@@ -24,7 +24,7 @@ func (n *Node) clustered() bool { return n.meta.Image().Clustered() }
 // shareStore opens the store of a cluster's broker before it joins, so that the
 // controller can compare the stores first.
 func (n *Node) shareStore(ctx context.Context) error {
-	if b := n.cfg.Broker; len(b.ControllerListeners) == 0 || !b.HasRole(config.RoleBroker) {
+	if !n.mayCluster() || !n.cfg.Broker.HasRole(config.RoleBroker) {
 		return nil
 	}
 	return n.openStore(ctx)

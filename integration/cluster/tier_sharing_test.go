@@ -137,3 +137,20 @@ func TestDeletingTheTieredTopicsLetsALoneBrokerGrow(t *testing.T) {
 		require.NotContains(t, s.Log(), "level=ERROR")
 	}
 }
+
+func TestStoreOfABrokerWithoutControllerListenerNames(t *testing.T) {
+	shared := "file://" + t.TempDir()
+	c := kit.StartCluster(t, 1, map[string]string{"remote.store.url": shared})
+	c.CreateTopic(tierTopic, 1, 1, "remote.storage.enable=true")
+	s := c.Add(map[string]string{"process.roles": "broker", "remote.store.url": "file://" + t.TempDir()})
+	s.Set("controller.listener.names", "-")
+	s.Set("listeners", "PLAINTEXT://"+c.Site(2).Client)
+	s.Spawn()
+	require.Equal(t, 2, s.Wait(kit.ClusterPatience))
+	require.Contains(t, s.Log(), "tier move")
+
+	s.Set("remote.store.url", shared)
+	c.Start(2)
+	placedTopic(t, c, "led-by-2", 2, 1)
+	require.Zero(t, s.Stop())
+}
