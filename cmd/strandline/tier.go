@@ -103,7 +103,11 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string) error {
 	}
 	fmt.Printf("store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, sizeText(status.Cache.Bytes), sizeText(status.Cache.LimitBytes))
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
-	printTierPartitions(w, status.Partitions)
+	if len(status.Partitions) == 0 && len(status.Store.Warnings) > 0 {
+		fmt.Fprintln(w, "no tiered partitions; see the warnings above before you turn tiering on")
+	} else {
+		printTierPartitions(w, status.Partitions)
+	}
 	if len(status.Deleting) > 0 {
 		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", counted(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
 	}
