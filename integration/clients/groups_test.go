@@ -112,8 +112,12 @@ func (g *group) settled(members ...*member) {
 // committed asks for the group's offsets, by partition; -1 is none.
 func (g *group) committed() (offsets [groupPartitions]int64) {
 	g.t.Helper()
-	got, err := g.admin.FetchOffsets(g.context(), g.name)
-	require.NoError(g.t, err)
+	var got kadm.OffsetResponses
+	kit.Eventually(g.t, groupLimit, "the coordinator answers", func() bool { // kadm gives up on a dead broker
+		var err error
+		got, err = g.admin.FetchOffsets(g.context(), g.name)
+		return err == nil
+	})
 	for p := range offsets {
 		offsets[p] = -1
 		if at, ok := got.Lookup(g.topic, int32(p)); ok {
@@ -128,9 +132,12 @@ func (g *group) committed() (offsets [groupPartitions]int64) {
 // ahead of reads.
 func (g *group) caughtUp() {
 	g.t.Helper()
-	ends, err := g.admin.ListEndOffsets(g.context(), g.topic)
-	require.NoError(g.t, err)
-	require.NoError(g.t, ends.Error())
+	var ends kadm.ListedOffsets
+	kit.Eventually(g.t, groupLimit, "the leaders answer", func() bool {
+		var err error
+		ends, err = g.admin.ListEndOffsets(g.context(), g.topic)
+		return err == nil && ends.Error() == nil
+	})
 	kit.Eventually(g.t, groupLimit, g.client+": everything is read and committed", func() bool {
 		for p, at := range g.committed() {
 			if end, _ := ends.Lookup(g.topic, int32(p)); at != end.Offset {

@@ -23,7 +23,7 @@ func TestCoordinatorsMove(t *testing.T) {
 		var offsets kadm.Offsets
 		offsets.AddOffset("t", 0, int64(id), -1)
 		for _, g := range groups {
-			require.NoError(t, admin.CommitAllOffsets(t.Context(), g, offsets))
+			commitPatiently(t, admin, g, offsets)
 		}
 		kit.Eventually(t, kit.ClusterPatience, "followers keep their views current", func() bool {
 			return c.Node(id%3+1).Metric("strandline_coordinator_view_lag_offsets") == 0
@@ -33,9 +33,13 @@ func TestCoordinatorsMove(t *testing.T) {
 		}
 		c.Node(id).Kill()
 		for _, g := range groups {
-			got, err := admin.FetchOffsets(t.Context(), g)
-			require.NoError(t, err)
-			require.EqualValues(t, id, got["t"][0].At, g)
+			kit.Eventually(t, kit.ClusterPatience, "a coordinator answers", func() bool {
+				got, err := admin.FetchOffsets(t.Context(), g)
+				if err == nil { // the first answer counts
+					require.EqualValues(t, id, got["t"][0].At, g)
+				}
+				return err == nil
+			})
 		}
 		require.Zero(t, c.Node(id%3+1).Metric("strandline_coordinator_views_rebuilt_total"))
 		c.Start(id)
@@ -43,6 +47,13 @@ func TestCoordinatorsMove(t *testing.T) {
 		kit.Eventually(t, kit.ClusterPatience, "the brokers agree on coordinators", func() bool { return coordinatorsAgree(t, c, groups) })
 	}
 	require.Len(t, kit.PartitionsOf(c.Metadata(1), "__consumer_offsets")[0].Replicas, 3)
+}
+
+// commitPatiently repeats a commit, since kadm gives up on a refused connection.
+func commitPatiently(t *testing.T, admin *kadm.Client, group string, offsets kadm.Offsets) {
+	kit.Eventually(t, kit.ClusterPatience, "the commit is acknowledged", func() bool {
+		return admin.CommitAllOffsets(t.Context(), group, offsets) == nil
+	})
 }
 
 func coordinatorsAgree(t *testing.T, c *kit.Cluster, groups []string) bool {

@@ -43,7 +43,7 @@ func TestRollingUpgrade(t *testing.T) {
 			require.NoError(t, client.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint("v-", written.Load()))).FirstErr())
 			var offsets kadm.Offsets
 			offsets.AddOffset("t", 0, written.Add(1), -1)
-			require.NoError(t, admin.CommitAllOffsets(t.Context(), "g", offsets))
+			commitPatiently(t, admin, "g", offsets)
 		}
 	})
 	for round, build := range []string{kit.Binary(t), previous} {
