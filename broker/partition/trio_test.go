@@ -31,6 +31,7 @@ type trio struct {
 	state     Leadership // the controller's
 	proposals []ISRProposal
 	counters  Counters
+	epochs    sync.Mutex // a waiting DeleteRecords reads the members' epochs
 }
 
 // member is one broker of a trio.
@@ -74,13 +75,19 @@ func (c *trio) open(m *member, crash *disk.Crash, saved Checkpoints) {
 		_ = m.Close(false)
 	}
 	m.crash, m.fs, m.saved, m.arrive = crash, disk.NewFault(crash, nil), saved, nil
+	c.epochs.Lock()
 	m.epoch++
+	c.epochs.Unlock()
 	log, err := locallog.Open(locallog.Config{FS: m.fs, Dir: dir, Settings: LogSettings(c.settings), LogStart: saved.LogStart, RecoveryPoint: saved.RecoveryPoint})
 	require.NoError(c.t, err)
 	m.Partition = New(Config{
 		TopicPartition: testTP, Topic: "t", Self: m.id, Settings: c.settings, Log: log, HighWatermark: saved.HighWatermark,
 		Checkpoint: m, Lower: m.lower, ISR: c, Counters: &c.counters, DiskFull: func() bool { return m.full },
-		Broker: func(id cluster.BrokerID) (cluster.BrokerEpoch, bool) { return c.members[id].epoch, true },
+		Broker: func(id cluster.BrokerID) (cluster.BrokerEpoch, bool) {
+			c.epochs.Lock()
+			defer c.epochs.Unlock()
+			return c.members[id].epoch, true
+		},
 	})
 }
 
