@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
 )
@@ -45,7 +46,9 @@ func TestGroupsGoOnWhileEachBrokerIsKilled(t *testing.T) {
 		groups[0].produce(20)
 		c.Node(id).Kill()
 		groups[0].produce(20)
+		c.Await("the broker is fenced", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
 		for _, g := range groups {
+			g.admin = kadm.NewClient(c.Client()) // FetchOffsets never forgets a dead coordinator
 			g.caughtUp()
 		}
 		c.Start(id)

@@ -32,6 +32,8 @@ func TestCoordinatorsMove(t *testing.T) {
 			require.Zero(t, c.Node(id).Stop())
 		}
 		c.Node(id).Kill()
+		c.Await("the broker is fenced", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
+		admin = kadm.NewClient(c.Client()) // FetchOffsets never forgets a dead coordinator
 		for _, g := range groups {
 			kit.Eventually(t, kit.ClusterPatience, "a coordinator answers", func() bool {
 				got, err := admin.FetchOffsets(t.Context(), g)
