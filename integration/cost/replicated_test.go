@@ -52,15 +52,15 @@ func BenchmarkReplicated(b *testing.B) {
 	if testing.Short() {
 		turns, rounds, warm = 1, 1, 0
 	}
-	for range turns {
-		b.Run(ours.name, func(b *testing.B) {
+	for turn := range turns {
+		b.Run(fmt.Sprint(ours.name, turn+1), func(b *testing.B) {
 			t := trio{B: b}
 			for _, n := range kit.StartCluster(b, 3, map[string]string{"log.remote.storage.enable": "false"}).Nodes {
 				t.addrs, t.pids = append(t.addrs, n.Addr), append(t.pids, n.Pid())
 			}
 			t.turn(ours, 0, rounds)
 		})
-		b.Run(kafka.name, func(b *testing.B) {
+		b.Run(fmt.Sprint(kafka.name, turn+1), func(b *testing.B) {
 			t := trio{B: b}
 			for _, n := range kit.StartKafkaCluster(b, 3, "1G") {
 				t.addrs, t.pids = append(t.addrs, n.Addr), append(t.pids, n.Pid())
