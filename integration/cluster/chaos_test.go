@@ -3,7 +3,6 @@ package cluster
 import (
 	"fmt"
 	"os"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,10 +27,22 @@ func TestChaos(t *testing.T) {
 // can fail or fill up. It needs root, so only the long form runs seeds.
 func TestChaosOnMachines(t *testing.T) {
 	t.Parallel()
-	if kit.Long() && kit.Isolated(t) {
-		runChaos(t, slices.DeleteFunc(chaos.Seeds(t, 50), func(seed uint64) bool { return seed <= 40 }), true)
+	if !fullChaos() {
+		t.Log("no seed runs without STRANDLINE_LONG=1 or STRANDLINE_SEED")
+		return
+	}
+	seeds := chaos.Seeds(t, 50)
+	if os.Getenv("STRANDLINE_SEED") == "" {
+		seeds = seeds[40:]
+	}
+	if kit.Isolated(t) {
+		runChaos(t, seeds, true)
 	}
 }
+
+// fullChaos reports whether seeds run whole. A named seed does, so that the command
+// which a failure prints reaches the failing episode.
+func fullChaos() bool { return kit.Long() || os.Getenv("STRANDLINE_SEED") != "" }
 
 func runChaos(t *testing.T, seeds []uint64, machines bool) {
 	store := kit.StartMinIO(t, "chaos")
@@ -40,7 +51,7 @@ func runChaos(t *testing.T, seeds []uint64, machines bool) {
 			t.Parallel()
 			plan := chaos.NewPlan(seed)
 			plan.Blackouts = false // a process cannot lose power
-			if !kit.Long() {
+			if !fullChaos() {
 				plan.Episodes = 3
 			}
 			evidence, err := os.MkdirTemp("", "strandline-chaos-")
