@@ -14,8 +14,8 @@
 // removes. The order of the rules therefore does not matter, and a second pass at
 // the same time removes nothing.
 //
-//   - R1 A sealed segment wholly below LogStartOffset is removed. A follower, whose
-//     LogStartOffset is its leader's, seals and removes such an active one too.
+//   - R1 A sealed segment wholly below LogStartOffset is removed. A follower takes
+//     LogStartOffset from its leader. It also seals and removes an active segment below it.
 //   - R2 Without a tier, a segment wholly below the high watermark is removed if
 //     its largest timestamp is older than retention.ms, or if the remaining log
 //     still has retention.bytes. LogStartOffset moves to its end first.

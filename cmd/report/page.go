@@ -6,7 +6,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// Paths of the pages whose types are in this package.
+// Paths of the status pages that this package describes.
 const (
 	ClusterPath = "/cluster/status"
 	SizesPath   = "/topics/sizes"

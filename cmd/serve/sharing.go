@@ -106,8 +106,8 @@ func (n *Node) confirmSweep(ctx context.Context) error {
 	return n.meta.CatchUp(ctx)
 }
 
-// sweepsDeletedTopics reports whether that is this broker's job. While the tier is
-// off, it falls to the broker whose store has the objects.
+// sweepsDeletedTopics reports whether this broker removes the objects of deleted topics.
+// While the tier is off, it removes them only if they are in its own store.
 func (n *Node) sweepsDeletedTopics() bool {
 	if n.tierIsOff() {
 		own, _ := n.ownership.Location()
