@@ -25,11 +25,11 @@ const (
 //	bits 16-31  the literal, or the base of a length or distance
 type entry uint32
 
-// The kinds of entry.
+// The kinds of entry. The low byte of a match is its width alone, as the assembly needs.
 const (
-	isMatch   entry = 1 << 6 // a length or a distance
-	isLiteral entry = 1 << 7
-	isEnd     entry = 1 << 14
+	isEnd     entry = 1 << 7
+	isMatch   entry = 1 << 14 // a length or a distance
+	isLiteral entry = 1 << 15
 )
 
 func (e entry) width() uint { return uint(e & 63) }

@@ -14,7 +14,7 @@ const (
 	// matchBitsMax is the longest match whose two codes are in the tables.
 	matchBitsMax = literalBits + 5 + distanceBits + 13
 	// marginBytes is the most that one round of the fast loop writes.
-	marginBytes = 2 + matchBytesMax + 32
+	marginBytes = 3 + matchBytesMax + 64
 )
 
 // Decoder holds the tables of one stream at a time. The zero value is ready.
@@ -109,6 +109,18 @@ func (d *Decoder) readCodes() bool {
 	var all [literalSymbols + distanceSymbols]uint8
 	lengths := all[:literals+distances]
 	for i := 0; i < len(lengths); {
+		// Most symbols are plain lengths, and one load holds eight of them.
+		input, bit := d.peek(), d.bit
+		for end := min(i+8, len(lengths)); i < end; i++ {
+			e := d.lengths.table[input&(1<<lengthBits-1)]
+			if e&isLiteral == 0 {
+				break
+			}
+			lengths[i], input, bit = uint8(e>>16), input>>e.width(), bit+int(e.width())
+		}
+		if d.bit = bit; i == len(lengths) {
+			break
+		}
 		switch e, v := d.symbol(&d.lengths); {
 		case e&isLiteral != 0:
 			lengths[i] = uint8(v)
@@ -164,11 +176,15 @@ func (d *Decoder) match(c *codes, length int) error {
 
 // fast decodes the common symbols. It stops near the end of either buffer, and
 // before a long code, an overlapping match, the end of the block or an error.
-// It calls no function, so that its state stays in registers.
+// Its loop calls no function, so that the state stays in registers.
 func (d *Decoder) fast(c *codes) {
 	const literalMask, distanceMask = 1<<literalBits - 1, 1<<distanceBits - 1
 	in, out := d.bit>>3+1, d.written
 	if in+8 > len(d.src) {
+		return
+	}
+	if hasAssembly {
+		d.bit, d.written = fastLoop(d.dst, d.src, d.bit, d.written, &c.literal.table, &c.distance.table)
 		return
 	}
 	dst := d.dst[:len(d.dst):len(d.dst)]

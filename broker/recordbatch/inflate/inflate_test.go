@@ -5,9 +5,12 @@ import (
 	"compress/flate"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/broker/recordbatch/fence"
 )
 
 // sample mixes literals of very different frequencies, which get long codes,
@@ -36,13 +39,24 @@ func deflate(t testing.TB, plain []byte, level int) []byte {
 	return out.Bytes()
 }
 
-func TestRoundTrip(t *testing.T) {
+// withEachLoop runs a test with the loop in Go, and with the assembly where it is usable.
+func withEachLoop(test func()) {
+	defer func(old bool) { hasAssembly = old }(hasAssembly)
+	for _, hasAssembly = range slices.Compact([]bool{false, hasAssembly}) {
+		test()
+	}
+}
+
+func TestRoundTrip(t *testing.T) { withEachLoop(func() { testRoundTrip(t) }) }
+
+func testRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	var d Decoder
+	area := fence.New(t, 1<<19)
 	for i := range 240 {
 		plain := sample(r, 1+r.IntN(1<<r.IntN(19)))
 		packed := deflate(t, plain, i%12+flate.HuffmanOnly)
-		dst := make([]byte, len(plain)+r.IntN(2)*1000)
+		dst := area.Slice(len(plain)+r.IntN(2)*1000, r.IntN(4) > 0)
 		written, read, err := d.Decode(dst, append(packed, "what follows"...))
 		require.NoError(t, err)
 		require.Equal(t, len(packed), read)
@@ -54,37 +68,55 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// agree requires the same verdict and output as the standard library's.
-func agree(t *testing.T, d *Decoder, dst, packed []byte) {
-	src := bytes.NewReader(packed)
-	want, wantErr := io.ReadAll(io.LimitReader(flate.NewReader(src), int64(len(dst))+1))
-	written, read, err := d.Decode(dst, packed)
-	if wantErr != nil || len(want) > len(dst) {
-		require.Error(t, err, "%x", packed)
-		return
-	}
-	require.NoError(t, err, "%x", packed)
-	require.True(t, bytes.Equal(want, dst[:written]), "%x", packed)
-	require.Equal(t, len(packed)-src.Len(), read)
+// checker decodes between buffers that border on unmapped memory.
+type checker struct {
+	Decoder
+	input, output *fence.Area
 }
 
-func TestEveryFlippedBitAgreesWithTheStandardLibrary(t *testing.T) {
-	r := rand.New(rand.NewPCG(2, 2))
-	d, dst := new(Decoder), make([]byte, 8<<10)
+const checkedBytesMax = 8 << 10
+
+func newChecker(t testing.TB) *checker {
+	return &checker{input: fence.New(t, checkedBytesMax), output: fence.New(t, checkedBytesMax)}
+}
+
+// agree requires the same verdict and output as the standard library's.
+func (c *checker) agree(t *testing.T, packed []byte) {
+	src, dst := c.input.Slice(min(len(packed), checkedBytesMax), true), c.output.Slice(checkedBytesMax, true)
+	copy(src, packed)
+	rest := bytes.NewReader(src)
+	want, wantErr := io.ReadAll(io.LimitReader(flate.NewReader(rest), checkedBytesMax+1))
+	withEachLoop(func() {
+		written, read, err := c.Decode(dst, src)
+		if wantErr != nil || len(want) > len(dst) {
+			require.Error(t, err, "%x", src)
+			return
+		}
+		require.NoError(t, err, "%x", src)
+		require.True(t, bytes.Equal(want, dst[:written]), "%x", src)
+		require.Equal(t, len(src)-rest.Len(), read)
+	})
+}
+
+func TestEveryFlippedBitAndCutAgreesWithTheStandardLibrary(t *testing.T) {
+	r, c := rand.New(rand.NewPCG(2, 2)), newChecker(t)
 	for i := range 12 {
 		packed := deflate(t, sample(r, 20+i*i*12), i+flate.HuffmanOnly)
 		for bit := range 8 * len(packed) {
 			packed[bit/8] ^= 1 << (bit % 8)
-			agree(t, d, dst, packed)
+			c.agree(t, packed)
 			packed[bit/8] ^= 1 << (bit % 8)
+		}
+		for cut := range packed {
+			c.agree(t, packed[:cut])
 		}
 	}
 }
 
 func FuzzDecode(f *testing.F) {
 	r := rand.New(rand.NewPCG(3, 3))
-	for _, n := range []int{0, 30, 3000} {
+	for _, n := range []int{0, 30, 3000, checkedBytesMax} {
 		f.Add(deflate(f, sample(r, n), flate.DefaultCompression))
 	}
-	f.Fuzz(func(t *testing.T, packed []byte) { agree(t, new(Decoder), make([]byte, 8<<10), packed) })
+	f.Fuzz(newChecker(f).agree)
 }
