@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"strandline/broker/recordbatch/inflate"
+	"strandline/broker/recordbatch/unpack"
 )
 
 const (
@@ -36,6 +37,7 @@ var (
 type workspace struct {
 	buf      []byte
 	inflater inflate.Decoder
+	unpacker unpack.Zstd
 	zstd     *zstd.Decoder
 	lz4      lz4Blocks
 	snappy   snappyBlocks
@@ -122,6 +124,9 @@ func (w *workspace) decompress(codec Codec, src []byte) (size int, irregular boo
 }
 
 func (w *workspace) unzstd(src []byte) (size int, err error) {
+	if size, ok := w.unpacker.Decode(w.buf, src, zstdWindowBytesMax); ok {
+		return size, nil
+	}
 	if w.zstd == nil {
 		w.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false),
 			zstd.WithDecoderMaxWindow(zstdWindowBytesMax), zstd.WithDecodeAllCapLimit(true))
@@ -133,7 +138,7 @@ func (w *workspace) unzstd(src []byte) (size int, err error) {
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded), len(out) > len(w.buf):
 		return 0, io.ErrShortBuffer
-	case err != nil && len(w.buf)-len(out) < zstdBlockBytes:
+	case err != nil && len(w.buf)-len(out) < unpack.ZstdBlockBytes:
 		// A block that does not fit can fail with other errors too.
 		return 0, io.ErrShortBuffer
 	case err == nil && len(out) > 0 && &out[0] != &w.buf[0]:
@@ -141,9 +146,6 @@ func (w *workspace) unzstd(src []byte) (size int, err error) {
 	}
 	return len(out), err
 }
-
-// zstdBlockBytes is the most that one zstd block decompresses to.
-const zstdBlockBytes = 128 << 10
 
 // blocks is a framing whose blocks decompress independently: snappy or lz4.
 type blocks interface {

@@ -1,0 +1,16 @@
+// Package unpack decompresses ordinary lz4, snappy and zstd data from one buffer
+// into another, faster than the libraries do.
+//
+// The broker decompresses every batch that a producer sends. Records have short
+// literals and matches of unpredictable length, so a general decoder loses most of
+// its time to mispredicted branches. The loops here copy a fixed 32 or 64 bytes
+// and advance by the true length. They are assembly for amd64 with AVX2 and BMI2.
+//
+// The package refuses nothing. A function returns false for data that is invalid
+// or unusual, for output that does not fit, and on any other processor. The caller
+// then asks the library, whose verdict counts. Whatever a function accepts, the
+// library accepts too, with the same output.
+//
+// A function may overwrite all of dst. It touches no memory outside its buffers,
+// and starts no goroutine.
+package unpack
