@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/broker/recordbatch/fence"
 )
 
 // skimSample has null, empty, short and long fields, and headers. A last record follows
@@ -26,13 +28,19 @@ var skimRules = []examination{
 	{bounds: timestampBounds{low: math.MinInt64, high: math.MaxInt64, brokerOnly: true}},
 	{bounds: timestampBounds{low: 970, high: 1500, check: true}, times: recordTimes{first: 1000}},
 	{bounds: timestampBounds{low: math.MinInt64, high: math.MaxInt64}, times: recordTimes{max: 7, logAppendTime: true}},
+	{bounds: timestampBounds{low: 0, high: 10, check: true}, times: recordTimes{first: 1 << 40}},
+	{bounds: timestampBounds{low: math.MinInt64, high: math.MaxInt64}, times: recordTimes{first: math.MaxInt64 - 100}},
+	{bounds: timestampBounds{low: math.MinInt64, high: math.MaxInt64}, times: recordTimes{first: math.MinInt64 + 10}},
 }
+
+var skims = []func(*examination, []byte, int, int32, int32) (int, int32){(*examination).skim, (*examination).skimPortable}
 
 // requireCursorAgrees: cursor accepts each record that skim accepts, with the same findings.
 func requireCursorAgrees(t *testing.T, p []byte, count int32) {
-	for _, rules := range skimRules {
+	for i := range len(skimRules) * len(skims) {
+		rules, skim := skimRules[i/len(skims)], skims[i%len(skims)]
 		got, want, c := rules, rules, cursor{p: p}
-		pos, skimmed := got.skim(p, 0, 0, count)
+		pos, skimmed := skim(&got, p, 0, 0, count)
 		for index := range skimmed {
 			if !c.next() {
 				t.Fatalf("skim accepts the invalid record %d of %x", index, p)
@@ -47,11 +55,14 @@ func requireCursorAgrees(t *testing.T, p []byte, count int32) {
 
 func TestSkimAgreesWithCursorOnEveryChangedByteAndCut(t *testing.T) {
 	p, count := skimSample()
-	plain := skimRules[0]
-	_, skimmed := plain.skim(p, 0, 0, count)
-	require.Equal(t, count, skimmed, "ordinary records take the fast way")
+	for _, skim := range skims {
+		plain := skimRules[0]
+		_, skimmed := skim(&plain, p, 0, 0, count)
+		require.Equal(t, count, skimmed, "ordinary records take the fast way")
+	}
+	area := fence.New(t, len(p))
 	for at, old := range p {
-		requireCursorAgrees(t, p[:at:at], count+1)
+		requireCursorAgrees(t, append(area.Slice(at, true)[:0], p[:at]...), count+1)
 		for b := range 256 {
 			p[at] = byte(b)
 			requireCursorAgrees(t, p, count)
@@ -60,10 +71,35 @@ func TestSkimAgreesWithCursorOnEveryChangedByteAndCut(t *testing.T) {
 	}
 }
 
+func TestSkimAgreesWithCursorOnLongNumbers(t *testing.T) {
+	// A varint grows by a byte at each of these numbers.
+	for _, edge := range []int{1 << 6, 1 << 13, 1 << 20} {
+		for _, n := range []int{edge - 1, edge} {
+			long := make([]byte, n)
+			p := appendRecord(nil, 0, int64(n), 0, nil, nil, nil)
+			p = appendRecord(p, 0, int64(-n-1), 1, long, nil, nil)
+			p = appendRecord(p, 0, 0, 2, nil, long, nil)
+			p = appendRecord(p, 0, 0, 3, nil, nil, []Header{{Key: string(long), Value: long}})
+			requireCursorAgrees(t, append(p, make([]byte, skimBytes)...), 4)
+		}
+	}
+	var p []byte
+	for i := range int32(1<<13 + 10) {
+		p = appendRecord(p, 0, int64(i), i, nil, nil, nil)
+	}
+	requireCursorAgrees(t, p, 1<<13+10)
+}
+
 func FuzzSkim(f *testing.F) {
 	p, _ := skimSample()
 	f.Add(p)
 	// The third byte of this value length looks like a header count.
 	f.Add(append([]byte{14, 0, 0, 0, 1, 0x80, 0x80, 0}, p...))
-	f.Fuzz(func(t *testing.T, p []byte) { requireCursorAgrees(t, p, math.MaxInt32) })
+	const bytesMax = 1 << 20
+	area := fence.New(f, bytesMax)
+	f.Fuzz(func(t *testing.T, p []byte) {
+		fenced := area.Slice(min(len(p), bytesMax), true)
+		copy(fenced, p)
+		requireCursorAgrees(t, fenced, math.MaxInt32)
+	})
 }
