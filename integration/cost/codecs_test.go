@@ -21,7 +21,7 @@ const (
 	// A round sends this many bytes of records for each codec and batch size.
 	codecRoundBytes = 48 << 20
 	// The first rounds let the JVM compile its code, and do not count.
-	codecWarmRounds, codecRounds = 4, 2
+	codecWarmRounds, codecRounds = 4, 7
 )
 
 // BenchmarkCodecs reports the CPU seconds that each broker's process spends on
@@ -56,7 +56,7 @@ func BenchmarkCodecs(b *testing.B) {
 				before := servingCPU(b, pids[i])
 				broker.run(load{check: produced, depth: 5}, l.requests(topics[i]))
 				if round >= codecWarmRounds {
-					l.cpu[i] += servingCPU(b, pids[i]) - before
+					l.costs[i] = append(l.costs[i], (servingCPU(b, pids[i])-before).Seconds()/(codecRoundBytes/1e9))
 				}
 			}
 		}
@@ -65,16 +65,27 @@ func BenchmarkCodecs(b *testing.B) {
 	for pair := range slices.Chunk(all, 2) {
 		l, unread := pair[0], pair[1]
 		b.Run(fmt.Sprintf("%v/%dKiB", l.codec, l.batchBytes>>10), func(b *testing.B) {
-			const gigabytes = codecRounds * codecRoundBytes / 1e9
 			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(l.cpu[0].Seconds()/gigabytes, "CPU-s/GB")
-			b.ReportMetric(l.cpu[1].Seconds()/gigabytes, "Kafka-CPU-s/GB")
-			b.ReportMetric(l.cpu[0].Seconds()/l.cpu[1].Seconds(), "ratio")
-			ours, kafka := (l.cpu[0] - unread.cpu[0]).Seconds(), (l.cpu[1] - unread.cpu[1]).Seconds()
-			b.ReportMetric(ours/gigabytes, "reading-CPU-s/GB")
-			b.ReportMetric(kafka/gigabytes, "reading-Kafka-CPU-s/GB")
-			b.ReportMetric(ours/kafka, "reading-ratio")
+			reportCosts(b, "", l.costs)
+			for i := range l.costs {
+				for round, cost := range unread.costs[i] {
+					l.costs[i][round] -= cost
+				}
+			}
+			reportCosts(b, "reading-", l.costs)
 		})
+	}
+}
+
+// reportCosts reports medians over the rounds. The ratio compares the brokers within each
+// round, because the speed of a shared machine drifts.
+func reportCosts(b *testing.B, prefix string, costs [2][]float64) {
+	ratios := make([]float64, codecRounds)
+	for round := range ratios {
+		ratios[round] = costs[0][round] / costs[1][round]
+	}
+	for unit, values := range map[string][]float64{"CPU-s/GB": costs[0], "Kafka-CPU-s/GB": costs[1], "ratio": ratios} {
+		b.ReportMetric(slices.Sorted(slices.Values(values))[codecRounds/2], prefix+unit)
 	}
 }
 
@@ -102,7 +113,7 @@ type codecLoad struct {
 	codec      recordbatch.Codec
 	batchBytes int
 	batches    []recordbatch.Batch
-	cpu        [2]time.Duration // Strandline, Apache Kafka
+	costs      [2][]float64 // CPU-s/GB of each round: Strandline, Apache Kafka
 }
 
 // newCodecLoad makes batches of JSON events of about 200 bytes. There are enough
