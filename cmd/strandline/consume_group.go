@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -57,12 +58,9 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(os.Stdout, 64<<10), open: open,
 		next: map[int32]kgo.EpochOffset{}, owned: map[int32]bool{}, since: time.Now(),
 	}
-	joining := time.AfterFunc(joinPatience, func() {
-		f.notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires", shown(f.group))
-	})
-	defer joining.Stop()
+	var joined atomic.Bool
 	assigned := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
-		joining.Stop()
+		joined.Store(true)
 		g.assign(topics, true)
 	}
 	taken := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) { g.assign(topics, false) }
@@ -74,6 +72,13 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
+	joining := time.AfterFunc(joinPatience, func() {
+		// If the broker is gone, the watchdog names that cause.
+		if !joined.Load() && !g.cl.watchdog.stalled.Load() && g.cl.unreachable() == nil {
+			f.notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires", shown(f.group))
+		}
+	})
+	defer joining.Stop()
 	err = g.cl.outcome(g.read(ctx))
 	g.leave(ctx)
 	return err
