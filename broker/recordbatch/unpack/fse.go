@@ -8,6 +8,10 @@ import (
 const (
 	tableLogMax = 9
 	symbolsMax  = 53 // in the largest alphabet
+
+	// describedBytesMin is the least that a block must have from the start of a table's
+	// description. The format allows fewer bytes, but the library refuses them.
+	describedBytesMin = 4
 )
 
 // The ways in which a block chooses a table.
@@ -55,7 +59,7 @@ func (t *fseTable) choose(mode byte, src []byte, a *alphabet) (rest []byte, ok b
 func (t *fseTable) read(src []byte, a *alphabet) (rest []byte, ok bool) {
 	r := forwardBits{src: src}
 	log := r.take(4) + 5
-	if log > a.logMax {
+	if log > a.logMax || len(src) < describedBytesMin {
 		return nil, false
 	}
 	var counts [symbolsMax]int16
