@@ -90,11 +90,21 @@ func TestSkimAgreesWithCursorOnLongNumbers(t *testing.T) {
 	requireCursorAgrees(t, p, 1<<13+10)
 }
 
+func TestSkimStopsAtTheCountAndTheEnd(t *testing.T) {
+	p, count := skimSample()
+	requireCursorAgrees(t, p, count-1)
+	requireCursorAgrees(t, nil, count)
+}
+
 func FuzzSkim(f *testing.F) {
 	p, _ := skimSample()
 	f.Add(p)
 	// The third byte of this value length looks like a header count.
 	f.Add(append([]byte{14, 0, 0, 0, 1, 0x80, 0x80, 0}, p...))
+	// The fourth byte of this timestamp looks like an offset.
+	f.Add(append([]byte{16, 0, 0x80, 0x80, 0x80, 0, 1, 1, 0}, p...))
+	// This key ends behind the buffer.
+	f.Add(append([]byte{14, 0, 0, 0, 0xfe, 0x1f, 1, 0}, p...))
 	const bytesMax = 1 << 20
 	area := fence.New(f, bytesMax)
 	f.Fuzz(func(t *testing.T, p []byte) {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -111,6 +112,26 @@ func TestEveryFlippedBitAndCutAgreesWithTheStandardLibrary(t *testing.T) {
 			c.agree(t, packed[:cut])
 		}
 	}
+}
+
+// Three literals and the longest match are the most that one round of the fast loop writes.
+func TestTheLongestRoundStaysInsideTheOutput(t *testing.T) {
+	// These are the fixed codes of a last block, 'a', the length 258 and the distance 257.
+	const header, literal, match = "110", "10010001", "11000101" + "10000" + "0000000"
+	text := header + strings.Repeat(literal, 260) + strings.Repeat(match+literal+literal+literal, 20)
+	packed := make([]byte, len(text)/8+1)
+	for i, bit := range []byte(text) {
+		packed[i/8] |= bit & 1 << (i % 8)
+	}
+	c := newChecker(t)
+	withEachLoop(func() {
+		for room := range 1200 {
+			_, _, err := c.Decode(c.output.Slice(room, true), packed)
+			require.ErrorIs(t, err, io.ErrShortBuffer)
+		}
+		_, _, err := c.Decode(nil, packed)
+		require.ErrorIs(t, err, io.ErrShortBuffer)
+	})
 }
 
 func FuzzDecode(f *testing.F) {
