@@ -9,6 +9,7 @@
 #   Apache Kafka's broker and tools    Maven, into ~/.cache/strandline
 #   Kafka Streams, and tools of 2.8    Maven, into ~/.cache/strandline
 #   Kafka Connect with file connectors Maven, into ~/.cache/strandline
+#   archives of Java classes           class-archives.sh, into ~/.cache/strandline
 #   Kafka clients of Python and Node   pip and npm, into ~/.cache/strandline
 #   Prometheus and promtool            from Debian's package, unpacked there and
 #                                      not installed: it would start a service
@@ -120,6 +121,12 @@ once kafka-streams "$kafka_version" kafka_streams
 once kafka-connect "$connect_version" kafka_connect
 once kafka-2 "$kafka_2_version" kafka_2
 once prometheus "Debian's" prometheus
+
+# An archive fits one build of Java and one set of jars. The tests also run without
+# archives, so a failure here leaves nothing out.
+archives_script="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/class-archives.sh"
+class_archives() { "$archives_script" "$libs" "$cache/kafka-2" || say "Java starts more slowly without class archives; delete $PWD to try again"; }
+once class-archives "$({ java -Xinternalversion; cat "$archives_script"; stat -c '%n %Y' "$libs"/*.jar "$cache"/kafka-2/*.jar; } 2>&1 | cksum)" class_archives
 
 gobin=$(go env GOBIN)
 [ -n "$gobin" ] || gobin="$(go env GOPATH | cut -d: -f1)/bin"

@@ -12,6 +12,8 @@ import (
 
 const golden = "../../broker/group/consumer/testdata/kafka.golden"
 
+func TestMain(m *testing.M) { kit.Main(m) }
+
 // The golden file of package consumer matches the output of Apache Kafka's
 // classes. With STRANDLINE_RECORD=1 it is written anew.
 func TestGoldenFileIsApacheKafkas(t *testing.T) {

@@ -4,11 +4,51 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 )
+
+// The archives of integration/class-archives.sh. Each serves the class paths that
+// begin with its jars.
+const (
+	kafkaArchive    = "kafka.jsa"
+	clientsArchive  = "clients.jsa"
+	oldKafkaArchive = "kafka-2.jsa"
+	noArchive       = ""
+)
+
+// javaFlags make a short-lived virtual machine cheap to start. Java ignores an
+// archive that does not fit, and the flags keep that out of its output.
+func javaFlags(t testing.TB, archive string) []string {
+	t.Helper()
+	flags := []string{
+		"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData",
+		"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-Djava.io.tmpdir=" + javaFolder(t),
+	}
+	path := filepath.Join(toolFolder("class-archives"), archive)
+	if _, err := os.Stat(path); err == nil && archive != noArchive {
+		flags = append(flags, "-XX:SharedArchiveFile="+path, "-Xlog:disable")
+	}
+	return flags
+}
+
+// javaTemp holds compiled classes, and the native libraries that a killed virtual
+// machine leaves behind.
+var javaTemp struct {
+	sync.Once
+	dir string
+	err error
+}
+
+func javaFolder(t testing.TB) string {
+	t.Helper()
+	javaTemp.Do(func() { javaTemp.dir, javaTemp.err = os.MkdirTemp("", "strandline-java-") })
+	if javaTemp.err != nil {
+		t.Fatal(javaTemp.err)
+	}
+	return javaTemp.dir
+}
 
 // compiled has the class folders of the sources that were compiled.
 var compiled struct {
@@ -26,7 +66,7 @@ var clientJars = []string{"kafka-clients-*.jar", "slf4j-api-*.jar", "snappy-java
 func JavaClass(t testing.TB, source string, jars ...string) []string {
 	t.Helper()
 	libs := kafkaLibs(t)
-	path := slices.Clone(jars)
+	var path []string
 	for _, pattern := range clientJars {
 		found, err := filepath.Glob(filepath.Join(libs, pattern))
 		if err != nil {
@@ -34,6 +74,7 @@ func JavaClass(t testing.TB, source string, jars ...string) []string {
 		}
 		path = append(path, found...)
 	}
+	path = append(path, jars...)
 	compiled.Lock()
 	defer compiled.Unlock()
 	dir, ok := compiled.dirs[source]
@@ -41,12 +82,12 @@ func JavaClass(t testing.TB, source string, jars ...string) []string {
 		dir = compile(t, source, path)
 	}
 	class := strings.TrimSuffix(filepath.Base(source), ".java")
-	return append(slices.Clone(javaFlags), "-cp", strings.Join(append(path, dir), ":"), class)
+	return append(javaFlags(t, clientsArchive), "-cp", strings.Join(append(path, dir), ":"), class)
 }
 
 func compile(t testing.TB, source string, path []string) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "strandline-java-")
+	dir, err := os.MkdirTemp(javaFolder(t), "classes-")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,18 +95,19 @@ func compile(t testing.TB, source string, path []string) string {
 		compiled.dirs = map[string]string{}
 	}
 	compiled.dirs[source] = dir
-	if out, err := exec.Command(Tool(t, "javac"), "-J-XX:+UseSerialGC", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", dir, "-cp", strings.Join(path, ":"), source).CombinedOutput(); err != nil {
+	Tool(t, "javac") // a runtime alone has no compiler
+	// Started through java, the compiler has the class path that the archive asks for.
+	args := append(javaFlags(t, clientsArchive), "-cp", strings.Join(path, ":"), "com.sun.tools.javac.Main", "-proc:none", "-d", dir, source)
+	if out, err := exec.Command(Tool(t, "java"), args...).CombinedOutput(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
 	return dir
 }
 
-// removeClasses deletes what JavaClass compiled.
-func removeClasses() {
-	compiled.Lock()
-	defer compiled.Unlock()
-	for _, dir := range compiled.dirs {
-		_ = os.RemoveAll(dir)
+// removeJavaFolder deletes what the virtual machines of this process wrote.
+func removeJavaFolder() {
+	if javaTemp.dir != "" {
+		_ = os.RemoveAll(javaTemp.dir)
 	}
 }
 
@@ -85,5 +127,5 @@ func KafkaStreams(t testing.TB) []string {
 func KafkaConnect(t testing.TB) []string {
 	t.Helper()
 	path := filepath.Join(installed(t, "kafka-connect", ""), "*")
-	return append(slices.Clone(javaFlags), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", path, "org.apache.kafka.connect.cli.ConnectDistributed")
+	return append(javaFlags(t, noArchive), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", path, "org.apache.kafka.connect.cli.ConnectDistributed")
 }

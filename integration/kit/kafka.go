@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -92,9 +91,9 @@ func newKafka(t testing.TB, dir, heap, addr, controller string, set map[string]s
 func (k *Kafka) Spawn() {
 	k.t.Helper()
 	libs := kafkaLibs(k.t)
-	flags := []string{"-XX:+UseG1GC"}
+	flags := []string{"-XX:+UseG1GC", "-Djava.io.tmpdir=" + javaFolder(k.t)}
 	if k.QuickStart {
-		flags = slices.Clone(javaFlags)
+		flags = javaFlags(k.t, kafkaArchive)
 	}
 	k.cmd = exec.Command(Tool(k.t, "java"), append(flags, "-Xms"+k.heap, "-Xmx"+k.heap,
 		"-Dlog4j2.configurationFile="+filepath.Join(libs, "log4j2.yaml"), "-cp", libs+"/*", "kafka.Kafka", k.props)...)

@@ -21,15 +21,19 @@ func kafkaLibs(t testing.TB) string {
 // or a skip where it has not.
 func installed(t testing.TB, name, complete string) string {
 	t.Helper()
-	cache := os.Getenv("XDG_CACHE_HOME")
-	if cache == "" {
-		cache = filepath.Join(os.Getenv("HOME"), ".cache")
-	}
-	dir := filepath.Join(cache, "strandline", name)
+	dir := toolFolder(name)
 	if _, err := os.Stat(filepath.Join(dir, complete, ".complete")); err != nil {
 		Missing(t, name)
 	}
 	return dir
+}
+
+func toolFolder(name string) string {
+	cache := os.Getenv("XDG_CACHE_HOME")
+	if cache == "" {
+		cache = filepath.Join(os.Getenv("HOME"), ".cache")
+	}
+	return filepath.Join(cache, "strandline", name)
 }
 
 // Kcat runs kcat.

@@ -49,9 +49,9 @@ func Binary(t testing.TB) string {
 	return filepath.Join(build.dir, "strandline")
 }
 
-// RemoveBinary deletes what Binary and JavaClass built. Main calls it.
+// RemoveBinary deletes what Binary built and what Java left. Main calls it.
 func RemoveBinary() {
-	removeClasses()
+	removeJavaFolder()
 	if build.dir != "" {
 		_ = os.RemoveAll(build.dir)
 	}

@@ -41,9 +41,9 @@ var toolbox struct {
 	out     *bufio.Scanner
 }
 
-// shared runs a class in the toolbox, which writes its output to files in dir. ok
+// shared runs a class in the toolbox, which writes its output to files. ok
 // is false where the class needs a virtual machine of its own.
-func shared(java, libs, dir, class string, args []string) (stdout, stderr string, code int, ok bool) {
+func shared(t testing.TB, java, libs, class string, args []string) (stdout, stderr string, code int, ok bool) {
 	if !slices.Contains(sharable, class) {
 		return "", "", 0, false
 	}
@@ -51,11 +51,12 @@ func shared(java, libs, dir, class string, args []string) (stdout, stderr string
 	defer toolbox.Unlock()
 	if !toolbox.started {
 		toolbox.started = true
-		toolbox.err = openToolbox(java, libs)
+		toolbox.err = openToolbox(java, libs, javaFlags(t, kafkaArchive))
 	}
 	if toolbox.err != nil {
 		return "", "", 0, false
 	}
+	dir := t.TempDir()
 	var line strings.Builder
 	for _, word := range append([]string{dir, class}, args...) {
 		line.WriteString("." + base64.StdEncoding.EncodeToString([]byte(word)) + " ")
@@ -78,7 +79,7 @@ func shared(java, libs, dir, class string, args []string) (stdout, stderr string
 
 // openToolbox compiles and starts the runner; it ends when its input does, with
 // this process.
-func openToolbox(java, libs string) error {
+func openToolbox(java, libs string, flags []string) error {
 	if _, err := exec.LookPath("javac"); err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func openToolbox(java, libs string) error {
 	if err := os.WriteFile(log, []byte(text), 0o600); err != nil {
 		return err
 	}
-	cmd := exec.Command(java, append(slices.Clone(javaFlags), "-Dlog4j2.configurationFile="+log, "-cp", libs+"/*", source)...)
+	cmd := exec.Command(java, append(flags, "-Dlog4j2.configurationFile="+log, "-cp", libs+"/*", source)...)
 	cmd.Stderr = os.Stderr
 	if toolbox.in, err = cmd.StdinPipe(); err != nil {
 		return err
@@ -116,9 +117,6 @@ func openToolbox(java, libs string) error {
 	return nil
 }
 
-// javaFlags make a short-lived virtual machine cheap to start.
-var javaFlags = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"}
-
 // KafkaTool runs one of Apache Kafka's command-line classes, e.g.
 // "org.apache.kafka.tools.TopicCommand".
 func KafkaTool(t testing.TB, stdin, class string, args ...string) (stdout, stderr string, code int) {
@@ -127,11 +125,11 @@ func KafkaTool(t testing.TB, stdin, class string, args ...string) (stdout, stder
 	java := Tool(t, "java")
 	args = patient(class, args)
 	if stdin == "" {
-		if out, errOut, code, ok := shared(java, libs, t.TempDir(), class, args); ok {
+		if out, errOut, code, ok := shared(t, java, libs, class, args); ok {
 			return out, errOut, code
 		}
 	}
-	return run(stdin, java, slices.Concat(javaFlags, []string{"-Dlog4j2.configurationFile=" + filepath.Join(libs, "log4j2.yaml"), "-cp", libs + "/*", class}, args)...)
+	return run(stdin, java, slices.Concat(javaFlags(t, kafkaArchive), []string{"-Dlog4j2.configurationFile=" + filepath.Join(libs, "log4j2.yaml"), "-cp", libs + "/*", class}, args)...)
 }
 
 // patient raises the timeout of kafka-consumer-groups. On a busy machine, loading
@@ -148,5 +146,5 @@ func patient(class string, args []string) []string {
 func OldKafkaTool(t testing.TB, class string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	jars := installed(t, "kafka-2", "")
-	return run("", Tool(t, "java"), slices.Concat(javaFlags, []string{"-cp", filepath.Join(jars, "*"), class}, patient(class, args))...)
+	return run("", Tool(t, "java"), slices.Concat(javaFlags(t, oldKafkaArchive), []string{"-cp", filepath.Join(jars, "*"), class}, patient(class, args))...)
 }
