@@ -132,7 +132,11 @@ func (w *twin) check(t *testing.T, p *Partition) {
 // that are full all the time, and power losses after which the index goes on where
 // it was, and compares it with maps.
 func TestAgainstATwin(t *testing.T) {
-	for seed := range uint64(15) {
+	seeds := uint64(15)
+	if testing.Short() {
+		seeds = 6
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		fs := disk.NewCrash(seed)
 		cfg := Config{FS: fs, Dir: "/meta/keyindex", MemTableBytes: 256 << 10, CacheBytes: 1 << 20, BulkKeys: []int{0, 1, 40}[seed%3]}

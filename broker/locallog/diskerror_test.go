@@ -20,18 +20,20 @@ import (
 // takes the log offline, and it is opened again. In both cases everything that
 // was acknowledged is there, byte for byte, without a gap.
 func TestErrorAtEveryCall(t *testing.T) {
-	for _, cause := range []error{
-		syscall.EDQUOT, fmt.Errorf("%w: %w", disk.ErrTorn, syscall.ENOSPC), fmt.Errorf("%w: %w", disk.ErrTorn, syscall.EIO),
-	} {
+	causes := []error{syscall.EDQUOT, fmt.Errorf("%w: %w", disk.ErrTorn, syscall.ENOSPC), fmt.Errorf("%w: %w", disk.ErrTorn, syscall.EIO)}
+	for c, cause := range causes {
 		t.Run(cause.Error(), func(t *testing.T) {
-			calls := 0
+			calls := int64(0)
 			for i := int64(0); ; i++ {
+				if testing.Short() && int(i/3)%len(causes) != c {
+					continue // each call fails with one of the causes
+				}
 				if !oneError(t, cause, i) {
 					break
 				}
-				calls++
+				calls = i + 1
 			}
-			require.Greater(t, calls, 100, "the run makes that many calls")
+			require.Greater(t, calls, int64(100), "the run makes that many calls")
 		})
 	}
 }

@@ -56,6 +56,10 @@ func TestPowerLossMidway(t *testing.T) {
 	if os.Getenv("STRANDLINE_LONG") == "1" {
 		seeds = 20
 	}
+	lossesPerCall := 2
+	if testing.Short() {
+		lossesPerCall = 1
+	}
 	type keeps struct {
 		from, to cluster.Offset // flushed and neither trimmed nor truncated
 		recovery cluster.Offset // the persisted recovery point
@@ -120,7 +124,7 @@ func TestPowerLossMidway(t *testing.T) {
 				require.NoError(t, l.Flush(context.Background()))
 				end := l.EndOffset()
 				var k keeps
-				m.watch(2, func() { k = c.do(t, l, end) })
+				m.watch(lossesPerCall, func() { k = c.do(t, l, end) })
 				require.NoError(t, l.Close(false))
 				for i, clone := range m.clones {
 					after := config(clone)

@@ -574,7 +574,7 @@ func TestCompactAndDelete(t *testing.T) {
 		topics := map[string]cluster.TopicID{}
 		for _, policy := range []string{"compact", "compact,delete"} {
 			settings := compacted(policy)
-			settings["retention.ms"] = "3600000"
+			settings["retention.ms"] = "120000"
 			topics[policy] = ctl.create(strings.ReplaceAll(policy, ",", "-"), 1, settings)
 		}
 		synctest.Wait()
@@ -592,9 +592,9 @@ func TestCompactAndDelete(t *testing.T) {
 			require.Contains(t, got, cluster.Offset(0), policy)
 			require.Less(t, len(got), 60, "%s: compacted", policy)
 		}
-		time.Sleep(2 * time.Hour)
+		time.Sleep(4 * time.Minute)
 		write(100)
-		time.Sleep(30 * time.Minute)
+		time.Sleep(time.Minute)
 		write(200)
 		require.Contains(t, n.offsets(topics["compact"]), cluster.Offset(0))
 		require.Len(t, slices.DeleteFunc(n.offsets(topics["compact"]), func(o cluster.Offset) bool { return o%2 == 1 }), 120, "every key that came once")

@@ -3,6 +3,7 @@ package replicas
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"path"
 	"regexp"
 	"slices"
@@ -135,14 +136,22 @@ func derivedFiles(t *testing.T, fs disk.FS) map[string][]byte {
 // TestDamagedDerivedFiles: whatever happens to one file beside the records, the
 // broker gets ready and gives the same answers.
 func TestDamagedDerivedFiles(t *testing.T) {
-	for name, stop := range map[string]func(*node){"clean stop": (*node).stop, "kill": (*node).kill} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { damageEachFile(t, stop) })
-		})
-	}
+	t.Run("clean stop", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { damageEachFile(t, (*node).stop, 0) })
+	})
+	t.Run("kill", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { damageEachFile(t, (*node).kill, 1) })
+	})
 }
 
-func damageEachFile(t *testing.T, stop func(*node)) {
+// inHalf splits the damages at a position between the two ways to stop. The damages
+// of a whole file are in both halves.
+func inHalf(name, how string, half uint32) bool {
+	atPosition := strings.HasPrefix(how, "cut at ") || strings.HasPrefix(how, "byte ") || strings.HasPrefix(how, "number at ")
+	return !atPosition || crc32.ChecksumIEEE([]byte(name+how))%2 == half
+}
+
+func damageEachFile(t *testing.T, stop func(*node), half uint32) {
 	fs, ctl := disk.NewCrash(1), newController(t)
 	n := startNode(t, fs, ctl, nil, derivedDir)
 	n.activate()
@@ -190,6 +199,9 @@ func damageEachFile(t *testing.T, stop func(*node)) {
 			}
 		}
 		for how, bad := range all {
+			if testing.Short() && !inHalf(name, how, half) {
+				continue
+			}
 			hurt := fs.Kill()
 			require.NoError(t, hurt.RemoveAll(name))
 			if bad != nil {

@@ -213,10 +213,18 @@ func TestPowerLossDuringAMove(t *testing.T) {
 // full disk. The replica is in the one or the other directory, or offline with
 // that; after a start with good disks everything is there.
 func TestErrorDuringAMove(t *testing.T) {
-	for _, cause := range []error{syscall.EIO, syscall.ENOSPC} {
+	causes := []error{syscall.EIO, syscall.ENOSPC}
+	for c, cause := range causes {
 		t.Run(cause.Error(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				for i := int64(0); erringMove(t, cause, i); i++ {
+				for i := int64(0); ; i++ {
+					if testing.Short() && int(i/3)%len(causes) != c {
+						continue // each call fails with one of the causes
+					}
+					if !erringMove(t, cause, i) {
+						require.Greater(t, i, int64(20), "the move makes that many calls")
+						break
+					}
 					require.Less(t, i, int64(500))
 				}
 			})

@@ -150,7 +150,11 @@ func requireRange(t *testing.T, s *Segment, headers []Header, from cluster.Offse
 // hints that one answer leaves to the next, a range is the batches that a scan
 // finds: from the one that reaches past the offset, below the bound, in the bytes.
 func TestRangesAreThoseOfAScan(t *testing.T) {
-	inEveryForm(t, 1000, 24, func(t *testing.T, s *Segment, headers []Header) {
+	batches := 24
+	if testing.Short() {
+		batches = 12
+	}
+	inEveryForm(t, 1000, batches, func(t *testing.T, s *Segment, headers []Header) {
 		end := headers[len(headers)-1].Next
 		for o := s.Base() - 1; o <= end+1; o++ {
 			for _, bound := range []cluster.Offset{0, s.Base(), o, o + 1, o + 5, end - 1, end, 5000, 1 << 40} {

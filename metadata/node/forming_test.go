@@ -23,7 +23,11 @@ import (
 )
 
 func TestFormsInAnyOrder(t *testing.T) {
-	for _, order := range [][3]int{{0, 1, 2}, {2, 1, 0}, {1, 0, 2}} {
+	orders := [][3]int{{2, 1, 0}, {0, 1, 2}, {1, 0, 2}}
+	if testing.Short() {
+		orders = orders[:1]
+	}
+	for _, order := range orders {
 		onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {
 			observer := f.add(4, "process.roles=broker").spawn()
 			for _, i := range order[:2] {
@@ -58,6 +62,8 @@ func TestFormsDespiteCrashes(t *testing.T) {
 	seeds := uint64(12)
 	if os.Getenv("STRANDLINE_LONG") != "" {
 		seeds = 150
+	} else if testing.Short() {
+		seeds = 4
 	}
 	for seed := range seeds {
 		onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {
