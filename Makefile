@@ -12,7 +12,7 @@ PREFIX ?= /usr/local
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
 .PHONY: help build install release run cluster test test-all test-deploy tools tools-deploy lint bench docs clean \
-  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
+  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -88,7 +88,7 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-compaction test-long-seeds fuzz ## the full forms of what make test runs short; each part is a target
+test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-seeds fuzz ## the full forms of what make test runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted ./integration/simulation
@@ -118,6 +118,9 @@ test-long-soak: ## minutes of load on the cases of the tier
 
 test-long-groups: ## every client's group with the server killed ten times, and minutes of groups over a log that is compacted
 	$(LONG) -timeout 60m -run 'TestGroups$$|TestGroupsSurviveCompaction' ./integration/clients ./integration/cases
+
+test-long-clients: tools ## the other tests of clients and those of configuration keys, on the disk instead of in memory
+	$(LONG) -timeout 60m -skip 'TestGroups$$|EachBrokerIsKilled|CompactedLogs' ./integration/clients ./integration/configs
 
 test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, every client from every offset
 	$(LONG) -timeout 60m ./broker/cleaner ./integration/compaction

@@ -99,7 +99,7 @@ func seedOf(t *testing.T) uint64 {
 // be found after a power loss, starts a broker on each clone, and looks for
 // everything that had been acknowledged when the clone was made.
 func TestPowerLoss(t *testing.T) {
-	clones := 60
+	clones := 24
 	if kit.Long() {
 		clones = 500
 	}

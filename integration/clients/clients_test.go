@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	if beMember() {
 		return
 	}
-	kit.Main(m)
+	kit.MainInMemory(m)
 }
 
 // record is one record of a plan, or one that was read: null is told from empty.

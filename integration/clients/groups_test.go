@@ -167,11 +167,11 @@ func (g *group) caughtUp() {
 // what is committed has been read and what comes after it is read next.
 func TestGroups(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
+	type kind struct {
 		client, protocol string
 		static           bool
-	}{
-		{"java", "eager", false},
+	}
+	kinds := []kind{
 		{"java", "cooperative", false},
 		{"java", "eager", true},
 		{"java", "consumer", false},
@@ -190,7 +190,11 @@ func TestGroups(t *testing.T) {
 		{"kafka-go", "eager", false},
 		{"kafkajs", "eager", false},
 		{"kcat", "eager", true},
-	} {
+	}
+	if kit.Long() {
+		kinds = append(kinds, kind{"java", "eager", false})
+	}
+	for _, c := range kinds {
 		name := c.client + " " + c.protocol
 		if c.static {
 			name += " static"

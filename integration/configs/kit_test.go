@@ -20,7 +20,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 const (
 	ofTopic  = kmsg.ConfigResourceTypeTopic

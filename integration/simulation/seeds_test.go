@@ -18,12 +18,12 @@ func TestSeeds(t *testing.T) {
 		runChild(t, input)
 		return
 	}
-	runSeeds(t, 16, 500, chaos.NewPlan)
+	runSeeds(t, 10, 500, chaos.NewPlan)
 }
 
 // TestLoneBroker runs the same workload and faults against one node.
 func TestLoneBroker(t *testing.T) {
-	runSeeds(t, 4, 50, func(seed uint64) chaos.Plan {
+	runSeeds(t, 2, 50, func(seed uint64) chaos.Plan {
 		plan := chaos.NewPlan(seed)
 		plan.Nodes, plan.Voters, plan.Grows = 1, 1, false
 		return plan

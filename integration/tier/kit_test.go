@@ -21,7 +21,7 @@ import (
 	"strandline/integration/kit"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
 
 // fast makes every timer of retention and tier short.
 func fast(more ...map[string]string) map[string]string {

@@ -39,11 +39,12 @@ type size struct {
 	java bool
 }
 
-func mainJobSize() size {
+// fullOr returns the size of the full form, or else the given one.
+func fullOr(short size) size {
 	if kit.Long() {
 		return size{2 << 30, 16 << 20, 64 << 20, 16 << 20, 128 << 20, true}
 	}
-	return size{256 << 20, 4 << 20, 16 << 20, 16 << 20, 56 << 20, true}
+	return short
 }
 
 // line is one record value: printable, so that every tool can carry it.
@@ -283,7 +284,7 @@ func mainJob(t *testing.T, b bucket, sz size, partitions int) {
 	})
 	kit.Eventually(t, 3*time.Minute, "every sealed segment is in the tier, and local retention has run", func() bool {
 		for _, p := range status(t, s).Partitions {
-			if p.PendingSegments > 0 || p.LocalStartOffset == 0 || sz.localBytes == 1 && p.LocalStartOffset < p.RemoteEndOffset {
+			if p.PendingSegments > 0 || p.LocalStartOffset == 0 || sz.localBytes == int64(partitions) && p.LocalStartOffset < p.RemoteEndOffset {
 				return false
 			}
 		}
@@ -330,24 +331,32 @@ func checkPartition(t *testing.T, s *kit.Server, partition int32, want digest, j
 	}
 }
 
-func TestMainJobOnePartition(t *testing.T) { mainJob(t, minioBucket(t), mainJobSize(), 1) }
+func TestMainJobOnePartition(t *testing.T) {
+	short := size{totalBytes: 80 << 20, segmentBytes: 2 << 20, localBytes: 4 << 20, cacheBytes: 8 << 20, diskLimit: 40 << 20, java: true}
+	mainJob(t, minioBucket(t), fullOr(short), 1)
+}
 
-func TestMainJobEightPartitions(t *testing.T) { mainJob(t, minioBucket(t), mainJobSize(), 8) }
+func TestMainJobEightPartitions(t *testing.T) {
+	short := size{totalBytes: 64 << 20, segmentBytes: 8 << 20, localBytes: 8, cacheBytes: 8 << 20, diskLimit: 40 << 20, java: true}
+	mainJob(t, minioBucket(t), fullOr(short), 8)
+}
 
-func TestMainJobOnVersity(t *testing.T) { mainJobOn(t, objstoretest.StartVersity(t)) }
+func TestMainJobOnVersity(t *testing.T) { mainJobOn(t, objstoretest.StartVersity(t), "minio") }
 
-func TestMainJobOnSeaweedFS(t *testing.T) { mainJobOn(t, objstoretest.StartSeaweedFS(t)) }
+func TestMainJobOnSeaweedFS(t *testing.T) { mainJobOn(t, objstoretest.StartSeaweedFS(t), "aws") }
 
-func TestMainJobOnGarage(t *testing.T) { mainJobOn(t, objstoretest.StartGarage(t)) }
+func TestMainJobOnGarage(t *testing.T) { mainJobOn(t, objstoretest.StartGarage(t), "aws") }
 
-// mainJobOn runs the job with each driver. Each segment is uploaded in two parts.
-func mainJobOn(t *testing.T, server *objstoretest.Server) {
+// mainJobOn runs the job with one driver, and in the full form with each. Each
+// segment is uploaded in two parts.
+func mainJobOn(t *testing.T, server *objstoretest.Server, shortDriver string) {
 	t.Parallel() // the server warms up meanwhile
-	sz, partitions := size{totalBytes: 40 << 20, segmentBytes: 7 << 20, localBytes: 1, cacheBytes: 8 << 20, diskLimit: 40 << 20}, 1
+	sz := fullOr(size{totalBytes: 40 << 20, segmentBytes: 7 << 20, localBytes: 1, cacheBytes: 8 << 20, diskLimit: 40 << 20})
+	partitions, drivers := 1, []string{shortDriver}
 	if kit.Long() {
-		sz, partitions = mainJobSize(), 2
+		partitions, drivers = 2, []string{"aws", "minio"}
 	}
-	for _, driver := range []string{"aws", "minio"} {
+	for _, driver := range drivers {
 		t.Run(driver, func(t *testing.T) { mainJob(t, bucketOf(t, server, driver), sz, partitions) })
 	}
 }

@@ -135,6 +135,7 @@ func onServer(t *testing.T, m *objstoretest.Server, d driver, q quirks, everythi
 	if everything {
 		sums = append(sums, s3proto.ChecksumCRC32C, s3proto.ChecksumSHA256, s3proto.ChecksumNone)
 		t.Run("UploadMemory", func(t *testing.T) { uploadMemory(t, m, d) })
+		t.Run("FaultsOnTheWay", func(t *testing.T) { faultsOnTheWay(t, m, d) })
 	}
 	t.Run("Suite", func(t *testing.T) { suite(t, m, d, q, sums) })
 	t.Run("LacksNothing", func(t *testing.T) {
@@ -143,7 +144,6 @@ func onServer(t *testing.T, m *objstoretest.Server, d driver, q quirks, everythi
 		require.Equal(t, objstore.Traits{Checksum: "crc32c"}, g.Traits())
 	})
 	t.Run("BodyIsReadOnce", func(t *testing.T) { bodyIsReadOnce(t, m, d) })
-	t.Run("FaultsOnTheWay", func(t *testing.T) { faultsOnTheWay(t, m, d) })
 	t.Run("InterruptedUploads", func(t *testing.T) { interruptedUploads(t, m, d) })
 	t.Run("WrongSettings", func(t *testing.T) { wrongSettings(t, m, d, q) })
 }

@@ -1,0 +1,41 @@
+package kit
+
+import (
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	memoryFolder       = "/dev/shm"
+	memoryFreeBytesMin = 4 << 30
+)
+
+// MainInMemory is Main for a package whose subject is not the disk. Its short form
+// keeps temporary folders in memory, because syncs to a disk cost up to half of its
+// processor time. A killed process leaves the same files in both places. The long
+// form uses the disk, and so does a machine without a suitable folder.
+func MainInMemory(m *testing.M) {
+	if !Long() && suitable(memoryFolder) {
+		if err := os.Setenv("TMPDIR", memoryFolder); err != nil {
+			panic(err)
+		}
+	}
+	Main(m)
+}
+
+// suitable reports whether a folder has room, runs programs and keeps extended
+// attributes. versitygw needs those attributes.
+func suitable(dir string) bool {
+	var fs unix.Statfs_t
+	if unix.Statfs(dir, &fs) != nil || fs.Flags&unix.ST_NOEXEC != 0 || fs.Bavail*uint64(fs.Bsize) < memoryFreeBytesMin {
+		return false
+	}
+	probe, err := os.MkdirTemp(dir, "strandline-probe-")
+	if err != nil {
+		return false
+	}
+	defer os.RemoveAll(probe)
+	return unix.Setxattr(probe, "user.probe", []byte("1"), 0) == nil
+}
