@@ -41,7 +41,7 @@ const simulation = "strandline/integration/simulation"
 func sequential(pkg string) bool {
 	return slices.Contains([]string{
 		"broker/cleaner", "broker/group/classic", "broker/group/consumer", "broker/recordbatch",
-		"broker/recordbatch/inflate", "metadata/controller", "tiering/segmentobject",
+		"broker/recordbatch/inflate", "broker/recordbatch/unpack", "metadata/controller", "tiering/segmentobject",
 	}, strings.TrimPrefix(pkg, "strandline/"))
 }
 
