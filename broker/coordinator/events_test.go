@@ -33,7 +33,8 @@ func TestAnAppendThatFailsTakesBackWhatItsEventsDid(t *testing.T) {
 		log.set(func() { log.refuse = errRefused })
 		var order []string
 		done := make(chan struct{})
-		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) { <-done })) // so that the next ones share a batch
+		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) { <-done }))
+		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		var refused []*outcome
 		for i, pair := range [][2]string{{"a", "2"}, {"b", "1"}, {"a", "-"}} {
 			o := &outcome{}
@@ -88,6 +89,7 @@ func TestOneEventIsOneBatch(t *testing.T) {
 		}
 		gate := make(chan struct{})
 		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) { <-gate }))
+		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		all := []*outcome{event(2, 10), event(2, 20), event(2, 30), event(7, 70), event(1, 600), event(1, 400), event(1, 2000), event(1, 30)}
 		close(gate)
 		synctest.Wait()
@@ -124,6 +126,7 @@ func TestAnEventFallsWithTheBatchThatItSaw(t *testing.T) {
 		synctest.Wait()
 		gate := make(chan struct{})
 		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) { <-gate }))
+		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		a, b, c := k.put(0, "a", "1"), k.put(0, "b", "1"), k.put(0, "c", "1")
 		log.set(func() { log.refuse = errRefused })
 		close(gate)
@@ -230,6 +233,7 @@ func TestOneTurnKeepsTheBoundToo(t *testing.T) {
 		synctest.Wait()
 		gate := make(chan struct{})
 		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) { <-gate }))
+		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		var all []*outcome
 		for i := range 20 {
 			all = append(all, k.put(0, fmt.Sprint(i), "v"))

@@ -146,6 +146,7 @@ func TestAnEventAppendsForOneProducer(t *testing.T) {
 		synctest.Wait()
 		gate := make(chan struct{})
 		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) { <-gate }))
+		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		mixed := &outcome{}
 		require.NoError(t, k.r.Do(0, func(_ time.Time, _ Machine, tx *Tx) {
 			tx.Append(Record{Key: []byte("a"), Value: []byte("1")})

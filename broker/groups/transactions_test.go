@@ -199,6 +199,7 @@ func TestFencedProducerFailsNoOtherRequest(t *testing.T) {
 		member := k.stable("g", "t")
 		gate := make(chan struct{})
 		require.NoError(t, k.runtime.Do(k.of("g").TopicPartition().Partition, func(time.Time, coordinator.Machine, *coordinator.Tx) { <-gate }))
+		synctest.Wait() // the shard holds that event alone, so it takes the next ones together
 		fenced := k.startOffer(1, 5)
 		beating := start(func() (bool, error) { return true, k.heartbeat("g", member) })
 		committing := start(func() (bool, error) { return true, k.commit("g", "t", 3, member) })
