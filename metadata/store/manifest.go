@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/record"
@@ -20,8 +21,11 @@ import (
 // missing between the tables and the write-ahead log, which no torn write can cause.
 func checkManifest(files vfs.FS, dir string, rebuildable bool) error {
 	found, err := pebble.Peek(dir, files)
-	if err != nil || !found.Exists {
+	if err != nil {
 		return wrap(dir, nil, err)
+	}
+	if !found.Exists {
+		return checkNew(files, dir)
 	}
 	m, err := readManifest(files, found.ManifestFilename)
 	switch {
@@ -35,6 +39,20 @@ func checkManifest(files vfs.FS, dir string, rebuildable bool) error {
 		return &CorruptError{Dir: dir, Cause: fmt.Errorf("%s ends at write %d, but the write-ahead log begins at write %d", found.ManifestFilename, m.lastWrite, first)}
 	}
 	return err
+}
+
+// checkNew returns a CorruptError if a folder without a manifest marker holds data.
+//
+// Pebble would start an empty database there, delete the tables and replay the write-ahead
+// log. A new database gets a durable marker before its first log, so no crash causes this.
+func checkNew(files vfs.FS, dir string) error {
+	names, err := files.List(dir)
+	for _, name := range names {
+		if kind := path.Ext(name); kind == ".log" || kind == ".sst" {
+			return &CorruptError{Dir: dir, Cause: fmt.Errorf("it holds %s, but its file marker.manifest.* is missing", name)}
+		}
+	}
+	return wrap(dir, nil, err)
 }
 
 // manifest is what the readable edits say about the write-ahead log.

@@ -11,14 +11,14 @@ import (
 	"strandline/metadata/store"
 )
 
-// The second Open moves "earlier" to a table. "later" stays in the write-ahead log.
 func TestDamagedManifestLeavesNoHole(t *testing.T) {
 	t.Run("rebuildable", func(t *testing.T) { damageManifest(t, true) })
 	t.Run("the only copy", func(t *testing.T) { damageManifest(t, false) })
 }
 
-func damageManifest(t *testing.T, rebuildable bool) {
-	fs := disk.NewCrash(1)
+// twoWrites makes a database. The second Open moves "earlier" to a table, and "later"
+// stays in the write-ahead log.
+func twoWrites(t *testing.T, fs disk.FS, rebuildable bool) store.Config {
 	cfg := store.Config{FS: fs, Dir: "/db", MemTableBytes: 64 << 10, Rebuildable: rebuildable}
 	for _, key := range []string{"earlier", "later"} {
 		db, err := store.Open(cfg)
@@ -29,6 +29,12 @@ func damageManifest(t *testing.T, rebuildable bool) {
 		require.NoError(t, b.Close())
 		require.NoError(t, db.Close())
 	}
+	return cfg
+}
+
+func damageManifest(t *testing.T, rebuildable bool) {
+	fs := disk.NewCrash(1)
+	cfg := twoWrites(t, fs, rebuildable)
 	names, err := fs.List(cfg.Dir)
 	require.NoError(t, err)
 	name := cfg.Dir + "/" + slices.Max(slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, "MANIFEST") }))
@@ -47,6 +53,34 @@ func damageManifest(t *testing.T, rebuildable bool) {
 		}
 		_, found, err := db.Get([]byte("earlier"))
 		require.True(t, found || err != nil, "byte %d of %d", at, len(whole))
+		require.NoError(t, db.Close())
+	}
+}
+
+// Each subset of the files is removed. A database that opens may have lost its latest
+// writes, but must not have a write without those before it.
+func TestMissingFilesLeaveNoHole(t *testing.T) {
+	fs := disk.NewCrash(1)
+	cfg := twoWrites(t, fs, true)
+	names, err := fs.List(cfg.Dir)
+	require.NoError(t, err)
+	for subset := range 1 << len(names) {
+		cfg.FS = fs.Kill()
+		var removed []string
+		for i, name := range names {
+			if subset>>i&1 == 1 {
+				require.NoError(t, cfg.FS.Remove(cfg.Dir+"/"+name))
+				removed = append(removed, name)
+			}
+		}
+		db, err := store.Open(cfg)
+		if err != nil {
+			require.NotEmpty(t, removed, err)
+			continue
+		}
+		_, later, _ := db.Get([]byte("later"))
+		_, earlier, err := db.Get([]byte("earlier"))
+		require.True(t, earlier || !later || err != nil, "without %v", removed)
 		require.NoError(t, db.Close())
 	}
 }
