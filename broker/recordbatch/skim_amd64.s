@@ -58,7 +58,7 @@ TEXT ·skimLoop(SB), NOSPLIT, $0-32
 	MOVQ skimming_index(S), INDEX
 	MOVQ skimming_count(S), COUNT
 	ADDQ INDEX, INDEX
-	ADDQ COUNT, R15
+	ADDQ COUNT, COUNT
 	MOVQ skimming_deltaLow(S), DELTA_MAX
 	XORL LARGEST, LARGEST
 

@@ -12,7 +12,7 @@ const (
 	memoryFreeBytesMin = 4 << 30
 )
 
-// MainInMemory is Main for a package whose subject is not the disk. Its short form
+// MainInMemory is Main for a package that does not test the disk. Its short form
 // keeps temporary folders in memory, because syncs to a disk cost up to half of its
 // processor time. A killed process leaves the same files in both places. The long
 // form uses the disk, and so does a machine without a suitable folder.

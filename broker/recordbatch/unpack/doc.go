@@ -8,8 +8,8 @@
 //
 // The package refuses nothing. A function returns false for data that is invalid
 // or unusual, for output that does not fit, and on any other processor. The caller
-// then asks the library, whose verdict counts. Whatever a function accepts, the
-// library accepts too, with the same output.
+// then decodes the data with the library, and reports the library's error. Data that
+// a function accepts gives the same output in the library.
 //
 // A function may overwrite all of dst. It touches no memory outside its buffers,
 // and starts no goroutine.

@@ -16,6 +16,6 @@ func copyMatch(dst []byte, at, distance, length int) bool {
 // stay that far from the end of a buffer.
 const slackBytes = 64
 
-// WorthwhileBytes is the size from which LZ4 and Snappy decode a block faster than the
-// libraries. Most of a shorter block lies too near its end for the loops.
+// WorthwhileBytes is the smallest block that callers should pass to LZ4 and Snappy. The
+// libraries are faster on short blocks, because the loops stop early before the end.
 const WorthwhileBytes = 768

@@ -10,7 +10,7 @@ const (
 	snappyCopy4
 )
 
-// snappyShortMax is the longest literal whose length is in its tag.
+// snappyShortMax is the largest literal length that fits in a tag.
 const snappyShortMax = 60
 
 // snappyTag describes an element. Its distance is the two bytes after the tag, masked

@@ -20,10 +20,10 @@ const windowMax = 128 << 20
 
 // format is one codec: our decoder, the library's, and encoders that differ in what they write.
 type format struct {
-	name     string
-	decode   func(dst, src []byte) (int, bool)
-	library  func(dst, src []byte) ([]byte, error)
-	encoders []func(plain []byte) []byte
+	name      string
+	decode    func(dst, src []byte) (int, bool)
+	reference func(dst, src []byte) ([]byte, error)
+	encoders  []func(plain []byte) []byte
 }
 
 func formats(t testing.TB) []format {
@@ -121,7 +121,7 @@ func (c *checker) agree(t testing.TB, f format, room int, packed []byte) (output
 		}
 	}
 	if accepted {
-		want, err := f.library(c.scratch, packed)
+		want, err := f.reference(c.scratch, packed)
 		if err != nil || !bytes.Equal(want, output) {
 			t.Fatalf("%s with %d bytes of room: the library gives %d bytes and %v, not %d bytes, for %x", f.name, room, len(want), err, len(output), packed)
 		}
@@ -227,7 +227,7 @@ func BenchmarkBesideTheLibrary(b *testing.B) {
 						}
 						middle := time.Now()
 						for _, src := range inputs {
-							_, _ = f.library(dst, src)
+							_, _ = f.reference(dst, src)
 						}
 						ours, theirs = ours+middle.Sub(start), theirs+time.Since(middle)
 					}
