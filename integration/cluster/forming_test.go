@@ -176,3 +176,26 @@ func TestOneOfTwoDisksIsLost(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(segment), "precious")
 }
+
+// A clean-up of *.log takes Pebble's write-ahead logs, and with them the votes and entries
+// since the last start. The log directories need not refer to any of those entries.
+func TestWriteAheadLogsAreLost(t *testing.T) {
+	c := kit.StartCluster(t, 3, nil)
+	s := c.Node(3)
+	c.CreateTopic("t", 1, 3)
+	c.Write("t", 0, "precious")
+	s.Kill()
+	c.Start(3)
+	c.AwaitInSync("t")
+	s.Kill()
+
+	metadata := filepath.Join(s.Dir, "metadata")
+	for name := range kit.Files(t, metadata, ".log") {
+		require.NoError(t, os.Remove(filepath.Join(metadata, name)))
+	}
+	exitsSaying(t, s, 3, "touch "+filepath.Join(metadata, "rejoin"))
+	require.NoError(t, os.WriteFile(filepath.Join(metadata, "rejoin"), nil, 0o600))
+	c.Start(3)
+	awaitSeats(t, c, 3, "[1 2 3] []")
+	require.Equal(t, []string{"precious"}, c.Read("t", 0, 1))
+}
