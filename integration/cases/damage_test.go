@@ -3,9 +3,11 @@ package cases
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -178,7 +180,10 @@ func TestDamagedFilesAreMadeAgain(t *testing.T) {
 	cl.Close()
 	require.NoError(t, err)
 	k.work(150)
-	for pattern, hows := range derived {
+	patterns := slices.Sorted(maps.Keys(derived))
+	r.Shuffle(len(patterns), func(i, j int) { patterns[i], patterns[j] = patterns[j], patterns[i] })
+	for _, pattern := range patterns {
+		hows := derived[pattern]
 		for i, n := range r.Perm(len(hows)) {
 			if i > 0 && !kit.Long() {
 				break
