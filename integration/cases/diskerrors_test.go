@@ -180,7 +180,7 @@ func (c *chaos) load(t *testing.T, addr string) {
 		case kerr.NotEnoughReplicas.Code:
 			refusals++
 			c.read(t, addr, c.acked, false)
-		case kerr.RequestTimedOut.Code:
+		case kerr.RequestTimedOut.Code, kerr.NotEnoughReplicasAfterAppend.Code:
 			return // the record may be stored, so the next offset is unknown
 		}
 		if n%25 == 24 {
