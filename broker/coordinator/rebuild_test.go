@@ -224,11 +224,12 @@ func TestATenureWaitsForTheOneBefore(t *testing.T) {
 		<-held
 		again := log.reopened(6)
 		log.set(func() { log.offline = errRefused })
+		again.lead(2) // a replica that arrives as a follower would not replace the shard yet
 		k.r.Host(again)
-		again.lead(2)
 		synctest.Wait()
-		require.ErrorIs(t, k.r.Do(0, nil), ErrLoading)
-		close(hold)
+		err := k.r.Do(0, func(time.Time, Machine, *Tx) {})
+		close(hold) // before any check can fail, since k.close waits for the shard
+		require.ErrorIs(t, err, ErrLoading)
 		synctest.Wait()
 		require.NoError(t, k.r.Do(0, func(time.Time, Machine, *Tx) {}))
 		require.Equal(t, []error{ErrNotCoordinator}, k.machine(0).ended)
