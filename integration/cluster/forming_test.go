@@ -178,7 +178,7 @@ func TestOneOfTwoDisksIsLost(t *testing.T) {
 }
 
 // A clean-up of *.log takes Pebble's write-ahead logs, and with them the votes and entries
-// since the last start. The log directories need not refer to any of those entries.
+// since the last start. The checkpoint in the log directories then has a later index.
 func TestWriteAheadLogsAreLost(t *testing.T) {
 	c := kit.StartCluster(t, 3, nil)
 	s := c.Node(3)
@@ -197,5 +197,6 @@ func TestWriteAheadLogsAreLost(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(metadata, "rejoin"), nil, 0o600))
 	c.Start(3)
 	awaitSeats(t, c, 3, "[1 2 3] []")
+	c.AwaitInSync("t")
 	require.Equal(t, []string{"precious"}, c.Read("t", 0, 1))
 }
