@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -131,6 +132,27 @@ func FuzzStream(f *testing.F) {
 		require.NoError(t, err)
 		require.Equal(t, b, again)
 	})
+}
+
+// The follower's own snapshot can overtake one that is on its way.
+func TestOvertakenSnapshotLeavesTheLogAlone(t *testing.T) {
+	fs := disk.NewCrash(1)
+	_, stream := sample(t, fs)
+	s, err := openSnapshots(fs, "/snapshots", slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	var restarts []uint64
+	s.received = func(index, _ uint64) error {
+		restarts = append(restarts, index)
+		return nil
+	}
+	for _, index := range []uint64{20, 10, 30} {
+		sink, err := s.Create(1, index, 1, raft.Configuration{}, 0, nil)
+		require.NoError(t, err)
+		_, err = sink.Write(stream)
+		require.NoError(t, err)
+		require.NoError(t, sink.Close())
+	}
+	require.Equal(t, []uint64{20, 30}, restarts)
 }
 
 func TestLogStore(t *testing.T) {

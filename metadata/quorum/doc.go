@@ -6,8 +6,9 @@
 // what a command means. Streams to other voters come through the StreamLayer
 // port.
 //
-// Goroutines: Raft's own and one that follows the leadership and takes snapshots;
-// Close ends them all. Machine's methods say which goroutine calls them.
+// Goroutines: Raft's own, one that passes it incoming requests, and one that follows
+// the leadership and takes snapshots; Close ends them all. Machine's methods say
+// which goroutine calls them.
 //
 // Files, under Config.Dir:
 //
@@ -47,6 +48,10 @@
 //     no entry before it that was never committed. Raft by itself keeps such entries
 //     and could pass them on. It also rejects, without end, a repeated request that
 //     continues the snapshot.
+//   - Q8 A follower accepts entries and snapshots that it has applied, and keeps its
+//     state. Raft by itself rejects a request that begins in the trimmed part of the
+//     log. The leader then steps back until it sends its snapshot, which may be older
+//     than the follower's, and neither makes progress.
 //
 // Errors: ErrNotLeader, ErrOutcomeUnknown, ErrClosed; *CorruptError for a
 // snapshot or log entry that cannot be read; else those of store and disk.

@@ -241,8 +241,8 @@ func (q *Quorum) Start() error {
 	q.raft = r
 	close(transport.started)
 	r.RegisterObserver(raft.NewObserver(nil, false, q.observe))
-	q.done.Add(1)
-	go q.follow()
+	q.done.Go(transport.receive)
+	q.done.Go(q.follow)
 	servers, err := q.Servers()
 	if err != nil {
 		return err
@@ -264,7 +264,6 @@ func (q *Quorum) reload(trailing uint64) error {
 
 // follow keeps Tenure up to date and takes snapshots.
 func (q *Quorum) follow() {
-	defer q.done.Done()
 	var snapshots sync.WaitGroup
 	defer snapshots.Wait()
 	busy := make(chan struct{}, 1)

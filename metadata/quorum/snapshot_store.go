@@ -312,10 +312,15 @@ func (k *snapshotSink) Close() error {
 	}
 	k.done = true
 	k.store.reap()
-	if k.meta.Received && k.store.received != nil {
-		return k.store.received(k.meta.Index, k.meta.Term)
+	if !k.meta.Received || k.store.received == nil {
+		return nil
 	}
-	return nil
+	// Restarting the log below a newer snapshot would leave a hole in it.
+	newest, _, _, err := k.store.newest()
+	if err != nil || newest != k.id {
+		return err
+	}
+	return k.store.received(k.meta.Index, k.meta.Term)
 }
 
 func (k *snapshotSink) finish() error {

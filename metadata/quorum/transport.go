@@ -40,6 +40,8 @@ type transport struct {
 	q *Quorum
 	// started is closed once q.raft is set.
 	started chan struct{}
+	// incoming carries requests from receive to Raft.
+	incoming chan raft.RPC
 	// heartbeats is held to read while one is handled, which may write to the log store.
 	heartbeats sync.RWMutex
 
@@ -50,7 +52,7 @@ type transport struct {
 
 func newTransport(q *Quorum) *transport {
 	return &transport{
-		q: q, started: make(chan struct{}), servers: map[raft.ServerID]tracked{},
+		q: q, started: make(chan struct{}), incoming: make(chan raft.RPC), servers: map[raft.ServerID]tracked{},
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
 			MaxPool: pooledMax, Timeout: 5 * time.Second, MsgpackUseNewTimeFormat: true,
