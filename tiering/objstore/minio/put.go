@@ -63,7 +63,10 @@ func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
 		opts.SetMatchETagExcept("*")
 	}
 	out, err := s.client.PutObject(ctx, s.Config.Bucket, w.Key, r, w.Body.Size(), w.Sums.MD5, "", opts)
-	return out.ChecksumCRC32C, s.FailPut(ctx, objstore.VerbPut, w.Key, r, described(err), answer(err))
+	if err != nil {
+		return "", s.FailPut(ctx, objstore.VerbPut, w.Key, r, described(err), answer(err))
+	}
+	return out.ChecksumCRC32C, s.Confirm(objstore.VerbPut, w.Key, out.ETag)
 }
 
 // BeginUpload implements objstore.PartUploader.
@@ -86,7 +89,7 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	if err != nil {
 		return objstore.Upload{}, s.StepFailed(sum, s.fail(ctx, objstore.VerbBegin, key, err))
 	}
-	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, nil
+	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.Confirm(objstore.VerbBegin, key, id)
 }
 
 // PutPart implements objstore.PartUploader.
@@ -108,6 +111,9 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 		miniogo.PutObjectPartOptions{Md5Base64: sums.MD5, CustomHeader: header, DisableContentSha256: true})
 	if err != nil {
 		return objstore.Part{}, s.StepFailed(sum, s.FailPut(ctx, objstore.VerbPart, u.Key, r, described(err), answer(err)))
+	}
+	if err := s.Confirm(objstore.VerbPart, u.Key, out.ETag); err != nil {
+		return objstore.Part{}, err
 	}
 	if err := s.CompareSum(objstore.VerbPart, u.Key, sum, out.ChecksumCRC32C, crc); err != nil {
 		return objstore.Part{}, err
@@ -142,6 +148,9 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 		return s.fail(ctx, objstore.VerbComplete, u.Key, err)
 	})
 	if err != nil {
+		return objstore.Info{}, err
+	}
+	if err := s.Confirm(objstore.VerbComplete, u.Key, out.ETag); err != nil {
 		return objstore.Info{}, err
 	}
 	if out.ChecksumMode == fullObject {

@@ -40,7 +40,7 @@ func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
 	if err != nil {
 		return "", s.FailPut(ctx, objstore.VerbPut, w.Key, r, err, answer(err))
 	}
-	return aws.ToString(out.ChecksumCRC32C), nil
+	return aws.ToString(out.ChecksumCRC32C), s.Confirm(objstore.VerbPut, w.Key, aws.ToString(out.ETag))
 }
 
 // condition is the value of If-None-Match.
@@ -72,7 +72,8 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	if err != nil {
 		return objstore.Upload{}, s.StepFailed(sum, s.fail(ctx, objstore.VerbBegin, key, err))
 	}
-	return objstore.Upload{Key: key, ID: aws.ToString(out.UploadId), Bytes: size, Checksum: string(sum)}, nil
+	id := aws.ToString(out.UploadId)
+	return objstore.Upload{Key: key, ID: id, Bytes: size, Checksum: string(sum)}, s.Confirm(objstore.VerbBegin, key, id)
 }
 
 // PutPart implements objstore.PartUploader.
@@ -93,6 +94,9 @@ func (s *Store) PutPart(ctx context.Context, u objstore.Upload, number int, body
 	}, unsigned)
 	if err != nil {
 		return objstore.Part{}, s.StepFailed(sum, s.FailPut(ctx, objstore.VerbPart, u.Key, r, err, answer(err)))
+	}
+	if err := s.Confirm(objstore.VerbPart, u.Key, aws.ToString(out.ETag)); err != nil {
+		return objstore.Part{}, err
 	}
 	if err := s.CompareSum(objstore.VerbPart, u.Key, sum, aws.ToString(out.ChecksumCRC32C), crc); err != nil {
 		return objstore.Part{}, err
@@ -127,6 +131,9 @@ func (s *Store) CompleteUpload(ctx context.Context, u objstore.Upload, parts []o
 		return s.fail(ctx, objstore.VerbComplete, u.Key, err)
 	})
 	if err != nil {
+		return objstore.Info{}, err
+	}
+	if err := s.Confirm(objstore.VerbComplete, u.Key, aws.ToString(out.ETag)); err != nil {
 		return objstore.Info{}, err
 	}
 	if out.ChecksumType == types.ChecksumTypeFullObject {

@@ -183,6 +183,8 @@ func judgeTransport(where string, err error, mayBeTLS bool) verdict {
 		send      *url.Error
 	)
 	switch {
+	case errors.As(err, new(foreignError)):
+		return verdict{objstore.ErrUnavailable, checkGateway}
 	case errors.As(err, &unknownCA), errors.As(err, new(x509.SystemRootsError)):
 		return verdict{objstore.ErrAccess, "the certificate of " + where + " is not trusted here; install its CA on this machine, or name the CA's PEM file in AWS_CA_BUNDLE or SSL_CERT_FILE"}
 	case errors.As(err, &hostname):

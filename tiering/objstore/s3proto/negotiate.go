@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -185,13 +186,21 @@ func (s *Session) deleteBatch(ctx context.Context, keys []string) (err error) {
 			break
 		}
 	}
-	if i == len(forms) {
+	if i == len(forms) || noRoute(err) {
 		err = s.deleteEach(ctx, keys)
 	}
 	if err == nil {
 		s.learn(func(d *dialect) { d.deleteForm = i })
 	}
 	return err
+}
+
+// noRoute reports a 404 for DeleteObjects. A gateway may lack that call, and the client
+// libraries read its answer in different ways.
+func noRoute(err error) bool {
+	var page foreignError
+	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrNoBucket) ||
+		errors.As(err, &page) && page.status == http.StatusNotFound
 }
 
 // deletesInFlight lets a batch of single DELETEs fit the deadline of one request.

@@ -64,6 +64,10 @@ func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if answered := o.session.Config.Answered; answered != nil {
 		answered(r, resp)
 	}
+	if err := foreign(r, resp); err != nil {
+		_ = resp.Body.Close()
+		return nil, err
+	}
 	if id := resp.Header.Get("X-Amz-Version-Id"); id != "" && id != "null" {
 		o.session.learn(func(d *dialect) {
 			d.versionIDs = d.versionIDs || r.Method == http.MethodPut
@@ -85,13 +89,15 @@ func wantsTLS(resp *http.Response) bool {
 	if resp.StatusCode/100 == 3 {
 		return strings.HasPrefix(resp.Header.Get("Location"), "https://")
 	}
-	if resp.StatusCode != http.StatusBadRequest {
-		return false
-	}
+	return resp.StatusCode == http.StatusBadRequest && plainToTLS.Match(peek(resp))
+}
+
+// peek returns the start of a body and leaves the body readable.
+func peek(resp *http.Response) []byte {
 	head, _ := io.ReadAll(io.LimitReader(resp.Body, 1024)) // the next read repeats an error
 	resp.Body = struct {
 		io.Reader
 		io.Closer
 	}{io.MultiReader(bytes.NewReader(head), resp.Body), resp.Body}
-	return plainToTLS.Match(head)
+	return head
 }

@@ -1,0 +1,76 @@
+package s3proto
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"strandline/tiering/objstore"
+)
+
+const checkGateway = "check remote.store.endpoint, and any proxy or gateway in front of the store"
+
+// foreignError is an answer that cannot be the store's result, such as a gateway's
+// maintenance page. The outcome of the request is unknown.
+type foreignError struct {
+	status int
+	what   string
+}
+
+func (e foreignError) Error() string {
+	return fmt.Sprintf("the answer has status %d, but is no result of S3: %s", e.status, e.what)
+}
+
+// Confirm fails where the answer to a write lacks its proof: the ETag, or the id of a
+// new upload. S3 sends status 200 before it completes an upload, and the client
+// libraries take a body that ends early as success.
+func (s *Session) Confirm(op objstore.Verb, key, proof string) error {
+	if proof != "" {
+		return nil
+	}
+	return &objstore.Error{
+		Op: op, Key: key, Endpoint: s.location.Endpoint, Bucket: s.Config.Bucket,
+		Class: objstore.ErrUnavailable, Cause: foreignError{http.StatusOK, "it does not confirm the write"}, Remedy: checkGateway,
+	}
+}
+
+// foreign returns a foreignError for a page that the client libraries would read as a
+// success, an empty listing or a missing object. The body stays readable.
+func foreign(r *http.Request, resp *http.Response) error {
+	query, success := r.URL.Query(), resp.StatusCode/100 == 2
+	listing, reads := query.Has("list-type"), r.Method == http.MethodGet || r.Method == http.MethodHead
+	switch {
+	case r.Header.Get("X-Amz-Content-Sha256") == "": // a request for credentials
+		return nil
+	case reads && (query.Has("versioning") || query.Has("location") || query.Has("uploads")): // a store may lack these
+		return nil
+	case success && r.Method == http.MethodPost && query.Has("uploadId"): // see Confirm
+		return nil
+	case success && reads && !listing: // no object of the tier is HTML
+		if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+			return foreignError{resp.StatusCode, "an HTML page"}
+		}
+		return nil
+	case !success && resp.StatusCode != http.StatusNotFound:
+		return nil
+	}
+	head := bytes.TrimSpace(peek(resp))
+	root := rootElement(head)
+	if len(head) == 0 && (!success || !listing) || root != "" && root != "html" && (!success || root != "error") {
+		return nil
+	}
+	return foreignError{resp.StatusCode, fmt.Sprintf("%.80q", head)}
+}
+
+var xmlStart = regexp.MustCompile(`^\x{FEFF}?\s*(?:<\?xml[^>]*>\s*)?<(\w+)`)
+
+// rootElement returns the name of the first XML element in lower case, or "".
+func rootElement(head []byte) string {
+	m := xmlStart.FindSubmatch(head)
+	if m == nil {
+		return ""
+	}
+	return strings.ToLower(string(m[1]))
+}
