@@ -3,10 +3,8 @@ package tier
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -367,14 +365,8 @@ func keepLocal() map[string]string { return small(tenRecords, "local.retention.b
 // awaitManifest waits until the store's manifest of partition 0 has the log start offset.
 func (b *broker) awaitManifest(topic string, logStart int64) {
 	b.t.Helper()
-	store, id := os.DirFS(filepath.Join(b.Dir, "tier")), b.id(topic)
-	kit.Eventually(b.t, settled, "the manifest has the log start", func() bool {
-		keys, _ := fs.Glob(store, "*/*/"+id+"/0/manifest*")
-		return slices.ContainsFunc(keys, func(key string) bool {
-			data, _ := fs.ReadFile(store, key)
-			m, err := manifest.Decode(key, data)
-			return err == nil && int64(m.LogStart) == logStart
-		})
+	b.awaitManifestThat(topic, "has the log start", func(m *manifest.Manifest) bool {
+		return m.Partition.Partition == 0 && int64(m.LogStart) == logStart
 	})
 }
 

@@ -66,6 +66,7 @@ func (r *Recovery) restoreTopics(ctx context.Context, p *plan) error {
 		} else if _, known := img.TopicByID(t.ID.TopicID); !known {
 			r.cfg.Logger.Info("restoring a topic", "topic", t.Name, "partitions", t.Partitions)
 		}
+		r.reportConfigs(t)
 	}
 	if r.checkpointIsNewer() {
 		for id, saved := range r.saved.Defaults {

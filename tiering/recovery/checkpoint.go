@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path"
 	"strings"
 	"sync"
@@ -44,6 +45,11 @@ type topic struct {
 	LeaderEpoch     cluster.LeaderEpoch `json:"leaderEpoch"`
 	// guessed marks a topic that is known only from its folders.
 	guessed bool
+	// fromManifest is set if a manifest has replaced the configs.
+	fromManifest bool
+	// overrides were added to the configs for the reason in doubt.
+	overrides []override
+	doubt     string
 }
 
 // topicID is a topic id in Kafka's text form.
@@ -79,23 +85,31 @@ func checkpointOf(img *image.Image, self cluster.BrokerID) checkpoint {
 
 func checksumLine(body []byte) string { return fmt.Sprintf("%08x", objstore.CRC32C(body)) }
 
-// readCheckpoint returns the newest intact checkpoint, or the zero value.
-func readCheckpoint(fs disk.FS, dirs []string) (newest checkpoint) {
+// readCheckpoint returns the newest intact checkpoint, or the zero value. damage names
+// the files that exist and cannot be used.
+func readCheckpoint(fs disk.FS, dirs []string) (newest checkpoint, damage error) {
 	for _, dir := range dirs {
-		data, err := disk.ReadFile(fs, path.Join(dir, checkpointName))
+		name := path.Join(dir, checkpointName)
+		data, err := disk.ReadFile(fs, name)
 		sum, body, _ := bytes.Cut(data, []byte("\n"))
 		var c checkpoint
-		if err != nil || string(sum) != checksumLine(body) || json.Unmarshal(body, &c) != nil {
+		if err == nil && (string(sum) != checksumLine(body) || json.Unmarshal(body, &c) != nil) {
+			err = fmt.Errorf("%s is damaged", name)
+		}
+		if err != nil {
+			if !errors.Is(err, os.ErrNotExist) {
+				damage = errors.Join(damage, err)
+			}
 			continue
 		}
 		if cmp.Or(cmp.Compare(c.Repairs, newest.Repairs), cmp.Compare(c.Index, newest.Index)) > 0 {
 			newest = c
 		}
 	}
-	return newest
+	return newest, damage
 }
 
-func (r *Recovery) writeCheckpoint(img *image.Image, write func(disk.FS, string, []byte) error) error {
+func (r *Recovery) writeCheckpoint(img *image.Image, dirs ...string) error {
 	c := checkpointOf(img, r.self())
 	c.Repairs = r.saved.Repairs
 	body, err := json.Marshal(c)
@@ -103,8 +117,8 @@ func (r *Recovery) writeCheckpoint(img *image.Image, write func(disk.FS, string,
 		return err
 	}
 	data := append([]byte(checksumLine(body)+"\n"), body...)
-	for _, dir := range r.cfg.Broker.LogDirs {
-		err = errors.Join(err, write(r.cfg.FS, path.Join(dir, checkpointName), data))
+	for _, dir := range dirs {
+		err = errors.Join(err, disk.WriteFileAtomic(r.cfg.FS, path.Join(dir, checkpointName), data))
 	}
 	return err
 }
@@ -119,17 +133,25 @@ type Checkpointer struct {
 func (r *Recovery) StartCheckpointer() *Checkpointer {
 	stop := make(chan struct{})
 	c := &Checkpointer{stop: sync.OnceFunc(func() { close(stop) })}
-	written := uint64(0)
+	written, failing := map[string]uint64{}, map[string]bool{}
 	update := func() (pause time.Duration) {
 		img := r.cfg.Metadata.Image()
-		if img.Index() == written {
-			return checkpointEvery
+		pause = checkpointEvery
+		for _, dir := range r.cfg.Broker.LogDirs {
+			if img.Index() == written[dir] {
+				continue
+			}
+			pause = checkpointEvery + time.Duration(img.TopicCount())*checkpointPausePerTopic
+			err := r.writeCheckpoint(img, dir)
+			if err == nil {
+				written[dir] = img.Index()
+			} else if !failing[dir] {
+				r.cfg.Logger.Warn("the metadata checkpoint could not be written and is tried again; until then, a restore of metadata.log.dir may miss changes of topics",
+					"file", path.Join(dir, checkpointName), "err", err)
+			}
+			failing[dir] = err != nil
 		}
-		written = img.Index()
-		if err := r.writeCheckpoint(img, disk.WriteFileUnsynced); err != nil {
-			r.cfg.Logger.Debug("the metadata checkpoint was not written; the next change tries again", "err", err)
-		}
-		return checkpointEvery + time.Duration(img.TopicCount())*checkpointPausePerTopic
+		return pause
 	}
 	pause := update()
 	c.done.Go(func() {

@@ -16,6 +16,8 @@
 //   - V3 An object that overlaps the local log becomes live only if it is in the
 //     store and agrees with that log.
 //   - V4 A cluster's metadata is never repaired from one node's logs: the quorum has it.
+//   - V5 Where the repair cannot tell which configs of a topic are the latest, it
+//     chooses ones that keep the records, and warns.
 //
 // Goroutines: a Checkpointer has one until Close. Run has a bounded number that end
 // with it.

@@ -66,10 +66,14 @@ func (r *Recovery) path(name string) string { return path.Join(r.cfg.Broker.Meta
 // Inspect finds out whether the metadata is older than the logs. Call it as soon as
 // the metadata is open: every start raises its index, which would hide the difference (V1).
 func Inspect(cfg Config) (*Recovery, error) {
+	saved, damage := readCheckpoint(cfg.FS, cfg.Broker.LogDirs)
 	if cfg.Metadata.Image().Clustered() {
-		return &Recovery{cfg: cfg, saved: checkpoint{Repairs: readCheckpoint(cfg.FS, cfg.Broker.LogDirs).Repairs}}, nil
+		return &Recovery{cfg: cfg, saved: checkpoint{Repairs: saved.Repairs}}, nil
 	}
-	r := &Recovery{cfg: cfg, survey: cfg.Dirs.Survey(), saved: readCheckpoint(cfg.FS, cfg.Broker.LogDirs)}
+	if damage != nil {
+		cfg.Logger.Warn("a metadata checkpoint cannot be read and will be replaced; if metadata.log.dir was restored, check the topics' retention", "err", damage)
+	}
+	r := &Recovery{cfg: cfg, survey: cfg.Dirs.Survey(), saved: saved}
 	repairs, _, err := r.readNumber(repairsName)
 	if err != nil {
 		return nil, err
@@ -92,7 +96,8 @@ func Inspect(cfg Config) (*Recovery, error) {
 
 // SeenIndex returns the highest metadata index that the log directories refer to.
 func SeenIndex(fs disk.FS, paths []string, dirs *replicas.Dirs) uint64 {
-	return seenIndex(readCheckpoint(fs, paths), dirs.Survey())
+	saved, _ := readCheckpoint(fs, paths) // Inspect reports damage
+	return seenIndex(saved, dirs.Survey())
 }
 
 func seenIndex(saved checkpoint, survey replicas.Survey) uint64 {
@@ -133,6 +138,7 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	r.rescan = o.Rescan
 	p := r.planTopics()
 	storeErr := r.planTier(ctx, store, p)
+	r.suspendDeletion(p)
 	lost, outrun := p.losses(), p.outrunFolders()
 	switch {
 	case ctx.Err() != nil:
@@ -159,6 +165,11 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	}
 	if err != nil {
 		return false, fmt.Errorf("repairing metadata.log.dir (the next start continues): %w", err)
+	}
+	if storeErr == nil {
+		if err := r.reportUnknownTopics(ctx, store); err != nil {
+			r.cfg.Logger.Warn("the object store could not be searched for topics that this broker does not know", "err", err)
+		}
 	}
 	r.cfg.Logger.Info("metadata.log.dir matches the logs", "segments_restored", segments)
 	return r.behind || segments > 0, nil
@@ -203,7 +214,7 @@ func (r *Recovery) finish() error {
 	if err := r.writeNumber(repairsName, r.saved.Repairs); err != nil {
 		return err
 	}
-	if err := r.writeCheckpoint(img, disk.WriteFileAtomic); err != nil {
+	if err := r.writeCheckpoint(img, r.cfg.Broker.LogDirs...); err != nil {
 		return err
 	}
 	if err := r.cfg.FS.Remove(r.path(pendingName)); err != nil {

@@ -44,6 +44,8 @@ type partitionPlan struct {
 	folder   replicas.FoundFolder
 	bases    []cluster.Offset
 	manifest *manifest.Manifest // nil if there is none
+	// manifestKnown is set once the manifest was read, or is known not to exist.
+	manifestKnown bool
 	// trimmed is set if the manifest moves the log start although the metadata matches the logs.
 	trimmed bool
 	chain
@@ -52,7 +54,9 @@ type partitionPlan struct {
 // planTier reads the store for every partition that may have objects. After an
 // error the plan still holds what was found.
 func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) error {
+	planned := map[*topic]int32{}
 	for _, t := range p.topics {
+		planned[t] = t.Partitions
 		for n := range t.Partitions {
 			if part := r.newPartitionPlan(t, n); part.tiered || len(part.lost) > 0 || t.guessed {
 				p.partitions = append(p.partitions, part)
@@ -73,14 +77,30 @@ func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) 
 		}
 	}
 	if !ours {
+		for _, part := range p.partitions {
+			part.manifestKnown = true
+		}
 		return nil
 	}
 	w := manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: owner.LocationID}}
+	err = r.scanAll(ctx, w, p.partitions)
+	r.learnFromManifests(p)
+	var added []*partitionPlan // partitions that only the manifests tell of
+	for _, t := range p.topics {
+		for n := planned[t]; n < t.Partitions; n++ {
+			added = append(added, r.newPartitionPlan(t, n))
+		}
+	}
+	p.partitions = append(p.partitions, added...)
+	return errors.Join(err, r.scanAll(ctx, w, added))
+}
+
+func (r *Recovery) scanAll(ctx context.Context, w manifest.Writer, parts []*partitionPlan) error {
 	var scans errgroup.Group
 	scans.SetLimit(scansMax)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	for _, part := range p.partitions {
+	for _, part := range parts {
 		scans.Go(func() error {
 			err := r.scan(ctx, w, part)
 			if objstore.IsRetriable(err) {
@@ -89,9 +109,7 @@ func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) 
 			return err
 		})
 	}
-	err = scans.Wait()
-	r.learnFromManifests(p)
-	return err
+	return scans.Wait()
 }
 
 // newPartitionPlan plans a partition as if the store had nothing new.
@@ -121,6 +139,7 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 		sizes[info.Key] = info.Bytes
 	}
 	if sum := part.summary; len(sizes) == 0 {
+		part.manifestKnown = true
 		if !part.tiered {
 			part.lost = nil // never tiered: the hole has nothing to do with the metadata
 		} else if r.behind && len(part.bases) == 0 && sum.LiveCount > 0 {
@@ -189,7 +208,8 @@ func (r *Recovery) logStart(part *partitionPlan) cluster.Offset {
 
 // readManifest adds the segments of the latest manifest that the catalog lacks.
 func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *partitionPlan, found map[string]candidate) (err error) {
-	if part.manifest, err = w.Latest(ctx, part.tp); part.manifest == nil {
+	part.manifest, err = w.Latest(ctx, part.tp)
+	if part.manifestKnown = err == nil; part.manifest == nil {
 		return r.skipDamage(err)
 	}
 	for s, err := range w.Live(ctx, part.manifest) {

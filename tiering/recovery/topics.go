@@ -104,21 +104,19 @@ func (r *Recovery) guessTopic(name string, id cluster.TopicID) *topic {
 
 // learnFromManifests takes deletions and newer configs from the store.
 func (r *Recovery) learnFromManifests(p *plan) {
-	newest := map[*topic]int64{}
+	byTopic := map[*topic][]*partitionPlan{}
 	for _, part := range p.partitions {
 		t, m := part.topic, part.manifest
+		byTopic[t] = append(byTopic[t], part)
 		if t.guessed && (m != nil || len(part.segments) > 0) {
 			t.TieredByDefault = true
 		}
-		switch {
-		case m == nil:
-		case m.Deleted && r.behind && !p.local[t.ID.TopicID]:
+		if m != nil && m.Deleted && r.behind && !p.local[t.ID.TopicID] {
 			delete(p.topics, t.Name)
-		case m.CreatedMs <= newest[t]:
-		case t.guessed || newest[t] > 0 || !r.checkpointIsNewer() && m.RemoteEnd > part.summary.RemoteEnd && len(part.segments) > 0:
-			t.Configs, t.Partitions, t.guessed = m.Configs, max(t.Partitions, m.PartitionCount), false
-			newest[t] = m.CreatedMs
 		}
+	}
+	for t, parts := range byTopic {
+		r.takeConfigs(t, parts)
 	}
 	p.partitions = slices.DeleteFunc(p.partitions, func(part *partitionPlan) bool { return p.topics[part.topic.Name] == nil })
 }

@@ -1,0 +1,45 @@
+package recovery
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/config"
+	"strandline/metadata/disk"
+	"strandline/metadata/image"
+)
+
+func TestCheckpointIsRetriedAndSynced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dirs, crash := []string{"/logs"}, disk.NewCrash(1)
+		require.NoError(t, disk.EnsureDir(crash, dirs[0]))
+		fs := disk.NewFault(crash, disk.FailFrom(0))
+		var log bytes.Buffer
+		r := &Recovery{cfg: Config{
+			FS: fs, Broker: config.Broker{LogDirs: dirs}, Metadata: fixedImage{img: image.Empty().Skip(7)}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		}}
+		c := r.StartCheckpointer()
+		time.Sleep(5 * checkpointEvery)
+		synctest.Wait()
+		syncs := 0
+		fs.SetInjector(func(op disk.Op) error {
+			if op.Kind == disk.OpSyncData || op.Kind == disk.OpSyncDir {
+				syncs++
+			}
+			return nil
+		})
+		time.Sleep(5 * checkpointEvery)
+		c.Close()
+		saved, damage := readCheckpoint(crash, dirs)
+		require.NoError(t, damage)
+		require.EqualValues(t, 7, saved.Index)
+		require.Equal(t, 2, syncs, "the file and its directory, once")
+		require.Equal(t, 1, strings.Count(log.String(), "level=WARN"))
+	})
+}

@@ -1,0 +1,198 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+)
+
+// order is what is known of a manifest's age, compared with the planned topic.
+type order int
+
+const (
+	earlier order = iota
+	unordered
+	// probablyLater has a higher leader epoch, which a copy of this broker can have too.
+	probablyLater
+	// later names uploads that continue the catalog and agree with the log.
+	later
+)
+
+// orderOf places a partition's manifest.
+func (r *Recovery) orderOf(part *partitionPlan) order {
+	m, epoch := part.manifest, part.topic.LeaderEpoch
+	if _, state, ok := r.cfg.Metadata.Image().Partition(part.tp); ok && !r.checkpointIsNewer() {
+		epoch = state.LeaderEpoch
+	}
+	continues := !r.checkpointIsNewer() && m.RemoteEnd > part.summary.RemoteEnd && len(part.segments) > 0
+	switch {
+	case part.topic.guessed || continues && m.LeaderEpoch >= epoch:
+		return later
+	case m.LeaderEpoch > epoch:
+		return probablyLater
+	case m.LeaderEpoch == epoch || continues || r.rescan:
+		return unordered // restored disks overtake the manifest's epoch if they are started often enough
+	}
+	return earlier
+}
+
+// takeConfigs chooses between a topic's configs and those of its newest manifest.
+// Unless the order is certain, the result keeps every record that either would keep (V5).
+func (r *Recovery) takeConfigs(t *topic, parts []*partitionPlan) {
+	parts = slices.DeleteFunc(slices.Clone(parts), func(part *partitionPlan) bool {
+		return part.manifest == nil || part.manifest.Deleted || r.orderOf(part) == earlier
+	})
+	if len(parts) == 0 {
+		return
+	}
+	m := slices.MaxFunc(parts, func(a, b *partitionPlan) int { return cmp.Compare(a.manifest.CreatedMs, b.manifest.CreatedMs) }).manifest
+	known := unordered
+	for _, part := range parts {
+		known = max(known, r.orderOf(part))
+	}
+	other := m.Configs
+	if known >= probablyLater {
+		if !t.guessed && !maps.Equal(t.Configs, m.Configs) {
+			t.fromManifest = true
+		}
+		other, t.Configs = t.Configs, m.Configs
+		t.Partitions, t.guessed = max(t.Partitions, m.PartitionCount), false
+	}
+	if known != later {
+		r.keepAtLeast(t, keptBy(r.effective(t, other)), "its configs differ from those in the object store, and it is not certain which are newer")
+	}
+}
+
+// suspendDeletion stops retention and compaction of the topics whose latest configs
+// may be lost (V5). The overrides are the topic's own, so lost broker defaults are covered.
+func (r *Recovery) suspendDeletion(p *plan) {
+	if r.checkpointIsLost() {
+		var names []string
+		for _, dir := range r.cfg.Broker.LogDirs {
+			names = append(names, path.Join(dir, checkpointName))
+		}
+		why := fmt.Sprintf("the metadata is older than the logs, and %s is missing, damaged or out of date", strings.Join(names, ", "))
+		for _, t := range p.topics {
+			if !t.guessed {
+				r.keepAtLeast(t, everything, why)
+			}
+		}
+	}
+	for _, part := range p.partitions {
+		if r.rescan && part.tiered && !part.manifestKnown {
+			r.keepAtLeast(part.topic, everything, "its manifest in the object store may hold newer configs, but could not be read")
+		}
+	}
+}
+
+// checkpointIsLost reports whether the logs have seen metadata that no checkpoint describes.
+func (r *Recovery) checkpointIsLost() bool {
+	return r.behind && !r.logsPredateRepair && (!r.checkpointIsNewer() || seenIndex(r.saved, r.survey) > r.saved.Index)
+}
+
+// kept is what a topic's configs protect from deletion.
+type kept struct {
+	age         time.Duration
+	bytes       int64
+	uncompacted time.Duration
+	remote      bool
+}
+
+var everything = kept{age: config.Forever, bytes: config.Unlimited, uncompacted: config.Forever, remote: true}
+
+func keptBy(c config.Topic) kept {
+	k := everything
+	if c.CleanupPolicy.Delete() {
+		k.age, k.bytes = c.RetentionTime, c.RetentionBytes
+	}
+	if c.CleanupPolicy.Compact() {
+		k.uncompacted = c.MinCompactionLag
+	}
+	k.remote = c.Tiered || !c.TierDeleteAllowed
+	return k
+}
+
+// effective resolves a topic's overrides against the broker defaults after the repair.
+func (r *Recovery) effective(t *topic, configs map[string]string) config.Topic {
+	defaults := r.cfg.Metadata.Image().BrokerConfig
+	if r.checkpointIsNewer() {
+		defaults = func(id cluster.BrokerID) map[string]string { return r.saved.Defaults[id] }
+	}
+	return config.EffectiveTopic(config.Layers{
+		Topic: configs, Broker: defaults(r.self()), Cluster: defaults(cluster.NoBroker), Static: r.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
+	})
+}
+
+// override is a config that the repair sets in order to keep records.
+type override struct {
+	key, value string
+	// was is the topic's own value before, or "default".
+	was string
+}
+
+// keepAtLeast overrides the configs under which a topic would keep less than want.
+func (r *Recovery) keepAtLeast(t *topic, want kept, why string) {
+	if cluster.InternalTopic(t.Name) {
+		return // compaction keeps all that the coordinators need
+	}
+	c := r.effective(t, t.Configs)
+	have := keptBy(c)
+	set := func(key, value string) {
+		configs := map[string]string{} // the old map is shared with the image or a manifest
+		maps.Copy(configs, t.Configs)
+		t.overrides = append(t.overrides, override{key, value, cmp.Or(configs[key], "default")})
+		configs[key] = value
+		t.Configs, t.doubt = configs, why
+	}
+	if have.age < want.age {
+		set("retention.ms", millis(want.age, -1))
+	}
+	if have.bytes < want.bytes {
+		if want.bytes == config.Unlimited {
+			want.bytes = -1
+		}
+		set("retention.bytes", strconv.FormatInt(want.bytes, 10))
+	}
+	if have.uncompacted < want.uncompacted {
+		set("min.compaction.lag.ms", millis(want.uncompacted, math.MaxInt64))
+		if c.MaxCompactionLag < want.uncompacted {
+			set("max.compaction.lag.ms", millis(want.uncompacted, math.MaxInt64))
+		}
+	}
+	if want.remote && !have.remote {
+		set("remote.log.delete.on.disable", "false")
+	}
+}
+
+func millis(d time.Duration, forever int64) string {
+	if d == config.Forever {
+		return strconv.FormatInt(forever, 10)
+	}
+	return strconv.FormatInt(d.Milliseconds(), 10)
+}
+
+// reportConfigs logs where a topic's configs come from, unless it is the metadata or the checkpoint.
+func (r *Recovery) reportConfigs(t *topic) {
+	if t.fromManifest {
+		r.cfg.Logger.Info("taking a topic's later configs from the object store", "topic", t.Name)
+	}
+	if len(t.overrides) == 0 {
+		return
+	}
+	var set []string
+	for _, o := range t.overrides {
+		set = append(set, fmt.Sprintf("%s=%s (was %s)", o.key, o.value, o.was))
+	}
+	r.cfg.Logger.Warn("a topic's configs may be out of date; it keeps more records until they are set again",
+		"topic", t.Name, "cause", t.doubt, "set", strings.Join(set, ", "),
+		"remedy", "check the topic's configs and the broker's log.* defaults, then set or delete these keys with strandline topic alter")
+}

@@ -1,0 +1,78 @@
+package recovery
+
+import (
+	"context"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+const (
+	// searchTimeMax bounds the search for unknown topics, which only produces warnings.
+	searchTimeMax = 10 * time.Second
+	// pageKeys is the size of a page of a listing. Past it, skipping a partition is cheaper.
+	pageKeys = 1000
+)
+
+// reportUnknownTopics warns of each topic that has segments in the store and that the
+// repaired metadata does not know. It is not restored: it may belong to a copy of
+// this broker, and its name may be in use.
+func (r *Recovery) reportUnknownTopics(ctx context.Context, store objstore.Store) error {
+	img := r.cfg.Metadata.Image()
+	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: store}).Peek(ctx, probeWaitMax)
+	if err != nil || !found || owner.ClusterID != img.ClusterID() {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchTimeMax)
+	defer cancel()
+	w := manifest.Writer{Store: store, Layout: manifest.Layout{Store: store.Location(), Location: owner.LocationID}}
+	settled := map[cluster.TopicID]bool{}
+	for t := range img.Topics() {
+		settled[t.ID] = true
+	}
+	for _, t := range r.cfg.Metadata.Catalog().DeletedTopics() {
+		settled[t.Topic] = true
+	}
+	for after, more := "", true; more; {
+		more = false
+		last, keys := cluster.TopicPartition{}, 0
+		for info, err := range store.List(ctx, w.Layout.Root(), after) {
+			if err != nil {
+				return err
+			}
+			tp, kind, _ := w.Layout.ParseKey(info.Key)
+			if kind != manifest.SegmentObject {
+				continue
+			}
+			if !settled[tp.Topic] {
+				settled[tp.Topic] = true
+				r.reportUnknownTopic(ctx, w, tp, info)
+			}
+			if tp != last {
+				last, keys = tp, 0
+			}
+			if keys++; keys == pageKeys {
+				after, more = w.Layout.PartitionPrefix(tp)+"~", true
+				break
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Recovery) reportUnknownTopic(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition, segment objstore.Info) {
+	name := "(unreadable)"
+	if m, _ := w.Latest(ctx, tp); m != nil && m.Deleted {
+		return
+	} else if m != nil {
+		name = m.TopicName
+	} else if x, err := segmentobject.OpenIndex(ctx, w.Store, segment.Key, segment.Bytes); err == nil {
+		name = x.Footer().TopicName
+	}
+	r.cfg.Logger.Warn("the object store has records of a topic that this broker does not know; they are neither served nor deleted",
+		"topic", name, "topic_id", tp.Topic, "objects", w.Layout.Root()+"*/"+tp.Topic.String()+"/",
+		"remedy", "to serve them, restore a backup of metadata.log.dir that has the topic; to give them up, delete the objects")
+}
