@@ -266,7 +266,7 @@ func (n *Node) tierWord() string {
 		return "starting"
 	case n.tierIsOff():
 		return tierOff
-	case n.sharing.Problem() != nil:
+	case n.sharing.Problem() != nil, n.ownership.RenewalFailure() != nil:
 		return "degraded"
 	case n.archiver.Store().OK:
 		return "ok"

@@ -131,6 +131,12 @@ func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 	store := n.storeStatus()
 	status.Store = storeStatus{OK: store.OK, URL: n.cfg.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, n.sweeper.Warnings()...)
+	if err := n.ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
+		status.Store.OK, status.Store.LastError = false, err.Error()
+		if !store.OK && !strings.Contains(err.Error(), store.LastError) {
+			status.Store.LastError = join(store.LastError, err.Error())
+		}
+	}
 	cache := n.cache.Stats()
 	status.Cache = cacheStatus{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
 	sweeping := n.sweeper.Status().LastErrors

@@ -43,6 +43,7 @@ func TestFaultyStore(t *testing.T) {
 		"GlitchesOfReadsPass":              glitches,
 		"DeletedBeforeItWasUploaded":       deletedBeforeUpload,
 		"RefusedForAWhile":                 refusedForAWhile,
+		"FullStoreIsReported":              fullStore,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -478,4 +479,29 @@ func restartDuringOutage(f *faults) {
 	f.tiered("down", 0, 8)
 	f.check("down", 0, 0, 120, size)
 	f.agree()
+}
+
+// A full store refuses the claim too. With no upload pending, nothing else shows it.
+func fullStore(f *faults) {
+	f.writeSmall("big")
+	kit.Eventually(f.t, 20*time.Second, "no upload is pending", func() bool { return f.partition("big", 0).PendingSegments == 0 })
+	f.proxy.Set(func(r *http.Request) kit.Fault {
+		if r.Method == http.MethodPut {
+			return kit.Fault{Status: http.StatusBadRequest, Code: "XMinioAdminBucketQuotaExceeded"}
+		}
+		return kit.Fault{}
+	})
+	f.reports("give it room")
+	_, page := f.Get("/readyz")
+	require.Contains(f.t, page, `"tier":"degraded"`)
+	f.remove("big")
+	kit.Eventually(f.t, 20*time.Second, "the deletion names the cause", func() bool {
+		return strings.Contains(strings.Join(f.status().DeletionErrors, "\n"), "raise the quota")
+	})
+	require.NotEmpty(f.t, segments(f.keys("")))
+	f.proxy.Set(nil)
+	kit.Eventually(f.t, 30*time.Second, "the store is freed and in order", func() bool {
+		_, page = f.Get("/readyz")
+		return len(segments(f.keys(""))) == 0 && f.status().Store.OK && strings.Contains(page, `"tier":"ok"`)
+	})
 }

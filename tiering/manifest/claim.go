@@ -13,7 +13,7 @@ import (
 var ErrCopy = errors.New("a copy of this broker's disks uses the object store")
 
 // ErrUnsettled: whether another process uses the location is not known yet, or
-// not any more. It passes by itself.
+// not any more. It passes by itself, unless Ownership.RenewalFailure says otherwise.
 var ErrUnsettled = errors.New("it is not certain that this broker alone uses the object store")
 
 // Claim is the content of a claim object. It states that a process of a broker

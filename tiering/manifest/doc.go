@@ -29,6 +29,6 @@
 // Errors: *CorruptError (errors.Is ErrCorrupt) for bytes that are wrong,
 // ErrVersion for a newer format, ErrForeign for a location of another cluster,
 // ErrCopy for one that another process of this broker has, ErrUnsettled while
-// that is not known,
+// that is not known or the claim cannot be renewed (the text then names the cause),
 // ErrSuperseded for a manifest older than one that exists, errors of the store.
 package manifest

@@ -71,6 +71,10 @@ type lease struct {
 	lostErr error
 	renewed time.Time // when the last renewal that succeeded began
 	settled time.Time // nothing is deleted before
+	// The renewals that failed in a row, and the last of them.
+	failures int
+	failure  error
+	warned   map[string]time.Time // when each remedy was last logged for them
 }
 
 func newLease(cfg LeaseConfig) *lease {
@@ -79,7 +83,7 @@ func newLease(cfg LeaseConfig) *lease {
 	}
 	return &lease{
 		cfg: cfg, incarnation: cluster.NewUUID().String(), turn: make(chan struct{}, 1), lost: make(chan struct{}),
-		cancel: func() {},
+		cancel: func() {}, warned: make(map[string]time.Time),
 	}
 }
 
@@ -105,7 +109,7 @@ func (o *Ownership) Start() {
 		defer ticker.Stop()
 		for {
 			if err := o.renew(ctx); err != nil && ctx.Err() == nil {
-				o.cfg.Logger.Debug("the claim to the object store was not renewed", "error", err)
+				o.renewalFailed(err)
 			}
 			select {
 			case <-ctx.Done():
@@ -169,6 +173,8 @@ func (l *lease) valid(now time.Time) (time.Duration, error) {
 	switch {
 	case l.state == leaseLost:
 		return 0, l.lostErr
+	case l.failure != nil && (l.state != leaseHeld || age >= l.hold()):
+		return 0, l.failure
 	case l.state != leaseHeld || now.Before(l.settled):
 		return 0, fmt.Errorf("%w yet", ErrUnsettled)
 	case age >= l.hold():
@@ -256,13 +262,17 @@ func (o *Ownership) step(ctx context.Context, location string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	var err error
 	switch l.now() {
 	case leaseUnknown, leaseWatching:
-		return o.lookAtClaims(ctx, location)
+		err = o.lookAtClaims(ctx, location)
 	case leaseHeld:
-		return o.extend(ctx)
+		err = o.extend(ctx)
 	}
-	return nil
+	if err == nil {
+		o.renewalWorked()
+	}
+	return err
 }
 
 // lookAtClaims reads the highest claim and decides whether to take the location,

@@ -65,7 +65,7 @@ func (s *Sweeper) Collectors() []prometheus.Collector {
 	c := &s.counts
 	return []prometheus.Collector{
 		counter("strandline_remote_objects_deleted_total", "Segment objects deleted from the store.", &c.deleted),
-		counter("strandline_remote_sweep_failures_total", "Rounds of retention or deletion that failed for a partition.", &c.failures),
+		counter("strandline_remote_sweep_failures_total", "Rounds of retention or deletion that failed for a partition, or because the claim to the store cannot be renewed.", &c.failures),
 		counter("strandline_remote_manifests_total", "Manifests written.", &c.manifests),
 		counter("strandline_remote_manifest_failures_total", "Manifests that could not be written.", &c.manifestFailures),
 		counter("strandline_remote_future_timestamps_total", "Remote segments whose highest timestamp was in the future at a retention check.", &c.futureStamped),

@@ -211,6 +211,9 @@ func (s *Sweeper) configsChanged(_ *image.Image, d *image.Delta) {
 func (s *Sweeper) pass(ctx context.Context) {
 	hosted := make(map[cluster.TopicPartition]bool)
 	alone := s.cfg.Ownership.MayDelete() == nil // W7; why not is said where it is found
+	if s.cfg.Ownership.RenewalFailure() != nil {
+		s.counts.failures.Add(1)
+	}
 	for r := range s.cfg.Replicas() {
 		if ctx.Err() != nil {
 			return

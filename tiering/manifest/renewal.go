@@ -1,0 +1,80 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/tiering/objstore"
+)
+
+// remindEvery is how often the log repeats that the claim cannot be renewed.
+const remindEvery = 10 * time.Minute
+
+// renewalError is the ErrUnsettled of a process whose renewals fail. It does not
+// unwrap, because its cause says nothing about the deletion that it refuses.
+type renewalError struct{ cause error }
+
+func (e *renewalError) Error() string {
+	return fmt.Sprintf("nothing is deleted and no manifest is written, because the claim to the object store cannot be renewed: %v; %s", e.cause, e.remedy())
+}
+
+func (e *renewalError) Is(target error) bool { return target == ErrUnsettled }
+
+// remedy adds to what the cause says already.
+func (e *renewalError) remedy() string {
+	switch {
+	case errors.Is(e.cause, objstore.ErrFull):
+		return "retention and deleting topics cannot free a store that refuses every write: give it room for the claim, the manifests and the pending uploads, and deletions resume by themselves"
+	case errors.Is(e.cause, objstore.ErrAccess):
+		return "let the broker list, read, write and overwrite the objects under owner/, and deletions resume by themselves"
+	}
+	return "mend the cause, and deletions resume by themselves"
+}
+
+// RenewalFailure returns the cause and a way out once renewals have failed for a
+// whole lease, and nil from the next one that succeeds. A copy (ErrCopy) and the
+// wait for an earlier process are no failures. It does not ask the store.
+func (o *Ownership) RenewalFailure() error {
+	l := o.lease
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failures < leaseHold {
+		return nil
+	}
+	return l.failure
+}
+
+// renewalFailed records a failure. Fewer than leaseHold in a row do not end a
+// lease, so they are not reported. A cause with another remedy is logged at once.
+func (o *Ownership) renewalFailed(cause error) {
+	l, failure := o.lease, &renewalError{cause}
+	l.mu.Lock()
+	l.failure = failure
+	l.failures++
+	failures := l.failures
+	due := failures >= leaseHold && time.Since(l.warned[failure.remedy()]) >= remindEvery
+	if due {
+		l.warned[failure.remedy()] = time.Now()
+	}
+	l.mu.Unlock()
+	if !due {
+		o.cfg.Logger.Debug("the claim to the object store was not renewed", "error", cause)
+		return
+	}
+	o.cfg.Logger.Warn("the claim to the object store cannot be renewed; nothing is deleted there and no manifest is written",
+		"store", o.cfg.Store.Location(), "attempts", failures, "error", cause, "remedy", failure.remedy())
+}
+
+// renewalWorked ends a run of failures.
+func (o *Ownership) renewalWorked() {
+	l := o.lease
+	l.mu.Lock()
+	reported := l.failures >= leaseHold && l.state != leaseLost
+	l.failure, l.failures = nil, 0
+	clear(l.warned)
+	l.mu.Unlock()
+	if reported {
+		o.cfg.Logger.Info("the claim to the object store can be renewed again", "store", o.cfg.Store.Location())
+	}
+}
