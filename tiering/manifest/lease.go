@@ -508,14 +508,6 @@ func (o *Ownership) lastClaim(ctx context.Context, after string) (*Claim, error)
 	return &c, err
 }
 
-func (o *Ownership) readClaim(ctx context.Context, key string) (Claim, error) {
-	b, err := objstore.ReadAll(ctx, o.cfg.Store, key, ownerBytesMax)
-	if err != nil {
-		return Claim{}, err
-	}
-	return DecodeClaim(key, b)
-}
-
 func (o *Ownership) putClaim(ctx context.Context, c *Claim, first bool) error {
 	c.Format, c.ClusterID, c.Broker, c.RenewedMs = formatVersion, o.cfg.ClusterID, o.lease.cfg.Broker, time.Now().UnixMilli()
 	b, err := json.Marshal(c)

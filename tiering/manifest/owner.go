@@ -174,11 +174,7 @@ func (o *Ownership) look(ctx context.Context) (Owner, error) {
 			}
 			continue // reread the owner: another process may have claimed first
 		}
-		b, err := objstore.ReadAll(ctx, o.cfg.Store, key, ownerBytesMax)
-		if err != nil {
-			return Owner{}, err
-		}
-		return DecodeOwner(key, b)
+		return o.readOwner(ctx, key)
 	}
 }
 
@@ -210,11 +206,7 @@ func (o *Ownership) Peek(ctx context.Context, limit time.Duration) (owner Owner,
 	if err != nil || key == "" {
 		return Owner{}, false, err
 	}
-	b, err := objstore.ReadAll(ctx, o.cfg.Store, key, ownerBytesMax)
-	if err != nil {
-		return Owner{}, false, err
-	}
-	owner, err = DecodeOwner(key, b)
+	owner, err = o.readOwner(ctx, key)
 	return owner, err == nil, err
 }
 
