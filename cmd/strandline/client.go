@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -18,6 +20,10 @@ const (
 	bootstrapEnv     = "STRANDLINE_BOOTSTRAP"
 	adminEnv         = "STRANDLINE_ADMIN"
 )
+
+// needsNoBroker is the annotation of a command that inherits the client flags but
+// reaches no cluster.
+const needsNoBroker = "needsNoBroker"
 
 // source says where a setting came from. A greater source overrides a lesser one.
 type source int
@@ -31,16 +37,17 @@ const (
 
 // clientFlags holds the settings that all client commands share.
 type clientFlags struct {
-	bootstrap     string
-	admin         string // empty until findAdmin has asked the broker
-	commandConfig string
-	output        string
-	timeout       time.Duration
+	bootstrap      string
+	admin          string // empty until findAdmin has asked the broker
+	commandConfigs []string
+	output         string
+	timeout        time.Duration
 
 	// The fields below are set by resolve.
 	seeds                    []string
 	bootstrapFrom, adminFrom source
 	fileOptions              []kgo.Opt
+	fileOf                   map[string]string // the --command-config file that each key came from
 	stderr                   io.Writer
 
 	cluster        clusterIdentity
@@ -53,23 +60,44 @@ func (c *clientFlags) add(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringVarP(&c.bootstrap, "bootstrap-server", "b", defaultBootstrap, "host:port of a broker, or a comma-separated list; overrides --command-config and "+bootstrapEnv)
 	f.StringVar(&c.admin, "admin", "", "URL of the admin listener (default: "+adminEnv+", else the address that the broker reports)")
-	f.StringVar(&c.commandConfig, "command-config", "", "properties file with Kafka client settings, such as bootstrap.servers")
+	f.StringArrayVar(&c.commandConfigs, "command-config", nil, "properties `FILE` with Kafka client settings, such as bootstrap.servers; repeatable, a later file overrides an earlier one")
 	f.StringVarP(&c.output, "output", "o", "text", "output format: text or json")
 	f.DurationVar(&c.timeout, "timeout", 30*time.Second, "fail after waiting this long for the broker")
+	oneValue(f, "bootstrap-server", "admin")
 	completeWith(cmd, "output", "text", "json")
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return c.resolve(cmd) }
 }
 
-// resolve merges the flags, the --command-config file and the environment, in that
+// single is a flag that may be repeated only with the same value.
+type single struct {
+	pflag.Value
+	given bool
+}
+
+func (s *single) Set(text string) error {
+	if s.given && text != s.String() {
+		return fmt.Errorf("it is already given as %s", shellWord(s.String()))
+	}
+	s.given = true
+	return s.Value.Set(text)
+}
+
+// oneValue applies single to flags. The flag library would let the last value win.
+func oneValue(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		f := flags.Lookup(name)
+		f.Value = &single{Value: f.Value}
+	}
+}
+
+// resolve merges the flags, the --command-config files and the environment, in that
 // order of precedence. It rejects invalid values before anything is sent.
 func (c *clientFlags) resolve(cmd *cobra.Command) error {
 	c.stderr = cmd.ErrOrStderr()
 	c.bootstrapFrom = flagOrEnv(cmd, "bootstrap-server", bootstrapEnv, &c.bootstrap)
 	c.adminFrom = flagOrEnv(cmd, "admin", adminEnv, &c.admin)
-	if cmd.Flags().Changed("command-config") {
-		if err := c.loadCommandConfig(cmd); err != nil {
-			return usagef("--command-config %s: %w", shellWord(c.commandConfig), err)
-		}
+	if err := c.loadCommandConfigs(cmd); err != nil {
+		return err
 	}
 	if c.output = strings.ToLower(c.output); c.output != "text" && c.output != "json" {
 		return usagef("-o %s: want text or json", c.output)
@@ -85,8 +113,14 @@ func (c *clientFlags) resolve(cmd *cobra.Command) error {
 			return usagef("%s is set, but the variable is called %s; rename it or give -b", misspelled, bootstrapEnv)
 		}
 	}
+	if c.bootstrapFrom == fromDefault && c.adminFrom == fromDefault && cmd.Annotations[needsNoBroker] == "" {
+		if err := cmp.Or(refuseEmpty(bootstrapEnv, "-b"), refuseEmpty(adminEnv, "-b")); err != nil {
+			return err
+		}
+	}
 	if c.seeds = parseSeeds(c.bootstrap); c.seeds == nil {
-		name := map[source]string{fromEnv: bootstrapEnv, fromFile: c.commandConfig + ": bootstrap.servers", fromFlag: "-b"}[c.bootstrapFrom]
+		file := cmp.Or(c.fileOf["bootstrap.servers"], c.fileOf["metadata.broker.list"])
+		name := map[source]string{fromEnv: bootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[c.bootstrapFrom]
 		return usagef("%s %s: want the host:port of a PLAINTEXT listener, or several separated by commas", name, shellWord(c.bootstrap))
 	}
 	return nil
@@ -102,6 +136,15 @@ func flagOrEnv(cmd *cobra.Command, flag, variable string, value *string) source 
 		return fromEnv
 	}
 	return fromDefault
+}
+
+// refuseEmpty rejects a variable that is set to nothing. That is usually an unset
+// variable of a script, which did not mean the default address.
+func refuseEmpty(variable, flag string) error {
+	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {
+		return usagef("%s is set but empty; give it an address, give %s, or unset it to use the default", variable, flag)
+	}
+	return nil
 }
 
 // parseSeeds splits a list of broker addresses. It returns nil for an invalid list.

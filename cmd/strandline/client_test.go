@@ -33,8 +33,57 @@ func resolveWith(t *testing.T, command func(*clientFlags) *cobra.Command, file s
 	return resolved{c, cmd, stderr.String(), err}
 }
 
+func unsetenv(t *testing.T, variables ...string) {
+	t.Helper()
+	for _, variable := range variables {
+		t.Setenv(variable, "") // restores it after the test
+		require.NoError(t, os.Unsetenv(variable))
+	}
+}
+
+func TestEmptyVariableIsNotTheDefaultCluster(t *testing.T) {
+	for _, variable := range []string{bootstrapEnv, adminEnv} {
+		unsetenv(t, bootstrapEnv, adminEnv)
+		t.Setenv(variable, "")
+		require.ErrorContains(t, resolveWith(t, newTopic, "").err, variable+" is set but empty")
+		require.NoError(t, resolveWith(t, newTopic, "bootstrap.servers=a:1").err)
+		require.NoError(t, resolveWith(t, newTopic, "", "-b", "a:1").err)
+		require.NoError(t, resolveWith(t, newTier, "", "--admin", "http://a:1").err)
+
+		root := newRoot()
+		root.SetArgs([]string{"tier", "move"})
+		require.ErrorContains(t, root.Execute(), "want the new store's URL", "it needs no cluster")
+	}
+}
+
+func TestAddressFlagsTakeOneValue(t *testing.T) {
+	parse := func(line string) error {
+		cmd, flags, err := newRoot().Find(strings.Fields(line))
+		require.NoError(t, err)
+		return cmd.ParseFlags(flags)
+	}
+	require.NoError(t, parse("topic list -b a:1 --bootstrap-server a:1"))
+	for _, line := range []string{"topic list -b a:1 -b b:2", "tier ls --admin http://a:1 --admin http://b:2", "health --admin http://a:1 --admin http://b:2"} {
+		require.ErrorContains(t, parse(line), "already given", line)
+	}
+}
+
+func TestCommandConfigsAreMerged(t *testing.T) {
+	first := filepath.Join(t.TempDir(), "first.properties")
+	require.NoError(t, os.WriteFile(first, []byte("bootstrap.servers=a:1\ndefault.api.timeout.ms=1000\nretries=3"), 0o600))
+	r := resolveWith(t, newTopic, "default.api.timeout.ms=2000", "--command-config", first)
+	require.NoError(t, r.err)
+	require.Equal(t, []string{"a:1"}, r.seeds)
+	require.Equal(t, 2*time.Second, r.timeout)
+	require.Contains(t, r.warnings, first+": no effect on this command: retries")
+
+	r = resolveWith(t, newTopic, "bootstrap.servers=b:2", "--command-config", first)
+	require.Equal(t, []string{"b:2"}, r.seeds)
+	require.Contains(t, r.warnings, "overrides that of "+first)
+}
+
 func TestBootstrapPrecedence(t *testing.T) {
-	t.Setenv(bootstrapEnv, "")
+	unsetenv(t, bootstrapEnv, adminEnv)
 	require.Equal(t, []string{defaultBootstrap}, resolveWith(t, newTopic, "").seeds)
 	t.Setenv(bootstrapEnv, "env:1")
 	require.Equal(t, []string{"env:1"}, resolveWith(t, newTopic, "client.id=x").seeds)

@@ -111,6 +111,11 @@ func (c *clientFlags) readProperties(name string) (map[string]string, error) {
 		}
 		values[key] = value
 	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if strings.Contains(values[key], "bootstrap.servers=") && values["bootstrap.servers"] == "" && c.bootstrapFrom < fromFile {
+			return nil, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", shown(key))
+		}
+	}
 	return values, nil
 }
 
@@ -121,38 +126,63 @@ func plainText(data []byte) (string, error) {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n", byteOrderMark, "").Replace(strings.TrimSuffix(string(data), ctrlZ)), err
 }
 
-// loadCommandConfig applies the --command-config file. Flags override it.
-func (c *clientFlags) loadCommandConfig(cmd *cobra.Command) error {
-	values, err := c.readProperties(c.commandConfig)
+func badFile(name string, err error) error {
+	return usagef("--command-config %s: %w", shellWord(name), err)
+}
+
+// mergeCommandConfigs reads the --command-config files and sets c.fileOf. A key of a
+// later file overrides that of an earlier one.
+func (c *clientFlags) mergeCommandConfigs() (map[string]string, error) {
+	merged := map[string]string{}
+	c.fileOf = map[string]string{}
+	for _, name := range c.commandConfigs {
+		values, err := c.readProperties(name)
+		if err != nil {
+			return nil, badFile(name, err)
+		}
+		for key, value := range values {
+			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" && c.bootstrapFrom < fromFile {
+				c.notef("warning: %s: bootstrap.servers overrides that of %s", name, c.fileOf[key])
+			}
+			merged[key], c.fileOf[key] = value, name
+		}
+	}
+	return merged, nil
+}
+
+// loadCommandConfigs applies the --command-config files. Flags override them.
+func (c *clientFlags) loadCommandConfigs(cmd *cobra.Command) error {
+	values, err := c.mergeCommandConfigs()
 	if err != nil {
 		return err
 	}
-	var ineffective, unknown []string
+	var unknown []string
+	ineffective := map[string][]string{} // by file
 	// The order lets delivery.timeout.ms override default.api.timeout.ms.
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		switch apply := clientKeys[key]; {
-		case strings.Contains(values[key], "bootstrap.servers=") && values["bootstrap.servers"] == "" && c.bootstrapFrom < fromFile:
-			return fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", shown(key))
 		case unusedKey(key, values):
-			ineffective = append(ineffective, shown(key))
+			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], shown(key))
 		case apply != nil:
 			if err := apply(c, cmd, values[key]); err != nil {
-				return fmt.Errorf("%s=%s: %w", key, shown(values[key]), err)
+				return badFile(c.fileOf[key], fmt.Errorf("%s=%s: %w", key, shown(values[key]), err))
 			}
 		default:
 			unknown = append(unknown, key)
 		}
 	}
 	for _, key := range unknown {
-		err = errors.Join(err, c.unknownKey(key, values[key]))
+		if refused := c.unknownKey(key, values[key]); refused != nil {
+			err = errors.Join(err, badFile(c.fileOf[key], refused))
+		}
 	}
-	if len(ineffective) > 0 {
-		c.notef("warning: %s: no effect on this command: %s", c.commandConfig, strings.Join(ineffective, ", "))
+	for _, name := range slices.Sorted(maps.Keys(ineffective)) {
+		c.notef("warning: %s: no effect on this command: %s", name, strings.Join(ineffective[name], ", "))
 	}
 	return err
 }
 
-// unusedKey reports whether a known key has no effect, given the file's other values.
+// unusedKey reports whether a known key has no effect, given the other values.
 func unusedKey(key string, values map[string]string) bool {
 	switch {
 	case key == "group.id": // consume always commits when it is in a group
@@ -180,7 +210,7 @@ func (c *clientFlags) unknownKey(key, value string) error {
 	case c.bootstrapFrom < fromFile && (addressKey.MatchString(key) || addressValue.MatchString(value) || near == "bootstrap.servers"):
 		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", shown(key), hint)
 	}
-	c.notef("warning: %s: unknown key %s%s is ignored", c.commandConfig, shown(key), hint)
+	c.notef("warning: %s: unknown key %s%s is ignored", c.fileOf[key], shown(key), hint)
 	return nil
 }
 
@@ -207,11 +237,11 @@ func setTimeout(c *clientFlags, cmd *cobra.Command, value string) error {
 
 func setGroup(c *clientFlags, cmd *cobra.Command, value string) error {
 	if cmd.Flags().Changed("partition") || cmd.Flags().Changed("last") {
-		c.notef("warning: %s: group.id has no effect with --partition or --last", c.commandConfig)
+		c.notef("warning: %s: group.id has no effect with --partition or --last", c.fileOf["group.id"])
 		return nil
 	}
 	if value != "" && !cmd.Flags().Changed("group") {
-		c.notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group", c.commandConfig, shown(value))
+		c.notef("warning: %s: joining group %s and committing its offsets; --group '' reads without a group", c.fileOf["group.id"], shown(value))
 	}
 	return setDefault(cmd, "group", value)
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -32,7 +33,14 @@ func newHealth() *cobra.Command {
 			"For partitions without a leader, use `strandline cluster status --check`.",
 		Example: "  systemctl restart strandline && strandline health --wait --timeout 10m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			flagOrEnv(cmd, "admin", adminEnv, &address)
+			if flagOrEnv(cmd, "admin", adminEnv, &address) == fromDefault {
+				if err := refuseEmpty(adminEnv, "--admin"); err != nil {
+					return err
+				}
+				if _, set := os.LookupEnv(bootstrapEnv); set {
+					cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, bootstrapEnv)
+				}
+			}
 			if u, err := url.Parse(address); err != nil || u.Scheme != "http" || u.Host == "" {
 				return usagef("admin listener %s: want http://host:port", shellWord(address))
 			}
@@ -52,6 +60,7 @@ func newHealth() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&address, "admin", defaultAdmin, "URL of the node's admin listener; overrides "+adminEnv)
+	oneValue(f, "admin")
 	f.BoolVar(&wait, "wait", false, "keep asking until the node is ready")
 	f.DurationVar(&timeout, "timeout", 30*time.Second, "fail after this long")
 	return cmd

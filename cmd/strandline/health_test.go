@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -36,4 +38,22 @@ func TestHealth(t *testing.T) {
 	require.ErrorContains(t, health("--admin", node.URL+"/other"), "is not a node's admin listener")
 	require.Error(t, health("--admin", node.URL+"/other", "--wait", "--timeout", "10ms"))
 	require.ErrorContains(t, health("--admin", "9644"), "want http://host:port")
+}
+
+func TestHealthNamesTheDefaultNode(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // nothing is sent to the default address
+	var stderr strings.Builder
+	health := func() error {
+		root := newRoot()
+		root.SetErr(&stderr)
+		root.SetArgs([]string{"health"})
+		return root.ExecuteContext(ctx)
+	}
+	t.Setenv(adminEnv, "")
+	require.ErrorContains(t, health(), adminEnv+" is set but empty")
+	unsetenv(t, adminEnv)
+	t.Setenv(bootstrapEnv, "far:9092")
+	require.ErrorIs(t, health(), context.Canceled)
+	require.Contains(t, stderr.String(), "asking the node at "+defaultAdmin)
 }
