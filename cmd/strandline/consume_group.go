@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/signal"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -79,8 +81,16 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 		}
 	})
 	defer joining.Stop()
+	// While SIGPIPE is caught, a write to a closed pipe fails instead of ending the
+	// process, so the member can leave its group first.
+	pipe := make(chan os.Signal, 1)
+	signal.Notify(pipe, syscall.SIGPIPE)
 	err = g.cl.outcome(g.read(ctx))
 	g.leave(ctx)
+	signal.Stop(pipe)
+	if errors.Is(err, syscall.EPIPE) {
+		_, _ = os.Stdout.WriteString("\n") // ends the process by SIGPIPE, like any other command
+	}
 	return err
 }
 

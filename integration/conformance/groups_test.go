@@ -675,3 +675,22 @@ func TestMetricsOfGroups(t *testing.T) {
 	_, page := s.Get("/metrics")
 	require.NotContains(t, page, "strandline_group_lag{")
 }
+
+func TestConsumeLeavesItsGroupWhenThePipeCloses(t *testing.T) {
+	s, prefix := groupShell(t)
+	topic, name := prefix+"piped", prefix+"head"
+	s.does("unread\n", "produce", topic)
+	read, write, err := os.Pipe()
+	require.NoError(t, err)
+	defer write.Close()
+	require.NoError(t, read.Close())
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), kit.Binary(t), "consume", topic, "--group", name, "-b", s.Addr)
+	cmd.Stdout, cmd.Stderr = write, &stderr
+	require.NoError(t, kit.StartChild(cmd))
+	require.EqualError(t, cmd.Wait(), "signal: broken pipe", &stderr)
+	require.NotContains(t, stderr.String(), "pipe")
+	g := s.group(name)
+	require.Empty(t, g.Members)
+	require.Zero(t, g.committed())
+}
