@@ -6,19 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// brokerBatchBytes is the default of max.message.bytes.
-const brokerBatchBytes = 1_048_588
 
 const produceHelp = `Write each line of standard input as a record. Byte order marks and Windows line
 ends are removed, and UTF-16 is converted to UTF-8; --raw turns that off. The
@@ -143,13 +138,11 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error
 		return err
 	}
 	defer p.summarize()
-	limit, exists, err := p.batchLimit(ctx, topic)
+	limits, err := p.askLimits(ctx, topic)
 	if err != nil {
 		return err
 	}
-	if limit > 0 {
-		opts = append(opts, kgo.ProducerBatchMaxBytes(limit))
-	}
+	opts = append(opts, kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))
 	ctx, conn, err := p.connect(ctx, opts...)
 	if err != nil {
 		return err
@@ -158,7 +151,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error
 	bar := inputProgress(in)
 	defer bar.stop()
 	p.stderr = bar
-	dog := p.newWatchdog(conn, topic, exists)
+	dog := p.newWatchdog(conn, topic, limits.exists)
 	go dog.run(ctx, conn.abort)
 	acknowledged := func(_ *kgo.Record, err error) {
 		if err != nil {
@@ -173,7 +166,11 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error
 	// a failure or a signal leaves behind.
 	finished := make(chan error, 1)
 	go func() {
+		pace := pacer{topicLimits: limits}
 		err := p.lines(ctx, topic, meteredReader{in, bar}, func(r *kgo.Record) {
+			if pace.flushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
+				return
+			}
 			if r.Key == nil {
 				p.keyless.Store(true)
 			}
@@ -238,31 +235,4 @@ func (p *produceFlags) withRemedy(topic string, cause error) error {
 		return fmt.Errorf("producing to %s: %w", topic, cause)
 	}
 	return nil
-}
-
-// batchLimit returns the topic's max.message.bytes if it is above the default, and 0
-// otherwise.
-func (p *produceFlags) batchLimit(ctx context.Context, topic string) (_ int32, exists bool, err error) {
-	limit := int64(0)
-	err = p.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		described, err := adm.DescribeTopicConfigs(ctx, topic)
-		if err != nil {
-			return err
-		}
-		r, err := described.On(topic, nil)
-		exists = !errors.Is(r.Err, kerr.UnknownTopicOrPartition)
-		for _, c := range r.Configs {
-			if c.Key == "max.message.bytes" && c.Value != nil {
-				limit, err = strconv.ParseInt(*c.Value, 10, 32)
-			}
-		}
-		return err
-	})
-	switch {
-	case err != nil && !errors.As(err, new(*kerr.Error)):
-		return 0, false, err // no broker
-	case limit <= brokerBatchBytes:
-		return 0, exists, nil
-	}
-	return int32(min(limit, maxLineBytes)), exists, nil
 }
