@@ -17,7 +17,8 @@ import (
 
 const produceHelp = `Write each line of standard input as a record. Byte order marks and Windows line
 ends are removed, and UTF-16 is converted to UTF-8; --raw turns that off. The
-command fails if the broker acknowledges no record for --timeout.
+command fails if the broker acknowledges no record for --timeout. After a failure
+it says up to which line the input is stored.
 
   strandline produce orders --key-separator '\t' < orders.tsv
 
@@ -41,7 +42,8 @@ type produceFlags struct {
 	unsplit     notedLines         // lines that lack --key-separator
 	doubtful    notedLines         // lines with a NUL or a carriage return
 	sent, acked atomic.Int64
-	keyless     atomic.Bool // a record without a key was sent
+	keyless     atomic.Int64 // the first line that was sent without a key, or 0
+	ledger      ledger
 }
 
 func newProduce(c *clientFlags) *cobra.Command {
@@ -130,14 +132,19 @@ func (p *produceFlags) parseRecordFlags() error {
 	return nil
 }
 
-func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error {
+func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	opts, err := p.options(fail)
 	if err := cmp.Or(err, p.parseRecordFlags()); err != nil {
 		return err
 	}
-	defer p.summarize()
+	defer func() {
+		if err != nil && p.sent.Load() > 0 {
+			p.notef("%s", p.resumePoint())
+		}
+		p.summarize()
+	}()
 	limits, err := p.askLimits(ctx, topic)
 	if err != nil {
 		return err
@@ -153,11 +160,12 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error
 	p.stderr = bar
 	dog := p.newWatchdog(conn, topic, limits.exists)
 	go dog.run(ctx, conn.abort)
-	acknowledged := func(_ *kgo.Record, err error) {
+	acknowledged := func(r *kgo.Record, err error) {
 		if err != nil {
-			fail(err)
+			fail(&lineError{err, lineOf(r)})
 			return
 		}
+		p.ledger.remove(lineOf(r))
 		dog.moved.Store(true)
 		p.acked.Add(1)
 		bar.add(1, 0)
@@ -171,9 +179,11 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error
 			if pace.flushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
 				return
 			}
-			if r.Key == nil {
-				p.keyless.Store(true)
+			line := lineOf(r)
+			if r.Key == nil && p.keyless.Load() == 0 {
+				p.keyless.Store(int64(line.number))
 			}
+			p.ledger.add(line)
 			p.sent.Add(1)
 			conn.Produce(ctx, r, acknowledged)
 		})
@@ -186,7 +196,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) error
 	if errors.Is(context.Cause(ctx), kgo.ErrRecordTimeout) {
 		return dog.timedOut()
 	}
-	return cmp.Or(conn.failure(), p.withRemedy(topic, context.Cause(ctx)), err)
+	return cmp.Or(conn.failure(), p.withRemedy(topic, limits, context.Cause(ctx)), err)
 }
 
 func (p *produceFlags) newWatchdog(conn *connection, topic string, exists bool) *watchdog {
@@ -207,6 +217,18 @@ func (p *produceFlags) newWatchdog(conn *connection, topic string, exists bool) 
 	}
 }
 
+// resumePoint says how much of the input a failed run has stored.
+func (p *produceFlags) resumePoint() string {
+	switch n := p.ledger.firstMissing(); {
+	case n == 1:
+		return "line 1 was not acknowledged; later lines may be stored"
+	case p.acks == "0":
+		return fmt.Sprintf("all lines before line %d were sent; with --acks 0, none is sure to be stored", n)
+	default:
+		return fmt.Sprintf("all lines before line %d are stored; later ones may be too", n)
+	}
+}
+
 // summarize prints the closing lines. Scripts rely on the wording of the last one.
 func (p *produceFlags) summarize() {
 	if n := p.unsplit.count.Load(); n > 0 {
@@ -219,14 +241,21 @@ func (p *produceFlags) summarize() {
 }
 
 // withRemedy adds advice to the error of a record.
-func (p *produceFlags) withRemedy(topic string, cause error) error {
+func (p *produceFlags) withRemedy(topic string, limits topicLimits, cause error) error {
+	large := "a batch"
+	if failed, ok := errors.AsType[*lineError](cause); ok {
+		large = fmt.Sprintf("line %d", failed.line.number)
+		if !limits.mayRefuse(&failed.line.record) {
+			large = "the batch that begins with " + large
+		}
+	}
 	switch {
 	case errors.Is(cause, kerr.MessageTooLarge):
-		return fmt.Errorf("%w: a line is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", kerr.MessageTooLarge, topic)
+		return fmt.Errorf("%w: %s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", kerr.MessageTooLarge, large, topic)
 	case errors.Is(cause, kerr.RecordListTooLarge):
-		return fmt.Errorf("%w: a line is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", kerr.RecordListTooLarge, topic)
-	case errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load():
-		return fmt.Errorf("%w: a compacted topic takes no record without a key; --key-separator splits each line into key and value", kerr.InvalidRecord)
+		return fmt.Errorf("%w: %s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", kerr.RecordListTooLarge, large, topic)
+	case errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load() > 0:
+		return fmt.Errorf("%w: line %d has no key, and a compacted topic takes no record without one; --key-separator splits each line into key and value", kerr.InvalidRecord, p.keyless.Load())
 	case errors.Is(cause, kerr.UnknownTopicOrPartition) && p.partition < 0:
 		return topicError(topic, cause)
 	case cause != nil && errors.As(cause, new(*kerr.Error)):

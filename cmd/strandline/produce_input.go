@@ -82,13 +82,15 @@ func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, se
 				p.doubtful.add(n, line)
 			}
 		}
-		send(p.record(topic, n, line))
+		send(p.record(ctx, topic, n, line))
 	}
 	return nil
 }
 
-func (p *produceFlags) record(topic string, number int, line []byte) *kgo.Record {
-	r := &kgo.Record{Topic: topic, Value: line, Partition: p.partition, Headers: p.headers}
+func (p *produceFlags) record(ctx context.Context, topic string, number int, line []byte) *kgo.Record {
+	numbered := &inputLine{Context: ctx, number: number}
+	r := &numbered.record
+	*r = kgo.Record{Topic: topic, Value: line, Partition: p.partition, Headers: p.headers, Context: numbered}
 	if p.keySeparator != "" {
 		if key, value, ok := bytes.Cut(line, []byte(p.keySeparator)); ok {
 			r.Key, r.Value = p.unlessNull(key), value

@@ -28,7 +28,7 @@ const (
 
 // topicLimits says which batches a topic takes. A size of 0 is unknown.
 type topicLimits struct {
-	exists                     bool
+	exists, compacted          bool
 	messageBytes, segmentBytes int
 }
 
@@ -93,6 +93,7 @@ func limitsOf(described kadm.ResourceConfigs) topicLimits {
 	}
 	return topicLimits{
 		messageBytes: cmp.Or(size("max.message.bytes"), size("message.max.bytes")),
+		compacted:    strings.Contains(cmp.Or(values["cleanup.policy"], values["log.cleanup.policy"]), "compact"),
 		segmentBytes: cmp.Or(size("internal.segment.bytes"), size("segment.bytes"), size("log.segment.bytes")),
 	}
 }
@@ -120,18 +121,27 @@ func recordBytes(r *kgo.Record) int {
 	return n
 }
 
+// mayRefuse reports whether the topic may refuse r even in a batch of its own.
+func (l topicLimits) mayRefuse(r *kgo.Record) bool {
+	return l.compacted && r.Key == nil || batchOverhead+recordBytes(r) > l.batchBytes()
+}
+
 // pacer keeps batches within a topic's limit where the client library's is higher.
 // No batch can be larger than what is sent between two flushes.
+//
+// A record that may be refused is sent alone, so a failure is exactly at its line.
 type pacer struct {
 	topicLimits
-	unflushed int // bytes
+	unflushed int  // bytes
+	alone     bool // the previous record is sent alone
 }
 
 // flushBefore counts r, and reports whether the earlier records must be flushed first.
 func (p *pacer) flushBefore(r *kgo.Record) bool {
 	size, limit := recordBytes(r), p.batchBytes()
-	flush := limit < p.clientBytes() && batchOverhead+p.unflushed+size > limit
-	if flush {
+	alone := p.mayRefuse(r)
+	flush := alone || p.alone || limit < p.clientBytes() && batchOverhead+p.unflushed+size > limit
+	if p.alone = alone; flush {
 		p.unflushed = 0
 	}
 	p.unflushed += size

@@ -103,3 +103,18 @@ func TestPacerFlushesOnlyForALowOrUnknownLimit(t *testing.T) {
 		require.Equal(t, want, flushes, "%+v", limits)
 	}
 }
+
+func TestLedgerFindsTheFirstMissingLine(t *testing.T) {
+	var p produceFlags
+	var sent []*inputLine
+	require.NoError(t, p.lines(t.Context(), "t", strings.NewReader("a\nb\nc\nd\ne\n"), func(r *kgo.Record) {
+		sent = append(sent, lineOf(r))
+		p.ledger.add(lineOf(r))
+	}))
+	for _, step := range []struct{ acknowledged, missing int }{{3, 1}, {1, 2}, {5, 2}, {2, 4}, {4, 6}} {
+		p.ledger.remove(sent[step.acknowledged-1])
+		require.Equal(t, step.missing, p.ledger.firstMissing())
+	}
+	line := []byte("a")
+	require.EqualValues(t, 1, testing.AllocsPerRun(100, func() { p.ledger.add(lineOf(p.record(t.Context(), "t", 1, line))) }))
+}

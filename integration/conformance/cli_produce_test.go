@@ -21,3 +21,21 @@ func TestProduceFitsItsBatchesToTheTopic(t *testing.T) {
 	// The limit applies after compression.
 	s.does(strings.Repeat("x", 100_000), "produce", "small", "--compression", "zstd")
 }
+
+func TestFailedProduceSaysWhereToResume(t *testing.T) {
+	s := shell{kit.Start(t, nil), t}
+	var good strings.Builder
+	for i := range 100 {
+		good.WriteString(itoa(i) + "=v\n")
+	}
+	for topic, c := range map[string]struct{ config, bad, want string }{
+		"keyless": {"cleanup.policy=compact", "plain", "line 101 has no key"},
+		"huge":    {"cleanup.policy=delete", strings.Repeat("x", 2<<20), "MESSAGE_TOO_LARGE: line 101 is larger"},
+		"large":   {"max.message.bytes=4096", strings.Repeat("x", 5000), "MESSAGE_TOO_LARGE: line 101 is larger"},
+	} {
+		s.does("", "topic", "create", topic, "--partitions", "3", "--config", c.config)
+		s.fails(1, good.String()+c.bad+"\n"+good.String(), []string{"produce", topic, "--key-separator", "="},
+			c.want, "all lines before line 101 are stored", "produced 100 records")
+		require.ElementsMatch(t, lines(good.String()), lines(s.does("", "consume", topic, "--exit-at-end", "--key-separator", "=")))
+	}
+}
