@@ -43,7 +43,7 @@ func newClusterStatus(c *clientFlags) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active and every replica is in sync")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full and every replica is in sync")
 	return cmd
 }
 
@@ -66,7 +66,21 @@ func unhealthy(s *report.Cluster) error {
 	if len(s.Partitions) > 0 {
 		return fmt.Errorf("not healthy: %s not in sync or moving", counted(int64(len(s.Partitions)), "partition"))
 	}
+	if note := fullDisk(s); note != "" {
+		return errors.New("not healthy: " + note)
+	}
 	return nil
+}
+
+// fullDisk returns the note of a node that refuses writes, or "". Other notes of an
+// active node may be momentary, as after a topic is created.
+func fullDisk(s *report.Cluster) string {
+	for _, n := range s.Nodes {
+		if strings.Contains(n.Note, "writes are refused") {
+			return fmt.Sprintf("node %d: %s", n.ID, shown(n.Note))
+		}
+	}
+	return ""
 }
 
 func (c *clientFlags) clusterStatus(ctx context.Context) (*report.Cluster, error) {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/report"
 )
 
 const produceHelp = `Write each line of standard input as a record. Byte order marks and Windows line
@@ -203,6 +206,7 @@ func (p *produceFlags) newWatchdog(conn *connection, topic string, exists bool) 
 	return &watchdog{
 		clientFlags: p.clientFlags, what: fmt.Sprintf("%s to acknowledge records of %s", p.bootstrap, topic),
 		waiting: func() bool { return p.sent.Load() > p.acked.Load() },
+		inquire: func(ctx context.Context) { p.noteFullDisk(ctx, conn) },
 		cause: func() string {
 			switch err := conn.unreachable(); {
 			case err != nil:
@@ -214,6 +218,17 @@ func (p *produceFlags) newWatchdog(conn *connection, topic string, exists bool) 
 			}
 			return "the broker hangs or cannot write; check its log and its free disk space"
 		},
+	}
+}
+
+// noteFullDisk names a full log directory, if the cluster's status shows one. The
+// client library retries a refused write without passing on the broker's reason.
+func (p *produceFlags) noteFullDisk(ctx context.Context, conn *connection) {
+	var status report.Cluster
+	if page, err := conn.firstPage(ctx, report.ClusterPath); err == nil && json.Unmarshal(page.Body, &status) == nil {
+		if note := fullDisk(&status); note != "" && ctx.Err() == nil {
+			p.notef("%s", note)
+		}
 	}
 }
 

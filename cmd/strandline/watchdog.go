@@ -27,9 +27,10 @@ func (c *clientFlags) noteIfSlow(what string) (done func() bool) {
 // output does not count.
 type watchdog struct {
 	*clientFlags
-	what    string        // completes "waiting for"
-	waiting func() bool   // reports whether the command depends on the broker now
-	cause   func() string // returns the likely reason for the wait
+	what    string                // completes "waiting for"
+	waiting func() bool           // reports whether the command depends on the broker now
+	cause   func() string         // returns the likely reason for the wait
+	inquire func(context.Context) // if set, runs in the background once a wait is reported
 
 	moved   atomic.Bool // set by the command on any progress
 	stalled atomic.Bool // set once the wait has been reported
@@ -61,6 +62,9 @@ func (w *watchdog) run(ctx context.Context, expire func(error)) {
 			return
 		case waited >= w.patience() && !w.stalled.Swap(true):
 			w.notef("waiting up to %s for %s: %s", w.timeout, w.what, w.cause())
+			if w.inquire != nil {
+				go w.inquire(ctx)
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package conformance
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,4 +39,17 @@ func TestFailedProduceSaysWhereToResume(t *testing.T) {
 			c.want, "all lines before line 101 are stored", "produced 100 records")
 		require.ElementsMatch(t, lines(good.String()), lines(s.does("", "consume", topic, "--exit-at-end", "--key-separator", "=")))
 	}
+}
+
+func TestCommandsNameAFullDisk(t *testing.T) {
+	s := shell{kit.Start(t, map[string]string{"disk.reserved.bytes": itoa(1 << 60)}), t}
+	s.does("", "topic", "create", "t")
+	kit.Eventually(t, time.Minute, "the check fails", func() bool {
+		_, stderr, code := s.CLI("", "cluster", "status", "--check")
+		return code == 1 && strings.Contains(stderr, "not healthy: node 1: log directory")
+	})
+	kit.Eventually(t, time.Minute, "produce names the cause", func() bool {
+		_, stderr, code := s.CLI("x\n", "produce", "t", "--timeout", "300ms")
+		return code == 1 && strings.Contains(stderr, "is full, writes are refused")
+	})
 }
