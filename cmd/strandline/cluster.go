@@ -88,6 +88,10 @@ func (c *clientFlags) clusterStatus(ctx context.Context) (*report.Cluster, error
 	if c.admin != "" {
 		get = c.getFromAdmin
 	}
+	return c.statusFrom(ctx, get)
+}
+
+func (c *clientFlags) statusFrom(ctx context.Context, get func(context.Context, string, any) error) (*report.Cluster, error) {
 	var status report.Cluster
 	switch err := get(ctx, report.ClusterPath, &status); {
 	case errors.Is(err, errNoPage):
@@ -101,8 +105,7 @@ func (c *clientFlags) clusterStatus(ctx context.Context) (*report.Cluster, error
 // confirmedStatus is clusterStatus for commands that change the cluster.
 func (c *clientFlags) confirmedStatus(ctx context.Context) (*report.Cluster, error) {
 	// The change goes to the bootstrap server, so the status has to come from there.
-	c.admin = ""
-	s, err := c.clusterStatus(ctx)
+	s, err := c.statusFrom(ctx, c.getPage)
 	if err == nil && !s.Quorum {
 		err = &kafkaError{kafka: kerr.NotController, sentence: "nothing was changed: " + noQuorum(s)}
 	}

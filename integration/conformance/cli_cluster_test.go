@@ -32,6 +32,7 @@ func TestCommandsReachTheGivenCluster(t *testing.T) {
 	near.fails(1, "", []string{"tier", "status", "-b", far.Addr, "--admin", near.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
 	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", far.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
 	near.fails(1, "", []string{"topic", "delete", "orders", "--admin", "http://" + deadAddr(t)}, "no admin listener answers")
+	near.fails(1, "", []string{"cluster", "forget", "7", "--admin", far.Admin}, near.Ready.ClusterID, far.Ready.ClusterID)
 
 	file := filepath.Join(t.TempDir(), "far.properties")
 	require.NoError(t, os.WriteFile(file, []byte("bootstrap.servers="+deadAddr(t)+","+far.Addr), 0o600))
