@@ -55,8 +55,14 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset cluster.Offset) (c
 		return cluster.NoOffset, fmt.Errorf("%s: %w: delete below %d, high watermark %d", p.name, ErrOffsetOutOfRange, offset, mark)
 	}
 	start, err := p.advanceLogStart(ctx, r, offset)
-	if err != nil || len(r.Replicas) == 1 || p.tiered() { // every leader reads the catalog
-		return start, err
+	if err != nil {
+		return cluster.NoOffset, err
+	}
+	if p.tiered() { // every leader reads the catalog, so the followers need not be awaited
+		return start, p.mirrorLogStart(ctx)
+	}
+	if len(r.Replicas) == 1 {
+		return start, nil
 	}
 	if err := p.awaitLogStart(ctx, r, start); err != nil {
 		return cluster.NoOffset, err
@@ -113,6 +119,18 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 		return cluster.NoOffset, err
 	}
 	return p.showLogStart(to), nil
+}
+
+// mirrorLogStart copies a tiered log's start into the checkpoint, from which a catalog
+// that was restored from a backup is repaired. A full disk does not fail the deletion:
+// the catalog has the offset, and the next periodic checkpoint writes it.
+func (p *Partition) mirrorLogStart(ctx context.Context) error {
+	p.startMu.Lock()
+	defer p.startMu.Unlock()
+	if err := p.checkpointLogStart(ctx, p.log.StartOffset()); !errors.Is(err, ErrDiskFull) {
+		return err
+	}
+	return nil
 }
 
 // checkpointLogStart makes a log start offset durable; startMu is held.

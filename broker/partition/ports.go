@@ -85,8 +85,8 @@ type LogStartKeeper interface {
 	Advance(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, offset, batchBase cluster.Offset) (cluster.Offset, error)
 }
 
-// LogStartCheckpoint keeps log start offsets of partitions without a tier, in
-// the log directory's log-start-offset-checkpoint.
+// LogStartCheckpoint keeps log start offsets in the log directory's
+// log-start-offset-checkpoint. For a tiered partition it is a copy of the catalog's.
 type LogStartCheckpoint interface {
 	// Persist returns nil once the offset is durable. Concurrent calls may
 	// share one write.

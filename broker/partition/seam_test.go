@@ -283,6 +283,46 @@ func TestDeleteRecordsNeedsCatalog(t *testing.T) {
 	require.Equal(t, []cluster.Offset{3}, f.remote.kept)
 }
 
+// startFile is a LogStartCheckpoint that can fail.
+type startFile struct {
+	start cluster.Offset
+	err   error
+}
+
+func (s *startFile) Persist(_ context.Context, _ cluster.TopicPartition, offset cluster.Offset) error {
+	if s.err == nil {
+		s.start = offset
+	}
+	return s.err
+}
+
+// TestTieredDeleteRecordsIsCheckpointed: the log directory knows of a deletion once it
+// is answered, so that older metadata cannot bring the records back.
+func TestTieredDeleteRecordsIsCheckpointed(t *testing.T) {
+	settings := testSettings()
+	settings.Tiered = true
+	f, file := newFixture(t, settings), &startFile{}
+	f.p.cfg.Checkpoint = file
+	f.lead(1)
+	f.append(f.batch(5))
+	deleteBelow := func(offset cluster.Offset) error {
+		_, err := f.p.DeleteRecords(t.Context(), offset)
+		return err
+	}
+	require.NoError(t, deleteBelow(2))
+	require.EqualValues(t, 2, file.start)
+
+	file.err = ErrStorage
+	require.ErrorIs(t, deleteBelow(3), ErrStorage)
+	file.err = nil
+	require.NoError(t, deleteBelow(3))
+	require.EqualValues(t, 3, file.start, "a retry writes it, though the catalog has it already")
+
+	file.err = ErrDiskFull
+	require.NoError(t, deleteBelow(4), "a full disk does not stop the deletion that frees it")
+	require.EqualValues(t, 4, f.p.LogStartOffset())
+}
+
 // TestIdleDuties: segment.ms seals an idle segment, flush.ms syncs, an idle
 // producer is forgotten (PR-03), and a trimmed file goes after its delay.
 func TestIdleDuties(t *testing.T) {

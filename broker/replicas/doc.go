@@ -52,8 +52,8 @@
 //
 //   - M4 A log directory that was known and is now empty or missing is refused.
 //
-//   - M5 DeleteRecords of a partition without a tier is answered after
-//     log-start-offset-checkpoint holds the offset durably.
+//   - M5 DeleteRecords is answered after log-start-offset-checkpoint holds the offset
+//     durably. On a full disk the catalog alone suffices for a tiered partition.
 //
 //   - M7 Once the copy of a moving replica takes the replica's name, it is
 //     authoritative. It is complete and durable, and has a higher move count than

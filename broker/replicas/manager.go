@@ -419,7 +419,7 @@ func (m *Manager) hook(step string) {
 	}
 }
 
-// Persist makes a log start offset of a partition without a tier durable (M5).
+// Persist makes a log start offset durable (M5).
 func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset cluster.Offset) error {
 	r := m.lookup(tp)
 	if r == nil {
