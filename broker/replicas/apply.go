@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -292,6 +293,9 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		}
 	} else {
 		m.reportMissing(settings, f, log)
+		if o == openFound {
+			m.reportLostHead(settings, f, cfg, log)
+		}
 		r.role = &roleState{hole: firstHole(settings, cfg, log), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
 		home := r.home
 		r.p = partition.New(partition.Config{
@@ -355,6 +359,27 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 	for _, gone := range log.Missing() {
 		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served", "partition", f.key.String(), "dir", f.dir.path, "from", gone.From, "to", gone.To-1)
 	}
+}
+
+// reportLostHead says which offsets are gone before the first segment, where the log
+// now starts. Retention checkpoints a log start before it removes a segment, and
+// compaction keeps the first base offset, so neither leaves such a gap. The partition
+// reports it for a log whose start is in the catalog.
+func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.Config, log *locallog.Log) {
+	first := log.LocalStartOffset()
+	if !f.dir.startsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.startsByCatalog(f) {
+		return
+	}
+	// A follower that begins again lowers its recovery point first, and stores its start last.
+	if cfg.RecoveryPoint <= cfg.LogStart {
+		return
+	}
+	// A copy of a compacted log drops its empty first segment if that cannot span the gap.
+	if (settings.CleanupPolicy.Compact() || log.Compacted()) && log.Segments()[0].Next-cfg.LogStart > math.MaxInt32 {
+		return
+	}
+	m.cfg.Logger.Error("records are missing: the first segment was lost; the log starts after them",
+		"partition", f.key.String(), "dir", f.dir.path, "from", cfg.LogStart, "to", first-1)
 }
 
 // logConfig returns the configuration and the high watermark for opening a

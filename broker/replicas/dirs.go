@@ -63,8 +63,10 @@ type dir struct {
 	slots, earlySlots chan struct{}
 	// recoveryLost says that the recovery points could not be understood.
 	recoveryLost bool
-	replicas     atomic.Int64
-	names        names
+	// startsCertain says that a current copy confirmed the log starts when they were loaded.
+	startsCertain bool
+	replicas      atomic.Int64
+	names         names
 }
 
 type offlineReason struct{ err error }

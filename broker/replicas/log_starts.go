@@ -52,11 +52,16 @@ func (m *Manager) startsByCheckpoint(f folder) bool {
 	if !exists || cluster.InternalTopic(topic.Name) {
 		return false
 	}
+	return !m.startsByCatalog(f)
+}
+
+// startsByCatalog reports whether the catalog has a log's start.
+func (m *Manager) startsByCatalog(f folder) bool {
 	if m.cfg.Remote == nil {
-		return true
+		return false
 	}
 	_, known := m.cfg.Remote.LogStartOffset(f.tp())
-	return !known
+	return known
 }
 
 // endsBelow reports whether an unopened log ends below the offset. It reads the last

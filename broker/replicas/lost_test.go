@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/partition"
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
@@ -57,6 +58,99 @@ func TestLostFiles(t *testing.T) {
 		require.Contains(t, again.log.String(), "the folder of a partition is gone")
 		require.Regexp(t, `msg="replica cannot be opened" partition=t-0 .* remedy="restore the file from a copy.* move the folder /data/logs/t-0 out`, again.log.String())
 		again.kill() // a directory with a replica that does not open has no orderly stop
+	})
+}
+
+// TestLostFirstSegment: the offsets before the first segment are reported if they
+// were lost, and only then.
+func TestLostFirstSegment(t *testing.T) {
+	const dir, alarm = "/data/logs", "records are missing"
+	// filled returns a restarted node with segments at 0, 10 and 20, and all checkpoints.
+	filled := func(t *testing.T, policy string) (*disk.Crash, *node, cluster.TopicID) {
+		fs, ctl := disk.NewCrash(1), newController(t)
+		n := startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		topic := ctl.create("t", 1, map[string]string{"cleanup.policy": policy, "retention.ms": "-1"})
+		synctest.Wait()
+		for range 2 {
+			n.produce(topic, 0, 10)
+			require.NoError(t, n.get(topic, 0).Roll())
+		}
+		n.produce(topic, 0, 10)
+		n.stop()
+		n = startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		return fs, n, topic
+	}
+	nextStart := func(n *node, fs disk.FS) string {
+		again := startNode(n.t, fs, n.ctl.fork(n.t), nil, dir)
+		again.kill()
+		return again.log.String()
+	}
+	replaceLog := func(t *testing.T, fs disk.FS, first cluster.Offset) {
+		for _, base := range []cluster.Offset{0, 10, 20} {
+			require.NoError(t, fs.Remove(path.Join(dir, "t-0", segment.Name(base, segment.LogSuffix))))
+		}
+		require.NoError(t, disk.WriteFileAtomic(fs, path.Join(dir, "t-0", segment.Name(first, segment.LogSuffix)), nil))
+	}
+	trim := func(t *testing.T, n *node, topic cluster.TopicID) {
+		_, err := n.get(topic, 0).AdvanceLogStart(t.Context(), 10)
+		require.NoError(t, err)
+		removed, _, err := n.get(topic, 0).TrimLocal(10)
+		require.NoError(t, err)
+		require.Equal(t, 1, removed)
+	}
+	for _, policy := range []string{"delete", "compact"} {
+		t.Run("lost, "+policy, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs, n, _ := filled(t, policy)
+				n.stop()
+				require.NotContains(t, nextStart(n, fs.Kill()), alarm)
+				require.NoError(t, fs.Remove(path.Join(dir, "t-0", segment.Name(0, segment.LogSuffix))))
+				require.Regexp(t, `level=ERROR msg="`+alarm+`.* partition=t-0 .* from=0 to=9\n`, nextStart(n, fs))
+			})
+		})
+	}
+	t.Run("retention, then a power loss", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			fs, n, topic := filled(t, "delete")
+			trim(t, n, topic)
+			after := fs.Clone(nil)
+			n.kill()
+			require.NotContains(t, nextStart(n, after), alarm)
+		})
+	})
+	t.Run("retention, then a stale checkpoint", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			fs, n, topic := filled(t, "delete")
+			before := fs.Kill()
+			trim(t, n, topic)
+			n.stop()
+			for _, name := range []string{logStartName, logStartName + copySuffix} {
+				data, err := disk.ReadFile(before, path.Join(dir, name))
+				require.NoError(t, err)
+				require.NoError(t, disk.WriteFileAtomic(fs, path.Join(dir, name), data))
+			}
+			require.NotContains(t, nextStart(n, fs), alarm)
+		})
+	})
+	t.Run("a copy of a compacted log that begins with a wide gap", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			fs, n, _ := filled(t, "compact")
+			n.stop()
+			replaceLog(t, fs, 1<<32)
+			require.NotContains(t, nextStart(n, fs), alarm)
+		})
+	})
+	t.Run("killed while it begins again", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			fs, n, _ := filled(t, "delete")
+			time.Sleep(2 * housekeepingEvery) // the copies are renewed
+			require.NoError(t, n.m.lower(n.dirs.dirs[0], folderKey{"t", 0}, partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
+			n.kill()
+			replaceLog(t, fs, 50)
+			require.NotContains(t, nextStart(n, fs), alarm)
+		})
 	})
 }
 

@@ -117,7 +117,7 @@ func (m *Manager) loadCheckpoints(d *dir) error {
 	if err != nil {
 		return err
 	}
-	if certain {
+	if d.startsCertain = certain; certain {
 		return nil
 	}
 	return m.checkLogStarts(d, copied, startsLost)
