@@ -86,7 +86,12 @@ func OpenDirs(cfg DirsConfig) (*Dirs, error) {
 	d := &Dirs{cfg: cfg, format: loneFormat}
 	known, err := readKnownDirs(cfg.FS, cfg.MetadataDir)
 	if err != nil {
-		return nil, &DirError{Dir: cfg.MetadataDir, Reason: "the list of known log directories cannot be read", Cause: err}
+		refusal := &DirError{Dir: cfg.MetadataDir, Reason: "the list of known log directories cannot be read", Cause: err}
+		if errors.Is(err, errBadKnownDirs) {
+			refusal.Remedy = "the next start writes it again: make sure that every log directory is mounted and in log.dirs, and run: rm " +
+				path.Join(cfg.MetadataDir, knownDirsName)
+		}
+		return nil, refusal
 	}
 	d.known = known
 	for _, name := range cfg.Dirs {

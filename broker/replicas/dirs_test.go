@@ -47,6 +47,24 @@ func TestDirectoriesAreRemembered(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
+func TestDamagedListOfDirectories(t *testing.T) {
+	fs, name := initialised(t), path.Join(metadataDir, knownDirsName)
+	before, err := disk.ReadFile(fs, name)
+	require.NoError(t, err)
+	require.NoError(t, disk.WriteFileAtomic(fs, name, nil))
+	_, err = OpenDirs(dirsConfig(fs, twoDirs...))
+	require.ErrorContains(t, err, "run: rm "+name)
+
+	require.NoError(t, fs.Remove(name))
+	d, err := OpenDirs(dirsConfig(fs, twoDirs...))
+	require.NoError(t, err)
+	require.NoError(t, d.Init(clusterID))
+	require.NoError(t, d.Close())
+	after, err := disk.ReadFile(fs, name)
+	require.NoError(t, err)
+	require.Equal(t, before, after)
+}
+
 func TestRefusedDirectories(t *testing.T) {
 	write := func(name, text string) func(*testing.T, *disk.Crash) {
 		return func(t *testing.T, fs *disk.Crash) {

@@ -131,6 +131,8 @@ type knownDir struct {
 	ID   string `json:"id"`
 }
 
+var errBadKnownDirs = errors.New(knownDirsName + " is damaged")
+
 func readKnownDirs(fs disk.FS, metadataDir string) (knownDirs, error) {
 	data, err := disk.ReadFile(fs, path.Join(metadataDir, knownDirsName))
 	if errors.Is(err, os.ErrNotExist) {
@@ -141,7 +143,7 @@ func readKnownDirs(fs disk.FS, metadataDir string) (knownDirs, error) {
 	}
 	var k knownDirs
 	if err := json.Unmarshal(data, &k); err != nil {
-		return k, fmt.Errorf("%s: %w", knownDirsName, err)
+		return k, fmt.Errorf("%w: %w", errBadKnownDirs, err)
 	}
 	if k.Version > 1 {
 		return k, fmt.Errorf("%s: version %d is newer than this program's", knownDirsName, k.Version)

@@ -111,11 +111,12 @@ func (n *Node) readStoreRecord(name string) (objstore.Location, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return l, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(data, &l)
-	}
 	if err != nil {
 		return l, &ExitError{Code: ExitDirectory, Err: fmt.Errorf("%s: %w", name, err)}
+	}
+	if err := json.Unmarshal(data, &l); err != nil {
+		return l, &ExitError{Code: ExitDirectory, Err: fmt.Errorf(
+			"%s is damaged: %w (the next start writes it again: make sure that remote.store.url names the store that this node last used, and run: rm %s)", name, err, name)}
 	}
 	return l, nil
 }

@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"path"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,7 +105,12 @@ func (n *Node) unreadable(err error) error {
 	if errors.Is(err, state.ErrNewerFormat) {
 		return n.dir.refuse(errors.Join(ErrNewerFormat, err), "%v", err)
 	}
-	return n.orRejoin(n.dir.refuse(err, "%v", err))
+	e := n.dir.refuse(err, "%v", err)
+	if errors.Is(err, state.ErrNoFolder) {
+		dir := path.Join(n.dir.path, "state")
+		e.Remedy = fmt.Sprintf("the next start rebuilds the state from the Raft log and its snapshot if you run: mv %s %s.damaged", dir, dir)
+	}
+	return n.orRejoin(e)
 }
 
 // applied takes changes from the state. The first ones, of a restore at start,

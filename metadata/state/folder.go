@@ -34,7 +34,7 @@ func (f folders) live() (uint64, error) {
 	}
 	n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("%s names no folder: %q", path.Join(f.dir, currentName), data)
+		return 0, fmt.Errorf("%s %w: %q", path.Join(f.dir, currentName), ErrNoFolder, data)
 	}
 	return n, nil
 }

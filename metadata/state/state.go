@@ -20,6 +20,8 @@ import (
 var (
 	// ErrNewerFormat says that a newer version has written the state.
 	ErrNewerFormat = errors.New("metadata state was written by a newer version")
+	// ErrNoFolder says that the file which names the live folder is damaged.
+	ErrNoFolder = errors.New("names no folder")
 	// ErrStopped is returned by Apply once the state has stopped (T4).
 	ErrStopped = errors.New("metadata state has stopped")
 )
