@@ -217,7 +217,10 @@ func (d *Dirs) check(one *dir, id string, known bool) error {
 	case m.format > formatVersion:
 		return refuse("its format %d is newer than the %d of this program", m.format, formatVersion)
 	case m.nodeID != d.cfg.NodeID:
-		return refuse("it belongs to node.id %d, this is %d", m.nodeID, d.cfg.NodeID)
+		return &DirError{
+			Dir: one.path, Reason: fmt.Sprintf("it belongs to node.id %d, this is %d", m.nodeID, d.cfg.NodeID),
+			Remedy: fmt.Sprintf("set log.dirs to directories of this node's own, or set node.id=%d if this is that node", m.nodeID),
+		}
 	case d.clusterID != "" && m.clusterID != d.clusterID:
 		return refuse("it belongs to cluster.id %s, another log directory to %s", m.clusterID, d.clusterID)
 	case known && id != m.directoryID.String():

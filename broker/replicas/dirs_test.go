@@ -84,7 +84,7 @@ func TestRefusedDirectories(t *testing.T) {
 		{"empty name", write("/new/meta.properties", ""), []string{"/new"}, "meta.properties is empty or damaged"},
 		{"name without ids", write("/new/meta.properties", "#\nversion=1\n"), []string{"/new"}, "meta.properties is empty or damaged"},
 		{"empty name of a known one", write(twoDirs[1]+"/meta.properties", ""), twoDirs, "meta.properties is empty or damaged"},
-		{"another node", write("/new/meta.properties", fmt.Sprintf(ours, 2, clusterID, id, 1)), []string{"/new"}, "belongs to node.id 2"},
+		{"another node", write("/new/meta.properties", fmt.Sprintf(ours, 2, clusterID, id, 1)), []string{"/new"}, "belongs to node.id 2, this is 1 (set log.dirs"},
 		{"another cluster", write("/new/meta.properties", fmt.Sprintf(ours, 1, "other", id, 1)), []string{twoDirs[0], "/new"}, "belongs to cluster.id other"},
 		{"newer format", write("/new/meta.properties", fmt.Sprintf(ours, 1, clusterID, id, 3)), []string{"/new"}, "is newer than"},
 		{"garbage", write("/new/meta.properties", "what"), []string{"/new"}, "cannot be understood"},

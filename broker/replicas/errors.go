@@ -23,7 +23,7 @@ type DirError struct {
 }
 
 func (e *DirError) Error() string {
-	s := fmt.Sprintf("log directory %s: %s", e.Dir, e.Reason)
+	s := fmt.Sprintf("log directory %s: %s", absolute(e.Dir), e.Reason)
 	if e.Cause != nil {
 		s += ": " + e.Cause.Error()
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -43,7 +44,11 @@ type DirError struct {
 }
 
 func (e *DirError) Error() string {
-	s := fmt.Sprintf("metadata directory %s: %s", e.Dir, e.Reason)
+	dir, err := filepath.Abs(e.Dir)
+	if err != nil {
+		dir = e.Dir
+	}
+	s := fmt.Sprintf("metadata directory %s: %s", dir, e.Reason)
 	if e.Remedy != "" {
 		s += " (" + e.Remedy + ")"
 	}
@@ -169,7 +174,9 @@ func (d *directory) check(node cluster.BrokerID) error {
 	case p.format == 0:
 		return d.refuse(ErrForeign, "its %s is not of this program: it may be a data directory of Apache Kafka", metaName)
 	case p.nodeID != node:
-		return d.refuse(ErrForeign, "it belongs to node.id %d, this node is %d", p.nodeID, node)
+		e := d.refuse(ErrForeign, "it belongs to node.id %d, this node is %d", p.nodeID, node)
+		e.Remedy = fmt.Sprintf("set metadata.log.dir to a directory of this node's own, or set node.id=%d if this is that node", p.nodeID)
+		return e
 	case p.clusterID == "" || p.directoryID.IsZero():
 		return d.refuse(ErrForeign, "%s lacks cluster.id or directory.id", metaName)
 	}
@@ -207,5 +214,20 @@ func (d *directory) refuse(cause error, format string, args ...any) *DirError {
 func (d *directory) wiped(logDirs []string) *DirError {
 	e := d.refuse(ErrWiped, "it has no metadata, but log directories have data (%s)", strings.Join(logDirs, ", "))
 	e.Remedy = "mount its disk or restore it from a backup; to begin anew and give the data up, empty the log directories too"
+	return e
+}
+
+// orElsewhere puts the likeliest remedy first where metadata and logs do not belong
+// together and the path is relative.
+func (d *directory) orElsewhere(e *DirError) *DirError {
+	if path.IsAbs(d.path) {
+		return e
+	}
+	remedy := fmt.Sprintf("metadata.log.dir is the relative path %s: if this node last ran in another working directory, "+
+		"start it from there, or set metadata.log.dir to the absolute path of the metadata there", d.path)
+	if e.Remedy != "" {
+		remedy += "; otherwise " + e.Remedy
+	}
+	e.Remedy = remedy
 	return e
 }

@@ -215,7 +215,7 @@ func TestRefusals(t *testing.T) {
 		cause   error
 		reason  string
 	}{
-		"another node":    {change: func(cfg *node.Config) { cfg.Broker.NodeID = 2 }, cause: node.ErrForeign, reason: "belongs to node.id 1"},
+		"another node":    {change: func(cfg *node.Config) { cfg.Broker.NodeID = 2 }, cause: node.ErrForeign, reason: "belongs to node.id 1, this node is 2 (set metadata.log.dir"},
 		"another cluster": {logDirs: "other", cause: node.ErrForeign, reason: "the log directories to other"},
 		"newer format":    {damage: rewrite(string(meta) + "strandline.format=3\n"), cause: node.ErrNewerFormat, reason: "newer"},
 		"empty name":      {damage: rewrite(""), cause: node.ErrForeign, reason: "meta.properties is empty or damaged"},
@@ -304,6 +304,24 @@ func TestDamagedStatePointer(t *testing.T) {
 		require.Equal(t, topics, n.Image().TopicCount())
 		require.NoError(t, n.Close())
 	})
+}
+
+func TestAnotherWorkingDirectory(t *testing.T) {
+	const advice = "relative path data/metadata: if this node last ran in another working directory"
+	noLeak(t)
+	here := t.TempDir()
+	t.Chdir(here)
+	cfg := nodeConfig(t, disk.OS())
+	cfg.Dir = "./data/metadata"
+	_, err := start(t, cfg, "logs")
+	require.ErrorIs(t, err, node.ErrWiped)
+	require.ErrorContains(t, err, "metadata directory "+filepath.Join(here, cfg.Dir)+":")
+	require.ErrorContains(t, err, advice)
+
+	cfg.Dir = filepath.Join(here, cfg.Dir)
+	_, err = start(t, cfg, "logs")
+	require.ErrorIs(t, err, node.ErrWiped)
+	require.NotContains(t, err.Error(), "working directory")
 }
 
 func TestLocked(t *testing.T) {

@@ -89,7 +89,7 @@ func (n *Node) prepare(ctx context.Context, logsID string) error {
 	case d.fresh && logsID != "" && !rejoins:
 		return n.wiped()
 	case !d.fresh && logsID != "" && logsID != d.clusterID:
-		return d.refuse(ErrForeign, "it belongs to cluster.id %s, the log directories to %s", d.clusterID, logsID)
+		return d.orElsewhere(d.refuse(ErrForeign, "it belongs to cluster.id %s, the log directories to %s", d.clusterID, logsID))
 	case n.cfg.Mesh == nil && (d.clustered() || len(n.cfg.Broker.Peers()) > 0):
 		return errors.New("a node of a cluster needs a mesh")
 	case d.fresh:
@@ -209,10 +209,10 @@ func (n *Node) checkCompany(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) wiped() error { return n.orRejoin(n.dir.wiped(n.cfg.LogDirs)) }
+func (n *Node) wiped() error { return n.dir.orElsewhere(n.orRejoin(n.dir.wiped(n.cfg.LogDirs))) }
 
 // orRejoin gives the remedy that a member of a cluster has for lost metadata.
-func (n *Node) orRejoin(e *DirError) error {
+func (n *Node) orRejoin(e *DirError) *DirError {
 	if n.dir.clustered() || n.cfg.Logs != nil && n.cfg.Logs.Clustered() {
 		e.Remedy = "mount the right disk; to fetch the metadata from the other nodes and keep the logs, run: touch " + path.Join(n.dir.path, rejoinName)
 	}
