@@ -108,7 +108,7 @@ func (m *Manager) verifyCheckpoints(d *dir) (starts *checkpointCopy, certain boo
 	}
 	if d.clean && d.epoch >= 0 && (d.epoch < lastRun || current(points) && uint64(d.epoch) > points.index) {
 		m.cfg.Logger.Warn("the clean-shutdown file is not from the last run and is ignored", "dir", d.path, "broker_epoch", d.epoch, "last_broker_epoch", lastRun)
-		d.clean = false
+		d.clean, d.outdated = false, d.epoch < lastRun
 	}
 	return starts, current(starts), nil
 }

@@ -65,8 +65,10 @@ type dir struct {
 	recoveryLost bool
 	// startsCertain says that a current copy confirmed the log starts when they were loaded.
 	startsCertain bool
-	replicas      atomic.Int64
-	names         names
+	// outdated says that it was closed before the broker's last run, as a backup was.
+	outdated bool
+	replicas atomic.Int64
+	names    names
 }
 
 type offlineReason struct{ err error }

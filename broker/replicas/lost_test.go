@@ -154,6 +154,33 @@ func TestLostFirstSegment(t *testing.T) {
 	})
 }
 
+// TestTopicNewerThanItsDirectory: a partition that a restored directory lacks is
+// named. One whose folder was not made before a stop is not.
+func TestTopicNewerThanItsDirectory(t *testing.T) {
+	const dir, alarm = "/data/logs", "has no folder of a partition"
+	synctest.Test(t, func(t *testing.T) {
+		fs, ctl := disk.NewCrash(1), newController(t)
+		n := startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		ctl.create("old", 1, nil)
+		synctest.Wait()
+		n.stop()
+		backup := fs.Kill()
+		topic := ctl.create("new", 1, nil)
+
+		n = startNode(t, fs, ctl, nil, dir)
+		n.activate()
+		n.produce(topic, 0, 10)
+		n.stop()
+		require.NotContains(t, n.log.String(), alarm)
+
+		n = startNode(t, backup, ctl, nil, dir)
+		n.kill()
+		require.Regexp(t, "level=ERROR .*"+alarm+".* partition=new-0 dir="+dir, n.log.String())
+		require.Equal(t, 1, strings.Count(n.log.String(), alarm))
+	})
+}
+
 // TestLostMetadata: metadata that is older than a log directory is refused,
 // before a folder is taken for one of a topic that was deleted (M6).
 func TestLostMetadata(t *testing.T) {

@@ -70,6 +70,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("start cancelled: %w", err)
 	}
+	m.reportNewerThanDirs(img)
 	for _, d := range m.cfg.Dirs.dirs {
 		m.reportLostFolders(img, d, found)
 		m.dropEntries(d, found)
@@ -224,6 +225,28 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 			continue
 		}
 		m.cfg.Logger.Error("the folder of a partition is gone, with its local records; it is made anew", "partition", k.String(), "dir", d.path, "records_below", point)
+	}
+}
+
+// reportNewerThanDirs names the replicas that have no folder because their directory
+// is older than they are. Without that evidence a missing folder proves nothing: a
+// stop may come between a topic's creation and its folder's.
+func (m *Manager) reportNewerThanDirs(img *image.Image) {
+	dirs := m.cfg.Dirs.dirs
+	if !slices.ContainsFunc(dirs, func(d *dir) bool { return d.outdated }) {
+		return
+	}
+	for t := range img.Topics() {
+		for n, p := range t.Partitions {
+			if !slices.Contains(p.Replicas, m.self) || m.lookup(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}) != nil {
+				continue
+			}
+			placed := p.Dir(m.self)
+			if i := slices.IndexFunc(dirs, func(d *dir) bool { return d.outdated && (d.id == placed || placed.IsZero()) }); i >= 0 {
+				m.cfg.Logger.Error("a log directory is older than the metadata and has no folder of a partition; any local records of it are lost, and it is made anew",
+					"partition", folderKey{t.Name, int32(n)}.String(), "dir", dirs[i].path)
+			}
+		}
 	}
 }
 
