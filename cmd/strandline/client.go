@@ -21,9 +21,14 @@ const (
 	adminEnv         = "STRANDLINE_ADMIN"
 )
 
-// needsNoBroker is the annotation of a command that inherits the client flags but
-// reaches no cluster.
-const needsNoBroker = "needsNoBroker"
+// discards reports whether a command can destroy records, offsets or a node's membership.
+func discards(cmd *cobra.Command) bool {
+	switch cmd.Name() {
+	case "delete", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "forget", "remove-voter":
+		return true
+	}
+	return false
+}
 
 // source says where a setting came from. A greater source overrides a lesser one.
 type source int
@@ -113,8 +118,8 @@ func (c *clientFlags) resolve(cmd *cobra.Command) error {
 			return usagef("%s is set, but the variable is called %s; rename it or give -b", misspelled, bootstrapEnv)
 		}
 	}
-	if c.bootstrapFrom == fromDefault && c.adminFrom == fromDefault && cmd.Annotations[needsNoBroker] == "" {
-		if err := cmp.Or(refuseEmpty(bootstrapEnv, "-b"), refuseEmpty(adminEnv, "-b")); err != nil {
+	if c.bootstrapFrom == fromDefault && c.adminFrom == fromDefault && discards(cmd) {
+		if err := cmp.Or(refuseEmpty(bootstrapEnv), refuseEmpty(adminEnv)); err != nil {
 			return err
 		}
 	}
@@ -140,9 +145,9 @@ func flagOrEnv(cmd *cobra.Command, flag, variable string, value *string) source 
 
 // refuseEmpty rejects a variable that is set to nothing. That is usually an unset
 // variable of a script, which did not mean the default address.
-func refuseEmpty(variable, flag string) error {
+func refuseEmpty(variable string) error {
 	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {
-		return usagef("%s is set but empty; give it an address, give %s, or unset it to use the default", variable, flag)
+		return usagef("%s is set but empty; give it an address, give -b, or unset it to use the default", variable)
 	}
 	return nil
 }

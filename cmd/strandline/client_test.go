@@ -41,18 +41,19 @@ func unsetenv(t *testing.T, variables ...string) {
 	}
 }
 
-func TestEmptyVariableIsNotTheDefaultCluster(t *testing.T) {
+func TestEmptyVariableDoesNotDeleteOnTheDefaultCluster(t *testing.T) {
+	newDelete := func(c *clientFlags) *cobra.Command {
+		cmd := newTopic(c)
+		cmd.Use = "delete"
+		return cmd
+	}
 	for _, variable := range []string{bootstrapEnv, adminEnv} {
 		unsetenv(t, bootstrapEnv, adminEnv)
 		t.Setenv(variable, "")
-		require.ErrorContains(t, resolveWith(t, newTopic, "").err, variable+" is set but empty")
-		require.NoError(t, resolveWith(t, newTopic, "bootstrap.servers=a:1").err)
-		require.NoError(t, resolveWith(t, newTopic, "", "-b", "a:1").err)
-		require.NoError(t, resolveWith(t, newTier, "", "--admin", "http://a:1").err)
-
-		root := newRoot()
-		root.SetArgs([]string{"tier", "move"})
-		require.ErrorContains(t, root.Execute(), "want the new store's URL", "it needs no cluster")
+		require.ErrorContains(t, resolveWith(t, newDelete, "").err, variable+" is set but empty")
+		require.NoError(t, resolveWith(t, newDelete, "bootstrap.servers=a:1").err)
+		require.NoError(t, resolveWith(t, newDelete, "", "-b", "a:1").err)
+		require.Equal(t, []string{defaultBootstrap}, resolveWith(t, newTopic, "").seeds, "other commands take it as unset")
 	}
 }
 

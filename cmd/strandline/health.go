@@ -33,13 +33,8 @@ func newHealth() *cobra.Command {
 			"For partitions without a leader, use `strandline cluster status --check`.",
 		Example: "  systemctl restart strandline && strandline health --wait --timeout 10m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if flagOrEnv(cmd, "admin", adminEnv, &address) == fromDefault {
-				if err := refuseEmpty(adminEnv, "--admin"); err != nil {
-					return err
-				}
-				if _, set := os.LookupEnv(bootstrapEnv); set {
-					cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, bootstrapEnv)
-				}
+			if flagOrEnv(cmd, "admin", adminEnv, &address) == fromDefault && os.Getenv(bootstrapEnv) != "" {
+				cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, bootstrapEnv)
 			}
 			if u, err := url.Parse(address); err != nil || u.Scheme != "http" || u.Host == "" {
 				return usagef("admin listener %s: want http://host:port", shellWord(address))

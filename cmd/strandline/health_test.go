@@ -51,8 +51,6 @@ func TestHealthNamesTheDefaultNode(t *testing.T) {
 		return root.ExecuteContext(ctx)
 	}
 	t.Setenv(adminEnv, "")
-	require.ErrorContains(t, health(), adminEnv+" is set but empty")
-	unsetenv(t, adminEnv)
 	t.Setenv(bootstrapEnv, "far:9092")
 	require.ErrorIs(t, health(), context.Canceled)
 	require.Contains(t, stderr.String(), "asking the node at "+defaultAdmin)

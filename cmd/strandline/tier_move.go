@@ -28,7 +28,6 @@ func newTierMove(c *clientFlags) *cobra.Command {
 			"run it again, and start the broker with the new remote.store.url. In a cluster, stop all brokers.",
 		Example: "  strandline tier move s3://events/prod --set remote.store.endpoint=http://localhost:9000\n" +
 			"  strandline tier move s3://new/prod --config server.properties --to-set remote.store.region=eu-west-1",
-		Annotations: map[string]string{needsNoBroker: "true"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 1 || len(args) > 2 {
 				return usagef("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s", counted(int64(len(args)), "argument"))

@@ -71,7 +71,7 @@ func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswe
 			return nil, fmt.Errorf("the topic is deleted, but the state of its objects is unknown: %w", err)
 		}
 		if !pause(ctx, retryPause) {
-			return nil, &serverError{errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms")}
+			return nil, &serverError{errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms, and `strandline tier status` names any other cause")}
 		}
 	}
 }
