@@ -121,8 +121,8 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 }
 
 // bisectMaxTimestamp finds the greatest timestamp up to high by lookups. It is
-// needed when a header claims a timestamp that no readable record has: earlier
-// builds stored compressed batches unchecked.
+// needed when a header claims a timestamp that no readable record has. The record may
+// lie below the log start, and earlier builds stored compressed batches unchecked.
 func (l *Log) bisectMaxTimestamp(row []*segment.Segment, high int64, bound cluster.Offset) (Found, bool, error) {
 	best, ok, err := l.searchSegments(row, 0, bound)
 	if err != nil || !ok {
@@ -142,7 +142,7 @@ func (l *Log) bisectMaxTimestamp(row []*segment.Segment, high int64, bound clust
 	return best, true, nil
 }
 
-// firstAt finds the first record with a segment's greatest timestamp.
+// firstAt finds the first record from start on with a segment's greatest timestamp.
 func firstAt(seg *segment.Segment, greatest int64, start, bound cluster.Offset) (Found, bool, error) {
 	var d recordbatch.Decoder
 	for from := start; ; {
@@ -151,6 +151,9 @@ func firstAt(seg *segment.Segment, greatest int64, start, bound cluster.Offset) 
 			return Found{}, false, err
 		}
 		o, any, err := recordbatch.OffsetOfMaxTimestamp(b, &d)
+		if err == nil && any && o < start {
+			o, _, any, err = recordbatch.OffsetForTimestampFrom(b, greatest, start, &d)
+		}
 		if err != nil || any {
 			return Found{o, greatest, b.PartitionLeaderEpoch()}, any, err
 		}

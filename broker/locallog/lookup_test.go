@@ -64,6 +64,28 @@ func TestTimestampsInsideABatch(t *testing.T) {
 	require.Equal(t, cluster.Offset(2), f.Offset, "not below the log start")
 }
 
+// The log start lies inside a batch, past the record that gave the header its timestamp.
+func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
+	for _, codec := range []recordbatch.Codec{recordbatch.None, recordbatch.Zstd} {
+		l := openLog(t, config(disk.NewCrash(1)))
+		for _, stamps := range [][]int64{{1, 90, 2, 90, 70, 3}, {4, 50}} {
+			b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: l.EndOffset(), Codec: codec})
+			for _, ts := range stamps {
+				b.Add(ts, nil, []byte("v"))
+			}
+			_, err := l.Append(b.Build())
+			require.NoError(t, err)
+		}
+		for start, want := range []Found{{1, 90, 0}, {1, 90, 0}, {3, 90, 0}, {3, 90, 0}, {4, 70, 0}, {7, 50, 0}, {7, 50, 0}} {
+			l.SetStartOffset(cluster.Offset(start))
+			f, ok, err := l.MaxTimestamp(l.EndOffset())
+			require.NoError(t, err)
+			require.True(t, ok)
+			require.Equal(t, want, f, "log start %d", start)
+		}
+	}
+}
+
 // RT-01: a stamp far in the future is its own segment's maximum, not a later
 // one's, and the clock rolls the segment all the same.
 func TestFutureTimestampStaysInItsSegment(t *testing.T) {
