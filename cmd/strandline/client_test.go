@@ -57,6 +57,22 @@ func TestEmptyVariableDoesNotDeleteOnTheDefaultCluster(t *testing.T) {
 	}
 }
 
+// discards matches names, so renaming a command must not drop its protection.
+func TestCommandsThatDiscardData(t *testing.T) {
+	var got []string
+	for _, parent := range newRoot().Commands() {
+		for _, cmd := range parent.Commands() {
+			if discards(cmd) {
+				got = append(got, parent.Name()+" "+cmd.Name())
+			}
+		}
+	}
+	require.ElementsMatch(t, []string{
+		"cluster elect", "cluster forget", "cluster remove-voter", "group delete", "group delete-offsets",
+		"group reset-offsets", "topic alter", "topic delete", "txn abort",
+	}, got)
+}
+
 func TestAddressFlagsTakeOneValue(t *testing.T) {
 	parse := func(line string) error {
 		cmd, flags, err := newRoot().Find(strings.Fields(line))
