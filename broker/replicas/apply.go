@@ -363,8 +363,8 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 
 // reportLostHead says which offsets are gone before the first segment, where the log
 // now starts. Retention checkpoints a log start before it removes a segment, and
-// compaction keeps the first base offset, so neither leaves such a gap. The partition
-// reports it for a log whose start is in the catalog.
+// compaction keeps the first base offset, so neither leaves such a gap. If the catalog
+// holds the log start, the partition reports the gap instead.
 func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.Config, log *locallog.Log) {
 	first := log.LocalStartOffset()
 	if !f.dir.startsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.startsByCatalog(f) {

@@ -154,8 +154,8 @@ func TestLostFirstSegment(t *testing.T) {
 	})
 }
 
-// TestTopicNewerThanItsDirectory: a partition that a restored directory lacks is
-// named. One whose folder was not made before a stop is not.
+// TestTopicNewerThanItsDirectory: the start names a partition that a restored
+// directory lacks. It logs nothing if the broker stopped before it made the folder.
 func TestTopicNewerThanItsDirectory(t *testing.T) {
 	const dir, alarm = "/data/logs", "has no folder of a partition"
 	synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 // remindEvery is how often the log repeats that the claim cannot be renewed.
 const remindEvery = 10 * time.Minute
 
-// renewalError is the ErrUnsettled of a process whose renewals fail. It does not
+// renewalError is the ErrUnsettled that follows a failed renewal. It does not
 // unwrap, because its cause says nothing about the deletion that it refuses.
 type renewalError struct{ cause error }
 

@@ -19,7 +19,7 @@ func (p *testProcess) logged(text string) int {
 }
 
 func TestFailingRenewalsAreReported(t *testing.T) {
-	// Each case returns a process whose renewals have failed twice.
+	// Each case returns a process after two failed renewals.
 	for name, begin := range map[string]func(t *testing.T, store objstore.Store, fill func()) *testProcess{
 		"while it runs": func(t *testing.T, store objstore.Store, fill func()) *testProcess {
 			p := runOn(t, store, &testDisk{})

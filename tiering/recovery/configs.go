@@ -72,8 +72,8 @@ func (r *Recovery) takeConfigs(t *topic, parts []*partitionPlan) {
 	}
 }
 
-// suspendDeletion stops retention and compaction of the topics whose latest configs
-// may be lost (V5). The overrides are the topic's own, so lost broker defaults are covered.
+// suspendDeletion stops retention and compaction of a topic if its latest configs
+// may be lost (V5). It sets topic configs, which also cover lost broker defaults.
 func (r *Recovery) suspendDeletion(p *plan) {
 	if r.checkpointIsLost() {
 		var names []string
