@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"strandline/metadata/cluster"
 )
@@ -53,8 +54,20 @@ type Node struct {
 	Directory     string `json:"directoryId"`
 	// VoteLost says that the node runs on a new disk, and the vote is still the old one's.
 	VoteLost bool `json:"voteLost,omitempty"`
-	// Note says why the node does not answer or is not ready.
+	// Full has a sentence for each log directory that refuses writes. It is nil if
+	// that is unknown, so read it with FullDirs.
+	Full []string `json:"full,omitzero"`
+	// Note tells a reader why the node does not answer or is not ready.
 	Note string `json:"note,omitempty"`
+}
+
+// FullDirs returns Full. During an upgrade, the node or the reporting node may run a
+// release without that field. Such a release has only a fixed phrase in the note.
+func (n *Node) FullDirs() []string {
+	if n.Full == nil && strings.Contains(n.Note, "is full, writes are refused") {
+		return []string{n.Note}
+	}
+	return n.Full
 }
 
 // Partition is a partition that needs attention or is moving.

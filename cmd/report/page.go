@@ -54,5 +54,6 @@ type Probed struct {
 	Directory string           `json:"directoryId"` // of metadata.log.dir
 	Serving   bool             `json:"serving"`
 	Reasons   []string         `json:"reasons"` // why it is not ready
+	Full      []string         `json:"full"`    // as in Node
 	Copies    []Copy           `json:"copies"`  // in the order asked; none unless Serving
 }

@@ -162,7 +162,7 @@ func (n *Node) probeNode(ctx context.Context, img *image.Image, node *report.Nod
 	}
 	node.Admin = adminOnHost(node.Admin, node.Host)
 	found := report.Active
-	node.Answers, node.Note = err == nil, strings.Join(answer.Reasons, "; ")
+	node.Answers, node.Full, node.Note = err == nil, answer.Full, strings.Join(answer.Reasons, "; ")
 	switch {
 	case err != nil:
 		found, node.Note = report.Unreachable, err.Error()
@@ -201,9 +201,12 @@ func adminOnHost(admin, address string) string {
 // probed is this node's answer to a probe.
 func (n *Node) probed(probe report.Probe) report.Probed {
 	answer := report.Probed{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Serving: n.ready.Load(), Reasons: n.readiness().Reasons}
-	answer.Directory = n.mesh.Self().Directory.String()
+	answer.Directory, answer.Full = n.mesh.Self().Directory.String(), []string{}
 	if !answer.Serving || n.replicas == nil {
 		return answer
+	}
+	if writable, reasons := n.replicas.Writable(); !writable {
+		answer.Full = reasons
 	}
 	for _, tp := range probe.Partitions {
 		c := report.Copy{Broker: answer.Node, LastEpoch: -1, EndOffset: -1}

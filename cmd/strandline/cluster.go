@@ -47,7 +47,8 @@ func newClusterStatus(c *clientFlags) *cobra.Command {
 	return cmd
 }
 
-// unhealthy returns the first reason not to stop a node now, or nil.
+// unhealthy returns the first reason not to stop a node now, or nil. The note of an
+// active node is no reason: it may be momentary, as after a topic is created.
 func unhealthy(s *report.Cluster) error {
 	if !s.Quorum {
 		return errors.New("not healthy: there is no quorum")
@@ -72,12 +73,11 @@ func unhealthy(s *report.Cluster) error {
 	return nil
 }
 
-// fullDisk returns the note of a node that refuses writes, or "". Other notes of an
-// active node may be momentary, as after a topic is created.
+// fullDisk describes the first node that has a full log directory, or returns "".
 func fullDisk(s *report.Cluster) string {
 	for _, n := range s.Nodes {
-		if strings.Contains(n.Note, "writes are refused") {
-			return fmt.Sprintf("node %d: %s", n.ID, shown(n.Note))
+		if full := n.FullDirs(); len(full) > 0 {
+			return fmt.Sprintf("node %d: %s", n.ID, shown(strings.Join(full, "; ")))
 		}
 	}
 	return ""

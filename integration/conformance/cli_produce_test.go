@@ -48,6 +48,8 @@ func TestCommandsNameAFullDisk(t *testing.T) {
 		_, stderr, code := s.CLI("", "cluster", "status", "--check")
 		return code == 1 && strings.Contains(stderr, "not healthy: node 1: log directory")
 	})
+	stdout, _, _ := s.CLI("", "cluster", "status", "-o", "json")
+	require.Contains(t, stdout, `"full":["log directory `)
 	kit.Eventually(t, time.Minute, "produce names the cause", func() bool {
 		_, stderr, code := s.CLI("x\n", "produce", "t", "--timeout", "300ms")
 		return code == 1 && strings.Contains(stderr, "is full, writes are refused")
