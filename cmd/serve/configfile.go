@@ -31,7 +31,7 @@ func (l *loaded) readFile(name string) error {
 	for _, s := range settings {
 		s.key, s.value = strings.ToLower(strings.TrimSpace(s.key)), strings.TrimSpace(s.value)
 		if earlier, ok := seen[s.key]; ok && earlier.value != s.value {
-			l.warn(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
+			l.warnNoEffect(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
 		}
 		if s.doubt != "" {
 			l.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.doubt)

@@ -85,7 +85,7 @@ func (d *dynamicConfig) apply(ctx context.Context) {
 	}
 	for _, k := range config.BrokerKeys() {
 		if k.NextStart && layers.BrokerInt(k.Name) != d.atStart.BrokerInt(k.Name) {
-			d.warnOnce(config.Warning{Key: k.Name, Text: k.Name + " has no effect until the broker is restarted"})
+			d.warnOnce(config.Warning{Key: k.Name, Text: k.Name + " has no effect until the broker is restarted", NoEffect: true})
 		}
 	}
 }
@@ -105,6 +105,7 @@ func (d *dynamicConfig) resolve(ctx context.Context, byHost map[string]int) map[
 		if err != nil {
 			d.warnOnce(config.Warning{
 				Key: "max.connections.per.ip.overrides", Text: "the limit for " + host + " has no effect: the name does not resolve; use an IP address",
+				NoEffect: true,
 			})
 		}
 		for _, ip := range ips {

@@ -43,7 +43,7 @@ func (l *loaded) readEnvironment(environ []string) {
 			if near := config.Nearest(key, config.BrokerScope); near != "" {
 				hint = "; did you mean " + envPrefix + strings.ToUpper(strings.ReplaceAll(near, ".", "_")) + "?"
 			}
-			l.warn(key, "the environment variable %s has no effect: %s is not a known key%s", name, key, hint)
+			l.warnNoEffect(key, "the environment variable %s has no effect: %s is not a known key%s", name, key, hint)
 		}
 	}
 }

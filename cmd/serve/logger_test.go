@@ -37,3 +37,18 @@ func TestErrorsInTheLogAreTheirText(t *testing.T) {
 		require.NotContains(t, out.String(), "stack trace")
 	}
 }
+
+func TestAWarningIsLoggedByItsKind(t *testing.T) {
+	for text, want := range map[string]string{
+		"num.io.threads=4":             "a key has no effect",
+		"node.id=1\nnode.id=2":         "a key has no effect",
+		"log.dirs=~/it has no effect/": "check this key",
+	} {
+		_, warnings, err := parseText(t, "a.properties", text)
+		require.NoError(t, err)
+		require.Len(t, warnings, 1)
+		var out bytes.Buffer
+		logWarning(newLogger(config.Broker{}, &out), warnings[0])
+		require.Contains(t, out.String(), fmt.Sprintf("msg=%q", want))
+	}
+}

@@ -35,6 +35,10 @@ func (l *loaded) warn(key, format string, args ...any) {
 	l.warnings = append(l.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...)})
 }
 
+func (l *loaded) warnNoEffect(key, format string, args ...any) {
+	l.warnings = append(l.warnings, config.Warning{Key: key, Text: fmt.Sprintf(format, args...), NoEffect: true})
+}
+
 func (s Sources) load() (*loaded, error) {
 	l := &loaded{set: map[string]Property{}}
 	for _, name := range s.Files {
@@ -78,7 +82,7 @@ func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, err
 
 func logWarning(logger *slog.Logger, w config.Warning) {
 	message := "check this key"
-	if strings.Contains(w.Text, "has no effect") {
+	if w.NoEffect {
 		message = "a key has no effect"
 	}
 	logger.Warn(message, "key", w.Key, "reason", w.Text)

@@ -129,6 +129,8 @@ type Voter struct {
 type Warning struct {
 	Key  string
 	Text string
+	// NoEffect says that the setting is ignored. Otherwise it applies, but is doubtful.
+	NoEffect bool
 }
 
 // rackAwareSelector is the only replica selector that is built in.

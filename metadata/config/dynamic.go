@@ -209,7 +209,9 @@ func namesMissingListener(name string, listeners []Endpoint) bool {
 	})
 }
 
-func noEffect(name, reason string) Warning { return Warning{name, name + " has no effect: " + reason} }
+func noEffect(name, reason string) Warning {
+	return Warning{Key: name, Text: name + " has no effect: " + reason, NoEffect: true}
+}
 
 // names returns the broker keys that any level sets, sorted.
 func (l Layers) names() []string {

@@ -97,7 +97,7 @@ func connectionWarnings(b Broker) []Warning {
 		case namesMissingListener(name, b.Listeners):
 			warnings = append(warnings, noEffect(name, missingListener))
 		case strings.HasSuffix(name, maxConnections) && b.Static[name] == "0":
-			warnings = append(warnings, Warning{name, name + "=0 admits no client; remove the key to allow any number"})
+			warnings = append(warnings, Warning{Key: name, Text: name + "=0 admits no client; remove the key to allow any number"})
 		}
 	}
 	return warnings

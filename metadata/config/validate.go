@@ -115,7 +115,7 @@ func TopicWarnings(overrides map[string]string) []Warning {
 		switch {
 		case err != nil:
 		case k.Effect == Ignored && text != k.Default:
-			ws = append(ws, Warning{Key: name, Text: fmt.Sprintf("%s=%s has no effect: %s", name, text, k.Reason)})
+			ws = append(ws, Warning{Key: name, Text: fmt.Sprintf("%s=%s has no effect: %s", name, text, k.Reason), NoEffect: true})
 		}
 	}
 	return ws
