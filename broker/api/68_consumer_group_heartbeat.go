@@ -54,7 +54,7 @@ func (h *Handler) consumerGroupHeartbeat(ctx context.Context, client group.Clien
 	}
 	res, err := h.cfg.Groups.ConsumerHeartbeat(ctx, req.Group, beat)
 	if err != nil {
-		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), groupText(err)
+		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(err.Error())
 		return resp
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &res.MemberID, res.MemberEpoch, int32(res.HeartbeatInterval.Milliseconds())

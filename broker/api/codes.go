@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"strandline/broker/fetchsession"
 	"strandline/broker/group"
@@ -274,18 +273,3 @@ func (h *Handler) groupCode(key int16, groupID string, err error) int16 {
 
 // groupShown is how much of a group's id the log repeats, in bytes.
 const groupShown = 200
-
-// groupText returns the message for a group error, without the sentinel's prefix
-// if there is more detail.
-func groupText(err error) *string {
-	text := err.Error()
-	for _, c := range codes {
-		if errors.Is(err, c.err) {
-			if rest, ok := strings.CutPrefix(text, c.err.Error()+": "); ok {
-				text = rest
-			}
-			break
-		}
-	}
-	return &text
-}

@@ -573,7 +573,7 @@ func TestConsumerGroups(t *testing.T) {
 	k.groups.err = fmt.Errorf("%w: a sentence about it", group.ErrFencedMemberEpoch)
 	resp = ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1)
 	require.Equal(t, int16(110), resp.ErrorCode)
-	require.Equal(t, "a sentence about it", *resp.ErrorMessage)
+	require.Equal(t, "the member is fenced by its epoch: a sentence about it", *resp.ErrorMessage)
 	k.groups.err = group.ErrUnreleasedInstance
 	require.Equal(t, group.ErrUnreleasedInstance.Error(), *ask[*kmsg.ConsumerGroupHeartbeatResponse](c, req, 1).ErrorMessage)
 	req.InstanceID = kmsg.StringPtr("")
