@@ -215,15 +215,14 @@ func (f *consumeFlags) fetch(ctx context.Context, c *consumer, open map[int32]in
 }
 
 func outOfRange(topic string, partition int32) error {
-	return fmt.Errorf("%w: %s partition %d does not have the requested offset; `--offset earliest` and `--offset latest` read from its ends", kerr.OffsetOutOfRange, topic, partition)
+	return kafkaErrorf(kerr.OffsetOutOfRange, "%s partition %d does not have the requested offset; `--offset earliest` and `--offset latest` read from its ends", topic, partition)
 }
 
 // stuck is the error for records that exist but do not arrive. The client library
 // retries failed reads without reporting them.
 func (f *consumeFlags) stuck(open map[int32]int64) error {
 	first := slices.Min(slices.Collect(maps.Keys(open)))
-	return fmt.Errorf("%w: partition %d has records below offset %d, but none came within %s; check `strandline tier status` and the broker's log, or raise --timeout",
-		kerr.RequestTimedOut, first, open[first], f.timeout)
+	return kafkaErrorf(kerr.RequestTimedOut, "partition %d has records below offset %d, but none came within %s; check `strandline tier status` and the broker's log, or raise --timeout", first, open[first], f.timeout)
 }
 
 // dropFinished removes the partitions that have reached their end from open.

@@ -26,11 +26,8 @@ func explain(err error) string {
 	}
 	var k *kerr.Error
 	if errors.As(err, &k) {
-		// The broker's own sentence is better than the general one.
+		// The text names the error once, however it was wrapped.
 		text := err.Error()
-		if own := strings.TrimPrefix(text, k.Error()+": "); own != text {
-			return k.Message + ": " + own
-		}
 		if text == k.Error() || text == "" {
 			return fmt.Sprintf("%s: %s", k.Message, strings.TrimSuffix(k.Description, ".")+".")
 		}

@@ -72,6 +72,10 @@ type kafkaError struct {
 func (e *kafkaError) Error() string { return e.kafka.Message + ": " + e.sentence }
 func (e *kafkaError) Unwrap() error { return e.kafka }
 
+func kafkaErrorf(kafka *kerr.Error, format string, args ...any) error {
+	return &kafkaError{kafka: kafka, sentence: fmt.Sprintf(format, args...)}
+}
+
 // remedies holds the advice for each group error. {group} stands for the group's
 // name, and {members} for the command that lists its members.
 var remedies = map[*kerr.Error]string{

@@ -111,7 +111,7 @@ func (p *produceFlags) options(refuse func(error)) ([]kgo.Opt, error) {
 		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
 			return func(r *kgo.Record, n int) int {
 				if int(r.Partition) >= n {
-					refuse(fmt.Errorf("%w: topic %s has %s, and so no partition %d", kerr.UnknownTopicOrPartition, topic, counted(int64(n), "partition"), r.Partition))
+					refuse(kafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d", topic, counted(int64(n), "partition"), r.Partition))
 				}
 				return int(r.Partition)
 			}
@@ -266,11 +266,11 @@ func (p *produceFlags) withRemedy(topic string, limits topicLimits, cause error)
 	}
 	switch {
 	case errors.Is(cause, kerr.MessageTooLarge):
-		return fmt.Errorf("%w: %s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", kerr.MessageTooLarge, large, topic)
+		return kafkaErrorf(kerr.MessageTooLarge, "%s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", large, topic)
 	case errors.Is(cause, kerr.RecordListTooLarge):
-		return fmt.Errorf("%w: %s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", kerr.RecordListTooLarge, large, topic)
+		return kafkaErrorf(kerr.RecordListTooLarge, "%s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", large, topic)
 	case errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load() > 0:
-		return fmt.Errorf("%w: line %d has no key, and a compacted topic takes no record without one; --key-separator splits each line into key and value", kerr.InvalidRecord, p.keyless.Load())
+		return kafkaErrorf(kerr.InvalidRecord, "line %d has no key, and a compacted topic takes no record without one; --key-separator splits each line into key and value", p.keyless.Load())
 	case errors.Is(cause, kerr.UnknownTopicOrPartition) && p.partition < 0:
 		return topicError(topic, cause)
 	case cause != nil && errors.As(cause, new(*kerr.Error)):

@@ -95,17 +95,17 @@ func keyValues(pairs []string) (map[string]*string, error) {
 
 // withMessage adds the broker's sentence to a Kafka error of a topic.
 func withMessage(name string, err error, message string) error {
-	switch {
+	switch k, ok := errors.AsType[*kerr.Error](err); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return topicError(name, err)
-	case err == nil || message == "":
-		return err
+	case ok && message != "":
+		return &kafkaError{kafka: k, sentence: message}
 	}
-	return fmt.Errorf("%w: %s", err, message)
+	return err
 }
 
-// refusedConfig is withMessage for a rejected configuration. It recognizes Apache
-// Kafka's messages and adds advice.
+// refusedConfig is withMessage for a rejected configuration. It adds advice to two
+// of Apache Kafka's messages. The protocol has one code, INVALID_CONFIG, for every cause.
 func refusedConfig(topic string, err error, message string) error {
 	const unknown = "Unknown topic config name: "
 	if name, ok := strings.CutPrefix(message, unknown); ok {
@@ -278,7 +278,7 @@ func (f *topicFlags) checkDeleted(ctx context.Context, adm *kadm.Client, name st
 			if near := config.Nearest(key, config.TopicScope); near != "" {
 				hint = " (did you mean " + near + "?)"
 			}
-			return fmt.Errorf("%w: --delete-config %s: topics have no such key%s", kerr.InvalidConfig, key, hint)
+			return kafkaErrorf(kerr.InvalidConfig, "--delete-config %s: topics have no such key%s", key, hint)
 		}
 	}
 	return nil

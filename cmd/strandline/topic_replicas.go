@@ -118,7 +118,7 @@ func (r *resize) start(ctx context.Context, conn *connection) (err error) {
 	results, err := conn.admin().AlterPartitionAssignments(ctx, req)
 	if errors.Is(err, kerr.RequestTimedOut) {
 		// The controller has changed, and the outcome is unknown.
-		return fmt.Errorf("%w: run the command again", kerr.NotController)
+		return kafkaErrorf(kerr.NotController, "run the command again")
 	}
 	if err != nil {
 		return err

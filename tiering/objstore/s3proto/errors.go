@@ -168,7 +168,8 @@ func (r refusalError) Unwrap() error { return r.error }
 func refused(err error) bool { return errors.As(err, new(refusalError)) }
 
 // judgeTransport judges errors that came without an answer. mayBeTLS says that the
-// endpoint is http:// and has never answered.
+// endpoint is http:// and has never answered. Two cases go by the error's text:
+// net/http has no type for a malformed response, nor the AWS SDK for missing credentials.
 func judgeTransport(where string, err error, mayBeTLS bool) verdict {
 	if where == "" {
 		where = "AWS"
@@ -193,7 +194,7 @@ func judgeTransport(where string, err error, mayBeTLS bool) verdict {
 		return verdict{objstore.ErrAccess, "the certificate of " + where + " has expired or is not valid; renew it, and check the clock of this machine"}
 	case errors.Is(err, errWantsTLS), strings.Contains(err.Error(), `malformed HTTP response "\x15\x03`): // a TLS alert
 		return verdict{objstore.ErrInvalid, "the store at " + where + " expects TLS; write https:// in remote.store.endpoint"}
-	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
+	case errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
 		return verdict{objstore.ErrInvalid, "the store at " + where + " does not speak TLS; write http:// in remote.store.endpoint"}
 	case strings.Contains(err.Error(), "get identity") || strings.Contains(err.Error(), "failed to refresh cached credentials"):
 		return verdict{objstore.ErrAccess, "no credentials found; set remote.store.access.key.id and remote.store.secret.access.key, or the AWS environment"}
