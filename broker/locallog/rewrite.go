@@ -41,6 +41,8 @@ type Rewrite struct {
 	log         *Log
 	first, next cluster.Offset
 	old         []*segment.Segment
+	head        *segment.Segment // of a Prefix, which has no old segments: the one that follows
+	gaps        bool             // offsets are missing before end
 	outs        []*segment.Segment
 	end         cluster.Offset // one past the last batch appended
 	prepared    bool
@@ -157,6 +159,7 @@ func (rw *Rewrite) inspect(batches []byte) (first, last cluster.Offset, err erro
 		if first == cluster.NoOffset {
 			first = b.BaseOffset()
 		}
+		rw.gaps = rw.gaps || b.BaseOffset() > next
 		next = b.NextOffset()
 	}
 	return first, next - 1, nil
@@ -206,6 +209,9 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 		return l.trouble("rewrite: write what is replaced", err)
 	}
 	err := l.noteCompaction(func(c *compaction) {
+		if rw.head != nil && !rw.gaps && rw.end == rw.next {
+			return // a whole prefix leaves the log as dense as it was
+		}
 		c.known = true
 		c.removedBelow = max(c.removedBelow, removedBelow)
 		c.durableBelow = max(c.durableBelow, rw.next)
@@ -228,6 +234,9 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 // current says that the run is still there as it was when the rewrite began.
 func (rw *Rewrite) current() bool {
 	row := rw.log.segments.Load().row
+	if rw.head != nil {
+		return row[0] == rw.head
+	}
 	i := slices.Index(row, rw.old[0])
 	return i >= 0 && len(row) >= i+len(rw.old) && slices.Equal(row[i:i+len(rw.old)], rw.old)
 }
@@ -304,7 +313,7 @@ func (rw *Rewrite) Publish() error {
 		}
 	}
 	row := l.segments.Load().row
-	i := slices.Index(row, rw.old[0])
+	i := slices.IndexFunc(row, func(s *segment.Segment) bool { return s.Base() >= rw.first })
 	l.publish(slices.Concat(row[:i], rw.sealed(), row[i+len(rw.old):]))
 	if rw.purges {
 		l.purges.Add(1)
@@ -314,7 +323,11 @@ func (rw *Rewrite) Publish() error {
 
 // sealed are the new segments.
 func (rw *Rewrite) sealed() []*segment.Segment {
-	created, modified := rw.old[0].Info().Created, rw.old[0].Info().Modified
+	oldest := rw.head
+	if oldest == nil {
+		oldest = rw.old[0]
+	}
+	created, modified := oldest.Info().Created, oldest.Info().Modified
 	for _, s := range rw.old {
 		if m := s.Info().Modified; m.After(modified) {
 			modified = m

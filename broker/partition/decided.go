@@ -69,15 +69,8 @@ func (p *Partition) ReadDecided(dst []byte, from cluster.Offset, maxBytes int) (
 		return dst, p.storage(err)
 	}
 	defer slice.Release()
-	for _, region := range slice.Regions {
-		at := len(dst)
-		dst = append(dst, make([]byte, region.Bytes)...)
-		if n, err := region.ReadAt(dst[at:], 0); int64(n) < region.Bytes {
-			if err == nil || errors.Is(err, io.EOF) { // cut short under the read
-				return dst[:at], p.wrap(ErrStorage, fmt.Errorf("decided records at %d: %w", from, io.ErrUnexpectedEOF))
-			}
-			return dst[:at], p.storage(err)
-		}
+	if dst, err = appendRegions(dst, slice.Regions); errors.Is(err, io.ErrUnexpectedEOF) {
+		return dst, p.wrap(ErrStorage, fmt.Errorf("decided records at %d: %w", from, err))
 	}
-	return dst, nil
+	return dst, p.storage(err)
 }

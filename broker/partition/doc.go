@@ -40,8 +40,8 @@
 //   - P3 (I3) Nothing is appended unless this replica leads or follows under the epoch that
 //     it checked, and the epoch is in the epoch list before anything is served.
 //   - P4 (I4) No local segment at or above LogStartOffset is removed unless it
-//     lies below RemoteEndOffset as the catalog last published it, and this broker
-//     can reach its objects.
+//     lies below RemoteEndOffset as the catalog last published it, the tier is on,
+//     and this broker can reach its objects.
 //   - P5 (I6) Segments offered to the archive lie below the last stable and the
 //     flushed offset of a leader.
 //   - P6 (I8) A read in range returns a batch that reaches past its offset, or
@@ -59,6 +59,8 @@
 //     no marker and no election in between. A marker will therefore end it.
 //   - P13 A leader that is alone in the ISR syncs transactional batches and markers
 //     before it acknowledges them.
+//   - P14 Once the tier is off, a replica keeps every record from LogStartOffset on, and
+//     copies those that it lacks from the tier before it is compacted.
 //
 // # Errors
 //

@@ -10,10 +10,11 @@ import (
 
 // PrefersTier reports whether this follower has no records and the tier has some. It
 // should then try RestartFromTier before it fetches. If that fails, the leader may
-// still have the records locally.
+// still have the records locally. Once the tier is off, the leader's log comes first:
+// the objects may hold keys that compaction has since deleted.
 func (p *Partition) PrefersTier() bool {
 	end := p.log.EndOffset()
-	return end == p.log.LocalStartOffset() && p.remoteEnd() > max(end, p.catalogStart())
+	return p.settings.Load().Tiered && end == p.log.LocalStartOffset() && p.remoteEnd() > max(end, p.catalogStart())
 }
 
 // RestartFromTier empties a follower's log and starts it at RemoteEndOffset, with the
@@ -33,10 +34,10 @@ func (p *Partition) RestartFromTier(ctx context.Context, epoch cluster.LeaderEpo
 }
 
 // trimBound returns the offset below which local segments may go (P4): their records
-// are deleted, or this broker can read the same ones from the tier.
+// are deleted, or the tier is on and this broker can read the same ones from it.
 func (p *Partition) trimBound() cluster.Offset {
 	start := p.log.StartOffset()
-	if p.cfg.Remote == nil || p.contradictsTier(RemoteState{}) {
+	if p.cfg.Remote == nil || !p.settings.Load().Tiered || p.contradictsTier(RemoteState{}) {
 		return start
 	}
 	bound := p.reachableEnd()

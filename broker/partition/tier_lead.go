@@ -126,11 +126,23 @@ func (p *Partition) contradictsTier(state RemoteState) bool {
 		return false
 	}
 	start := p.catalogStart()
-	if own, ok := p.log.EpochAt(end - 1); ok && end > start && own != last {
+	if own, ok := p.epochAround(end-1, last); ok && end > start && own != last {
 		listed, _ := leaderepoch.FromEntries(state.Epochs).EpochAt(end - 1)
 		return state.End != end || own != listed
 	}
 	next := max(start, end)
-	own, ok := p.log.EpochAt(next)
+	own, ok := p.epochAround(next, last)
 	return ok && next < p.log.EndOffset() && own < last
+}
+
+// epochAround returns the leader epoch at an offset. A copy of a compacted log knows
+// only the epochs on both sides of a gap, so it returns want if that lies between them.
+func (p *Partition) epochAround(o cluster.Offset, want cluster.LeaderEpoch) (cluster.LeaderEpoch, bool) {
+	own, ok := p.log.EpochAt(o)
+	if ok && own < want {
+		if after, err := p.log.FindBatch(o); err == nil && after.LeaderEpoch >= want {
+			return want, true
+		}
+	}
+	return own, ok
 }

@@ -263,7 +263,7 @@ func (m *Manager) compactable(tp cluster.TopicPartition, r *replica) bool {
 		return false
 	}
 	settings := r.p.Settings()
-	if !compacts(settings) || r.p.BeingCopied() || m.copying(tp) {
+	if !compacts(settings) || r.p.NeedsBackfill() || r.p.BeingCopied() || m.copying(tp) {
 		return false
 	}
 	c := &m.compactions

@@ -12,8 +12,9 @@
 //
 // # Goroutines
 //
-// One each: applies image changes; runs retention; schedules compaction; runs
-// short periodic tasks (free space, checkpoints, delayed deletions); reports
+// One each: applies image changes; runs retention; schedules compaction; copies
+// records back from a tier that was switched off; runs short periodic tasks (free
+// space, checkpoints, delayed deletions); reports
 // replica directories to the controller. Compaction adds one per log, up to
 // log.cleaner.threads. Each replica move adds one, though only a few copy at a
 // time. Once a partition has a second replica, one more changes roles and one checks

@@ -234,6 +234,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runHousekeeping)
 	m.workers.Go(m.runRetention)
 	m.workers.Go(m.runCompaction)
+	m.workers.Go(m.runBackfill)
 	m.workers.Go(m.runAssigner)
 	m.workers.Go(m.runISRChecks)
 	m.workers.Go(m.runRoles)

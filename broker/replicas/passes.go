@@ -228,7 +228,7 @@ func (m *Manager) plan(r *replica, pressure bool) (cleaner.Plan, partition.Statu
 	s := r.p.Status() // takes RemoteEndOffset before the segments
 	state := cleaner.State{
 		Now: m.cfg.Now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
-		HighWatermark: s.HighWatermark, RemoteEnd: s.RemoteEndOffset, DiskPressure: pressure,
+		HighWatermark: s.HighWatermark, RemoteEnd: s.RemoteEndOffset, DiskPressure: pressure && s.Tiered,
 	}
 	for _, segment := range s.Segments {
 		state.Segments = append(state.Segments, cleaner.Segment{

@@ -125,7 +125,7 @@ func (n *Node) sweepsDeletedTopics() bool {
 type tierLimited struct{ n *Node }
 
 func (t tierLimited) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	return t.n.meta.Submit(ctx, t.n.limitTier(ctx, req))
+	return t.n.meta.Submit(ctx, t.n.withLocalStarts(ctx, t.n.limitTier(ctx, req)))
 }
 
 // limitTier marks a request that could tier a topic while the tier is off.

@@ -43,6 +43,7 @@ func (n *Node) offerStatus() {
 	tierShare.offer(n)
 	topicShare.offer(n)
 	sizesShare.offer(n)
+	localStartsShare.offer(n)
 	peer.Handle(n.mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.Probe) (report.Probed, error) {
 		return n.probed(p), nil
 	})

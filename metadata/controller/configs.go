@@ -44,7 +44,7 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 	if r.ValidateOnly {
 		return result, nil
 	}
-	if err := c.propose(records); err != nil {
+	if err := c.proposeWithSegments(records); err != nil {
 		return nil, err
 	}
 	for _, rec := range records {
@@ -120,6 +120,10 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err := checkTierIsOn(a.NoTier, c.layers(after, t.TieredByDefault), t.Tiered); err != nil {
 		return nil, err
 	}
+	deletions, err := c.switchTierOff(t, after, a.LocalStarts)
+	if err != nil {
+		return nil, err
+	}
 	rec := command.ConfigsChanged{Kind: a.Kind, Topic: t.ID, Broker: cluster.NoBroker, Changes: diff}
 	switch {
 	case len(diff) == 0:
@@ -127,9 +131,9 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	case command.Size(rec) > command.RecordsMaxBytes:
 		return nil, request.Refuse(request.ErrInvalidConfig, "The changes of topic %s are too large together.", a.Name)
 	case changes(rec, minISRKey):
-		return append([]command.Record{rec}, c.clearELR(t)...), nil
+		return slices.Concat(deletions, []command.Record{rec}, c.clearELR(t)), nil
 	}
-	return []command.Record{rec}, nil
+	return append(deletions, rec), nil
 }
 
 func (c *Controller) checkTopicConfigs(overrides map[string]string, l config.Layers, wasTiered bool) error {

@@ -64,13 +64,9 @@ func (c *Controller) segmentEvent(tp cluster.TopicPartition, ev catalog.Event) (
 		}
 		ctx.Deleted = true
 	}
-	o, known := c.partitions[tp]
-	if !known {
-		sum, r, err := c.cfg.Catalog.Partition(tp)
-		if err != nil {
-			return catalog.Summary{}, err
-		}
-		o = &overlay{summary: sum, reader: catalog.NewOverlay(r)}
+	o, err := c.overlayOf(tp)
+	if err != nil {
+		return catalog.Summary{}, err
 	}
 	edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
 	if err != nil || !edit.Changed {
@@ -83,6 +79,30 @@ func (c *Controller) segmentEvent(tp cluster.TopicPartition, ev catalog.Event) (
 	o.reader.Add(edit)
 	c.partitions[tp] = o
 	return edit.Summary, nil
+}
+
+func (c *Controller) overlayOf(tp cluster.TopicPartition) (*overlay, error) {
+	if o, known := c.partitions[tp]; known {
+		return o, nil
+	}
+	sum, r, err := c.cfg.Catalog.Partition(tp)
+	if err != nil {
+		return nil, err
+	}
+	return &overlay{summary: sum, reader: catalog.NewOverlay(r)}, nil
+}
+
+// proposeWithSegments proposes the changes of the catalog first, and then the rest.
+func (c *Controller) proposeWithSegments(records []command.Record) error {
+	var rest []command.Record
+	for _, rec := range records {
+		if change, ok := rec.(command.SegmentChanged); !ok {
+			rest = append(rest, rec)
+		} else if _, err := c.segmentEvent(change.Partition, change.Event); err != nil {
+			return err
+		}
+	}
+	return c.propose(rest)
 }
 
 func (c *Controller) removeDeletedTopic(id cluster.TopicID) error {

@@ -191,6 +191,15 @@ type AlterConfig struct {
 	Replace bool
 	// NoTier, if set, says why the topic must not become tiered.
 	NoTier string
+	// LocalStarts holds what the in-sync replicas have on disk. A change that switches
+	// the topic's tier off needs it.
+	LocalStarts map[Replica]cluster.Offset
+}
+
+// Replica names one broker's copy of a partition.
+type Replica struct {
+	Partition cluster.TopicPartition
+	Broker    cluster.BrokerID
 }
 
 // AlterConfigs changes configs. The answer is an Outcomes.

@@ -76,11 +76,6 @@ func (s *Sweeper) retain(ctx context.Context, r Replica) error {
 	}
 	start, future, err := expire(h)
 	s.counts.futureStamped.Add(int64(future))
-	if h.settings.TierDeleteAllowed && !h.settings.Tiered {
-		// The tier was turned off with deletion. Only records that are also local
-		// remain, until total retention removes them.
-		start = max(start, min(r.Status().LocalLogStartOffset, sum.RemoteEnd))
-	}
 	if err != nil || start <= sum.LogStart {
 		return err
 	}

@@ -296,9 +296,9 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// The tier turned off with remote.log.delete.on.disable: remote-only records are
-// deleted at once, and local ones stay readable.
-func TestTierTurnedOffWithItsData(t *testing.T) {
+// The controller deletes once, when the tier is switched off. A later leader may have
+// less on its disk.
+func TestTierThatIsOffKeepsWhatTheLeaderLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		r := w.replicas[0]
@@ -307,18 +307,11 @@ func TestTierTurnedOffWithItsData(t *testing.T) {
 		}
 		w.start()
 		w.pass(5 * time.Second)
-		require.Len(t, w.live(r), 6)
 		r.DropLocal(r.Segments()[4].Base)
-		local := r.Status().LocalLogStartOffset
-		r.Change(func(s *config.Topic) { s.Tiered = false })
-		w.pass(2 * time.Second)
-		require.Len(t, w.live(r), 6, "without permission nothing is deleted")
-		r.Change(func(s *config.Topic) { s.TierDeleteAllowed = true })
-		w.pass(2 * time.Second)
-		require.Equal(t, local, r.LogStartOffset())
-		require.Len(t, w.live(r), 2)
+		r.Change(func(s *config.Topic) { s.Tiered, s.TierDeleteAllowed = false, true })
 		w.pass(30 * time.Second)
-		require.Len(t, w.keys(manifest.SegmentSuffix), 2)
+		require.Zero(t, r.LogStartOffset())
+		require.Len(t, w.live(r), 6)
 	})
 }
 

@@ -1,0 +1,102 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"strandline/broker/locallog"
+	"strandline/broker/recordbatch"
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+)
+
+// backfillStepBytes is how much Backfill reads and writes at a time.
+const backfillStepBytes = 1 << 20
+
+// NeedsBackfill reports whether the tier is off and still has records that this replica
+// lacks on disk. The replica reads those from the tier, and must not be compacted (P14).
+func (p *Partition) NeedsBackfill() bool {
+	if p.settings.Load().Tiered || p.log.LocalStartOffset() == p.log.StartOffset() {
+		return false
+	}
+	return p.catalogStart() < min(p.log.LocalStartOffset(), p.remoteEnd())
+}
+
+// Backfill copies those records from the tier to the front of the local log, in any
+// role, and all or none. Appends and reads go on. It fails with locallog.ErrOvertaken
+// if the log or its settings changed under the copy.
+func (p *Partition) Backfill(ctx context.Context) error {
+	from, local := p.catalogStart(), p.log.LocalStartOffset()
+	var prefix *locallog.Prefix
+	defer func() {
+		if prefix != nil {
+			_ = prefix.Abort() // the next Open removes what is left
+		}
+	}()
+	var batches []byte
+	for end := min(local, p.remoteEnd()); from < end; {
+		base, next, err := from, from, error(nil)
+		if batches, next, err = p.readTier(ctx, batches[:0], from, local); err != nil {
+			return err
+		}
+		if len(batches) > 0 { // the log may start inside a batch
+			base = min(base, recordbatch.Batch(batches).BaseOffset())
+		}
+		switch {
+		case !p.NeedsBackfill():
+			return locallog.ErrOvertaken
+		case p.cfg.DiskFull != nil && p.cfg.DiskFull():
+			return p.diskFull()
+		}
+		_, err = p.Copying(func(log *locallog.Log) (err error) {
+			if prefix == nil {
+				if prefix, err = log.BeginPrefix(base, local); err != nil {
+					return err
+				}
+			}
+			return prefix.Append(batches)
+		})
+		if err != nil {
+			return err
+		}
+		from = next
+	}
+	if prefix == nil {
+		return nil
+	}
+	return p.InstallRewrite(prefix.Rewrite, 0)
+}
+
+// readTier appends the next remote batches below a bound to dst.
+func (p *Partition) readTier(ctx context.Context, dst []byte, from, bound cluster.Offset) (_ []byte, next cluster.Offset, err error) {
+	slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{Offset: from, Bound: bound, MaxBytes: backfillStepBytes, MinOneBatch: true})
+	switch {
+	case errors.Is(err, ErrOffsetOutOfRange): // retention was faster
+		return dst, from, locallog.ErrOvertaken
+	case err != nil:
+		return dst, from, p.remoteError(ctx, err)
+	}
+	defer (&ReadResult{Regions: slice.Regions}).Release()
+	if slice.NextOffset <= from {
+		return dst, from, fmt.Errorf("%s: %w: the batch at offset %d reaches into the local log", p.name, ErrRemote, from)
+	}
+	dst, err = appendRegions(dst, slice.Regions)
+	return dst, slice.NextOffset, err
+}
+
+// appendRegions fails with io.ErrUnexpectedEOF if a file was cut short under the read.
+func appendRegions(dst []byte, regions []disk.Region) ([]byte, error) {
+	for _, region := range regions {
+		at := len(dst)
+		dst = append(dst, make([]byte, region.Bytes)...)
+		if n, err := region.ReadAt(dst[at:], 0); int64(n) < region.Bytes {
+			if err == nil || errors.Is(err, io.EOF) {
+				err = io.ErrUnexpectedEOF
+			}
+			return dst[:at], err
+		}
+	}
+	return dst, nil
+}

@@ -1,0 +1,66 @@
+package replicas
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/broker/locallog"
+)
+
+// The pause between two searches for replicas to backfill doubles while copies fail.
+const (
+	backfillPauseMin = time.Second
+	backfillPauseMax = time.Minute
+)
+
+// runBackfill completes the local logs of topics whose tier is off, one at a time.
+func (m *Manager) runBackfill() {
+	for pause := backfillPauseMin; m.cfg.Remote != nil; {
+		select {
+		case <-m.ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		next := backfillPauseMin
+		for tp, r := range m.replicas() {
+			if r.p == nil || !r.p.NeedsBackfill() || m.copying(tp) {
+				continue
+			}
+			err := m.backfill(r)
+			if err == nil || m.ctx.Err() != nil || errors.Is(err, locallog.ErrOvertaken) || m.lookup(tp) != r || r.p.LogState().Offline != nil {
+				continue
+			}
+			next = min(2*pause, backfillPauseMax)
+			m.cfg.Logger.Warn("a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
+				"partition", r.key.String(), "dir", r.dir.path, "err", err)
+		}
+		pause = next
+	}
+}
+
+// backfill begins no copy that would put the directory under disk pressure.
+func (m *Manager) backfill(r *replica) error {
+	s := r.p.Status()
+	if s.Offline != nil {
+		return s.Offline
+	}
+	need := s.RemoteBytes
+	for _, segment := range s.Segments {
+		if segment.Next <= s.RemoteEndOffset {
+			need -= segment.Bytes
+		}
+	}
+	usage, err := m.fs.Usage(r.dir.path)
+	if err != nil {
+		return err
+	}
+	if room := usage.FreeBytes - r.dir.room.comfortable(usage, m.cfg.Broker.DiskReservedBytes); need > room {
+		return fmt.Errorf("they need about %d bytes and the directory can spare %d: add room, delete old records, or set remote.storage.enable=true", need, max(room, 0))
+	}
+	if err := r.p.Backfill(m.ctx); err != nil {
+		return err
+	}
+	m.cfg.Logger.Info("replica copied its oldest records from the tier that was switched off", "partition", r.key.String(), "from", s.LogStartOffset, "to", s.LocalLogStartOffset-1)
+	return nil
+}

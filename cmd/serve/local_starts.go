@@ -1,0 +1,65 @@
+package serve
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// localStartsShare is unknown to releases whose leaders delete records by themselves
+// once the tier is off. The switch is therefore refused while a replica runs one.
+var localStartsShare = share[map[int32]cluster.Offset]{"tier.local_starts", (*Node).localStarts}
+
+// localStarts returns the local log start offsets of a topic's replicas on this broker.
+func (n *Node) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
+	starts := map[int32]cluster.Offset{}
+	for p := range n.replicas.All() {
+		if tp := p.TopicPartition(); tp.Topic == topic {
+			if s := p.Status(); s.Offline == nil {
+				starts[tp.Partition] = s.LocalLogStartOffset
+			}
+		}
+	}
+	return starts
+}
+
+// withLocalStarts fills in LocalStarts where a request may switch a topic's tier off.
+func (n *Node) withLocalStarts(ctx context.Context, req request.Request) request.Request {
+	alter, ok := req.(request.AlterConfigs)
+	if !ok {
+		return req
+	}
+	img := n.meta.Image()
+	alter.Resources = slices.Clone(alter.Resources)
+	var asking sync.WaitGroup
+	for i, a := range alter.Resources {
+		t, exists := img.Topic(a.Name)
+		if a.Kind == request.TopicResource && exists && slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool {
+			return op.Key == image.TierKey && t.Tiered || op.Key == "remote.log.delete.on.disable"
+		}) {
+			asking.Go(func() { alter.Resources[i].LocalStarts = n.gatherLocalStarts(ctx, img, t) })
+		}
+	}
+	asking.Wait()
+	return alter
+}
+
+// gatherLocalStarts leaves out replicas that were not in sync before they were asked. An
+// empty log would otherwise seem to hold every record.
+func (n *Node) gatherLocalStarts(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
+	answers, _ := localStartsShare.gather(ctx, n, pageQuery{img: img, topic: t})
+	starts := map[request.Replica]cluster.Offset{}
+	for i, p := range t.Partitions {
+		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}
+		for _, id := range p.ISR {
+			if start, ok := answers[id][tp.Partition]; ok {
+				starts[request.Replica{Partition: tp, Broker: id}] = start
+			}
+		}
+	}
+	return starts
+}
