@@ -29,6 +29,7 @@
 //	'k' id(4) hash(16)                  offset, bytes and kind of the latest record
 //	's' id base(8)                      what is known of a segment
 //	'd' id base(8) first(8)             dead offsets of it, the first in the key
+//	'f' id number(4)                    hashes of keys to forget if a rewrite commits
 //
 // # Invariants
 //
@@ -37,6 +38,8 @@
 //   - K2 An offset is put on the list of dead ones once.
 //   - K3 A segment's counts hold for a file of size Segment.Bytes and for all
 //     records below the position. A file of another size is recounted.
+//   - K4 A key is forgotten only after its last record has durably left the log.
+//     Otherwise that record would never be found dead.
 //
 // Concurrency: an Index is safe for concurrent use. A Partition and the values
 // that it creates are not.

@@ -179,7 +179,9 @@ type meta struct {
 	keys     int64
 }
 
-const metaVersion = 0
+// metaVersion 0 has the same layout. Its writers broke K4, so such an index may
+// lack keys, and is rebuilt.
+const metaVersion = 1
 
 func (m meta) encode() []byte {
 	b := []byte{metaVersion}
@@ -192,8 +194,11 @@ func (m meta) encode() []byte {
 }
 
 func decodeMeta(b []byte) (meta, error) {
-	if len(b) != 41 || b[0] != metaVersion {
+	if len(b) != 41 || b[0] > metaVersion {
 		return meta{}, fmt.Errorf("%w: %d bytes of a partition", ErrCorrupt, len(b))
+	}
+	if b[0] < metaVersion {
+		return meta{id: binary.BigEndian.Uint32(b[1:]), position: Position{cluster.NoOffset, cluster.NoLeaderEpoch}}, nil
 	}
 	return meta{
 		id:     binary.BigEndian.Uint32(b[1:]),
@@ -206,8 +211,8 @@ func decodeMeta(b []byte) (meta, error) {
 	}, nil
 }
 
-// Open returns the index of a partition; one that is new, or that the database
-// holds in a form that is none, begins at NoOffset: Reset says where.
+// Open returns the index of a partition; one that is new, or of an older version,
+// is at NoOffset and needs a Reset.
 func (x *Index) Open(tp cluster.TopicPartition) (*Partition, error) {
 	p, err := x.load(tp)
 	if err != nil || p.meta.id == 0 {

@@ -486,3 +486,60 @@ func TestCodecs(t *testing.T) {
 	_, err = decodeLatest([]byte{0x80})
 	require.ErrorIs(t, err, ErrCorrupt)
 }
+
+// K4: keys beyond the memory limit go at Commit too, and those of an abandoned
+// Forgetting never do.
+func TestKeysAreForgottenOnlyAtCommit(t *testing.T) {
+	p := fresh(t, testIndex(t, disk.NewCrash(1)))
+	const keys = 3*forgetMax + 10
+	builder := recordbatch.NewBuilder(recordbatch.Options{})
+	for i := range keys {
+		builder.Add(0, fmt.Append(nil, i), nil)
+	}
+	feed := p.Feed(64 << 20)
+	feed.Segment(0, keys, 1)
+	require.NoError(t, feed.Add(builder.Build(), false))
+	_, err := feed.Commit(Position{})
+	require.NoError(t, err)
+	count := func(r store.Range) (n int) {
+		for _, err := range p.db.Scan(r) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			n++
+		}
+		return n
+	}
+	collect := func(from, to int) *Forgetting {
+		f := p.Forgetting()
+		for i := from; i < to; i++ {
+			if err := f.Key(fmt.Append(nil, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		require.LessOrEqual(t, cap(f.hashes), 2*forgetMax)
+		return f
+	}
+	collect(0, 2*forgetMax)
+	f := collect(2*forgetMax, keys)
+	require.Equal(t, keys, count(store.KeyIndexEntries(p.meta.id)))
+	require.NoError(t, f.Commit())
+	require.Equal(t, 2*forgetMax, count(store.KeyIndexEntries(p.meta.id)))
+	require.EqualValues(t, 2*forgetMax, p.Keys())
+	require.Zero(t, count(store.KeyIndexParked(p.meta.id)))
+}
+
+func TestIndexOfVersion0IsRebuilt(t *testing.T) {
+	x := testIndex(t, disk.NewCrash(1))
+	old := fresh(t, x).meta
+	value := old.encode()
+	value[0] = 0
+	b := x.live().NewWriteBatch()
+	b.Set(store.KeyIndexMetaKey(tp), value)
+	require.NoError(t, b.Commit(store.NoSync))
+	require.NoError(t, b.Close())
+	p, err := x.Open(tp)
+	require.NoError(t, err)
+	require.Equal(t, cluster.NoOffset, p.Position().Offset)
+	require.Equal(t, old.id, p.meta.id, "Reset deletes the old entries by this id")
+}

@@ -65,53 +65,6 @@ func (p *Partition) Replaced(first, next cluster.Offset, by []Segment) error {
 	return nil
 }
 
-// forgetMax is how many keys a Forgetting holds.
-const forgetMax = 1 << 16
-
-// Forgetting removes the keys of tombstones that a rewrite has left out: nothing
-// of theirs is in the log any more.
-type Forgetting struct {
-	p      *Partition
-	hashes []hash
-}
-
-// Forgetting begins to forget keys.
-func (p *Partition) Forgetting() *Forgetting { return &Forgetting{p: p} }
-
-// Key forgets a key whose latest record is the tombstone.
-func (f *Forgetting) Key(key []byte) error {
-	f.hashes = append(f.hashes, f.p.meta.secret.sum(key))
-	if len(f.hashes) < forgetMax {
-		return nil
-	}
-	return f.Commit()
-}
-
-// Commit makes the database forget them.
-func (f *Forgetting) Commit() error {
-	if len(f.hashes) == 0 {
-		return nil
-	}
-	p, b := f.p, f.p.db.NewWriteBatch()
-	defer func() { _ = b.Close() }()
-	slices.SortFunc(f.hashes, hash.compare)
-	var key, text []byte
-	for _, h := range f.hashes {
-		text = h.append(text[:0])
-		key = store.AppendKeyIndexEntryKey(key[:0], p.meta.id, text)
-		b.Delete(key)
-	}
-	m := p.meta
-	m.keys = max(0, m.keys-int64(len(f.hashes)))
-	b.Set(store.KeyIndexMetaKey(p.tp), m.encode())
-	if err := b.Commit(store.NoSync); err != nil {
-		return err
-	}
-	p.meta = m
-	f.hashes = f.hashes[:0]
-	return nil
-}
-
 // Count counts a segment again, of which the index knows something that is not
 // true of its file (K3): its records below the position are looked up, many at a
 // time, in the order of their hashes.

@@ -18,6 +18,7 @@ const (
 	prefixKeyIndexEntry   = 'k'
 	prefixKeyIndexSegment = 's'
 	prefixKeyIndexDead    = 'd'
+	prefixKeyIndexParked  = 'f'
 )
 
 // KeyIndexMetaKey is the key of the metadata of a partition's key index.
@@ -91,10 +92,19 @@ func KeyIndexDeadFirst(key []byte) cluster.Offset {
 	return cluster.Offset(binary.BigEndian.Uint64(key[len(key)-8:]))
 }
 
+// KeyIndexParkedKey is the key of the nth list of record keys that an index forgets
+// if the running rewrite commits.
+func KeyIndexParkedKey(id, n uint32) []byte {
+	return binary.BigEndian.AppendUint32(keyIndexKey(prefixKeyIndexParked, id, 4), n)
+}
+
+// KeyIndexParked is the keys of all such lists of an index.
+func KeyIndexParked(id uint32) Range { return prefixRange(keyIndexKey(prefixKeyIndexParked, id, 0)) }
+
 // KeyIndex is all keys of an index, its meta apart.
 func KeyIndex(id uint32) []Range {
 	var out []Range
-	for _, prefix := range []byte{prefixKeyIndexEntry, prefixKeyIndexSegment, prefixKeyIndexDead} {
+	for _, prefix := range []byte{prefixKeyIndexEntry, prefixKeyIndexSegment, prefixKeyIndexDead, prefixKeyIndexParked} {
 		out = append(out, prefixRange(keyIndexKey(prefix, id, 0)))
 	}
 	return out
