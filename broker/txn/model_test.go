@@ -192,3 +192,29 @@ func TestAProducerRecoversFromATimeoutInItsLastEpoch(t *testing.T) {
 		require.Equal(t, Producer{8, 0}, retried.Next.Client())
 	}
 }
+
+func TestRequestsAfterATimeoutAreFenced(t *testing.T) {
+	for _, version := range []int16{0, Version2} {
+		for _, epoch := range []cluster.ProducerEpoch{3, LastClientEpoch} {
+			t.Run(fmt.Sprint("version ", version, " epoch ", epoch), func(t *testing.T) {
+				env, p, m := Env{Version: version, FreshID: 8}, Producer{7, epoch}, Unknown()
+				m.Producer = p
+				m = m.Add(env, p, version, []Partition{{"t", 0}}).Next.Fence(env).Next.Complete(env).Next
+				fenced := Step{Next: m, Err: ErrProducerFenced}
+				require.Equal(t, fenced, m.End(env, p, 0, true))
+				require.Equal(t, fenced, m.End(env, p, Version2, true))
+				require.Equal(t, fenced, m.Add(env, p, version, []Partition{{"t", 1}}))
+				require.Equal(t, fenced, m.Verify(p))
+				abort := m.End(env, p, version, false)
+				if version < Version2 {
+					require.Equal(t, fenced, abort)
+					return
+				}
+				require.NoError(t, abort.Err)
+				m = abort.Next
+				require.ErrorIs(t, m.End(env, p, version, true).Err, ErrProducerFenced, "a delayed commit")
+				require.ErrorIs(t, m.End(env, m.Client(), version, true).Err, ErrInvalidState, "no transaction has begun")
+			})
+		}
+	}
+}

@@ -179,6 +179,10 @@ func (m Metadata) endWithNewEpoch(env Env, p Producer, commit bool) Step {
 // request or by a timeout.
 func (m Metadata) endAgain(env Env, commit bool) Step {
 	switch {
+	case commit && m.State == CompleteAbort:
+		// The coordinator has aborted it. Clients recover from being fenced, but
+		// treat an invalid state as fatal (KAFKA-20785).
+		return m.unchanged(ErrProducerFenced)
 	case !m.endedWith(commit):
 		return m.unchanged(ErrInvalidState)
 	case m.Producer.Epoch <= LastClientEpoch:

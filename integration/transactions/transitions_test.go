@@ -44,6 +44,9 @@ var transitionDifferences = map[string]string{
 	"v2 new add abort1, previous commit2":  "PRODUCER_FENCED, CompleteAbort 1",
 	"v1 timeout, previous abort2":          "PRODUCER_FENCED, CompleteAbort 1",
 	"v1 timeout, previous commit2":         "PRODUCER_FENCED, CompleteAbort 1",
+	// A commit that an abort has overtaken is not fatal (KAFKA-20785).
+	"v2 timeout, previous commit2":        "PRODUCER_FENCED, CompleteAbort 1",
+	"v2 new add abort2, previous commit2": "PRODUCER_FENCED, CompleteAbort 2",
 }
 
 // TestTransitionsAreKafkas sends every request after every history, from the current
