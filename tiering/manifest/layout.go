@@ -55,8 +55,14 @@ func (l Layout) ManifestKey(tp cluster.TopicPartition, v Version) string {
 	return fmt.Sprintf("%s%010d-%020d", l.ManifestPrefix(tp), v.LeaderEpoch, v.Sequence)
 }
 
+// RunPrefix is the prefix of every run that begins at base. Keys of runs sort by
+// their base.
+func (l Layout) RunPrefix(tp cluster.TopicPartition, base cluster.Offset) string {
+	return fmt.Sprintf("%s%s%020d-", l.PartitionPrefix(tp), runName, base)
+}
+
 func (l Layout) runKey(tp cluster.TopicPartition, base cluster.Offset, id cluster.UUID) string {
-	return fmt.Sprintf("%s%s%020d-%s", l.PartitionPrefix(tp), runName, base, id)
+	return l.RunPrefix(tp, base) + id.String()
 }
 
 // Relocate returns the key that an object has under this layout's prefix. Catalog

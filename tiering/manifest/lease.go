@@ -480,6 +480,21 @@ func (o *Ownership) loadRecord() (claimRecord, error) {
 	return r, nil
 }
 
+// StoreTime returns a time that the store's clock has reached: that of the last
+// renewal of this broker's claim. Without a lease it returns the local time.
+func (o *Ownership) StoreTime(ctx context.Context) (reached time.Time, _ error) {
+	if o.lease.cfg.Interval == 0 {
+		return time.Now(), nil
+	}
+	for info, err := range o.cfg.Store.List(ctx, o.claimPrefix(), "") {
+		if err != nil {
+			return time.Time{}, err
+		}
+		reached = info.Modified // the highest number comes last
+	}
+	return reached, nil
+}
+
 func (o *Ownership) claimPrefix() string {
 	return o.cfg.Store.Location().Key(ownerFolder, fmt.Sprintf("broker-%d", o.lease.cfg.Broker)) + "/"
 }

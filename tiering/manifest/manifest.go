@@ -3,6 +3,7 @@ package manifest
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
@@ -85,3 +86,8 @@ func FromCatalog(s catalog.Segment) Segment {
 // Names tells whether the manifest may name a segment that ends at end: false
 // is certain.
 func (m *Manifest) Names(end cluster.Offset) bool { return !m.Deleted && end > m.LiveStart }
+
+// NamesRun tells whether the manifest names the run with that key.
+func (m *Manifest) NamesRun(key string) bool {
+	return slices.ContainsFunc(m.Runs, func(r RunRef) bool { return r.Key == key })
+}

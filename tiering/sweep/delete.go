@@ -24,8 +24,8 @@ const (
 )
 
 // due tells whether a segment's object may be deleted now (W2, W3). omitted
-// tells since when no durable manifest names a segment.
-func (s *Sweeper) due(seg catalog.Segment, omitted func(catalog.Segment) (time.Time, bool)) bool {
+// tells whether the manifests have omitted a segment for the whole recovery window.
+func (s *Sweeper) due(seg catalog.Segment, omitted func(catalog.Segment) bool) bool {
 	now := s.cfg.Now()
 	if !seg.Removable(now) {
 		return false
@@ -33,26 +33,22 @@ func (s *Sweeper) due(seg catalog.Segment, omitted func(catalog.Segment) (time.T
 	if seg.State == catalog.Started { // no manifest has ever named it
 		return now.Sub(time.UnixMilli(seg.DeadlineMs)) >= s.cfg.DeleteDelay
 	}
-	if now.Sub(time.UnixMilli(seg.ChangedMs)) < s.cfg.grace() {
-		return false
-	}
-	since, ok := omitted(seg)
-	return ok && time.Since(since) >= s.cfg.RecoveryWindow
+	return now.Sub(time.UnixMilli(seg.ChangedMs)) >= s.cfg.grace() && omitted(seg)
 }
 
 // deleteDead deletes the expired objects of a partition that this broker leads.
-func (s *Sweeper) deleteDead(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
+func (s *Sweeper) deleteDead(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) error {
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount
 	if !known || left == 0 {
 		return nil
 	}
-	omitted := func(seg catalog.Segment) (time.Time, bool) {
-		since, ok := s.omits(tp, epoch, seg.End)
-		if !ok {
+	omitted := func(seg catalog.Segment) bool {
+		if !s.omits(tp, epoch, seg.End) {
 			s.mark(tp) // a manifest that omits it is missing
+			return false
 		}
-		return since, ok
+		return seg.End <= edge.liveStart
 	}
 	for range deleteBatches {
 		var batch []catalog.Segment
@@ -243,12 +239,13 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 	if err != nil {
 		return true, false, fmt.Errorf("final manifest of %s: %w", tp, err)
 	}
+	omitted := func(catalog.Segment) bool { return time.Since(since) >= s.cfg.RecoveryWindow }
 	var batch []catalog.Segment
 	for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
 		if err != nil {
 			return true, false, err
 		}
-		if s.due(topic.Effective(seg), func(catalog.Segment) (time.Time, bool) { return since, true }) {
+		if s.due(topic.Effective(seg), omitted) {
 			batch = append(batch, seg)
 		} else if seg.State == catalog.Started {
 			waiting = true
@@ -280,7 +277,9 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 	if err != nil {
 		return time.Time{}, err
 	}
-	if p.latest == nil || !p.latest.Deleted {
+	if p.latest != nil && p.latest.Deleted {
+		since = p.history.manifests[len(p.history.manifests)-1].since
+	} else {
 		sum, _ := s.cfg.Catalog.Summary(tp)
 		m := s.describe(topic.Name, tp, sum)
 		m.Deleted, m.PartitionCount, m.Version = true, topic.Partitions, manifest.Version{Sequence: 1}
@@ -302,8 +301,8 @@ func (s *Sweeper) finalManifest(ctx context.Context, layout manifest.Layout, top
 		if s.confirm(ctx) == nil && !s.awaitsSweep(tp.Topic) {
 			s.retract(ctx, layout.ManifestKey(tp, m.Version))
 		}
+		since = time.Now()
 	}
-	since = time.Now()
 	s.mu.Lock()
 	s.finals[tp] = since
 	s.mu.Unlock()

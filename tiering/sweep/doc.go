@@ -27,6 +27,9 @@
 //   - W9 (I3) In a cluster the sweeper catches up with the controller before it
 //     deletes or writes manifests, and acts only under the current leader epoch. It
 //     deletes only what no later leader can use, so a late deletion is harmless.
+//   - W10 Every manifest that was the latest within the recovery window stays, with
+//     the objects that it names. A new leader dates the manifests by the store's
+//     clock alone, so a restart or election neither restarts nor shortens the wait.
 //
 // Goroutines: one for retention and deletion, one for manifests, one for the
 // scrubber, one for unfinished uploads; Close cancels them and waits.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,19 +19,12 @@ import (
 type published struct {
 	epoch  cluster.LeaderEpoch
 	latest *manifest.Manifest
-	at     time.Time // when latest was durable
 	// summary is the catalog's summary when latest was written. No new manifest is
 	// needed until it or the topic changes.
-	summary    catalog.Summary
-	superseded []supersededObject
+	summary catalog.Summary
+	history *history // guarded by Sweeper.mu
 	// unsure is set after a failed put, which the store may have carried out.
 	unsure bool
-}
-
-// supersededObject is a manifest, or a run that only superseded manifests name.
-type supersededObject struct {
-	key   string
-	since time.Time
 }
 
 // manifestWriters bounds the manifests written at a time.
@@ -185,16 +177,8 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := &published{epoch: epoch, latest: written, at: time.Now(), summary: sum, superseded: p.superseded}
-	if p.latest != nil {
-		next.supersede(layout.ManifestKey(tp, p.latest.Version), next.at)
-		for _, run := range p.latest.Runs {
-			if !slices.Contains(written.Runs, run) {
-				next.supersede(run.Key, next.at)
-			}
-		}
-	}
-	s.manifests[tp] = next
+	p.history.add(layout.ManifestKey(tp, written.Version), written, p.latest, time.Now())
+	s.manifests[tp] = &published{epoch: epoch, latest: written, summary: sum, history: p.history}
 	s.counts.manifests.Add(1)
 	return nil
 }
@@ -206,10 +190,6 @@ func (p *published) says(m manifest.Manifest, sum catalog.Summary) bool {
 		l.TopicName == m.TopicName && l.PartitionCount == m.PartitionCount && maps.Equal(l.Configs, m.Configs) &&
 		p.summary.LogStart == sum.LogStart && p.summary.RemoteEnd == sum.RemoteEnd &&
 		p.summary.LiveCount == sum.LiveCount && p.summary.LiveBytes == sum.LiveBytes && p.summary.Location == sum.Location
-}
-
-func (p *published) supersede(key string, since time.Time) {
-	p.superseded = append(p.superseded, supersededObject{key, since})
 }
 
 // takeOver adopts the manifests for a leader epoch. A manifest of a later epoch is a
@@ -227,9 +207,15 @@ func (s *Sweeper) takeOver(ctx context.Context, w manifest.Writer, tp cluster.To
 func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (*published, error) {
 	list, err := w.List(ctx, tp)
 	if err != nil || len(list) == 0 {
-		return &published{}, err
+		return &published{history: &history{}}, err
 	}
-	p := &published{}
+	var storeNow time.Time
+	if s.cfg.RecoveryWindow > 0 {
+		if storeNow, err = s.cfg.Ownership.StoreTime(ctx); err != nil {
+			return nil, err
+		}
+	}
+	p := &published{history: listedHistory(list, storeNow, time.Now())}
 	last := list[len(list)-1]
 	if p.latest, err = w.Read(ctx, last.Key); err != nil {
 		if !errors.Is(err, manifest.ErrCorrupt) {
@@ -239,16 +225,13 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 		s.cfg.Logger.Error("the last manifest of a partition is damaged and is replaced", "key", last.Key, "error", err)
 		p.latest = &manifest.Manifest{Partition: tp, Version: last.Version}
 	}
-	for _, old := range list[:len(list)-1] {
-		p.supersede(old.Key, time.Now())
-	}
-	if len(p.latest.Runs) == 0 {
+	if len(p.latest.Runs) == 0 && len(list) == 1 {
 		return p, nil
 	}
 	runs, err := w.ListRuns(ctx, tp)
 	for _, key := range runs {
-		if !slices.ContainsFunc(p.latest.Runs, func(r manifest.RunRef) bool { return r.Key == key }) {
-			p.supersede(key, time.Now())
+		if !p.latest.NamesRun(key) {
+			p.history.runs = append(p.history.runs, droppedRun{key, last.Version})
 		}
 	}
 	return p, err
@@ -281,19 +264,45 @@ func (s *Sweeper) live(tp cluster.TopicPartition) func(from cluster.Offset) iter
 	}
 }
 
-// dropSuperseded deletes the manifests and runs of a partition that were
-// superseded before the recovery window.
-func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
-	var keys []string
+// windowEdge returns the edge of a partition's recovery window, and reads that
+// manifest if an earlier tenure wrote it. The result is usable after an error too.
+func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (edge datedManifest, _ error) {
 	s.mu.Lock()
-	if p := s.manifests[tp]; p != nil && p.epoch != epoch {
+	p := s.manifests[tp]
+	if p != nil && p.epoch != epoch {
 		s.dirty[tp] = true // other leaders may have written since
 	} else if p != nil {
-		for _, o := range p.superseded {
-			if time.Since(o.since) >= s.cfg.RecoveryWindow && len(keys) < deleteBatch {
-				keys = append(keys, o.key)
-			}
-		}
+		edge = p.history.edge(time.Now().Add(-s.cfg.RecoveryWindow))
+	}
+	s.mu.Unlock()
+	if !edge.unread {
+		return edge, nil
+	}
+	layout, err := s.cfg.Ownership.Check(ctx)
+	if err != nil {
+		return edge, err
+	}
+	m, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.Read(ctx, edge.key)
+	if errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
+		m = &manifest.Manifest{Version: edge.version} // deletions wait for the next edge
+	} else if err != nil {
+		return edge, fmt.Errorf("read the oldest manifest of the recovery window: %w", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p.history.learn(m, layout.RunPrefix(tp, m.LiveStart))
+	edge.liveStart = m.LiveStart
+	return edge, nil
+}
+
+// dropSuperseded deletes the manifests and runs of a partition that precede the edge
+// of the recovery window.
+func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) error {
+	var keys []string
+	s.mu.Lock()
+	p := s.manifests[tp]
+	if p != nil && p.epoch == epoch {
+		keys = p.history.obsolete(edge)
 	}
 	s.mu.Unlock()
 	if len(keys) == 0 {
@@ -305,26 +314,21 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition,
 	if err := s.confirmLeader(ctx, tp, epoch); err != nil {
 		return err
 	}
-	keys, err := s.deleteKeys(ctx, keys)
+	keys, err := s.deleteKeys(ctx, keys[:min(len(keys), deleteBatch)])
 	if err != nil {
 		err = fmt.Errorf("delete superseded manifests: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.manifests[tp]; p != nil {
-		p.superseded = slices.DeleteFunc(slices.Clone(p.superseded), func(o supersededObject) bool { return slices.Contains(keys, o.key) })
-	}
+	p.history.remove(keys)
 	return err
 }
 
-// omits tells since when the durable manifests of a partition have not named a
-// segment that ends at end; false: one may.
-func (s *Sweeper) omits(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, end cluster.Offset) (since time.Time, ok bool) {
+// omits reports whether the latest durable manifest of this leader epoch omits a
+// segment that ends at end.
+func (s *Sweeper) omits(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, end cluster.Offset) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]
-	if p == nil || p.epoch != epoch || p.latest == nil || p.latest.Names(end) {
-		return time.Time{}, false
-	}
-	return p.at, true
+	return p != nil && p.epoch == epoch && p.latest != nil && !p.latest.Names(end)
 }

@@ -36,6 +36,20 @@ func (r *ScrubReport) note(n *int64, key, what string) {
 	}
 }
 
+// scrubOnSchedule scrubs at each multiple of the interval on the wall clock. A wait
+// that began at the start would never end on a broker that restarts more often.
+func (s *Sweeper) scrubOnSchedule() {
+	for {
+		now := s.cfg.Now()
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-time.After(now.Truncate(s.cfg.ScrubInterval).Add(s.cfg.ScrubInterval).Sub(now)):
+			s.scrub(s.ctx)
+		}
+	}
+}
+
 func (s *Sweeper) scrub(ctx context.Context) {
 	if !s.cfg.Responsible() {
 		s.mu.Lock()

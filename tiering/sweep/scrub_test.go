@@ -45,3 +45,16 @@ func TestScrubRaisesNoFalseAlarm(t *testing.T) {
 		require.Zero(t, w.s.Status().LastScrub, "another broker's report counts now")
 	})
 }
+
+func TestRestartsDoNotPostponeTheScrubber(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.cfg.ScrubInterval = time.Minute
+		w.start()
+		w.pass(40 * time.Second)
+		w.stop()
+		w.start()
+		w.pass(40 * time.Second)
+		require.NotZero(t, w.s.Status().LastScrub.At)
+	})
+}

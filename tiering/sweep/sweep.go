@@ -158,7 +158,7 @@ func (s *Sweeper) Start() {
 	s.done.Go(func() { s.every(s.cfg.ManifestInterval, s.writeManifests) })
 	s.done.Go(s.abortDeadUploads)
 	if s.cfg.ScrubInterval > 0 {
-		s.done.Go(func() { s.every(s.cfg.ScrubInterval, s.scrub) })
+		s.done.Go(s.scrubOnSchedule)
 	}
 }
 
@@ -226,7 +226,8 @@ func (s *Sweeper) pass(ctx context.Context) {
 					return s.retain(ctx, r)
 				}
 				// One failing does not keep the others from being done.
-				err := errors.Join(s.retain(ctx, r), s.deleteDead(ctx, tp, epoch), s.dropSuperseded(ctx, tp, epoch))
+				edge, err := s.windowEdge(ctx, tp, epoch)
+				err = errors.Join(err, s.retain(ctx, r), s.deleteDead(ctx, tp, epoch, edge), s.dropSuperseded(ctx, tp, epoch, edge))
 				alone = !errors.Is(err, errUnconfirmed)
 				return err
 			})

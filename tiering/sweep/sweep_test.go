@@ -36,9 +36,15 @@ type store struct {
 	objstore.Store
 	fail    func(verb objstore.Verb, key string) error
 	deletes atomic.Int64
+	// ahead is how far the store's clock is ahead in listings.
+	ahead            time.Duration
+	refusesManifests atomic.Bool
 }
 
 func (s *store) check(verb objstore.Verb, key string) error {
+	if s.refusesManifests.Load() && verb == objstore.VerbPut && strings.Contains(key, "manifest-") {
+		return &objstore.Error{Op: verb, Key: key, Class: objstore.ErrThrottled}
+	}
 	if s.fail == nil {
 		return nil
 	}
@@ -64,7 +70,14 @@ func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 	if err := s.check(objstore.VerbList, prefix); err != nil {
 		return func(yield func(objstore.Info, error) bool) { yield(objstore.Info{}, err) }
 	}
-	return s.Store.List(ctx, prefix, after)
+	return func(yield func(objstore.Info, error) bool) {
+		for info, err := range s.Store.List(ctx, prefix, after) {
+			info.Modified = info.Modified.Add(s.ahead).Truncate(time.Second)
+			if !yield(info, err) {
+				return
+			}
+		}
+	}
 }
 
 // world is a sweeper beside an archiver, over doubles on a fake clock.

@@ -1,0 +1,116 @@
+package sweep
+
+import (
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+)
+
+// history is what the store keeps of a partition's manifests. It decides what the
+// recovery window still protects (W10), and does no I/O.
+//
+// The edge is the manifest that was the latest when the window began. The edge and
+// all later manifests stay, with every object that they name.
+type history struct {
+	manifests []datedManifest // oldest version first
+	runs      []droppedRun
+}
+
+type datedManifest struct {
+	key     string
+	version manifest.Version
+	since   time.Time // it was durable by then
+	// liveStart is the manifest's LiveStart. It is 0 while the manifest is unread,
+	// so that the manifest may name any segment.
+	liveStart cluster.Offset
+	unread    bool
+}
+
+// droppedRun is a run that no manifest names from a version on.
+type droppedRun struct {
+	key  string
+	from manifest.Version
+}
+
+// stampPrecision is the coarsest unit of a store's modification times.
+const stampPrecision = time.Second
+
+// listedHistory dates listed manifests. storeNow is a time that the store's clock
+// had reached by now. If it is zero, all count as new.
+func listedHistory(list []manifest.Stored, storeNow, now time.Time) *history {
+	h := &history{}
+	for _, m := range list {
+		since := now
+		if latest := m.Modified.Add(stampPrecision); !m.Modified.IsZero() && latest.Before(storeNow) {
+			since = now.Add(latest.Sub(storeNow))
+		}
+		h.manifests = append(h.manifests, datedManifest{key: m.Key, version: m.Version, since: since, unread: true})
+	}
+	return h
+}
+
+// add appends a manifest that has just become durable. previous may be nil.
+func (h *history) add(key string, m, previous *manifest.Manifest, now time.Time) {
+	h.manifests = append(h.manifests, datedManifest{key: key, version: m.Version, since: now, liveStart: m.LiveStart})
+	if previous == nil {
+		return
+	}
+	for _, run := range previous.Runs {
+		if !m.NamesRun(run.Key) {
+			h.runs = append(h.runs, droppedRun{run.Key, m.Version})
+		}
+	}
+}
+
+// learn takes in the content of a listed manifest. Later manifests create no run
+// with a key below runsFrom.
+func (h *history) learn(m *manifest.Manifest, runsFrom string) {
+	if i := slices.IndexFunc(h.manifests, func(d datedManifest) bool { return d.version == m.Version }); i >= 0 {
+		h.manifests[i].liveStart, h.manifests[i].unread = m.LiveStart, false
+	}
+	for i, run := range h.runs {
+		if m.Less(run.from) && run.key < runsFrom && !m.NamesRun(run.key) {
+			h.runs[i].from = m.Version
+		}
+	}
+}
+
+// edge returns the edge of a window that began at start. It is the zero value if
+// every manifest is younger.
+func (h *history) edge(start time.Time) (edge datedManifest) {
+	for _, m := range h.manifests {
+		if m.since.After(start) {
+			break
+		}
+		edge = m
+	}
+	return edge
+}
+
+// obsolete returns the keys of the manifests and runs that precede the edge.
+func (h *history) obsolete(edge datedManifest) (keys []string) {
+	for _, m := range h.manifests {
+		if !m.version.Less(edge.version) {
+			break
+		}
+		keys = append(keys, m.key)
+	}
+	for _, run := range h.runs {
+		if !edge.version.Less(run.from) {
+			keys = append(keys, run.key)
+		}
+	}
+	return keys
+}
+
+// remove forgets deleted manifests and runs.
+func (h *history) remove(keys []string) {
+	gone := make(map[string]bool, len(keys))
+	for _, key := range keys {
+		gone[key] = true
+	}
+	h.manifests = slices.DeleteFunc(h.manifests, func(m datedManifest) bool { return gone[m.key] })
+	h.runs = slices.DeleteFunc(h.runs, func(r droppedRun) bool { return gone[r.key] })
+}
