@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,7 +55,7 @@ func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition {
 // holds are a connection's held batches in the order of their arrival. While a
 // production has a batch here, mu guards its response and its waiting list.
 type holds struct {
-	mu      sync.Mutex
+	mu      disk.Mutex
 	h       *Handler
 	batches []heldBatch
 	resume  time.Time     // nothing is held before this time

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 
 	"strandline/metadata/cluster"
@@ -39,7 +38,7 @@ type Views struct {
 	suspect atomic.Pointer[suspect]
 	ill     chan struct{} // cap 1: there is a suspect
 
-	mu     sync.Mutex // held over opening and replacing the database
+	mu     disk.Mutex // held over opening and replacing the database
 	closed bool
 }
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
@@ -35,7 +34,7 @@ type Config struct {
 type Index struct {
 	cfg Config
 	mu  struct {
-		sync.Mutex // held over the drawing of an id, and over a new beginning
+		disk.Mutex // held over the drawing of an id, and over a new beginning
 		db         *store.DB
 		closed     bool
 	}

@@ -66,7 +66,7 @@ type Log struct {
 	purges atomic.Int64
 
 	// remaking is held while a transaction index is made anew.
-	remaking sync.Mutex
+	remaking disk.Mutex
 	// remade is the state after the last such segment, if no snapshot has it. It spares the
 	// next segment a replay from the log's start.
 	remade struct {

@@ -14,6 +14,7 @@ import (
 	"strandline/broker/producerstate"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/disk"
 )
 
 // Config configures a replica. Log, Self, TopicPartition, Topic and Settings are
@@ -92,12 +93,12 @@ type Partition struct {
 	ceiling atomic.Pointer[Checkpoints]
 
 	// startMu keeps truncations out while a log start offset goes into the checkpoint.
-	startMu sync.Mutex
+	startMu disk.Mutex
 	// structure serialises the removal and replacement of segments. It is taken
 	// before writeMu.
-	structure sync.Mutex
+	structure disk.Mutex
 	// writeMu is the single-writer rule of the log; see the package comment.
-	writeMu sync.Mutex
+	writeMu disk.Mutex
 	hasLed  bool // since the log was opened; under writeMu
 	// copied is the last step of a copy of a compacted log; under writeMu.
 	copied copyStep

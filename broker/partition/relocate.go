@@ -2,7 +2,6 @@ package partition
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
 	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
 )
 
 // movable holds the replica's log, which can be swapped for a copy in another
@@ -17,7 +17,7 @@ import (
 // reading, which blocks renames. Writes and the swap hold Partition.writeMu.
 type movable struct {
 	*current
-	moving sync.RWMutex
+	moving disk.RWMutex
 }
 
 // current forwards the calls that need no lock.

@@ -229,7 +229,7 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 		if w.dir.absent {
 			m.hosted.Store(w.tp, &replica{
 				folder: folder{dir: w.dir, key: folderKey{w.topic.Name, w.tp.Partition}, meta: partitionMeta{topic: w.tp.Topic}},
-				err:    w.dir.offlineErr(), home: &atomic.Pointer[dir]{}, keep: &sync.RWMutex{},
+				err:    w.dir.offlineErr(), home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{},
 			})
 			return nil
 		}
@@ -279,7 +279,7 @@ var (
 // hosted as offline.
 func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *replica {
 	cfg, mark := m.logConfig(settings, f, o)
-	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &sync.RWMutex{}}
+	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
 	r.home.Store(f.dir)
 	tp := f.tp()
 	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
 
@@ -75,7 +75,7 @@ func (m *Manager) misnamed(img *image.Image, f folder) error {
 
 // hostOffline hosts a damaged folder's partition, which is counted.
 func (m *Manager) hostOffline(f damagedFolder) {
-	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, keep: &sync.RWMutex{}}
+	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
 	r.home.Store(f.dir)
 	m.cfg.Logger.Error("replica is offline: its folder has records and does not say which topic they are of; it is kept as it is", "partition", f.key.String(), "folder", f.path(), "err", f.err,
 		"remedy", fmt.Sprintf("if the records are of the topic that has the name now, write the two lines \"version: 0\" and \"topic_id: %s\" to %s and restart; else move the folder out of the log directory and restart: the partition then begins anew, from its leader or the object store where they have it", f.meta.topic, path.Join(f.path(), partitionName)))

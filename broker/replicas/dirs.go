@@ -33,7 +33,7 @@ type Dirs struct {
 	absent    []*dir // known, not listed
 	clusterID string // "" where all are new
 
-	formatMu sync.Mutex // guards format, here and in each dir
+	formatMu disk.Mutex // guards format, here and in each dir
 	format   int        // the highest among the directories
 
 	closeOnce sync.Once

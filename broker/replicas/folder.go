@@ -11,7 +11,6 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"strandline/metadata/cluster"
@@ -241,7 +240,7 @@ func (f folder) sync(fs disk.FS) error {
 type names struct {
 	made atomic.Int64 // since the start, and those that were found
 
-	mu     sync.Mutex
+	mu     disk.Mutex
 	synced int64 // of made
 }
 

@@ -130,7 +130,7 @@ type Manager struct {
 
 	inbox inbox
 	// applying guards these fields, which only the applier, Start and Close use.
-	applying sync.Mutex
+	applying disk.Mutex
 	unknown  []folder        // found at start, of topics that the image did not have
 	damaged  []damagedFolder // found at start, until unknown is settled
 	settled  bool            // unknown has been dealt with
@@ -177,7 +177,7 @@ type replica struct {
 	p    *partition.Partition // nil: could not be opened
 	err  error                // why not
 	home *atomic.Pointer[dir] // folder.dir, for p, which outlives a move
-	keep *sync.RWMutex        // held over writing a log start; a move holds it alone
+	keep *disk.RWMutex        // held over writing a log start; a move holds it alone
 	role *roleState           // set with p
 }
 

@@ -95,7 +95,7 @@ type offsetFile struct {
 	changes uint64 // of offsets
 	dropped uint64 // the last change that removed or lowered an entry
 
-	writing sync.Mutex // held over the write, taken before mu
+	writing disk.Mutex // held over the write, taken before mu
 	written uint64     // changes that are durable; under writing
 }
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
 
@@ -23,7 +23,7 @@ const (
 // roleState is the manager's record of an open replica's role. Its lock orders the
 // replica's role changes, and is not held while the store is read.
 type roleState struct {
-	sync.Mutex
+	disk.Mutex
 	taken     *image.Partition // the last state that was applied in full
 	mayLead   bool             // M1, at that time
 	told      partition.Leadership

@@ -65,7 +65,7 @@ type Segment struct {
 	decidedBelow atomic.Int64
 	// openedWith is the last entry that the time index file had at opening.
 	openedWith    TimeEntry
-	checkingTimes sync.Mutex
+	checkingTimes disk.Mutex
 
 	// Of the writer alone: how much of the images is in the files, the bytes
 	// since the last index entry, and whether the indexes are to be synced.

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"path"
-	"sync"
 	"sync/atomic"
 	"syscall"
 )
@@ -47,7 +46,7 @@ type Ballast struct {
 	FS
 	cfg BallastConfig
 
-	mu   sync.Mutex // held over making and removing the file
+	mu   Mutex // held over making and removing the file
 	held atomic.Bool
 	// made counts the times that the file was made, so that of several writes
 	// that found no room one removes it and the others only try again.

@@ -5,7 +5,8 @@
 // system in memory that can be cloned as it would be after a power loss (unsynced
 // data torn or lost, unsynced folder entries lost or kept); Fault, a wrapper that
 // fails the i-th call that matches; Ballast, a wrapper that reserves space to
-// release when the disk is full.
+// release when the disk is full; Mutex and RWMutex, for locks that are held over a
+// call to the disk.
 //
 // May not touch: any other package of this project. It knows no log, no segment,
 // no metadata.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"strandline/metadata/disk"
 	"strandline/metadata/store"
 )
 
@@ -17,6 +18,8 @@ type logStore struct {
 	limits Limits
 	// due receives a non-blocking signal when a snapshot is due.
 	due chan<- struct{}
+	// committing keeps a commit from waiting for the disk on a lock of the database.
+	committing disk.Mutex
 
 	mu          sync.Mutex
 	first, last uint64 // 0: empty
@@ -236,5 +239,7 @@ func (l *logStore) commit(fill func(b *store.Batch)) error {
 	b := l.db.NewBatch()
 	defer func() { _ = b.Close() }()
 	fill(b)
+	l.committing.Lock()
+	defer l.committing.Unlock()
 	return b.Commit(store.Sync)
 }

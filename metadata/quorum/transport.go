@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"strandline/metadata/disk"
 )
 
 const (
@@ -43,7 +45,7 @@ type transport struct {
 	// incoming carries requests from receive to Raft.
 	incoming chan raft.RPC
 	// heartbeats is held to read while one is handled, which may write to the log store.
-	heartbeats sync.RWMutex
+	heartbeats disk.RWMutex
 
 	mu      sync.Mutex
 	term    uint64

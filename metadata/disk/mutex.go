@@ -1,0 +1,89 @@
+package disk
+
+import "sync"
+
+// durable is set once, before the first Mutex is used.
+var durable bool
+
+// DurableLocksForTesting makes a goroutine that waits for a Mutex or RWMutex durably
+// blocked in the sense of testing/synctest. A wait for a sync.Mutex is not, so a slow
+// call under one would stop the fake clock. Call it before any lock is used, in a
+// process that has one bubble.
+func DurableLocksForTesting() { durable = true }
+
+// Mutex is a sync.Mutex that may be held while a call to the disk is under way, either
+// the holder's own or one that the holder waits for.
+type Mutex struct {
+	mu   sync.Mutex
+	held chan struct{} // replaces mu if durable, and mu then guards this field
+}
+
+func (m *Mutex) slot() chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.held == nil {
+		m.held = make(chan struct{}, 1)
+	}
+	return m.held
+}
+
+// Lock is that of sync.Mutex, as is Unlock.
+func (m *Mutex) Lock() {
+	if durable {
+		m.slot() <- struct{}{}
+		return
+	}
+	m.mu.Lock()
+}
+
+func (m *Mutex) Unlock() {
+	if durable {
+		<-m.slot()
+		return
+	}
+	m.mu.Unlock()
+}
+
+// RWMutex is to sync.RWMutex what Mutex is to sync.Mutex.
+type RWMutex struct {
+	mu sync.RWMutex
+	// These replace mu if durable. A writer holds entry, and a reader passes through it.
+	entry   Mutex
+	readers sync.WaitGroup
+}
+
+// Lock is that of sync.RWMutex, as are the methods below.
+func (m *RWMutex) Lock() {
+	if durable {
+		m.entry.Lock()
+		m.readers.Wait()
+		return
+	}
+	m.mu.Lock()
+}
+
+func (m *RWMutex) Unlock() {
+	if durable {
+		m.entry.Unlock()
+		return
+	}
+	m.mu.Unlock()
+}
+
+func (m *RWMutex) RLock() {
+	if durable {
+		m.entry.Lock()
+		m.readers.Add(1)
+		m.entry.Unlock()
+		return
+	}
+	m.mu.RLock()
+}
+
+func (m *RWMutex) RUnlock() {
+	if durable {
+		m.readers.Done()
+		return
+	}
+	m.mu.RUnlock()
+}
