@@ -26,6 +26,8 @@ type conn struct {
 	host *Host
 	addr net.Addr
 	peer *conn
+	// route is the same at both ends.
+	route route
 
 	inbox      []packet
 	inboxBytes int
@@ -40,7 +42,7 @@ type conn struct {
 // hears reports whether bytes of the peer reach this end now.
 func (c *conn) hears() bool {
 	from := c.peer.host
-	return !c.host.frozen && !from.frozen && !from.silent && !c.net.cut[link{from.name, c.host.name}]
+	return !c.host.frozen && !from.frozen && !from.silent && !c.net.cut[link{from.name, c.host.name}] && !c.net.dropped[c.route]
 }
 
 // arrival returns when something that is sent now reaches the peer.

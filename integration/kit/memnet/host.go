@@ -129,17 +129,17 @@ func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	name = h.resolve(name)
-	if err := h.handshake(ctx, name); err != nil {
+	way := route{link{h.name, h.resolve(name)}, port}
+	if err := h.handshake(ctx, way); err != nil {
 		return nil, opError("dial", err)
 	}
-	to := n.hosts[name]
-	if to == nil || to.listeners[port] == nil {
+	to := n.hosts[way.to]
+	if to == nil || to.listeners[port] == nil || n.refused[way.link] {
 		return nil, opError("dial", syscall.ECONNREFUSED)
 	}
 	l := to.listeners[port]
-	c := &conn{net: n, host: h, addr: &net.TCPAddr{IP: h.ip, Port: n.ephemeralPort()}}
-	c.peer = &conn{net: n, host: to, addr: l.addr, peer: c}
+	c := &conn{net: n, host: h, addr: &net.TCPAddr{IP: h.ip, Port: n.ephemeralPort()}, route: way}
+	c.peer = &conn{net: n, host: to, addr: l.addr, peer: c, route: way}
 	n.conns[c], n.conns[c.peer] = struct{}{}, struct{}{}
 	l.backlog = append(l.backlog, c.peer)
 	n.changed.wake()
@@ -147,8 +147,8 @@ func (h *Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // handshake waits for one round trip to a machine.
-func (h *Host) handshake(ctx context.Context, name string) error {
-	n := h.net
+func (h *Host) handshake(ctx context.Context, way route) error {
+	n, name := h.net, way.to
 	answered, givenUp := time.Now().Add(2*n.delay(h.name, name)), time.Now().Add(connectMax)
 	for {
 		to := n.hosts[name]
@@ -161,7 +161,7 @@ func (h *Host) handshake(ctx context.Context, name string) error {
 			return syscall.ENETDOWN
 		case reached(givenUp):
 			return syscall.ETIMEDOUT
-		case h.frozen || n.cut[link{h.name, name}] || n.cut[link{name, h.name}] || to != nil && to.silent:
+		case h.frozen || n.cut[way.link] || n.cut[link{name, h.name}] || n.dropped[way] || to != nil && to.silent:
 			n.wait(&n.changed, givenUp, ctx.Done())
 		default:
 			return nil

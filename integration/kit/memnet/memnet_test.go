@@ -77,6 +77,26 @@ func TestConnection(t *testing.T) {
 			time.AfterFunc(time.Second, p.MendAll)
 			p.expect(p.b, "x", nil)
 		},
+		"a drop stops only the connections to its port": func(p pair) {
+			p.Drop("a", "b", 2)
+			p.Drop("b", "a", 1)
+			p.send(p.a, "x")
+			p.expect(p.b, "x", nil)
+			p.expectDial(nil)
+			p.Drop("a", "b", 1)
+			p.send(p.a, "y")
+			p.expect(p.b, "", os.ErrDeadlineExceeded)
+			p.expectDial(context.DeadlineExceeded)
+			p.MendAll()
+			p.expect(p.b, "y", nil)
+		},
+		"a refusal resets and lasts": func(p pair) {
+			p.Refuse("b", "a")
+			p.expect(p.a, "", syscall.ECONNRESET)
+			p.expectDial(syscall.ECONNREFUSED)
+			p.MendAll()
+			p.expectDial(nil)
+		},
 		"a slow link keeps the order": func(p pair) {
 			start := time.Now()
 			p.Slow("a", "b", time.Second)

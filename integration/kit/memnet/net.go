@@ -21,6 +21,8 @@ type Net struct {
 	mu       sync.Mutex // guards the hosts, listeners and connections too
 	hosts    map[string]*Host
 	cut      map[link]bool
+	dropped  map[route]bool
+	refused  map[link]bool
 	delays   map[link]time.Duration
 	latency  time.Duration
 	conns    map[*conn]struct{} // the open ends
@@ -30,11 +32,17 @@ type Net struct {
 
 type link struct{ from, to string }
 
+// route is the way of a dial.
+type route struct {
+	link
+	port int
+}
+
 // New returns a network without machines, whose links have no delay.
 func New() *Net {
 	return &Net{
 		hosts: map[string]*Host{}, cut: map[link]bool{}, delays: map[link]time.Duration{},
-		conns: map[*conn]struct{}{},
+		dropped: map[route]bool{}, refused: map[link]bool{}, conns: map[*conn]struct{}{},
 	}
 }
 
@@ -67,6 +75,19 @@ func (n *Net) Cut(a, b string) {
 // bytes the other way. A new connection needs both directions.
 func (n *Net) CutOneWay(from, to string) { n.change(func() { n.cut[link{from, to}] = true }) }
 
+// Drop stops the traffic of the connections, open or new, that one machine dials to one
+// port of another. All other connections between the two go on.
+func (n *Net) Drop(from, to string, port int) {
+	n.change(func() { n.dropped[route{link{from, to}, port}] = true })
+}
+
+// Refuse is a firewall that rejects the traffic between two machines. Open connections
+// are reset, and new ones get ECONNREFUSED.
+func (n *Net) Refuse(a, b string) {
+	n.change(func() { n.refused[link{a, b}], n.refused[link{b, a}] = true, true })
+	n.Reset(a, b)
+}
+
 // Slow delays the traffic between two machines by d in each direction.
 func (n *Net) Slow(a, b string, d time.Duration) {
 	n.change(func() { n.delays[link{a, b}], n.delays[link{b, a}] = d, d })
@@ -86,10 +107,12 @@ func (n *Net) Mend(a, b string) {
 	})
 }
 
-// MendAll mends every link.
+// MendAll mends every link, and undoes Drop and Refuse too.
 func (n *Net) MendAll() {
 	n.change(func() {
 		clear(n.cut)
+		clear(n.dropped)
+		clear(n.refused)
 		clear(n.delays)
 	})
 }
