@@ -5,13 +5,12 @@
 // system in memory that can be cloned as it would be after a power loss (unsynced
 // data torn or lost, unsynced folder entries lost or kept); Fault, a wrapper that
 // fails the i-th call that matches; Ballast, a wrapper that reserves space to
-// release when the disk is full; Mutex and RWMutex, for locks that are held over a
-// call to the disk.
+// release when the disk is full; Watchdog, a wrapper that notices calls that hang;
+// Mutex and RWMutex, for locks that are held over a call to the disk.
 //
-// May not touch: any other package of this project. It knows no log, no segment,
-// no metadata.
+// May not touch: logs, segments or metadata.
 //
-// Goroutines: none.
+// Goroutines: a Watchdog has one that ticks, and one for each directory's probes.
 //
 // Durability contract, which Crash enforces: data written is durable after
 // File.SyncData returned nil; a file created, renamed, linked or removed is

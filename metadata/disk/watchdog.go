@@ -1,0 +1,212 @@
+package disk
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+// The watchdog counts time in its own ticks, so a pause of the process is no hang.
+const (
+	hungTicks   = 20 // WatchdogConfig.Limit
+	slowTicks   = 4  // a call of this age is slow
+	idleTicks   = 4  // without a sync, before a probe
+	mendedTicks = 6  // without a slow call, which end a hang
+	fitTicks    = 12 // without a slow call, which end cluster.Ailing
+)
+
+// WatchdogConfig configures a Watchdog.
+type WatchdogConfig struct {
+	// Dirs are the directories to watch. Each has a file named .lock.
+	Dirs []string
+	// Limit is how long a call may take before its directory hangs.
+	Limit time.Duration
+	// Probing says whether to write to an idle directory, so that a hang is found
+	// before a client meets it.
+	Probing func() bool
+	// Changed is called when a directory begins or ends to hang.
+	Changed func(dir string, hung bool)
+}
+
+// Watchdog wraps a file system and notices calls that do not return. A call costs two
+// atomic additions more, and takes no lock.
+type Watchdog struct {
+	FS
+	cfg    WatchdogConfig
+	dirs   []*watched // a nested one comes before its parent
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+// watched is one directory.
+type watched struct {
+	name, dir string // as configured, and cleaned
+	current   atomic.Pointer[cohort]
+	synced    atomic.Bool   // a sync has returned since the last tick
+	probe     chan struct{} // unbuffered: the prober is idle when a send succeeds
+	condition atomic.Int32
+
+	// The ticking goroutine owns these.
+	earlier []*cohort // oldest first
+	vitals  vitals
+}
+
+// cohort counts the running calls that began between two ticks.
+type cohort struct {
+	running atomic.Int64
+	age     int // in ticks
+}
+
+// vitals holds the rules for one directory. It is pure.
+type vitals struct {
+	hung        bool
+	calm, quiet int // ticks since a slow call was running, and since a sync returned
+}
+
+// tick takes the age of the oldest running call, and whether a sync has returned.
+func (v *vitals) tick(oldest int, synced bool) cluster.Condition {
+	if v.calm++; oldest > slowTicks {
+		v.calm = 0
+	}
+	if v.quiet++; synced {
+		v.quiet = 0
+	}
+	switch v.hung = oldest > hungTicks || v.hung && v.calm < mendedTicks; {
+	case v.hung:
+		return cluster.Unfit
+	case v.calm < fitTicks:
+		return cluster.Ailing
+	}
+	return cluster.Fit
+}
+
+// StartWatchdog begins to watch the calls that go through its result.
+func StartWatchdog(fs FS, cfg WatchdogConfig) *Watchdog {
+	ctx, cancel := context.WithCancel(context.Background())
+	w := &Watchdog{FS: fs, cfg: cfg, cancel: cancel}
+	for _, name := range cfg.Dirs {
+		dir := path.Clean(name)
+		if !slices.ContainsFunc(w.dirs, func(d *watched) bool { return d.dir == dir }) {
+			d := &watched{name: name, dir: dir, probe: make(chan struct{}), vitals: vitals{calm: fitTicks}}
+			d.current.Store(&cohort{})
+			w.dirs = append(w.dirs, d)
+		}
+	}
+	slices.SortStableFunc(w.dirs, func(a, b *watched) int { return len(b.dir) - len(a.dir) })
+	for _, d := range w.dirs {
+		w.wg.Go(func() { w.runProbes(d) })
+	}
+	w.wg.Go(func() { w.run(ctx) })
+	return w
+}
+
+func (w *Watchdog) run(ctx context.Context) {
+	ticker := time.NewTicker(w.cfg.Limit / hungTicks)
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ticker.C:
+			for _, d := range w.dirs {
+				w.tick(d)
+			}
+		case <-ctx.Done():
+		}
+	}
+	for _, d := range w.dirs {
+		close(d.probe)
+	}
+}
+
+func (w *Watchdog) tick(d *watched) {
+	// A new cohort is kept even if it is empty: a call may be about to join it.
+	d.earlier = slices.DeleteFunc(d.earlier, func(c *cohort) bool { return c.running.Load() == 0 })
+	d.earlier = append(d.earlier, d.current.Swap(&cohort{}))
+	for _, c := range d.earlier {
+		c.age++
+	}
+	v, wasHung := &d.vitals, d.vitals.hung
+	d.condition.Store(int32(v.tick(d.earlier[0].age, d.synced.Swap(false))))
+	if v.hung || v.quiet >= idleTicks && w.cfg.Probing() {
+		select {
+		case d.probe <- struct{}{}:
+		default:
+		}
+	}
+	if v.hung != wasHung {
+		w.cfg.Changed(d.name, v.hung)
+	}
+}
+
+// runProbes rewrites the lock file's first byte in place, which needs no room. Only the
+// time of the calls matters: the directory's owner finds its errors.
+func (w *Watchdog) runProbes(d *watched) {
+	for range d.probe {
+		f, err := w.Open(path.Join(d.dir, ".lock"))
+		if err != nil {
+			continue
+		}
+		first := make([]byte, 1)
+		if n, _ := f.ReadAt(first, 0); n == 1 {
+			_, _ = f.WriteAt(first, 0)
+		}
+		_ = f.SyncData()
+		_ = f.Close()
+	}
+}
+
+// Condition returns that of the worst directory.
+func (w *Watchdog) Condition() (worst cluster.Condition) {
+	for _, d := range w.dirs {
+		worst = max(worst, cluster.Condition(d.condition.Load()))
+	}
+	return worst
+}
+
+// Hung returns the directories that hang.
+func (w *Watchdog) Hung() (dirs []string) {
+	for _, d := range w.dirs {
+		if cluster.Condition(d.condition.Load()) == cluster.Unfit {
+			dirs = append(dirs, d.name)
+		}
+	}
+	return dirs
+}
+
+// Close ends the watching. It waits for a probe that hangs.
+func (w *Watchdog) Close() {
+	w.cancel()
+	w.wg.Wait()
+}
+
+// holder returns the watched directory of a name, or nil.
+func (w *Watchdog) holder(name string) *watched {
+	name = path.Clean(name)
+	for _, d := range w.dirs {
+		if rest, ok := strings.CutPrefix(name, d.dir); ok && (rest == "" || rest[0] == '/') || d.dir == "." && !path.IsAbs(name) {
+			return d
+		}
+	}
+	return nil
+}
+
+// enter counts a call until leave. d may be nil.
+func (d *watched) enter() *cohort {
+	if d == nil {
+		return nil
+	}
+	c := d.current.Load()
+	c.running.Add(1)
+	return c
+}
+
+func (c *cohort) leave() {
+	if c != nil {
+		c.running.Add(-1)
+	}
+}

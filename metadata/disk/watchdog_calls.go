@@ -1,0 +1,87 @@
+package disk
+
+// Remove and RemoveAll are not watched. Each is many system calls, and may take long on
+// a healthy disk.
+
+func (w *Watchdog) open(name string, open func(string) (File, error)) (File, error) {
+	d := w.holder(name)
+	defer d.enter().leave()
+	f, err := open(name)
+	if err != nil || d == nil {
+		return f, err
+	}
+	return &watchedFile{File: f, dir: d}, nil
+}
+
+// Create implements FS, as do the methods below.
+func (w *Watchdog) Create(name string) (File, error) { return w.open(name, w.FS.Create) }
+
+func (w *Watchdog) Open(name string) (File, error) { return w.open(name, w.FS.Open) }
+
+func (w *Watchdog) OpenReadOnly(name string) (File, error) { return w.open(name, w.FS.OpenReadOnly) }
+
+func (w *Watchdog) Rename(oldName, newName string) error {
+	defer w.holder(newName).enter().leave()
+	return w.FS.Rename(oldName, newName)
+}
+
+func (w *Watchdog) Link(oldName, newName string) error {
+	defer w.holder(newName).enter().leave()
+	return w.FS.Link(oldName, newName)
+}
+
+func (w *Watchdog) List(dir string) ([]string, error) {
+	defer w.holder(dir).enter().leave()
+	return w.FS.List(dir)
+}
+
+func (w *Watchdog) Stat(name string) (Info, error) {
+	defer w.holder(name).enter().leave()
+	return w.FS.Stat(name)
+}
+
+func (w *Watchdog) MkdirAll(dir string) error {
+	defer w.holder(dir).enter().leave()
+	return w.FS.MkdirAll(dir)
+}
+
+func (w *Watchdog) SyncDir(dir string) error {
+	defer w.holder(dir).enter().leave()
+	return w.FS.SyncDir(dir)
+}
+
+func (w *Watchdog) Usage(dir string) (Usage, error) {
+	defer w.holder(dir).enter().leave()
+	return w.FS.Usage(dir)
+}
+
+type watchedFile struct {
+	File
+	dir *watched
+}
+
+func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
+	defer f.dir.enter().leave()
+	return f.File.ReadAt(p, off)
+}
+
+func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
+	defer f.dir.enter().leave()
+	return f.File.WriteAt(p, off)
+}
+
+func (f *watchedFile) WriteV(bufs [][]byte, off int64) (int, error) {
+	defer f.dir.enter().leave()
+	return f.File.WriteV(bufs, off)
+}
+
+func (f *watchedFile) Truncate(size int64) error {
+	defer f.dir.enter().leave()
+	return f.File.Truncate(size)
+}
+
+func (f *watchedFile) SyncData() error {
+	defer f.dir.synced.Store(true)
+	defer f.dir.enter().leave()
+	return f.File.SyncData()
+}
