@@ -26,7 +26,7 @@ type Server struct {
 // Timers are Raft's.
 type Timers struct {
 	Heartbeat time.Duration // silence of the leader before an election
-	Election  time.Duration // of a candidate
+	Election  time.Duration // of a candidate's first round; see patience
 	Lease     time.Duration // a leader without a majority steps down
 	Commit    time.Duration // followers learn of commits
 }
@@ -97,6 +97,8 @@ type Quorum struct {
 	done      sync.WaitGroup
 	close     sync.Once
 	closeErr  error
+	patience  patience
+	herald    atomic.Pointer[herald] // written under mu
 
 	mu      sync.Mutex
 	tenure  Tenure
@@ -254,11 +256,12 @@ func (q *Quorum) Start() error {
 	return nil
 }
 
-// reload sets Raft's reloadable options, with the timers without loneExtra.
+// reload sets Raft's reloadable options, with the heartbeat timeout without loneExtra.
 func (q *Quorum) reload(trailing uint64) error {
+	q.patience.Lock()
+	defer q.patience.Unlock()
 	c := q.raft.ReloadableConfig()
-	c.HeartbeatTimeout, c.ElectionTimeout = q.cfg.Timers.Heartbeat, q.cfg.Timers.Election
-	c.TrailingLogs = trailing
+	c.HeartbeatTimeout, c.TrailingLogs = q.cfg.Timers.Heartbeat, trailing
 	return q.raft.ReloadConfig(c)
 }
 
@@ -309,6 +312,9 @@ func (q *Quorum) Tenure() (Tenure, <-chan struct{}) {
 
 // Leader returns the id of the server that leads, "" where none is known.
 func (q *Quorum) Leader() string {
+	if h := q.herald.Load(); h != nil && h.term > q.raft.CurrentTerm() && time.Since(h.at) < heraldMax {
+		return h.id
+	}
 	_, id := q.raft.LeaderWithID()
 	return string(id)
 }
@@ -324,13 +330,20 @@ func (q *Quorum) LeaderChanged() <-chan struct{} {
 // observe is a filter of Raft's observations that lets none pass. A filter sees
 // every one, whereas a full channel would drop some.
 func (q *Quorum) observe(o *raft.Observation) bool {
-	if _, ok := o.Data.(raft.LeaderObservation); ok {
+	if seen, ok := o.Data.(raft.LeaderObservation); ok {
+		if seen.LeaderID != "" {
+			q.settled()
+		}
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		close(q.elected)
-		q.elected = make(chan struct{})
+		q.leaderChangedLocked()
 	}
 	return false
+}
+
+func (q *Quorum) leaderChangedLocked() {
+	close(q.elected)
+	q.elected = make(chan struct{})
 }
 
 // Servers returns the members.

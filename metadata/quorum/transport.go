@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// requestMax bounds the wait for another server's answer.
+	requestMax = 5 * time.Second
 	// resendEvery is how often a request that failed looks whether its server is back.
 	resendEvery = 50 * time.Millisecond
 	// reportAfter is how long a server is unreachable before the log says so.
@@ -57,7 +59,7 @@ func newTransport(q *Quorum) *transport {
 		q: q, started: make(chan struct{}), incoming: make(chan raft.RPC), servers: map[raft.ServerID]tracked{},
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
-			MaxPool: pooledMax, Timeout: 5 * time.Second, MsgpackUseNewTimeFormat: true,
+			MaxPool: pooledMax, Timeout: requestMax, MsgpackUseNewTimeFormat: true,
 			MaxRPCsInFlight: 1, // a pipeline would go around AppendEntries
 		}),
 	}
@@ -85,22 +87,6 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req
 		t.awaitReturn(id, req.Term) // Raft then sends its newest snapshot
 	}
 	return err
-}
-
-func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		t.heartbeats.RLock()
-		defer t.heartbeats.RUnlock()
-		handle(rpc)
-	})
-}
-
-// drain waits for the heartbeats being handled. Raft ignores those that come after
-// its shutdown, but does not wait for earlier ones.
-func (t *transport) drain() {
-	t.heartbeats.Lock()
-	defer t.heartbeats.Unlock()
-	t.CloseStreams()
 }
 
 // awaitReturn waits until a server answers again. It returns false once the term's

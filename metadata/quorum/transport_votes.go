@@ -29,6 +29,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, req 
 }
 
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	t.q.stands(req.Term)
 	return pastStale(func() error { return t.NetworkTransport.RequestVote(id, to, req, resp) })
 }
 

@@ -1,0 +1,71 @@
+package quorum
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// busyMax is how long a heartbeat waits for Raft's main loop.
+	busyMax = time.Second
+	// heraldMax is how long a herald counts. A leader repeats an unanswered heartbeat
+	// within that time.
+	heraldMax = requestMax + 2*time.Second
+)
+
+var errBusy = errors.New("the server is waiting for its disk")
+
+// herald is the sender of a heartbeat whose term this server has yet to store. It
+// tells a node with a hung disk where to send its requests.
+type herald struct {
+	id   string
+	term uint64
+	at   time.Time
+}
+
+// SetHeartbeatHandler keeps heartbeats that write to the disk off Raft's fast path. There
+// they would run beside the main loop. After a hang, their terms could be stored in any order.
+func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		select {
+		case <-t.started:
+		case <-t.q.stop:
+			return
+		}
+		req, ok := rpc.Command.(*raft.AppendEntriesRequest)
+		if term := t.q.raft.CurrentTerm(); ok && (req.Term > term || req.Term == term && t.q.raft.State() != raft.Follower) {
+			t.q.announce(herald{id: string(req.ID), term: req.Term, at: time.Now()})
+			select {
+			case t.incoming <- rpc:
+			case <-time.After(busyMax):
+				rpc.Respond(nil, errBusy)
+			case <-t.q.stop:
+			}
+			return
+		}
+		t.heartbeats.RLock()
+		defer t.heartbeats.RUnlock()
+		handle(rpc)
+	})
+}
+
+// drain waits for the heartbeats being handled. Raft ignores those that come after
+// its shutdown, but does not wait for earlier ones.
+func (t *transport) drain() {
+	t.heartbeats.Lock()
+	defer t.heartbeats.Unlock()
+	t.CloseStreams()
+}
+
+func (q *Quorum) announce(h herald) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if old := q.herald.Load(); old == nil || h.term >= old.term {
+		q.herald.Store(&h)
+		if old == nil || h.term > old.term {
+			q.leaderChangedLocked()
+		}
+	}
+}
