@@ -17,6 +17,11 @@ type session struct {
 	epoch cluster.BrokerEpoch
 	last  time.Time
 	heard bool // in this tenure
+	// stopping keeps a heartbeat that arrives late from undoing a controlled shutdown.
+	stopping   bool
+	condition  cluster.Condition
+	unreached  []cluster.BrokerID
+	unfitSince time.Time // see sidelineUnfit
 }
 
 func (c *Controller) registerBroker(r request.RegisterBroker) Output {
@@ -123,18 +128,19 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	if !s.heard && !b.Fenced {
 		c.dirty = true // it can be elected now
 	}
-	s.last, s.heard = c.now, true
+	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
+	s.condition, s.unreached = r.Condition, r.Unreached
 
 	want := *b
 	if !slices.Equal(r.OfflineDirs, b.OfflineDirs) && len(r.OfflineDirs) > 0 {
 		want.OfflineDirs = slices.Clone(r.OfflineDirs)
 	}
-	want.ShuttingDown = b.ShuttingDown || r.WantShutdown
+	want.ShuttingDown = s.stopping || b.ShuttingDown && c.conditionOf(b.ID) == cluster.Unfit
 	switch {
 	case r.WantFence:
 		want.Fenced = true
-	case b.Fenced && caughtUp && !r.WantShutdown && !c.dirty:
-		want.Fenced, want.ShuttingDown = false, false
+	case b.Fenced && caughtUp && !r.WantShutdown && r.Condition != cluster.Unfit && !c.dirty:
+		want.Fenced, want.ShuttingDown, s.stopping = false, false, false
 		delete(c.joining, b.ID)
 	}
 	if err := c.setBroker(b, want); err != nil {

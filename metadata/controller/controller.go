@@ -250,14 +250,15 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 	return c.answer(c.segmentRequest(req))
 }
 
-// Tick fences brokers whose session is over, continues unfinished work and balances
-// leaders. The output has no Reply.
+// Tick fences brokers whose session is over, sidelines unfit ones, continues unfinished
+// work and balances leaders. The output has no Reply.
 func (c *Controller) Tick(now time.Time) Output {
 	if !c.active {
 		return Output{}
 	}
 	c.begin(now)
 	c.expireSessions()
+	c.sidelineUnfit()
 	c.reconcile()
 	c.balanceLeaders()
 	return c.end(nil)

@@ -86,15 +86,17 @@ type Partition struct {
 
 // Broker is one registered broker.
 type Broker struct {
-	ID           cluster.BrokerID
-	Epoch        cluster.BrokerEpoch
-	Incarnation  cluster.IncarnationID
-	Listeners    []request.Listener
-	Rack         string
-	LogDirs      []cluster.DirectoryID
-	OfflineDirs  []cluster.DirectoryID
-	Features     map[string]request.FeatureRange
-	Fenced       bool
+	ID          cluster.BrokerID
+	Epoch       cluster.BrokerEpoch
+	Incarnation cluster.IncarnationID
+	Listeners   []request.Listener
+	Rack        string
+	LogDirs     []cluster.DirectoryID
+	OfflineDirs []cluster.DirectoryID
+	Features    map[string]request.FeatureRange
+	Fenced      bool
+	// ShuttingDown says that the broker leads only partitions that no other replica can
+	// take over. It is stopping, or the controller has sidelined it as unfit.
 	ShuttingDown bool
 	// Unclean says that the incarnation before did not stop in order; it ends
 	// when the broker is unfenced.

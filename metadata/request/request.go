@@ -58,6 +58,9 @@ type Heartbeat struct {
 	WantFence    bool
 	WantShutdown bool
 	OfflineDirs  []cluster.DirectoryID
+	Condition    cluster.Condition `json:",omitempty"`
+	// Unreached are the brokers whose inter-broker listener this one cannot reach.
+	Unreached []cluster.BrokerID `json:",omitempty"`
 }
 
 // HeartbeatResult answers Heartbeat.

@@ -1,0 +1,93 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
+
+// sidelineUnfit treats an unfit broker like one that shuts down. It leaves every ISR in
+// which another replica can lead, and stays unfenced for the rest. Its first heartbeat
+// after the fault ends that.
+//
+// Moving partitions helps only if another broker is better off. The waits let the
+// reports of a fault that has hit all brokers, or has just ended, arrive first.
+func (c *Controller) sidelineUnfit() {
+	timeout := c.cfg.Broker.SessionTimeout
+	for _, b := range c.img.Brokers() {
+		s := c.sessions[b.ID]
+		if s == nil {
+			continue
+		}
+		if !b.Active() || c.conditionOf(b.ID) != cluster.Unfit || c.bestBeside(b.ID) == cluster.Unfit ||
+			s.condition != cluster.Unfit && !c.reporting(b) { // expireSessions deals with a silent broker
+			s.unfitSince = time.Time{}
+			continue
+		}
+		if s.unfitSince.IsZero() {
+			s.unfitSince = c.now
+		}
+		wait, reason := timeout/8, "its disk hangs, or the answers to its heartbeats come too late"
+		if s.condition != cluster.Unfit {
+			wait, reason = timeout/2, "most other brokers cannot connect to its inter-broker listener"
+		}
+		if c.bestBeside(b.ID) == cluster.Ailing {
+			wait = timeout
+		}
+		if c.now.Sub(s.unfitSince) >= wait {
+			c.log.Warn("broker sidelined, it gives up each partition that has another in-sync replica", "broker", b.ID, "reason", reason)
+			want := *b
+			want.ShuttingDown = true
+			_ = c.setBroker(b, want) // as in fence
+		}
+	}
+}
+
+// conditionOf returns what a broker with a session has reported, or Unfit if most other
+// brokers cannot reach it. One such broker is not enough, since the fault may be its own.
+func (c *Controller) conditionOf(id cluster.BrokerID) cluster.Condition {
+	others, cutOff := 0, 0
+	for _, b := range c.img.Brokers() {
+		if b.ID != id && c.reporting(b) {
+			others++
+			if slices.Contains(c.sessions[b.ID].unreached, id) {
+				cutOff++
+			}
+		}
+	}
+	if cutOff > max(1, others/2) {
+		return cluster.Unfit
+	}
+	return c.sessions[id].condition
+}
+
+// bestBeside returns the best condition among the other active brokers.
+func (c *Controller) bestBeside(id cluster.BrokerID) cluster.Condition {
+	best := cluster.Unfit
+	for _, b := range c.img.Brokers() {
+		if b.ID != id && b.Active() && c.reporting(b) {
+			best = min(best, c.conditionOf(b.ID))
+		}
+	}
+	return best
+}
+
+// reporting reports whether an unfenced broker's last heartbeat is recent.
+func (c *Controller) reporting(b *image.Broker) bool {
+	return !b.Fenced && c.Heard(b.ID) && !c.overdue(c.sessions[b.ID], c.now)
+}
+
+// overdue reports whether a heartbeat is late. Brokers send three or more in a session.
+func (c *Controller) overdue(s *session, now time.Time) bool {
+	return now.Sub(s.last) >= c.cfg.Broker.SessionTimeout/2
+}
+
+// MissesHeartbeats reports whether an unfenced broker has been silent for half a session.
+func (c *Controller) MissesHeartbeats(now time.Time) bool {
+	return slices.ContainsFunc(c.img.Brokers(), func(b *image.Broker) bool {
+		s := c.sessions[b.ID]
+		return s != nil && !b.Fenced && c.overdue(s, now)
+	})
+}
