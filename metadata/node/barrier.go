@@ -2,6 +2,8 @@ package node
 
 import (
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"strandline/metadata/quorum"
 )
@@ -14,6 +16,9 @@ import (
 type barriers struct {
 	q      *quorum.Quorum
 	wanted chan struct{} // cap 1
+	// slow counts the latest barriers, in a row, that took slowAfter or longer.
+	slow      atomic.Int32
+	slowAfter time.Duration
 
 	mu      sync.Mutex
 	pending *barrier
@@ -47,8 +52,12 @@ func (b *barriers) run(stop <-chan struct{}) {
 		next := b.pending
 		b.pending = nil
 		b.mu.Unlock()
+		began := time.Now()
 		if b.q.Barrier() == nil {
 			next.term = b.q.Term()
+		}
+		if b.slow.Add(1); time.Since(began) < b.slowAfter {
+			b.slow.Store(0)
 		}
 		close(next.done)
 	}

@@ -105,6 +105,11 @@ func repeatable(req request.Request) bool {
 // attempt asks one node, once.
 func (n *Node) attempt(ctx context.Context, leader cluster.BrokerID, req request.Request) (request.Result, error) {
 	if leader == n.id {
+		if _, ok := req.(request.Heartbeat); ok && !n.quorum.Lone() { // this node's disk may hang
+			var cancel context.CancelFunc
+			ctx, cancel = n.untilSucceeded(ctx, leader)
+			defer cancel()
+		}
 		return n.control(ctx, req)
 	}
 	if leader == cluster.NoBroker || n.cfg.Mesh == nil {
@@ -144,12 +149,8 @@ func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request
 	if _, ok := req.(request.Heartbeat); ok {
 		method = methodHeartbeat
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := n.untilSucceeded(ctx, leader)
 	defer cancel()
-	go func() {
-		defer cancel()
-		n.awaitSuccessor(ctx, leader)
-	}()
 	answer, err = peer.Call[forwardedReply](ctx, n.cfg.Mesh, to, method, body)
 	_, unsent := errors.AsType[*peer.DialError](err)
 	remote, refused := errors.AsType[*peer.RemoteError](err)
@@ -162,6 +163,16 @@ func (n *Node) forward(ctx context.Context, leader cluster.BrokerID, req request
 		return answer, errNotActive
 	}
 	return answer, nil
+}
+
+// untilSucceeded returns a context that ends when awaitSuccessor returns.
+func (n *Node) untilSucceeded(ctx context.Context, leader cluster.BrokerID) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		n.awaitSuccessor(ctx, leader)
+	}()
+	return ctx, cancel
 }
 
 // awaitSuccessor returns when waiting for leader's answer has become pointless.
@@ -202,6 +213,9 @@ func (n *Node) serveForwarded() {
 	}
 	peer.Handle(n.cfg.Mesh, methodOutlook, peer.Controller, n.answerOutlook)
 	n.live.wg.Go(n.live.run)
+	if n.reachable() {
+		n.live.wg.Go(func() { n.watchOwnOffice(n.live.ctx) })
+	}
 }
 
 func (n *Node) answerForwarded(ctx context.Context, _ peer.Identity, f forwarded) (forwardedReply, error) {

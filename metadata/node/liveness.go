@@ -153,7 +153,7 @@ func (v *liveness) attend(ctx context.Context, to peer.Endpoint) error {
 	}
 	unnoticed := false
 	v.update(to.Node, func(e *evidence) {
-		v.streams[to.Node], e.pinged = c, time.Time{}
+		v.streams[to.Node], e.pinged, e.opened = c, time.Time{}, time.Now()
 		known := !e.downSince.IsZero()
 		unnoticed = e.connected(run) && !known
 	})
@@ -183,6 +183,24 @@ func (v *liveness) of(id cluster.BrokerID) evidence {
 	return v.nodes[id]
 }
 
+// ended reports whether a broker's process is known to have ended. This node must have
+// reached a majority of the voters meanwhile. A lone voter must have reached an observer,
+// if it has another.
+func (v *liveness) ended(b *image.Broker) bool {
+	e := v.of(b.ID)
+	if !e.down() {
+		return e.ended(b.Incarnation, nil, 0)
+	}
+	voters := v.n.voterServers()
+	var others []evidence
+	for _, to := range v.n.others() {
+		if to.Node != b.ID && (voters[to.Node] != "" || len(voters) == 1) {
+			others = append(others, v.of(to.Node))
+		}
+	}
+	return e.ended(b.Incarnation, others, max(len(voters)/2, min(len(others), 1)))
+}
+
 // arrived notes the requests that prove a broker alive.
 func (v *liveness) arrived(req request.Request) {
 	heard := func(e *evidence) { e.heard = time.Now() }
@@ -208,7 +226,7 @@ func (l *loop) fenceDead() {
 	for _, b := range img.Brokers() {
 		switch {
 		case b.Fenced:
-		case l.live.of(b.ID).ended(b.Incarnation):
+		case l.live.ended(b):
 			dead = append(dead, b)
 		case !l.ctrl.Heard(b.ID) && time.Since(l.activeSince) < rollCallMax:
 			return

@@ -25,6 +25,7 @@ type evidence struct {
 	replaced cluster.IncarnationID // the one before it, which has therefore ended
 	closed   time.Time             // when the last connection ended
 	open     bool                  // a connection is open
+	opened   time.Time             // since when
 	heard    time.Time             // when its last registration or heartbeat arrived
 
 	pinged time.Time // when the unanswered ping was sent; zero: there is none
@@ -32,6 +33,7 @@ type evidence struct {
 
 	refusals     int // in a row
 	firstRefusal time.Time
+	lastRefusal  time.Time
 	downSince    time.Time // zero: not known to be down
 }
 
@@ -51,6 +53,7 @@ func (e *evidence) failed(err error, now time.Time) bool {
 		e.refusals, e.downSince = 0, time.Time{}
 		return false
 	}
+	e.lastRefusal = now
 	if e.refusals++; e.refusals == 1 {
 		e.firstRefusal = now
 	}
@@ -70,8 +73,17 @@ func (e evidence) seen() bool { return e.running != cluster.IncarnationID{} }
 // down reports whether no process of the node runs. A later heartbeat disproves it.
 func (e evidence) down() bool { return e.downSince.After(e.heard) }
 
-// ended reports whether one incarnation of the node is known to have ended.
-func (e evidence) ended(run cluster.IncarnationID) bool { return e.down() || run == e.replaced }
+// ended reports whether one incarnation of the node is known to have ended. Refusals
+// prove that only if this node was not cut off itself. So its connections to enough
+// other nodes must have stayed open while the refusals added up.
+func (e evidence) ended(run cluster.IncarnationID, others []evidence, enough int) bool {
+	for _, o := range others {
+		if o.open && e.lastRefusal.Sub(o.opened) >= refusedFor {
+			enough--
+		}
+	}
+	return e.down() && enough <= 0 || run == e.replaced
+}
 
 // doubted reports whether an incarnation has ended, or its connection has closed.
 func (e evidence) doubted(run cluster.IncarnationID) bool {

@@ -72,6 +72,8 @@ type loop struct {
 	// foundIndex is the image index before the first tenure. It is set before led is closed.
 	foundIndex uint64
 	foundOnce  sync.Once
+	// missesHeartbeats is Controller.MissesHeartbeats as of the last tick.
+	missesHeartbeats atomic.Bool
 
 	// The rest belongs to run.
 	generation  uint64
@@ -95,7 +97,7 @@ func startLoop(
 		requests: make(chan *call), queue: make(chan *item, queueItems), done: make(chan *item, queueItems),
 		began: make(chan begin), stop: make(chan struct{}), stopped: make(chan struct{}), led: make(chan struct{}),
 	}
-	l.barriers = &barriers{q: q, wanted: make(chan struct{}, 1)}
+	l.barriers = &barriers{q: q, wanted: make(chan struct{}, 1), slowAfter: live.n.cfg.Broker.SessionTimeout / 4}
 	l.wg.Go(func() { l.barriers.run(l.stopped) })
 	l.wg.Go(l.wait)
 	go l.run()
@@ -217,6 +219,7 @@ func (l *loop) start(b begin) {
 }
 
 func (l *loop) tick() {
+	l.missesHeartbeats.Store(l.ctrl.MissesHeartbeats(l.now()))
 	if l.ctrl.Active() {
 		l.fenceDead()
 		l.emit(l.ctrl.Tick(l.now()), nil)

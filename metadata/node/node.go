@@ -41,6 +41,8 @@ type Config struct {
 	Fatal func(err error)
 	// Limits bound the Raft log; quorum.DefaultLimits where zero.
 	Limits quorum.Limits
+	// Disks returns the condition of this node's disks. Nil: always fit.
+	Disks func() cluster.Condition
 
 	// CheckJoin is called on the active controller before a join changes anything.
 	// Its error ends the start of the joining node, unless it wraps ErrNotYet. It may
@@ -88,6 +90,9 @@ func Open(cfg Config) (*Node, error) {
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Disks == nil {
+		cfg.Disks = func() cluster.Condition { return cluster.Fit }
 	}
 	n := &Node{cfg: cfg, id: cluster.BrokerID(cfg.Broker.NodeID), log: cfg.Logger, gone: make(chan struct{})}
 	dir, err := openDirectory(cfg.FS, cfg.Dir, n.id)

@@ -17,6 +17,8 @@ const lostRecently = time.Second
 type outlookQuery struct {
 	// After delays the answer until the node has applied this index.
 	After uint64 `json:"after,omitempty"`
+	// Dial asks for outlook.Reached, and bounds each attempt to connect.
+	Dial time.Duration `json:"dial,omitempty"`
 }
 
 // outlook is how one node sees the quorum and the node that asks.
@@ -27,15 +29,18 @@ type outlook struct {
 	LastIndex  uint64           `json:"lastIndex"`
 	LeaderLost bool             `json:"leaderLost"` // its connection to Leader has closed
 	Retiring   bool             `json:"retiring"`
-	// Unfenced is the asking broker's incarnation, if the image shows it unfenced.
-	Unfenced cluster.IncarnationID `json:"unfenced"`
+	// Unfenced is the asking broker's incarnation, if the image shows it active.
+	Unfenced  cluster.IncarnationID `json:"unfenced"`
+	Condition cluster.Condition     `json:"condition,omitempty"` // of its disks
+	// Reached are the nodes that have just accepted a connection from it.
+	Reached []cluster.BrokerID `json:"reached,omitempty"`
 }
 
 func (n *Node) outlook(asker cluster.BrokerID) outlook {
-	o := outlook{Node: n.id, Term: n.quorum.Term(), LastIndex: n.quorum.LastIndex(), Retiring: n.retiring.Load()}
+	o := outlook{Node: n.id, Term: n.quorum.Term(), LastIndex: n.quorum.LastIndex(), Retiring: n.retiring.Load(), Condition: n.cfg.Disks()}
 	o.Leader, _ = n.Controller()
 	o.LeaderLost = time.Since(n.live.of(o.Leader).closed) < lostRecently
-	if b, ok := n.Image().Broker(asker); ok && !b.Fenced {
+	if b, ok := n.Image().Broker(asker); ok && b.Active() {
 		o.Unfenced = b.Incarnation
 	}
 	return o
@@ -43,7 +48,13 @@ func (n *Node) outlook(asker cluster.BrokerID) outlook {
 
 func (n *Node) answerOutlook(ctx context.Context, from peer.Identity, q outlookQuery) (outlook, error) {
 	err := n.awaitApplied(ctx, q.After)
-	return n.outlook(from.Node), err
+	var reached []cluster.BrokerID
+	if q.Dial > 0 {
+		reached = n.dialAll(ctx, q.Dial)
+	}
+	o := n.outlook(from.Node)
+	o.Reached = reached
+	return o, err
 }
 
 // canvass asks the other nodes that wanted selects, and returns the answers that
@@ -83,7 +94,7 @@ func (n *Node) AwaitSpread(ctx context.Context) {
 }
 
 // Witnesses finds the nodes that cannot have taken over this broker's partitions.
-// The vouching ones know no controller and see this broker unfenced. The others have
+// The vouching ones know no controller and see this broker active. The others have
 // been down since the given time.
 func (n *Node) Witnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time) {
 	answers := n.canvass(ctx, outlookQuery{}, func(cluster.BrokerID) bool { return true })

@@ -80,7 +80,7 @@ func (n *Node) HandOver(ctx context.Context) {
 	asking, cancel := context.WithTimeout(ctx, successorSearchMax)
 	defer cancel()
 	able := slices.DeleteFunc(n.canvass(asking, outlookQuery{}, func(id cluster.BrokerID) bool { return voters[id] != "" }),
-		func(o outlook) bool { return o.Retiring })
+		func(o outlook) bool { return o.Retiring || o.Condition == cluster.Unfit })
 	if len(able) == 0 {
 		return
 	}

@@ -46,7 +46,7 @@ func TestEvidence(t *testing.T) {
 	require.True(t, fail(syscall.ECONNREFUSED, 21, probeEvery))
 	first, second := cluster.IncarnationID{1}, cluster.IncarnationID{2}
 	require.False(t, e.connected(first))
-	require.False(t, e.ended(first))
+	require.False(t, e.ended(first, nil, 0))
 	require.False(t, fail(syscall.ECONNREFUSED, 2, time.Minute), "this process stalled between two attempts")
 	require.False(t, fail(context.DeadlineExceeded, 10, time.Second))
 	require.False(t, fail(syscall.EHOSTUNREACH, 10, time.Second))
@@ -54,6 +54,6 @@ func TestEvidence(t *testing.T) {
 	e.heard = now.Add(1)
 	require.False(t, fail(syscall.ECONNREFUSED, 50, probeEvery), "it sends heartbeats")
 	require.True(t, e.connected(second))
-	require.True(t, e.ended(first))
-	require.False(t, e.ended(second))
+	require.True(t, e.ended(first, nil, 0))
+	require.False(t, e.ended(second, nil, 0))
 }

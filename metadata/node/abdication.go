@@ -1,0 +1,119 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+// slowBarriersMax is how many barriers in a row may take a quarter of a session. Beyond
+// that, heartbeats are answered too late for the leases.
+const slowBarriersMax = 3
+
+// watchOwnOffice makes a controller that cannot do its job nominate a successor. Raft
+// would keep it: its heartbeats need no disk, and only connections that it has dialled.
+// A nomination needs no more than that, whereas Raft's own hand-over needs the disk.
+func (n *Node) watchOwnOffice(ctx context.Context) {
+	session := n.cfg.Broker.SessionTimeout
+	every := min(max(session/16, probeEvery), probeMax/2)
+	for fit := time.Now(); ; {
+		select {
+		case <-time.After(every):
+		case <-ctx.Done():
+			return
+		}
+		own := n.outlook(n.id)
+		if own.Condition != cluster.Unfit {
+			fit = time.Now()
+		}
+		failing := own.Condition == cluster.Unfit || own.Condition == cluster.Ailing && n.loop.barriers.slow.Load() >= slowBarriersMax
+		if own.Leader != n.id || own.Retiring || !failing && !n.loop.missesHeartbeats.Load() {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, 2*every)
+		others := n.canvass(asking, outlookQuery{Dial: every}, func(cluster.BrokerID) bool { return true })
+		cancel()
+		voters := n.voterServers()
+		s := succession{own: own, others: others, voters: voters, failing: failing, desperate: time.Since(fit) >= session}
+		id, ok := s.heir()
+		if !ok || n.quorum.Nominate(voters[id]) != nil {
+			continue
+		}
+		reason := "other nodes cannot connect to its controller listener"
+		if failing {
+			reason = "its disk hangs or is too slow"
+		}
+		n.log.Warn("this node gives up the controller's role: "+reason, "successor", id)
+	}
+}
+
+// succession is what a controller knows when it considers giving up its role. It is pure.
+type succession struct {
+	own    outlook
+	others []outlook // with Reached
+	voters map[cluster.BrokerID]string
+	// failing says that the controller's disk is at fault. desperate says that it has hung
+	// for so long that an ailing voter is not just a later victim of the same pause.
+	failing, desperate bool
+}
+
+// heir returns the voter that would be a better controller, if any. Without a failing
+// disk, more nodes must reach it than reach the controller. The role therefore comes to
+// rest, whichever links are broken.
+func (s succession) heir() (cluster.BrokerID, bool) {
+	able := slices.DeleteFunc(slices.Clone(s.others), func(o outlook) bool {
+		return !s.couldLead(o) || !s.failing && 1+s.reaching(o.Node) <= s.reaching(s.own.Node)
+	})
+	if len(able) == 0 {
+		return cluster.NoBroker, false
+	}
+	return slices.MinFunc(able, longestLogFirst).Node, true
+}
+
+func (s succession) couldLead(o outlook) bool {
+	votes := 1
+	for _, id := range o.Reached {
+		if s.voters[id] != "" {
+			votes++
+		}
+	}
+	strands := slices.ContainsFunc(s.others, func(p outlook) bool { return p.Node != o.Node && !slices.Contains(o.Reached, p.Node) })
+	well := o.Condition == cluster.Fit || o.Condition == cluster.Ailing && s.desperate
+	return s.voters[o.Node] != "" && 2*votes > len(s.voters) && well && !o.Retiring && (s.failing || !strands) &&
+		o.Leader == s.own.Node && o.Term == s.own.Term
+}
+
+// reaching counts the nodes, other than the controller, that can connect to a node.
+func (s succession) reaching(id cluster.BrokerID) (count int) {
+	for _, o := range s.others {
+		if slices.Contains(o.Reached, id) {
+			count++
+		}
+	}
+	return count
+}
+
+// dialAll returns the other nodes that accept a new connection within limit.
+func (n *Node) dialAll(ctx context.Context, limit time.Duration) (reached []cluster.BrokerID) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var (
+		mu    sync.Mutex
+		dials sync.WaitGroup
+	)
+	for _, to := range n.others() {
+		dials.Go(func() {
+			if c, _, err := n.cfg.Mesh.Open(ctx, to, streamPresence); err == nil {
+				_ = c.Close()
+				mu.Lock()
+				defer mu.Unlock()
+				reached = append(reached, to.Node)
+			}
+		})
+	}
+	dials.Wait()
+	return reached
+}
