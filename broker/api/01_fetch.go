@@ -39,6 +39,7 @@ type fetching struct {
 	minBytes int
 	failed   bool // a read failed: answer now
 	remote   bool // parts wait for the remote tier
+	doubtful bool // parts wait for confirmRange
 	deadline time.Time
 	draining <-chan struct{}
 }
@@ -74,6 +75,7 @@ type fetchPart struct {
 	code      int16
 	redirect  *image.Broker // the replica that the consumer should read instead
 	known     bool          // result has offsets
+	doubtful  bool          // this log lacks the consumer's position
 	left      bool          // omitted from the response: unchanged in this session
 }
 
@@ -95,7 +97,7 @@ func (h *Handler) fetch(c *Conn, q *wire.Request, out *wire.Out) (Deferred, erro
 		return f, nil // keep conversion off the connection's reader goroutine
 	}
 	f.readLocal()
-	if !f.remote && f.enough(time.Now()) {
+	if !f.remote && !f.doubtful && f.enough(time.Now()) {
 		f.write(out)
 		f.free()
 		return nil, nil
@@ -193,6 +195,10 @@ func (f *fetching) readLocal() {
 		if p.partition == nil || p.code != codeNone {
 			continue
 		}
+		if f.h.outdated(p.image) {
+			p.code, f.failed = codeNotLeaderOrFollower, true
+			continue
+		}
 		// Before version 3 a request has no limit but those of its partitions.
 		p.read.MaxBytes, p.read.MinOneBatch = min(p.maxBytes, budget), first || f.req.Version < 3
 		res, err := p.partition.Read(p.read)
@@ -203,6 +209,8 @@ func (f *fetching) readLocal() {
 		}
 		p.result, p.known = res, true
 		switch {
+		case res.Diverging != nil:
+			f.doubt(p)
 		case f.redirects(p):
 		case res.Remote:
 			f.remote = true
@@ -216,8 +224,8 @@ func (f *fetching) readLocal() {
 
 func (f *fetching) codeOfRead(p *fetchPart, err error) int16 {
 	code := codeOf(err)
-	if code == codeOffsetOutOfRange && f.mayBeSucceeded(p) {
-		return codeNotLeaderOrFollower
+	if errors.Is(err, partition.ErrPastEnd) {
+		f.doubt(p)
 	}
 	if code == codeUnknownServerError {
 		f.h.cfg.Logger.Error("fetch failed", "error", err)
@@ -275,6 +283,9 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 		}
 		if _, old := f.oldFormat(); old {
 			f.downgrade(ctx)
+		}
+		if f.doubtful {
+			f.confirmRange(ctx)
 		}
 		if ctx.Err() != nil {
 			f.release()

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"slices"
 
 	"strandline/broker/partition"
@@ -31,7 +32,7 @@ func codeForFollower(p *image.Partition, id cluster.BrokerID) int16 {
 func (f *fetching) redirects(p *fetchPart) bool {
 	self, r := &f.h.cfg.Broker, &p.result
 	if !self.RackAwareReads || f.req.Rack == "" || f.req.Rack == self.Rack ||
-		p.image.Leader != cluster.BrokerID(self.NodeID) || p.read.Offset > r.HighWatermark || r.Diverging != nil {
+		p.image.Leader != cluster.BrokerID(self.NodeID) || p.read.Offset > r.HighWatermark {
 		return false
 	}
 	for _, id := range p.image.ISR {
@@ -57,9 +58,27 @@ func (p *fetchPart) preferredReplica() cluster.BrokerID {
 	return p.redirect.ID
 }
 
-// mayBeSucceeded reports whether this broker is a leader that cannot be sure of it. A
-// successor may have offsets that this log lacks.
-func (f *fetching) mayBeSucceeded(p *fetchPart) bool {
-	topic, code := topicFor(f.img, f.req.Version >= 13, p.key.Name, p.key.ID)
-	return code == codeNone && p.image.Leader == cluster.BrokerID(f.h.cfg.Broker.NodeID) && f.h.deposed(topic, p.key.Partition)
+// doubt marks a part whose position is past the end of this log, or diverges from it. A
+// successor may have written it, and the answer would make the consumer give it up.
+func (f *fetching) doubt(p *fetchPart) {
+	if f.h.cfg.Leadership != nil && len(p.image.Replicas) > 1 && p.image.Leader == cluster.BrokerID(f.h.cfg.Broker.NodeID) {
+		p.doubtful, f.doubtful = true, true
+	}
+}
+
+// confirmRange lets those answers stand only if the controller confirms that the
+// partition has had no other leader.
+func (f *fetching) confirmRange(ctx context.Context) {
+	confirmed, img := f.h.cfg.Leadership.Confirm(ctx), f.h.cfg.Cluster.Image()
+	for i := range f.parts {
+		p := &f.parts[i]
+		if !p.doubtful {
+			continue
+		}
+		topic, code := topicFor(img, f.req.Version >= 13, p.key.Name, p.key.ID)
+		if !confirmed || code != codeNone || int(p.key.Partition) >= len(topic.Partitions) ||
+			topic.Partitions[p.key.Partition].LeaderEpoch != p.image.LeaderEpoch {
+			p.code = codeNotLeaderOrFollower
+		}
+	}
 }

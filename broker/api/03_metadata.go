@@ -47,7 +47,7 @@ func (h *Handler) metadata(c *Conn, clientID []byte, req *kmsg.MetadataRequest) 
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
 		for t := range img.Topics() {
-			resp.Topics = append(resp.Topics, describeTopic(img, t, c.Listener, req))
+			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 		}
 		return resp
 	}
@@ -103,7 +103,7 @@ func (h *Handler) describeAsked(img *image.Image, c *Conn, req *kmsg.MetadataReq
 		seen[key] = struct{}{}
 		if ids {
 			if t, ok := img.TopicByID(cluster.TopicID(asked.TopicID)); ok {
-				resp.Topics = append(resp.Topics, describeTopic(img, t, c.Listener, req))
+				resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			} else {
 				resp.Topics = append(resp.Topics, missingTopic(nil, asked.TopicID, codeUnknownTopicID))
 			}
@@ -114,7 +114,7 @@ func (h *Handler) describeAsked(img *image.Image, c *Conn, req *kmsg.MetadataReq
 			continue
 		}
 		if t, ok := img.Topic(*asked.Topic); ok {
-			resp.Topics = append(resp.Topics, describeTopic(img, t, c.Listener, req))
+			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			continue
 		}
 		m := missingTopic(asked.Topic, [16]byte{}, h.missing(*asked.Topic, req))
@@ -155,7 +155,7 @@ func missingTopic(name *string, id [16]byte, code int16) kmsg.MetadataResponseTo
 	return m
 }
 
-func describeTopic(img *image.Image, t *image.Topic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c *Conn, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
 	m.Topic, m.TopicID, m.IsInternal = &t.Name, t.ID, t.Internal
 	m.AuthorizedOperations = notAsked
@@ -166,7 +166,7 @@ func describeTopic(img *image.Image, t *image.Topic, listener string, req *kmsg.
 	for i, p := range t.Partitions {
 		q := &m.Partitions[i]
 		q.Partition, q.LeaderEpoch = int32(i), int32(p.LeaderEpoch)
-		q.Leader, q.ErrorCode = leaderFor(img, p, listener)
+		q.Leader, q.ErrorCode = h.leaderOn(c, img, p)
 		q.Replicas, q.ISR, q.OfflineReplicas = ids(p.Replicas), ids(p.ISR), offline(img, p)
 	}
 	return m

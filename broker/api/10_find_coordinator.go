@@ -44,14 +44,14 @@ func (h *Handler) findCoordinator(ctx context.Context, c *Conn, req *kmsg.FindCo
 	}
 	img := h.cfg.Cluster.Image()
 	if req.Version < 4 {
-		e, code := h.coordinatorOf(img, c.Listener, kind, req.CoordinatorKey)
+		e, code := h.coordinatorOf(img, c, kind, req.CoordinatorKey)
 		resp.ErrorCode, resp.NodeID, resp.Host, resp.Port = code, e.id, e.host, e.port
 		resp.ErrorMessage = coordinatorText(code)
 		return resp
 	}
 	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, 0, len(req.CoordinatorKeys))
 	for _, key := range req.CoordinatorKeys {
-		e, code := h.coordinatorOf(img, c.Listener, kind, key)
+		e, code := h.coordinatorOf(img, c, kind, key)
 		out := kmsg.NewFindCoordinatorResponseCoordinator()
 		out.Key, out.ErrorCode, out.NodeID, out.Host, out.Port = key, code, e.id, e.host, e.port
 		out.ErrorMessage = kmsg.StringPtr("")
@@ -91,7 +91,7 @@ func coordinatorText(code int16) *string {
 var nowhere = endpoint{id: int32(cluster.NoBroker), port: -1}
 
 // coordinatorOf finds the coordinator of one key.
-func (h *Handler) coordinatorOf(img *image.Image, listener string, kind int8, key string) (endpoint, int16) {
+func (h *Handler) coordinatorOf(img *image.Image, c *Conn, kind int8, key string) (endpoint, int16) {
 	topic := groupsTopic
 	switch kind {
 	case coordinatorGroup:
@@ -108,11 +108,11 @@ func (h *Handler) coordinatorOf(img *image.Image, listener string, kind int8, ke
 		return nowhere, codeCoordinatorNotAvailable
 	}
 	p := t.Partitions[cluster.CoordinatorPartition(key, int32(len(t.Partitions)))]
-	leader, code := leaderFor(img, p, listener)
+	leader, code := h.leaderOn(c, img, p)
 	if code != codeNone {
 		return nowhere, codeCoordinatorNotAvailable
 	}
-	e, ok := endpointOf(img, cluster.BrokerID(leader), listener)
+	e, ok := endpointOf(img, cluster.BrokerID(leader), c.Listener)
 	if !ok {
 		return nowhere, codeCoordinatorNotAvailable
 	}

@@ -26,7 +26,11 @@ func (h *Handler) offsetForLeaderEpoch(_ context.Context, req *kmsg.OffsetForLea
 			p.LeaderEpoch, p.EndOffset = int32(cluster.NoLeaderEpoch), int64(cluster.NoOffset)
 			if code == codeNone {
 				var replica Partition
-				if replica, p.ErrorCode = h.replica(topic, a.Partition); p.ErrorCode == codeNone {
+				replica, p.ErrorCode = h.replica(topic, a.Partition)
+				if p.ErrorCode == codeNone && h.outdated(topic.Partitions[a.Partition]) {
+					p.ErrorCode = codeNotLeaderOrFollower
+				}
+				if p.ErrorCode == codeNone {
 					epoch, end, err := replica.EpochEnd(cluster.LeaderEpoch(a.CurrentLeaderEpoch), cluster.LeaderEpoch(a.LeaderEpoch))
 					if p.ErrorCode = codeOf(err); p.ErrorCode == codeNone {
 						p.LeaderEpoch, p.EndOffset = int32(epoch), int64(end)

@@ -16,6 +16,9 @@ type Conn struct {
 	// Draining is closed when the server stops. Waiting fetches then return the
 	// data that they have.
 	Draining <-chan struct{}
+	// Dismissed is set by a handler. The server closes the connection after that response,
+	// so that the client asks another broker.
+	Dismissed bool
 
 	// holds has its own lock: deferred responses use it too.
 	holds holds

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
@@ -12,6 +14,11 @@ import (
 type Leadership interface {
 	// Leads reports whether this broker can be sure that it leads a partition.
 	Leads(tp cluster.TopicPartition) bool
+	// Outdated reports whether a partition may have a leader that this broker does not know of.
+	Outdated(p *image.Partition) bool
+	// Confirm returns true once the image holds all that the controller has committed. It
+	// gives up within a second.
+	Confirm(ctx context.Context) bool
 	// AwaitRole waits briefly if this broker has just been elected. It reports
 	// whether the replica now leads.
 	AwaitRole(tp cluster.TopicPartition) bool
@@ -20,6 +27,21 @@ type Leadership interface {
 // deposed reports whether another broker may lead a partition.
 func (h *Handler) deposed(t *image.Topic, partition int32) bool {
 	return h.cfg.Leadership != nil && !h.cfg.Leadership.Leads(cluster.TopicPartition{Topic: t.ID, Partition: partition})
+}
+
+// outdated is Leadership.Outdated.
+func (h *Handler) outdated(p *image.Partition) bool {
+	return h.cfg.Leadership != nil && h.cfg.Leadership.Outdated(p)
+}
+
+// leaderOn is leaderFor, except that a broker without a lease does not name itself. A
+// client prefers an open connection for its next question, so the answer is the last on c.
+func (h *Handler) leaderOn(c *Conn, img *image.Image, p *image.Partition) (int32, int16) {
+	if p.Leader == cluster.BrokerID(h.cfg.Broker.NodeID) && h.outdated(p) {
+		c.Dismissed = true
+		return int32(cluster.NoBroker), codeLeaderNotAvailable
+	}
+	return leaderFor(img, p, c.Listener)
 }
 
 // deposedAsCoordinator reports whether another broker may coordinate a group.

@@ -9,7 +9,8 @@
 //
 // # Goroutines
 //
-// One sends. In a cluster, another asks for witnesses. Close ends them.
+// One sends. In a cluster, another asks for witnesses, and one pings the other brokers.
+// Close ends them.
 //
 // # Invariants
 //
@@ -23,6 +24,8 @@
 //   - F4 Leads is false once the session may have expired, counted from the sending
 //     of the last answered heartbeat. It stays true for a partition while witnesses
 //     show that no other replica has taken over.
+//   - F5 The lease ends before a heartbeat reports a hung disk. It is renewed only once
+//     the image shows that the broker has given up its partitions, or the disk is back.
 //
 // Errors: ErrReplaced, ErrNotRegistered.
 package lifecycle

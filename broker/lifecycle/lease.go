@@ -37,12 +37,12 @@ func (s lease) witnessed(asked time.Time, vouching []cluster.BrokerID, down map[
 	return &s
 }
 
-// covers reports whether p can have no other leader than the image shows.
-func (s lease) covers(img *image.Image, p *image.Partition, now time.Time) bool {
+// covers reports whether no other replica can have become p's leader unnoticed by self.
+func (s lease) covers(img *image.Image, p *image.Partition, self cluster.BrokerID, now time.Time) bool {
 	return now.Before(s.until) || !slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool {
 		b, ok := img.Broker(id)
 		electable := ok && !b.Fenced || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
-		return id != p.Leader && electable && !now.Before(s.harmless[id])
+		return id != self && electable && !now.Before(s.harmless[id])
 	})
 }
 
@@ -52,7 +52,50 @@ func (l *Lifecycle) Leads(tp cluster.TopicPartition) bool {
 	s := l.lease.Load() // before the image, which is then at least as new
 	img := l.cfg.Cluster.Image()
 	_, p, ok := img.Partition(tp)
-	return ok && p.Leader == l.cfg.Registration.Broker && s.covers(img, p, time.Now())
+	return ok && p.Leader == l.cfg.Registration.Broker && s.covers(img, p, p.Leader, time.Now())
+}
+
+// Outdated reports whether the image may name the wrong leader for a partition, because
+// this broker has no lease that covers it. It takes no lock and does not allocate.
+func (l *Lifecycle) Outdated(p *image.Partition) bool {
+	return !l.lease.Load().covers(l.cfg.Cluster.Image(), p, l.cfg.Registration.Broker, time.Now())
+}
+
+// condition is what a heartbeat reports. A broker whose heartbeats arrive but are answered
+// too late would otherwise keep partitions that it does not serve.
+func (l *Lifecycle) condition() cluster.Condition {
+	if s := l.lease.Load(); s.session > 0 && !time.Now().Before(s.until) {
+		return cluster.Unfit
+	}
+	return l.cfg.Disks()
+}
+
+// forfeits reports whether a disk hangs and the image does not show the consequence yet.
+// The controller is then about to move partitions, and the image may never show it (F5).
+func (l *Lifecycle) forfeits() bool {
+	if l.cfg.Cluster == nil || l.cfg.Disks() != cluster.Unfit {
+		return false
+	}
+	b, ok := l.cfg.Cluster.Image().Broker(l.cfg.Registration.Broker)
+	return !ok || b.Active()
+}
+
+func (l *Lifecycle) forfeitIfHung() {
+	if s := l.lease.Load(); l.forfeits() {
+		l.lease.Store(&lease{session: s.session, until: slices.MinFunc([]time.Time{s.until, time.Now()}, time.Time.Compare)})
+	}
+}
+
+func (l *Lifecycle) renew(sent time.Time, session time.Duration) {
+	if !l.forfeits() {
+		l.lease.Store(&lease{session: session, until: sent.Add(session)})
+	}
+}
+
+// DisksChanged must be called when Config.Disks has become Unfit, or no longer is.
+func (l *Lifecycle) DisksChanged() {
+	l.forfeitIfHung()
+	l.Poke()
 }
 
 // keepWitnesses asks the other nodes while heartbeats go unanswered.
@@ -65,7 +108,7 @@ func (l *Lifecycle) keepWitnesses() {
 		case <-time.After(time.Until(next)):
 		}
 		s, asked := l.lease.Load(), time.Now()
-		if s.session == 0 { // no heartbeat was answered yet
+		if s.session == 0 || l.forfeits() { // no lease to continue
 			next = asked.Add(l.cfg.HeartbeatEvery)
 			continue
 		}

@@ -21,16 +21,18 @@ type Cluster interface {
 	// Controller returns the controller, and a channel that is closed when it changes.
 	Controller() (cluster.BrokerID, <-chan struct{})
 	// Witnesses returns the nodes that know no controller and see this broker
-	// unfenced, and since when others are known to be down.
+	// active, and since when others are known to be down.
 	Witnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time)
 }
 
-// Config configures a Lifecycle. All fields but Cluster, Failed and Logger are required.
+// Config configures a Lifecycle. All fields but Cluster, Ping, Disks, Failed and Logger are required.
 type Config struct {
 	Submit       watch.Submitter
 	Registration request.RegisterBroker
 	// Cluster is nil for a lone broker, which must not call Leads.
 	Cluster Cluster
+	// Ping, which needs Cluster, reports whether a broker answers on its inter-broker listener.
+	Ping func(context.Context, cluster.BrokerID) bool
 
 	HeartbeatEvery time.Duration // broker.heartbeat.interval.ms
 	// RequestTimeout bounds one request; it should be below the session timeout.
@@ -45,6 +47,8 @@ type Config struct {
 	AppliedIndex func() uint64
 	// OfflineDirs are the log directories that failed.
 	OfflineDirs func() []cluster.DirectoryID
+	// Disks returns the condition of this node's disks. Nil: always fit.
+	Disks func() cluster.Condition
 	// Failed is called if the broker has lost its registration and must stop.
 	Failed func(error)
 	Logger *slog.Logger
@@ -59,6 +63,8 @@ type Lifecycle struct {
 	lease  atomic.Pointer[lease]
 	poke   chan struct{} // cap 1: look again at once
 
+	unreached atomic.Pointer[[]cluster.BrokerID]
+
 	mu       sync.Mutex
 	machine  *machine
 	lastErr  error
@@ -71,6 +77,9 @@ func Start(cfg Config) *Lifecycle {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Disks == nil {
+		cfg.Disks = func() cluster.Condition { return cluster.Fit }
+	}
 	l := &Lifecycle{cfg: cfg, poke: make(chan struct{}, 1), changed: make(chan struct{})}
 	l.machine = newMachine(cfg, time.Now())
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -78,6 +87,9 @@ func Start(cfg Config) *Lifecycle {
 	l.wg.Go(l.run)
 	if cfg.Cluster != nil {
 		l.wg.Go(l.keepWitnesses)
+	}
+	if cfg.Cluster != nil && cfg.Ping != nil {
+		l.wg.Go(l.keepLinks)
 	}
 	return l
 }
@@ -110,10 +122,11 @@ func (l *Lifecycle) run() {
 
 // step sends one request and takes its answer in.
 func (l *Lifecycle) step() (wait time.Duration, more bool) {
-	applied, offline := l.cfg.AppliedIndex(), l.cfg.OfflineDirs()
+	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.condition(), Unreached: l.Unreached()}
+	l.forfeitIfHung()
 	l.mu.Lock()
 	before := l.machine.phase
-	req := l.machine.next(applied, offline)
+	req := l.machine.next(beat)
 	l.noteLocked(before)
 	l.mu.Unlock()
 	if req == nil {
@@ -127,7 +140,7 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 		return 0, false
 	}
 	if r, ok := result.(request.HeartbeatResult); ok && err == nil {
-		l.lease.Store(&lease{session: r.Session, until: sent.Add(r.Session)})
+		l.renew(sent, r.Session)
 	}
 	l.mu.Lock()
 	before = l.machine.phase
@@ -144,6 +157,13 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 	l.mu.Lock()
 	l.noteLocked(before)
 	l.mu.Unlock()
+	switch {
+	case err != nil:
+	case beat.Condition != l.condition():
+		wait = 0 // the controller acts on an outdated one
+	case beat.Condition == cluster.Unfit && l.Phase() == Fenced:
+		wait = l.cfg.HeartbeatEvery // hurrying would not unfence it
+	}
 	return wait, true
 }
 

@@ -61,8 +61,8 @@ func newMachine(cfg Config, now time.Time) *machine {
 	}
 }
 
-// next returns the request to send, nil in phase Stopped.
-func (m *machine) next(applied uint64, offline []cluster.DirectoryID) request.Request {
+// next returns the request to send, nil in phase Stopped. beat has the broker's news.
+func (m *machine) next(beat request.Heartbeat) request.Request {
 	switch m.phase {
 	case Stopped:
 		return nil
@@ -73,10 +73,8 @@ func (m *machine) next(applied uint64, offline []cluster.DirectoryID) request.Re
 		}
 		return m.registration
 	}
-	return request.Heartbeat{
-		Broker: m.registration.Broker, Epoch: m.epoch, CaughtUpTo: applied,
-		WantShutdown: m.stopping, OfflineDirs: offline,
-	}
+	beat.Broker, beat.Epoch, beat.WantShutdown = m.registration.Broker, m.epoch, m.stopping
+	return beat
 }
 
 // answered takes an answer in and returns how long to wait before the next

@@ -16,6 +16,8 @@ var (
 	ErrUnknownLeaderEpoch = errors.New("unknown leader epoch")
 	// ErrOffsetOutOfRange: below LogStartOffset or past the end.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
+	// ErrPastEnd is the ErrOffsetOutOfRange of an offset that a later leader may have.
+	ErrPastEnd = fmt.Errorf("%w", ErrOffsetOutOfRange)
 	// ErrMovedToTier: a follower asked for an offset that only the remote tier has.
 	ErrMovedToTier = errors.New("offset moved to the remote tier")
 	// ErrOffsetNotAvailable: the high watermark has not reached this leader's

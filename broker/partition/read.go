@@ -115,7 +115,11 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 }
 
 func (p *Partition) outOfRange(offset cluster.Offset, b bounds) error {
-	return fmt.Errorf("%s: %w: %d, log is [%d, %d)", p.name, ErrOffsetOutOfRange, offset, b.start, b.end)
+	kind := ErrOffsetOutOfRange
+	if offset >= b.start {
+		kind = ErrPastEnd
+	}
+	return fmt.Errorf("%s: %w: %d, log is [%d, %d)", p.name, kind, offset, b.start, b.end)
 }
 
 // slice reads local batches below a bound.

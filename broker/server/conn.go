@@ -22,6 +22,7 @@ const coalesceBytes = 64 << 10
 const (
 	reasonIdle   = "idle"
 	reasonExcess = "max_connections"
+	reasonDisk   = "hung_disk"
 )
 
 // conn is one accepted connection. The reading goroutine owns its fields, unless a
@@ -112,7 +113,7 @@ func (c *conn) read() error {
 				return err
 			}
 		}
-		if c.isDraining() {
+		if c.isDraining() || c.info.Dismissed {
 			return nil
 		}
 		frame, err := c.reader.Next()
@@ -318,7 +319,7 @@ func (c *conn) report(err error) {
 	}
 	if !c.reason.CompareAndSwap(nil, &reason) {
 		r := *c.reason.Load()
-		if r != reasonIdle && r != reasonExcess {
+		if r != reasonIdle && r != reasonExcess && r != reasonDisk {
 			return
 		}
 		reason, level = r, quiet

@@ -140,6 +140,20 @@ func (s *Server) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// Disconnect closes all connections and goes on accepting. A client whose request waits
+// for a hung disk then looks for the new leader at once, and not after its timeout.
+func (s *Server) Disconnect() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		c.close(reasonDisk)
+		// Close waits for a sendfile that hangs, and tells the client nothing before that.
+		if tcp, ok := c.nc.(*net.TCPConn); ok {
+			_ = tcp.CloseWrite()
+		}
+	}
+}
+
 // start runs fn in a goroutine that Close waits for.
 func (s *Server) start(name string, fn func()) {
 	s.wg.Add(1)

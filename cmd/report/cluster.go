@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -34,6 +35,8 @@ const (
 	Stopping    = "stopping"
 	Fenced      = "fenced"      // the controller lets it lead nothing
 	Unreachable = "unreachable" // not fenced, but it does not answer
+	Hung        = "hung"        // a call to one of its disks does not return
+	Sidelined   = "sidelined"   // it leads only what no other replica can take over
 )
 
 // Node is one member of the cluster.
@@ -57,6 +60,8 @@ type Node struct {
 	// Full has a sentence for each log directory that refuses writes. It is nil if
 	// that is unknown, so read it with FullDirs.
 	Full []string `json:"full,omitzero"`
+	// Unreached are the brokers whose inter-broker listener it cannot reach.
+	Unreached []cluster.BrokerID `json:"unreached,omitempty"`
 	// Note tells a reader why the node does not answer or is not ready.
 	Note string `json:"note,omitempty"`
 }
@@ -68,6 +73,11 @@ func (n *Node) FullDirs() []string {
 		return []string{n.Note}
 	}
 	return n.Full
+}
+
+// BrokenLinks is the sentence for Node.Unreached.
+func BrokenLinks(unreached []cluster.BrokerID) string {
+	return "it cannot connect to the inter-broker listener of broker " + strings.ReplaceAll(strings.Trim(fmt.Sprint(unreached), "[]"), " ", " or ")
 }
 
 // Partition is a partition that needs attention or is moving.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"strandline/broker/admin"
 )
 
@@ -18,7 +20,7 @@ const ClusterIDHeader = "Strandline-Cluster-Id"
 
 func (n *Node) listenAdmin() error {
 	n.admin = admin.New(admin.Config{
-		Ready: n.readiness, Metrics: n.registry, Logger: n.cfg.Logger,
+		Ready: n.readiness, Metrics: prometheus.Gatherers{n.disks.metrics, prometheus.GathererFunc(n.gatherUnlessHung)}, Logger: n.cfg.Logger,
 		Handlers: n.pageHandlers(),
 	})
 	n.onClose("admin listener", n.admin.Close)
@@ -58,6 +60,13 @@ func (n *Node) readiness() admin.Readiness {
 	}
 	if !n.ready.Load() {
 		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: "starting"}
+	}
+	if hung := n.disks.Hung(); len(hung) > 0 { // the checks below might wait for that disk
+		r := admin.Readiness{Reasons: []string{"disk: calls to " + strings.Join(hung, " and ") + " do not return"}, Tier: tierOff}
+		if n.replicas != nil {
+			r.Tier = n.tierWord()
+		}
+		return r
 	}
 	if n.replicas == nil {
 		return n.controllerReadiness()

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -18,7 +19,7 @@ const roleMax = 250 * time.Millisecond
 type leadership struct {
 	n       *Node
 	changed atomic.Pointer[time.Time] // when the image last changed
-	// rejoined says that the broker has been in all its ISRs since it was last fenced.
+	// rejoined says that the broker has been in all its ISRs since it was last inactive.
 	rejoined atomic.Bool
 }
 
@@ -31,13 +32,21 @@ func (n *Node) mayCluster() bool {
 func (s *leadership) follow(img *image.Image, _ *image.Delta) {
 	s.changed.Store(new(time.Now()))
 	l := s.n.lifecycle
-	if b, ok := img.Broker(cluster.BrokerID(s.n.cfg.Broker.NodeID)); !ok || b.Fenced || b.Epoch != l.Epoch() {
+	if b, ok := img.Broker(cluster.BrokerID(s.n.cfg.Broker.NodeID)); !ok || !b.Active() || b.Epoch != l.Epoch() {
 		s.rejoined.Store(false)
 		l.Poke()
 	}
 }
 
 func (s *leadership) Leads(tp cluster.TopicPartition) bool { return s.n.lifecycle.Leads(tp) }
+
+func (s *leadership) Outdated(p *image.Partition) bool { return s.n.lifecycle.Outdated(p) }
+
+func (s *leadership) Confirm(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return s.n.meta.CatchUp(ctx) == nil
+}
 
 func (s *leadership) AwaitRole(tp cluster.TopicPartition) bool {
 	for began := time.Now(); s.Leads(tp) && time.Since(began) < roleMax; {

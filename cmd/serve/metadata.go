@@ -25,7 +25,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	n.meta, err = node.Open(node.Config{
 		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
 		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
-		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoinersStore,
+		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoinersStore, Disks: n.disks.Condition,
 	})
 	if err != nil {
 		var dir *node.DirError

@@ -125,6 +125,7 @@ func describeMetrics() ([]metricDesc, error) {
 		Name: "strandline_build_info", Help: "Always 1. The labels give the binary's version and commit.", ConstLabels: prometheus.Labels{"version": "", "commit": ""},
 	}))
 	api.NewRefusals(r)
+	r.MustRegister(newHungGauge())
 	r.MustRegister(&topicCollector{}, heldCollector{}, txnCoordinatorCollector{}, partitionCollector{}, costCollector{}, clusterCollector{})
 	r.MustRegister(tierCollectors()...)
 	var list []metricDesc

@@ -82,6 +82,7 @@ type Node struct {
 	joined sync.Map
 
 	// In the order in which they start; they stop in the opposite one.
+	disks      disks
 	mesh       *peer.Mesh
 	meta       *node.Node
 	recovery   *recovery.Recovery
@@ -148,6 +149,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.Close(stop))
 		}
 	}()
+	n.watchDisks()
 	n.keepBallast(onDisk)
 	if !cfg.Broker.HasRole(config.RoleBroker) {
 		if err := n.startController(ctx, began); err != nil {

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 // so the node stays reachable until its metadata plane has stopped.
 func (n *Node) openMesh(context.Context) error {
 	n.mesh = peer.New(n.cfg.Network, peer.Identity{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Version: n.cfg.Version})
+	peer.Handle(n.mesh, pingMethod, peer.InterBroker, func(context.Context, peer.Identity, struct{}) (struct{}, error) { return struct{}{}, nil })
 	n.onClose("connections to other nodes", func(context.Context) error { return n.mesh.Close() })
 	return nil
 }
@@ -48,6 +50,15 @@ func (n *Node) brokerEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 	}
 	l, ok := b.Listener(n.cfg.Broker.InterBrokerListener)
 	return peer.Endpoint{Node: id, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))}, ok
+}
+
+const pingMethod = "broker.ping"
+
+// pingBroker counts any answer. An earlier release answers that it lacks the method.
+func (n *Node) pingBroker(ctx context.Context, id cluster.BrokerID) bool {
+	to, _ := n.brokerEndpoint(id)
+	_, err := peer.Call[struct{}](ctx, n.mesh, to, pingMethod, struct{}{})
+	return err == nil || errors.As(err, new(*peer.RemoteError))
 }
 
 // findOwnHost fills in the hosts that an observer's configuration leaves empty, with

@@ -27,10 +27,10 @@ func (n *Node) register(ctx context.Context) error {
 		peers = n.meta
 	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
-		Cluster: peers, Failed: n.failed,
+		Cluster: peers, Ping: n.pingBroker, Failed: n.failed,
 		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
 		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
-		OfflineDirs: n.replicas.OfflineDirs, Logger: n.cfg.Logger,
+		OfflineDirs: n.replicas.OfflineDirs, Disks: n.disks.Condition, Logger: n.cfg.Logger,
 	})
 	n.registered.Store(n.lifecycle)
 	unfollow := func() {}

@@ -168,11 +168,18 @@ func (n *Node) probeNode(ctx context.Context, img *image.Image, node *report.Nod
 		found, node.Note = report.Unreachable, err.Error()
 	case !answer.Serving:
 		found = report.Starting
+	case answer.Hung:
+		found = report.Hung
+	case node.State == report.Stopping: // a broker that stops is no longer serving
+		found = report.Sidelined
+	}
+	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
+		node.Note = join(report.BrokenLinks(node.Unreached), node.Note)
 	}
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
 		node.Note = join("it cannot vote yet: its disk is new or not open", node.Note)
 	}
-	if node.State == report.Active {
+	if node.State == report.Active || node.State == report.Stopping && answer.Serving {
 		node.State = found
 	}
 	for i, c := range offline.copies {
@@ -202,9 +209,11 @@ func adminOnHost(admin, address string) string {
 func (n *Node) probed(probe report.Probe) report.Probed {
 	answer := report.Probed{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Serving: n.ready.Load(), Reasons: n.readiness().Reasons}
 	answer.Directory, answer.Full = n.mesh.Self().Directory.String(), []string{}
+	answer.Hung = len(n.disks.Hung()) > 0
 	if !answer.Serving || n.replicas == nil {
 		return answer
 	}
+	answer.Unreached = n.lifecycle.Unreached()
 	if writable, reasons := n.replicas.Writable(); !writable {
 		answer.Full = reasons
 	}

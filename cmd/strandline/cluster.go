@@ -60,6 +60,9 @@ func unhealthy(s *report.Cluster) error {
 		if n.VoteLost {
 			return fmt.Errorf("not healthy: node %d cannot vote yet", n.ID)
 		}
+		if len(n.Unreached) > 0 {
+			return fmt.Errorf("not healthy: node %d: %s", n.ID, report.BrokenLinks(n.Unreached))
+		}
 	}
 	if len(s.MissingVoters) > 0 {
 		return errors.New("not healthy: " + missingVoters(s))

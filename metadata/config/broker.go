@@ -47,6 +47,7 @@ type Broker struct {
 	HighWatermarkCheckpointEvery time.Duration
 	ReplicaLagMax                time.Duration // replica.lag.time.max.ms
 	DiskReservedBytes            int64
+	DiskHangTimeout              time.Duration
 
 	SocketReceiveBytes    int32 // -1: the system's
 	SocketSendBytes       int32

@@ -81,6 +81,8 @@ func brokerKeys() []Key {
 		def("request.timeout.ms", Int, "30000", atLeast(1), "How long the broker waits for the controller if the client's request has no timeout."),
 		def("disk.reserved.bytes", Long, "268435456", atLeast(0),
 			"Space to keep free in each log and metadata directory. Below it, produce requests get a retriable error. The remote cache leaves twice as much free.").ours(),
+		def("disk.hang.timeout.ms", Int, "10000", atLeast(100),
+			"How long a call to metadata.log.dir or a log directory may take. The node then gives up the controller's role, and each partition that has another in-sync replica, until the disk responds again.").ours(),
 	}, topicDefaults()...)
 }
 

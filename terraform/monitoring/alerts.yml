@@ -167,6 +167,13 @@ groups:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is full and refuses writes."
           remedy: "Grow the volume, delete a topic or lower its retention; writes resume without a restart."
 
+      - alert: StrandlineDiskHung
+        expr: strandline_disk_hung == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Calls to {{ $labels.dir }} on {{ $labels.instance }} do not return."
+          remedy: "Check the volume and the kernel's log; the node comes back by itself with its disk."
+
       - alert: StrandlineDiskOffline
         expr: strandline_disk_offline == 1
         labels: {severity: critical}

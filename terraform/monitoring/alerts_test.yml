@@ -295,6 +295,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_disk_hung{job="strandline", instance="a", dir="/logs"}', values: 0+0x60 1+0x59 0+0x79}
+    alert_rule_test:
+      - {alertname: StrandlineDiskHung, eval_time: 60m, exp_alerts: []}
+      - alertname: StrandlineDiskHung
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: strandline, instance: a, dir: /logs}
+            exp_annotations:
+              summary: "Calls to /logs on a do not return."
+              remedy: "Check the volume and the kernel's log; the node comes back by itself with its disk."
+      - {alertname: StrandlineDiskHung, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_disk_offline{job="strandline", instance="a", dir="/logs"}', values: 0+0x60 1+0x59 0+0x79}
     alert_rule_test:
       - {alertname: StrandlineDiskOffline, eval_time: 60m, exp_alerts: []}

@@ -1,0 +1,59 @@
+package lifecycle
+
+import (
+	"context"
+	"sync"
+
+	"strandline/metadata/cluster"
+)
+
+// missedPingsMax is how many pings in a row a broker may miss before it counts as unreached.
+const missedPingsMax = 2
+
+// keepLinks pings the other unfenced brokers four times in a session. Replication cannot
+// tell as much: it stops dialling a broker that has lost its partitions, and would not
+// notice that the link is back.
+func (l *Lifecycle) keepLinks() {
+	missed := map[cluster.BrokerID]int{}
+	for {
+		every := l.lease.Load().session / 4
+		if every == 0 {
+			every = l.cfg.HeartbeatEvery
+		}
+		round, cancel := context.WithTimeout(l.ctx, every)
+		brokers := l.cfg.Cluster.Image().Brokers()
+		failed := make([]bool, len(brokers))
+		var pings sync.WaitGroup
+		for i, b := range brokers {
+			if !b.Fenced && b.ID != l.cfg.Registration.Broker {
+				pings.Go(func() { failed[i] = !l.cfg.Ping(round, b.ID) })
+			}
+		}
+		pings.Wait()
+		before, unreached := missed, []cluster.BrokerID(nil)
+		missed = map[cluster.BrokerID]int{}
+		for i, b := range brokers {
+			if failed[i] {
+				missed[b.ID] = before[b.ID] + 1
+			}
+			if missed[b.ID] >= missedPingsMax {
+				unreached = append(unreached, b.ID)
+			}
+		}
+		if old := l.unreached.Swap(&unreached); old != nil && len(*old) != len(unreached) {
+			l.Poke()
+		}
+		<-round.Done()
+		if cancel(); l.ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// Unreached returns the unfenced brokers whose inter-broker listener this broker cannot reach.
+func (l *Lifecycle) Unreached() []cluster.BrokerID {
+	if ids := l.unreached.Load(); ids != nil {
+		return *ids
+	}
+	return nil
+}
