@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"strandline/cmd/crash"
 	"strandline/cmd/serve"
 )
 
@@ -25,7 +26,7 @@ import (
 // thread's priority, so metadata/background must never lower it.
 func init() { runtime.LockOSThread() }
 
-// Exit codes of every command (the server adds 3 and 4).
+// Exit codes of every command (the server adds 3 and 4, and a crash has crash.ExitCode).
 const (
 	exitFailed = 1
 	exitUsage  = 2
@@ -46,6 +47,7 @@ func usagef(format string, args ...any) error {
 }
 
 func main() {
+	crash.SetExit()
 	root := newRoot()
 	err := root.ExecuteContext(untilSignal())
 	if err == nil {

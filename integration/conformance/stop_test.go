@@ -338,3 +338,11 @@ func TestStopThatTakesLong(t *testing.T) {
 	s.MustStart()
 	require.NotContains(t, s.Log(), scanned)
 }
+
+// systemd restarts the server after this exit code, and would not after Go's own.
+func TestACrashIsNotMistakenForAWrongConfiguration(t *testing.T) {
+	s := kit.Start(t, nil)
+	s.Signal(syscall.SIGQUIT)
+	require.Equal(t, 134, s.Wait(time.Minute))
+	require.Contains(t, s.Log(), "SIGQUIT: quit")
+}
