@@ -18,6 +18,7 @@ import (
 type setting struct {
 	key, value string
 	line       int
+	null       bool   // YAML's null or {}, which sets nothing
 	doubt      string // why the value may differ from what its author meant
 }
 
@@ -30,6 +31,10 @@ func (l *loaded) readFile(name string) error {
 	seen := map[string]setting{}
 	for _, s := range settings {
 		s.key, s.value = strings.ToLower(strings.TrimSpace(s.key)), strings.TrimSpace(s.value)
+		if s.null {
+			l.warnNoEffect(s.key, "%s in line %d of %s has no effect: it has no value; give it one or remove the line", s.key, s.line, name)
+			continue
+		}
 		if earlier, ok := seen[s.key]; ok && earlier.value != s.value {
 			l.warnNoEffect(s.key, "%s in line %d of %s has no effect: line %d sets it again", s.key, earlier.line, name, s.line)
 		}
@@ -37,7 +42,7 @@ func (l *loaded) readFile(name string) error {
 			l.warn(s.key, "%s in line %d of %s: %s", s.key, s.line, name, s.doubt)
 		}
 		seen[s.key] = s
-		l.set[s.key] = Property{Value: s.value, Source: "file " + name}
+		l.set[s.key] = Property{Value: s.value, Source: "file " + name, where: fmt.Sprintf("line %d of %s", s.line, name)}
 	}
 	return nil
 }

@@ -18,9 +18,7 @@ const yamlMappingsMax = 2000
 
 // parseYAML reads every document of a YAML file, in order. Nested keys are joined
 // with dots and lists with commas.
-func parseYAML(text string) ([]setting, error) { return new(yamlDocument).parse(text) }
-
-func (d *yamlDocument) parse(text string) ([]setting, error) {
+func parseYAML(text string) ([]setting, error) {
 	var settings []setting
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	for {
@@ -30,8 +28,7 @@ func (d *yamlDocument) parse(text string) ([]setting, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		d.mappings = 0
-		found, err := d.value("", root.Content[0])
+		found, err := new(yamlDocument).value("", root.Content[0])
 		if err != nil {
 			return nil, err
 		}
@@ -39,10 +36,7 @@ func (d *yamlDocument) parse(text string) ([]setting, error) {
 	}
 }
 
-type yamlDocument struct {
-	nullIsEmpty bool // a key without a value is set to "" instead of being left out
-	mappings    int
-}
+type yamlDocument struct{ mappings int }
 
 // value returns the settings at or below a key. The root has the key "".
 func (d *yamlDocument) value(key string, n *yaml.Node) ([]setting, error) {
@@ -51,8 +45,6 @@ func (d *yamlDocument) value(key string, n *yaml.Node) ([]setting, error) {
 	switch {
 	case n.Kind == yaml.MappingNode:
 		return d.mapping(key, n)
-	case n.ShortTag() == "!!null" && d.nullIsEmpty && key != "":
-		return []setting{{key: key, line: line}}, nil
 	case n.ShortTag() == "!!null":
 		return nil, nil
 	case key == "":
@@ -81,11 +73,19 @@ func (d *yamlDocument) mapping(key string, n *yaml.Node) ([]setting, error) {
 			merges = append(merges, itemsOf(pair[1])...)
 			continue
 		}
-		found, err := d.value(strings.TrimPrefix(key+"."+strings.ToLower(pair[0].Value), "."), pair[1])
+		inner := strings.TrimPrefix(key+"."+strings.ToLower(pair[0].Value), ".")
+		if v := dealias(pair[1]); v.ShortTag() == "!!null" || v.Kind == yaml.MappingNode && len(v.Content) == 0 {
+			own = append(own, setting{key: inner, line: pair[0].Line, null: true})
+			continue
+		}
+		found, err := d.value(inner, pair[1])
 		if err != nil {
 			return nil, err
 		}
 		for _, s := range found {
+			if s.null {
+				continue
+			}
 			if first, twice := lines[s.key]; twice {
 				return nil, fmt.Errorf("%s is set in line %d and again in line %d: remove one of them", s.key, first, s.line)
 			}
@@ -99,7 +99,11 @@ func (d *yamlDocument) mapping(key string, n *yaml.Node) ([]setting, error) {
 			return nil, err
 		}
 		for _, s := range found {
-			if _, set := lines[s.key]; !set {
+			switch _, set := lines[s.key]; {
+			case set:
+			case s.null:
+				own = append(own, s)
+			default:
 				own, lines[s.key] = append(own, s), s.line
 			}
 		}

@@ -37,7 +37,7 @@ func (l *loaded) readEnvironment(environ []string) {
 		case !ours:
 		case !known && (otherVariable.MatchString(rest) || linkAddress.MatchString(value)):
 		case config.ResemblesKey(key):
-			l.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name}
+			l.set[key] = Property{Value: strings.TrimSpace(value), Source: "environment " + name, where: "the environment variable " + name}
 		default:
 			hint := ""
 			if near := config.Nearest(key, config.BrokerScope); near != "" {

@@ -15,7 +15,7 @@ func ReadPrices(name string) (config.Prices, error) {
 	parse := parseProperties
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".yaml", ".yml", ".json":
-		parse = (&yamlDocument{nullIsEmpty: true}).parse
+		parse = parseYAML
 	}
 	settings, err := readSettings(name, parse)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 type Property struct {
 	Value  string
 	Source string // "--set", "environment NAME", "file NAME"
+	where  string // Source for a sentence, with a file's line
 }
 
 // Sources are the places that configuration comes from, least important first:
@@ -52,14 +53,26 @@ func (s Sources) load() (*loaded, error) {
 		if k = strings.TrimSpace(k); !ok || k == "" {
 			return nil, fmt.Errorf("--set %s: want key=value", set)
 		}
-		l.set[strings.ToLower(k)] = Property{Value: strings.TrimSpace(v), Source: "--set"}
+		l.set[strings.ToLower(k)] = Property{Value: strings.TrimSpace(v), Source: "--set", where: "--set"}
 	}
 	for _, key := range slices.Sorted(maps.Keys(l.set)) {
-		if text := doubtAbout(l.set[key].Value, pathDoubts); text != "" && pathKey.MatchString(key) {
-			l.warn(key, "%s=%q (%s): %s", key, l.set[key].Value, l.set[key].Source, text)
+		p := l.set[key]
+		if text := doubtAbout(p.Value, pathDoubts); text != "" && pathKey.MatchString(key) {
+			l.warn(key, "%s=%q (%s): %s", key, p.Value, p.Source, text)
+		}
+		if p.Value == "" && emptyIsDoubtful(key) {
+			l.warn(key, "%s in %s is empty, so the key counts as not set; give it a value or remove it", key, p.where)
 		}
 	}
 	return l, nil
+}
+
+// emptyIsDoubtful reports whether an empty value selects the key's fallback. For a key
+// with a default, that value is either meaningful or an error. An empty rack is how
+// Kubernetes says that a node has no zone.
+func emptyIsDoubtful(key string) bool {
+	k, known := config.BrokerKey(key)
+	return known && k.Effect == config.Effective && !k.HasDefault && key != "broker.rack"
 }
 
 // Parse merges the sources and checks every key. It reads the files and nothing else.

@@ -172,3 +172,62 @@ func TestValuesThatAreTakenLiterallyGetAWarning(t *testing.T) {
 		require.Contains(t, warnings[0].Text, want)
 	}
 }
+
+func TestAnEmptyValueThatSetsNothingGetsAWarning(t *testing.T) {
+	for text, key := range map[string]string{
+		"#\nlog.retention.hours:":              "log.retention.hours",
+		"#\nlog.retention.hours: ~":            "log.retention.hours",
+		"#\nlog.retention.hours: null # later": "log.retention.hours",
+		"#\nlog.retention.hours: {}":           "log.retention.hours",
+		"log:\n  retention.hours:\n\n\n":       "log.retention.hours",
+		"#\nremote.store:\n  # url: mem:":      "remote.store",
+		"#\nadmin.listeners:":                  "admin.listeners",
+		"#\n<<: {log.retention.hours: }":       "log.retention.hours",
+		"#\nlog.retention.ms: ''":              "log.retention.ms",
+		"#\nadvertised.listeners: []":          "advertised.listeners",
+		"#\nlog.retention.ms=":                 "log.retention.ms",
+	} {
+		name := "a.yaml"
+		if strings.Contains(text, "=") {
+			name = "a.properties"
+		}
+		b, warnings, err := parseText(t, name, text)
+		require.NoError(t, err, text)
+		require.Empty(t, b.Static, text)
+		require.Len(t, warnings, 1, text)
+		require.Regexp(t, "^"+key+" in line 2 of .*"+name, warnings[0].Text)
+	}
+	for where, sources := range map[string]Sources{
+		"--set": {Environ: []string{envPrefix + "LOG_RETENTION_MS=5"}, Sets: []string{"log.retention.ms= "}},
+		"the environment variable STRANDLINE_LOG_RETENTION_MS": {Environ: []string{envPrefix + "LOG_RETENTION_MS="}},
+	} {
+		b, warnings, _, err := Parse(sources)
+		require.NoError(t, err)
+		require.Empty(t, b.Static)
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0].Text, "log.retention.ms in "+where+" is empty")
+	}
+}
+
+func TestANullLeavesAnotherValueOfItsKeyInPlace(t *testing.T) {
+	for _, text := range []string{"node.id: 2\n---\nnode.id:", "node.id: 2\nnode: {id: ~}", "node.id:\n<<: {node.id: 2}"} {
+		b, warnings, err := parseText(t, "a.yaml", text)
+		require.NoError(t, err, text)
+		require.EqualValues(t, 2, b.NodeID, text)
+		require.Len(t, warnings, 1, text)
+	}
+}
+
+func TestNoEmptyValueSilentlyBecomesTheDefault(t *testing.T) {
+	for _, k := range config.BrokerKeys() {
+		b, warnings, _, err := Parse(Sources{Sets: []string{k.Name + "="}})
+		if _, applied := b.Static[k.Name]; err == nil && k.Effect == config.Effective {
+			require.Equal(t, applied || k.Name == "broker.rack", len(warnings) == 0, k.Name)
+		}
+	}
+	for _, text := range []string{"", "{}", "---\n---\n", "<<: {}", `admin.listeners: ""`, "admin.listeners: []"} {
+		_, warnings, err := parseText(t, "a.yaml", text)
+		require.NoError(t, err, text)
+		require.Empty(t, warnings, text)
+	}
+}

@@ -183,7 +183,7 @@ func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
 		e := EffectiveKey{Key: v.Name, Value: v.Value, Source: "default"}
 		if p, ok := set[v.Name]; ok {
 			e.Source = p.Source
-		} else if p, ok := set[oldNames[v.Name]]; ok && p.Value != "-1" { // broker.id=-1 is none
+		} else if p, ok := set[oldNames[v.Name]]; ok && p.Value != "" && p.Value != "-1" { // broker.id=-1 is none
 			e.Value, e.Source = p.Value, p.Source+", as "+oldNames[v.Name]
 		}
 		switch {
