@@ -16,6 +16,14 @@ type placed struct {
 	moving    bool
 }
 
+// lagging returns the replicas that are not in sync.
+func (p *placed) lagging() []int32 {
+	return slices.DeleteFunc(slices.Clone(p.replicas), func(id int32) bool { return slices.Contains(p.isr, id) })
+}
+
+// complete reports whether every replica is in its place and in sync with a leader.
+func (p *placed) complete() bool { return !p.moving && p.leader >= 0 && len(p.lagging()) == 0 }
+
 // load counts replicas or preferred leaders by broker, in each topic and in all.
 type load struct {
 	topic map[topicOn]int

@@ -60,7 +60,7 @@ func newTopic(c *clientFlags) *cobra.Command {
 			return f.alter(cmd.Context(), strings.Join(args, ""), cmd.Flags().Changed("replication-factor"))
 		},
 	}
-	alter.Flags().Int16Var(&f.replication, "replication-factor", -1, "new number of replicas; the command waits for the copies, and only an explicit --timeout limits that")
+	alter.Flags().Int16Var(&f.replication, "replication-factor", -1, "new number of replicas; the command waits while the copies make progress, or for an explicit --timeout at most")
 	alter.Flags().BoolVar(&f.all, "all", false, "change the replication factor of every topic")
 	alter.Flags().BoolVar(&f.noWait, "no-wait", false, "return once the copying of replicas has started")
 	alter.Flags().Int32Var(&f.partitions, "partitions", -1, "new number of partitions; it can only grow")

@@ -74,10 +74,10 @@ func readLayout(ctx context.Context, conn *connection) (layout, error) {
 type resize struct {
 	*topicFlags
 	name string // "" with --all
-	// awaited holds the partitions that this run has changed or found moving.
-	awaited map[partitionName]bool
-	failed  failures
-	last    layout
+	// moved holds the partitions that this run has changed or found moving.
+	moved  map[partitionName]bool
+	failed failures
+	last   layout
 }
 
 func (r *resize) covers(p *placed) bool { return r.all || p.topic == r.name }
@@ -88,17 +88,21 @@ func (r *resize) fits(p *placed) bool {
 }
 
 func (f *topicFlags) alterReplication(ctx context.Context, name string) error {
-	r := &resize{topicFlags: f, name: name, awaited: map[partitionName]bool{}}
+	r := &resize{topicFlags: f, name: name, moved: map[partitionName]bool{}}
 	err := f.withConn(ctx, r.start)
-	if err == nil && !f.noWait && len(r.awaited) > 0 {
+	if err != nil {
+		return errors.Join(err, r.failed.err())
+	}
+	if !f.noWait {
 		if err = r.await(ctx); err == nil {
 			r.moveLeaders(ctx)
 		}
 	}
-	if err == nil {
-		err = r.report(ctx)
+	topics, printing := r.report()
+	if err == nil && len(topics) > 0 {
+		r.adviseMinISR(ctx, topics)
 	}
-	return errors.Join(err, r.failed.err())
+	return errors.Join(err, printing, r.failed.err())
 }
 
 // start plans the moves and sends them. A repeat sends only those still missing.
@@ -113,7 +117,7 @@ func (r *resize) start(ctx context.Context, conn *connection) (err error) {
 	var req kadm.AlterPartitionAssignmentsReq
 	for _, p := range change {
 		req.Assign(p.topic, p.partition, p.replicas)
-		r.awaited[partitionName{p.topic, p.partition}] = true
+		r.moved[partitionName{p.topic, p.partition}] = true
 	}
 	results, err := conn.admin().AlterPartitionAssignments(ctx, req)
 	if errors.Is(err, kerr.RequestTimedOut) {
@@ -126,7 +130,7 @@ func (r *resize) start(ctx context.Context, conn *connection) (err error) {
 	for _, p := range results.Sorted() {
 		if p.Err != nil {
 			r.failed.add(p.Topic, p.Partition, errors.New(explain(withMessage(p.Topic, p.Err, p.ErrMessage))))
-			delete(r.awaited, partitionName{p.Topic, p.Partition})
+			delete(r.moved, partitionName{p.Topic, p.Partition})
 		}
 	}
 	r.last, err = readLayout(ctx, conn)
@@ -146,7 +150,7 @@ func (r *resize) plan() (change []*placed, err error) {
 		case !r.covers(p):
 		case r.fits(p):
 			if p.moving {
-				r.awaited[partitionName{p.topic, p.partition}] = true
+				r.moved[partitionName{p.topic, p.partition}] = true
 			}
 		case factor > len(p.replicas) && factor > len(r.last.racks):
 			return nil, &kafkaError{kafka: kerr.InvalidReplicationFactor, sentence: fmt.Sprintf(
@@ -167,7 +171,7 @@ func (r *resize) plan() (change []*placed, err error) {
 func (r *resize) moveLeaders(ctx context.Context) {
 	set := kadm.TopicsSet{}
 	for _, p := range r.last.partitions {
-		if r.awaited[partitionName{p.topic, p.partition}] && p.leader != p.replicas[0] {
+		if r.moved[partitionName{p.topic, p.partition}] && p.leader != p.replicas[0] {
 			set.Add(p.topic, p.partition)
 		}
 	}
@@ -193,7 +197,8 @@ type resized struct {
 	Complete          bool   `json:"complete"`
 }
 
-func (r *resize) report(ctx context.Context) error {
+// report prints the state of each topic, and returns their names.
+func (r *resize) report() ([]string, error) {
 	topics := map[string]resized{}
 	for _, p := range r.last.partitions {
 		if !r.covers(p) {
@@ -201,15 +206,14 @@ func (r *resize) report(ctx context.Context) error {
 		}
 		t := topics[p.topic]
 		t.Topic, t.Partitions, t.ReplicationFactor = p.topic, t.Partitions+1, min(cmp.Or(t.ReplicationFactor, len(p.replicas)), len(p.replicas))
-		if p.moving || !r.fits(p) || p.leader < 0 || len(p.isr) < len(p.replicas) {
+		if !r.fits(p) || !p.complete() {
 			t.Pending++
 		}
 		t.Complete = t.Pending == 0
 		topics[p.topic] = t
 	}
-	if len(topics) == 0 {
+	if len(topics) == 0 && r.all {
 		r.notef("there are no topics")
-		return nil
 	}
 	names := slices.Sorted(maps.Keys(topics))
 	for _, name := range names {
@@ -218,11 +222,10 @@ func (r *resize) report(ctx context.Context) error {
 			state = fmt.Sprintf("copies of %d of %s are NOT complete yet; see `strandline cluster status`", t.Pending, counted(int64(t.Partitions), "partition"))
 		}
 		if err := r.print(t, fmt.Sprintf("topic %s has replication factor %d: %s", name, t.ReplicationFactor, state)); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	r.adviseMinISR(ctx, names)
-	return nil
+	return names, nil
 }
 
 // adviseMinISR names the topics whose min.insync.replicas does not suit the factor.

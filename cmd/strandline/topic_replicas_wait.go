@@ -11,96 +11,147 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// await polls until no awaited partition is moving. It gives up once a move has
-// lacked a broker for --timeout.
+// await polls until the copies are complete. It gives up once they have made no
+// progress for --timeout.
 func (r *resize) await(ctx context.Context) error {
 	ctx, cancel := r.waitLimit(ctx)
 	defer cancel()
 	bar := startProgress(os.Stderr, "partition", 0)
 	defer bar.stop()
 	r.stderr = bar
-	defer r.noteIfSlow("the copies of " + counted(int64(len(r.awaited)), "partition") + "; they continue if this command is interrupted")()
-	began := time.Now()
-	for unblocked := began; ; {
-		moving, blocked := r.pending()
-		if bar.items.Store(int64(len(r.awaited) - moving)); moving == 0 {
-			r.checkOutcome()
-			return nil
-		}
-		incomplete := func(why string) error {
-			return &serverError{fmt.Errorf("%s; the copies of %s are NOT complete. The cluster keeps at it, and the same command waits again", why, counted(int64(moving), "partition"))}
-		}
-		if blocked == "" {
-			unblocked = time.Now()
-		}
-		if time.Since(unblocked) > r.timeout {
-			return incomplete(kerr.RequestTimedOut.Message + ": " + blocked)
+	pending, began := r.pending(), time.Now()
+	total, copying := len(pending), newCopying(pending, began)
+	defer r.noteIfSlow("the copies of " + counted(int64(total), "partition") + "; they continue if this command is interrupted")()
+	incomplete := func(why string) error {
+		return &serverError{fmt.Errorf("%s; the copies of %s are NOT complete%s. The cluster keeps at it, and the same command waits again",
+			why, counted(int64(len(pending)), "partition"), r.obstacle(pending))}
+	}
+	for len(pending) > 0 {
+		if time.Since(copying.advanced) > r.timeout {
+			return incomplete(fmt.Sprintf("%s: no progress for %s", kerr.RequestTimedOut.Message, r.timeout))
 		}
 		if !pause(ctx, min(max(time.Since(began)/10, 100*time.Millisecond), time.Second)) {
 			return incomplete(explain(ctx.Err()))
 		}
-		err := r.withConn(ctx, func(ctx context.Context, conn *connection) (err error) {
-			if r.last, err = readLayout(ctx, conn); err == nil && terminalColumns(os.Stderr) > 0 {
-				r.measure(ctx, conn.admin(), bar)
+		err := r.withConn(ctx, func(ctx context.Context, conn *connection) error {
+			latest, err := readLayout(ctx, conn)
+			if err != nil {
+				return err
 			}
-			return err
+			r.last = latest
+			pending = r.pending()
+			missing := copying.observe(pending, r.sizes(ctx, conn.admin(), pending), time.Now())
+			bar.items.Store(int64(max(0, total-len(pending))))
+			bar.total.Store(max(bar.total.Load(), missing))
+			bar.bytes.Store(bar.total.Load() - missing)
+			return nil
 		})
 		if err != nil {
 			return incomplete(explain(err))
 		}
 	}
+	return r.checkOutcome()
 }
 
-// pending counts the awaited partitions that are moving, and names one obstacle.
-func (r *resize) pending() (moving int, blocked string) {
-	for _, p := range r.last.partitions {
-		if !p.moving || !r.awaited[partitionName{p.topic, p.partition}] {
-			continue
-		}
-		moving++
-		if p.leader < 0 {
-			blocked = fmt.Sprintf("%s-%d has no leader", p.topic, p.partition)
-		}
-		for _, id := range p.replicas {
+// pending returns the partitions that have the wanted replicas, but not all copies.
+// That includes a partition that this run had no need to change.
+func (r *resize) pending() []*placed {
+	return slices.DeleteFunc(slices.Clone(r.last.partitions), func(p *placed) bool { return !r.covers(p) || !r.fits(p) || p.complete() })
+}
+
+// obstacle names one reason why partitions are pending, as the end of a sentence.
+func (r *resize) obstacle(pending []*placed) (why string) {
+	for _, p := range pending {
+		for _, id := range p.lagging() {
 			if _, runs := r.last.racks[id]; !runs {
-				blocked = fmt.Sprintf("broker %d does not run", id)
+				return fmt.Sprintf(": broker %d does not run", id)
 			}
+			why = fmt.Sprintf(": broker %d is not in sync for %s-%d", id, p.topic, p.partition)
+		}
+		if p.leader < 0 {
+			return fmt.Sprintf(": %s-%d has no leader", p.topic, p.partition)
 		}
 	}
-	return moving, blocked
+	return why
 }
 
-// checkOutcome notices moves that another client has cancelled or replaced.
-func (r *resize) checkOutcome() {
+// checkOutcome notices what another client has undone during the wait.
+func (r *resize) checkOutcome() error {
+	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
+		return topicError(r.name, kerr.UnknownTopicOrPartition)
+	}
+	refused := r.failed.err() != nil // those partitions do not fit either, and are listed
 	for _, p := range r.last.partitions {
-		if r.awaited[partitionName{p.topic, p.partition}] && !r.fits(p) {
-			r.failed.add(p.topic, p.partition, fmt.Errorf("the move was cancelled or replaced, which left %s", counted(int64(len(p.replicas)), "replica")))
+		if r.covers(p) && !r.fits(p) && (!refused || r.moved[partitionName{p.topic, p.partition}]) {
+			r.failed.add(p.topic, p.partition, fmt.Errorf("another change has left it with %s; run the command again", counted(int64(len(p.replicas)), "replica")))
 		}
 	}
+	return nil
 }
 
-// measure sets the bar from the bytes that new replicas lack beside their leaders.
-// That is an upper limit, since tiered segments are not copied.
-func (r *resize) measure(ctx context.Context, adm *kadm.Client, bar *progress) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+// replicaName is a partition on one broker.
+type replicaName struct {
+	partitionName
+	broker int32
+}
+
+// sizesMax is how long a poll waits for the brokers' sizes.
+const sizesMax = 3 * time.Second
+
+// sizes returns the bytes of the partitions' replicas, from the brokers that answer.
+func (r *resize) sizes(ctx context.Context, adm *kadm.Client, partitions []*placed) map[replicaName]int64 {
+	if len(partitions) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(sizesMax, r.timeout/2))
 	defer cancel()
-	dirs, err := adm.DescribeAllLogDirs(ctx, nil)
-	if err != nil {
-		return
+	var set kadm.TopicsSet
+	for _, p := range partitions {
+		set.Add(p.topic, p.partition)
 	}
-	var missing int64
-	for _, p := range r.last.partitions {
-		if !p.moving || !r.covers(p) {
-			continue
-		}
-		source, _ := dirs[p.leader].LookupPartition(p.topic, p.partition)
-		for _, id := range p.replicas {
-			if target, _ := dirs[id].LookupPartition(p.topic, p.partition); !slices.Contains(p.isr, id) {
-				missing += max(0, source.Size-target.Size)
+	dirs, _ := adm.DescribeAllLogDirs(ctx, set)
+	sizes := map[replicaName]int64{}
+	dirs.Each(func(d kadm.DescribedLogDir) {
+		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+			sizes[replicaName{partitionName{p.Topic, p.Partition}, p.Broker}] += p.Size
+		})
+	})
+	return sizes
+}
+
+// copying tells when the copies last made progress: fewer replicas lag than ever
+// before, or the size of a lagging replica has changed.
+type copying struct {
+	advanced time.Time
+	fewest   int
+	sizes    map[replicaName]int64
+}
+
+func newCopying(pending []*placed, now time.Time) *copying {
+	c := &copying{advanced: now, sizes: map[replicaName]int64{}}
+	for _, p := range pending {
+		c.fewest += len(p.lagging())
+	}
+	return c
+}
+
+// observe takes one poll. It returns the bytes that lagging replicas lack beside their
+// leaders. That is an upper limit, since tiered segments are not copied.
+func (c *copying) observe(pending []*placed, sizes map[replicaName]int64, now time.Time) (missing int64) {
+	lagging := 0
+	for _, p := range pending {
+		name := partitionName{p.topic, p.partition}
+		for _, id := range p.lagging() {
+			lagging++
+			replica := replicaName{name, id}
+			if size, known := sizes[replica]; known && size != c.sizes[replica] {
+				c.sizes[replica], c.advanced = size, now
 			}
+			missing += max(0, sizes[replicaName{name, p.leader}]-c.sizes[replica])
 		}
 	}
-	total := max(bar.total.Load(), missing)
-	bar.total.Store(total)
-	bar.bytes.Store(total - missing)
+	if lagging < c.fewest {
+		c.fewest, c.advanced = lagging, now
+	}
+	return missing
 }

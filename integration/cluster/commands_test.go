@@ -100,6 +100,9 @@ func TestCommandsSpeakForTheWholeCluster(t *testing.T) {
 		c.does("group " + line)
 	}
 	c.says(1, "cluster status --check", "node 1 is fenced")
+	stdout, stderr := c.run(1, "", "topic alter plain --replication-factor 3 --timeout 2s")
+	require.Contains(t, stdout, "copies of 3 of 3 partitions are NOT complete")
+	require.Contains(t, stderr, ": broker 1 ")
 	require.Contains(t, c.does("topic alter plain --replication-factor 2"), "all copies are complete")
 
 	objects := func() []string {
