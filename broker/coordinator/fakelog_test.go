@@ -33,6 +33,7 @@ type fakeLog struct {
 	refuse    error // answer of appends
 	readErr   error
 	appends   int
+	cuts      int64
 	read      int // bytes
 	waiters   map[*partition.Waiter]struct{}
 }
@@ -56,7 +57,7 @@ func (l *fakeLog) LogState() partition.LogState {
 	defer l.mu.Unlock()
 	return partition.LogState{
 		LeaderEpoch: l.epoch, Leading: l.leading && l.offline == nil, LogStartOffset: l.start, HighWatermark: l.mark,
-		LogEndOffset: l.end, CompactedTombstonesBelow: l.compacted, MaxMessageBytes: l.max, Offline: l.offline,
+		LogEndOffset: l.end, CompactedTombstonesBelow: l.compacted, Cuts: l.cuts, MaxMessageBytes: l.max, Offline: l.offline,
 	}
 }
 
@@ -181,6 +182,7 @@ func (l *fakeLog) truncate(to cluster.Offset) { l.set(func() { l.truncateLocked(
 
 // truncateLocked cuts the log, whatever was decided.
 func (l *fakeLog) truncateLocked(to cluster.Offset) {
+	l.cuts++
 	for n := len(l.batches); n > 0 && l.batches[n-1].NextOffset() > to; n-- {
 		l.batches = l.batches[:n-1]
 	}

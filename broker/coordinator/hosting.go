@@ -214,7 +214,7 @@ func (r *Runtime) endedLocked(rep *replica, err error) {
 		return
 	}
 	rep.retryAt = time.Now().Add(retryEvery)
-	if errors.Is(err, errReplaced) || errors.Is(err, store.ErrClosed) || rep.lastErr == err.Error() {
+	if errors.Is(err, errReplaced) || errors.Is(err, store.ErrClosed) || errors.Is(err, partition.ErrClosed) || rep.lastErr == err.Error() {
 		return
 	}
 	rep.lastErr = err.Error()
@@ -294,12 +294,13 @@ func (r *Runtime) openView(rep *replica) (*view, error) {
 func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool, err error) {
 	if why := v.disagrees(st, rep.p); why != "" {
 		if v.known {
-			if v.rebuilt && v.rebuiltIn == st.LeaderEpoch {
+			if v.rebuiltFor != nil && *v.rebuiltFor == historyOf(rep.p.LogState()) {
 				return false, fmt.Errorf("%w: %s", errContradiction, why)
 			}
-			v.rebuilt, v.rebuiltIn = true, st.LeaderEpoch
+			now := historyOf(st)
+			v.rebuiltFor = &now
 			r.rebuilt.Add(1)
-			r.cfg.Logger.Warn("a coordinator's view is not one of its log: it is built again", "topic", r.cfg.Topic,
+			r.cfg.Logger.Info("a coordinator's view is built again, because its log was truncated or compacted", "topic", r.cfg.Topic,
 				"partition", rep.tp.Partition, "view_at", v.next, "leader_epoch", v.epoch, "reason", why)
 		}
 		if err := v.restart(st); err != nil {
@@ -310,6 +311,9 @@ func (r *Runtime) step(rep *replica, v *view, st partition.LogState) (more bool,
 		return false, nil
 	}
 	more, err = v.advance(rep.p, r.cfg.Limits.ApplyBytes)
+	if errors.Is(err, partition.ErrOffsetOutOfRange) && historyOf(rep.p.LogState()) != historyOf(st) {
+		return true, nil // the next step compares the view with the changed log
+	}
 	return more && v.next < st.HighWatermark, err
 }
 

@@ -1,12 +1,15 @@
 package coordinator
 
 import (
+	"bytes"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
 )
@@ -395,5 +398,38 @@ func TestAFollowersViewGoesOnAfterTrouble(t *testing.T) {
 		log.set(func() { log.offline = nil })
 		synctest.Wait()
 		require.Equal(t, cluster.Offset(11), k.applied(log.tp))
+	})
+}
+
+// A follower that has missed a tombstone empties its log, and only then learns how far
+// its leader has compacted. Each step outdates the view, within one leader epoch.
+func TestAFollowerThatCopiesItsLogAgainRaisesNoAlarm(t *testing.T) {
+	bubble(t, func(t *testing.T, fs *disk.Crash) {
+		var alarms bytes.Buffer
+		k := newKit(t, fs, func(c *Config) {
+			c.Logger = slog.New(slog.NewTextHandler(&alarms, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		})
+		defer k.close()
+		log := newFakeLog(0)
+		log.follow(1)
+		k.r.Host(log)
+		for round := range cluster.Offset(3) {
+			log.truncate(0)
+			synctest.Wait()
+			log.set(func() {
+				log.epochs, log.compacted = []epochStart{{1, 0}}, 10*round
+				log.fakeLocked(1, plainBatch("a", "1", "b", "1"))
+				log.mark = log.end
+			})
+			synctest.Wait()
+			require.EqualValues(t, 2, k.applied(log.tp))
+		}
+
+		log.set(func() {
+			log.fakeLocked(1, plainBatch("c", "1"))
+			log.mark, log.readErr = log.end, partition.ErrClosed
+		})
+		synctest.Wait()
+		require.Empty(t, alarms.String())
 	})
 }

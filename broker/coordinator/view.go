@@ -25,6 +25,16 @@ type position struct {
 	begun cluster.Offset
 }
 
+// history changes whenever a log loses records, which may outdate its view.
+type history struct {
+	cuts              int64
+	start, tombstones cluster.Offset
+}
+
+func historyOf(st partition.LogState) history {
+	return history{st.Cuts, st.LogStartOffset, st.CompactedTombstonesBelow}
+}
+
 // view is the write side of one partition's view. One goroutine uses it at a time
 // (C3).
 type view struct {
@@ -35,12 +45,10 @@ type view struct {
 
 	position
 	known bool // there is a position; else the view must be begun
-	// rebuilt is set once the view has been rebuilt since it was opened. A second
-	// mismatch in that leader epoch is an error (errContradiction). Each new leader
-	// may truncate a follower's log again.
-	rebuilt   bool
-	rebuiltIn cluster.LeaderEpoch
-	pending   pending
+	// rebuiltFor is set once the view has been rebuilt since it was opened. A second
+	// mismatch with the same history is an error (errContradiction).
+	rebuiltFor *history
+	pending    pending
 
 	decoder     recordbatch.Decoder
 	buf         []byte // of the log

@@ -217,7 +217,7 @@ func (l *Log) setBounds() error {
 	l.start.Store(int64(start))
 	l.drawJitter()
 	if start > end {
-		l.logger().Warn("log ends below its start and is begun again there", "end", end, "start", start)
+		l.logger().Info("all local records are below the log start offset: the log starts again there", "end", end, "start", start)
 		l.start.Store(int64(end))
 		return l.Reset(start, l.Epochs().Entries(), nil)
 	}

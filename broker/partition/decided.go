@@ -21,6 +21,8 @@ type LogState struct {
 	// transaction marker that compaction may have removed, or 0. A reader below
 	// this offset may have missed a deletion.
 	CompactedTombstonesBelow cluster.Offset
+	// Cuts counts the truncations and restarts of the log since it was opened.
+	Cuts int64
 	// MaxMessageBytes is the topic's max.message.bytes.
 	MaxMessageBytes int
 	Offline         error // why the replica is offline, or nil
@@ -33,6 +35,7 @@ func (p *Partition) LogState() LogState {
 		LeaderEpoch: r.LeaderEpoch, Leading: r.leading && p.online() == nil,
 		LogStartOffset: b.start, HighWatermark: b.mark, LogEndOffset: b.end,
 		CompactedTombstonesBelow: p.log.log.Load().CompactedTombstonesBelow(),
+		Cuts:                     p.log.changes.Load(),
 		MaxMessageBytes:          int(p.settings.Load().MaxMessageBytes), Offline: p.online(),
 	}
 }

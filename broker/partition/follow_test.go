@@ -237,3 +237,22 @@ func TestDivergenceInsideACompactionGap(t *testing.T) {
 		require.Equal(t, c.content(b, 0), c.content(a, 0))
 	})
 }
+
+func TestFollowerReturnsAfterCompactionAndRetentionWithoutAnAlarm(t *testing.T) {
+	settings := testSettings()
+	settings.CleanupPolicy = config.CleanupCompact
+	withTrio(t, settings, func(t *testing.T, c *trio, a, b, z *member) {
+		kept := c.batchAt(0, 0)
+		require.NoError(t, z.AppendFetched(Fetched{Records: slices.Concat(kept, c.batchAt(1, 0)), HighWatermark: 2}))
+		c.elect(a.id, a.id)
+		c.tellAll()
+		c.compactedLeader(b, 0, kept, c.batchAt(8, 1))
+		c.fetch(2, z)
+		require.Equal(t, c.content(b, 0), c.content(z, 0))
+		require.EqualValues(t, 1, c.counters.Truncations.Load())
+
+		c.open(z, z.crash.Kill(), Checkpoints{LogStart: 20})
+		require.EqualValues(t, 20, z.LogEndOffset())
+		require.Zero(t, c.alarms.Load())
+	})
+}

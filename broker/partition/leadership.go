@@ -150,7 +150,7 @@ func (p *Partition) Resign() {
 // between were durably deleted.
 func (p *Partition) reachLogStart(start cluster.Offset) error {
 	if start > p.log.EndOffset() {
-		p.cfg.Logger.Warn("log ends before its log start offset: it starts again there",
+		p.cfg.Logger.Info("all local records are below the log start offset: the log starts again there",
 			"partition", p.name, "log_end_offset", p.log.EndOffset(), "log_start_offset", start)
 		if err := p.restartAt(start, RemoteState{}); err != nil {
 			return err

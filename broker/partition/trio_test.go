@@ -3,9 +3,11 @@ package partition
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,8 +33,17 @@ type trio struct {
 	state     Leadership // the controller's
 	proposals []ISRProposal
 	counters  Counters
+	alarms    alarms
 	epochs    sync.Mutex // a waiting DeleteRecords reads the members' epochs
 }
+
+// alarms is a log handler that counts warnings and errors.
+type alarms struct{ atomic.Int64 }
+
+func (*alarms) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+func (a *alarms) Handle(context.Context, slog.Record) error      { a.Add(1); return nil }
+func (a *alarms) WithAttrs([]slog.Attr) slog.Handler             { return a }
+func (a *alarms) WithGroup(string) slog.Handler                  { return a }
 
 // member is one broker of a trio.
 type member struct {
@@ -78,11 +89,11 @@ func (c *trio) open(m *member, crash *disk.Crash, saved Checkpoints) {
 	c.epochs.Lock()
 	m.epoch++
 	c.epochs.Unlock()
-	log, err := locallog.Open(locallog.Config{FS: m.fs, Dir: dir, Settings: LogSettings(c.settings), LogStart: saved.LogStart, RecoveryPoint: saved.RecoveryPoint})
+	log, err := locallog.Open(locallog.Config{FS: m.fs, Dir: dir, Settings: LogSettings(c.settings), LogStart: saved.LogStart, RecoveryPoint: saved.RecoveryPoint, Logger: slog.New(&c.alarms)})
 	require.NoError(c.t, err)
 	m.Partition = New(Config{
 		TopicPartition: testTP, Topic: "t", Self: m.id, Settings: c.settings, Log: log, HighWatermark: saved.HighWatermark,
-		Checkpoint: m, Lower: m.lower, ISR: c, Counters: &c.counters, DiskFull: func() bool { return m.full },
+		Checkpoint: m, Lower: m.lower, ISR: c, Counters: &c.counters, Logger: slog.New(&c.alarms), DiskFull: func() bool { return m.full },
 		Broker: func(id cluster.BrokerID) (cluster.BrokerEpoch, bool) {
 			c.epochs.Lock()
 			defer c.epochs.Unlock()

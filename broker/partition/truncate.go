@@ -98,11 +98,13 @@ func (p *Partition) truncateTo(to cluster.Offset) error {
 		return nil
 	}
 	level, message := slog.LevelInfo, "follower removes uncommitted records that the leader does not have"
-	if to < b.mark {
+	switch {
+	case to >= b.mark:
+	case p.settings.Load().CleanupPolicy.Compact():
+		// This is ordinary (see divergesInGap). The controller warns of an unclean election.
+		message = "follower removes records that the leader's compacted log does not have"
+	default:
 		level, message = slog.LevelWarn, "follower removes committed records that the leader does not have, as after an unclean election"
-		if p.settings.Load().CleanupPolicy.Compact() { // see divergesInGap
-			message = "follower removes committed records that the leader has compacted away, or lacks after an unclean election"
-		}
 	}
 	p.cfg.Logger.Log(p.ctx, level, message, "partition", p.name, "from", to, "log_end_offset", b.end, "high_watermark", b.mark)
 	p.cfg.Counters.Truncations.Add(1)

@@ -167,7 +167,7 @@ func (m *Manager) runRetention() {
 }
 
 // retainOne runs one pass over one replica and logs a failure, unless the replica
-// was deleted meanwhile.
+// was deleted or lost its leadership meanwhile.
 func (m *Manager) retainOne(r *replica) (future int) {
 	if r.p == nil {
 		return 0

@@ -179,6 +179,9 @@ func (l *Log) Advance(ctx context.Context, tp cluster.TopicPartition, epoch clus
 	res, err := l.cfg.Submitter.Submit(ctx, request.AdvanceLogStart{
 		Partition: tp, LeaderEpoch: epoch, Offset: offset, BatchBase: batchBase,
 	})
+	if errors.Is(err, request.ErrFencedLeaderEpoch) {
+		return 0, fmt.Errorf("%w: %w", partition.ErrNotLeader, err)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -433,6 +433,7 @@ func TestEpochsAndState(t *testing.T) {
 	require.Equal(t, start, kept)
 	_, err = w.log.Advance(context.Background(), r.TP, 3, end, end)
 	require.ErrorIs(t, err, request.ErrFencedLeaderEpoch)
+	require.ErrorIs(t, err, partition.ErrNotLeader)
 
 	other := tiertest.NewReplica(w.fs, w.catalog, "none", 0)
 	_, known = w.log.RemoteEndOffset(other.TP)
