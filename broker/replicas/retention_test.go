@@ -19,6 +19,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/disk"
+	"strandline/metadata/request"
 )
 
 // stamped makes a batch of one record of about 1000 bytes.
@@ -371,6 +372,36 @@ func TestCheckpointsAreWritten(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, "0\n1\nt 0 6\n", read(recoveryName))
 		require.Equal(t, "0\n1\nt 0 6\n", read(replicationName))
+		n.stop()
+	})
+}
+
+// The tier would go on serving the old values of keys whose tombstones compaction removes.
+func TestShortReplicaIsNotCompactedOnceTheTierIsOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctl, remote := newController(t), &tier{}
+		n := tieredNode(t, disk.NewCrash(1), ctl, remote)
+		topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000", "internal.segment.bytes": "2200"})
+		synctest.Wait()
+		for range 9 {
+			n.produceAt(topic, time.Now())
+		}
+		remote.set(4)
+		pass()
+		remote.set(8)
+		ctl.apply(command.ConfigsChanged{Kind: request.TopicResource, Topic: topic, Broker: cluster.NoBroker, Changes: []command.ConfigChange{
+			{Key: "remote.storage.enable", Value: "false"}, {Key: "cleanup.policy", Value: "compact"},
+		}})
+		pass()
+		p := n.get(topic, 0)
+		r := n.m.lookup(p.TopicPartition())
+		require.False(t, n.m.compactable(r.tp(), r), "the store has not answered")
+		plan, _ := n.m.plan(r, true)
+		require.Empty(t, plan.Removals, "disk pressure removes nothing")
+
+		_, err := p.AdvanceLogStart(t.Context(), p.Status().LocalLogStartOffset)
+		require.NoError(t, err)
+		require.True(t, n.m.compactable(r.tp(), r))
 		n.stop()
 	})
 }
