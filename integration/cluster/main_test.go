@@ -4,6 +4,10 @@ import (
 	"testing"
 
 	"strandline/integration/kit"
+	"strandline/metadata/disk"
 )
 
-func TestMain(m *testing.M) { kit.Main(m) }
+func TestMain(m *testing.M) {
+	disk.DurableLocksForTesting()
+	kit.Main(m)
+}

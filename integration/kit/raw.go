@@ -39,8 +39,13 @@ func TryDial(t testing.TB, addr string) (*Raw, error) {
 	if err != nil {
 		return nil, err
 	}
+	return NewRaw(t, c), nil
+}
+
+// NewRaw takes over an open connection.
+func NewRaw(t testing.TB, c net.Conn) *Raw {
 	t.Cleanup(func() { _ = c.Close() })
-	return &Raw{Conn: c, t: t, f: kmsg.NewRequestFormatter(kmsg.FormatterClientID("raw"))}, nil
+	return &Raw{Conn: c, t: t, f: kmsg.NewRequestFormatter(kmsg.FormatterClientID("raw"))}
 }
 
 // Send writes a request.

@@ -7,8 +7,8 @@ var durable bool
 
 // DurableLocksForTesting makes a goroutine that waits for a Mutex or RWMutex durably
 // blocked in the sense of testing/synctest. A wait for a sync.Mutex is not, so a slow
-// call under one would stop the fake clock. Call it before any lock is used, in a
-// process that has one bubble.
+// call under one would stop the fake clock. Call it before any lock is used. No
+// lock may then be shared between bubbles.
 func DurableLocksForTesting() { durable = true }
 
 // Mutex is a sync.Mutex that may be held while a call to the disk is under way, either

@@ -1,0 +1,139 @@
+package disk
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/cluster"
+)
+
+const hangLimit = 10 * time.Second
+
+// guarded is a Watchdog over /logs, /logs/meta and /logs2, on a disk with a delay.
+type guarded struct {
+	*Watchdog
+	delay   atomic.Pointer[func(Op) time.Duration]
+	probing atomic.Bool
+
+	mu      sync.Mutex
+	changes []string
+}
+
+func withWatchdog(t *testing.T, test func(*testing.T, *guarded)) {
+	synctest.Test(t, func(t *testing.T) {
+		g, crash := &guarded{}, NewCrash(1)
+		dirs := []string{"/logs/", "/logs/meta", "/logs2"}
+		for _, dir := range dirs {
+			require.NoError(t, crash.MkdirAll(dir))
+			lock, err := crash.Lock(dir + "/.lock")
+			require.NoError(t, err)
+			defer lock.Close()
+		}
+		g.slow("", 0)
+		g.Watchdog = StartWatchdog(NewFault(crash, func(op Op) error {
+			time.Sleep((*g.delay.Load())(op))
+			return nil
+		}), WatchdogConfig{Dirs: dirs, Limit: hangLimit, Probing: g.probing.Load, Changed: func(dir string, hung bool) {
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			g.changes = append(g.changes, fmt.Sprint(dir, " ", hung))
+		}})
+		defer g.Close()
+		test(t, g)
+	})
+}
+
+// slow delays the syncs of the files under a prefix.
+func (g *guarded) slow(prefix string, d time.Duration) {
+	g.delay.Store(new(func(op Op) time.Duration {
+		if op.Kind == OpSyncData && strings.HasPrefix(op.Name, prefix) {
+			return d
+		}
+		return 0
+	}))
+}
+
+func (g *guarded) changed() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return strings.Join(g.changes, ", ")
+}
+
+func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
+	const name = "/logs/meta/f"
+	for kind, call := range map[OpKind]func(FS, File){
+		OpCreate: func(fs FS, _ File) { _, _ = fs.Create(name) }, OpOpen: func(fs FS, _ File) { _, _ = fs.Open(name) },
+		OpOpenReadOnly: func(fs FS, _ File) { _, _ = fs.OpenReadOnly(name) }, OpStat: func(fs FS, _ File) { _, _ = fs.Stat(name) },
+		OpRename: func(fs FS, _ File) { _ = fs.Rename(name, name+"2") }, OpLink: func(fs FS, _ File) { _ = fs.Link(name, name+"2") },
+		OpList: func(fs FS, _ File) { _, _ = fs.List("/logs/meta") }, OpSyncDir: func(fs FS, _ File) { _ = fs.SyncDir("/logs/meta") },
+		OpMkdirAll: func(fs FS, _ File) { _ = fs.MkdirAll(name + "2") }, OpUsage: func(fs FS, _ File) { _, _ = fs.Usage("/logs/meta") },
+		OpReadAt: func(_ FS, f File) { _, _ = f.ReadAt(nil, 0) }, OpWriteAt: func(_ FS, f File) { _, _ = f.WriteAt(nil, 0) },
+		OpWriteV: func(_ FS, f File) { _, _ = f.WriteV(nil, 0) }, OpTruncate: func(_ FS, f File) { _ = f.Truncate(0) },
+		OpSyncData: func(_ FS, f File) { _ = f.SyncData() },
+	} {
+		t.Run(string(kind), func(t *testing.T) {
+			withWatchdog(t, func(t *testing.T, g *guarded) {
+				f, err := g.Create(name)
+				require.NoError(t, err)
+				g.delay.Store(new(func(op Op) time.Duration {
+					if op.Kind == kind && !strings.HasSuffix(op.Name, ".lock") {
+						return time.Minute
+					}
+					return 0
+				}))
+				go call(g, f)
+				time.Sleep(hangLimit - time.Millisecond)
+				require.Equal(t, cluster.Ailing, g.Condition())
+				time.Sleep(time.Second)
+				require.Equal(t, cluster.Unfit, g.Condition())
+				require.Equal(t, []string{"/logs/meta"}, g.Hung())
+				time.Sleep(time.Minute)
+				require.Equal(t, cluster.Fit, g.Condition())
+				require.Equal(t, "/logs/meta true, /logs/meta false", g.changed())
+			})
+		})
+	}
+}
+
+func TestWatchdogProbesAnIdleDirectory(t *testing.T) {
+	withWatchdog(t, func(t *testing.T, g *guarded) {
+		g.slow("/logs2", time.Minute)
+		time.Sleep(time.Minute)
+		require.Equal(t, cluster.Fit, g.Condition(), "a lone broker's disk may sleep")
+		g.probing.Store(true)
+		time.Sleep(hangLimit + 3*time.Second)
+		require.Equal(t, []string{"/logs2"}, g.Hung())
+	})
+}
+
+func TestWatchdogDoesNotFlap(t *testing.T) {
+	for delay, want := range map[time.Duration]string{
+		150 * time.Millisecond: "", hangLimit - time.Second: "", hangLimit + time.Second: "/logs2 true",
+	} {
+		withWatchdog(t, func(t *testing.T, g *guarded) {
+			g.probing.Store(true)
+			g.slow("/logs2", delay)
+			time.Sleep(10 * time.Minute)
+			require.Equal(t, want, g.changed(), "syncs of %v", delay)
+			require.Equal(t, delay < time.Second, g.Condition() == cluster.Fit)
+		})
+	}
+}
+
+func TestWatchdogAllocatesNothingForAWrite(t *testing.T) {
+	dir := t.TempDir()
+	w := StartWatchdog(OS(), WatchdogConfig{Dirs: []string{dir}, Limit: time.Hour})
+	defer w.Close()
+	f, err := w.Create(dir + "/f")
+	require.NoError(t, err)
+	defer f.Close()
+	data := []byte("x")
+	require.Zero(t, testing.AllocsPerRun(100, func() { _, _ = f.WriteAt(data, 0) }))
+}
