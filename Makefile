@@ -158,7 +158,7 @@ lint: ## golangci-lint on all code, also that behind build tags or for other sys
 	$(LINT) --build-tags steps ./cmd/...
 	$(LINT) --build-tags planted ./metadata/planted ./integration/simulation
 	$(LINT) --build-tags deploy,moto ./integration/deploy
-	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./cmd/crash ./metadata/background ./metadata/disk
+	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./metadata/background ./metadata/disk
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./tiering/... ./metadata/...

@@ -6,18 +6,12 @@ import (
 	"syscall"
 )
 
-// ExitCode is the exit code after a crash. A shell reports the same code for a
-// process that SIGABRT has killed.
-const ExitCode = 134
-
-// SetExit makes every later crash end with ExitCode or by SIGABRT. Call it once, at
-// the start of main. It changes nothing if GOTRACEBACK=crash asks for a core file.
+// SetExit makes every later crash end by SIGABRT. Call it once, at the start of main.
+// A core file would hold the whole heap, records and credentials included. None is
+// written unless GOTRACEBACK=crash asks for it.
 func SetExit() {
-	if os.Getenv("GOTRACEBACK") == "crash" {
-		return
-	}
-	debug.SetTraceback("crash")
-	if !exitOnAbort() {
+	if os.Getenv("GOTRACEBACK") != "crash" {
+		debug.SetTraceback("crash")
 		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}) // lowering a limit cannot fail
 	}
 }

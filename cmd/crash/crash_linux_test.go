@@ -1,7 +1,6 @@
 package crash
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"runtime/debug"
@@ -47,42 +46,26 @@ func TestMain(m *testing.M) {
 	if !child {
 		os.Exit(m.Run())
 	}
+	var limit syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_CORE, &limit)
+	limit.Cur = limit.Max // as under systemd with LimitCORE=infinity
+	_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &limit)
 	SetExit()
 	go fault()
 	<-time.After(time.Minute)
 }
 
-// crashed runs a process that has the fault, requires its trace, and returns its end.
-func crashed(t *testing.T, fault, traceback string, attr *syscall.SysProcAttr) *os.ProcessState {
-	t.Helper()
+func TestEveryCrashEndsBySIGABRT(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
-	cmd := exec.CommandContext(t.Context(), self)
-	cmd.Dir, cmd.SysProcAttr, cmd.Env = t.TempDir(), attr, []string{faultVariable + "=" + fault, "GOTRACEBACK=" + traceback}
-	trace, err := cmd.CombinedOutput()
-	if attr != nil && err != nil && !errors.As(err, new(*exec.ExitError)) {
-		t.Skip("this machine allows no PID namespace:", err)
+	for fault := range faults {
+		cmd := exec.CommandContext(t.Context(), self)
+		cmd.Dir, cmd.Env = t.TempDir(), []string{faultVariable + "=" + fault}
+		trace, _ := cmd.CombinedOutput()
+		require.Contains(t, string(trace), fault)
+		require.Equal(t, syscall.SIGABRT, cmd.ProcessState.Sys().(syscall.WaitStatus).Signal(), fault)
+		files, err := os.ReadDir(cmd.Dir)
+		require.NoError(t, err)
+		require.Empty(t, files, "%s left a core file", fault)
 	}
-	require.Contains(t, string(trace), fault)
-	return cmd.ProcessState
-}
-
-func TestEveryCrashHasItsOwnExitCode(t *testing.T) {
-	for name, attr := range map[string]*syscall.SysProcAttr{
-		"ordinary process": nil,
-		"PID 1":            {Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWPID},
-	} {
-		t.Run(name, func(t *testing.T) {
-			for fault := range faults {
-				end := crashed(t, fault, "", attr)
-				require.Equal(t, ExitCode, end.ExitCode(), "%s: %s", fault, end) // an exit writes no core file
-			}
-		})
-	}
-}
-
-func TestGOTRACEBACKCanAskForACoreFile(t *testing.T) {
-	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}))
-	end := crashed(t, "panic: a bug", "crash", nil)
-	require.Equal(t, syscall.SIGABRT, end.Sys().(syscall.WaitStatus).Signal())
 }

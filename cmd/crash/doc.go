@@ -1,14 +1,11 @@
-// Package crash gives a crash of the process an exit code of its own.
+// Package crash gives a crash of the process an ending of its own.
 //
 // The Go runtime ends a panic, a fatal error or a fatal signal with exit code 2.
 // Here that code means a wrong flag or key, after which a supervisor must not restart
 // the server. The runtime has one other ending: at the traceback level "crash", it
-// prints all goroutines and raises SIGABRT. On Linux, this package turns that signal
-// into an exit, for two reasons:
+// prints all goroutines and raises SIGABRT. The kernel does not deliver that signal to
+// PID 1 of a container, which therefore still exits with 2.
 //
-//   - PID 1 of a container cannot be killed by its own signal, so it would exit with 2.
-//   - SIGABRT writes a core file with the whole heap, records and credentials included.
-//
-// Owns: the runtime's traceback setting and the handler of SIGABRT.
+// Owns: the runtime's traceback setting and the limit on core files.
 // Goroutines: none. Files: none. Errors: none.
 package crash

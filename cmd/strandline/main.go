@@ -26,7 +26,7 @@ import (
 // thread's priority, so metadata/background must never lower it.
 func init() { runtime.LockOSThread() }
 
-// Exit codes of every command (the server adds 3 and 4, and a crash has crash.ExitCode).
+// Exit codes of every command (the server adds 3 and 4, and a crash ends by SIGABRT).
 const (
 	exitFailed = 1
 	exitUsage  = 2

@@ -339,10 +339,10 @@ func TestStopThatTakesLong(t *testing.T) {
 	require.NotContains(t, s.Log(), scanned)
 }
 
-// systemd restarts the server after this exit code, and would not after Go's own.
+// systemd restarts the server after a signal, and would not after Go's exit code 2.
 func TestACrashIsNotMistakenForAWrongConfiguration(t *testing.T) {
 	s := kit.Start(t, nil)
 	s.Signal(syscall.SIGQUIT)
-	require.Equal(t, 134, s.Wait(time.Minute))
+	require.Equal(t, -1, s.Wait(time.Minute), "it ends by a signal")
 	require.Contains(t, s.Log(), "SIGQUIT: quit")
 }
