@@ -223,7 +223,7 @@ func inProcess(t *testing.T, cfg serve.Config, set map[string]string) *running {
 		require.NoError(t, n.Close(ctx))
 	})
 	_, addr, _ := strings.Cut(n.Listeners()[0], "://")
-	r := &running{Server: &kit.Server{Addr: addr}, t: t}
+	r := &running{Server: &kit.Server{Addr: addr, Admin: n.Admin()}, t: t}
 	r.coordinated()
 	return r
 }

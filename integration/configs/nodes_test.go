@@ -93,6 +93,7 @@ var nodeRows = map[string]func(t *testing.T){
 		n := with(t, "delete.topic.enable=false")
 		require.ErrorIs(t, kerr.ErrorForCode(n.remove(n.create(1))), kerr.TopicDeletionDisabled)
 	},
+	"disk.hang.timeout.ms": diskHangs,
 	"disk.reserved.bytes": func(t *testing.T) {
 		n := with(t, fmt.Sprint("disk.reserved.bytes=", int64(1)<<60))
 		topic := n.create(1)

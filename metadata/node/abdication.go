@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -70,7 +71,7 @@ func (s succession) heir() (cluster.BrokerID, bool) {
 	if len(able) == 0 {
 		return cluster.NoBroker, false
 	}
-	return slices.MinFunc(able, longestLogFirst).Node, true
+	return slices.MinFunc(able, func(a, b outlook) int { return cmp.Or(len(b.Reached)-len(a.Reached), longestLogFirst(a, b)) }).Node, true
 }
 
 func (s succession) couldLead(o outlook) bool {

@@ -7,8 +7,8 @@
 // sockets, other than through the mesh.
 //
 // Goroutines: those of state and quorum; the controller's loop, the one that
-// waits for its proposals, one for barriers, the dispatcher, and a watcher for each
-// other node. Close ends them.
+// waits for its proposals, one for barriers, the dispatcher, a watcher for each
+// other node, and one of this node's own fitness as controller. Close ends them.
 //
 // Files, under Config.Dir:
 //
@@ -53,7 +53,8 @@
 // Submit forwards to the quorum's leader (forward.go). It repeats a request only if
 // that was not carried out, or if twice is as good as once. Every node watches the
 // others' processes (liveness.go). The controller fences the dead, and the voters
-// replace a dead or stopping controller (succession.go). See docs/decisions/0011.
+// replace a dead or stopping controller (succession.go). A controller that cannot do
+// its job nominates a successor (abdication.go). See docs/decisions/0011 and 0023.
 //
 // Errors: *DirError from Open and Start; *ConfigError from Start; from Submit the
 // sentinels of package request.

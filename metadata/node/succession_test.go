@@ -57,3 +57,43 @@ func TestEvidence(t *testing.T) {
 	require.True(t, e.ended(first, nil, 0))
 	require.False(t, e.ended(second, nil, 0))
 }
+
+func TestRefusalsProveNothingToACutOffNode(t *testing.T) {
+	now, run := time.Unix(100, 0), cluster.IncarnationID{1}
+	e := evidence{running: run}
+	for range 5 {
+		now = now.Add(probeEvery)
+		e.failed(syscall.ECONNREFUSED, now)
+	}
+	require.True(t, e.ended(run, []evidence{{open: true, opened: now.Add(-time.Minute)}}, 1))
+	require.False(t, e.ended(run, []evidence{{opened: now.Add(-time.Minute)}}, 1), "that link is down too")
+	require.False(t, e.ended(run, []evidence{{open: true, opened: now.Add(-probeEvery)}}, 1), "that link has just come back")
+}
+
+func TestHeir(t *testing.T) {
+	sees := func(id cluster.BrokerID, reached ...cluster.BrokerID) outlook {
+		return outlook{Node: id, Leader: 1, Term: 5, Reached: reached}
+	}
+	ailing, later := sees(2, 1, 3), sees(2, 1, 3)
+	ailing.Condition, later.Term = cluster.Ailing, 6
+	for name, c := range map[string]struct {
+		succession
+		want cluster.BrokerID
+	}{
+		"all is well":                     {succession{others: []outlook{sees(2, 1, 3), sees(3, 1, 2)}}, cluster.NoBroker},
+		"a node is down":                  {succession{others: []outlook{sees(2, 1)}}, cluster.NoBroker},
+		"no node dials the controller":    {succession{others: []outlook{sees(2, 3), sees(3, 2)}}, 2},
+		"one node does not":               {succession{others: []outlook{sees(2, 3), sees(3, 1, 2)}}, 3},
+		"one node dials nothing":          {succession{others: []outlook{sees(2), sees(3, 1, 2)}}, cluster.NoBroker},
+		"the others dial nothing":         {succession{others: []outlook{sees(2), sees(3)}}, cluster.NoBroker},
+		"a failing disk":                  {succession{others: []outlook{ailing, sees(3, 1, 2)}, failing: true}, 3},
+		"the other disk is slow too":      {succession{others: []outlook{ailing}, failing: true}, cluster.NoBroker},
+		"it is, but no worse for long":    {succession{others: []outlook{ailing}, failing: true, desperate: true}, 2},
+		"an election has already started": {succession{others: []outlook{later}, failing: true}, cluster.NoBroker},
+		"only an observer is left":        {succession{others: []outlook{sees(4, 1, 2, 3)}, failing: true}, cluster.NoBroker},
+	} {
+		c.own, c.voters = sees(1), map[cluster.BrokerID]string{1: "a", 2: "b", 3: "c"}
+		got, _ := c.heir()
+		require.Equal(t, c.want, got, name)
+	}
+}
