@@ -123,7 +123,7 @@ func (h *Handler) describeCreated(img *image.Image, out *kmsg.CreateTopicsRespon
 		layers = h.layers(img, t)
 	} else {
 		layers.Static, layers.MinISRByDefault = img.WithDefaults(layers.Static), config.DefaultMinISR(int(made.Replication))
-		layers.TieredByDefault = config.TierOf(layers, h.cfg.Broker.TierByDefault)
+		layers.TieredByDefault = config.TierOf(layers, h.cfg.Broker.TierByDefault, h.cfg.Broker.TierCompactedByDefault && img.CompactionObstacle() == "")
 	}
 	for _, v := range config.DescribeTopic(layers) {
 		if v.Key.Internal && v.Source != config.SourceTopic {

@@ -27,7 +27,8 @@ func (n *Node) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
 	return starts
 }
 
-// withLocalStarts fills in LocalStarts where a request may switch a topic's tier off.
+// withLocalStarts fills in LocalStarts where a request may switch a topic's tier off, or
+// on again while objects of its earlier tier remain.
 func (n *Node) withLocalStarts(ctx context.Context, req request.Request) request.Request {
 	alter, ok := req.(request.AlterConfigs)
 	if !ok {
@@ -38,14 +39,29 @@ func (n *Node) withLocalStarts(ctx context.Context, req request.Request) request
 	var asking sync.WaitGroup
 	for i, a := range alter.Resources {
 		t, exists := img.Topic(a.Name)
-		if a.Kind == request.TopicResource && exists && slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool {
-			return op.Key == image.TierKey && t.Tiered || op.Key == "remote.log.delete.on.disable"
-		}) {
+		if a.Kind != request.TopicResource || !exists {
+			continue
+		}
+		changes := func(key string) bool {
+			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool { return op.Key == key })
+		}
+		if changes("remote.log.delete.on.disable") || t.Tiered && changes(image.TierKey) ||
+			!t.Tiered && (a.Replace || changes(image.TierKey)) && n.hasObjects(t) {
 			asking.Go(func() { alter.Resources[i].LocalStarts = n.gatherLocalStarts(ctx, img, t) })
 		}
 	}
 	asking.Wait()
 	return alter
+}
+
+// hasObjects reports whether any partition of a topic has live remote segments.
+func (n *Node) hasObjects(t *image.Topic) bool {
+	for i := range t.Partitions {
+		if sum, _ := n.meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}); sum.LiveCount > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // gatherLocalStarts leaves out replicas that were not in sync before they were asked. An

@@ -32,7 +32,7 @@ func (n *Node) tierInUse() string {
 	if n.tierIsOff() {
 		return tierOff
 	}
-	if b.Store.Explicit || b.TierByDefault {
+	if b.Store.Explicit || b.TierByDefault || b.TierCompactedByDefault {
 		return b.Store.URL
 	}
 	for topic := range n.meta.Image().Topics() {

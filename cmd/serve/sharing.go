@@ -158,7 +158,7 @@ func (n *Node) wantsTier(t request.NewTopic) bool {
 	if value, set := t.Configs[image.TierKey]; set {
 		return strings.EqualFold(strings.TrimSpace(value), "true")
 	}
-	return n.cfg.Broker.TierByDefault && !cluster.InternalTopic(t.Name)
+	return (n.cfg.Broker.TierByDefault || n.cfg.Broker.TierCompactedByDefault) && !cluster.InternalTopic(t.Name)
 }
 
 // whyNoTier returns "" if topics may become tiered. Only a request that wants the

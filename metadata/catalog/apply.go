@@ -12,16 +12,16 @@ import (
 const (
 	MaxStarted    = 1024 // unfinished uploads of a partition
 	MaxRemovedIDs = 4096 // ids of one RemovedEvent
+	MaxSwapInputs = 1024 // inputs of one SwappedEvent
 )
 
 // Apply validates one event against a partition and returns the resulting writes.
 // It reads through r and changes nothing. A refused event answers one of the
 // sentinels of package request; any other error comes from r.
 //
-// Starting, publishing, abandoning and removing are idempotent, so a leader can
-// retry after a lost response.
+// Every event can be repeated, so a leader can retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
-	if err := checkEpoch(ctx, epochOf(ev)); err != nil {
+	if err := checkEpoch(ctx, ev.epoch()); err != nil {
 		return Edit{}, err
 	}
 	if ctx.Deleted {
@@ -40,24 +40,18 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 		return advanceLogStart(ctx, sum, r, ev)
 	case RemovedEvent:
 		return remove(ctx, sum, r, ev)
+	case SwappedEvent:
+		return swap(ctx, sum, r, ev)
+	case CleanPointEvent:
+		return recordCleanPoint(ctx, sum, ev)
+	case ImportEvent:
+		return beginImport(ctx, sum, r, ev)
+	case ResetEvent:
+		return reset(ctx, sum, r, ev)
+	case RestoredEvent:
+		return restore(ctx, sum, r, ev)
 	}
 	return Edit{}, fmt.Errorf("catalog event %T is not known", ev)
-}
-
-func epochOf(ev Event) cluster.LeaderEpoch {
-	switch ev := ev.(type) {
-	case StartedEvent:
-		return ev.LeaderEpoch
-	case PublishedEvent:
-		return ev.LeaderEpoch
-	case AbandonedEvent:
-		return ev.LeaderEpoch
-	case LogStartEvent:
-		return ev.LeaderEpoch
-	case RemovedEvent:
-		return ev.LeaderEpoch
-	}
-	return cluster.NoLeaderEpoch
 }
 
 func checkEpoch(ctx Context, asked cluster.LeaderEpoch) error {
@@ -93,12 +87,13 @@ func start(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 		return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
 			"segment %s exists already and is %s", sp.ID, old.State)
 	}
-	if sp.Base != sum.RemoteEnd {
-		return Edit{}, request.Refuse(request.ErrSegmentNotContiguous,
-			"segment starts at %d, the remote end offset is %d", sp.Base, sum.RemoteEnd)
+	if ev.Rewrite {
+		err = checkRewrite(sum, r, sp)
+	} else {
+		err = checkUpload(sum, sp, ev.LeaderEpoch)
 	}
-	if sp.End <= sum.LogStart {
-		return Edit{}, below(sp.End, sum)
+	if err != nil {
+		return Edit{}, err
 	}
 	if ev.DeadlineMs <= ctx.NowMs {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest, "the deadline of the upload has passed")
@@ -115,64 +110,97 @@ func start(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	}}}, nil
 }
 
-func publish(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error) {
-	s, ok, err := r.Segment(ev.ID)
+// checkUpload refuses a segment that does not extend the remote end.
+func checkUpload(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch) error {
 	switch {
-	case err != nil:
+	case sum.Importing() && sum.ImportEpoch != epoch:
+		return request.Refuse(request.ErrInvalidSegmentState, "leader epoch %d has not begun the import", epoch)
+	case sp.Base != sum.RemoteEnd:
+		return request.Refuse(request.ErrSegmentNotContiguous,
+			"segment starts at %d, the remote end offset is %d", sp.Base, sum.RemoteEnd)
+	case sp.End <= sum.LogStart:
+		return request.Refuse(request.ErrOffsetOutOfRange,
+			"segment ends at %d, not past the log start offset %d", sp.End, sum.LogStart)
+	}
+	return nil
+}
+
+func publish(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error) {
+	s, err := announced(r, ev.ID)
+	if err != nil {
 		return Edit{}, err
-	case !ok:
-		return Edit{}, request.Refuse(request.ErrUnknownSegment, "segment %s was never announced", ev.ID)
-	case s.State == Live && s.Object == ev.Object && s.StartEpoch == ev.LeaderEpoch:
+	}
+	if s.State == Live && s.Object == ev.Object && s.StartEpoch == ev.LeaderEpoch {
 		return Edit{Summary: sum}, nil
-	case s.State != Started || s.Abandoned:
-		return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
-			"segment %s is %s, given up: %t", ev.ID, s.State, s.Abandoned)
-	case s.StartEpoch != ev.LeaderEpoch:
-		return Edit{}, request.Refuse(request.ErrFencedLeaderEpoch,
-			"segment %s was announced under leader epoch %d, not %d", ev.ID, s.StartEpoch, ev.LeaderEpoch)
-	case ctx.NowMs >= s.DeadlineMs:
-		return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
-			"the deadline of segment %s has passed", ev.ID)
-	case s.Base != sum.RemoteEnd:
-		return Edit{}, request.Refuse(request.ErrSegmentNotContiguous,
-			"segment starts at %d, the remote end offset is %d", s.Base, sum.RemoteEnd)
-	case s.End <= sum.LogStart:
-		return Edit{}, below(s.End, sum)
 	}
-	if err := checkObject(sum, ev); err != nil {
+	if err := checkIntent(ctx, s, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
-	s.State, s.Object, s.ChangedMs = Live, ev.Object, ctx.NowMs
-	sum.MaxTimestamp = max(sum.MaxTimestamp, ev.Object.MaxTimestamp)
-	s.PrefixMaxTimestamp = sum.MaxTimestamp
-	sum.RemoteEnd, sum.LastEpoch, sum.Location = s.End, ev.Object.LastEpoch, s.Location
-	sum.StartedCount--
-	sum.LiveCount++
-	sum.LiveBytes += s.Object.ObjectBytes
-	sum.LiveSegmentBytes += s.Object.SegmentBytes
-	return Edit{Summary: sum, Put: []Segment{s}, Changed: true}, nil
+	if err := checkUpload(sum, s.SegmentSpan, ev.LeaderEpoch); err != nil {
+		return Edit{}, err
+	}
+	if ev.Object.Rewritten || ev.Object.Imported != sum.Importing() {
+		return Edit{}, request.Refuse(request.ErrInvalidSegmentState, "segment %s is rewritten: %t, imported: %t, while an import runs: %t",
+			ev.ID, ev.Object.Rewritten, ev.Object.Imported, sum.Importing())
+	}
+	e := Edit{Summary: sum}
+	e.Summary.count(s, -1)
+	s.Object, s.UploadedMs = ev.Object, ctx.NowMs
+	if err := e.extend(ctx, s, ev.LeaderEpoch); err != nil {
+		return Edit{}, err
+	}
+	e.Summary.endImportIfDone()
+	return e, nil
 }
 
-func below(end cluster.Offset, sum Summary) error {
-	return request.Refuse(request.ErrOffsetOutOfRange,
-		"segment ends at %d, not past the log start offset %d", end, sum.LogStart)
+// extend makes s the last live segment.
+func (e *Edit) extend(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
+	sum := &e.Summary
+	if err := checkObject(s.ID, s.Object, epoch); err != nil {
+		return err
+	}
+	if s.Object.FirstEpoch < sum.LastEpoch {
+		return request.Refuse(request.ErrInvalidRequest,
+			"segment %s starts in leader epoch %d, the one before it ends in %d", s.ID, s.Object.FirstEpoch, sum.LastEpoch)
+	}
+	sum.MaxTimestamp = max(sum.MaxTimestamp, s.Object.MaxTimestamp)
+	sum.RemoteEnd, sum.LastEpoch, sum.Location = s.End, s.Object.LastEpoch, s.Location
+	s.State, s.ChangedMs, s.PrefixMaxTimestamp = Live, ctx.NowMs, sum.MaxTimestamp
+	e.put(s)
+	return nil
 }
 
-// checkObject refuses a summary that no complete object of this partition can
-// have.
-func checkObject(sum Summary, ev PublishedEvent) error {
-	o := ev.Object
+func announced(r Reader, id cluster.SegmentID) (Segment, error) {
+	s, ok, err := r.Segment(id)
+	if err == nil && !ok {
+		err = request.Refuse(request.ErrUnknownSegment, "segment %s was never announced", id)
+	}
+	return s, err
+}
+
+// checkIntent refuses a segment that this leader epoch may not make live any more.
+func checkIntent(ctx Context, s Segment, epoch cluster.LeaderEpoch) error {
+	switch {
+	case s.State != Started || s.Abandoned:
+		return request.Refuse(request.ErrInvalidSegmentState, "segment %s is %s, given up: %t", s.ID, s.State, s.Abandoned)
+	case s.StartEpoch != epoch:
+		return request.Refuse(request.ErrFencedLeaderEpoch,
+			"segment %s was announced under leader epoch %d, not %d", s.ID, s.StartEpoch, epoch)
+	case ctx.NowMs >= s.DeadlineMs:
+		return request.Refuse(request.ErrInvalidSegmentState, "the deadline of segment %s has passed", s.ID)
+	}
+	return nil
+}
+
+// checkObject refuses a summary that no complete object can have.
+func checkObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.LeaderEpoch) error {
 	ok := o.SegmentBytes > 0 && o.IndexPosition >= o.SegmentBytes && o.IndexBytes >= 0 && o.FooterBytes >= 0 &&
 		o.IndexPosition <= o.ObjectBytes && o.IndexBytes <= o.ObjectBytes-o.IndexPosition &&
 		o.FooterBytes <= o.ObjectBytes-o.IndexPosition-o.IndexBytes &&
 		o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch &&
-		(o.LastEpoch <= ev.LeaderEpoch || planted.On(planted.PublishUnderOldEpoch))
+		(o.LastEpoch <= epoch || planted.On(planted.PublishUnderOldEpoch))
 	if !ok {
-		return request.Refuse(request.ErrInvalidRequest, "segment %s: the object's summary contradicts itself", ev.ID)
-	}
-	if o.FirstEpoch < sum.LastEpoch {
-		return request.Refuse(request.ErrInvalidRequest,
-			"segment %s starts in leader epoch %d, the one before it ends in %d", ev.ID, o.FirstEpoch, sum.LastEpoch)
+		return request.Refuse(request.ErrInvalidRequest, "segment %s: the object's summary contradicts itself", id)
 	}
 	return nil
 }
@@ -206,7 +234,7 @@ func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit
 			"no local batch that holds offset %d can start at %d: the remote end offset is %d",
 			ev.Offset, ev.BatchBase, sum.RemoteEnd)
 	}
-	e := Edit{Changed: true}
+	e := Edit{Summary: sum, Changed: true}
 	for s, err := range r.LiveFrom(0) {
 		if err != nil {
 			return Edit{}, err
@@ -214,19 +242,13 @@ func advanceLogStart(ctx Context, sum Summary, r Reader, ev LogStartEvent) (Edit
 		if s.End > ev.Offset {
 			break
 		}
-		s.State, s.ChangedMs = Expired, ctx.NowMs
-		e.Put = append(e.Put, s)
-		sum.LiveCount--
-		sum.LiveBytes -= s.Object.ObjectBytes
-		sum.LiveSegmentBytes -= s.Object.SegmentBytes
-		sum.DeadCount++
-		sum.DeadBytes += s.Object.ObjectBytes
+		e.retire(s, Expired, ctx.NowMs)
 	}
-	sum.LogStart = ev.Offset
+	e.Summary.LogStart = ev.Offset
 	if past {
-		sum.RemoteEnd = ev.BatchBase
+		e.Summary.RemoteEnd = ev.BatchBase
 	}
-	e.Summary = sum
+	e.Summary.endImportIfDone()
 	return e, nil
 }
 
@@ -246,20 +268,11 @@ func remove(ctx Context, sum Summary, r Reader, ev RemovedEvent) (Edit, error) {
 			continue
 		}
 		seen[id] = true
-		switch {
-		case ctx.Deleted && s.State == Live:
-			sum.LiveCount--
-			sum.LiveBytes -= s.Object.ObjectBytes
-			sum.LiveSegmentBytes -= s.Object.SegmentBytes
-		case s.State == Replaced || s.State == Expired:
-			sum.DeadCount--
-			sum.DeadBytes -= s.Object.ObjectBytes
-		case s.State == Started && ctx.NowMs >= s.DeadlineMs:
-			sum.StartedCount--
-		default:
+		if s.State == Live && !ctx.Deleted || s.State == Started && ctx.NowMs < s.DeadlineMs {
 			return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
 				"segment %s is %s and its object may still be needed or written", id, s.State)
 		}
+		sum.count(s, -1)
 		e.Delete = append(e.Delete, id)
 		e.Changed = true
 	}

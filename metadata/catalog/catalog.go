@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"iter"
+	"math"
 	"time"
 
 	"strandline/metadata/cluster"
@@ -15,7 +16,7 @@ type State uint8
 const (
 	Started  State = 1 // the upload was announced; an object may or may not exist
 	Live     State = 2 // complete, readable and named
-	Replaced State = 3 // compaction put other segments in its place
+	Replaced State = 3 // a swap, an import or a repair put other segments in its place
 	Expired  State = 4 // below the log start, or its topic was deleted
 	Gone     State = 5 // forgotten; never stored
 )
@@ -55,6 +56,14 @@ type Segment struct {
 	// PrefixMaxTimestamp is the highest MaxTimestamp of this and of all
 	// segments published before it; -1: none.
 	PrefixMaxTimestamp int64
+	// UploadedMs is when a live segment's newest records were published, in Unix ms.
+	// A swap keeps it. It is 0 in every other state.
+	UploadedMs int64
+	// FilteredAt is the position of the key index that filtered the object; 0: none did.
+	FilteredAt cluster.Offset
+	// Generation is that of the swap which made the segment, 0 for an upload. Once the
+	// segment is replaced, it is the first generation without the segment.
+	Generation int64
 }
 
 // Removable tells whether the segment's object may be deleted and the segment
@@ -88,6 +97,56 @@ type Summary struct {
 	MaxTimestamp int64
 	// LastEpoch is the leader epoch of the last published batch; -1: none.
 	LastEpoch cluster.LeaderEpoch
+
+	// The fields below are zero unless the partition was compacted in the tier, or imported.
+
+	// Generation rises whenever live segments are replaced, and when an import ends.
+	Generation int64
+	// Floor is the offset below which only the tier may serve records.
+	Floor cluster.Offset
+	// No record below CleanPoint has an older value in the tier. The controller
+	// recorded that at CleanPointMs, in Unix ms.
+	CleanPoint   cluster.Offset
+	CleanPointMs int64
+	// PurgePoint is the last clean point that has waited. Tombstones below it may go.
+	PurgePoint cluster.Offset
+	// ImportEnd is the offset at which the running import ends, and ImportEpoch the
+	// leader epoch that may upload for it. They are ImportEndUnknown and NoLeaderEpoch
+	// until a leader has begun.
+	ImportEnd   cluster.Offset
+	ImportEpoch cluster.LeaderEpoch
+}
+
+// ImportEndUnknown is the end of an import that waits for a leader to begin it.
+const ImportEndUnknown cluster.Offset = math.MaxInt64
+
+// Importing reports whether an import runs. The live segments may then be discarded
+// at any time, so no replica or reader may rely on them.
+func (s Summary) Importing() bool { return s.ImportEnd > 0 }
+
+// Readable returns the summary that replicas and readers go by. It shows an empty tier
+// during an import.
+func (s Summary) Readable() Summary {
+	if s.Importing() {
+		s.RemoteEnd, s.MaxTimestamp, s.LastEpoch = min(s.LogStart, s.RemoteEnd), -1, cluster.NoLeaderEpoch
+		s.LiveCount, s.LiveBytes, s.LiveSegmentBytes = 0, 0, 0
+	}
+	return s
+}
+
+// count adds a segment to the totals of its state n times.
+func (s *Summary) count(seg Segment, n int64) {
+	switch seg.State {
+	case Started:
+		s.StartedCount += n
+	case Live:
+		s.LiveCount += n
+		s.LiveBytes += n * seg.Object.ObjectBytes
+		s.LiveSegmentBytes += n * seg.Object.SegmentBytes
+	case Replaced, Expired:
+		s.DeadCount += n
+		s.DeadBytes += n * seg.Object.ObjectBytes
+	}
 }
 
 // NewSummary is the summary of a partition of which nothing was ever said.
@@ -111,7 +170,8 @@ type Reader interface {
 
 // Edit holds the writes that result from an event. Put holds whole segments; a
 // segment that is put as not live leaves the live ones (its base offset stays the
-// same), and Delete names segments, none of them live, to forget.
+// same), and Delete names segments, none of them live, to forget. Put must be carried
+// out in order, because a swap's output takes the base offset of its first input.
 type Edit struct {
 	Summary Summary
 	Put     []Segment
@@ -120,14 +180,32 @@ type Edit struct {
 	Changed bool
 }
 
-// Event is one of the types below. Each is a command's change to one partition.
-type Event interface{ isEvent() }
+// retire takes a live segment out of the log.
+func (e *Edit) retire(s Segment, to State, nowMs int64) {
+	e.Summary.count(s, -1)
+	s.State, s.ChangedMs, s.UploadedMs = to, nowMs, 0
+	if to == Replaced {
+		s.Generation = e.Summary.Generation
+	}
+	e.put(s)
+}
+
+// put stores a segment that the totals do not count yet.
+func (e *Edit) put(s Segment) {
+	e.Summary.count(s, 1)
+	e.Put, e.Changed = append(e.Put, s), true
+}
+
+// Event is one of this package's types whose name ends so. Each is a command's change
+// to one partition.
+type Event interface{ epoch() cluster.LeaderEpoch }
 
 // StartedEvent announces an upload.
 type StartedEvent struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Span        request.SegmentSpan
 	DeadlineMs  int64
+	Rewrite     bool // the output of a swap
 }
 
 // PublishedEvent makes a started segment live.
@@ -156,11 +234,11 @@ type RemovedEvent struct {
 	IDs         []cluster.SegmentID
 }
 
-func (StartedEvent) isEvent()   {}
-func (PublishedEvent) isEvent() {}
-func (AbandonedEvent) isEvent() {}
-func (LogStartEvent) isEvent()  {}
-func (RemovedEvent) isEvent()   {}
+func (e StartedEvent) epoch() cluster.LeaderEpoch   { return e.LeaderEpoch }
+func (e PublishedEvent) epoch() cluster.LeaderEpoch { return e.LeaderEpoch }
+func (e AbandonedEvent) epoch() cluster.LeaderEpoch { return e.LeaderEpoch }
+func (e LogStartEvent) epoch() cluster.LeaderEpoch  { return e.LeaderEpoch }
+func (e RemovedEvent) epoch() cluster.LeaderEpoch   { return e.LeaderEpoch }
 
 // Context holds the state outside the partition that validates an event.
 type Context struct {

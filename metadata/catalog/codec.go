@@ -8,12 +8,11 @@ import (
 	"strandline/metadata/varint"
 )
 
-// Stored values start with their version. A newer version is another payload;
-// FORMAT.md has the fields in order.
+// Stored values start with their version, the lowest that holds them. FORMAT.md has
+// the fields in order.
 const (
-	segmentVersion = 1
-	summaryVersion = 1
-	deletedVersion = 1
+	plainVersion     = 1
+	compactedVersion = 2 // continues version 1 of a segment or summary; needs level 4
 )
 
 // CorruptError tells that a stored value cannot be read.
@@ -27,9 +26,24 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("corrupt catalog %s at byte %d: %s", e.What, e.Position, e.Cause)
 }
 
+// plainUploadedMs is the UploadedMs that version 1 implies.
+func (s Segment) plainUploadedMs() int64 {
+	if s.State == Live {
+		return s.ChangedMs
+	}
+	return 0
+}
+
+func (s Segment) version() byte {
+	if s.Object.Rewritten || s.Object.Imported || s.FilteredAt != 0 || s.Generation != 0 || s.UploadedMs != s.plainUploadedMs() {
+		return compactedVersion
+	}
+	return plainVersion
+}
+
 // AppendSegment appends the stored form of s to b.
 func AppendSegment(b []byte, s Segment) []byte {
-	b = append(b, segmentVersion)
+	b = append(b, s.version())
 	b = AppendSpan(b, s.SegmentSpan)
 	b = varint.Int(b, int64(s.StartEpoch))
 	b = append(b, byte(s.State))
@@ -37,27 +51,50 @@ func AppendSegment(b []byte, s Segment) []byte {
 	b = varint.Int(b, s.DeadlineMs)
 	b = varint.Int(b, s.ChangedMs)
 	b = varint.Int(b, s.PrefixMaxTimestamp)
-	return AppendObject(b, s.Object)
+	b = AppendObject(b, s.Object)
+	if s.version() == plainVersion {
+		return b
+	}
+	b = AppendFlags(b, s.Object)
+	return varint.Int(varint.Int(varint.Int(b, int64(s.FilteredAt)), s.Generation), s.UploadedMs)
 }
 
 // DecodeSegment reads what AppendSegment wrote.
 func DecodeSegment(b []byte) (Segment, error) {
-	r := open(b, segmentVersion)
+	r, version := open(b, compactedVersion)
 	s := Segment{SegmentSpan: ReadSpan(r)}
 	s.StartEpoch = cluster.LeaderEpoch(r.Int32())
 	s.State = State(r.Byte())
 	s.Abandoned = r.Bool()
 	s.DeadlineMs, s.ChangedMs, s.PrefixMaxTimestamp = r.Int(), r.Int(), r.Int()
-	s.Object = ReadObject(r)
+	s.Object, s.UploadedMs = ReadObject(r), s.plainUploadedMs()
+	if version == compactedVersion {
+		s.Object = ReadFlags(r, s.Object)
+		s.FilteredAt, s.Generation, s.UploadedMs = cluster.Offset(r.Int()), r.Int(), r.Int()
+	}
 	if s.State < Started || s.State > Expired {
 		r.Fail("unknown state")
 	}
-	return s, done("segment", r)
+	return s, done("segment", r, version, s.version())
+}
+
+// extension returns the fields that version 2 adds.
+func (s Summary) extension() [7]int64 {
+	return [7]int64{
+		s.Generation, int64(s.Floor), int64(s.CleanPoint), s.CleanPointMs, int64(s.PurgePoint), int64(s.ImportEnd), int64(s.ImportEpoch),
+	}
+}
+
+func (s Summary) version() byte {
+	if s.extension() != [7]int64{} {
+		return compactedVersion
+	}
+	return plainVersion
 }
 
 // AppendSummary appends the stored form of s to b.
 func AppendSummary(b []byte, s Summary) []byte {
-	b = append(b, summaryVersion)
+	b = append(b, s.version())
 	b = varint.Int(b, int64(s.LogStart))
 	b = varint.Int(b, int64(s.RemoteEnd))
 	b = varint.String(b, s.Location)
@@ -66,12 +103,18 @@ func AppendSummary(b []byte, s Summary) []byte {
 	} {
 		b = varint.Int(b, v)
 	}
-	return varint.Int(b, int64(s.LastEpoch))
+	b = varint.Int(b, int64(s.LastEpoch))
+	if s.version() == compactedVersion {
+		for _, v := range s.extension() {
+			b = varint.Int(b, v)
+		}
+	}
+	return b
 }
 
 // DecodeSummary reads what AppendSummary wrote.
 func DecodeSummary(b []byte) (Summary, error) {
-	r := open(b, summaryVersion)
+	r, version := open(b, compactedVersion)
 	s := Summary{LogStart: cluster.Offset(r.Int()), RemoteEnd: cluster.Offset(r.Int()), Location: r.String()}
 	for _, v := range []*int64{
 		&s.LiveCount, &s.LiveBytes, &s.LiveSegmentBytes, &s.StartedCount, &s.DeadCount, &s.DeadBytes, &s.MaxTimestamp,
@@ -79,12 +122,17 @@ func DecodeSummary(b []byte) (Summary, error) {
 		*v = r.Int()
 	}
 	s.LastEpoch = cluster.LeaderEpoch(r.Int32())
-	return s, done("summary", r)
+	if version == compactedVersion {
+		s.Generation, s.Floor = r.Int(), cluster.Offset(r.Int())
+		s.CleanPoint, s.CleanPointMs, s.PurgePoint = cluster.Offset(r.Int()), r.Int(), cluster.Offset(r.Int())
+		s.ImportEnd, s.ImportEpoch = cluster.Offset(r.Int()), cluster.LeaderEpoch(r.Int32())
+	}
+	return s, done("summary", r, version, s.version())
 }
 
 // AppendDeletedTopic appends the stored form of d, its topic id apart, to b.
 func AppendDeletedTopic(b []byte, d DeletedTopic) []byte {
-	b = append(b, deletedVersion)
+	b = append(b, plainVersion)
 	b = varint.String(b, d.Name)
 	b = varint.Int(b, int64(d.Partitions))
 	return varint.Int(b, d.DeletedMs)
@@ -92,9 +140,9 @@ func AppendDeletedTopic(b []byte, d DeletedTopic) []byte {
 
 // DecodeDeletedTopic reads what AppendDeletedTopic wrote.
 func DecodeDeletedTopic(topic cluster.TopicID, b []byte) (DeletedTopic, error) {
-	r := open(b, deletedVersion)
+	r, version := open(b, plainVersion)
 	d := DeletedTopic{Topic: topic, Name: r.String(), Partitions: r.Int32(), DeletedMs: r.Int()}
-	return d, done("deleted topic", r)
+	return d, done("deleted topic", r, version, plainVersion)
 }
 
 // AppendSpan and the functions below are the pieces that the command codec
@@ -116,7 +164,7 @@ func ReadSpan(r *varint.Reader) request.SegmentSpan {
 	}
 }
 
-// AppendObject appends an object's summary.
+// AppendObject appends an object's summary without its flags.
 func AppendObject(b []byte, o request.ObjectSummary) []byte {
 	for _, v := range []int64{
 		o.ObjectBytes, o.SegmentBytes, o.IndexPosition, o.IndexBytes, o.FooterBytes,
@@ -142,15 +190,30 @@ func ReadObject(r *varint.Reader) request.ObjectSummary {
 	return o
 }
 
-func open(b []byte, version byte) *varint.Reader {
-	r := varint.NewReader(b)
-	if v := r.Byte(); !r.Failed() && v != version {
-		r.Fail(fmt.Sprintf("version %d is not known here", v))
-	}
-	return r
+// AppendFlags appends the flags of an object's summary.
+func AppendFlags(b []byte, o request.ObjectSummary) []byte {
+	return varint.Bool(varint.Bool(b, o.Rewritten), o.Imported)
 }
 
-func done(what string, r *varint.Reader) error {
+// ReadFlags returns o with the flags that AppendFlags wrote.
+func ReadFlags(r *varint.Reader, o request.ObjectSummary) request.ObjectSummary {
+	o.Rewritten, o.Imported = r.Bool(), r.Bool()
+	return o
+}
+
+func open(b []byte, newest byte) (*varint.Reader, byte) {
+	r := varint.NewReader(b)
+	v := r.Byte()
+	if !r.Failed() && (v < plainVersion || v > newest) {
+		r.Fail(fmt.Sprintf("version %d is not known here", v))
+	}
+	return r, v
+}
+
+func done(what string, r *varint.Reader, version, needed byte) error {
+	if !r.Failed() && version != needed {
+		r.Fail(fmt.Sprintf("version %d does not fit its content", version))
+	}
 	r.End()
 	if r.Failed() {
 		return &CorruptError{What: what, Position: r.Position(), Cause: r.Cause()}

@@ -2,9 +2,11 @@ package catalog
 
 import "strandline/metadata/cluster"
 
+// The lookups in this file find nothing during an import.
+
 // FindOffset returns the live segment that holds o.
 func FindOffset(sum Summary, r Reader, o cluster.Offset) (Segment, bool, error) {
-	if o >= sum.RemoteEnd || sum.LiveCount == 0 {
+	if o >= sum.RemoteEnd || sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
 	}
 	s, ok, err := r.LiveAtOrBefore(o)
@@ -20,7 +22,7 @@ func FindOffset(sum Summary, r Reader, o cluster.Offset) (Segment, bool, error) 
 // those that follow where the highest timestamp belonged to a segment that has
 // expired.
 func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segment, bool, error) {
-	if ts > sum.MaxTimestamp || from >= sum.RemoteEnd || sum.LiveCount == 0 {
+	if ts > sum.MaxTimestamp || from >= sum.RemoteEnd || sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
 	}
 	base := from
@@ -49,7 +51,7 @@ func FindTimestamp(sum Summary, r Reader, ts int64, from cluster.Offset) (Segmen
 // and at its end or after it otherwise. False: every live segment starts with a
 // later epoch, or there is none.
 func FindEpoch(sum Summary, r Reader, e cluster.LeaderEpoch) (Segment, bool, error) {
-	if sum.LiveCount == 0 {
+	if sum.Readable().LiveCount == 0 {
 		return Segment{}, false, nil
 	}
 	base, err := search(r, 0, sum.RemoteEnd, func(s Segment) bool { return s.Object.FirstEpoch > e })

@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"math"
 
-	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 	"strandline/metadata/varint"
@@ -221,27 +220,16 @@ var readers = map[Kind]func(*varint.Reader) Record{
 		return ProducerIDsAllocated{Next: cluster.ProducerID(r.Int())}
 	},
 	KindDeletedTopicForgotten: func(r *varint.Reader) Record { return DeletedTopicForgotten{Topic: r.ID()} },
-	KindSegmentStarted: func(r *varint.Reader) Record {
-		return SegmentChanged{Partition: readTopicPartition(r), Event: catalog.StartedEvent{
-			LeaderEpoch: readEpoch(r), Span: catalog.ReadSpan(r), DeadlineMs: r.Int(),
-		}}
-	},
-	KindSegmentPublished: func(r *varint.Reader) Record {
-		return SegmentChanged{Partition: readTopicPartition(r), Event: catalog.PublishedEvent{
-			LeaderEpoch: readEpoch(r), ID: r.ID(), Object: catalog.ReadObject(r),
-		}}
-	},
-	KindSegmentAbandoned: func(r *varint.Reader) Record {
-		return SegmentChanged{Partition: readTopicPartition(r), Event: catalog.AbandonedEvent{
-			LeaderEpoch: readEpoch(r), ID: r.ID(),
-		}}
-	},
-	KindLogStartAdvanced: func(r *varint.Reader) Record {
-		return SegmentChanged{Partition: readTopicPartition(r), Event: catalog.LogStartEvent{
-			LeaderEpoch: readEpoch(r), Offset: cluster.Offset(r.Int()), BatchBase: cluster.Offset(r.Int()),
-		}}
-	},
-	KindSegmentsRemoved: readSegmentsRemoved,
+	KindSegmentStarted:        readSegmentChanged(readStarted),
+	KindSegmentPublished:      readSegmentChanged(readPublished),
+	KindSegmentAbandoned:      readSegmentChanged(readAbandoned),
+	KindLogStartAdvanced:      readSegmentChanged(readLogStart),
+	KindSegmentsRemoved:       readSegmentChanged(readRemoved),
+	KindSegmentsSwapped:       readSegmentChanged(readSwapped),
+	KindCleanPointRecorded:    readSegmentChanged(readCleanPoint),
+	KindImportBegun:           readSegmentChanged(readImport),
+	KindCatalogReset:          readSegmentChanged(readReset),
+	KindSegmentRestored:       readSegmentChanged(readRestored),
 }
 
 func appendBrokerRegistered(b []byte, v BrokerRegistered) []byte {
@@ -351,38 +339,4 @@ func readChanges(r *varint.Reader) []ConfigChange {
 		changes = append(changes, ConfigChange{Key: r.String(), Value: r.String(), Delete: r.Bool()})
 	}
 	return changes
-}
-
-func appendSegmentChanged(b []byte, v SegmentChanged) []byte {
-	b = append(b, v.Partition.Topic[:]...)
-	b = varint.Int(b, int64(v.Partition.Partition))
-	switch ev := v.Event.(type) {
-	case catalog.StartedEvent:
-		b = catalog.AppendSpan(varint.Int(b, int64(ev.LeaderEpoch)), ev.Span)
-		return varint.Int(b, ev.DeadlineMs)
-	case catalog.PublishedEvent:
-		b = append(varint.Int(b, int64(ev.LeaderEpoch)), ev.ID[:]...)
-		return catalog.AppendObject(b, ev.Object)
-	case catalog.AbandonedEvent:
-		return append(varint.Int(b, int64(ev.LeaderEpoch)), ev.ID[:]...)
-	case catalog.LogStartEvent:
-		b = varint.Int(b, int64(ev.LeaderEpoch))
-		b = varint.Int(b, int64(ev.Offset))
-		return varint.Int(b, int64(ev.BatchBase))
-	case catalog.RemovedEvent:
-		b = varint.Int(b, int64(ev.LeaderEpoch))
-		b = varint.Uint(b, uint64(len(ev.IDs)))
-		for _, id := range ev.IDs {
-			b = append(b, id[:]...)
-		}
-	}
-	return b
-}
-
-func readSegmentsRemoved(r *varint.Reader) Record {
-	tp, ev := readTopicPartition(r), catalog.RemovedEvent{LeaderEpoch: readEpoch(r)}
-	for range r.Count(16) {
-		ev.IDs = append(ev.IDs, r.ID())
-	}
-	return SegmentChanged{Partition: tp, Event: ev}
 }

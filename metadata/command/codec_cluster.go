@@ -24,6 +24,8 @@ func appendExtension(b []byte, rec Record) []byte {
 				b = varint.Int(AppendCopies(b, l.OutOfSync), int64(l.MinISR))
 			}
 		}
+	case SegmentChanged:
+		b = appendEventExtension(b, v.Event)
 	}
 	return b
 }
@@ -47,6 +49,9 @@ func readExtension(r *varint.Reader, rec Record) Record {
 				}
 			}
 		}
+	case SegmentChanged:
+		v.Event = readEventExtension(r, v.Event)
+		return v
 	}
 	return rec
 }

@@ -51,6 +51,11 @@ const (
 	KindSegmentAbandoned      Kind = 22
 	KindLogStartAdvanced      Kind = 23
 	KindSegmentsRemoved       Kind = 24
+	KindSegmentsSwapped       Kind = 25
+	KindCleanPointRecorded    Kind = 26
+	KindImportBegun           Kind = 27
+	KindCatalogReset          Kind = 28
+	KindSegmentRestored       Kind = 29
 )
 
 // ControllerStarted begins a tenure. Apply checks the envelope's controller
@@ -256,6 +261,16 @@ func (s SegmentChanged) kind() Kind {
 		return KindLogStartAdvanced
 	case catalog.RemovedEvent:
 		return KindSegmentsRemoved
+	case catalog.SwappedEvent:
+		return KindSegmentsSwapped
+	case catalog.CleanPointEvent:
+		return KindCleanPointRecorded
+	case catalog.ImportEvent:
+		return KindImportBegun
+	case catalog.ResetEvent:
+		return KindCatalogReset
+	case catalog.RestoredEvent:
+		return KindSegmentRestored
 	}
 	return 0
 }

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"slices"
 
+	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 )
 
 // Level is the highest metadata level (feature "strandline.version") that this build
 // reads. It writes the level that the cluster has finalised.
-const Level cluster.FeatureLevel = 3
+const Level cluster.FeatureLevel = 4
 
 // ErrAboveLevel is returned by Encode for a record that the command's level lacks.
 var ErrAboveLevel = errors.New("record does not belong to the command's level")
@@ -28,6 +29,14 @@ var levels = map[form]cluster.FeatureLevel{
 	{KindBrokerRegistered, 2}:  2,
 	{KindPartitionsAdded, 2}:   2,
 	{KindPartitionsChanged, 2}: 2,
+
+	{KindSegmentStarted, 2}:     4,
+	{KindSegmentPublished, 2}:   4,
+	{KindSegmentsSwapped, 1}:    4,
+	{KindCleanPointRecorded, 1}: 4,
+	{KindImportBegun, 1}:        4,
+	{KindCatalogReset, 1}:       4,
+	{KindSegmentRestored, 1}:    4,
 }
 
 // LevelOf returns the lowest level that can hold a record.
@@ -43,6 +52,13 @@ func versionOf(r Record) uint64 {
 		extended = slices.ContainsFunc(r.Partitions, func(p NewPartition) bool { return p.MinISR != 0 })
 	case PartitionsChanged:
 		extended = slices.ContainsFunc(r.Changes, func(c PartitionChange) bool { return c.Layout != nil })
+	case SegmentChanged:
+		switch ev := r.Event.(type) {
+		case catalog.StartedEvent:
+			extended = ev.Rewrite
+		case catalog.PublishedEvent:
+			extended = ev.Object.Rewritten || ev.Object.Imported
+		}
 	}
 	if extended {
 		return 2

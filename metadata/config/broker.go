@@ -77,7 +77,10 @@ type Broker struct {
 	Cleaner Cleaner
 
 	// TierByDefault is log.remote.storage.enable with its default resolved.
-	TierByDefault      bool
+	TierByDefault bool
+	// TierCompactedByDefault is log.remote.storage.compacted.enable.
+	TierCompactedByDefault bool
+
 	TierTaskEvery      time.Duration // remote.log.manager.task.interval.ms
 	TierCopiers        int32
 	TierReaders        int32

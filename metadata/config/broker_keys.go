@@ -167,6 +167,9 @@ func storeKeys() []Key {
 			"How long old objects and manifests are kept for recovery to an earlier time. With 0, only remote.object.delete.delay.ms applies.").ours(),
 		null("log.remote.storage.enable", Bool, nil,
 			"Default of remote.storage.enable for new topics that are not compacted. If not set, it is true when remote.store.url is set.").ours(),
+		def("log.remote.storage.compacted.enable", Bool, "false", nil,
+			"Default of remote.storage.enable for new topics that set cleanup.policy to compact or compact,delete. "+
+				"It applies once every node supports compaction in the tier.").ours(),
 		def("remote.log.manager.task.interval.ms", Long, "30000", atLeast(1), "How often the broker looks for segments to upload or expire."),
 		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads.")),
 		clusterWide(def("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1), "Deletions at once.").

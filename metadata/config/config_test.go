@@ -192,12 +192,11 @@ func m(kv ...string) map[string]string {
 }
 
 func TestTierOfNewTopics(t *testing.T) {
-	require.True(t, TierOf(Layers{}, true))
-	require.False(t, TierOf(Layers{}, false))
-	require.False(t, TierOf(Layers{Topic: m("cleanup.policy", "compact")}, true))
-	require.False(t, TierOf(Layers{Static: m("log.cleanup.policy", "compact,delete")}, true))
-	err := ValidateTopic(TopicCheck{Layers: Layers{Topic: m("cleanup.policy", "compact"), TieredByDefault: true}, TierAvailable: true})
-	require.ErrorContains(t, err, "Remote log storage only supports topics with cleanup.policy=delete")
+	require.True(t, TierOf(Layers{}, true, false))
+	require.False(t, TierOf(Layers{}, false, true))
+	require.False(t, TierOf(Layers{Topic: m("cleanup.policy", "compact")}, true, false))
+	require.True(t, TierOf(Layers{Topic: m("cleanup.policy", "compact,delete")}, false, true))
+	require.False(t, TierOf(Layers{Static: m("log.cleanup.policy", "compact,delete")}, true, true))
 }
 
 func find(t *testing.T, vs []Value, name string) Value {

@@ -236,7 +236,7 @@ func store(b *Broker, v values) error {
 		Dir: v.text("remote.cache.dir"), LimitBytes: v.bytes("remote.cache.size.bytes"), ChunkBytes: v.bytes("remote.chunk.size.bytes"),
 	}
 	s.Explicit = s.URL != ""
-	b.TierByDefault = s.Explicit
+	b.TierByDefault, b.TierCompactedByDefault = s.Explicit, v.bool("log.remote.storage.compacted.enable")
 	if set, ok := v.get("log.remote.storage.enable").(bool); ok {
 		b.TierByDefault = set
 	}

@@ -52,6 +52,9 @@ type Topic struct {
 	Tiered            bool // remote.storage.enable
 	TierCopyDisabled  bool // remote.log.copy.disable
 	TierDeleteAllowed bool // remote.log.delete.on.disable
+	// TierCompacted says that the topic is tiered, and compacted by its own cleanup.policy.
+	// A broker's default never starts compaction in the tier.
+	TierCompacted bool
 	// A sealed segment is uploaded once it is TierCopyLag old or TierCopyLagBytes follow
 	// it in the log. 0 uploads it at once, and -1 turns that trigger off. With both off,
 	// the segment waits until local retention is due.
@@ -264,6 +267,7 @@ func EffectiveTopic(l Layers) Topic {
 		ProducerIDExpiration: duration(l.BrokerInt("producer.id.expiration.ms")),
 		VerifyTransactions:   l.brokerValue("transaction.partition.verification.enable") != false,
 	}
+	t.TierCompacted = t.Tiered && l.compactsItself()
 	t.CompressionType = l.resolve(topicTable.byName["compression.type"]).text
 	if l.resolve(topicTable.byName["message.timestamp.type"]).text == "LogAppendTime" {
 		t.TimestampType = LogAppendTime
@@ -290,6 +294,9 @@ func limit(n int64) int64 {
 	}
 	return n
 }
+
+// compactsItself reports whether the topic's own cleanup.policy includes compact.
+func (l Layers) compactsItself() bool { return cleanup(Layers{Topic: l.Topic}).Compact() }
 
 func cleanup(l Layers) CleanupPolicy {
 	var c CleanupPolicy

@@ -39,7 +39,7 @@ func (b *Broker) SharedDefaults() map[string]string {
 	}
 	for _, key := range []string{
 		"num.partitions", "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
-		"min.insync.replicas", "unclean.leader.election.enable",
+		"min.insync.replicas", "unclean.leader.election.enable", "log.remote.storage.compacted.enable",
 	} {
 		if value, set := b.Static[key]; set {
 			shared[key] = value
@@ -54,6 +54,8 @@ type TopicDefaults struct {
 	Replication int
 	Voters      int // configured ones
 	Tiered      bool
+	// TieredCompacted takes the place of Tiered for compacted topics.
+	TieredCompacted bool
 
 	offsetsReplication, transactionsReplication int
 }
@@ -75,6 +77,7 @@ func (b *Broker) TopicDefaults(static map[string]string) TopicDefaults {
 		Partitions: v.int32("num.partitions"), offsetsReplication: int(v.int64("offsets.topic.replication.factor")),
 		transactionsReplication: int(v.int64("transaction.state.log.replication.factor")),
 		Voters:                  max(voters, b.ConfiguredVoters()), Tiered: b.TierByDefault,
+		TieredCompacted: v.bool("log.remote.storage.compacted.enable"),
 	}
 	d.Replication = min(fullReplication, d.Voters)
 	if _, set := static["default.replication.factor"]; set {

@@ -112,7 +112,8 @@ func topicKeys() []Key {
 		def("remote.log.delete.on.disable", Bool, "false", nil,
 			"Allows turning remote.storage.enable off, which deletes the data that exists only in the tier."),
 		def("remote.storage.enable", Bool, "false", nil,
-			"Whether sealed segments are uploaded to the tier. The default is the value that log.remote.storage.enable had when the topic was created."),
+			"Whether sealed segments are uploaded to the tier. The default is the value that log.remote.storage.enable had when the topic was created, "+
+				"or log.remote.storage.compacted.enable if it was created as a compacted topic."),
 		def("retention.bytes", Long, "-1", nil, "Bytes to keep per partition, counting local and remote data. -1 means no limit.").
 			synonyms("log.retention.bytes"),
 		def("retention.ms", Long, "604800000", atLeast(-1), "How long data is kept, locally or in the tier. -1 means no limit.").

@@ -52,9 +52,13 @@ func validateTiered(c TopicCheck) error {
 		return keyErr("remote.storage.enable",
 			"Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
 	}
-	if cleanup(l).Compact() {
-		return keyErr("cleanup.policy",
-			"Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list.")
+	if cleanup(l).Compact() && !l.compactsItself() {
+		return keyErr("cleanup.policy", "A tiered topic cannot take cleanup.policy=compact from the broker's log.cleanup.policy. "+
+			"Set cleanup.policy on the topic itself.")
+	}
+	if cleanup(l).Compact() && l.bool("remote.log.copy.disable") {
+		return keyErr("remote.log.copy.disable", "remote.log.copy.disable cannot be true for a compacted, tiered topic, "+
+			"because only uploaded records are compacted. Set it to false, or set cleanup.policy=delete.")
 	}
 	for _, unit := range []string{"bytes", "ms"} {
 		if err := validateLocalRetention(l, "retention."+unit, "local.retention."+unit); err != nil {
@@ -122,8 +126,13 @@ func TopicWarnings(overrides map[string]string) []Warning {
 }
 
 // TierOf reports whether a new topic is tiered by default. byDefault is
-// log.remote.storage.enable. Compacted topics are never tiered.
-func TierOf(l Layers, byDefault bool) bool { return byDefault && !cleanup(l).Compact() }
+// log.remote.storage.enable, and compactedByDefault is log.remote.storage.compacted.enable.
+func TierOf(l Layers, byDefault, compactedByDefault bool) bool {
+	if cleanup(l).Compact() {
+		return compactedByDefault && l.compactsItself() && !l.bool("remote.log.copy.disable")
+	}
+	return byDefault
+}
 
 func unknownKey(name string) error {
 	switch name {

@@ -44,7 +44,7 @@ func (c *Controller) alterConfigs(r request.AlterConfigs) (request.Result, error
 	if r.ValidateOnly {
 		return result, nil
 	}
-	if err := c.proposeWithSegments(records); err != nil {
+	if err := c.proposeTopics(records); err != nil {
 		return nil, err
 	}
 	for _, rec := range records {
@@ -111,6 +111,9 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkStaysTiered(t, after); err != nil {
+		return nil, err
+	}
 	if err := c.checkTopicConfigs(after, c.layers(after, t.TieredByDefault), t.Tiered); err != nil {
 		return nil, err
 	}
@@ -120,7 +123,7 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err := checkTierIsOn(a.NoTier, c.layers(after, t.TieredByDefault), t.Tiered); err != nil {
 		return nil, err
 	}
-	deletions, err := c.switchTierOff(t, after, a.LocalStarts)
+	switches, err := c.switchTier(t, after, a.LocalStarts)
 	if err != nil {
 		return nil, err
 	}
@@ -131,9 +134,9 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	case command.Size(rec) > command.RecordsMaxBytes:
 		return nil, request.Refuse(request.ErrInvalidConfig, "The changes of topic %s are too large together.", a.Name)
 	case changes(rec, minISRKey):
-		return slices.Concat(deletions, []command.Record{rec}, c.clearELR(t)), nil
+		return slices.Concat(switches, []command.Record{rec}, c.clearELR(t)), nil
 	}
-	return append(deletions, rec), nil
+	return append(switches, rec), nil
 }
 
 func (c *Controller) checkTopicConfigs(overrides map[string]string, l config.Layers, wasTiered bool) error {
@@ -224,6 +227,9 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 	}
 	if len(diff) == 0 {
 		return nil, nil
+	}
+	if err := c.checkDefaultPolicy(id, after); err != nil {
+		return nil, err
 	}
 	rec := command.ConfigsChanged{Kind: a.Kind, Broker: id, Changes: diff}
 	if command.Size(rec) > command.RecordsMaxBytes {

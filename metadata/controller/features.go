@@ -12,7 +12,7 @@ import (
 // updateFeatures finalises levels, all or none.
 func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	var records []command.Record
-	finalized, start := c.img.ShownFeatures(), false
+	finalized, level := c.img.ShownFeatures(), c.img.Level()
 	version, _ := c.img.Transactions()
 	for _, u := range r.Updates {
 		if reason := c.refusal(u, finalized[u.Name]); reason != "" {
@@ -22,7 +22,7 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 		switch {
 		case u.Level == finalized[u.Name]:
 		case u.Name == image.VersionFeature:
-			start = true
+			level = max(level, u.Level)
 		case u.Name == image.TransactionFeature:
 			version, records = u.Level, append(records, c.img.SetTransactionVersion(u.Level))
 		default:
@@ -32,20 +32,36 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 	if r.ValidateOnly {
 		return nil
 	}
-	if err := c.propose(records); err != nil || !start {
+	if err := c.propose(records); err != nil {
 		return err
 	}
-	return c.startTransactions(version)
+	return c.raiseLevel(level, version)
 }
 
-// startTransactions raises the level, which locks builds without transactions out.
-func (c *Controller) startTransactions(version cluster.FeatureLevel) error {
-	if err := c.commit(c.sequence+1, image.StartTransactions(version)); err != nil {
+// raiseLevel finalises a level from TransactionsLevel on, which locks earlier builds out.
+func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) error {
+	if level <= c.img.Level() {
+		return nil
+	}
+	if err := c.commit(c.sequence+1, image.RaiseLevel(level, transactionVersion)); err != nil {
 		return err
 	}
-	c.log.Info("metadata level raised for transactions; releases without them are refused from now on",
-		image.VersionFeature, image.TransactionsLevel, image.TransactionFeature, version)
+	purpose := "transactions; releases without them"
+	if level == image.CompactionLevel {
+		purpose = "compaction in the tier; releases without it"
+	}
+	c.log.Info("metadata level raised for "+purpose+" are refused from now on",
+		image.VersionFeature, level, image.TransactionFeature, transactionVersion)
 	return nil
+}
+
+// allowCompaction raises the level to image.CompactionLevel, or names the nodes that lack it.
+func (c *Controller) allowCompaction() error {
+	if why := c.img.CompactionObstacle(); why != "" {
+		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
+	}
+	version, _ := c.img.Transactions()
+	return c.raiseLevel(image.CompactionLevel, version)
 }
 
 // refusal says why a level cannot be finalised; empty: it can.
@@ -79,7 +95,7 @@ func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) 
 	return ""
 }
 
-// levelRefusal allows only the raise that starts transactions. Only a join sets the
+// levelRefusal allows the raises for transactions and compaction. Only a join sets the
 // level of a cluster, because the directories must be marked first.
 func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 	switch {
@@ -87,6 +103,8 @@ func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 		return "The metadata level cannot be lowered."
 	case want == image.TransactionsLevel:
 		return c.img.TransactionsObstacle()
+	case want == image.CompactionLevel:
+		return c.img.CompactionObstacle()
 	case want > now:
 		return "This level is set when a second node joins."
 	}

@@ -8,13 +8,14 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
 func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 	transactional := slices.ContainsFunc(r.Topics, func(t request.RestoredTopic) bool { return t.Name == cluster.TransactionsTopic })
 	if version, started := c.img.Transactions(); transactional && !started && c.img.TransactionsObstacle() == "" {
-		if err := c.startTransactions(version); err != nil {
+		if err := c.raiseLevel(image.TransactionsLevel, version); err != nil {
 			return err
 		}
 	}
@@ -47,7 +48,7 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 		records = append(records, partitionRecords(t.ID, have, slices.Repeat(one, int(max(0, t.Partitions-have))))...)
 	}
 	c.dirty = c.dirty || c.img.Clustered() // the partitions need their MinISR
-	return c.propose(records)
+	return c.proposeTopics(records)
 }
 
 // changesBetween returns the changes that turn one set of overrides into another.
@@ -91,6 +92,9 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 	if !ok {
 		return request.Refuse(request.ErrUnknownTopicID, "partition %s is not known", r.Partition)
 	}
+	if r.Generation > 0 || slices.ContainsFunc(r.Segments, func(s request.RestoredSegment) bool { return s.Object.FormatVersion > 1 }) {
+		return c.restoreCompacted(r, p.LeaderEpoch)
+	}
 	_, committed, err := c.cfg.Catalog.Partition(r.Partition)
 	if err != nil {
 		return err
@@ -113,6 +117,27 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 			if _, err := c.segmentEvent(r.Partition, ev); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// restoreCompacted restores the segments of a partition that was compacted in the tier.
+func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.LeaderEpoch) error {
+	remote, err := c.overlayOf(r.Partition)
+	if err != nil {
+		return err
+	}
+	reset := catalog.ResetEvent{LeaderEpoch: epoch, Generation: r.Generation, Floor: r.Floor, Base: remote.summary.LogStart}
+	if len(r.Segments) > 0 {
+		reset.Base = r.Segments[0].Base
+	}
+	if _, err := c.segmentEvent(r.Partition, reset); err != nil {
+		return err
+	}
+	for _, s := range r.Segments {
+		if _, err := c.segmentEvent(r.Partition, catalog.RestoredEvent{LeaderEpoch: epoch, Segment: s}); err != nil {
+			return err
 		}
 	}
 	return nil

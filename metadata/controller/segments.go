@@ -2,10 +2,12 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -17,36 +19,43 @@ type overlay struct {
 }
 
 func (c *Controller) segmentRequest(req request.Request) (request.Result, error) {
-	switch r := req.(type) {
-	case request.StartSegment:
-		if t, _, ok := c.img.Partition(r.Partition); ok && !t.Tiered {
-			return nil, request.Refuse(request.ErrInvalidRequest, "topic %s is not tiered", t.Name)
-		}
-		_, err := c.segmentEvent(r.Partition, catalog.StartedEvent{
-			LeaderEpoch: r.LeaderEpoch, Span: r.Span, DeadlineMs: max(r.Deadline.UnixMilli(), c.wall.Add(r.Lasts).UnixMilli()),
-		})
-		return nil, err
-	case request.PublishSegment:
-		_, err := c.segmentEvent(r.Partition, catalog.PublishedEvent{LeaderEpoch: r.LeaderEpoch, ID: r.ID, Object: r.Object})
-		return nil, err
-	case request.AbandonSegment:
-		_, err := c.segmentEvent(r.Partition, catalog.AbandonedEvent{LeaderEpoch: r.LeaderEpoch, ID: r.ID})
-		return nil, err
-	case request.AdvanceLogStart:
-		sum, err := c.segmentEvent(r.Partition, catalog.LogStartEvent{
-			LeaderEpoch: r.LeaderEpoch, Offset: r.Offset, BatchBase: r.BatchBase,
-		})
-		if err != nil {
-			return nil, err
-		}
-		return request.LogStart{Offset: sum.LogStart}, nil
-	case request.RemoveSegments:
-		_, err := c.segmentEvent(r.Partition, catalog.RemovedEvent{LeaderEpoch: r.LeaderEpoch, IDs: r.IDs})
-		return nil, err
-	case request.RemoveDeletedTopic:
+	if r, ok := req.(request.RemoveDeletedTopic); ok {
 		return nil, c.removeDeletedTopic(r.Topic)
 	}
-	return nil, fmt.Errorf("request %T is not known to the controller", req)
+	tp, ev := catalog.EventOf(req, c.wall)
+	if ev == nil {
+		return nil, fmt.Errorf("request %T is not known to the controller", req)
+	}
+	if t, _, ok := c.img.Partition(tp); ok {
+		if err := checkTopicAllows(t, ev); err != nil {
+			return nil, err
+		}
+	}
+	sum, err := c.segmentEvent(tp, ev)
+	if _, ok := ev.(catalog.LogStartEvent); ok && err == nil {
+		return request.LogStart{Offset: sum.LogStart}, nil
+	}
+	return nil, err
+}
+
+// checkTopicAllows refuses an event that the topic's configuration rules out.
+func checkTopicAllows(t *image.Topic, ev catalog.Event) error {
+	var tiered, compacted bool
+	switch ev := ev.(type) {
+	case catalog.StartedEvent:
+		tiered, compacted = true, ev.Rewrite
+	case catalog.ImportEvent:
+		tiered = true
+	case catalog.SwappedEvent, catalog.CleanPointEvent:
+		compacted = true
+	}
+	switch {
+	case tiered && !t.Tiered:
+		return request.Refuse(request.ErrInvalidRequest, "topic %s is not tiered", t.Name)
+	case compacted && !tierCompacted(t.Configs, t.TieredByDefault):
+		return request.Refuse(request.ErrInvalidRequest, "topic %s is not compacted in the tier", t.Name)
+	}
+	return nil
 }
 
 // segmentEvent judges an event and puts it in flight where it changes anything.
@@ -72,7 +81,13 @@ func (c *Controller) segmentEvent(tp cluster.TopicPartition, ev catalog.Event) (
 	if err != nil || !edit.Changed {
 		return edit.Summary, err
 	}
-	if err := c.propose([]command.Record{command.SegmentChanged{Partition: tp, Event: ev}}); err != nil {
+	record := command.SegmentChanged{Partition: tp, Event: ev}
+	if command.LevelOf(record) > c.img.Level() {
+		if err := c.allowCompaction(); err != nil {
+			return catalog.Summary{}, err
+		}
+	}
+	if err := c.propose([]command.Record{record}); err != nil {
 		return catalog.Summary{}, err
 	}
 	o.summary, o.sequence = edit.Summary, c.sequence
@@ -92,8 +107,14 @@ func (c *Controller) overlayOf(tp cluster.TopicPartition) (*overlay, error) {
 	return &overlay{summary: sum, reader: catalog.NewOverlay(r)}, nil
 }
 
-// proposeWithSegments proposes the changes of the catalog first, and then the rest.
-func (c *Controller) proposeWithSegments(records []command.Record) error {
+// proposeTopics proposes changes of topics. It first raises the level if they need it,
+// and proposes the changes of the catalog before the rest.
+func (c *Controller) proposeTopics(records []command.Record) error {
+	if c.img.Level() < image.CompactionLevel && slices.ContainsFunc(records, c.compactsInTier) {
+		if err := c.allowCompaction(); err != nil {
+			return err
+		}
+	}
 	var rest []command.Record
 	for _, rec := range records {
 		if change, ok := rec.(command.SegmentChanged); !ok {

@@ -19,40 +19,99 @@ func checkTierIsOn(whyOff string, l config.Layers, wasTiered bool) error {
 	return request.Refuse(request.ErrInvalidConfig, "remote.storage.enable cannot be true: %s.", whyOff)
 }
 
-// switchTierOff returns the deletions of remote.log.delete.on.disable, if these overrides
-// are the first to ask for them. Each log then starts at the first record that any
-// replica has on disk. This is decided only here, so no later election can delete more.
-func (c *Controller) switchTierOff(t *image.Topic, overrides map[string]string, localStarts map[request.Replica]cluster.Offset) ([]command.Record, error) {
-	deletes := func(overrides map[string]string) bool {
-		settings := config.EffectiveTopic(c.layers(overrides, t.TieredByDefault))
-		return !settings.Tiered && settings.TierDeleteAllowed
+// switchTier returns the changes of the catalog that must precede a topic's new overrides.
+func (c *Controller) switchTier(t *image.Topic, overrides map[string]string, starts localStarts) ([]command.Record, error) {
+	was, now := c.settings(t.Configs, t), c.settings(overrides, t)
+	imports := !was.Tiered && now.Tiered && (was.CleanupPolicy.Compact() || now.CleanupPolicy.Compact())
+	if imports || now.TierCompacted {
+		if err := c.checkMayCompactInTier(t.Name, t.Internal); err != nil {
+			return nil, err
+		}
 	}
-	if !deletes(overrides) || deletes(t.Configs) {
+	deletes := func(s config.Topic) bool { return !s.Tiered && s.TierDeleteAllowed }
+	change := switchTierOff
+	switch {
+	case imports:
+		change = demandImport
+	case !deletes(now) || deletes(was):
 		return nil, nil
 	}
-	var deletions []command.Record
-	for n, p := range t.Partitions {
+	var records []command.Record
+	for n := range t.Partitions {
 		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
 		remote, err := c.overlayOf(tp)
 		if err != nil {
 			return nil, err
 		}
-		if remote.summary.LiveCount == 0 {
-			continue
+		ev, err := change(t, tp, remote, starts)
+		if err != nil {
+			return nil, err
 		}
-		start := remote.summary.RemoteEnd
-		for _, id := range p.Replicas {
-			local, reported := localStarts[request.Replica{Partition: tp, Broker: id}]
-			if !reported || !slices.Contains(p.ISR, id) {
-				return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched off now: broker %d may have the only local copy "+
-					"of records of %s-%d, and it is out of sync or did not answer. Finish any upgrade, wait until `strandline cluster status --check` "+
-					"passes or remove that replica, and try again. To stop uploads meanwhile, set remote.log.copy.disable=true.", id, t.Name, n)
-			}
-			start = min(start, local)
+		if ev != nil {
+			records = append(records, command.SegmentChanged{Partition: tp, Event: ev})
 		}
-		deletions = append(deletions, command.SegmentChanged{
-			Partition: tp, Event: catalog.LogStartEvent{LeaderEpoch: p.LeaderEpoch, Offset: start, BatchBase: start},
-		})
 	}
-	return deletions, nil
+	return records, nil
+}
+
+func (c *Controller) settings(overrides map[string]string, t *image.Topic) config.Topic {
+	return config.EffectiveTopic(c.layers(overrides, t.TieredByDefault))
+}
+
+// localStarts holds the first offset that each replica has on disk.
+type localStarts map[request.Replica]cluster.Offset
+
+// of returns a replica's first offset, if it is in sync and has answered.
+func (s localStarts) of(tp cluster.TopicPartition, p *image.Partition, id cluster.BrokerID) (cluster.Offset, bool) {
+	start, reported := s[request.Replica{Partition: tp, Broker: id}]
+	return start, reported && slices.Contains(p.ISR, id)
+}
+
+// switchTierOff returns the deletion of remote.log.delete.on.disable, or nil. The log then
+// starts at the first record that any replica has on disk, and not below the floor. This is
+// decided only here, so no later election can delete more. An import is only cancelled.
+func switchTierOff(t *image.Topic, tp cluster.TopicPartition, remote *overlay, starts localStarts) (catalog.Event, error) {
+	p, sum := t.Partitions[tp.Partition], remote.summary
+	if sum.Importing() {
+		return importEvent(p, remote, 0)
+	}
+	if sum.LiveCount == 0 {
+		return nil, nil
+	}
+	start := sum.RemoteEnd
+	for _, id := range p.Replicas {
+		local, known := starts.of(tp, p, id)
+		if !known {
+			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched off now: broker %d may have the only local copy "+
+				"of records of %s-%d, and it is out of sync or did not answer. Finish any upgrade, wait until `strandline cluster status --check` "+
+				"passes or remove that replica, and try again. To stop uploads meanwhile, set remote.log.copy.disable=true.", id, t.Name, tp.Partition)
+		}
+		start = min(start, local)
+	}
+	start = max(start, sum.Floor)
+	return catalog.LogStartEvent{LeaderEpoch: p.LeaderEpoch, Offset: start, BatchBase: start}, nil
+}
+
+// demandImport returns the event after which a partition's leader must import its log.
+// That discards the objects of an earlier tier, so no replica may still need them.
+func demandImport(t *image.Topic, tp cluster.TopicPartition, remote *overlay, starts localStarts) (catalog.Event, error) {
+	p, sum := t.Partitions[tp.Partition], remote.summary.Readable()
+	for _, id := range p.Replicas {
+		if local, known := starts.of(tp, p, id); sum.LiveCount > 0 && (!known || local > sum.LogStart) {
+			return nil, request.Refuse(request.ErrInvalidConfig, "The tier cannot be switched on now: broker %d may still need records "+
+				"of %s-%d from the time when the topic was last tiered. It is copying them, is out of sync or did not answer. "+
+				"Wait until `strandline cluster status --check` passes or remove that replica, and try again.", id, t.Name, tp.Partition)
+		}
+	}
+	return importEvent(p, remote, catalog.ImportEndUnknown)
+}
+
+// importEvent returns an event that empties the tier and keeps the log start offset.
+func importEvent(p *image.Partition, remote *overlay, end cluster.Offset) (catalog.Event, error) {
+	base := min(remote.summary.LogStart, remote.summary.RemoteEnd)
+	first, found, err := remote.reader.LiveAtOrBefore(base)
+	if found {
+		base = first.Base // the log start offset may lie inside a batch
+	}
+	return catalog.ImportEvent{LeaderEpoch: p.LeaderEpoch, Base: base, End: end}, err
 }

@@ -53,7 +53,7 @@ func (c *Controller) createTopics(r request.CreateTopics) (request.Result, error
 	if r.ValidateOnly {
 		return result, nil
 	}
-	if err := c.propose(records); err != nil {
+	if err := c.proposeTopics(records); err != nil {
 		return nil, err
 	}
 	for n, nt := range r.Topics {
@@ -91,12 +91,19 @@ func (c *Controller) createTopic(
 	}
 	internal := nt.Internal || cluster.InternalTopic(nt.Name)
 	layers := c.layers(nt.Configs, false)
-	layers.TieredByDefault = !internal && nt.NoTier == "" && config.TierOf(layers, c.defaults().Tiered)
+	defaults := c.defaults()
+	layers.TieredByDefault = !internal && nt.NoTier == "" &&
+		config.TierOf(layers, defaults.Tiered, defaults.TieredCompacted && c.img.CompactionObstacle() == "")
 	if out.Err = c.checkTopicConfigs(nt.Configs, layers, false); out.Err != nil {
 		return nil
 	}
 	if out.Err = checkTierIsOn(nt.NoTier, layers, false); out.Err != nil {
 		return nil
+	}
+	if tierCompacted(nt.Configs, layers.TieredByDefault) {
+		if out.Err = c.checkMayCompactInTier(nt.Name, internal); out.Err != nil {
+			return nil
+		}
 	}
 	parts, err := c.newPartitions(nt, load)
 	if err != nil {

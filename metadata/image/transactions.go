@@ -1,9 +1,7 @@
 package image
 
 import (
-	"fmt"
 	"maps"
-	"strings"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
@@ -40,28 +38,9 @@ func (i *Image) SetTransactionVersion(version cluster.FeatureLevel) command.Reco
 	return command.FeatureSet{Name: TransactionFeature, Level: version}
 }
 
-// StartTransactions returns the records that start transactions. They belong in one command.
-func StartTransactions(version cluster.FeatureLevel) []command.Record {
-	return []command.Record{
-		command.FeatureSet{Name: VersionFeature, Level: TransactionsLevel},
-		command.FeatureSet{Name: TransactionFeature, Level: version},
-	}
-}
-
-// TransactionsObstacle says why transactions cannot start, or "". A node that is down
-// counts with the build that it ran last.
+// TransactionsObstacle says why transactions cannot start, or "".
 func (i *Image) TransactionsObstacle() string {
-	var old []string
-	for _, n := range i.nodes {
-		if n.MaxLevel != 0 && n.MaxLevel < TransactionsLevel {
-			old = append(old, fmt.Sprintf("node %d (version %s)", n.ID, n.Version))
-		}
-	}
-	if len(old) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("Transactions need level %d of %s on every node: upgrade %s. "+
-		"Remove a node that is gone for good with `strandline cluster forget`.", TransactionsLevel, VersionFeature, strings.Join(old, ", "))
+	return i.obstacle("Transactions need", TransactionsLevel)
 }
 
 // ShownFeatures are the finalised levels as clients and operators see them. They include

@@ -195,7 +195,7 @@ type AlterConfig struct {
 	// NoTier, if set, says why the topic must not become tiered.
 	NoTier string
 	// LocalStarts holds what the in-sync replicas have on disk. A change that switches
-	// the topic's tier off needs it.
+	// the topic's tier off needs it, and so does an import over an earlier tier's objects.
 	LocalStarts map[Replica]cluster.Offset
 }
 
@@ -266,7 +266,7 @@ type SegmentSpan struct {
 }
 
 // StartSegment records the intent to upload, before the upload. Base must be
-// the partition's RemoteEndOffset. The answer is nil.
+// the partition's RemoteEndOffset, except for a rewrite. The answer is nil.
 type StartSegment struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch // of the leader that asks
@@ -277,6 +277,8 @@ type StartSegment struct {
 	// Lasts is the time until Deadline. The intent lasts at least this long by the
 	// controller's clock too.
 	Lasts time.Duration
+	// Rewrite announces the output of SwapSegments. Span then covers whole live segments.
+	Rewrite bool
 }
 
 // PublishSegment makes an uploaded segment live. The answer is nil; after it
@@ -293,8 +295,8 @@ type PublishSegment struct {
 type ObjectSummary struct {
 	ObjectBytes  int64 // whole object
 	SegmentBytes int64 // the record batches, from position 0
-	// IndexPosition and IndexBytes span every section after the batches and
-	// before the footer, FooterBytes is the footer at the object's end.
+	// A key block, if any, lies between the batches and IndexPosition. IndexBytes spans
+	// the other sections before the footer. FooterBytes is the footer at the object's end.
 	IndexPosition int64
 	IndexBytes    int64
 	FooterBytes   int64
@@ -305,6 +307,8 @@ type ObjectSummary struct {
 	FirstEpoch, LastEpoch cluster.LeaderEpoch
 	FormatVersion         int16
 	CRC32C                uint32 // of the whole object
+	// Rewritten marks the output of a swap, and Imported an upload of an import.
+	Rewritten, Imported bool
 }
 
 // AbandonSegment gives up a started upload: the sweeper may delete whatever

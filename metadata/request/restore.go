@@ -34,12 +34,20 @@ type RaiseCounters struct {
 type RestoreSegments struct {
 	Partition cluster.TopicPartition
 	Segments  []RestoredSegment
+	// Generation and Floor are the manifest's. A generation above the catalog's first
+	// retires every live segment, and moves RemoteEndOffset to the base of Segments.
+	Generation int64
+	Floor      cluster.Offset
 }
 
 // RestoredSegment is a segment that was found in the object store.
 type RestoredSegment struct {
 	SegmentSpan
 	Object ObjectSummary
+	// These are the fields of catalog.Segment, if a manifest has them.
+	FilteredAt cluster.Offset
+	Generation int64
+	UploadedMs int64
 }
 
 func (RestoreTopics) isRequest()   {}

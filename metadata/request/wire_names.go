@@ -12,6 +12,7 @@ var requestTypes = byName(
 	AllocateProducerIDs{},
 	AlterConfigs{},
 	AssignDirs{},
+	BeginImport{},
 	ChangeISR{},
 	ChangeISRs{},
 	CreatePartitions{},
@@ -22,6 +23,7 @@ var requestTypes = byName(
 	PublishSegment{},
 	RaiseCounters{},
 	Reassign{},
+	RecordCleanPoint{},
 	RegisterBroker{},
 	RegisterNode{},
 	RemoveDeletedTopic{},
@@ -30,6 +32,7 @@ var requestTypes = byName(
 	RestoreSegments{},
 	RestoreTopics{},
 	StartSegment{},
+	SwapSegments{},
 	UnregisterBroker{},
 	UpdateFeatures{},
 )

@@ -54,6 +54,18 @@ func (p segments) get(key []byte) (catalog.Segment, bool, error) {
 	return s, err == nil, err
 }
 
+func (p segments) summary() (catalog.Summary, error) {
+	b, ok, err := p.r.Get(store.SummaryKey(p.tp))
+	if err != nil || !ok {
+		return catalog.NewSummary(), err
+	}
+	sum, err := catalog.DecodeSummary(b)
+	if err != nil {
+		err = fmt.Errorf("summary of %s: %w", p.tp, err)
+	}
+	return sum, err
+}
+
 func (p segments) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
 	if base, ok, err := liveBase(p.r, p.tp, id); err != nil {
 		return catalog.Segment{}, false, err
@@ -107,20 +119,22 @@ func (s *State) stale(err error, db *store.DB) bool {
 	return s.db != db && !s.closed
 }
 
-// lookup runs fn on the live database, again where that is replaced under it.
+// lookup runs fn on a snapshot, because a swap could fall between two of its reads.
 func lookup(
 	s *State, tp cluster.TopicPartition,
 	fn func(sum catalog.Summary, r catalog.Reader) (catalog.Segment, bool, error),
 ) (catalog.Segment, bool, error) {
-	for {
-		s.mu.RLock()
-		db, sum := s.db, s.summaryLocked(tp)
-		s.mu.RUnlock()
-		seg, ok, err := fn(sum, segments{r: db, tp: tp})
-		if !s.stale(err, db) {
-			return seg, ok, err
-		}
+	snap, err := s.snapshot()
+	if err != nil {
+		return catalog.Segment{}, false, err
 	}
+	defer func() { _ = snap.Close() }()
+	p := segments{r: snap, tp: tp}
+	sum, err := p.summary()
+	if err != nil {
+		return catalog.Segment{}, false, err
+	}
+	return fn(sum, p)
 }
 
 func (s *State) summaryLocked(tp cluster.TopicPartition) catalog.Summary {
@@ -139,9 +153,15 @@ func (s *State) Summary(tp cluster.TopicPartition) (catalog.Summary, bool) {
 }
 
 func (s *State) FindOffset(tp cluster.TopicPartition, o cluster.Offset) (catalog.Segment, bool, error) {
-	return lookup(s, tp, func(sum catalog.Summary, r catalog.Reader) (catalog.Segment, bool, error) {
-		return catalog.FindOffset(sum, r, o)
-	})
+	for { // one read needs no snapshot
+		s.mu.RLock()
+		db, sum := s.db, s.summaryLocked(tp)
+		s.mu.RUnlock()
+		seg, ok, err := catalog.FindOffset(sum, segments{r: db, tp: tp}, o)
+		if !s.stale(err, db) {
+			return seg, ok, err
+		}
+	}
 }
 
 func (s *State) FindTimestamp(
@@ -196,8 +216,32 @@ func (s *State) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Se
 			return
 		}
 		defer func() { _ = snap.Close() }()
-		p := segments{r: snap, tp: tp}
-		d, deleted := s.deletedTopic(tp.Topic)
+		s.all(segments{r: snap, tp: tp}, from)(yield)
+	}
+}
+
+func (s *State) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error) {
+	snap, err := s.snapshot()
+	if err != nil {
+		return catalog.Summary{}, nil, err
+	}
+	defer func() { _ = snap.Close() }()
+	p := segments{r: snap, tp: tp}
+	var list []catalog.Segment
+	for seg, err := range s.all(p, from) {
+		if err != nil {
+			return catalog.Summary{}, nil, err
+		}
+		list = append(list, seg)
+	}
+	sum, err := p.summary()
+	return sum, list, err
+}
+
+// all yields the segments of every state, by base offset. p must read a snapshot.
+func (s *State) all(p segments, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return func(yield func(catalog.Segment, error) bool) {
+		d, deleted := s.deletedTopic(p.tp.Topic)
 		emit := func(seg catalog.Segment) bool {
 			if deleted {
 				seg = d.Effective(seg)
@@ -205,7 +249,7 @@ func (s *State) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Se
 			return yield(seg, nil)
 		}
 		var others []catalog.Segment
-		for seg, err := range p.scan(store.Others(tp)) {
+		for seg, err := range p.scan(store.Others(p.tp)) {
 			if err != nil {
 				yield(catalog.Segment{}, err)
 				return

@@ -58,7 +58,8 @@ type Submitter interface {
 }
 
 // Catalog reads the remote segments of every partition. Summary is kept in
-// memory; everything else reads the store, no more than it needs.
+// memory; everything else reads the store, no more than it needs. The lookups by
+// offset, time and epoch find nothing during an import.
 type Catalog interface {
 	// Summary describes a partition in O(1). False: the catalog never heard
 	// of it. The partitions of deleted topics stay until their segments are
@@ -88,6 +89,10 @@ type Catalog interface {
 	// (catalog.DeletedTopic.Effective). It holds the ones that are not live
 	// in memory.
 	Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error]
+
+	// Snapshot returns what Segments yields, with the summary of the same moment. A
+	// swap can fall between separate calls of Summary and Segments.
+	Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error)
 
 	// Partitions yields every partition that the catalog knows, in order.
 	Partitions() iter.Seq[cluster.TopicPartition]

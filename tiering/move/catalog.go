@@ -102,3 +102,11 @@ func (r relocated) Live(tp cluster.TopicPartition, from cluster.Offset) iter.Seq
 func (r relocated) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.Seq2[catalog.Segment, error] {
 	return r.all(r.Catalog.Segments(tp, from))
 }
+
+func (r relocated) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error) {
+	sum, segments, err := r.Catalog.Snapshot(tp, from)
+	for i, s := range segments {
+		segments[i] = r.segment(s)
+	}
+	return sum, segments, err
+}

@@ -97,7 +97,7 @@ func (c *Catalog) Submit(ctx context.Context, req request.Request) (request.Resu
 			return nil, err
 		}
 	}
-	tp, ev := event(req)
+	tp, ev := catalog.EventOf(req, time.Now())
 	if forget, ok := req.(request.RemoveDeletedTopic); ok {
 		c.mu.Lock()
 		delete(c.deleted, forget.Topic)
@@ -118,22 +118,6 @@ func (c *Catalog) Submit(ctx context.Context, req request.Request) (request.Resu
 		}
 	}
 	return res, nil
-}
-
-func event(req request.Request) (cluster.TopicPartition, catalog.Event) {
-	switch r := req.(type) {
-	case request.StartSegment:
-		return r.Partition, catalog.StartedEvent{LeaderEpoch: r.LeaderEpoch, Span: r.Span, DeadlineMs: r.Deadline.UnixMilli()}
-	case request.PublishSegment:
-		return r.Partition, catalog.PublishedEvent{LeaderEpoch: r.LeaderEpoch, ID: r.ID, Object: r.Object}
-	case request.AbandonSegment:
-		return r.Partition, catalog.AbandonedEvent{LeaderEpoch: r.LeaderEpoch, ID: r.ID}
-	case request.AdvanceLogStart:
-		return r.Partition, catalog.LogStartEvent{LeaderEpoch: r.LeaderEpoch, Offset: r.Offset, BatchBase: r.BatchBase}
-	case request.RemoveSegments:
-		return r.Partition, catalog.RemovedEvent{LeaderEpoch: r.LeaderEpoch, IDs: r.IDs}
-	}
-	return cluster.TopicPartition{}, nil
 }
 
 func (c *Catalog) apply(tp cluster.TopicPartition, ev catalog.Event) (request.Result, bool, error) {
@@ -211,17 +195,24 @@ func (c *Catalog) Segments(tp cluster.TopicPartition, from cluster.Offset) iter.
 	return c.all(tp, from, func(catalog.Segment) bool { return true })
 }
 
-func (c *Catalog) all(tp cluster.TopicPartition, from cluster.Offset, want func(catalog.Segment) bool) iter.Seq2[catalog.Segment, error] {
+func (c *Catalog) Snapshot(tp cluster.TopicPartition, from cluster.Offset) (catalog.Summary, []catalog.Segment, error) {
 	c.mu.Lock()
-	all := c.table(tp).All()
-	topic, deleted := c.deleted[tp.Topic]
-	c.mu.Unlock()
+	defer c.mu.Unlock()
+	t := c.table(tp)
+	list := slices.DeleteFunc(t.All(), func(s catalog.Segment) bool { return s.Base < from })
+	if topic, deleted := c.deleted[tp.Topic]; deleted {
+		for i, s := range list {
+			list[i] = topic.Effective(s)
+		}
+	}
+	return t.Summary, list, nil
+}
+
+func (c *Catalog) all(tp cluster.TopicPartition, from cluster.Offset, want func(catalog.Segment) bool) iter.Seq2[catalog.Segment, error] {
+	_, all, _ := c.Snapshot(tp, from)
 	return func(yield func(catalog.Segment, error) bool) {
 		for _, s := range all {
-			if deleted {
-				s = topic.Effective(s)
-			}
-			if s.Base >= from && want(s) && !yield(s, nil) {
+			if want(s) && !yield(s, nil) {
 				return
 			}
 		}

@@ -1,0 +1,67 @@
+package catalog
+
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// ImportEvent begins an import; see request.BeginImport. The controller also sends it:
+// with ImportEndUnknown to demand an import, and with an End of 0 to cancel one.
+type ImportEvent struct {
+	LeaderEpoch cluster.LeaderEpoch
+	Base, End   cluster.Offset
+}
+
+func (e ImportEvent) epoch() cluster.LeaderEpoch { return e.LeaderEpoch }
+
+func errImporting() error {
+	return request.Refuse(request.ErrInvalidSegmentState, "the partition's import has not ended")
+}
+
+func beginImport(ctx Context, sum Summary, r Reader, ev ImportEvent) (Edit, error) {
+	epoch := ev.LeaderEpoch
+	if ev.End == ImportEndUnknown {
+		epoch = cluster.NoLeaderEpoch
+	}
+	switch {
+	case ev.Base < 0 || ev.End < 0:
+		return Edit{}, request.Refuse(request.ErrInvalidRequest, "an import of [%d, %d) is not well formed", ev.Base, ev.End)
+	case sum.Importing() && sum.ImportEpoch == epoch && ev.End > 0, !sum.Importing() && ev.End <= sum.Floor:
+		return Edit{Summary: sum}, nil
+	case sum.Readable().LiveCount > 0 && max(sum.Floor, ev.Base) > sum.LogStart:
+		return Edit{}, request.Refuse(request.ErrInvalidSegmentState,
+			"an import would lose the offsets [%d, %d), which only the tier has", sum.LogStart, max(sum.Floor, ev.Base))
+	}
+	e, err := discard(ctx, sum, r, sum.Generation+1, ev.Base)
+	if err == nil && ev.End > 0 {
+		e.Summary.ImportEnd, e.Summary.ImportEpoch = ev.End, epoch
+		e.Summary.endImportIfDone()
+	}
+	return e, err
+}
+
+// discard retires every live segment, and leaves an empty tier that continues at base.
+func discard(ctx Context, sum Summary, r Reader, generation int64, base cluster.Offset) (Edit, error) {
+	e := Edit{Summary: sum, Changed: true}
+	next := &e.Summary
+	next.Generation = generation
+	for s, err := range r.LiveFrom(0) {
+		if err != nil {
+			return Edit{}, err
+		}
+		e.retire(s, Replaced, ctx.NowMs)
+	}
+	next.LogStart, next.RemoteEnd = max(sum.LogStart, base), base
+	next.MaxTimestamp, next.LastEpoch = -1, cluster.NoLeaderEpoch
+	next.Floor, next.CleanPoint, next.CleanPointMs, next.PurgePoint = 0, 0, 0, 0
+	next.ImportEnd, next.ImportEpoch = 0, 0
+	return e, nil
+}
+
+// endImportIfDone ends an import that has nothing left to upload.
+func (s *Summary) endImportIfDone() {
+	if s.Importing() && max(s.RemoteEnd, s.LogStart) >= s.ImportEnd {
+		s.Floor, s.ImportEnd, s.ImportEpoch = max(s.RemoteEnd, s.ImportEnd), 0, 0
+		s.Generation++
+	}
+}

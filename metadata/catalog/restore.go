@@ -1,0 +1,76 @@
+package catalog
+
+import (
+	"cmp"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// ResetEvent empties the tier for the segments of a manifest of a higher generation,
+// which start at Base. It changes nothing at the same generation.
+type ResetEvent struct {
+	LeaderEpoch cluster.LeaderEpoch
+	Generation  int64
+	Floor, Base cluster.Offset
+}
+
+// RestoredEvent makes an object that repair found the last live segment, whatever
+// state the catalog had for it.
+type RestoredEvent struct {
+	LeaderEpoch cluster.LeaderEpoch
+	Segment     request.RestoredSegment
+}
+
+func (e ResetEvent) epoch() cluster.LeaderEpoch    { return e.LeaderEpoch }
+func (e RestoredEvent) epoch() cluster.LeaderEpoch { return e.LeaderEpoch }
+
+func reset(ctx Context, sum Summary, r Reader, ev ResetEvent) (Edit, error) {
+	switch {
+	case ev.Generation == sum.Generation:
+		return Edit{Summary: sum}, nil
+	case ev.Generation < sum.Generation || ev.Floor < 0 || ev.Base < 0:
+		return Edit{}, request.Refuse(request.ErrInvalidRequest,
+			"generation %d from offset %d with floor %d cannot follow generation %d", ev.Generation, ev.Base, ev.Floor, sum.Generation)
+	}
+	e, err := discard(ctx, sum, r, ev.Generation, ev.Base)
+	e.Summary.Floor = ev.Floor
+	return e, err
+}
+
+func restore(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error) {
+	found := ev.Segment
+	old, known, err := r.Segment(found.ID)
+	switch {
+	case err != nil:
+		return Edit{}, err
+	case known && old.State == Live:
+		return Edit{Summary: sum}, nil
+	case sum.Importing():
+		return Edit{}, errImporting()
+	case found.End <= found.Base || found.Key == "":
+		return Edit{}, request.Refuse(request.ErrInvalidRequest,
+			"segment [%d, %d) under key %q is not well formed", found.Base, found.End, found.Key)
+	case found.End <= sum.LogStart && found.Base == sum.RemoteEnd:
+		// The manifest is older than the log start offset. The next segment continues here.
+		sum.RemoteEnd = found.End
+		return Edit{Summary: sum, Changed: true}, nil
+	case found.End <= sum.LogStart:
+		return Edit{Summary: sum}, nil
+	}
+	if err := checkUpload(sum, found.SegmentSpan, ev.LeaderEpoch); err != nil {
+		return Edit{}, err
+	}
+	e := Edit{Summary: sum}
+	if known {
+		e.Summary.count(old, -1)
+	}
+	err = e.extend(ctx, Segment{
+		SegmentSpan: found.SegmentSpan, StartEpoch: ev.LeaderEpoch, Object: found.Object, DeadlineMs: ctx.NowMs,
+		UploadedMs: cmp.Or(found.UploadedMs, ctx.NowMs), FilteredAt: found.FilteredAt, Generation: found.Generation,
+	}, ev.LeaderEpoch)
+	if err != nil {
+		return Edit{}, err
+	}
+	return e, nil
+}

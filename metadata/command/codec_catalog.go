@@ -1,0 +1,148 @@
+package command
+
+import (
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+	"strandline/metadata/varint"
+)
+
+func appendSegmentChanged(b []byte, v SegmentChanged) []byte {
+	b = append(b, v.Partition.Topic[:]...)
+	b = varint.Int(b, int64(v.Partition.Partition))
+	switch ev := v.Event.(type) {
+	case catalog.StartedEvent:
+		b = catalog.AppendSpan(varint.Int(b, int64(ev.LeaderEpoch)), ev.Span)
+		return varint.Int(b, ev.DeadlineMs)
+	case catalog.PublishedEvent:
+		b = append(varint.Int(b, int64(ev.LeaderEpoch)), ev.ID[:]...)
+		return catalog.AppendObject(b, ev.Object)
+	case catalog.AbandonedEvent:
+		return append(varint.Int(b, int64(ev.LeaderEpoch)), ev.ID[:]...)
+	case catalog.LogStartEvent:
+		return appendInts(b, int64(ev.LeaderEpoch), int64(ev.Offset), int64(ev.BatchBase))
+	case catalog.RemovedEvent:
+		return appendSegmentIDs(varint.Int(b, int64(ev.LeaderEpoch)), ev.IDs)
+	case catalog.SwappedEvent:
+		b = appendSegmentIDs(varint.Int(b, int64(ev.LeaderEpoch)), ev.Inputs)
+		return varint.Int(appendFlaggedObject(append(b, ev.Output[:]...), ev.Object), int64(ev.FilteredAt))
+	case catalog.CleanPointEvent:
+		return appendInts(b, int64(ev.LeaderEpoch), int64(ev.Offset), ev.WaitMs)
+	case catalog.ImportEvent:
+		return appendInts(b, int64(ev.LeaderEpoch), int64(ev.Base), int64(ev.End))
+	case catalog.ResetEvent:
+		return appendInts(b, int64(ev.LeaderEpoch), ev.Generation, int64(ev.Floor), int64(ev.Base))
+	case catalog.RestoredEvent:
+		s := ev.Segment
+		b = appendFlaggedObject(catalog.AppendSpan(varint.Int(b, int64(ev.LeaderEpoch)), s.SegmentSpan), s.Object)
+		return appendInts(b, int64(s.FilteredAt), s.Generation, s.UploadedMs)
+	}
+	return b
+}
+
+// readSegmentChanged returns the reader of the record that carries one kind of event.
+func readSegmentChanged(event func(*varint.Reader) catalog.Event) func(*varint.Reader) Record {
+	return func(r *varint.Reader) Record {
+		return SegmentChanged{Partition: readTopicPartition(r), Event: event(r)}
+	}
+}
+
+func readStarted(r *varint.Reader) catalog.Event {
+	return catalog.StartedEvent{LeaderEpoch: readEpoch(r), Span: catalog.ReadSpan(r), DeadlineMs: r.Int()}
+}
+
+func readPublished(r *varint.Reader) catalog.Event {
+	return catalog.PublishedEvent{LeaderEpoch: readEpoch(r), ID: r.ID(), Object: catalog.ReadObject(r)}
+}
+
+func readAbandoned(r *varint.Reader) catalog.Event {
+	return catalog.AbandonedEvent{LeaderEpoch: readEpoch(r), ID: r.ID()}
+}
+
+func readLogStart(r *varint.Reader) catalog.Event {
+	return catalog.LogStartEvent{LeaderEpoch: readEpoch(r), Offset: readOffset(r), BatchBase: readOffset(r)}
+}
+
+func readRemoved(r *varint.Reader) catalog.Event {
+	return catalog.RemovedEvent{LeaderEpoch: readEpoch(r), IDs: readSegmentIDs(r)}
+}
+
+func readSwapped(r *varint.Reader) catalog.Event {
+	return catalog.SwappedEvent{
+		LeaderEpoch: readEpoch(r), Inputs: readSegmentIDs(r), Output: r.ID(), Object: readFlaggedObject(r), FilteredAt: readOffset(r),
+	}
+}
+
+func readCleanPoint(r *varint.Reader) catalog.Event {
+	return catalog.CleanPointEvent{LeaderEpoch: readEpoch(r), Offset: readOffset(r), WaitMs: r.Int()}
+}
+
+func readImport(r *varint.Reader) catalog.Event {
+	return catalog.ImportEvent{LeaderEpoch: readEpoch(r), Base: readOffset(r), End: readOffset(r)}
+}
+
+func readReset(r *varint.Reader) catalog.Event {
+	return catalog.ResetEvent{LeaderEpoch: readEpoch(r), Generation: r.Int(), Floor: readOffset(r), Base: readOffset(r)}
+}
+
+func readRestored(r *varint.Reader) catalog.Event {
+	return catalog.RestoredEvent{LeaderEpoch: readEpoch(r), Segment: request.RestoredSegment{
+		SegmentSpan: catalog.ReadSpan(r), Object: readFlaggedObject(r), FilteredAt: readOffset(r), Generation: r.Int(), UploadedMs: r.Int(),
+	}}
+}
+
+// appendEventExtension appends what version 2 of an event's record adds.
+func appendEventExtension(b []byte, ev catalog.Event) []byte {
+	switch ev := ev.(type) {
+	case catalog.StartedEvent:
+		return varint.Bool(b, ev.Rewrite)
+	case catalog.PublishedEvent:
+		return catalog.AppendFlags(b, ev.Object)
+	}
+	return b
+}
+
+func readEventExtension(r *varint.Reader, ev catalog.Event) catalog.Event {
+	switch ev := ev.(type) {
+	case catalog.StartedEvent:
+		ev.Rewrite = r.Bool()
+		return ev
+	case catalog.PublishedEvent:
+		ev.Object = catalog.ReadFlags(r, ev.Object)
+		return ev
+	}
+	return ev
+}
+
+func appendFlaggedObject(b []byte, o request.ObjectSummary) []byte {
+	return catalog.AppendFlags(catalog.AppendObject(b, o), o)
+}
+
+func readFlaggedObject(r *varint.Reader) request.ObjectSummary {
+	return catalog.ReadFlags(r, catalog.ReadObject(r))
+}
+
+func appendSegmentIDs(b []byte, ids []cluster.SegmentID) []byte {
+	b = varint.Uint(b, uint64(len(ids)))
+	for _, id := range ids {
+		b = append(b, id[:]...)
+	}
+	return b
+}
+
+func readSegmentIDs(r *varint.Reader) []cluster.SegmentID {
+	var ids []cluster.SegmentID
+	for range r.Count(16) {
+		ids = append(ids, r.ID())
+	}
+	return ids
+}
+
+func appendInts(b []byte, values ...int64) []byte {
+	for _, v := range values {
+		b = varint.Int(b, v)
+	}
+	return b
+}
+
+func readOffset(r *varint.Reader) cluster.Offset { return cluster.Offset(r.Int()) }

@@ -1,0 +1,80 @@
+package controller
+
+import (
+	"maps"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// tierCompacted returns config.Topic.TierCompacted, which no broker's setting affects.
+func tierCompacted(overrides map[string]string, tieredByDefault bool) bool {
+	return config.EffectiveTopic(config.Layers{Topic: overrides, TieredByDefault: tieredByDefault}).TierCompacted
+}
+
+// compactsInTier reports whether a record leaves a topic compacted in the tier.
+func (c *Controller) compactsInTier(rec command.Record) bool {
+	switch rec := rec.(type) {
+	case command.TopicCreated:
+		return tierCompacted(rec.Configs, rec.TieredByDefault)
+	case command.ConfigsChanged:
+		t, ok := c.img.TopicByID(rec.Topic)
+		if !ok {
+			return false
+		}
+		after := map[string]string{}
+		maps.Copy(after, t.Configs)
+		for _, change := range rec.Changes {
+			if after[change.Key] = change.Value; change.Delete {
+				delete(after, change.Key)
+			}
+		}
+		return tierCompacted(after, t.TieredByDefault)
+	}
+	return false
+}
+
+// checkMayCompactInTier refuses a topic whose compacted log cannot be in the tier.
+func (c *Controller) checkMayCompactInTier(name string, internal bool) error {
+	if internal {
+		return request.Refuse(request.ErrInvalidConfig, "The internal topic %s cannot be tiered.", name)
+	}
+	if why := c.img.CompactionObstacle(); why != "" {
+		return request.Refuse(request.ErrInvalidConfig, "%s", why)
+	}
+	return nil
+}
+
+// checkStaysTiered refuses to take the tier from a topic that stays compacted in it.
+func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]string) error {
+	if now := c.settings(overrides, t); now.Tiered || !now.CleanupPolicy.Compact() || !tierCompacted(t.Configs, t.TieredByDefault) {
+		return nil
+	}
+	return request.Refuse(request.ErrInvalidConfig, "The tier of the compacted topic %s cannot be switched off, because it holds the only copy "+
+		"of many keys. Copy the topic to a local one. To delete those keys instead, set cleanup.policy=delete first.", t.Name)
+}
+
+// checkDefaultPolicy refuses overrides of a broker, or of all brokers, that would make a
+// tiered topic compacted by default.
+func (c *Controller) checkDefaultPolicy(id cluster.BrokerID, overrides map[string]string) error {
+	compacts := func(overrides map[string]string) bool {
+		l := c.layers(nil, false)
+		if l.Broker = overrides; id == cluster.NoBroker {
+			l.Cluster = nil
+		}
+		return config.EffectiveTopic(l).CleanupPolicy.Compact()
+	}
+	if !compacts(overrides) || compacts(c.img.BrokerConfig(id)) {
+		return nil
+	}
+	for t := range c.img.Topics() {
+		if _, own := t.Configs["cleanup.policy"]; t.Tiered && !own {
+			return request.Refuse(request.ErrInvalidConfig, "log.cleanup.policy cannot include compact, because the tiered topic %s "+
+				"would take it as its default. Set cleanup.policy on every tiered topic first.", t.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package image
+
+import (
+	"fmt"
+	"strings"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+)
+
+// CompactionLevel is the level of VersionFeature from which topics may be compacted in
+// the tier. The first such topic or import raises the level.
+const CompactionLevel cluster.FeatureLevel = 4
+
+// CompactionObstacle says why no topic can be compacted in the tier yet, or "".
+func (i *Image) CompactionObstacle() string {
+	return i.obstacle("Compacted logs in the tier need", CompactionLevel)
+}
+
+// obstacle names the nodes that lack a level. A node that is down counts with the build
+// that it ran last.
+func (i *Image) obstacle(whatNeeds string, level cluster.FeatureLevel) string {
+	var old []string
+	for _, n := range i.nodes {
+		if n.MaxLevel != 0 && n.MaxLevel < level {
+			old = append(old, fmt.Sprintf("node %d (version %s)", n.ID, n.Version))
+		}
+	}
+	if len(old) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s level %d of %s on every node: upgrade %s. "+
+		"Remove a node that is gone for good with `strandline cluster forget`.", whatNeeds, level, VersionFeature, strings.Join(old, ", "))
+}
+
+// RaiseLevel returns the records that finalise TransactionsLevel or a higher level. They
+// belong in one command, because such a level also starts transactions.
+func RaiseLevel(level, transactionVersion cluster.FeatureLevel) []command.Record {
+	return []command.Record{
+		command.FeatureSet{Name: VersionFeature, Level: level},
+		command.FeatureSet{Name: TransactionFeature, Level: transactionVersion},
+	}
+}

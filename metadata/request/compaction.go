@@ -1,0 +1,45 @@
+package request
+
+import (
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+// The requests in this file serve compaction in the tier. A partition's leader sends
+// them. Each can be repeated, and each answer is nil.
+
+// SwapSegments replaces adjacent live segments with one over the same offsets. It
+// raises the partition's generation by one, and its floor to the output's end.
+type SwapSegments struct {
+	Partition   cluster.TopicPartition
+	LeaderEpoch cluster.LeaderEpoch
+	Inputs      []cluster.SegmentID // in offset order
+	Output      cluster.SegmentID   // announced by StartSegment with Rewrite
+	Object      ObjectSummary
+	// FilteredAt is the position of the key index that filtered the output.
+	FilteredAt cluster.Offset
+}
+
+// RecordCleanPoint first makes the recorded clean point the purge point, if it has
+// waited for Wait by the controller's clock. If no clean point waits then, it records
+// Offset as the next one.
+type RecordCleanPoint struct {
+	Partition   cluster.TopicPartition
+	LeaderEpoch cluster.LeaderEpoch
+	Offset      cluster.Offset
+	Wait        time.Duration
+}
+
+// BeginImport discards the partition's remote segments, so that the leader can upload
+// its own compacted log from Base to End. Readers see an empty tier until then.
+type BeginImport struct {
+	Partition   cluster.TopicPartition
+	LeaderEpoch cluster.LeaderEpoch
+	Base        cluster.Offset // of the first upload; the leader has every record from here on
+	End         cluster.Offset // the leader's log end offset
+}
+
+func (SwapSegments) isRequest()     {}
+func (RecordCleanPoint) isRequest() {}
+func (BeginImport) isRequest()      {}
