@@ -7,18 +7,20 @@ import (
 	"io"
 	"time"
 
+	"strandline/broker/leaderepoch"
+	"strandline/broker/recordbatch"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 )
 
-// Object is a segment object before it is stored: the batches in their file, and
-// the sections and footer in memory. It implements objstore.RangeSummer, so that
+// Object is a segment object before it is stored: the batches and the key block in
+// their files, and the index in memory. It implements objstore.RangeSummer, so that
 // an upload reads the segment once. Safe for concurrent use.
 type Object struct {
 	src    Source
 	footer *Footer
 	sum    request.ObjectSummary
-	tail   []byte // sections and footer
+	tail   []byte // the index: sections and footer
 }
 
 func (s *Source) validate() error {
@@ -40,7 +42,16 @@ func Build(ctx context.Context, src Source) (*Object, error) {
 	if err := src.validate(); err != nil {
 		return nil, err
 	}
+	src.Sparse = src.Sparse || src.Rewritten || src.Imported
 	sc := newScanner("", src.Base, src.End, src.Sparse, src.Bytes)
+	keys := &keyWriter{gaveUp: true}
+	if src.KeyScratch != nil {
+		keys = newKeyWriter(&src)
+		sc.onWhole = func(b recordbatch.Batch) error {
+			keys.add(b)
+			return nil
+		}
+	}
 	chunks := make([]uint32, 0, (src.Bytes+ChunkBytes-1)/ChunkBytes)
 	buf := make([]byte, min(ChunkBytes, src.Bytes))
 	for pos := int64(0); pos < src.Bytes; {
@@ -57,30 +68,55 @@ func Build(ctx context.Context, src Source) (*Object, error) {
 		if err := sc.feed(b); err != nil {
 			return nil, err
 		}
+		// A damaged length field must not pull the rest of the segment into memory.
+		if keys.gaveUp || len(sc.whole) > recordbatch.DecodedBytesMax {
+			keys.gaveUp, sc.onWhole, sc.whole = true, nil, nil
+		}
 		chunks = append(chunks, objstore.CRC32C(b))
 		pos += int64(len(b))
 	}
 	if err := sc.finish(); err != nil {
 		return nil, err
 	}
-	return assemble(src, sc, chunks), nil
+	src.inheritEpochs(&sc.stats)
+	return assemble(src, sc, chunks, keys.finish()), nil
 }
 
-// assemble builds the sections and footer that follow the batches.
-func assemble(src Source, sc *scanner, chunks []uint32) *Object {
+// inheritEpochs restores the epochs of batches that compaction has removed. A raised
+// first epoch would show consumers a truncation that never happened.
+func (s *Source) inheritEpochs(st *scanStats) {
+	switch {
+	case s.Rewritten:
+		st.widenEpochs(s.FirstEpoch, s.LastEpoch)
+	case s.Imported:
+		list := leaderepoch.FromEntries(s.Epochs)
+		if first, ok := list.EpochAt(s.Base); ok {
+			st.widenEpochs(first, st.lastEpoch)
+		}
+		if last, ok := list.EpochAt(s.End - 1); ok {
+			st.widenEpochs(st.firstEpoch, last)
+		}
+	}
+}
+
+// assemble builds the index. keyBlock is the key block's section, or empty.
+func assemble(src Source, sc *scanner, chunks []uint32, keyBlock []Section) *Object {
 	st := sc.stats
 	f := &Footer{
-		FormatVersion: FormatVersion, Topic: src.Topic, TopicName: src.TopicName, Partition: src.Partition,
-		Segment: src.Segment, Base: src.Base, End: src.End, Sparse: src.Sparse,
+		FormatVersion: 1, Topic: src.Topic, TopicName: src.TopicName, Partition: src.Partition,
+		Segment: src.Segment, Base: src.Base, End: src.End, Sparse: src.Sparse, Rewritten: src.Rewritten, Imported: src.Imported,
 		LeaderEpoch: src.LeaderEpoch, FirstEpoch: st.firstEpoch, LastEpoch: st.lastEpoch,
 		MinTimestamp: st.minTimestamp, MaxTimestamp: st.maxTimestamp,
 		RecordCount: st.records, BatchCount: st.batches, Created: time.UnixMilli(src.Created.UnixMilli()).UTC(),
-		SegmentBytes: src.Bytes, ChunkBytes: ChunkBytes, ChunkCRC32C: chunks,
+		SegmentBytes: src.Bytes, ChunkBytes: ChunkBytes, ChunkCRC32C: chunks, Sections: keyBlock,
+	}
+	if len(keyBlock) > 0 || src.Rewritten || src.Imported {
+		f.FormatVersion = 2
 	}
 	aborted, abortedCount := appendAborted(nil, src.Aborted, src.Base, src.End)
 	epochs, epochCount := appendEpochs(nil, src.Epochs, src.End)
 	tail := make([]byte, 0, len(sc.offsets)+len(sc.times)+len(aborted)+len(src.ProducerSnapshot)+len(epochs)+
-		fixedBytes+len(src.TopicName)+5*sectionBytes+4*len(chunks)+trailerBytes)
+		fixedBytes+len(src.TopicName)+6*sectionBytes+4*len(chunks)+trailerBytes)
 	for _, s := range []struct {
 		t     SectionType
 		b     []byte
@@ -93,7 +129,7 @@ func assemble(src Source, sc *scanner, chunks []uint32) *Object {
 		{SectionEpochs, epochs, epochCount},
 	} {
 		f.Sections = append(f.Sections, Section{
-			Type: s.t, Flags: mandatory, Position: src.Bytes + int64(len(tail)),
+			Type: s.t, Flags: mandatory, Position: f.indexPosition() + int64(len(tail)),
 			Bytes: int64(len(s.b)), CRC32C: objstore.CRC32C(s.b), Count: s.count,
 		})
 		tail = append(tail, s.b...)
@@ -113,21 +149,30 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 		return 0, fmt.Errorf("position %d", off)
 	}
 	n := 0
-	if off < o.src.Bytes {
-		part := p[:min(int64(len(p)), o.src.Bytes-off)]
-		var err error
-		if n, err = o.src.Batches.ReadAt(part, o.src.Position+off); n < len(part) {
+	for _, file := range []struct {
+		r          io.ReaderAt
+		shift, end int64 // from positions in the object to those in r; in the object
+	}{
+		{o.src.Batches, o.src.Position, o.src.Bytes},
+		{o.src.KeyScratch, -o.src.Bytes, o.sum.IndexPosition},
+	} {
+		if off >= file.end || len(p) == 0 {
+			continue
+		}
+		part := p[:min(int64(len(p)), file.end-off)]
+		m, err := file.r.ReadAt(part, off+file.shift)
+		if n += m; m < len(part) {
 			if err == nil || errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
 			return n, err
 		}
-		p, off = p[n:], off+int64(n)
+		p, off = p[m:], off+int64(m)
 	}
 	if len(p) == 0 {
 		return n, nil
 	}
-	at := off - o.src.Bytes
+	at := off - o.sum.IndexPosition
 	if at >= int64(len(o.tail)) {
 		return n, io.EOF
 	}
@@ -139,7 +184,7 @@ func (o *Object) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // RangeCRC32C implements objstore.RangeSummer for ranges that begin and end at a
-// multiple of ChunkBytes or at the object's ends.
+// multiple of ChunkBytes or at the object's ends, and do not cut the key block.
 func (o *Object) RangeCRC32C(off, n int64) (uint32, bool) {
 	end := off + n
 	if off < 0 || n < 0 || end > o.Size() || off%ChunkBytes != 0 && off < o.src.Bytes || end%ChunkBytes != 0 && end < o.src.Bytes {
@@ -149,7 +194,14 @@ func (o *Object) RangeCRC32C(off, n int64) (uint32, bool) {
 	for pos := off; pos < min(end, o.src.Bytes); pos += ChunkBytes {
 		c.Add(o.footer.ChunkCRC32C[pos/ChunkBytes], min(ChunkBytes, o.src.Bytes-pos))
 	}
-	if from, to := max(off, o.src.Bytes)-o.src.Bytes, end-o.src.Bytes; to > from {
+	index := o.sum.IndexPosition
+	if keys, ok := o.footer.keySection(); ok && off < index && end > keys.Position {
+		if off > keys.Position || end < index {
+			return 0, false
+		}
+		c.Add(keys.CRC32C, keys.Bytes)
+	}
+	if from, to := max(off, index)-index, end-index; to > from {
 		c.Add(objstore.CRC32C(o.tail[from:to]), to-from)
 	}
 	return c.Sum(), true

@@ -112,7 +112,7 @@ func TestObjectsThatContradictThemselves(t *testing.T) {
 		{"a section that ends early", footer(func(f *segmentobject.Footer) { f.Sections[4].Bytes-- }), footerAt, segmentobject.ErrCorrupt, "the sections end at"},
 		{"another body", footer(func(f *segmentobject.Footer) { f.BodyCRC32C++ }), footerAt, segmentobject.ErrCorrupt, "checksum before the footer"},
 		{"another chunk", footer(func(f *segmentobject.Footer) { f.ChunkCRC32C[0]++ }), footerAt, segmentobject.ErrCorrupt, "checksum before the footer"},
-		{"version 2", footer(func(f *segmentobject.Footer) { f.FormatVersion = 2 }), anywhere, segmentobject.ErrVersion, "has version 2, this program reads up to 1"},
+		{"version 3", footer(func(f *segmentobject.Footer) { f.FormatVersion = 3 }), anywhere, segmentobject.ErrVersion, "has version 3, this program reads up to 2"},
 		{"version 0", footer(func(f *segmentobject.Footer) { f.FormatVersion = 0 }), footerAt, segmentobject.ErrCorrupt, "format version 0"},
 		{"version -1", footer(func(f *segmentobject.Footer) { f.FormatVersion = -1 }), footerAt, segmentobject.ErrCorrupt, "format version -1"},
 
@@ -245,7 +245,7 @@ func TestFooterLimits(t *testing.T) {
 	x, err := open(t, whole)
 	require.NoError(t, err)
 	_, err = segmentobject.ParseIndexForTesting("k.seg", whole[x.Summary().IndexPosition-1:], int64(len(whole)))
-	requireCorruptAt(t, err, int64(len(whole))-footerBytes(whole), "the batches end at")
+	requireCorruptAt(t, err, int64(len(whole))-footerBytes(whole), "the index begins at")
 }
 
 func footerBytes(b []byte) int64 { return int64(binary.BigEndian.Uint32(b[len(b)-16:])) }

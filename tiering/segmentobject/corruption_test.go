@@ -186,8 +186,10 @@ func FuzzParseIndex(f *testing.F) {
 	f.Add(body, int64(len(body)), true)
 	f.Add(body, int64(len(body)), false)
 	f.Add(body[o.Summary().IndexPosition:], int64(len(body)), true)
-	if golden, err := os.ReadFile(filepath.Join("testdata", "object_v1.seg")); err == nil {
-		f.Add(golden, int64(len(golden)), true)
+	for _, name := range []string{"object_v1.seg", "object_v2.seg"} {
+		if golden, err := os.ReadFile(filepath.Join("testdata", name)); err == nil {
+			f.Add(golden, int64(len(golden)), true)
+		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte, size int64, reseal bool) {
 		if reseal {

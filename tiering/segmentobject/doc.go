@@ -4,8 +4,9 @@
 // draws the bytes.
 //
 // Owns: Build, which reads a segment once, verifies every batch and returns the
-// object as an objstore.Body that is not buffered; Index, the part after the
-// batches, read with one GET; Verify, which checks a whole object.
+// object as an objstore.Body that is not buffered; Index, the part that a
+// fetch needs, read with one GET; readers that stream an object's batches or keys for
+// compaction; Verify, which checks a whole object.
 //
 // May not touch: the catalog, leadership, the local log beyond an io.ReaderAt.
 //
@@ -20,8 +21,12 @@
 //     was compared.
 //   - S4 The object alone is enough: with its key and size, or with its
 //     ObjectSummary, any reader can serve it.
+//   - S5 Writing or reading a key block takes memory for one batch and one frame,
+//     whatever the size of the object. A fetch never loads the block.
+//   - S6 An object is of version 2 only if it has a key block, or is rewritten or
+//     imported.
 //
-// Goroutines: none. Files: none.
+// Goroutines: none. Files: none; a key block is written to the caller's Scratch.
 //
 // Errors: *CorruptError (key, position, cause; errors.Is ErrCorrupt) for bytes
 // that are wrong, ErrVersion for a format that is newer, errors of the store.

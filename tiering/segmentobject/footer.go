@@ -11,8 +11,9 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// FormatVersion is the version that Build writes.
-const FormatVersion = 1
+// FormatVersion is the highest version that this package reads and writes. Build
+// writes version 1 unless the object needs something of version 2.
+const FormatVersion = 2
 
 // ChunkBytes is the unit of the checksums over the batches in the objects that
 // Build writes. Readers take it from the footer.
@@ -34,14 +35,15 @@ const (
 // SectionType names a section. The numbers never change.
 type SectionType uint16
 
-// The sections of version 1, in the order in which they lie. 6 is reserved for
-// the key hashes of compacted topics.
+// The sections. Types 1 to 5 lie in this order. The key block of version 2 lies
+// before them, and is no part of the index.
 const (
 	SectionOffsets          SectionType = 1
 	SectionTimes            SectionType = 2
 	SectionAborted          SectionType = 3
 	SectionProducerSnapshot SectionType = 4
 	SectionEpochs           SectionType = 5
+	SectionKeys             SectionType = 6
 )
 
 // mandatory is the flag of a section that a reader must understand.
@@ -66,8 +68,11 @@ type Footer struct {
 	Segment       cluster.SegmentID
 	Base, End     cluster.Offset
 	Sparse        bool
-	LeaderEpoch   cluster.LeaderEpoch // of the leader that uploaded
-	// FirstEpoch and LastEpoch are those of the first and last batch.
+	// Rewritten and Imported are as in Source.
+	Rewritten, Imported bool
+	LeaderEpoch         cluster.LeaderEpoch // of the leader that uploaded
+	// FirstEpoch and LastEpoch are those of the first and last batch. In a rewritten
+	// or imported object they include the batches that compaction has removed.
 	FirstEpoch, LastEpoch      cluster.LeaderEpoch
 	MinTimestamp, MaxTimestamp int64 // ms; -1: none
 	RecordCount, BatchCount    int64
@@ -80,7 +85,26 @@ type Footer struct {
 	ChunkCRC32C []uint32
 }
 
-const flagSparse = 1
+// The flags of a footer. Version 1 has only the first.
+const (
+	flagSparse = 1 << iota
+	flagRewritten
+	flagImported
+)
+
+// keySection returns the section of the key block, if there is one.
+func (f *Footer) keySection() (Section, bool) {
+	if f.FormatVersion < 2 || len(f.Sections) == 0 || f.Sections[0].Type != SectionKeys {
+		return Section{}, false
+	}
+	return f.Sections[0], true
+}
+
+// indexPosition is where the index begins: after the batches and the key block.
+func (f *Footer) indexPosition() int64 {
+	keys, _ := f.keySection()
+	return f.SegmentBytes + keys.Bytes
+}
 
 // bodyCRC combines the checksums of chunks and sections.
 func (f *Footer) bodyCRC() uint32 {
@@ -112,6 +136,12 @@ func (f *Footer) append(b []byte) []byte {
 	var flags uint16
 	if f.Sparse {
 		flags |= flagSparse
+	}
+	if f.Rewritten {
+		flags |= flagRewritten
+	}
+	if f.Imported {
+		flags |= flagImported
 	}
 	b = be.AppendUint16(b, uint16(f.FormatVersion))
 	b = be.AppendUint16(b, flags)
@@ -189,13 +219,13 @@ func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 		return nil, corrupt(key, start, "footer checksum: stored %08x, computed %08x", sum, got)
 	}
 	r := fields{b: b[:n-trailerBytes]}
-	if v := int16(r.u16()); v != FormatVersion {
-		if v > FormatVersion {
-			return nil, fmt.Errorf("%w: %s has version %d, this program reads up to %d", ErrVersion, key, v, FormatVersion)
-		}
+	f := &Footer{FormatVersion: int16(r.u16())}
+	switch v := f.FormatVersion; {
+	case v > FormatVersion:
+		return nil, fmt.Errorf("%w: %s has version %d, this program reads up to %d", ErrVersion, key, v, FormatVersion)
+	case v < 1:
 		return nil, corrupt(key, start, "format version %d", v)
 	}
-	f := &Footer{FormatVersion: FormatVersion}
 	chunks, sections, name := f.readFixed(&r)
 	if int64(len(r.b)) != int64(name)+int64(sections)*sectionBytes+int64(chunks)*4 {
 		return nil, corrupt(key, start, "footer of %d bytes does not fit its %d sections and %d chunks", n, sections, chunks)
@@ -208,7 +238,11 @@ func parseFooter(key string, b []byte, objectBytes int64) (*Footer, error) {
 }
 
 func (f *Footer) readFixed(r *fields) (chunks uint32, sections, name uint16) {
-	f.Sparse = r.u16()&flagSparse != 0
+	flags := r.u16()
+	f.Sparse = flags&flagSparse != 0
+	if f.FormatVersion >= 2 {
+		f.Rewritten, f.Imported = flags&flagRewritten != 0, flags&flagImported != 0
+	}
 	f.Topic = cluster.TopicID(r.take(16))
 	f.Partition = int32(r.u32())
 	f.Segment = cluster.SegmentID(r.take(16))
@@ -269,8 +303,8 @@ func (f *Footer) summary(footer []byte) request.ObjectSummary {
 	return request.ObjectSummary{
 		ObjectBytes:   end + int64(len(footer)),
 		SegmentBytes:  f.SegmentBytes,
-		IndexPosition: f.SegmentBytes,
-		IndexBytes:    end - f.SegmentBytes,
+		IndexPosition: f.indexPosition(),
+		IndexBytes:    end - f.indexPosition(),
 		FooterBytes:   int64(len(footer)),
 		MinTimestamp:  f.MinTimestamp,
 		MaxTimestamp:  f.MaxTimestamp,
@@ -278,6 +312,8 @@ func (f *Footer) summary(footer []byte) request.ObjectSummary {
 		FirstEpoch:    f.FirstEpoch,
 		LastEpoch:     f.LastEpoch,
 		FormatVersion: f.FormatVersion,
+		Rewritten:     f.Rewritten,
+		Imported:      f.Imported,
 		CRC32C:        objstore.CombineCRC32C(f.BodyCRC32C, objstore.CRC32C(footer), int64(len(footer))),
 	}
 }

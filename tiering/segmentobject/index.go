@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
@@ -13,8 +14,8 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// Index is everything of an object but the batches. It is immutable and safe for
-// concurrent use; all of it has been verified (S3).
+// Index is everything of an object but the batches and the key block. It is
+// immutable and safe for concurrent use; all of it has been verified (S3).
 type Index struct {
 	key      string
 	footer   *Footer
@@ -25,6 +26,8 @@ type Index struct {
 	aborted  []producerstate.AbortedTxn
 	snapshot []byte
 	epochs   []leaderepoch.Entry
+	// abortedSet is built at its first use, since fetches do not need it.
+	abortedSet func() abortedSet
 }
 
 // ReadIndex fetches the index with one GET, using the catalog's summary.
@@ -89,15 +92,15 @@ func OpenIndex(ctx context.Context, s objstore.Store, key string, size int64) (*
 	if err != nil {
 		return nil, err
 	}
-	if need := size - f.SegmentBytes; need <= n {
+	if need := size - f.indexPosition(); need <= n {
 		tail = tail[n-need:]
-	} else if tail, err = objstore.ReadRange(ctx, s, key, f.SegmentBytes, need); err != nil {
+	} else if tail, err = objstore.ReadRange(ctx, s, key, f.indexPosition(), need); err != nil {
 		return nil, err
 	}
 	return parseIndex(key, tail, size)
 }
 
-// parseIndex reads b, the last bytes of an object from its first section on.
+// parseIndex reads b, the last bytes of an object from its index on.
 func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 	n, err := footerBytes(key, b, objectBytes)
 	if err != nil {
@@ -111,13 +114,18 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.SegmentBytes != objectBytes-int64(len(b)) {
-		return nil, corrupt(key, objectBytes-n, "the batches end at %d, expected %d", f.SegmentBytes, objectBytes-int64(len(b)))
+	if f.indexPosition() != objectBytes-int64(len(b)) {
+		return nil, corrupt(key, objectBytes-n, "the index begins at %d, expected %d", f.indexPosition(), objectBytes-int64(len(b)))
 	}
 	x := &Index{key: key, footer: f, sum: f.summary(footer), bytes: int64(len(b)) + int64(len(f.ChunkCRC32C))*4}
 	seen := map[SectionType]bool{}
-	for _, s := range f.Sections {
-		data := sections[s.Position-f.SegmentBytes:][:s.Bytes]
+	x.abortedSet = sync.OnceValue(func() abortedSet { return newAbortedSet(x.aborted) })
+	table := f.Sections
+	if x.HasKeyBlock() {
+		table, seen[SectionKeys] = table[1:], true
+	}
+	for _, s := range table {
+		data := sections[s.Position-f.indexPosition():][:s.Bytes]
 		if got := objstore.CRC32C(data); got != s.CRC32C {
 			return nil, corrupt(key, s.Position, "section of type %d: stored checksum %08x, computed %08x", s.Type, s.CRC32C, got)
 		}
@@ -135,7 +143,7 @@ func parseIndex(key string, b []byte, objectBytes int64) (*Index, error) {
 		}
 	}
 	if x.offsets.len() == 0 || x.offsets.position(0) != 0 || x.offsets.first(x.offsets.len()-1) >= int64(f.End-f.Base) {
-		return nil, corrupt(key, f.SegmentBytes, "the offset index does not cover the batches")
+		return nil, corrupt(key, f.indexPosition(), "the offset index does not cover the batches")
 	}
 	return x, nil
 }

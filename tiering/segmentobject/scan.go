@@ -14,8 +14,8 @@ const IndexIntervalBytes = 16 << 10
 const crcStart = 21
 
 // scanner reads batches from a stream that comes in pieces, verifies them (S2)
-// and collects the data for the footer and indexes. It buffers a header, never a
-// batch.
+// and collects the data for the footer and indexes. It buffers a header, and a whole
+// batch only for onWhole.
 type scanner struct {
 	key       string
 	base, end cluster.Offset
@@ -32,6 +32,9 @@ type scanner struct {
 	// onBatch, if set, receives each verified batch, with the highest timestamp
 	// before it, instead of the indexes being built.
 	onBatch func(b recordbatch.Batch, position, maxBefore int64) error
+	// onWhole, if set, receives each verified batch with its records.
+	onWhole func(b recordbatch.Batch) error
+	whole   []byte // of the current batch, so far
 
 	next        cluster.Offset // the current batch may not start below it
 	nextIndexed int64          // position from which on a batch gets an entry
@@ -46,6 +49,11 @@ type scanStats struct {
 	minTimestamp, maxTimestamp int64 // ms; -1: none
 	records, batches           int64
 	firstEpoch, lastEpoch      cluster.LeaderEpoch
+}
+
+// widenEpochs adds the epochs of batches that compaction has removed.
+func (st *scanStats) widenEpochs(first, last cluster.LeaderEpoch) {
+	st.firstEpoch, st.lastEpoch = min(st.firstEpoch, first), max(st.lastEpoch, last)
 }
 
 func newScanner(key string, base, end cluster.Offset, sparse bool, bytes int64) *scanner {
@@ -77,6 +85,9 @@ func (s *scanner) feed(b []byte) error {
 		}
 		n := min(s.left, int64(len(b)))
 		s.crc = objstore.UpdateCRC32C(s.crc, b[:n])
+		if s.onWhole != nil {
+			s.whole = append(s.whole, b[:n]...)
+		}
 		s.left -= n
 		s.pos += n
 		b = b[n:]
@@ -104,6 +115,9 @@ func (s *scanner) begin() error {
 	}
 	s.left = int64(size) - recordbatch.HeaderBytes
 	s.crc = objstore.CRC32C(s.header[crcStart:])
+	if s.onWhole != nil {
+		s.whole = append(s.whole[:0], b...)
+	}
 	return nil
 }
 
@@ -132,6 +146,9 @@ func (s *scanner) finishBatch() error {
 	}
 	s.count(b)
 	s.next, s.have = next, 0
+	if s.onWhole != nil {
+		return s.onWhole(s.whole)
+	}
 	return nil
 }
 

@@ -40,4 +40,24 @@ type Source struct {
 	Epochs []leaderepoch.Entry
 	// Created is written into the footer.
 	Created time.Time
+
+	// The rest is for compacted topics. It makes an object of version 2, which
+	// may be written only from format level 4 on.
+
+	// KeyScratch, if set, asks for a key block, and holds it until the upload has
+	// ended. The object has no block if that would exceed a fifth of Bytes, or if
+	// a write to KeyScratch fails.
+	KeyScratch Scratch
+	// Rewritten marks the output of a rewrite. Imported marks a segment of a log
+	// that was compacted before it was tiered. Both imply Sparse.
+	Rewritten, Imported bool
+	// FirstEpoch and LastEpoch are read only if Rewritten is set: the first epoch
+	// of the first input, and the last epoch of the last input.
+	FirstEpoch, LastEpoch cluster.LeaderEpoch
+}
+
+// Scratch is an empty temporary file. The caller closes and removes it.
+type Scratch interface {
+	io.ReaderAt
+	io.WriterAt
 }

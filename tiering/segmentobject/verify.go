@@ -1,16 +1,17 @@
 package segmentobject
 
 import (
+	"bytes"
 	"context"
-	"io"
+	"iter"
 
 	"strandline/broker/recordbatch"
 	"strandline/tiering/objstore"
 )
 
 // Verify reads a whole object, of which only key and size need be known, and
-// checks every checksum and every batch, and that the footer matches the batches.
-// A negative size is looked up in the store.
+// checks every checksum and every batch, and that the footer and the key block
+// match the batches. A negative size is looked up in the store.
 func Verify(ctx context.Context, s objstore.Store, key string, size int64) (*Index, error) {
 	x, err := OpenIndex(ctx, s, key, size)
 	if err != nil {
@@ -22,37 +23,51 @@ func Verify(ctx context.Context, s objstore.Store, key string, size int64) (*Ind
 		return nil, err
 	}
 	defer func() { _ = r.Close() }()
-	sc := newScanner(key, f.Base, f.End, f.Sparse, f.SegmentBytes)
+	sc := x.scanner()
 	check := indexCheck{x: x}
 	sc.onBatch = check.batch
-	buf := make([]byte, min(f.ChunkBytes, f.SegmentBytes))
-	for pos := int64(0); pos < f.SegmentBytes; {
-		b := buf[:min(int64(len(buf)), f.SegmentBytes-pos)]
-		if _, err := io.ReadFull(r, b); err != nil {
-			if err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return nil, err
-		}
-		if err := x.VerifyChunks(pos, b); err != nil {
-			return nil, err
-		}
-		if err := sc.feed(b); err != nil {
-			return nil, err
-		}
-		pos += int64(len(b))
-	}
-	if err := sc.finish(); err != nil {
+	if err := x.scan(r, sc); err != nil {
 		return nil, err
 	}
 	st := scanStats{f.MinTimestamp, f.MaxTimestamp, f.RecordCount, f.BatchCount, f.FirstEpoch, f.LastEpoch}
+	if f.Rewritten || f.Imported {
+		sc.stats.widenEpochs(f.FirstEpoch, f.LastEpoch)
+	}
 	if sc.stats != st {
 		return nil, corrupt(key, f.end(), "the footer says %+v of batches that are %+v", st, sc.stats)
 	}
 	if check.offsets != x.offsets.len() || check.times != x.times.len() {
-		return nil, corrupt(key, f.SegmentBytes, "index entries for positions at which no batch starts")
+		return nil, corrupt(key, f.indexPosition(), "index entries for positions at which no batch starts")
+	}
+	if x.HasKeyBlock() {
+		if err := x.verifyKeyBlock(ctx, fromStore(s, key)); err != nil {
+			return nil, err
+		}
 	}
 	return x, nil
+}
+
+// verifyKeyBlock compares the key block with the batches, which it reads again.
+func (x *Index) verifyKeyBlock(ctx context.Context, get getRange) error {
+	next, stop := iter.Pull2(x.keyBlock(ctx, get))
+	defer stop()
+	for want, err := range x.batchKeys(ctx, get) {
+		if err != nil {
+			return err
+		}
+		got, err, _ := next()
+		if err != nil {
+			return err
+		}
+		if got.Offset != want.Offset || got.Kind != want.Kind || got.Bytes != want.Bytes || !bytes.Equal(got.Key, want.Key) {
+			return corrupt(x.key, x.footer.SegmentBytes, "the key block differs from the batches at offset %d", want.Offset)
+		}
+	}
+	extra, err, more := next()
+	if more && err == nil {
+		err = corrupt(x.key, x.footer.SegmentBytes, "the key block goes on after the batches, at offset %d", extra.Offset)
+	}
+	return err
 }
 
 // indexCheck compares the indexes with the batches, both in the order of

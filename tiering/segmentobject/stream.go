@@ -1,0 +1,180 @@
+package segmentobject
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+
+	"strandline/broker/recordbatch"
+	"strandline/tiering/objstore"
+)
+
+// windowBytes is the most that one GET of a streaming reader asks for. Each
+// answer is read whole, so a slow caller holds no connection open.
+const windowBytes = 8 << 20
+
+// getRange fills b with an object's bytes from a position on.
+type getRange func(ctx context.Context, b []byte, position int64) error
+
+func fromStore(s objstore.Store, key string) getRange {
+	return func(ctx context.Context, b []byte, position int64) error {
+		r, err := s.Get(ctx, key, position, int64(len(b)))
+		if err != nil {
+			return err
+		}
+		if _, err = io.ReadFull(r, b); errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		if err = errors.Join(err, r.Close()); err != nil {
+			return fmt.Errorf("read %d bytes at %d of %q: %w", len(b), position, key, err)
+		}
+		return nil
+	}
+}
+
+// window reads a range of an object in order, windowBytes at a time.
+type window struct {
+	ctx           context.Context
+	get           getRange
+	position, end int64 // of the bytes that are not fetched yet
+	buf, unread   []byte
+}
+
+func newWindow(ctx context.Context, get getRange, position, n int64) *window {
+	return &window{ctx: ctx, get: get, position: position, end: position + n, buf: make([]byte, min(n, windowBytes))}
+}
+
+func (w *window) Read(p []byte) (int, error) {
+	if w.ctx.Err() != nil {
+		return 0, context.Cause(w.ctx)
+	}
+	if len(w.unread) == 0 {
+		b := w.buf[:min(int64(len(w.buf)), w.end-w.position)]
+		if len(b) == 0 {
+			return 0, io.EOF
+		}
+		if err := w.get(w.ctx, b, w.position); err != nil {
+			return 0, err
+		}
+		w.unread, w.position = b, w.position+int64(len(b))
+	}
+	n := copy(p, w.unread)
+	w.unread = w.unread[n:]
+	return n, nil
+}
+
+// Batches yields the object's batches in order, past any cache. Each is verified
+// (S2, S3), and valid until the next step. An error is the last pair.
+func (x *Index) Batches(ctx context.Context, s objstore.Store) iter.Seq2[recordbatch.Batch, error] {
+	return x.batches(ctx, fromStore(s, x.key))
+}
+
+// errStopped ends a scan whose reader wants no more.
+var errStopped = errors.New("stopped")
+
+func (x *Index) batches(ctx context.Context, get getRange) iter.Seq2[recordbatch.Batch, error] {
+	return func(yield func(recordbatch.Batch, error) bool) {
+		sc := x.scanner()
+		sc.onBatch = func(recordbatch.Batch, int64, int64) error { return nil }
+		sc.onWhole = func(b recordbatch.Batch) error {
+			if !yield(b, nil) {
+				return errStopped
+			}
+			return nil
+		}
+		err := x.scan(newWindow(ctx, get, 0, x.footer.SegmentBytes), sc)
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(nil, err)
+		}
+	}
+}
+
+func (x *Index) scanner() *scanner {
+	f := x.footer
+	return newScanner(x.key, f.Base, f.End, f.Sparse, f.SegmentBytes)
+}
+
+// scan feeds all batches from r to a scanner, each chunk after its checksum.
+func (x *Index) scan(r io.Reader, sc *scanner) error {
+	f := x.footer
+	buf := make([]byte, min(f.ChunkBytes, f.SegmentBytes))
+	for pos := int64(0); pos < f.SegmentBytes; {
+		b := buf[:min(int64(len(buf)), f.SegmentBytes-pos)]
+		if _, err := io.ReadFull(r, b); err != nil {
+			if err == io.EOF {
+				err = io.ErrUnexpectedEOF
+			}
+			return err
+		}
+		if err := x.VerifyChunks(pos, b); err != nil {
+			return err
+		}
+		if err := sc.feed(b); err != nil {
+			return err
+		}
+		pos += int64(len(b))
+	}
+	return sc.finish()
+}
+
+// HasKeyBlock reports whether Keys can do without reading the batches.
+func (x *Index) HasKeyBlock() bool {
+	_, ok := x.footer.keySection()
+	return ok
+}
+
+// IsAborted reports whether b, a batch of this object, holds records of an aborted
+// transaction.
+func (x *Index) IsAborted(b recordbatch.Batch) bool { return x.abortedSet().holds(b) }
+
+// Keys yields the object's key entries in offset order, past any cache. It reads
+// the key block, or the batches if there is none; the entries are the same. An
+// error is the last pair.
+func (x *Index) Keys(ctx context.Context, s objstore.Store) iter.Seq2[KeyEntry, error] {
+	return x.keys(ctx, fromStore(s, x.key))
+}
+
+// Keys is Index.Keys for an object that is not stored yet: it reads local files.
+func (o *Object) Keys(ctx context.Context) iter.Seq2[KeyEntry, error] {
+	x, err := parseIndex("", o.tail, o.Size())
+	if err != nil {
+		return func(yield func(KeyEntry, error) bool) { yield(KeyEntry{}, err) }
+	}
+	return x.keys(ctx, func(_ context.Context, b []byte, position int64) error {
+		_, err := o.ReadAt(b, position)
+		return err
+	})
+}
+
+func (x *Index) keys(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
+	if x.HasKeyBlock() {
+		return x.keyBlock(ctx, get)
+	}
+	return x.batchKeys(ctx, get)
+}
+
+// batchKeys yields the key entries that the batches themselves give.
+func (x *Index) batchKeys(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
+	return func(yield func(KeyEntry, error) bool) {
+		entries := entryReader{aborted: x.abortedSet()}
+		var position int64
+		for b, err := range x.batches(ctx, get) {
+			if err != nil {
+				yield(KeyEntry{}, err)
+				return
+			}
+			for e, err := range entries.of(b) {
+				if err != nil {
+					yield(KeyEntry{}, &CorruptError{Key: x.key, Position: position, Cause: err})
+					return
+				}
+				if !yield(e, nil) {
+					return
+				}
+			}
+			position += int64(len(b))
+		}
+	}
+}
