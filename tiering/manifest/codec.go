@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -17,20 +18,40 @@ const (
 	headBytes     = 8
 	tailBytes     = 4
 
+	// compactedVersion is the version of the manifests and runs of a compacted partition.
+	compactedVersion = 2
+
 	kindManifest = 1
 	kindRun      = 2
 
 	flagDeleted  = 1
 	flagInternal = 2
+
+	flagRewritten = 1
+	flagImported  = 2
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // encoder appends to b.
-type encoder struct{ b []byte }
+type encoder struct {
+	b         []byte
+	compacted bool
+}
 
-func newEncoder(kind byte) *encoder {
-	return &encoder{append([]byte(magic), formatVersion, kind, 0, 0)}
+func newEncoder(kind byte, compacted bool) *encoder {
+	version := byte(formatVersion)
+	if compacted {
+		version = compactedVersion
+	}
+	return &encoder{append([]byte(magic), version, kind, 0, 0), compacted}
+}
+
+func flagIf(set bool, flag uint64) uint64 {
+	if set {
+		return flag
+	}
+	return 0
 }
 
 func (e *encoder) seal() []byte {
@@ -47,7 +68,7 @@ func (e *encoder) string(s string) {
 
 // Encode gives the bytes of a manifest object.
 func (m *Manifest) Encode() []byte {
-	e := newEncoder(kindManifest)
+	e := newEncoder(kindManifest, m.Compacted())
 	e.string(m.ClusterID)
 	e.string(m.Location)
 	e.string(m.TopicName)
@@ -57,17 +78,14 @@ func (m *Manifest) Encode() []byte {
 	e.varint(int64(m.LeaderEpoch))
 	e.uvarint(m.Sequence)
 	e.varint(m.CreatedMs)
-	var flags uint64
-	if m.Deleted {
-		flags |= flagDeleted
-	}
-	if m.Internal {
-		flags |= flagInternal
-	}
-	e.uvarint(flags)
+	e.uvarint(flagIf(m.Deleted, flagDeleted) | flagIf(m.Internal, flagInternal))
 	e.varint(int64(m.LogStart))
 	e.varint(int64(m.RemoteEnd))
 	e.varint(int64(m.LiveStart))
+	if e.compacted {
+		e.uvarint(uint64(m.Generation))
+		e.varint(int64(m.Floor))
+	}
 	keys := make([]string, 0, len(m.Configs))
 	for k := range m.Configs {
 		keys = append(keys, k)
@@ -86,6 +104,9 @@ func (m *Manifest) Encode() []byte {
 		e.uvarint(uint64(r.Count))
 		e.uvarint(uint64(r.Bytes))
 		e.uvarint(uint64(r.CRC32C))
+		if e.compacted {
+			e.b = append(e.b, r.Digest[:]...)
+		}
 	}
 	e.segments(m.Segments)
 	return e.seal()
@@ -93,7 +114,7 @@ func (m *Manifest) Encode() []byte {
 
 // Encode gives the bytes of a run object.
 func (r *Run) Encode() []byte {
-	e := newEncoder(kindRun)
+	e := newEncoder(kindRun, r.Compacted)
 	e.id(r.Partition.Topic)
 	e.uvarint(uint64(r.Partition.Partition))
 	e.segments(r.Segments)
@@ -123,6 +144,12 @@ func (e *encoder) segments(list []Segment) {
 		e.varint(int64(o.FirstEpoch))
 		e.varint(int64(o.LastEpoch))
 		e.uvarint(uint64(o.CRC32C))
+		if e.compacted {
+			e.uvarint(flagIf(o.Rewritten, flagRewritten) | flagIf(o.Imported, flagImported))
+			e.varint(int64(s.FilteredAt))
+			e.uvarint(uint64(s.Generation))
+			e.varint(s.UploadedMs)
+		}
 		end, key = s.End, s.Key
 	}
 }
@@ -141,6 +168,8 @@ type decoder struct {
 	b   []byte
 	pos int
 	err error
+
+	compacted bool
 }
 
 // open checks the envelope.
@@ -151,14 +180,14 @@ func open(key string, b []byte, kind byte) (*decoder, error) {
 		return nil, &CorruptError{key, 0, "not a manifest"}
 	case crc32.Checksum(b[:len(b)-tailBytes], castagnoli) != binary.BigEndian.Uint32(b[len(b)-tailBytes:]):
 		return nil, &CorruptError{key, len(b) - tailBytes, "checksum does not match"}
-	case b[4] != formatVersion:
-		return nil, fmt.Errorf("%q has version %d, this release knows %d: %w", key, b[4], formatVersion, ErrVersion)
+	case b[4] != formatVersion && b[4] != compactedVersion:
+		return nil, fmt.Errorf("%q has version %d, this release knows %d: %w", key, b[4], compactedVersion, ErrVersion)
 	case b[5] != kind:
 		return nil, &CorruptError{key, 5, fmt.Sprintf("kind %d, want %d", b[5], kind)}
 	case b[6] != 0 || b[7] != 0:
 		return nil, &CorruptError{key, 6, "reserved bytes are not zero"}
 	}
-	d.b = b[:len(b)-tailBytes]
+	d.b, d.compacted = b[:len(b)-tailBytes], b[4] == compactedVersion
 	return d, nil
 }
 
@@ -210,7 +239,7 @@ func (d *decoder) epoch() cluster.LeaderEpoch {
 func (d *decoder) bytes(n int) []byte {
 	if d.err != nil || n > len(d.b)-d.pos {
 		d.fail("cut short")
-		return make([]byte, min(n, 16))
+		return make([]byte, min(n, sha256.Size))
 	}
 	b := d.b[d.pos : d.pos+n]
 	d.pos += n
@@ -250,6 +279,11 @@ func Decode(key string, b []byte) (*Manifest, error) {
 	flags := d.uvarintMax(flagDeleted | flagInternal)
 	m.Deleted, m.Internal = flags&flagDeleted != 0, flags&flagInternal != 0
 	m.LogStart, m.RemoteEnd, m.LiveStart = cluster.Offset(d.varint()), cluster.Offset(d.varint()), cluster.Offset(d.varint())
+	if d.compacted {
+		if m.Generation, m.Floor = d.nonNegative(), cluster.Offset(d.varintIn(0, math.MaxInt64)); !m.Compacted() {
+			d.fail("version 2 without a generation")
+		}
+	}
 	last := ""
 	for i, n := 0, d.count(2); i < n && d.err == nil; i++ {
 		k, v := d.string(), d.string()
@@ -266,6 +300,9 @@ func Decode(key string, b []byte) (*Manifest, error) {
 			Key: d.string(), Base: cluster.Offset(d.varint()), End: cluster.Offset(d.varint()),
 			Count: int32(d.uvarintMax(math.MaxInt32)), Bytes: d.nonNegative(), CRC32C: uint32(d.uvarintMax(math.MaxUint32)),
 		})
+		if d.compacted {
+			m.Runs[i].Digest = [sha256.Size]byte(d.bytes(sha256.Size))
+		}
 	}
 	m.Segments = d.segments()
 	return m, d.end()
@@ -277,7 +314,7 @@ func DecodeRun(key string, b []byte) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Run{}
+	r := &Run{Compacted: d.compacted}
 	r.Partition.Topic = d.id()
 	r.Partition.Partition = int32(d.uvarintMax(math.MaxInt32))
 	r.Segments = d.segments()
@@ -314,6 +351,11 @@ func (d *decoder) segments() []Segment {
 		o.RecordCount = d.nonNegative()
 		o.FirstEpoch, o.LastEpoch = d.epoch(), d.epoch()
 		o.CRC32C = uint32(d.uvarintMax(math.MaxUint32))
+		if d.compacted {
+			flags := d.uvarintMax(flagRewritten | flagImported)
+			o.Rewritten, o.Imported = flags&flagRewritten != 0, flags&flagImported != 0
+			s.FilteredAt, s.Generation, s.UploadedMs = cluster.Offset(d.varint()), d.nonNegative(), d.varint()
+		}
 		end, key = s.End, strings.Clone(s.Key)
 		list = append(list, s)
 	}

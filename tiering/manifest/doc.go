@@ -22,6 +22,7 @@
 //     whose claim has the highest number and was renewed within three intervals.
 //     A successor writes a higher claim only after the old one was released, or
 //     went unrenewed for four intervals of the successor's clock.
+//   - M6 A compacted manifest names a run only if every segment in it is live.
 //
 // Goroutines: Ownership.Start has one, which renews the claim, until Close; a
 // deletion under way has one that cancels it with the lease.

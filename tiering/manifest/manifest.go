@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -48,9 +49,12 @@ type Manifest struct {
 	// LiveStart is where the live segments start: listed ones that end at or
 	// below it are not live any more.
 	LiveStart cluster.Offset
-	Configs   map[string]string
-	Runs      []RunRef
-	Segments  []Segment // that are in no run
+	// Generation and Floor are the catalog's, from the same moment as the segments.
+	Generation int64
+	Floor      cluster.Offset
+	Configs    map[string]string
+	Runs       []RunRef
+	Segments   []Segment // that are in no run
 }
 
 // RunRef names a run: a list of segments in an object of its own, since most of
@@ -61,12 +65,15 @@ type RunRef struct {
 	Count     int32
 	Bytes     int64
 	CRC32C    uint32
+	// Digest is the run's SHA-256, in a compacted manifest only.
+	Digest [sha256.Size]byte
 }
 
 // Run is the content of a run object.
 type Run struct {
 	Partition cluster.TopicPartition
 	Segments  []Segment
+	Compacted bool // a compacted manifest names it
 }
 
 // Segment is one live segment.
@@ -76,11 +83,28 @@ type Segment struct {
 	LeaderEpoch cluster.LeaderEpoch
 	Key         string
 	Object      request.ObjectSummary
+	// The rest, and the flags of Object, are stored in a compacted manifest only.
+	FilteredAt cluster.Offset
+	Generation int64
+	UploadedMs int64
 }
 
 // FromCatalog converts a catalog segment to a manifest entry.
 func FromCatalog(s catalog.Segment) Segment {
-	return Segment{ID: s.ID, Base: s.Base, End: s.End, LeaderEpoch: s.LeaderEpoch, Key: s.Key, Object: s.Object}
+	return Segment{
+		ID: s.ID, Base: s.Base, End: s.End, LeaderEpoch: s.LeaderEpoch, Key: s.Key, Object: s.Object,
+		FilteredAt: s.FilteredAt, Generation: s.Generation, UploadedMs: s.UploadedMs,
+	}
+}
+
+// Compacted reports whether the partition has had a swap or an import. Only then
+// does the manifest have format version 2.
+func (m *Manifest) Compacted() bool { return m.Generation > 0 }
+
+// AheadOf reports whether a compacted manifest knows more than the catalog. The catalog
+// may then name objects that are deleted, and lack the only copy of their records.
+func (m *Manifest) AheadOf(sum catalog.Summary) bool {
+	return m.Compacted() && !m.Deleted && (m.Generation > sum.Generation || m.Generation == sum.Generation && m.RemoteEnd > sum.RemoteEnd)
 }
 
 // Names tells whether the manifest may name a segment that ends at end: false

@@ -109,7 +109,7 @@ func TestDamageIsFound(t *testing.T) {
 	_, err := DecodeRun("k", b)
 	require.ErrorIs(t, err, ErrCorrupt)
 
-	b[4] = 2
+	b[4] = 3
 	binary.BigEndian.PutUint32(b[len(b)-4:], crc32.Checksum(b[:len(b)-4], castagnoli))
 	_, err = Decode("k", b)
 	require.ErrorIs(t, err, ErrVersion)
@@ -118,6 +118,7 @@ func TestDamageIsFound(t *testing.T) {
 // Any input that decodes encodes to the same bytes.
 func FuzzDecode(f *testing.F) {
 	f.Add(sample().Encode())
+	f.Add(compactedSample().Encode())
 	f.Add((&Manifest{Deleted: true}).Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) >= headBytes+tailBytes { // let the fuzzer past the checksum

@@ -2,9 +2,11 @@ package manifest
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,9 +46,12 @@ func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segme
 	m.Location = w.Layout.Location
 	m.Runs, m.Segments = nil, nil
 	from := m.LogStart
+	earlier := map[cluster.Offset]RunRef{} // runs that a swap may have outdated, by their end
 	if previous != nil {
 		for _, r := range previous.Runs {
-			if r.End > m.LiveStart && r.End <= m.RemoteEnd {
+			if m.Compacted() {
+				earlier[r.End] = r
+			} else if r.End > m.LiveStart && r.End <= m.RemoteEnd {
 				m.Runs = append(m.Runs, r)
 				from = r.End
 			}
@@ -57,15 +62,15 @@ func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segme
 			return nil, err
 		}
 		m.Segments = append(m.Segments, s)
-		if len(m.Segments) < 2*w.runSegments() {
-			continue
+		if r, ok := earlier[s.End]; ok && m.endsWith(r) {
+			err = w.putRuns(ctx, &m, len(m.Segments)-int(r.Count))
+			m.Runs, m.Segments = append(m.Runs, r), nil
+		} else if len(m.Segments) >= 2*w.runSegments() {
+			err = w.putRuns(ctx, &m, w.runSegments())
 		}
-		ref, err := w.putRun(ctx, m.Partition, m.Segments[:w.runSegments()])
 		if err != nil {
 			return nil, err
 		}
-		m.Runs = append(m.Runs, ref)
-		m.Segments = append([]Segment(nil), m.Segments[w.runSegments():]...)
 	}
 	key := w.Layout.ManifestKey(m.Partition, m.Version)
 	err := w.put(ctx, key, m.Encode())
@@ -78,15 +83,34 @@ func (w Writer) Write(ctx context.Context, previous *Manifest, m Manifest, segme
 	return &m, nil
 }
 
-func (w Writer) putRun(ctx context.Context, tp cluster.TopicPartition, segments []Segment) (RunRef, error) {
-	run := Run{Partition: tp, Segments: segments}
-	b := run.Encode()
-	key := w.Layout.runKey(tp, segments[0].Base, cluster.NewUUID())
-	err := w.put(ctx, key, b)
-	return RunRef{
-		Key: key, Base: segments[0].Base, End: segments[len(segments)-1].End,
-		Count: int32(len(segments)), Bytes: int64(len(b)), CRC32C: objstore.CRC32C(b),
-	}, err
+func (m *Manifest) encodeRun(segments []Segment) []byte {
+	return (&Run{Partition: m.Partition, Segments: segments, Compacted: m.Compacted()}).Encode()
+}
+
+// endsWith reports whether the manifest's own list ends with exactly the segments of a run.
+func (m *Manifest) endsWith(r RunRef) bool {
+	first := len(m.Segments) - int(r.Count)
+	return first >= 0 && sha256.Sum256(m.encodeRun(m.Segments[first:])) == r.Digest
+}
+
+// putRuns moves the first n segments of the manifest's own list into new runs.
+func (w Writer) putRuns(ctx context.Context, m *Manifest, n int) error {
+	for segments := range slices.Chunk(m.Segments[:n], w.runSegments()) {
+		b := m.encodeRun(segments)
+		ref := RunRef{
+			Key: w.Layout.runKey(m.Partition, segments[0].Base, cluster.NewUUID()), Base: segments[0].Base, End: segments[len(segments)-1].End,
+			Count: int32(len(segments)), Bytes: int64(len(b)), CRC32C: objstore.CRC32C(b),
+		}
+		if m.Compacted() {
+			ref.Digest = sha256.Sum256(b)
+		}
+		if err := w.put(ctx, ref.Key, b); err != nil {
+			return err
+		}
+		m.Runs = append(m.Runs, ref)
+	}
+	m.Segments = slices.Clone(m.Segments[n:])
+	return nil
 }
 
 func (w Writer) put(ctx context.Context, key string, b []byte) error {

@@ -29,7 +29,7 @@ func Check(ctx context.Context, store objstore.Store, c watch.Catalog) error {
 		if sum.LiveCount == 0 || deleted[tp.Topic] {
 			continue
 		}
-		// Other brokers may publish during the listing, so later segments do not count.
+		// Other brokers may publish and swap during the listing, so later segments do not count.
 		sizes := map[string]int64{}
 		layout := manifest.Layout{Store: store.Location(), Location: sum.Location}
 		for info, err := range store.List(ctx, layout.PartitionPrefix(tp), "") {
@@ -44,6 +44,9 @@ func Check(ctx context.Context, store objstore.Store, c watch.Catalog) error {
 			}
 			if s.End > sum.RemoteEnd {
 				break
+			}
+			if s.Generation > sum.Generation {
+				continue
 			}
 			if total++; sizes[s.Key] != s.Object.ObjectBytes {
 				bad, example = bad+1, s.Key

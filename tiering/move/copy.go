@@ -33,7 +33,7 @@ type Report struct {
 	CopiedBytes int64 `json:"copiedBytes"`
 	// Present objects were already in the target with the right checksum.
 	Present int64 `json:"presentObjects"`
-	// Removed segments were copied by an earlier run and have expired since.
+	// Removed segments were copied by an earlier run and have expired or were replaced since.
 	Removed int64 `json:"removedObjects"`
 	// Missing are the keys of segments that a manifest lists as live and neither store has.
 	Missing []string `json:"missingObjects,omitempty"`
@@ -76,7 +76,7 @@ func (p *Plan) Copy(ctx context.Context, done func(bytes int64)) (Report, error)
 	}
 	err := copies.Wait()
 	if err == nil {
-		report.Removed, err = p.removeExpired(ctx)
+		report.Removed, err = p.removeDead(ctx)
 	}
 	if err == nil {
 		report.Missing, err = p.findMissing(ctx)
@@ -165,34 +165,6 @@ func download(ctx context.Context, s objstore.Store, key string, w io.Writer) (u
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	_, err = io.Copy(io.MultiWriter(w, sum), r)
 	return sum.Sum32(), errors.Join(err, r.Close())
-}
-
-// removeExpired deletes the target's segments that the source has deleted and that
-// the source's manifest shows as expired. The catalog has forgotten them, so the
-// broker would never delete them.
-func (p *Plan) removeExpired(ctx context.Context) (int64, error) {
-	var keys []string
-	manifests := map[cluster.TopicPartition]*manifest.Manifest{}
-	for name := range p.to.sizes {
-		tp, _, ours := p.to.layout.ParseKey(p.to.key(name))
-		base, isSegment := manifest.SegmentBase(name)
-		if _, kept := p.from.sizes[name]; kept || !ours || !isSegment {
-			continue
-		}
-		m, read := manifests[tp]
-		if !read {
-			// Without a readable manifest the segments stay.
-			m, _ = manifest.Writer{Store: p.from, Layout: p.from.layout}.Latest(ctx, tp)
-			manifests[tp] = m
-		}
-		if m != nil && base < m.LiveStart {
-			keys = append(keys, p.to.key(name))
-		}
-	}
-	if len(keys) == 0 {
-		return 0, nil
-	}
-	return int64(len(keys)), p.to.Delete(ctx, keys...)
 }
 
 // findMissing returns the keys of live segments that neither store has.

@@ -40,28 +40,35 @@ type fixture struct {
 	from, to bucket
 	tp       cluster.TopicPartition
 	segments []manifest.Segment
+	replica  *tiertest.Replica
+	swaps    int64
 }
 
 func newFixture(t *testing.T) *fixture {
 	r := tiertest.NewReplica(disk.NewCrash(1), tiertest.NewCatalog(), "t", 0)
 	f := &fixture{from: bucket{faultstore.New(mem.New(), 1), "old"}, to: bucket{faultstore.New(mem.New(), 1), "new/er"}, tp: r.TP}
 	own(t, f.from, "ours")
+	f.replica = r
 	for range 3 {
-		view, err := r.OpenSealed(r.AddSegment(3, 100).Base)
-		require.NoError(t, err)
-		s := manifest.Segment{ID: cluster.NewSegmentID(), Base: view.Base, End: view.Next}
-		object, err := segmentobject.Build(t.Context(), segmentobject.Source{
-			TopicName: "t", Topic: r.TP.Topic, Segment: s.ID, Base: s.Base, End: s.End, Batches: view.Handle.File(), Bytes: view.Bytes,
-		})
-		require.NoError(t, err)
-		s.Key, s.Object = f.from.writer().Layout.SegmentKey(r.TP, s.Base, s.ID), object.Summary()
-		_, err = f.from.Put(t.Context(), s.Key, object, object.PutOptions())
-		require.NoError(t, err)
-		view.Release()
-		f.segments = append(f.segments, s)
+		f.segments = append(f.segments, f.upload(t, r.AddSegment(3, 100).Base, time.UnixMilli(1)))
 	}
 	f.writeManifest(t, 0)
 	return f
+}
+
+func (f *fixture) upload(t *testing.T, base cluster.Offset, at time.Time) manifest.Segment {
+	view, err := f.replica.OpenSealed(base)
+	require.NoError(t, err)
+	defer view.Release()
+	s := manifest.Segment{ID: cluster.NewSegmentID(), Base: view.Base, End: view.Next}
+	object, err := segmentobject.Build(t.Context(), segmentobject.Source{
+		TopicName: "t", Topic: f.tp.Topic, Segment: s.ID, Base: s.Base, End: s.End, Batches: view.Handle.File(), Bytes: view.Bytes, Created: at,
+	})
+	require.NoError(t, err)
+	s.Key, s.Object = f.from.writer().Layout.SegmentKey(f.tp, s.Base, s.ID), object.Summary()
+	_, err = f.from.Put(t.Context(), s.Key, object, object.PutOptions())
+	require.NoError(t, err)
+	return s
 }
 
 func own(t *testing.T, b bucket, clusterID string) {
@@ -72,6 +79,7 @@ func own(t *testing.T, b bucket, clusterID string) {
 func (f *fixture) writeManifest(t *testing.T, first int) {
 	start := f.segments[first].Base
 	m := manifest.Manifest{Partition: f.tp, Version: manifest.Version{Sequence: uint64(first + 1)}, LogStart: start, LiveStart: start, RemoteEnd: f.segments[2].End}
+	m.Generation, m.Sequence = f.swaps, m.Sequence+uint64(f.swaps)
 	_, err := f.from.writer().Write(t.Context(), nil, m, func(cluster.Offset) iter.Seq2[manifest.Segment, error] {
 		return func(yield func(manifest.Segment, error) bool) {
 			for _, s := range f.segments[first:] {
@@ -145,6 +153,23 @@ func TestSecondCopyRepairsAndRemovesExpiredSegments(t *testing.T) {
 	require.EqualValues(t, 1, report.Removed)
 	require.Empty(t, report.Missing)
 	f.requireCopy(t, 2)
+}
+
+func TestSecondCopyRemovesReplacedSegments(t *testing.T) {
+	f := newFixture(t)
+	replaced, lost := f.segments[1], f.segments[0]
+	unlisted := f.upload(t, f.segments[2].Base, time.UnixMilli(3)) // swapped after the last manifest
+	_, err := f.move(t.Context())
+	require.NoError(t, err)
+	f.segments[1], f.swaps = f.upload(t, replaced.Base, time.UnixMilli(2)), 1
+	f.writeManifest(t, 0)
+	require.NoError(t, f.from.Delete(t.Context(), replaced.Key, lost.Key, unlisted.Key))
+	report, err := f.move(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, report.Removed)
+	_, err = f.to.Head(t.Context(), f.to.writer().Layout.Relocate(replaced.Key))
+	require.ErrorIs(t, err, objstore.ErrNotFound)
+	f.requireCopy(t, 3)
 }
 
 func TestDamagedSourceIsNamed(t *testing.T) {

@@ -25,7 +25,7 @@ const (
 	probesMax = 64
 )
 
-var errStoreAhead = errors.New("the store has a segment that is still active on disk")
+var errStoreAhead = errors.New("the store is ahead of the disks")
 
 type activeSegment struct {
 	tp   cluster.TopicPartition
@@ -51,11 +51,12 @@ func (r *Recovery) activeSegments() []activeSegment {
 }
 
 // storeIsAhead reports whether logs and metadata are both older than the store. Only
-// sealed segments are uploaded, so an object for an active segment shows that. A
-// store that fails or is slow counts as not ahead: an ordinary start must go on.
+// sealed segments are uploaded, so an object for an active segment shows that. So does
+// the manifest of a later swap. A store that fails or is slow counts as not ahead: an
+// ordinary start must go on.
 func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool {
-	active := r.activeSegments()
-	if len(active) == 0 {
+	active, compacted := r.activeSegments(), r.compactedPartitions()
+	if len(active)+len(compacted) == 0 {
 		return false
 	}
 	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: store}).Peek(ctx, probeWaitMax)
@@ -75,6 +76,9 @@ func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool 
 			return nil
 		})
 	}
+	for _, tp := range compacted {
+		probes.Go(func() error { return r.probeManifest(ctx, manifest.Writer{Store: store, Layout: layout}, tp) })
+	}
 	return errors.Is(probes.Wait(), errStoreAhead)
 }
 
@@ -86,17 +90,26 @@ func (r *Recovery) manifestTrimsLog(part *partitionPlan) bool {
 	if part.manifest.LogStart > part.summary.RemoteEnd {
 		return false
 	}
+	end, epoch, err := r.logEnd(part)
+	if err != nil {
+		r.cfg.Logger.Warn("a local segment could not be compared with the manifest", "err", err)
+	}
+	return end >= part.manifest.LogStart && epoch < part.manifest.LeaderEpoch
+}
+
+// logEnd returns the offset after the local log's last batch, and that batch's leader
+// epoch. The offset is NoOffset without a batch, and after an error.
+func (r *Recovery) logEnd(part *partitionPlan) (cluster.Offset, cluster.LeaderEpoch, error) {
 	for _, base := range slices.Backward(part.bases) {
 		end, epoch, err := r.segmentEnd(part.folder.Path, base)
 		if err != nil {
-			r.cfg.Logger.Warn("a local segment could not be compared with the manifest", "err", err)
-			return false
+			return cluster.NoOffset, 0, err
 		}
 		if end > base {
-			return end >= part.manifest.LogStart && epoch < part.manifest.LeaderEpoch
+			return end, epoch, nil
 		}
 	}
-	return false
+	return cluster.NoOffset, 0, nil
 }
 
 // segmentEnd returns the offset after a local segment's last batch, and that batch's

@@ -37,7 +37,7 @@ func (r *Recovery) apply(ctx context.Context, p *plan) (segments int, err error)
 	for _, part := range p.partitions {
 		segments += len(part.segments)
 	}
-	if r.behind || segments > 0 || slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.trimmed }) {
+	if r.behind || segments > 0 || slices.ContainsFunc(p.partitions, func(part *partitionPlan) bool { return part.trimmed || part.whole }) {
 		if err := r.submit(ctx, r.counters(p)); err != nil {
 			return 0, err
 		}
@@ -104,12 +104,18 @@ func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) err
 	if !ok || !part.tiered {
 		return nil
 	}
+	if part.whole {
+		if err := r.restoreWhole(ctx, part); err != nil {
+			return err
+		}
+	}
 	err := r.submit(ctx, request.AdvanceLogStart{Partition: part.tp, LeaderEpoch: state.LeaderEpoch, Offset: part.start, BatchBase: part.batchBase})
-	if err != nil {
+	if err != nil || part.whole {
 		return err
 	}
 	for some := range slices.Chunk(part.segments, segmentsPerRequest) {
-		if err := r.submit(ctx, request.RestoreSegments{Partition: part.tp, Segments: some}); err != nil {
+		req := request.RestoreSegments{Partition: part.tp, Segments: some, Generation: part.summary.Generation, Floor: part.summary.Floor}
+		if err := r.submit(ctx, req); err != nil {
 			return err
 		}
 	}

@@ -18,6 +18,9 @@
 //   - V4 A cluster's metadata is never repaired from one node's logs: the quorum has it.
 //   - V5 Where the repair cannot tell which configs of a topic are the latest, it
 //     chooses ones that keep the records, and warns.
+//   - V6 A rewritten or imported object becomes live only through a manifest, because
+//     it is correct only beside the other objects of its generation. A manifest of a
+//     higher generation replaces the catalog's whole list.
 //
 // Goroutines: a Checkpointer has one until Close. Run has a bounded number that end
 // with it.

@@ -139,7 +139,7 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	p := r.planTopics()
 	storeErr := r.planTier(ctx, store, p)
 	r.suspendDeletion(p)
-	lost, outrun := p.losses(), p.outrunFolders()
+	lost, outrun, unverified := p.losses(), p.outrunFolders(), p.unverifiedFolders()
 	switch {
 	case ctx.Err() != nil:
 		return false, context.Cause(ctx)
@@ -149,7 +149,10 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	case len(outrun) > 0 && o.Rescan:
 		return false, fmt.Errorf("%w: %s has later records or log start offsets that do not continue the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
 			ErrIncomplete, store.Location(), strings.Join(outrun, " "))
-	case len(lost) > 0 && r.behind:
+	case len(unverified) > 0:
+		return false, fmt.Errorf("%w: %s has compacted later records, which cannot be compared with the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
+			ErrIncomplete, store.Location(), strings.Join(unverified, " "))
+	case len(lost) > 0 && r.behind || p.losesCompacted():
 		return false, fmt.Errorf("%w: neither the logs nor %s have %s. Restore the objects or a newer metadata.log.dir and start again",
 			ErrIncomplete, store.Location(), firstFew(lost))
 	}
@@ -183,16 +186,20 @@ func firstFew(all []string) string {
 	return fmt.Sprintf("%s and %d more ranges", strings.Join(all[:few], ", "), len(all)-few)
 }
 
-// hasHoles reports whether a tiered log starts past the end of its remote part (I4).
+// hasHoles reports whether a tiered log starts past the end of its remote part (I4),
+// or a repair has ended before the remote part reached the floor.
 func (r *Recovery) hasHoles() bool {
 	img := r.cfg.Metadata.Image()
 	for tp, f := range r.survey.Folders {
 		t, _, exists := img.Partition(tp)
 		sum, known := r.cfg.Metadata.Catalog().Summary(tp)
-		if !exists || !known && !t.Tiered {
+		if !exists || !known && !t.Tiered || sum.Importing() {
 			continue
 		}
 		covered := max(sum.RemoteEnd, sum.LogStart)
+		if covered < sum.Floor {
+			return true
+		}
 		if !known {
 			covered = f.LogStart
 		}

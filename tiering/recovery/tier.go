@@ -48,6 +48,11 @@ type partitionPlan struct {
 	manifestKnown bool
 	// trimmed is set if the manifest moves the log start although the metadata matches the logs.
 	trimmed bool
+	// whole is set if the manifest's list replaces the catalog's (V6). summary is then
+	// that of an empty tier.
+	whole bool
+	// unverified is set if that list covers local records which cannot be compared with it.
+	unverified bool
 	chain
 }
 
@@ -151,6 +156,9 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 	if err := r.readManifest(ctx, w, part, found); err != nil {
 		return err
 	}
+	if part.summary.Importing() {
+		return nil // the local log is whole, and the import starts again
+	}
 	if err := r.readFooters(ctx, w, part, sizes, found); err != nil {
 		return err
 	}
@@ -212,6 +220,12 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 	if part.manifestKnown = err == nil; part.manifest == nil {
 		return r.skipDamage(err)
 	}
+	switch m := part.manifest; {
+	case m.Generation < part.summary.Generation:
+		return nil // the catalog has replaced some of its objects
+	case m.Generation > part.summary.Generation && !m.Deleted:
+		r.takeWhole(part)
+	}
 	for s, err := range w.Live(ctx, part.manifest) {
 		if err != nil {
 			return r.skipDamage(err)
@@ -219,7 +233,9 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 		if s.Base >= part.summary.RemoteEnd {
 			s.Key = w.Layout.Relocate(s.Key)
 			span := request.SegmentSpan{ID: s.ID, Base: s.Base, End: s.End, LeaderEpoch: s.LeaderEpoch, Location: w.Layout.Location, Key: s.Key}
-			found[s.Key] = candidate{request.RestoredSegment{SegmentSpan: span, Object: s.Object}, math.MaxInt64}
+			found[s.Key] = candidate{request.RestoredSegment{
+				SegmentSpan: span, Object: s.Object, FilteredAt: s.FilteredAt, Generation: s.Generation, UploadedMs: s.UploadedMs,
+			}, math.MaxInt64}
 		}
 	}
 	return nil
@@ -227,9 +243,13 @@ func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *pa
 
 // readFooters adds the objects that neither the catalog nor the manifest covers.
 func (r *Recovery) readFooters(ctx context.Context, w manifest.Writer, part *partitionPlan, sizes map[string]int64, found map[string]candidate) error {
+	from := max(part.summary.RemoteEnd, part.summary.Floor)
+	if m := part.manifest; m != nil && m.Compacted() && m.Generation >= part.summary.Generation {
+		from = max(from, m.RemoteEnd) // other objects below it are replaced ones
+	}
 	for key, size := range sizes {
 		base, isSegment := manifest.SegmentBase(key)
-		if _, named := found[key]; named || !isSegment || base < part.summary.RemoteEnd {
+		if _, named := found[key]; named || !isSegment || base < from {
 			continue
 		}
 		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
@@ -237,6 +257,11 @@ func (r *Recovery) readFooters(ctx context.Context, w manifest.Writer, part *par
 			if err := r.skipDamage(err); err != nil {
 				return err
 			}
+			continue
+		}
+		if trusted, err := r.trustsFooter(part, x); err != nil {
+			return err
+		} else if !trusted {
 			continue
 		}
 		if f := x.Footer(); key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment) {
@@ -267,8 +292,8 @@ func (r *Recovery) agreesWithLog(ctx context.Context, store objstore.Store, part
 	if storedBytes != c.Object.ObjectBytes || after < len(bases) && !slices.Contains(bases[after:], c.End) {
 		return false, nil
 	}
-	if after == 0 || bases[after-1] != c.Base {
-		return true, nil // no local file starts where the object does
+	if after == 0 || bases[after-1] != c.Base || c.Object.Rewritten || c.Object.Imported {
+		return true, nil // no local file has the object's bytes
 	}
 	file, err := r.cfg.FS.OpenReadOnly(path.Join(part.folder.Path, segment.Name(c.Base, segment.LogSuffix)))
 	if err != nil {

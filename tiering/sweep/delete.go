@@ -36,19 +36,25 @@ func (s *Sweeper) due(seg catalog.Segment, omitted func(catalog.Segment) bool) b
 	return now.Sub(time.UnixMilli(seg.ChangedMs)) >= s.cfg.grace() && omitted(seg)
 }
 
-// deleteDead deletes the expired objects of a partition that this broker leads.
-func (s *Sweeper) deleteDead(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) error {
+// deleteDead deletes the expired, replaced and abandoned objects of a partition that this broker leads.
+func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, edge datedManifest) error {
+	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount
 	if !known || left == 0 {
 		return nil
 	}
+	latest, written := s.latest(tp, epoch)
+	if !written && compacted(r, sum) {
+		s.mark(tp)
+		return nil // W11: the store's manifest may name what is an intent here
+	}
 	omitted := func(seg catalog.Segment) bool {
-		if !s.omits(tp, epoch, seg.End) {
+		if !written || !latest.omits(seg) {
 			s.mark(tp) // a manifest that omits it is missing
 			return false
 		}
-		return seg.End <= edge.liveStart
+		return edge.omits(seg)
 	}
 	for range deleteBatches {
 		var batch []catalog.Segment

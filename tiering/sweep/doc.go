@@ -30,11 +30,14 @@
 //   - W10 Every manifest that was the latest within the recovery window stays, with
 //     the objects that it names. A new leader dates the manifests by the store's
 //     clock alone, so a restart or election neither restarts nor shortens the wait.
+//   - W11 A manifest omits a replaced object once it has reached the generation of
+//     the swap. None is written during an import. A compacted manifest that is ahead
+//     of the catalog is never superseded, and no object of its partition is deleted.
 //
 // Goroutines: one for retention and deletion, one for manifests, one for the
 // scrubber, one for unfinished uploads; Close cancels them and waits.
 //
 // Objects: manifests and runs, see tiering/manifest.
 //
-// Errors: none are returned after New other than by Scrub.
+// Errors: none are returned after New other than by Scrub and CheckCatalog.
 package sweep

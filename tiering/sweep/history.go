@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/tiering/manifest"
 )
@@ -22,10 +23,24 @@ type datedManifest struct {
 	key     string
 	version manifest.Version
 	since   time.Time // it was durable by then
-	// liveStart is the manifest's LiveStart. It is 0 while the manifest is unread,
-	// so that the manifest may name any segment.
-	liveStart cluster.Offset
-	unread    bool
+	reach             // zero while the manifest is unread
+	unread  bool
+}
+
+// reach is how far a manifest has followed the catalog. The zero value omits nothing.
+type reach struct {
+	start      cluster.Offset // every segment that it names ends above
+	generation int64
+}
+
+func reachOf(m *manifest.Manifest) reach { return reach{max(m.LiveStart, m.LogStart), m.Generation} }
+
+// omits reports whether the manifest, and so every later one, lacks a dead segment.
+func (r reach) omits(seg catalog.Segment) bool {
+	if seg.State == catalog.Replaced {
+		return seg.Generation <= r.generation
+	}
+	return seg.End <= r.start
 }
 
 // droppedRun is a run that no manifest names from a version on.
@@ -53,7 +68,7 @@ func listedHistory(list []manifest.Stored, storeNow, now time.Time) *history {
 
 // add appends a manifest that has just become durable. previous may be nil.
 func (h *history) add(key string, m, previous *manifest.Manifest, now time.Time) {
-	h.manifests = append(h.manifests, datedManifest{key: key, version: m.Version, since: now, liveStart: m.LiveStart})
+	h.manifests = append(h.manifests, datedManifest{key: key, version: m.Version, since: now, reach: reachOf(m)})
 	if previous == nil {
 		return
 	}
@@ -68,7 +83,7 @@ func (h *history) add(key string, m, previous *manifest.Manifest, now time.Time)
 // with a key below runsFrom.
 func (h *history) learn(m *manifest.Manifest, runsFrom string) {
 	if i := slices.IndexFunc(h.manifests, func(d datedManifest) bool { return d.version == m.Version }); i >= 0 {
-		h.manifests[i].liveStart, h.manifests[i].unread = m.LiveStart, false
+		h.manifests[i].reach, h.manifests[i].unread = reachOf(m), false
 	}
 	for i, run := range h.runs {
 		if m.Less(run.from) && run.key < runsFrom && !m.NamesRun(run.key) {

@@ -79,7 +79,7 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 }
 
 // refreshManifest writes one manifest and reports whether the round should go on.
-// A denied or archived object may concern this partition alone.
+// A denied or archived object, or an old catalog, may concern this partition alone.
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {
 	tp := r.TopicPartition()
 	s.mu.Lock()
@@ -104,7 +104,7 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	if ctx.Err() == nil && !failedBefore {
 		s.cfg.Logger.Warn("a manifest could not be written and is tried again", "topic", r.Topic(), "partition", tp.Partition, "error", err)
 	}
-	return errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
+	return errors.Is(err, ErrCatalogBehind) || errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
 }
 
 // forgetOrphans drops marks of partitions that no one will write a manifest of:
@@ -124,7 +124,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	_, exists := s.cfg.Topic(tp.Topic)
-	if !known || !exists {
+	if !known || !exists || sum.Importing() {
 		return nil
 	}
 	if !s.current(tp, epoch) {
@@ -146,12 +146,19 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	if p.latest != nil && p.latest.Deleted {
 		return nil // nothing follows a final manifest
 	}
+	sum, live, err := s.readCatalog(r)
+	if err != nil || sum.Importing() {
+		return err
+	}
+	if err := checkAgainst(p.latest, sum); err != nil {
+		return err
+	}
 	m := s.describe(r.Topic(), tp, sum)
 	m.Version = manifest.Version{LeaderEpoch: epoch, Sequence: 1}
 	if p.latest != nil && p.latest.LeaderEpoch >= epoch {
 		m.Version = manifest.Version{LeaderEpoch: p.latest.LeaderEpoch, Sequence: p.latest.Sequence + 1}
 	}
-	for seg, err := range s.cfg.Catalog.Live(tp, 0) {
+	for seg, err := range live {
 		if err != nil {
 			return err
 		}
@@ -161,7 +168,7 @@ func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.Le
 	if p.says(m, sum) {
 		return nil
 	}
-	written, err := w.Write(ctx, p.latest, m, s.live(tp))
+	written, err := w.Write(ctx, p.latest, m, entriesOf(live))
 	if _, exists := s.cfg.Topic(tp.Topic); !exists && s.cfg.Clustered() {
 		s.retract(ctx, layout.ManifestKey(tp, m.Version))
 		return nil
@@ -188,7 +195,7 @@ func (p *published) says(m manifest.Manifest, sum catalog.Summary) bool {
 	l := p.latest
 	return l != nil && l.LeaderEpoch == m.LeaderEpoch && l.LiveStart == m.LiveStart &&
 		l.TopicName == m.TopicName && l.PartitionCount == m.PartitionCount && maps.Equal(l.Configs, m.Configs) &&
-		p.summary.LogStart == sum.LogStart && p.summary.RemoteEnd == sum.RemoteEnd &&
+		p.summary.Generation == sum.Generation && p.summary.LogStart == sum.LogStart && p.summary.RemoteEnd == sum.RemoteEnd &&
 		p.summary.LiveCount == sum.LiveCount && p.summary.LiveBytes == sum.LiveBytes && p.summary.Location == sum.Location
 }
 
@@ -241,7 +248,7 @@ func (s *Sweeper) adopt(ctx context.Context, w manifest.Writer, tp cluster.Topic
 func (s *Sweeper) describe(topic string, tp cluster.TopicPartition, sum catalog.Summary) manifest.Manifest {
 	m := manifest.Manifest{
 		ClusterID: s.cfg.ClusterID, TopicName: topic, Partition: tp, CreatedMs: s.cfg.Now().UnixMilli(),
-		LogStart: sum.LogStart, RemoteEnd: sum.RemoteEnd, LiveStart: sum.RemoteEnd,
+		LogStart: sum.LogStart, RemoteEnd: sum.RemoteEnd, LiveStart: sum.RemoteEnd, Generation: sum.Generation, Floor: sum.Floor,
 	}
 	if t, ok := s.cfg.Topic(tp.Topic); ok {
 		m.PartitionCount, m.Configs, m.Internal = int32(len(t.Partitions)), t.Configs, t.Internal
@@ -249,10 +256,32 @@ func (s *Sweeper) describe(topic string, tp cluster.TopicPartition, sum catalog.
 	return m
 }
 
-func (s *Sweeper) live(tp cluster.TopicPartition) func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
+// readCatalog returns a partition's summary and live segments. Where swaps can happen,
+// both are of one moment. Any other list only grows at its end, and is not held in memory.
+func (s *Sweeper) readCatalog(r Replica) (catalog.Summary, iter.Seq2[catalog.Segment, error], error) {
+	tp := r.TopicPartition()
+	if sum, _ := s.cfg.Catalog.Summary(tp); !compacted(r, sum) {
+		return sum, s.cfg.Catalog.Live(tp, 0), nil
+	}
+	sum, all, err := s.cfg.Catalog.Snapshot(tp, 0)
+	return sum, func(yield func(catalog.Segment, error) bool) {
+		for _, seg := range all {
+			if seg.State == catalog.Live && !yield(seg, nil) {
+				return
+			}
+		}
+	}, err
+}
+
+// compacted reports whether a partition's objects are or were subject to swaps or an import.
+func compacted(r Replica, sum catalog.Summary) bool {
+	return sum.Generation > 0 || r.Settings().TierCompacted
+}
+
+func entriesOf(live iter.Seq2[catalog.Segment, error]) func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
 	return func(from cluster.Offset) iter.Seq2[manifest.Segment, error] {
 		return func(yield func(manifest.Segment, error) bool) {
-			for seg, err := range s.cfg.Catalog.Live(tp, 0) {
+			for seg, err := range live {
 				if err == nil && seg.End <= from {
 					continue
 				}
@@ -291,7 +320,7 @@ func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.history.learn(m, layout.RunPrefix(tp, m.LiveStart))
-	edge.liveStart = m.LiveStart
+	edge.reach = reachOf(m)
 	return edge, nil
 }
 
@@ -324,11 +353,13 @@ func (s *Sweeper) dropSuperseded(ctx context.Context, tp cluster.TopicPartition,
 	return err
 }
 
-// omits reports whether the latest durable manifest of this leader epoch omits a
-// segment that ends at end.
-func (s *Sweeper) omits(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, end cluster.Offset) bool {
+// latest returns the reach of this leader epoch's latest durable manifest, if it has one.
+func (s *Sweeper) latest(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (reach, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.manifests[tp]
-	return p != nil && p.epoch == epoch && p.latest != nil && !p.latest.Names(end)
+	if p == nil || p.epoch != epoch || p.latest == nil {
+		return reach{}, false
+	}
+	return reachOf(p.latest), true
 }

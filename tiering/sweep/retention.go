@@ -43,7 +43,7 @@ func expire(h holdings) (start cluster.Offset, futureStamped int, err error) {
 			futureStamped++
 		}
 		if stamp < 0 || stamp > h.now.UnixMilli() {
-			stamp = s.ChangedMs
+			stamp = s.UploadedMs
 		}
 		age := h.now.Sub(time.UnixMilli(stamp))
 		old := h.settings.RetentionTime != config.Forever && age > h.settings.RetentionTime
@@ -58,11 +58,11 @@ func expire(h holdings) (start cluster.Offset, futureStamped int, err error) {
 }
 
 // retain applies total retention to one partition. The broker's own retention
-// handles local-only data.
+// handles local-only data, which during an import is all of it.
 func (s *Sweeper) retain(ctx context.Context, r Replica) error {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
-	if !known || sum.LiveCount == 0 {
+	if !known || sum.Readable().LiveCount == 0 {
 		return nil
 	}
 	h := holdings{

@@ -2,12 +2,14 @@ package sweep
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
 )
 
 // scrubSamples bounds the keys that a report names of each kind.
@@ -101,7 +103,7 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 				report.OrphanBytes += info.Bytes
 				report.note(&report.Orphans, info.Key, "orphan")
 			}
-		case !c.keys[info.Key] && old:
+		case !c.keys[info.Key] && old && !c.swept(ctx, info.Key):
 			report.OrphanBytes += info.Bytes
 			report.note(&report.Orphans, info.Key, "orphan")
 		case c.live[info.Key] != 0 && c.live[info.Key] != info.Bytes:
@@ -137,6 +139,7 @@ type comparison struct {
 	tp    cluster.TopicPartition
 	valid bool
 	known bool             // to the catalog
+	swaps bool             // objects of the partition get replaced
 	keys  map[string]bool  // that the catalog names
 	live  map[string]int64 // size of those that must be there, and were not seen yet
 }
@@ -147,13 +150,14 @@ func (c *comparison) turnTo(ctx context.Context, tp cluster.TopicPartition, vali
 		return nil
 	}
 	c.missing(ctx)
-	c.tp, c.valid, c.known = tp, valid, false
+	c.tp, c.valid, c.known, c.swaps = tp, valid, false, false
 	c.keys, c.live = make(map[string]bool), make(map[string]int64)
 	if !valid {
 		return nil
 	}
 	c.seen[tp] = true
-	_, c.known = c.s.cfg.Catalog.Summary(tp)
+	sum, known := c.s.cfg.Catalog.Summary(tp)
+	c.known, c.swaps = known, sum.Generation > 0
 	for seg, err := range c.s.cfg.Catalog.Segments(tp, 0) {
 		if err != nil {
 			return err
@@ -187,6 +191,15 @@ func (c *comparison) missing(ctx context.Context) {
 		}
 	}
 	c.live = nil
+}
+
+// swept reports whether a replaced object was deleted and forgotten after it was listed.
+func (c *comparison) swept(ctx context.Context, key string) bool {
+	if !c.swaps || c.report.Orphans >= scrubSamples {
+		return false
+	}
+	_, err := c.s.cfg.Store.Head(ctx, key)
+	return errors.Is(err, objstore.ErrNotFound)
 }
 
 // arrived reports whether an object was uploaded after the listing had passed its key.

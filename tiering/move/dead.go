@@ -1,0 +1,99 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// removeDead deletes the target's segments that the source has deleted and that the
+// source's manifest shows as expired or replaced. The catalog has forgotten them, so
+// the broker would never delete them.
+func (p *Plan) removeDead(ctx context.Context) (int64, error) {
+	gone := map[cluster.TopicPartition][]string{}
+	for name := range p.to.sizes {
+		tp, kind, _ := p.to.layout.ParseKey(p.to.key(name))
+		if _, kept := p.from.sizes[name]; !kept && kind == manifest.SegmentObject {
+			gone[tp] = append(gone[tp], name)
+		}
+	}
+	var keys []string
+	for tp, names := range gone {
+		dead, err := p.deadAmong(ctx, tp, names)
+		if err != nil {
+			return 0, err
+		}
+		keys = append(keys, dead...)
+	}
+	if len(keys) == 0 {
+		return 0, nil
+	}
+	return int64(len(keys)), p.to.Delete(ctx, keys...)
+}
+
+// deadAmong returns the target's keys of the dead ones among a partition's segments.
+// Without a readable manifest none counts as dead.
+func (p *Plan) deadAmong(ctx context.Context, tp cluster.TopicPartition, names []string) (keys []string, _ error) {
+	w := manifest.Writer{Store: p.from, Layout: p.from.layout}
+	m, _ := w.Latest(ctx, tp)
+	if m == nil {
+		return nil, nil
+	}
+	var live []manifest.Segment
+	if m.Compacted() {
+		for s, err := range w.Live(ctx, m) {
+			if err != nil {
+				break
+			}
+			live = append(live, s)
+		}
+	}
+	for _, name := range names {
+		base, ok := manifest.SegmentBase(name)
+		dead := ok && base < m.LiveStart
+		i, _ := slices.BinarySearchFunc(live, base+1, func(s manifest.Segment, end cluster.Offset) int { return cmp.Compare(s.End, end) })
+		if ok && !dead && i < len(live) {
+			var err error
+			if dead, err = p.replacedBy(ctx, name, live[i]); err != nil {
+				return nil, err
+			}
+		}
+		if dead {
+			keys = append(keys, p.to.key(name))
+		}
+	}
+	return keys, nil
+}
+
+// replacedBy reports whether a live segment has taken the place of the target's object,
+// which starts within it. An object that is the younger of the two may be the output of
+// a swap that the manifest has not reached, and that the source has lost.
+func (p *Plan) replacedBy(ctx context.Context, name string, live manifest.Segment) (bool, error) {
+	if p.to.layout.Relocate(live.Key) == p.to.key(name) {
+		return false, nil
+	}
+	old, err := created(ctx, p.to, p.to.key(name), p.to.sizes[name])
+	var successor time.Time
+	if err == nil {
+		successor, err = created(ctx, p.from, p.from.layout.Relocate(live.Key), live.Object.ObjectBytes)
+	}
+	if errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil && !old.After(successor), err
+}
+
+func created(ctx context.Context, store objstore.Store, key string, bytes int64) (time.Time, error) {
+	x, err := segmentobject.OpenIndex(ctx, store, key, bytes)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return x.Footer().Created, nil
+}

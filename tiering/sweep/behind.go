@@ -1,0 +1,49 @@
+package sweep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+)
+
+// ErrCatalogBehind means that a compacted partition's manifest knows more than the catalog (W11).
+var ErrCatalogBehind = errors.New("the metadata is older than the store")
+
+// checkAgainst refuses a catalog that is behind the latest manifest, which may be nil.
+func checkAgainst(latest *manifest.Manifest, sum catalog.Summary) error {
+	if latest == nil || !latest.AheadOf(sum) {
+		return nil
+	}
+	return fmt.Errorf("%w: the partition's manifest has generation %d up to offset %d, the catalog has generation %d up to %d, so nothing is rewritten or deleted; "+
+		"restore newer metadata, or have a lone broker repair it: stop it, remove remote-claim.json from metadata.log.dir and start it",
+		ErrCatalogBehind, latest.Generation, latest.RemoteEnd, sum.Generation, sum.RemoteEnd)
+}
+
+// CheckCatalog returns nil if the leader of this epoch may swap objects of a partition.
+// Swaps in restored metadata would reach the manifest's generation and hide that the
+// metadata is older. It asks the store only until the epoch has written a manifest.
+func (s *Sweeper) CheckCatalog(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
+	if _, written := s.latest(tp, epoch); written {
+		return nil
+	}
+	layout, err := s.cfg.Ownership.Check(ctx)
+	if err != nil {
+		return err
+	}
+	m, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.Latest(ctx, tp)
+	if err != nil && !errors.Is(err, manifest.ErrCorrupt) { // a damaged one gets replaced
+		return fmt.Errorf("read the partition's manifest: %w", err)
+	}
+	if sum, _ := s.cfg.Catalog.Summary(tp); checkAgainst(m, sum) == nil {
+		return nil
+	}
+	if err := s.confirmLeader(ctx, tp, epoch); err != nil { // it may be a successor's
+		return err
+	}
+	sum, _ := s.cfg.Catalog.Summary(tp)
+	return checkAgainst(m, sum)
+}
