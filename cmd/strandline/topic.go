@@ -114,8 +114,7 @@ func refusedConfig(topic string, err error, message string) error {
 		}
 	}
 	if strings.HasPrefix(message, "Remote log storage only supports topics with cleanup.policy=delete") {
-		message += " A compacted topic is not tiered: give --config remote.storage.enable=false with it, and for a topic that is tiered" +
-			" --config remote.log.delete.on.disable=true, which deletes what it has in the tier."
+		message += " The controller runs a release without compaction in the tier: upgrade every node."
 	}
 	return withMessage(topic, err, message)
 }

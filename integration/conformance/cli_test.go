@@ -247,7 +247,7 @@ func mistakes(s shell) {
 		{1, "", []string{"topic", "alter", "nowhere", "--config", "retention.ms=1"}, []string{"UNKNOWN_TOPIC_OR_PARTITION", "no topic nowhere"}},
 		{1, "", []string{"topic", "alter", "a", "--config", "clenup.policy=compact"}, []string{"INVALID_CONFIG", "did you mean cleanup.policy?"}},
 		{1, "", []string{"topic", "alter", "a", "--delete-config", "clenup.policy"}, []string{"INVALID_CONFIG", "did you mean cleanup.policy?"}},
-		{1, "", []string{"topic", "alter", "a", "--config", "cleanup.policy=compact"}, []string{"INVALID_CONFIG", "remote.storage.enable=false", "remote.log.delete.on.disable=true"}},
+		{1, "", []string{"topic", "alter", "a", "--config", "remote.storage.enable=false"}, []string{"INVALID_CONFIG", "remote.log.delete.on.disable=true"}},
 		{2, "", []string{"consume", "a", "--offset", "yesterday"}, []string{"@unix-ms"}},
 		{2, "", []string{"topic", "alter", "a"}, []string{"nothing to change"}},
 		{2, "", []string{"topic", "create", "never", "--partitions", "abc"}, []string{"--partitions abc: want a whole number;", "--help"}},

@@ -46,6 +46,7 @@ func (w *twin) apply(ctx Context, ev Event) {
 		if s := w.find(ev.ID); s.State == Started {
 			w.maxTS = max(w.maxTS, ev.Object.MaxTimestamp)
 			s.State, s.Object, s.ChangedMs, s.PrefixMaxTimestamp = Live, ev.Object, ctx.NowMs, w.maxTS
+			s.UploadedMs = ctx.NowMs
 			w.remoteEnd, w.lastEpoch, w.location = s.End, ev.Object.LastEpoch, s.Location
 		}
 	case AbandonedEvent:
@@ -59,7 +60,7 @@ func (w *twin) apply(ctx Context, ev Event) {
 		w.logStart = ev.Offset
 		for i := range w.segments {
 			if s := &w.segments[i]; s.State == Live && s.End <= ev.Offset {
-				s.State, s.ChangedMs = Expired, ctx.NowMs
+				s.State, s.ChangedMs, s.UploadedMs = Expired, ctx.NowMs, 0
 			}
 		}
 		if ev.Offset > w.remoteEnd {
@@ -211,6 +212,9 @@ func check(t *rapid.T, table *Table, w *twin, before Summary, deleted bool) {
 		got, ok, _ := table.Segment(s.ID)
 		if !ok || got != s {
 			t.Fatalf("segment\n%+v\ntwin\n%+v", got, s)
+		}
+		if got.version() != plainVersion || sum.version() != plainVersion {
+			t.Fatalf("C11: %+v or %+v needs level 4", got, sum)
 		}
 	}
 }

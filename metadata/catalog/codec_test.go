@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"encoding/hex"
-	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ var (
 	sampleSegment = Segment{
 		SegmentSpan: request.SegmentSpan{ID: cluster.SegmentID{1, 2, 3}, Base: 100, End: 250, LeaderEpoch: 7, Location: "loc", Key: "p/loc/x/t/0/100.seg"},
 		StartEpoch:  7, State: Live, DeadlineMs: 1_700_000_600_000, ChangedMs: 1_700_000_000_000, PrefixMaxTimestamp: 1_700_000_000_001,
+		UploadedMs: 1_700_000_000_000,
 		Object: request.ObjectSummary{
 			ObjectBytes: 16 << 20, SegmentBytes: 16<<20 - 5000, IndexPosition: 16<<20 - 5000, IndexBytes: 4900, FooterBytes: 100,
 			MinTimestamp: -1, MaxTimestamp: 1_700_000_000_001, RecordCount: 150, FirstEpoch: 6, LastEpoch: 7, FormatVersion: 1, CRC32C: 0xdeadbeef,
@@ -29,53 +29,53 @@ var (
 	sampleDeleted = DeletedTopic{Topic: cluster.TopicID{4}, Name: "t", Partitions: 3, DeletedMs: 12}
 )
 
-// TestGolden reads what version 1 wrote, and writes the same.
+// compactedSamples returns a segment and a summary that need version 2.
+func compactedSamples() (Segment, Summary) {
+	s, sum := sampleSegment, sampleSummary
+	s.Object.Rewritten, s.Object.FormatVersion, s.FilteredAt, s.Generation, s.UploadedMs = true, 2, 300, 11, 1_600_000_000_000
+	sum.Generation, sum.Floor, sum.CleanPoint, sum.CleanPointMs, sum.PurgePoint = 11, 240, 230, 1_700_000_000_002, 220
+	sum.ImportEnd, sum.ImportEpoch = ImportEndUnknown, cluster.NoLeaderEpoch
+	return s, sum
+}
+
+// TestGolden reads what each version wrote, and writes the same.
 func TestGolden(t *testing.T) {
-	written := map[string][]byte{
-		"segment": AppendSegment(nil, sampleSegment),
-		"summary": AppendSummary(nil, sampleSummary),
-		"deleted": AppendDeletedTopic(nil, sampleDeleted),
-	}
+	segment, summary := compactedSamples()
+	golden(t, "segment.v1", sampleSegment, AppendSegment, DecodeSegment)
+	golden(t, "segment.v2", segment, AppendSegment, DecodeSegment)
+	golden(t, "summary.v1", sampleSummary, AppendSummary, DecodeSummary)
+	golden(t, "summary.v2", summary, AppendSummary, DecodeSummary)
+	golden(t, "deleted.v1", sampleDeleted, AppendDeletedTopic, func(b []byte) (DeletedTopic, error) {
+		return DecodeDeletedTopic(sampleDeleted.Topic, b)
+	})
+}
+
+func golden[T any](t *testing.T, name string, value T, encode func([]byte, T) []byte, decode func([]byte) (T, error)) {
 	if os.Getenv("REWRITE_GOLDEN") != "" {
-		for name, b := range written {
-			require.NoError(t, os.WriteFile("testdata/"+name+".v1.hex", []byte(hex.EncodeToString(b)+"\n"), 0o644))
-		}
+		require.NoError(t, os.WriteFile("testdata/"+name+".hex", []byte(hex.EncodeToString(encode(nil, value))+"\n"), 0o644))
 	}
-	for name, b := range written {
-		golden := goldenBytes(t, name)
-		require.Equal(t, golden, b, name)
+	b := goldenBytes(t, name)
+	require.Equal(t, b, encode(nil, value), name)
+	got, err := decode(b)
+	require.NoError(t, err, name)
+	require.Equal(t, value, got, name)
+	for n := range b {
+		_, err := decode(b[:n])
+		require.ErrorAs(t, err, new(*CorruptError), "%d bytes of %s", n, name)
 	}
-	s, err := DecodeSegment(goldenBytes(t, "segment"))
-	require.NoError(t, err)
-	require.Equal(t, sampleSegment, s)
-	sum, err := DecodeSummary(goldenBytes(t, "summary"))
-	require.NoError(t, err)
-	require.Equal(t, sampleSummary, sum)
-	d, err := DecodeDeletedTopic(sampleDeleted.Topic, goldenBytes(t, "deleted"))
-	require.NoError(t, err)
-	require.Equal(t, sampleDeleted, d)
+	_, err = decode(append(b, 0))
+	require.ErrorContains(t, err, "bytes after the end", name)
+	b[0] = 3
+	_, err = decode(b)
+	require.ErrorContains(t, err, "version 3 is not known here", name)
 }
 
 func goldenBytes(t *testing.T, name string) []byte {
-	text, err := os.ReadFile("testdata/" + name + ".v1.hex")
+	text, err := os.ReadFile("testdata/" + name + ".hex")
 	require.NoError(t, err)
 	b, err := hex.DecodeString(strings.TrimSpace(string(text)))
 	require.NoError(t, err)
 	return b
-}
-
-func TestCutShort(t *testing.T) {
-	b := AppendSegment(nil, sampleSegment)
-	for n := range b {
-		_, err := DecodeSegment(b[:n])
-		var ce *CorruptError
-		require.True(t, errors.As(err, &ce), "%d bytes", n)
-	}
-	_, err := DecodeSegment(append(b, 0))
-	require.ErrorContains(t, err, "bytes after the end")
-	b[0] = 2
-	_, err = DecodeSegment(b)
-	require.ErrorContains(t, err, "version 2 is not known here")
 }
 
 func TestUnknownStates(t *testing.T) {
@@ -92,6 +92,9 @@ func TestUnknownStates(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
+	segment, summary := compactedSamples()
+	f.Add(AppendSegment(nil, segment))
+	f.Add(AppendSummary(nil, summary))
 	f.Add(AppendSegment(nil, sampleSegment))
 	f.Add(AppendSummary(nil, sampleSummary))
 	f.Add(AppendDeletedTopic(nil, sampleDeleted))

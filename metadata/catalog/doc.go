@@ -22,7 +22,8 @@
 //
 //   - C1 Live segments of a partition neither overlap nor leave a gap: each
 //     starts where the previous one ends (I4).
-//   - C2 LogStart and RemoteEnd never go back.
+//   - C2 LogStart and Generation never go back. RemoteEnd, Floor, CleanPoint and
+//     PurgePoint do so only when an import begins or a repair resets the tier.
 //   - C3 Every live segment ends above LogStart; LogStart lies at or below
 //     RemoteEnd, or in the first local batch, whose base is RemoteEnd.
 //   - C4 Only the current leader epoch changes a partition that has a leader
@@ -31,6 +32,14 @@
 //     only when no upload of it can still be running (I5).
 //   - C6 PrefixMaxTimestamp rises with the base offset of live segments.
 //   - C7 Summary counts equal the sums over the segments.
+//   - C8 Outside an import, every rewritten or imported live segment ends at or
+//     below Floor. An import never discards the records between LogStart and Floor.
+//   - C9 An edit that replaces live segments raises Generation, and stamps them
+//     with it.
+//   - C10 During an import, all live segments are uploads of one leader epoch, and
+//     no lookup finds them.
+//   - C11 Without swaps, clean points, imports and their repair, every value is
+//     stored in version 1.
 //
 // Errors: the sentinels of package request for refused events; *CorruptError
 // for stored bytes that cannot be read.

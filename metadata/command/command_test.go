@@ -23,6 +23,7 @@ var (
 	topic = cluster.TopicID{1, 2, 3}
 	part  = cluster.TopicPartition{Topic: topic, Partition: 4}
 	seg   = cluster.SegmentID{9, 8, 7}
+	span  = request.SegmentSpan{ID: seg, Base: 5, End: 9, LeaderEpoch: 6, Location: "l", Key: "k"}
 )
 
 // samples has one record of every kind and version.
@@ -88,6 +89,25 @@ var samples = map[string]Record{
 	"segment_abandoned":  SegmentChanged{Partition: part, Event: catalog.AbandonedEvent{LeaderEpoch: 6, ID: seg}},
 	"log_start_advanced": SegmentChanged{Partition: part, Event: catalog.LogStartEvent{LeaderEpoch: 6, Offset: 20, BatchBase: 18}},
 	"segments_removed":   SegmentChanged{Partition: part, Event: catalog.RemovedEvent{LeaderEpoch: -1, IDs: []cluster.SegmentID{seg, {1}}}},
+
+	"segment_started_rewrite":    SegmentChanged{Partition: part, Event: catalog.StartedEvent{LeaderEpoch: 6, DeadlineMs: 10, Span: span, Rewrite: true}},
+	"segment_published_imported": SegmentChanged{Partition: part, Event: catalog.PublishedEvent{LeaderEpoch: 6, ID: seg, Object: flagged(false)}},
+	"segments_swapped": SegmentChanged{Partition: part, Event: catalog.SwappedEvent{
+		LeaderEpoch: 6, Inputs: []cluster.SegmentID{{1}, {2}}, Output: seg, Object: flagged(true), FilteredAt: 12,
+	}},
+	"clean_point_recorded": SegmentChanged{Partition: part, Event: catalog.CleanPointEvent{LeaderEpoch: 6, Offset: 20, WaitMs: 86_400_000}},
+	"import_begun":         SegmentChanged{Partition: part, Event: catalog.ImportEvent{LeaderEpoch: 6, Base: 5, End: catalog.ImportEndUnknown}},
+	"catalog_reset":        SegmentChanged{Partition: part, Event: catalog.ResetEvent{LeaderEpoch: 6, Generation: 3, Floor: 9, Base: 5}},
+	"segment_restored": SegmentChanged{Partition: part, Event: catalog.RestoredEvent{LeaderEpoch: 6, Segment: request.RestoredSegment{
+		SegmentSpan: span, Object: flagged(true), FilteredAt: 12, Generation: 3, UploadedMs: 1_700_000_000_000,
+	}}},
+}
+
+func flagged(rewritten bool) request.ObjectSummary {
+	return request.ObjectSummary{
+		ObjectBytes: 100, SegmentBytes: 70, IndexPosition: 80, IndexBytes: 15, FooterBytes: 5, MinTimestamp: -1, MaxTimestamp: 3,
+		RecordCount: 4, FirstEpoch: 5, LastEpoch: 6, FormatVersion: 2, CRC32C: 0xdeadbeef, Rewritten: rewritten, Imported: !rewritten,
+	}
 }
 
 func wrap(r Record) Command {
@@ -132,6 +152,7 @@ func TestLevels(t *testing.T) {
 	require.Equal(t, map[cluster.FeatureLevel]string{
 		1: " 1.1 2.1 3.1 4.1 5.1 6.1 7.1 8.1 9.1 10.1 11.1 12.1 13.1 14.1 15.1 20.1 21.1 22.1 23.1 24.1",
 		2: " 4.2 7.2 8.2 16.1 17.1",
+		4: " 20.2 21.2 25.1 26.1 27.1 28.1 29.1",
 	}, got)
 	for name, r := range samples {
 		_, err := Encode(Command{Level: 1, Records: []Record{r}})
@@ -178,7 +199,7 @@ func TestUnknownRecord(t *testing.T) {
 		var ue *UnknownRecordError
 		require.True(t, errors.As(err, &ue), "%v", err)
 		require.Equal(t, Level+1, ue.Needs)
-		require.ErrorContains(t, err, "supports level 4 of strandline.version")
+		require.ErrorContains(t, err, "supports level 5 of strandline.version")
 	}
 }
 

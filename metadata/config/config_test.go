@@ -83,6 +83,9 @@ func TestTopicValuesLikeKafka(t *testing.T) {
 			require.ErrorIs(t, err, ErrInvalid)
 			got = err.Error()
 		}
+		if strings.HasPrefix(f[3], "Remote log storage only supports topics with cleanup.policy=delete") {
+			f[3] = "ok" // Kafka has no compaction in the tier
+		}
 		require.Equal(t, f[3], got, "%s -> %s", f[0], f[1])
 	})
 }
@@ -197,6 +200,18 @@ func TestTierOfNewTopics(t *testing.T) {
 	require.False(t, TierOf(Layers{Topic: m("cleanup.policy", "compact")}, true, false))
 	require.True(t, TierOf(Layers{Topic: m("cleanup.policy", "compact,delete")}, false, true))
 	require.False(t, TierOf(Layers{Static: m("log.cleanup.policy", "compact,delete")}, true, true))
+}
+
+func TestOnlyTheTopicsOwnPolicyCompactsInTheTier(t *testing.T) {
+	l := Layers{Static: m("log.cleanup.policy", "compact"), TieredByDefault: true}
+	require.False(t, EffectiveTopic(l).TierCompacted)
+	require.True(t, EffectiveTopic(l).CleanupPolicy.Compact(), "retention must not start to delete either")
+	require.ErrorContains(t, ValidateTopic(TopicCheck{Layers: l, TierAvailable: true}), "Set cleanup.policy on the topic")
+	l.Topic = m("cleanup.policy", "delete, compact")
+	require.True(t, EffectiveTopic(l).TierCompacted)
+	require.NoError(t, ValidateTopic(TopicCheck{Layers: l, TierAvailable: true}))
+	l.TieredByDefault = false
+	require.False(t, EffectiveTopic(l).TierCompacted)
 }
 
 func find(t *testing.T, vs []Value, name string) Value {

@@ -1,0 +1,71 @@
+package state_test
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/disk"
+	"strandline/metadata/image"
+)
+
+// Every swap merges the first two segments, so each output takes the key of an input.
+func TestReadersSeeASwapWholeOrNotAtAll(t *testing.T) {
+	const count = 200
+	fs := disk.NewCrash(1)
+	s := open(t, fs)
+	a := begin(t, s)
+	a.apply(t, s, append(image.RaiseLevel(image.CompactionLevel, 2), newTopic(1, 1)...)...)
+	tp := cluster.TopicPartition{Topic: topicID(1)}
+	for n := range count {
+		a.apply(t, s, started(tp, n, cluster.Offset(n), cluster.Offset(n+1)), published(tp, n, int64(n)))
+	}
+
+	var done atomic.Bool
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for !done.Load() {
+			sum, segments, err := s.Snapshot(tp, 0)
+			assert.NoError(t, err)
+			var first catalog.Segment
+			live := int64(0)
+			for _, seg := range segments {
+				if seg.State == catalog.Live {
+					if live++; live == 1 {
+						first = seg
+					}
+				}
+			}
+			assert.Equal(t, []int64{sum.LiveCount, sum.Generation}, []int64{live, first.Generation})
+			found, ok, err := s.Find(tp, first.ID)
+			assert.True(t, err == nil && ok && found.ID == first.ID, "by id")
+			at := min(first.End, count-1)
+			found, ok, err = s.FindTimestamp(tp, int64(at), 0)
+			assert.True(t, err == nil && ok && found.Base <= at && at < found.End, "by time")
+		}
+	})
+	for n, merged := 1, 0; n < count; n, merged = n+1, count+n {
+		intent, object := started(tp, count+n, 0, cluster.Offset(n+1)).Event.(catalog.StartedEvent), published(tp, n, int64(n)).Event.(catalog.PublishedEvent).Object
+		intent.Rewrite, object.Rewritten = true, true
+		a.apply(t, s, command.SegmentChanged{Partition: tp, Event: intent}, command.SegmentChanged{Partition: tp, Event: catalog.SwappedEvent{
+			Inputs: []cluster.SegmentID{segmentID(merged), segmentID(n)}, Output: intent.Span.ID, Object: object,
+		}})
+	}
+	done.Store(true)
+	reading.Wait()
+
+	last, ok, err := s.FindOffset(tp, 0)
+	require.NoError(t, err)
+	require.True(t, ok && last.End == count && last.Generation == count-1, "%+v", last)
+	before := contents(t, s)
+	require.NoError(t, s.Close())
+	s = open(t, fs)
+	require.Equal(t, before, contents(t, s))
+	require.NoError(t, s.Close())
+}
