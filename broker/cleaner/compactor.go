@@ -94,6 +94,11 @@ type pass struct {
 
 // Examine measures the uncompacted part of a log.
 func (c *Compactor) Examine(src Source, limits CompactionLimits) (Dirt, error) {
+	release, ok := c.Index.Claim(src.TopicPartition())
+	if !ok {
+		return Dirt{}, ErrInterrupted
+	}
+	defer release()
 	p, err := c.begin(context.Background(), src, limits)
 	if err != nil {
 		return Dirt{}, err
@@ -104,6 +109,11 @@ func (c *Compactor) Examine(src Source, limits CompactionLimits) (Dirt, error) {
 
 // Compact runs a pass where one is due.
 func (c *Compactor) Compact(ctx context.Context, src Source, limits CompactionLimits) (Result, error) {
+	release, ok := c.Index.Claim(src.TopicPartition())
+	if !ok {
+		return Result{}, ErrInterrupted
+	}
+	defer release()
 	p, err := c.begin(ctx, src, limits)
 	if err != nil {
 		return Result{}, err
@@ -144,7 +154,7 @@ func (c *Compactor) begin(ctx context.Context, src Source, limits CompactionLimi
 		}
 		return nil
 	})
-	if err != nil || fits {
+	if err != nil || fits && !index.OfObjects() {
 		return p, err
 	}
 	if at.Offset != cluster.NoOffset {
@@ -280,7 +290,7 @@ func (p *pass) tidy(s CompactionState) error {
 		counted, _ := p.index.Segment(seg.Base)
 		live += counted.Live()
 	}
-	if p.index.Keys() > 2*live+sweepMin {
+	if p.index.Bloated(live) {
 		removed, err := p.index.Sweep(s.Segments[0].Base)
 		if err != nil {
 			return err
@@ -289,9 +299,6 @@ func (p *pass) tidy(s CompactionState) error {
 	}
 	return nil
 }
-
-// sweepMin is how many keys too many an index may have in any case.
-const sweepMin = 10_000
 
 // feed takes the segments from the index's position to bound in.
 func (p *pass) feed(s CompactionState, bound cluster.Offset) error {

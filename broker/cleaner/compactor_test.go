@@ -649,6 +649,7 @@ func TestKeysThatLeftTheLog(t *testing.T) {
 	b.log.SetSettings(b.cfg.Settings)
 	b.c.MemoryBytes = 16 << 20
 	var pairs []string
+	const sweepMin = 10_000 // see keyindex.Partition.Bloated
 	for i := range sweepMin + 100 {
 		pairs = append(pairs, fmt.Sprint("key-", i), "value")
 	}

@@ -3,7 +3,6 @@ package cleaner
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 
 	"strandline/broker/keyindex"
@@ -21,7 +20,7 @@ type rewriter struct {
 	bound cluster.Offset // of the pass: the batch that ends there stays, even empty
 	rw    *locallog.Rewrite
 
-	dead      deadOffsets
+	dead      *keyindex.DeadCursor
 	producers map[cluster.ProducerID]producerstate.Entry
 	aborted   abortedTxns
 	txns      *transactions
@@ -92,8 +91,8 @@ func (p *pass) rewrite(run Run, bound cluster.Offset, txns *transactions) error 
 
 // fill copies the run's surviving records.
 func (r *rewriter) fill() error {
-	r.dead = newDeadOffsets(r.index.Dead(r.run.First, r.run.Next))
-	defer r.dead.stop()
+	r.dead = r.index.DeadCursor(r.run.First, r.run.Next)
+	defer r.dead.Close()
 	r.tallies = []*keyindex.Tally{keyindex.NewTally(r.run.First)}
 	if err := r.batches(r.run.First, r.run.Next, r.take); err != nil {
 		return err
@@ -140,7 +139,7 @@ func (r *rewriter) takeData(b recordbatch.Batch) (f recordbatch.Filtered, err er
 	expired := r.expired(b)
 	var failed error
 	filter.Keep = func(k recordbatch.KeyedRecord) bool {
-		dead, err := r.dead.has(k.Offset)
+		dead, err := r.dead.Has(k.Offset)
 		if err != nil {
 			failed = err
 		}
@@ -281,26 +280,4 @@ func (r *rewriter) unchanged() error {
 	s.CleanedThrough, s.FilteredAt = r.index.Position().Offset, r.now.UnixMilli()
 	s.DeadRecords, s.DeadBytes = 0, 0
 	return r.index.Replaced(r.run.First, r.run.Next, []keyindex.Segment{s})
-}
-
-// deadOffsets is asked for rising offsets.
-type deadOffsets struct {
-	next func() (cluster.Offset, error, bool)
-	stop func()
-	at   cluster.Offset
-	more bool
-	err  error
-}
-
-func newDeadOffsets(all iter.Seq2[cluster.Offset, error]) deadOffsets {
-	d := deadOffsets{at: cluster.NoOffset, more: true}
-	d.next, d.stop = iter.Pull2(all)
-	return d
-}
-
-func (d *deadOffsets) has(o cluster.Offset) (bool, error) {
-	for d.more && d.err == nil && d.at < o {
-		d.at, d.err, d.more = d.next()
-	}
-	return d.more && d.at == o, d.err
 }

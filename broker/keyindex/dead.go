@@ -45,6 +45,33 @@ func (p *Partition) Dead(from, to cluster.Offset) iter.Seq2[cluster.Offset, erro
 	}
 }
 
+// DeadCursor answers whether offsets are dead. It must be asked in rising order.
+type DeadCursor struct {
+	next func() (cluster.Offset, error, bool)
+	stop func()
+	at   cluster.Offset
+	more bool
+	err  error
+}
+
+// DeadCursor walks Dead(from, to). The caller closes it.
+func (p *Partition) DeadCursor(from, to cluster.Offset) *DeadCursor {
+	d := &DeadCursor{at: cluster.NoOffset, more: true}
+	d.next, d.stop = iter.Pull2(p.Dead(from, to))
+	return d
+}
+
+// Has reports whether the record at an offset is dead.
+func (d *DeadCursor) Has(o cluster.Offset) (bool, error) {
+	for d.more && d.err == nil && d.at < o {
+		d.at, d.err, d.more = d.next()
+	}
+	return d.more && d.at == o, d.err
+}
+
+// Close releases the database.
+func (d *DeadCursor) Close() { d.stop() }
+
 // run is a list of dead offsets at one of them.
 type run struct {
 	offset cluster.Offset

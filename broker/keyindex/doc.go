@@ -22,6 +22,9 @@
 // list. So do aborted records and records without a key. A segment rewrite reads
 // only this list and looks up no keys.
 //
+// The index of a tiered partition is fed with the entries of its objects instead
+// (Feed.Object). Its segments carry the id of their object.
+//
 // # Database
 //
 //	'm' topic(16) partition(4)          position, id and secret of the index
@@ -42,7 +45,7 @@
 //     Otherwise that record would never be found dead.
 //
 // Concurrency: an Index is safe for concurrent use. A Partition and the values
-// that it creates are not.
+// that it creates are not; Index.Claim keeps a second user away.
 //
 // Goroutines: none. Errors: those of the database and of records that do not
 // parse; ErrCorrupt.

@@ -74,23 +74,32 @@ func (f *Feed) Add(b recordbatch.Batch, aborted bool) error {
 	if b.NextOffset() <= f.position.Offset {
 		return nil
 	}
-	if f.table.used > 0 && !f.table.roomFor(int(b.RecordCount())) || len(f.dead) >= f.deadMax {
-		if err := f.merge(); err != nil {
-			return err
-		}
+	if err := f.makeRoom(int(b.RecordCount())); err != nil {
+		return err
 	}
 	s := &f.p.segments[f.at]
-	records, err := f.p.tally(s, &f.decoder, b, aborted, func(h hash, l latest) {
-		if old, replaced := f.table.put(newSlot(h, l)); replaced {
-			f.kill(old.latest())
-		}
-	}, func(l latest) { f.dead = append(f.dead, l.offset) })
+	records, err := f.p.tally(s, &f.decoder, b, aborted, f.put, func(l latest) { f.dead = append(f.dead, l.offset) })
 	if err != nil {
 		return err
 	}
 	f.stats.Records += records
 	f.position = Position{b.NextOffset(), b.PartitionLeaderEpoch()}
 	return nil
+}
+
+// makeRoom merges the table into the database unless so many more records fit.
+func (f *Feed) makeRoom(records int) error {
+	if f.table.used > 0 && !f.table.roomFor(records) || len(f.dead) >= f.deadMax {
+		return f.merge()
+	}
+	return nil
+}
+
+// put enters the latest record of a key into the table.
+func (f *Feed) put(h hash, l latest) {
+	if old, replaced := f.table.put(newSlot(h, l)); replaced {
+		f.kill(old.latest(), l.offset)
+	}
 }
 
 // tally counts a batch's records in s: those with a key are given to keyed, those
@@ -150,14 +159,18 @@ func (s *Segment) stamp(b recordbatch.Batch, removable bool) {
 	}
 }
 
-// kill notes that a record is dead because a later one has its key.
-func (f *Feed) kill(l latest) {
+// kill notes that a record is dead because one at or after from has its key.
+func (f *Feed) kill(l latest, from cluster.Offset) {
 	i := f.p.holding(l.offset)
 	if i < 0 {
 		return // it left the log before
 	}
-	f.p.segments[i].kill(l)
-	f.changed[f.p.segments[i].Base] = struct{}{}
+	s := &f.p.segments[i]
+	s.kill(l)
+	if s.isObject() {
+		s.Object.superseded(l, from)
+	}
+	f.changed[s.Base] = struct{}{}
 	f.dead = append(f.dead, l.offset)
 }
 
@@ -266,7 +279,7 @@ func (f *Feed) move(to target, keys []slot) (fresh int64, err error) {
 			if err != nil {
 				return 0, err
 			}
-			f.kill(l)
+			f.kill(l, f.p.meta.position.Offset) // the table has only the key's last offset
 		} else {
 			fresh++
 		}

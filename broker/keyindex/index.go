@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
@@ -38,6 +39,17 @@ type Index struct {
 		db         *store.DB
 		closed     bool
 	}
+	claimed sync.Map // of cluster.TopicPartition
+}
+
+// Claim reserves a partition's index until release is called. It fails while another
+// claim lasts. A topic's settings may change during a pass, so the local cleaner, the
+// tier's compaction and Drop would otherwise meet in one index.
+func (x *Index) Claim(tp cluster.TopicPartition) (release func(), ok bool) {
+	if _, taken := x.claimed.LoadOrStore(tp, nil); taken {
+		return nil, false
+	}
+	return func() { x.claimed.Delete(tp) }, true
 }
 
 // Open opens the database, replacing it with an empty one if that fails.
@@ -135,8 +147,13 @@ func (x *Index) Partitions() ([]cluster.TopicPartition, error) {
 	return out, nil
 }
 
-// Drop forgets a partition.
+// Drop forgets a partition, unless it is claimed.
 func (x *Index) Drop(tp cluster.TopicPartition) error {
+	release, ok := x.Claim(tp)
+	if !ok {
+		return nil
+	}
+	defer release()
 	p, err := x.load(tp)
 	if err != nil || p.meta.id == 0 {
 		return err
@@ -353,6 +370,12 @@ func (p *Partition) Retain(keep func(s Segment) bool) error {
 	p.segments = kept
 	return nil
 }
+
+// sweepMin is how many keys too many an index may have in any case.
+const sweepMin = 10_000
+
+// Bloated reports whether a Sweep pays, given the number of live records.
+func (p *Partition) Bloated(live int64) bool { return p.Keys() > 2*live+sweepMin }
 
 // sweepBatchBytes bounds a batch of Sweep.
 const sweepBatchBytes = 1 << 20

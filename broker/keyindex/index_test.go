@@ -465,10 +465,12 @@ func TestFeedsMemory(t *testing.T) {
 }
 
 func TestCodecs(t *testing.T) {
-	s := Segment{1 << 40, 1<<40 + 5, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, true}
-	got, err := decodeSegment(s.encode())
-	require.NoError(t, err)
-	require.Equal(t, s, got)
+	s := Segment{1 << 40, 1<<40 + 5, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, true, Object{}}
+	for _, s.Object = range []Object{{}, {cluster.SegmentID{15}, 16, 17, 18, 19, 20}} {
+		got, err := decodeSegment(s.encode())
+		require.NoError(t, err)
+		require.Equal(t, s, got)
+	}
 	m := meta{7, hashKey{8, 9}, Position{10, 11}, 12}
 	back, err := decodeMeta(m.encode())
 	require.NoError(t, err)

@@ -37,6 +37,8 @@ type Segment struct {
 	FilteredAt int64
 	// Transactions says that there are batches of transactions.
 	Transactions bool
+
+	Object Object
 }
 
 const segmentVersion = 0
@@ -49,7 +51,36 @@ func (s Segment) encode() []byte {
 	} {
 		b = binary.AppendVarint(b, n)
 	}
+	if o := s.Object; s.isObject() {
+		b = append(b, o.ID[:]...)
+		for _, n := range []int64{int64(o.First), int64(o.SupersededFrom), o.TombstoneBytes, o.Unreadable, o.NeededMarkers} {
+			b = binary.AppendVarint(b, n)
+		}
+	}
 	return b
+}
+
+// varints fills n from b and returns the rest of b.
+func varints(b []byte, n []int64) ([]byte, error) {
+	for i := range n {
+		v, size := binary.Varint(b)
+		if size <= 0 {
+			return nil, fmt.Errorf("%w: a segment", ErrCorrupt)
+		}
+		n[i], b = v, b[size:]
+	}
+	return b, nil
+}
+
+// decodeObject reads what follows the counts that every segment has.
+func decodeObject(b []byte) (o Object, err error) {
+	if len(b) == 0 {
+		return o, nil
+	}
+	var n [5]int64
+	_, err = varints(b[copy(o.ID[:], b):], n[:])
+	o.First, o.SupersededFrom, o.TombstoneBytes, o.Unreadable, o.NeededMarkers = cluster.Offset(n[0]), cluster.Offset(n[1]), n[2], n[3], n[4]
+	return o, err
 }
 
 func flag(b bool) int64 {
@@ -64,20 +95,17 @@ func decodeSegment(b []byte) (Segment, error) {
 	if len(b) == 0 || b[0] != segmentVersion {
 		return s, fmt.Errorf("%w: a segment", ErrCorrupt)
 	}
-	b = b[1:]
 	var n [15]int64
-	for i := range n {
-		v, size := binary.Varint(b)
-		if size <= 0 {
-			return s, fmt.Errorf("%w: a segment", ErrCorrupt)
-		}
-		n[i], b = v, b[size:]
+	b, err := varints(b[1:], n[:])
+	if err != nil {
+		return s, err
 	}
+	object, err := decodeObject(b)
 	return Segment{
 		Base: cluster.Offset(n[0]), Next: cluster.Offset(n[0] + n[1]), Bytes: n[2], Records: n[3], RecordBytes: n[4],
 		DeadRecords: n[5], DeadBytes: n[6], Tombstones: n[7], Markers: n[8], Emptied: n[9], Unstamped: n[10], Horizon: n[11],
-		CleanedThrough: cluster.Offset(n[12]), FilteredAt: n[13], Transactions: n[14] != 0,
-	}, nil
+		CleanedThrough: cluster.Offset(n[12]), FilteredAt: n[13], Transactions: n[14] != 0, Object: object,
+	}, err
 }
 
 // Live is how many records are not dead.

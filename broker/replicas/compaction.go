@@ -87,7 +87,7 @@ type CompactionOutlook struct {
 func (m *Manager) compactionOutlook(tp cluster.TopicPartition) *CompactionOutlook {
 	o := &CompactionOutlook{}
 	if m.cfg.Index != nil && m.cfg.Broker.Cleaner.Enabled {
-		o.Threads = m.cleanerConfig().Threads
+		o.Threads = m.CleanerConfig().Threads
 	}
 	c := &m.compactions
 	c.mu.Lock()
@@ -133,8 +133,8 @@ func (m *Manager) CompactionStats() CompactionStats {
 	}
 }
 
-// cleanerConfig returns the cleaner's current settings.
-func (m *Manager) cleanerConfig() config.Cleaner {
+// CleanerConfig returns the cleaner's current settings.
+func (m *Manager) CleanerConfig() config.Cleaner {
 	img := m.cfg.Watch.Image()
 	return config.EffectiveCleaner(config.Layers{
 		Broker: img.BrokerConfig(m.self), Cluster: img.BrokerConfig(cluster.NoBroker), Static: m.cfg.Broker.Static,
@@ -169,7 +169,7 @@ func (m *Manager) runCompaction() {
 		case <-ended:
 			running--
 		case <-timer.C:
-			cleaner := m.cleanerConfig()
+			cleaner := m.CleanerConfig()
 			if rest := cleaner.Backoff - m.cfg.Now().Sub(looked); !looked.IsZero() && rest > 0 {
 				timer.Reset(min(rest, compactPauseMax))
 				continue
@@ -180,7 +180,7 @@ func (m *Manager) runCompaction() {
 			forgotten = looked
 			m.forgetIndexes()
 		}
-		cleaner := m.cleanerConfig()
+		cleaner := m.CleanerConfig()
 		threads := max(int64(cleaner.Threads), 1)
 		each := budget{
 			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), stepBytesMin), backoff: cleaner.Backoff,
@@ -326,23 +326,29 @@ func (m *Manager) compactor(b budget, r *replica) *cleaner.Compactor {
 			if m.copying(r.tp()) {
 				return cleaner.ErrInterrupted
 			}
-			return m.compactions.pace.wait(ctx, m.cfg.Now, int64(bytes), func() float64 {
-				cleaner := m.cleanerConfig()
-				return cleaner.BytesPerSecond
-			})
+			return m.PaceCompaction(ctx, int64(bytes))
 		},
 		Room: func(bytes int64) bool {
 			free := r.dir.freeBytes.Load()
 			return free == 0 || free-bytes >= m.cfg.Broker.DiskReservedBytes/2
 		},
-		IndexRoom: m.indexRoom,
+		IndexRoom: m.IndexRoom,
 		Now:       m.cfg.Now, Logger: m.cfg.Logger,
 	}
 }
 
-// indexRoom says whether metadata.log.dir has room for the key index to grow: metadata
+// PaceCompaction waits until so many more bytes are within
+// log.cleaner.io.max.bytes.per.second, which compaction of logs and of objects share.
+func (m *Manager) PaceCompaction(ctx context.Context, bytes int64) error {
+	return m.compactions.pace.wait(ctx, m.cfg.Now, bytes, func() float64 {
+		cleaner := m.CleanerConfig()
+		return cleaner.BytesPerSecond
+	})
+}
+
+// IndexRoom says whether metadata.log.dir has room for the key index to grow: metadata
 // that finds none there ends the process.
-func (m *Manager) indexRoom() bool {
+func (m *Manager) IndexRoom() bool {
 	usage, err := m.fs.Usage(m.cfg.Broker.MetadataLogDir)
 	return err != nil || usage.FreeBytes >= m.cfg.Broker.DiskReservedBytes/2
 }
@@ -429,13 +435,24 @@ func (m *Manager) forgetIndexes() {
 		c.mu.Lock()
 		_, busy := c.mu.busy[tp]
 		c.mu.Unlock()
-		if busy || r != nil && (r.p == nil || r.p.Settings().CleanupPolicy.Compact()) {
+		if busy || r != nil && (r.p == nil || m.usesIndex(r)) {
 			continue
 		}
 		if err := m.cfg.Index.Drop(tp); err != nil {
 			m.cfg.Logger.Warn("key index of a partition that left stays for now", "topic_partition", tp.String(), "err", err)
 		}
 	}
+}
+
+// usesIndex reports whether a replica's key index may be needed. A follower keeps an
+// index of objects, which saves a rebuild if it leads again before the next swap.
+func (m *Manager) usesIndex(r *replica) bool {
+	settings := r.p.Settings()
+	if !settings.TierCompacted {
+		return settings.CleanupPolicy.Compact()
+	}
+	index, err := m.cfg.Index.Open(r.tp())
+	return err != nil || index.OfObjects()
 }
 
 // source is a replica as compaction needs it.

@@ -2,11 +2,15 @@ package serve
 
 import (
 	"context"
+	"iter"
+	"math"
 	"path"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/keyindex"
+	"strandline/metadata/cluster"
+	tiercompaction "strandline/tiering/compaction"
 )
 
 // keyIndexName is the folder in metadata.log.dir of the key index.
@@ -23,6 +27,47 @@ func (n *Node) openKeyIndex(context.Context) (err error) {
 	}
 	n.onClose("key index", func(context.Context) error { return n.keyIndex.Close() })
 	return nil
+}
+
+// startCompactor begins to compact objects. It shares the key index and the limit on
+// bytes per second with the compaction of local logs.
+func (n *Node) startCompactor(context.Context) error {
+	b := n.cfg.Broker
+	n.compactor = tiercompaction.New(tiercompaction.Config{
+		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
+		Scratch: n.scratch, ScratchRoom: n.scratchRoom, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
+		Replicas: n.compactable, Cleaner: n.replicas.CleanerConfig, MayRewrite: n.mayRewrite, Pace: n.replicas.PaceCompaction,
+		IndexRoom: n.replicas.IndexRoom, OnBusy: scheduler.compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+	})
+	n.compactor.Start()
+	n.onClose("compaction of objects", func(context.Context) error { return n.compactor.Close() })
+	return nil
+}
+
+func (n *Node) compactable() iter.Seq[tiercompaction.Replica] {
+	return func(yield func(tiercompaction.Replica) bool) {
+		for p := range n.replicas.All() {
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+func (n *Node) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
+	if err := n.sharing.MayUpload(); err != nil {
+		return err
+	}
+	return n.sweeper.CheckCatalog(ctx, tp, epoch)
+}
+
+// scratchRoom is how many bytes scratch would grant now.
+func (n *Node) scratchRoom() int64 {
+	usage, err := n.cfg.FS.Usage(n.cfg.Broker.Cache.Dir)
+	if err != nil {
+		return math.MaxInt64 // scratch names the cause
+	}
+	return usage.FreeBytes - n.cfg.Broker.DiskReservedBytes
 }
 
 var (

@@ -33,6 +33,7 @@ import (
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
 	"strandline/tiering/billing"
+	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/manifest"
 	"strandline/tiering/move"
 	"strandline/tiering/objstore"
@@ -104,6 +105,7 @@ type Node struct {
 	archiver   *archive.Archiver
 	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
 	sweeper    *sweep.Sweeper
+	compactor  *tiercompaction.Compactor
 	metrics    *server.Metrics
 
 	replication *replication.Manager
@@ -177,6 +179,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.serve,
 		n.register,
 		n.startArchive,
+		n.startCompactor,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err

@@ -73,6 +73,7 @@ var table = map[string][]string{
 	"tiering/rangecache":    {"metadata/disk"},
 	"tiering/remotelog":     archive,
 	"tiering/archive":       archive,
+	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
 	"tiering/move":          archive,
 	"tiering/recovery":      append([]string{"broker/replicas"}, archive...),
 	"tiering/sharing":       {"metadata/peer", "tiering/manifest", "tiering/objstore"},

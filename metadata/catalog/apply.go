@@ -21,7 +21,7 @@ const (
 //
 // Every event can be repeated, so a leader can retry after a lost response.
 func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
-	if err := checkEpoch(ctx, ev.epoch()); err != nil {
+	if err := checkEpoch(ctx, ev.epoch()); err != nil && !plantedSwap(ctx, ev) {
 		return Edit{}, err
 	}
 	if ctx.Deleted {
@@ -52,6 +52,13 @@ func Apply(ctx Context, sum Summary, r Reader, ev Event) (Edit, error) {
 		return restore(ctx, sum, r, ev)
 	}
 	return Edit{}, fmt.Errorf("catalog event %T is not known", ev)
+}
+
+// plantedSwap reports whether planted.SwapByDeposedLeader lets an event pass.
+func plantedSwap(ctx Context, ev Event) bool {
+	started, _ := ev.(StartedEvent)
+	_, swapped := ev.(SwappedEvent)
+	return planted.On(planted.SwapByDeposedLeader) && (started.Rewrite || swapped) && !ctx.Deleted && ev.epoch() < ctx.LeaderEpoch
 }
 
 func checkEpoch(ctx Context, asked cluster.LeaderEpoch) error {

@@ -14,4 +14,6 @@ const (
 	CountWipedFollower   Bug = "count-wiped-follower"
 	MarkerToOnePartition Bug = "marker-to-one-partition"
 	PendingOffsetVisible Bug = "pending-offset-visible"
+	PurgeTombstoneEarly  Bug = "purge-tombstone-early"
+	SwapByDeposedLeader  Bug = "swap-by-deposed-leader"
 )

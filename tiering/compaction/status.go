@@ -38,6 +38,9 @@ type Status struct {
 	LiveBytes, DeadBytes, UnindexedBytes int64
 	// Tombstones counts the indexed tombstones that are their key's latest record.
 	Tombstones int64
+	// UnreadableBatches counts the indexed batches whose records are malformed. Earlier
+	// builds stored such batches. They are kept whole, so their values escape erasure.
+	UnreadableBatches int64
 	// Indexed is the end of the indexed records.
 	Indexed cluster.Offset
 

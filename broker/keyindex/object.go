@@ -1,0 +1,117 @@
+package keyindex
+
+import (
+	"slices"
+
+	"strandline/metadata/background"
+	"strandline/metadata/cluster"
+)
+
+// Object holds the further counts of a segment that is an object in the tier. It is
+// zero for a local segment.
+type Object struct {
+	ID cluster.SegmentID
+	// First is the offset of the first record, if the segment has records.
+	First cluster.Offset
+	// SupersededFrom is at most the lowest offset that made a record of this segment
+	// dead. It is 0 if no record was superseded.
+	SupersededFrom cluster.Offset
+	// TombstoneBytes is the size of the records that Segment.Tombstones counts.
+	TombstoneBytes int64
+	// Unreadable counts the batches whose records do not parse.
+	Unreadable int64
+	// NeededMarkers counts the markers that a rewrite expected to drop and had to keep.
+	NeededMarkers int64
+}
+
+// OfObjects reports whether the index was fed from the tier. Such an index says
+// nothing about the local log, whose segments may still hold what the tier has dropped.
+func (p *Partition) OfObjects() bool {
+	return slices.ContainsFunc(p.segments, Segment.isObject)
+}
+
+func (s Segment) isObject() bool { return s.Object.ID != cluster.SegmentID{} }
+
+// Kind says what an Entry stands for.
+type Kind uint8
+
+// Kinds of entries.
+const (
+	Value      Kind = iota + 1
+	Tombstone       // a record with a key and no value
+	Void            // a record that is dead from the start: aborted, or without a key
+	Marker          // a control batch
+	Unreadable      // a batch whose records do not parse; it counts as one live record
+)
+
+// Entry is a record or a batch of an object.
+type Entry struct {
+	Offset cluster.Offset
+	Kind   Kind
+	Key    []byte // of a Value or a Tombstone
+	Bytes  int    // without compression
+}
+
+// Count adds an entry to the counts of an object. Entries come in offset order.
+func (s *Segment) Count(e Entry) {
+	if e.Kind == Marker {
+		s.Markers++
+		return
+	}
+	if s.Records == 0 {
+		s.Object.First = e.Offset
+	}
+	s.Records++
+	s.RecordBytes += int64(e.Bytes)
+	switch e.Kind {
+	case Tombstone:
+		s.Tombstones++
+		s.Object.TombstoneBytes += int64(e.Bytes)
+	case Void:
+		s.DeadRecords++
+		s.DeadBytes += int64(e.Bytes)
+	case Unreadable:
+		s.Object.Unreadable++
+	}
+}
+
+// superseded notes that a record of an object was made dead at or after an offset.
+func (o *Object) superseded(l latest, from cluster.Offset) {
+	if o.SupersededFrom == 0 || from < o.SupersededFrom {
+		o.SupersededFrom = from
+	}
+	if l.tombstone {
+		o.TombstoneBytes -= l.bytes
+	}
+}
+
+// Object says to which object the entries to come belong. A feed that ended within
+// it goes on.
+func (f *Feed) Object(id cluster.SegmentID, base, next cluster.Offset, bytes int64) {
+	if s, ok := f.p.Segment(base); !ok || s.Object.ID != id {
+		f.p.put(Segment{Base: base, Next: next, Bytes: bytes, Object: Object{ID: id}})
+	}
+	f.Segment(base, next, bytes)
+}
+
+// AddEntry indexes an entry of an object. Entries below the position are ignored.
+func (f *Feed) AddEntry(e Entry) error {
+	if e.Offset < f.position.Offset {
+		return nil
+	}
+	if err := f.makeRoom(1); err != nil {
+		return err
+	}
+	if f.stats.Records++; f.stats.Records%yieldEvery == 0 {
+		background.Yield()
+	}
+	f.p.segments[f.at].Count(e)
+	switch e.Kind {
+	case Value, Tombstone:
+		f.put(f.p.meta.secret.sum(e.Key), latest{e.Offset, int64(e.Bytes), e.Kind == Tombstone})
+	case Void:
+		f.dead = append(f.dead, e.Offset)
+	}
+	f.position = Position{e.Offset + 1, cluster.NoLeaderEpoch}
+	return nil
+}

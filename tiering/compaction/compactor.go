@@ -1,0 +1,252 @@
+package compaction
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/metadata/background"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/planted"
+	"strandline/metadata/request"
+)
+
+// The partitions are scanned every log.cleaner.backoff.ms, but within these bounds.
+// A scan reads only memory.
+const scanMin, scanMax = 10 * time.Millisecond, time.Second
+
+// Compactor compacts the objects of the partitions that this broker leads.
+type Compactor struct {
+	cfg    Config
+	ctx    context.Context
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+	counts struct{ rewrites, failures, records, indexed, downloaded, uploaded, removed atomic.Int64 }
+
+	mu      sync.Mutex
+	tasks   map[cluster.TopicPartition]*task
+	running int
+}
+
+// task is the work on one partition during one leader epoch.
+type task struct {
+	tp      cluster.TopicPartition
+	epoch   cluster.LeaderEpoch
+	replica Replica
+	since   time.Time
+	ctx     context.Context
+	cancel  context.CancelFunc
+
+	// unread holds the objects whose last read failed. It belongs to the running turn.
+	unread map[cluster.SegmentID]unread
+
+	// The rest is guarded by Compactor.mu.
+	running bool
+	// summary and settings are those at the start of the last turn. While they stay and
+	// more is false, only outlook.wake starts another.
+	summary  catalog.Summary
+	settings config.Topic
+	more     bool
+	ended    time.Time // the last turn, by the monotonic clock
+	pause    time.Duration
+	failures int // turns in a row
+	failure  *Failure
+	outlook  outlook
+}
+
+type unread struct {
+	failures int
+	retryAt  time.Time
+}
+
+// New returns a Compactor that does nothing before Start.
+func New(cfg Config) *Compactor {
+	cfg.setDefaults()
+	c := &Compactor{cfg: cfg, tasks: map[cluster.TopicPartition]*task{}}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// Start begins to work.
+func (c *Compactor) Start() { c.done.Go(c.schedule) }
+
+// Close cancels the running steps and waits for them. Intents stay in the catalog.
+func (c *Compactor) Close() error {
+	c.cancel()
+	c.done.Wait()
+	return nil
+}
+
+func (c *Compactor) schedule() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	ended := make(chan struct{}, 1)
+	busy := false
+	for {
+		select {
+		case <-c.ctx.Done():
+			if busy {
+				c.cfg.OnBusy(false)
+			}
+			return
+		case <-ended:
+		case <-timer.C:
+			c.scan()
+			timer.Reset(min(max(c.cfg.Cleaner().Backoff, scanMin), scanMax))
+		}
+		if now := c.dispatch(ended) > 0; now != busy {
+			busy = now
+			c.cfg.OnBusy(busy)
+		}
+	}
+}
+
+// scan keeps one task for each compacted, tiered partition that this broker leads.
+func (c *Compactor) scan() {
+	type tenure struct {
+		replica Replica
+		epoch   cluster.LeaderEpoch
+	}
+	led := map[cluster.TopicPartition]tenure{}
+	for r := range c.cfg.Replicas() {
+		if epoch, leading := r.Leading(); leading && r.Settings().TierCompacted {
+			led[r.TopicPartition()] = tenure{r, epoch}
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for tp, t := range c.tasks {
+		now, leading := led[tp]
+		if now != (tenure{t.replica, t.epoch}) && (leading || !planted.On(planted.SwapByDeposedLeader)) {
+			t.cancel()
+			delete(c.tasks, tp)
+		}
+	}
+	for tp, now := range led {
+		if c.tasks[tp] == nil {
+			t := &task{tp: tp, epoch: now.epoch, replica: now.replica, since: c.cfg.Now(), more: true, unread: map[cluster.SegmentID]unread{}}
+			t.ctx, t.cancel = context.WithCancel(c.ctx)
+			c.tasks[tp] = t
+		}
+	}
+}
+
+// dispatch starts turns while workers are free, the longest waiting partition first.
+// It returns how many turns run.
+func (c *Compactor) dispatch(ended chan<- struct{}) int {
+	cleaner := c.cfg.Cleaner()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !cleaner.Enabled || c.running >= int(cleaner.Threads) {
+		return c.running
+	}
+	idle := slices.DeleteFunc(slices.Collect(maps.Values(c.tasks)), func(t *task) bool { return t.running || time.Since(t.ended) < t.pause })
+	slices.SortFunc(idle, func(a, b *task) int { return a.ended.Compare(b.ended) })
+	for _, t := range idle {
+		if c.running >= int(cleaner.Threads) {
+			break
+		}
+		summary, _ := c.cfg.Catalog.Summary(t.tp)
+		settings, wake := t.replica.Settings(), t.outlook.wake
+		if summary.Importing() || !t.more && summary == t.summary && settings == t.settings && (wake.IsZero() || wake.After(c.cfg.Now())) {
+			continue
+		}
+		t.running, t.summary, t.settings = true, summary, settings
+		c.running++
+		c.done.Go(func() {
+			background.Enter()
+			turn := &turn{Compactor: c, task: t, replica: t.replica, memoryBytes: cleaner.DedupeBytes / int64(cleaner.Threads)}
+			c.finish(turn, turn.run(t.ctx), cleaner.Backoff)
+			select {
+			case ended <- struct{}{}:
+			default:
+			}
+		})
+	}
+	return c.running
+}
+
+func (c *Compactor) publish(t *task, out outlook) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t.outlook = out
+}
+
+// retryPause is the pause after so many failures in a row. An attempt that downloads
+// much is repeated less often.
+func retryPause(failures int, downloaded int64) time.Duration {
+	most := min(10*time.Second+time.Duration(downloaded>>20)*time.Second, 10*time.Minute)
+	return min(100*time.Millisecond<<min(failures, 16), most)
+}
+
+// overtaken reports whether a turn ended because its partition has moved on.
+func overtaken(t *task, err error) bool {
+	return t.ctx.Err() != nil || errors.Is(err, errOvertaken) ||
+		errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
+}
+
+// finish notes the outcome of a turn, and when the next may start.
+func (c *Compactor) finish(turn *turn, err error, backoff time.Duration) {
+	t := turn.task
+	failed := err != nil && !overtaken(t, err)
+	if failed {
+		c.cfg.Index.Failed(err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running--
+	t.running, t.ended, t.more = false, time.Now(), err != nil || turn.worked || turn.cramped
+	t.pause = max(min(backoff, t.settings.MaxCompactionLag/8), scanMin)
+	switch {
+	case failed:
+		c.fail(turn, err)
+		return
+	case err != nil:
+		t.pause = min(t.pause, scanMax)
+		c.cfg.Logger.Debug("compaction of objects was overtaken", "partition", t.tp, "why", err)
+		return
+	case turn.worked:
+		t.pause = 0
+	default:
+		// These objects were not needed again.
+		maps.DeleteFunc(t.unread, func(_ cluster.SegmentID, u unread) bool { return !u.retryAt.After(turn.s.now) })
+	}
+	t.failures = 0
+	for _, u := range t.unread {
+		if t.outlook.wake = earlier(t.outlook.wake, u.retryAt); !turn.worked {
+			t.pause = min(t.pause, u.retryAt.Sub(turn.s.now))
+		}
+	}
+	if len(t.unread) == 0 {
+		t.failure = nil
+	}
+}
+
+// fail records a failed turn; c.mu is held. An object that could not be read waits
+// longer than its partition, so that it does not hold up the other objects.
+func (c *Compactor) fail(turn *turn, err error) {
+	t := turn.task
+	c.counts.failures.Add(1)
+	t.failures++
+	t.pause = retryPause(t.failures, turn.downloaded)
+	f := &Failure{During: turn.activity, Err: err, At: c.cfg.Now(), Count: 1}
+	if t.failure != nil {
+		f.Count += t.failure.Count
+	}
+	if read := (*objectError)(nil); errors.As(err, &read) {
+		failures := t.unread[read.id].failures + 1
+		t.unread[read.id] = unread{failures, f.At.Add(t.pause + 2*retryPause(failures, turn.downloaded))}
+		f.Object = read.key
+	}
+	if f.Count&(f.Count-1) == 0 { // ever more rarely
+		c.cfg.Logger.Warn("compaction of objects failed and is tried again", "topic", t.replica.Topic(), "partition", t.tp.Partition,
+			"during", string(f.During), "failures", f.Count, "error", err)
+	}
+	t.failure = f
+}

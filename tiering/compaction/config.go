@@ -1,0 +1,95 @@
+package compaction
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"time"
+
+	"strandline/broker/keyindex"
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/disk"
+	"strandline/metadata/watch"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// Replica is the compactor's interface to a hosted partition.
+type Replica interface {
+	TopicPartition() cluster.TopicPartition
+	Topic() string
+	Settings() config.Topic
+	Leading() (cluster.LeaderEpoch, bool)
+	Status() partition.Status
+}
+
+// Step names that Config.Hook gets after each step.
+const (
+	StepIndexed    = "compact-indexed"   // the key index has new objects
+	StepFiltered   = "rewrite-filtered"  // the output is complete on the local disk
+	StepAnnounced  = "rewrite-announced" // the catalog has the intent
+	StepUploaded   = "rewrite-uploaded"  // the store has the output
+	StepSwapped    = "rewrite-swapped"   // the output is live, and the key index still has the inputs
+	StepReindexed  = "rewrite-indexed"   // the key index has the output
+	StepCleanPoint = "clean-point"       // the catalog has the clean point
+)
+
+// Config configures a Compactor. The functions from MayRewrite on, Logger and Now may be nil.
+type Config struct {
+	Store     objstore.Store
+	Ownership *manifest.Ownership
+	Submitter watch.Submitter
+	Catalog   watch.Catalog
+	Index     *keyindex.Index
+	// Scratch returns an empty file for about so many bytes, which goes when it is
+	// closed. ScratchRoom is how many bytes such files may take now.
+	Scratch     func(bytes int64) (disk.File, error)
+	ScratchRoom func() int64
+	// UploadDeadline is when an upload is cancelled; its intent lasts longer.
+	UploadDeadline time.Duration
+	// DeleteDelay is remote.object.delete.delay.ms.
+	DeleteDelay time.Duration
+
+	// Replicas yields the partitions hosted here.
+	Replicas func() iter.Seq[Replica]
+	// Cleaner returns the current log.cleaner.* settings.
+	Cleaner func() config.Cleaner
+	// MayRewrite returns why a partition's objects may not be rewritten now, or nil.
+	MayRewrite func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
+	// Pace waits until so many more bytes may be transferred.
+	Pace func(ctx context.Context, bytes int64) error
+	// IndexRoom reports whether the key index may grow.
+	IndexRoom func() bool
+	// OnBusy is called when the first worker starts, and when the last one ends.
+	OnBusy func(busy bool)
+	// Hook is called at named steps.
+	Hook   func(step string)
+	Logger *slog.Logger
+	Now    func() time.Time
+}
+
+func (c *Config) setDefaults() {
+	if c.MayRewrite == nil {
+		c.MayRewrite = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error { return nil }
+	}
+	if c.Pace == nil {
+		c.Pace = func(context.Context, int64) error { return nil }
+	}
+	if c.IndexRoom == nil {
+		c.IndexRoom = func() bool { return true }
+	}
+	if c.OnBusy == nil {
+		c.OnBusy = func(bool) {}
+	}
+	if c.Hook == nil {
+		c.Hook = func(string) {}
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.Now == nil {
+		c.Now = time.Now
+	}
+}

@@ -1,0 +1,83 @@
+package compaction
+
+import (
+	"fmt"
+	"time"
+)
+
+// outlook is what the planner says of a partition between two steps.
+type outlook struct {
+	status Status
+	// wake is the next time at which the plan changes by itself; zero: never.
+	wake time.Time
+	// eraseBy is the earliest deadline of a superseded record; zero: none.
+	eraseBy time.Time
+}
+
+// earlier returns the earlier of two times, where zero means never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// describe counts the partition's bytes, and says why no step is due, supposing that
+// none is.
+func (s *situation) describe() outlook {
+	out := outlook{status: Status{Indexed: s.position}}
+	st := &out.status
+	var eraseAt time.Time
+	for i := range s.objects {
+		o := &s.objects[i]
+		if at, ok := s.supersededAt(o); ok && s.hasMaxLag() {
+			out.eraseBy = earlier(out.eraseBy, erasureDeadline(s.settings, at))
+		}
+		for _, at := range []time.Time{s.oldAt(o), o.retryAt} {
+			if at.After(s.now) {
+				out.wake = earlier(out.wake, at)
+			}
+		}
+		if o.End > s.position {
+			st.UnindexedBytes += o.bytes()
+			continue
+		}
+		dead := s.dead(o)
+		st.DeadBytes, st.LiveBytes = st.DeadBytes+dead, st.LiveBytes+o.bytes()-dead
+		st.Tombstones += o.counts.Tombstones
+		st.UnreadableBatches += o.counts.Object.Unreadable
+		if at, ok := s.eraseAt(o); ok && at.After(s.now) {
+			eraseAt = earlier(eraseAt, at)
+		}
+	}
+	out.wake = earlier(out.wake, eraseAt)
+	if at, waiting := s.purgeAt(); waiting {
+		out.wake = earlier(out.wake, at)
+	}
+	st.Activity, st.Until, st.Detail = s.wait(st, eraseAt)
+	if st.UnreadableBatches > 0 {
+		st.Detail += fmt.Sprintf("; %d batches with malformed records are kept whole", st.UnreadableBatches)
+	}
+	return out
+}
+
+// wait names the wait that matters most.
+func (s *situation) wait(st *Status, eraseAt time.Time) (_ Activity, until time.Time, detail string) {
+	next := s.holder(s.position)
+	purgeAt, purging := s.purgeAt()
+	switch {
+	case len(s.objects) == 0:
+		return NoObjects, until, "no segment is in the store yet; the active segment is never compacted"
+	case next < len(s.objects) && !s.indexRoom:
+		return WaitingForRoom, until, "metadata.log.dir has no room for the key index to grow"
+	case !eraseAt.IsZero():
+		return WaitingForMaxLag, eraseAt, "dead records are removed in time for max.compaction.lag.ms"
+	case next < len(s.objects) && s.oldAt(&s.objects[next]).After(s.now):
+		return WaitingForMinLag, s.oldAt(&s.objects[next]), fmt.Sprintf("the records from offset %d on are younger than min.compaction.lag.ms", s.position)
+	case purging:
+		return WaitingForPurge, purgeAt, fmt.Sprintf("tombstones and markers below offset %d stay for delete.retention.ms", s.summary.CleanPoint)
+	case st.DeadBytes > 0:
+		return TooLittleIsDead, until, fmt.Sprintf("no object is %.0f%% dead, which is two thirds of min.cleanable.dirty.ratio", 100*s.payShare())
+	}
+	return Clean, until, "no record in the store is dead"
+}

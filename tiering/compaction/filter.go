@@ -1,0 +1,135 @@
+package compaction
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/broker/keyindex"
+	"strandline/broker/producerstate"
+	"strandline/broker/recordbatch"
+	"strandline/metadata/cluster"
+)
+
+// filter decides which records of a rewrite's inputs stay. It sees every batch, in order.
+type filter struct {
+	base            cluster.Offset // of the first input
+	logStart, purge cluster.Offset
+	dead            func(cluster.Offset) (bool, error)
+	// forget takes the key of a dropped record that the index has as its key's latest.
+	forget func(key []byte) error
+
+	// needsMarker says for a producer whether its transaction in progress still has a
+	// batch in the output or before the inputs. For a producer that is not listed,
+	// blind says it.
+	needsMarker map[cluster.ProducerID]bool
+	blind       bool
+	aborted     map[cluster.Offset]producerstate.AbortedTxn // by marker
+	decoder     recordbatch.Decoder
+
+	counts  keyindex.Segment // of the output
+	dropped int64            // records
+	changed bool
+}
+
+// follows tells the filter that a live object precedes the inputs. snapshot is that
+// object's producer state. Without one, each producer's first marker stays.
+func (f *filter) follows(snapshot []byte) {
+	producers := producerstate.New(producerstate.Config{})
+	f.blind = producers.Load(snapshot, f.base, time.Time{}) != nil
+	for _, e := range producers.Entries() {
+		if e.CurrentTxnFirst != cluster.NoOffset {
+			f.needsMarker[e.ProducerID] = true
+		}
+	}
+}
+
+// enter takes the aborted transactions of the next input.
+func (f *filter) enter(aborted []producerstate.AbortedTxn) {
+	for _, t := range aborted {
+		f.aborted[t.Last] = t
+	}
+}
+
+// abortedTxns returns the entries of the output: all but those whose marker was dropped.
+func (f *filter) abortedTxns() []producerstate.AbortedTxn {
+	return slices.SortedFunc(maps.Values(f.aborted), func(a, b producerstate.AbortedTxn) int { return cmp.Compare(a.Last, b.Last) })
+}
+
+// append appends what stays of a batch to dst. The last batch always stays, so that
+// a consumer reaches the object's end. A marker stays whole, since not every client
+// reads an empty control batch.
+func (f *filter) append(dst []byte, b recordbatch.Batch, aborted, last bool) (_ []byte, err error) {
+	at := len(dst)
+	switch {
+	case b.RecordCount() == 0:
+	case b.IsControl():
+		dst = f.appendMarker(dst, b, last)
+	case aborted:
+		f.drop(int(b.RecordCount()))
+	default:
+		dst, err = f.appendData(dst, b)
+	}
+	if last && len(dst) == at {
+		dst = b.AppendEmptied(dst)
+	}
+	f.changed = f.changed || len(dst) == at
+	return dst, err
+}
+
+func (f *filter) drop(records int) {
+	f.dropped += int64(records)
+	f.changed = f.changed || records > 0
+}
+
+func (f *filter) appendMarker(dst []byte, b recordbatch.Batch, last bool) []byte {
+	needed, known := f.needsMarker[b.ProducerID()]
+	f.needsMarker[b.ProducerID()] = false
+	if needed || !known && f.blind || last || b.NextOffset() > f.purge {
+		f.counts.Count(keyindex.Entry{Offset: b.BaseOffset(), Kind: keyindex.Marker})
+		return append(dst, b...)
+	}
+	delete(f.aborted, b.BaseOffset())
+	f.drop(1)
+	return dst
+}
+
+func (f *filter) appendData(dst []byte, b recordbatch.Batch) ([]byte, error) {
+	var failed error
+	seen, at := false, len(dst)
+	dst, result, err := f.decoder.AppendFiltered(dst, b, recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool {
+		keep, err := f.keeps(r)
+		seen, failed = true, cmp.Or(failed, err)
+		return keep
+	}})
+	f.drop(result.Dropped)
+	switch {
+	case seen: // else its records do not parse, and it was kept whole
+	case b.NextOffset() <= f.logStart:
+		dst = dst[:at]
+		f.drop(result.Kept)
+	default:
+		f.counts.Count(keyindex.Entry{Offset: b.LastOffset(), Kind: keyindex.Unreadable, Bytes: len(b)})
+	}
+	if b.IsTransactional() && len(dst) > at {
+		f.needsMarker[b.ProducerID()] = true
+	}
+	return dst, errors.Join(err, failed)
+}
+
+func (f *filter) keeps(r recordbatch.KeyedRecord) (bool, error) {
+	if dead, err := f.dead(r.Offset); dead || err != nil || r.Key == nil {
+		return false, err
+	}
+	if r.Offset < f.logStart || r.Tombstone && r.Offset < f.purge {
+		return false, f.forget(r.Key)
+	}
+	e := keyindex.Entry{Offset: r.Offset, Kind: keyindex.Value, Bytes: r.Bytes}
+	if r.Tombstone {
+		e.Kind = keyindex.Tombstone
+	}
+	f.counts.Count(e)
+	return true, nil
+}

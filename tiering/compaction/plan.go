@@ -1,0 +1,171 @@
+package compaction
+
+import (
+	"cmp"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+)
+
+const (
+	// One feed takes at most feedObjects objects, and ends after feedBytes of batches,
+	// so that other partitions and rewrites get their turn.
+	feedObjects = 1024
+	feedBytes   = 4 << 30
+
+	// maxInputs bounds the objects of one rewrite.
+	maxInputs = 64
+	// rawFactor is how many times segment.bytes one rewrite downloads at most.
+	rawFactor = 8
+	// An object is small below smallBytes and a quarter of segment.bytes. Merging
+	// larger ones would save few requests.
+	smallBytes = 8 << 20
+	// Objects below tinyBytes count as equally large.
+	tinyBytes = 64 << 10
+	// Small objects without dead records are merged only if there are mergeCount of
+	// them and the output is mergeGrowth times the largest. So a byte is copied only a
+	// few times.
+	mergeCount, mergeGrowth = 4, 3
+)
+
+// toIndex returns the objects to feed to the key index next.
+func (s *situation) toIndex() []object {
+	rest := s.objects[s.holder(s.position):]
+	n, bytes := 0, int64(0)
+	for ; s.indexRoom && n < min(len(rest), feedObjects) && bytes < feedBytes && s.usable(&rest[n]); n++ {
+		bytes += rest[n].bytes()
+	}
+	return rest[:n]
+}
+
+// toRecord returns the clean point to send to the catalog, if that would move the
+// clean point or the purge point. A clean point that frees no tombstone or marker is
+// not recorded, since it would delay the next one.
+func (s *situation) toRecord() (cluster.Offset, bool) {
+	at, waiting := s.purgeAt()
+	if waiting && at.After(s.now) || s.purgeWait() == config.Forever {
+		return 0, false
+	}
+	recorded, point := s.summary.CleanPoint, s.cleanPoint()
+	frees := func(o object) bool {
+		return o.End > recorded && o.End <= point && o.counts.Tombstones+o.counts.Markers > 0
+	}
+	if slices.ContainsFunc(s.objects, frees) {
+		return point, true
+	}
+	return recorded, waiting
+}
+
+// reason says why objects are rewritten. A higher one is more urgent.
+type reason int
+
+const (
+	noReason reason = iota
+	toMerge
+	toFreeTombstones
+	toSaveSpace
+	toErase
+)
+
+func (r reason) String() string {
+	return [...]string{
+		"", "the objects are small", "tombstones or markers wait for these objects", "enough is dead", "max.compaction.lag.ms requires it",
+	}[r]
+}
+
+// reasons says for each indexed object why it needs a rewrite by itself.
+func (s *situation) reasons() []reason {
+	objects := s.indexed()
+	reasons := make([]reason, len(objects))
+	cleanTo := s.worthCleaning()
+	for i := range objects {
+		o := &objects[i]
+		at, erase := s.eraseAt(o)
+		from, superseded := o.supersededFrom()
+		switch {
+		case !s.usable(o):
+		case erase && !at.After(s.now):
+			reasons[i] = toErase
+		case s.pays(s.dead(o), o.bytes()):
+			reasons[i] = toSaveSpace
+		case superseded && from < cleanTo:
+			reasons[i] = toFreeTombstones
+		}
+	}
+	return reasons
+}
+
+// worthCleaning returns the highest offset to which raising the clean point pays, or
+// 0. The job is to rewrite the objects that hold the clean point back, and later the
+// objects that consist largely of tombstones and markers.
+func (s *situation) worthCleaning() (to cluster.Offset) {
+	if s.purgeWait() == config.Forever {
+		return 0
+	}
+	type blocker struct {
+		from        cluster.Offset
+		dead, bytes int64
+	}
+	objects := s.indexed()
+	var blockers []blocker
+	for i := range objects {
+		if from, ok := objects[i].supersededFrom(); ok {
+			blockers = append(blockers, blocker{from, s.dead(&objects[i]), objects[i].bytes()})
+		}
+	}
+	slices.SortFunc(blockers, func(a, b blocker) int { return cmp.Compare(a.from, b.from) })
+	var removed, rewritten int64
+	for i := s.holder(s.cleanPoint()); i < len(objects); i++ {
+		o := &objects[i]
+		dead := s.removable(o, false)
+		waiting := s.removable(o, true) - dead
+		if !s.pays(waiting, o.bytes()-dead) {
+			continue
+		}
+		removed, rewritten = removed+waiting, rewritten+o.bytes()-dead
+		for ; len(blockers) > 0 && blockers[0].from < o.End; blockers = blockers[1:] {
+			removed, rewritten = removed+blockers[0].dead, rewritten+blockers[0].bytes
+		}
+		if s.pays(removed, rewritten) {
+			to = o.End
+		}
+	}
+	return to
+}
+
+// job is a rewrite of objects[first:next].
+type job struct {
+	first, next int
+	reason      reason
+}
+
+// toRewrite returns the most urgent rewrite. Without one, its reason is noReason, and
+// cramped says whether one is due that does not fit on the disk.
+func (s *situation) toRewrite() (_ job, cramped bool) {
+	reasons := s.reasons()
+	seed, best := -1, 0.0
+	for i, r := range reasons {
+		o := &s.objects[i]
+		if r == noReason {
+			continue
+		}
+		if o.bytes()-s.dead(o) > s.outputRoom {
+			cramped = true
+			continue
+		}
+		rank := float64(s.dead(o)) / float64(o.bytes())
+		if r == toErase {
+			at, _ := s.eraseAt(o)
+			rank = -float64(at.UnixMilli())
+		}
+		if seed < 0 || r > reasons[seed] || r == reasons[seed] && rank > best {
+			seed, best = i, rank
+		}
+	}
+	m := merger{situation: s, clean: s.cleanPoint()}
+	if seed < 0 {
+		return m.smallRun(), cramped
+	}
+	return m.around(seed, reasons), false
+}

@@ -1,0 +1,95 @@
+package compaction
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+)
+
+// Stats returns the counters.
+func (c *Compactor) Stats() Stats {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := &c.counts
+	return Stats{
+		Rewrites: n.rewrites.Load(), Failures: n.failures.Load(), RecordsRemoved: n.records.Load(), IndexedBytes: n.indexed.Load(),
+		DownloadedBytes: n.downloaded.Load(), UploadedBytes: n.uploaded.Load(), RemovedBytes: n.removed.Load(), Running: c.running,
+	}
+}
+
+// Statuses yields the Status of every partition that has one.
+func (c *Compactor) Statuses() iter.Seq2[cluster.TopicPartition, Status] {
+	return func(yield func(cluster.TopicPartition, Status) bool) {
+		c.mu.Lock()
+		all := slices.Collect(maps.Keys(c.tasks))
+		c.mu.Unlock()
+		for _, tp := range all {
+			if s, ok := c.Status(tp); ok && !yield(tp, s) {
+				return
+			}
+		}
+	}
+}
+
+// Status describes a compacted, tiered partition, from about a second after this
+// broker became its leader. It does not ask the store.
+func (c *Compactor) Status(tp cluster.TopicPartition) (Status, bool) {
+	c.mu.Lock()
+	t, ok := c.tasks[tp]
+	if !ok {
+		c.mu.Unlock()
+		return Status{}, false
+	}
+	out, failure, running, retryIn := t.outlook, t.failure, t.running, t.pause-time.Since(t.ended)
+	c.mu.Unlock()
+
+	s := out.status
+	summary, _ := c.cfg.Catalog.Summary(tp)
+	s.UnindexedBytes = max(0, summary.LiveSegmentBytes-s.LiveBytes-s.DeadBytes)
+	s.Failure, s.Overdue = failure, c.overdue(t, summary, out)
+	is := func(a Activity, until time.Time, detail string) { s.Activity, s.Until, s.Detail = a, until, detail }
+	switch cleaner := c.cfg.Cleaner(); {
+	case summary.Importing():
+		is(Importing, time.Time{}, "compaction starts once the existing log is in the store")
+	case !cleaner.Enabled || cleaner.Threads == 0:
+		is(Disabled, time.Time{}, "log.cleaner.enable is false, or log.cleaner.threads is 0")
+	case failure != nil && !running:
+		is(WaitingAfterError, c.cfg.Now().Add(max(retryIn, 0)), fmt.Sprintf("%s failed and is tried again: %v", failure.During, failure.Err))
+	case s.Activity == "":
+		is(Starting, time.Time{}, "the partition waits for its first turn on this leader")
+	case summary.RemoteEnd > s.Indexed && slices.Contains([]Activity{NoObjects, Clean, TooLittleIsDead}, s.Activity):
+		is(Indexing, time.Time{}, fmt.Sprintf("the keys from offset %d on are read next", s.Indexed))
+	}
+	return s, true
+}
+
+// overdue is the time since the earliest deadline of erasure. Records that are not
+// indexed yet count as if they superseded others. A new leader gets half the lag to
+// find out.
+func (c *Compactor) overdue(t *task, summary catalog.Summary, out outlook) time.Duration {
+	settings := t.replica.Settings()
+	if settings.MaxCompactionLag == config.Forever {
+		return 0
+	}
+	sealed := t.replica.Status().OldestPending
+	if next := max(out.status.Indexed, summary.LogStart); next < summary.RemoteEnd {
+		if s, ok, _ := c.cfg.Catalog.FindOffset(t.tp, next); ok {
+			sealed = earlier(sealed, time.UnixMilli(s.UploadedMs))
+		}
+	}
+	deadline := out.eraseBy
+	if !sealed.IsZero() {
+		deadline = earlier(deadline, slices.MaxFunc(
+			[]time.Time{erasureDeadline(settings, sealed), t.since.Add(settings.MaxCompactionLag / 2)}, time.Time.Compare))
+	}
+	if deadline.IsZero() {
+		return 0
+	}
+	return max(0, c.cfg.Now().Sub(deadline))
+}

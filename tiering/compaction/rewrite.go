@@ -1,0 +1,303 @@
+package compaction
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"strandline/broker/keyindex"
+	"strandline/broker/leaderepoch"
+	"strandline/broker/producerstate"
+	"strandline/metadata/background"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+	"strandline/metadata/planted"
+	"strandline/metadata/request"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+const (
+	// writeBytes is how much output is gathered for one write.
+	writeBytes = 256 << 10
+	// swapAttempts is how often a swap is sent while its answer is lost.
+	swapAttempts = 3
+)
+
+// rewrite turns adjacent objects into one.
+type rewrite struct {
+	*turn
+	job    job
+	inputs []object
+	span   request.SegmentSpan // of the output
+	filter filter
+	forget *keyindex.Forgetting
+}
+
+func (t *turn) rewrite(ctx context.Context, j job) error {
+	r := &rewrite{turn: t, job: j, inputs: t.s.objects[j.first:j.next], forget: t.index.Forgetting()}
+	r.span = request.SegmentSpan{
+		ID: cluster.NewSegmentID(), Base: r.inputs[0].Base, End: r.inputs[len(r.inputs)-1].End, LeaderEpoch: t.task.epoch,
+	}
+	t.show(Rewriting, "rewriting offsets %d to %d, because %s", r.span.Base, r.span.End-1, j.reason)
+	if err := r.run(ctx); err != nil {
+		if summary, _ := t.cfg.Catalog.Summary(t.task.tp); summary.LogStart >= r.inputs[0].End || !t.replica.Settings().TierCompacted {
+			return errors.Join(errOvertaken, err)
+		}
+		return fmt.Errorf("rewrite offsets %d to %d: %w", r.span.Base, r.span.End-1, err)
+	}
+	t.worked = true
+	return t.look()
+}
+
+func (r *rewrite) run(ctx context.Context) error {
+	layout, err := r.permit(ctx)
+	if err != nil {
+		return err
+	}
+	r.span.Location, r.span.Key = layout.Location, layout.SegmentKey(r.task.tp, r.span.Base, r.span.ID)
+	batches, err := r.cfg.Scratch(r.kept())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = batches.Close() }()
+	source, err := r.fill(ctx, batches)
+	if err != nil {
+		return err
+	}
+	if len(r.inputs) == 1 && !r.filter.changed {
+		return r.reindex(r.inputs[0].ID, source.Bytes) // the counts promised too much
+	}
+	keys, err := r.cfg.Scratch(source.Bytes / 5)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = keys.Close() }()
+	source.KeyScratch = keys
+	output, err := segmentobject.Build(ctx, source)
+	if err != nil {
+		return err
+	}
+	r.cfg.Hook(StepFiltered)
+	if err := r.replace(ctx, output); err != nil {
+		return err
+	}
+	r.count(source.Bytes)
+	r.cfg.Hook(StepSwapped)
+	if err := r.reindex(r.span.ID, source.Bytes); err != nil {
+		return err
+	}
+	r.cfg.Hook(StepReindexed)
+	return nil
+}
+
+// permit asks whether this broker may write to the store, before anything is downloaded.
+func (r *rewrite) permit(ctx context.Context) (manifest.Layout, error) {
+	if err := r.cfg.MayRewrite(ctx, r.task.tp, r.task.epoch); err != nil && !planted.On(planted.SwapByDeposedLeader) {
+		return manifest.Layout{}, err
+	}
+	return r.cfg.Ownership.Check(ctx)
+}
+
+// kept estimates the size of the output's batches.
+func (r *rewrite) kept() (bytes int64) {
+	for i := range r.inputs {
+		bytes += r.inputs[i].bytes() - r.s.dead(&r.inputs[i])
+	}
+	return bytes
+}
+
+// fill filters the inputs into a file, and describes the output (X4).
+func (r *rewrite) fill(ctx context.Context, file disk.File) (segmentobject.Source, error) {
+	dead := r.index.DeadCursor(r.span.Base, r.span.End)
+	defer dead.Close()
+	r.filter = filter{
+		base: r.span.Base, logStart: r.s.summary.LogStart, purge: r.s.purgePoint(), dead: dead.Has, forget: r.forget.Key,
+		needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{},
+	}
+	tp := r.task.tp
+	source := segmentobject.Source{
+		TopicName: r.replica.Topic(), Topic: tp.Topic, Partition: tp.Partition, Segment: r.span.ID, Base: r.span.Base, End: r.span.End,
+		LeaderEpoch: r.task.epoch, Batches: file, Created: r.cfg.Now(), Rewritten: true, FirstEpoch: r.inputs[0].Object.FirstEpoch,
+	}
+	if err := r.lookBehind(ctx); err != nil {
+		return source, err
+	}
+	out := io.NewOffsetWriter(file, 0)
+	for i := range r.inputs {
+		o := &r.inputs[i]
+		x, err := r.copy(ctx, out, o)
+		if err != nil {
+			return source, err
+		}
+		source.LastEpoch, source.Epochs, source.ProducerSnapshot = o.Object.LastEpoch, joinEpochs(source.Epochs, x.Epochs()), x.ProducerSnapshot()
+		delete(r.task.unread, o.ID)
+	}
+	source.Aborted = r.filter.abortedTxns()
+	var err error
+	source.Bytes, err = out.Seek(0, io.SeekCurrent)
+	return source, err
+}
+
+// joinEpochs returns every epoch of two lists with its lowest start. An object of an
+// earlier release lists only the epochs of its own batches.
+func joinEpochs(a, b []leaderepoch.Entry) []leaderepoch.Entry {
+	all := slices.Concat(a, b)
+	slices.SortFunc(all, func(a, b leaderepoch.Entry) int {
+		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Start, b.Start))
+	})
+	return leaderepoch.FromEntries(all).Entries()
+}
+
+// lookBehind tells the filter which transactions began before the inputs, if a marker
+// may go.
+func (r *rewrite) lookBehind(ctx context.Context) error {
+	markers := int64(0)
+	for i := range r.inputs {
+		markers += r.inputs[i].counts.Markers
+	}
+	if r.job.first == 0 || markers == 0 || r.span.Base >= r.filter.purge {
+		return nil
+	}
+	before := &r.s.objects[r.job.first-1]
+	x, err := segmentobject.ReadIndex(ctx, r.metered(&r.counts.downloaded), before.Key, before.Object)
+	switch {
+	case err == nil:
+		r.filter.follows(x.ProducerSnapshot())
+	case errors.Is(err, segmentobject.ErrCorrupt), errors.Is(err, objstore.ErrNotFound):
+		r.filter.follows(nil)
+	default:
+		return readError(before, err)
+	}
+	return nil
+}
+
+// copy filters one input into out.
+func (r *rewrite) copy(ctx context.Context, out io.Writer, o *object) (*segmentobject.Index, error) {
+	store := r.metered(&r.counts.downloaded)
+	x, err := segmentobject.ReadIndex(ctx, store, o.Key, o.Object)
+	if err != nil {
+		return nil, readError(o, err)
+	}
+	r.filter.enter(x.Aborted(o.Base, o.End))
+	var buf []byte
+	left := x.Footer().BatchCount
+	for b, err := range x.Batches(ctx, store) {
+		if err != nil {
+			return nil, readError(o, err)
+		}
+		background.Yield()
+		left--
+		if buf, err = r.filter.append(buf, b, x.IsAborted(b), left == 0 && o.End == r.span.End); err != nil {
+			return nil, fmt.Errorf("batch at offset %d of %q: %w", b.BaseOffset(), o.Key, err)
+		}
+		if len(buf) >= writeBytes {
+			if _, err := out.Write(buf); err != nil {
+				return nil, err
+			}
+			buf = buf[:0]
+		}
+	}
+	_, err = out.Write(buf)
+	return x, err
+}
+
+// replace announces the output, uploads it and swaps it in. After an error the inputs
+// are still live, or the key index finds out that they are not (X2).
+func (r *rewrite) replace(ctx context.Context, output *segmentobject.Object) error {
+	// The upload is paid for in advance, so that the limit cannot make it miss its deadline.
+	if err := r.cfg.Pace(ctx, output.Size()); err != nil {
+		return err
+	}
+	tp, epoch := r.task.tp, r.task.epoch
+	uploadCtx, cancel := context.WithTimeout(ctx, r.cfg.UploadDeadline)
+	defer cancel()
+	// A request that was cancelled may still reach the store for a while.
+	lasts := r.cfg.UploadDeadline + max(time.Second, r.cfg.UploadDeadline/10)
+	err := r.submit(ctx, request.StartSegment{
+		Partition: tp, LeaderEpoch: epoch, Span: r.span, Deadline: r.cfg.Now().Add(lasts), Lasts: lasts, Rewrite: true,
+	})
+	if err != nil {
+		return fmt.Errorf("announce the output: %w", err)
+	}
+	r.cfg.Hook(StepAnnounced)
+	if err = r.put(uploadCtx, output); err == nil {
+		r.cfg.Hook(StepUploaded)
+		err = r.swap(ctx, output.Summary())
+	}
+	if err == nil {
+		return nil
+	}
+	// Only the sweeper deletes the output (X3). It finds the intent by its deadline if
+	// this request fails too.
+	_ = r.submit(ctx, request.AbandonSegment{Partition: tp, LeaderEpoch: epoch, ID: r.span.ID})
+	if s, ok, _ := r.cfg.Catalog.Find(tp, r.span.ID); ok && s.State == catalog.Live {
+		return nil
+	}
+	return err
+}
+
+// put uploads the output. An object under its key is from an attempt whose answer was lost.
+func (r *rewrite) put(ctx context.Context, output *segmentobject.Object) error {
+	_, err := r.cfg.Store.Put(ctx, r.span.Key, output, output.PutOptions())
+	if errors.Is(err, objstore.ErrExists) {
+		if same, _ := objstore.SameObject(ctx, r.cfg.Store, r.span.Key, output.Size(), output.Summary().CRC32C); same {
+			err = nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("upload %q: %w", r.span.Key, err)
+	}
+	r.counts.uploaded.Add(output.Size())
+	return nil
+}
+
+func (r *rewrite) swap(ctx context.Context, summary request.ObjectSummary) (err error) {
+	req := request.SwapSegments{Partition: r.task.tp, LeaderEpoch: r.task.epoch, Output: r.span.ID, Object: summary, FilteredAt: r.s.position}
+	for i := range r.inputs {
+		req.Inputs = append(req.Inputs, r.inputs[i].ID)
+	}
+	for range swapAttempts {
+		if err = r.submit(ctx, req); !errors.Is(err, request.ErrOutcomeUnknown) {
+			break
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("swap in %q: %w", r.span.Key, err)
+	}
+	return nil
+}
+
+func (r *rewrite) count(bytes int64) {
+	before := int64(0)
+	for i := range r.inputs {
+		before += r.inputs[i].bytes()
+	}
+	r.counts.rewrites.Add(1)
+	r.counts.records.Add(r.filter.dropped)
+	r.counts.removed.Add(max(0, before-bytes))
+	r.cfg.Logger.Debug("objects compacted", "topic", r.replica.Topic(), "partition", r.task.tp.Partition, "reason", r.job.reason.String(),
+		"base_offset", r.span.Base, "end_offset", r.span.End, "objects", len(r.inputs), "records_removed", r.filter.dropped,
+		"bytes_before", before, "bytes_after", bytes)
+}
+
+// reindex gives the key index the counts of the live object that has the filtered
+// records. The keys are forgotten first: a crash in between leaves the ids of the
+// inputs, and so a rebuild.
+func (r *rewrite) reindex(id cluster.SegmentID, bytes int64) error {
+	if err := r.forget.Commit(); err != nil {
+		return err
+	}
+	counts := r.filter.counts
+	counts.Base, counts.Next, counts.Bytes, counts.Object.ID = r.span.Base, r.span.End, bytes, id
+	if r.span.End <= r.filter.purge {
+		counts.Object.NeededMarkers = spareMarkers(counts)
+	}
+	return r.index.Replaced(r.span.Base, r.span.End, []keyindex.Segment{counts})
+}

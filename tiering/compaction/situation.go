@@ -1,0 +1,175 @@
+package compaction
+
+import (
+	"math"
+	"sort"
+	"time"
+
+	"strandline/broker/keyindex"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/planted"
+)
+
+// situation is all that the planner knows of a partition. Its methods are pure.
+type situation struct {
+	now      time.Time
+	settings config.Topic
+	// deleteDelay is how long a reader may still be served from a replaced object.
+	deleteDelay time.Duration
+	summary     catalog.Summary
+	objects     []object       // the live ones, in order
+	position    cluster.Offset // of the key index; it may lie inside an object
+	indexRoom   bool           // the key index may grow
+	outputRoom  int64          // the largest output that fits on the disk
+}
+
+// object is a live object with the counts of its indexed records.
+type object struct {
+	catalog.Segment
+	counts keyindex.Segment
+	// retryAt is when the object is read again after a failed read.
+	retryAt time.Time
+}
+
+func (o *object) uploaded() time.Time { return time.UnixMilli(o.UploadedMs) }
+
+// bytes is the size of the stored batches.
+func (o *object) bytes() int64 { return o.Object.SegmentBytes }
+
+// supersededFrom is at most the lowest offset that has an older value in the object.
+func (o *object) supersededFrom() (cluster.Offset, bool) {
+	from := o.counts.Object.SupersededFrom
+	return max(from, o.FilteredAt), from != 0
+}
+
+// holder is the place of the first object that ends above an offset.
+func (s *situation) holder(o cluster.Offset) int {
+	return sort.Search(len(s.objects), func(i int) bool { return s.objects[i].End > o })
+}
+
+// indexed returns the objects that the key index has whole.
+func (s *situation) indexed() []object { return s.objects[:s.holder(s.position)] }
+
+// cleanPoint is an object boundary below which no record has an older value in the
+// tier. It is never below the recorded one.
+func (s *situation) cleanPoint() cluster.Offset {
+	point := s.position
+	for i := range s.objects {
+		if from, ok := s.objects[i].supersededFrom(); ok {
+			point = min(point, from)
+		}
+	}
+	if i := s.holder(point); i < len(s.objects) {
+		point = s.objects[i].Base
+	}
+	return max(point, s.summary.CleanPoint)
+}
+
+// purgePoint is the offset below which tombstones and markers may go.
+func (s *situation) purgePoint() cluster.Offset {
+	if planted.On(planted.PurgeTombstoneEarly) {
+		return s.position
+	}
+	return s.summary.PurgePoint
+}
+
+// purgeWait is how long a clean point waits to become the purge point.
+func (s *situation) purgeWait() time.Duration {
+	return s.settings.DeleteRetention + min(s.deleteDelay, config.Forever-s.settings.DeleteRetention)
+}
+
+// purgeAt is when the recorded clean point becomes the purge point, if one waits.
+func (s *situation) purgeAt() (time.Time, bool) {
+	return time.UnixMilli(s.summary.CleanPointMs).Add(s.purgeWait()), s.summary.CleanPoint > s.summary.PurgePoint
+}
+
+// markerBytes is the size of a transaction marker's batch.
+const markerBytes = 78
+
+// spareMarkers is how many markers of an object have no record left, at least. Each
+// other marker has a record or is the last batch.
+func spareMarkers(c keyindex.Segment) int64 {
+	return max(0, c.Markers-(c.Live()-c.Tombstones)-1-c.Object.NeededMarkers)
+}
+
+// removable estimates the stored bytes that a rewrite takes from an object, with or
+// without its tombstones and markers.
+func (s *situation) removable(o *object, purge bool) int64 {
+	c := o.counts
+	dead, markers := float64(c.DeadBytes), int64(0)
+	if purge {
+		dead, markers = dead+float64(c.Object.TombstoneBytes), spareMarkers(c)
+	}
+	if first := c.Object.First; s.startsInside(o) {
+		dead += (float64(c.RecordBytes) - dead) * float64(s.summary.LogStart-first) / float64(o.End-first)
+	}
+	data := max(o.bytes()-c.Markers*markerBytes, 1)
+	return min(o.bytes(), int64(math.Ceil(float64(data)*dead/float64(max(c.RecordBytes, 1))))+markers*markerBytes)
+}
+
+// startsInside reports whether an object has records below the log start.
+func (s *situation) startsInside(o *object) bool {
+	return o.counts.Records > 0 && o.counts.Object.First < s.summary.LogStart
+}
+
+// dead estimates the stored bytes that a rewrite takes from an object now.
+func (s *situation) dead(o *object) int64 { return s.removable(o, o.End <= s.purgePoint()) }
+
+// payShare is the share of dead bytes from which on a rewrite pays. At the default
+// ratio it is a third: at most two bytes are uploaded for each one removed.
+func (s *situation) payShare() float64 { return s.settings.MinCleanableDirtyRatio * 2 / 3 }
+
+func (s *situation) pays(removed, of int64) bool {
+	return removed > 0 && float64(removed) >= s.payShare()*float64(of)
+}
+
+func (s *situation) hasMaxLag() bool { return s.settings.MaxCompactionLag < config.Forever }
+
+// oldAt is when an object is past min.compaction.lag.ms. Without that setting it is
+// the zero time, so that a controller's clock that runs ahead delays nothing.
+func (s *situation) oldAt(o *object) time.Time {
+	if s.settings.MinCompactionLag <= 0 {
+		return time.Time{}
+	}
+	return o.uploaded().Add(s.settings.MinCompactionLag)
+}
+
+// usable reports whether an object may be indexed or rewritten now.
+func (s *situation) usable(o *object) bool {
+	return !s.oldAt(o).After(s.now) && !o.retryAt.After(s.now)
+}
+
+// supersededAt is the upload time of the first record that has an older value in o.
+func (s *situation) supersededAt(o *object) (time.Time, bool) {
+	from, ok := o.supersededFrom()
+	if !ok {
+		return time.Time{}, false
+	}
+	return s.objects[min(s.holder(from), len(s.objects)-1)].uploaded(), true
+}
+
+// eraseAt is when max.compaction.lag.ms has an object rewritten, whether or not that
+// pays. Sealing has used a quarter of the lag, this wait is the second quarter, and
+// half of the lag is left for the work.
+func (s *situation) eraseAt(o *object) (time.Time, bool) {
+	if !s.hasMaxLag() {
+		return time.Time{}, false
+	}
+	if o.counts.Tombstones > 0 && o.End <= s.purgePoint() {
+		return time.Time{}, true
+	}
+	since, superseded := s.supersededAt(o)
+	if !superseded {
+		since = o.uploaded()
+	}
+	return since.Add(s.settings.MaxCompactionLag / 4), o.counts.DeadRecords > 0 || s.startsInside(o)
+}
+
+// erasureDeadline is when the values that a record supersedes must be unreadable,
+// given when its segment was sealed. min.compaction.lag.ms wins a conflict.
+func erasureDeadline(t config.Topic, sealed time.Time) time.Time {
+	quarter := t.MaxCompactionLag / 4
+	return sealed.Add(quarter).Add(max(2*quarter, t.MinCompactionLag))
+}

@@ -1,0 +1,253 @@
+package compaction
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/keyindex"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// submitTimeout bounds the wait for one command.
+const submitTimeout = 30 * time.Second
+
+// errOvertaken ends a step that has become needless or impossible through no fault.
+var errOvertaken = errors.New("compaction was overtaken")
+
+// objectError is a failure to read an object.
+type objectError struct {
+	id  cluster.SegmentID
+	key string
+	err error
+}
+
+func (e *objectError) Error() string { return fmt.Sprintf("read %q: %v", e.key, e.err) }
+func (e *objectError) Unwrap() error { return e.err }
+
+func readError(o *object, err error) error { return &objectError{o.ID, o.Key, err} }
+
+// turn is a partition's turn with a worker: at most one feed, one rewrite and one
+// clean point, as the planner chooses them.
+type turn struct {
+	*Compactor
+	task    *task
+	replica Replica
+	// memoryBytes is this worker's share of log.cleaner.dedupe.buffer.size.
+	memoryBytes int64
+
+	index *keyindex.Partition
+	s     situation
+	// activity is the step in progress.
+	activity Activity
+	// worked says that a step has changed something, so that more may be due.
+	worked bool
+	// cramped says that a step waits for room on a disk.
+	cramped    bool
+	downloaded int64
+}
+
+func (t *turn) run(ctx context.Context) (err error) {
+	t.activity = Indexing
+	release, ok := t.cfg.Index.Claim(t.task.tp)
+	if !ok {
+		return errOvertaken
+	}
+	defer release()
+	if t.index, err = t.cfg.Index.Open(t.task.tp); err != nil {
+		return err
+	}
+	if err := t.look(); err != nil {
+		return err
+	}
+	if objects := t.s.toIndex(); len(objects) > 0 {
+		if err := t.feed(ctx, objects); err != nil {
+			return err
+		}
+	}
+	job, cramped := t.s.toRewrite()
+	if job.reason != noReason {
+		if err := t.rewrite(ctx, job); err != nil {
+			return err
+		}
+	}
+	if point, due := t.s.toRecord(); due {
+		if err := t.record(ctx, point); err != nil {
+			return err
+		}
+	}
+	if t.cramped = cramped || !t.s.indexRoom; cramped {
+		t.show(WaitingForRoom, "remote.cache.dir has no room for the output of a rewrite")
+	}
+	return nil
+}
+
+// look reads the situation from one snapshot of the catalog and from the key index.
+func (t *turn) look() error {
+	summary, segments, err := t.cfg.Catalog.Snapshot(t.task.tp, 0)
+	if err != nil {
+		return err
+	}
+	if summary.Importing() {
+		return errOvertaken
+	}
+	segments = slices.DeleteFunc(segments, func(s catalog.Segment) bool { return s.State != catalog.Live })
+	if err := t.align(summary, segments); err != nil {
+		return err
+	}
+	t.s = situation{
+		now: t.cfg.Now(), settings: t.replica.Settings(), deleteDelay: t.cfg.DeleteDelay, summary: summary,
+		position: t.index.Position().Offset, indexRoom: t.cfg.IndexRoom(),
+		outputRoom: t.cfg.ScratchRoom() / 6 * 5, // a key block may add a fifth
+	}
+	if !t.s.settings.TierCompacted {
+		return errOvertaken
+	}
+	for _, s := range segments {
+		counts, _ := t.index.Segment(s.Base)
+		t.s.objects = append(t.s.objects, object{Segment: s, counts: counts, retryAt: t.task.unread[s.ID].retryAt})
+	}
+	t.publish(t.task, t.s.describe())
+	return nil
+}
+
+// align makes the key index fit the live objects (X2). It starts the index again if
+// an object below its position is not the one that it has read.
+func (t *turn) align(summary catalog.Summary, live []catalog.Segment) error {
+	start := summary.RemoteEnd
+	if len(live) > 0 {
+		start = live[0].Base
+	}
+	position, ids := t.index.Position().Offset, make(map[cluster.SegmentID]bool, len(live))
+	fits, records := start <= position && position <= summary.RemoteEnd, int64(0)
+	for _, s := range live {
+		counts, _ := t.index.Segment(s.Base)
+		ids[s.ID] = counts.Object.ID == s.ID
+		fits = fits && (ids[s.ID] || s.Base >= position)
+		records += counts.Live()
+	}
+	if !fits {
+		return t.index.Reset(start)
+	}
+	expired := false
+	err := t.index.Retain(func(s keyindex.Segment) bool {
+		expired = expired || !ids[s.Object.ID]
+		return ids[s.Object.ID]
+	})
+	if err == nil && expired && t.index.Bloated(records) {
+		_, err = t.index.Sweep(start)
+	}
+	return err
+}
+
+// show names the step that begins.
+func (t *turn) show(a Activity, format string, args ...any) {
+	t.activity = a
+	out := t.s.describe()
+	out.status.Activity, out.status.Detail = a, fmt.Sprintf(format, args...)
+	out.status.Until = time.Time{}
+	t.publish(t.task, out)
+}
+
+var kinds = [...]keyindex.Kind{
+	segmentobject.KindValue: keyindex.Value, segmentobject.KindTombstone: keyindex.Tombstone,
+	segmentobject.KindKeyless: keyindex.Void, segmentobject.KindAborted: keyindex.Void,
+	segmentobject.KindMarker: keyindex.Marker, segmentobject.KindUnreadable: keyindex.Unreadable,
+}
+
+// feed adds objects to the key index. What was read before a failed read is kept.
+func (t *turn) feed(ctx context.Context, objects []object) error {
+	t.show(Indexing, "reading the keys of offsets %d to %d", t.s.position, objects[len(objects)-1].End-1)
+	feed := t.index.Feed(t.memoryBytes)
+	reached := keyindex.Position{Offset: t.s.position, LeaderEpoch: cluster.NoLeaderEpoch}
+	var failed error
+	for i := 0; i < len(objects) && failed == nil && (i == 0 || t.cfg.IndexRoom()); i++ {
+		if failed = t.feedOne(ctx, feed, &objects[i]); failed == nil {
+			reached.Offset = objects[i].End
+		}
+	}
+	if failed != nil && !errors.As(failed, new(*objectError)) {
+		return failed
+	}
+	if _, err := feed.Commit(reached); err != nil {
+		return err
+	}
+	t.cfg.Hook(StepIndexed)
+	t.worked = true
+	return cmp.Or(t.look(), failed)
+}
+
+func (t *turn) feedOne(ctx context.Context, feed *keyindex.Feed, o *object) error {
+	store := t.metered(&t.counts.indexed)
+	x, err := segmentobject.ReadIndex(ctx, store, o.Key, o.Object)
+	if err != nil {
+		return readError(o, err)
+	}
+	feed.Object(o.ID, o.Base, o.End, o.bytes())
+	for e, err := range x.Keys(ctx, store) {
+		if err != nil {
+			return readError(o, err)
+		}
+		if e.Kind == segmentobject.KindEmptied {
+			continue
+		}
+		if err := feed.AddEntry(keyindex.Entry{Offset: e.Offset, Kind: kinds[e.Kind], Key: e.Key, Bytes: e.Bytes}); err != nil {
+			return err
+		}
+	}
+	delete(t.task.unread, o.ID)
+	return nil
+}
+
+// record sends the clean point. The catalog may change nothing, because its clock decides.
+func (t *turn) record(ctx context.Context, point cluster.Offset) error {
+	t.show(Recording, "recording that no record below offset %d has an older value", point)
+	before := t.s.summary
+	err := t.submit(ctx, request.RecordCleanPoint{Partition: t.task.tp, LeaderEpoch: t.task.epoch, Offset: point, Wait: t.s.purgeWait()})
+	if err != nil {
+		return fmt.Errorf("record the clean point %d: %w", point, err)
+	}
+	t.cfg.Hook(StepCleanPoint)
+	err = t.look()
+	t.worked = t.worked || t.s.summary.CleanPoint != before.CleanPoint || t.s.summary.PurgePoint != before.PurgePoint
+	return err
+}
+
+func (t *turn) submit(ctx context.Context, req request.Request) error {
+	ctx, cancel := context.WithTimeout(ctx, submitTimeout)
+	defer cancel()
+	_, err := t.cfg.Submitter.Submit(ctx, req)
+	return err
+}
+
+// meteredStore paces and counts downloads.
+type meteredStore struct {
+	objstore.Store
+	turn  *turn
+	total *atomic.Int64
+}
+
+func (t *turn) metered(total *atomic.Int64) objstore.Store {
+	return meteredStore{t.cfg.Store, t, total}
+}
+
+func (m meteredStore) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
+	if err := m.turn.cfg.Pace(ctx, n); err != nil {
+		return nil, err
+	}
+	r, err := m.Store.Get(ctx, key, off, n)
+	if err == nil {
+		m.total.Add(n)
+		m.turn.downloaded += n
+	}
+	return r, err
+}
