@@ -69,6 +69,7 @@ type fetchPart struct {
 	cached    *fetchsession.Part
 	maxBytes  int
 	partition Partition
+	topic     *image.Topic
 	image     *image.Partition // nil: not known
 	read      partition.ReadRequest
 	result    partition.ReadResult
@@ -178,7 +179,7 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.Broker
 	if p.partition, p.code = f.h.replica(topic, index); p.code == codeUnknownTopicOrPartition {
 		return
 	}
-	p.image = topic.Partitions[index]
+	p.topic, p.image = topic, topic.Partitions[index]
 	if p.code == codeNone && replica >= 0 {
 		p.code = codeForFollower(p.image, replica)
 	}
@@ -195,7 +196,7 @@ func (f *fetching) readLocal() {
 		if p.partition == nil || p.code != codeNone {
 			continue
 		}
-		if f.h.outdated(p.image) {
+		if f.h.outdated(p.image) || f.h.floorInDoubt(f.img, p.topic, p.image) {
 			p.code, f.failed = codeNotLeaderOrFollower, true
 			continue
 		}

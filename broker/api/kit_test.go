@@ -69,7 +69,7 @@ type kit struct {
 	double func(tp cluster.TopicPartition) api.Partition
 }
 
-func newKit(t testing.TB, change func(*config.Broker)) *kit {
+func newKit(t testing.TB, change func(*config.Broker), more ...func(*api.Config)) *kit {
 	t.Helper()
 	k := &kit{t: t, dir: filepath.ToSlash(t.TempDir()), hosted: map[cluster.TopicPartition]api.Partition{}, created: make(chan string, 100), asked: make(chan request.NewTopic, 100)}
 	broker, _, err := config.ParseBroker(map[string]string{})
@@ -80,7 +80,11 @@ func newKit(t testing.TB, change func(*config.Broker)) *kit {
 	k.broker = broker
 	k.registry = prometheus.NewRegistry()
 	k.metrics = server.NewMetrics(k.registry)
-	k.handler = api.New(api.Config{Cluster: k, Replicas: k, Refusals: api.NewRefusals(k.registry), Groups: &k.groups, GroupAdmin: &k.groups, Broker: broker, LimitHit: k.metrics.LimitHit, Conversions: api.NewConversions(k.registry), Errors: api.NewErrorCounts(k.registry)})
+	cfg := api.Config{Cluster: k, Replicas: k, Refusals: api.NewRefusals(k.registry), Groups: &k.groups, GroupAdmin: &k.groups, Broker: broker, LimitHit: k.metrics.LimitHit, Conversions: api.NewConversions(k.registry), Errors: api.NewErrorCounts(k.registry)}
+	for _, f := range more {
+		f(&cfg)
+	}
+	k.handler = api.New(cfg)
 	k.server = server.New(server.Config{Handler: k.handler, Metrics: k.metrics, Dirs: []string{k.dir}})
 	port, err := k.server.Listen("PLAINTEXT", "127.0.0.1", 0)
 	require.NoError(t, err)

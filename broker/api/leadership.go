@@ -2,11 +2,13 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
@@ -16,6 +18,8 @@ type Leadership interface {
 	Leads(tp cluster.TopicPartition) bool
 	// Outdated reports whether a partition may have a leader that this broker does not know of.
 	Outdated(p *image.Partition) bool
+	// Lapsed returns how long this broker has had no lease from the controller itself.
+	Lapsed() time.Duration
 	// Confirm returns true once the image holds all that the controller has committed. It
 	// gives up within a second.
 	Confirm(ctx context.Context) bool
@@ -32,6 +36,17 @@ func (h *Handler) deposed(t *image.Topic, partition int32) bool {
 // outdated is Leadership.Outdated.
 func (h *Handler) outdated(p *image.Partition) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.Outdated(p)
+}
+
+// floorInDoubt reports whether another replica may have removed tombstones from the tier
+// whose old values this broker would still serve. Witnesses do not rule that out: a
+// firewall that rejects connections looks like the death of the other replicas. A
+// tombstone stays longer by the deletion delay, so that much lag is safe.
+func (h *Handler) floorInDoubt(img *image.Image, t *image.Topic, p *image.Partition) bool {
+	if h.cfg.Leadership == nil || len(p.Replicas) == 1 || h.cfg.Leadership.Lapsed() <= h.cfg.Broker.TierDeleteDelay {
+		return false
+	}
+	return config.EffectiveTopic(h.layers(img, t)).TierCompacted
 }
 
 // leaderOn is leaderFor, except that a broker without a lease does not name itself. A

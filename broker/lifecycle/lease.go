@@ -61,6 +61,10 @@ func (l *Lifecycle) Outdated(p *image.Partition) bool {
 	return !l.lease.Load().covers(l.cfg.Cluster.Image(), p, l.cfg.Registration.Broker, time.Now())
 }
 
+// Lapsed returns how long ago the controller's last lease ended, or a negative time.
+// Witnesses do not count, so it bounds how far the image and the catalog may lag.
+func (l *Lifecycle) Lapsed() time.Duration { return time.Since(l.lease.Load().until) }
+
 // condition is what a heartbeat reports. A broker whose heartbeats arrive but are answered
 // too late would otherwise keep partitions that it does not serve.
 func (l *Lifecycle) condition() cluster.Condition {

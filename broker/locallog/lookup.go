@@ -16,16 +16,21 @@ type Found struct {
 // OffsetForTimestamp finds the first local record at or above the log start and
 // below bound whose timestamp is at least ts.
 func (l *Log) OffsetForTimestamp(ts int64, bound cluster.Offset) (Found, bool, error) {
+	return l.OffsetForTimestampFrom(ts, 0, bound)
+}
+
+// OffsetForTimestampFrom is OffsetForTimestamp without the records below from.
+func (l *Log) OffsetForTimestampFrom(ts int64, from, bound cluster.Offset) (Found, bool, error) {
 	var found Found
 	var ok bool
 	err := l.consistently(func(s *segments) (err error) {
-		found, ok, err = l.searchSegments(s.row, ts, bound)
+		found, ok, err = l.searchSegments(s.row, ts, from, bound)
 		return err
 	})
 	return found, ok, err
 }
 
-func (l *Log) searchSegments(row []*segment.Segment, ts int64, bound cluster.Offset) (Found, bool, error) {
+func (l *Log) searchSegments(row []*segment.Segment, ts int64, from, bound cluster.Offset) (Found, bool, error) {
 	for _, seg := range row {
 		if seg.Base() >= bound {
 			break
@@ -36,7 +41,7 @@ func (l *Log) searchSegments(row []*segment.Segment, ts int64, bound cluster.Off
 		if seg.Info().MaxTimestamp < ts {
 			continue
 		}
-		if found, ok, err := l.searchTimestamp(seg, ts, bound); err != nil || ok {
+		if found, ok, err := l.searchTimestamp(seg, ts, max(from, l.StartOffset()), bound); err != nil || ok {
 			return found, ok, err
 		}
 	}
@@ -44,10 +49,9 @@ func (l *Log) searchSegments(row []*segment.Segment, ts int64, bound cluster.Off
 }
 
 // searchTimestamp searches each batch whose header reaches the timestamp. It may
-// need several, because a match may be below the log start.
-func (l *Log) searchTimestamp(seg *segment.Segment, ts int64, bound cluster.Offset) (Found, bool, error) {
+// need several, because a match may be below start.
+func (l *Log) searchTimestamp(seg *segment.Segment, ts int64, start, bound cluster.Offset) (Found, bool, error) {
 	var d recordbatch.Decoder
-	start := l.StartOffset()
 	for from := start; ; {
 		b, ok, err := seg.FirstAtTime(ts, from, bound)
 		if err != nil || !ok {
@@ -124,13 +128,13 @@ func (l *Log) maxTimestamp(row []*segment.Segment, bound cluster.Offset) (Found,
 // needed when a header claims a timestamp that no readable record has. The record may
 // lie below the log start, and earlier builds stored compressed batches unchecked.
 func (l *Log) bisectMaxTimestamp(row []*segment.Segment, high int64, bound cluster.Offset) (Found, bool, error) {
-	best, ok, err := l.searchSegments(row, 0, bound)
+	best, ok, err := l.searchSegments(row, 0, 0, bound)
 	if err != nil || !ok {
 		return Found{}, false, err
 	}
 	for best.Timestamp < high {
 		middle := high - (high-best.Timestamp)/2
-		switch found, ok, err := l.searchSegments(row, middle, bound); {
+		switch found, ok, err := l.searchSegments(row, middle, 0, bound); {
 		case err != nil:
 			return Found{}, false, err
 		case ok:

@@ -14,7 +14,6 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/locallog"
-	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -183,6 +182,7 @@ type fakeRemote struct {
 	known   bool
 	start   cluster.Offset
 	end     cluster.Offset
+	floor   cluster.Offset
 	batches []recordbatch.Batch
 	state   RemoteState
 	chunks  int
@@ -308,8 +308,10 @@ func (r *fakeRemote) EpochEnd(_ cluster.TopicPartition, epoch cluster.LeaderEpoc
 	return cluster.NoLeaderEpoch, cluster.NoOffset, false
 }
 
-func (r *fakeRemote) Aborted(context.Context, cluster.TopicPartition, cluster.Offset, cluster.Offset) ([]producerstate.AbortedTxn, error) {
-	return nil, r.down
+func (r *fakeRemote) Floor(cluster.TopicPartition) cluster.Offset {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.floor
 }
 
 func (r *fakeRemote) State(context.Context, cluster.TopicPartition) (RemoteState, error) {

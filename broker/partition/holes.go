@@ -7,9 +7,9 @@ import (
 )
 
 // localFrom returns the first offset that is read from the local log. That is
-// LocalLogStartOffset, unless a later segment was lost and the remote tier has it.
+// LocalLogStartOffset or the floor, unless a later segment was lost and the tier has it.
 func (p *Partition) localFrom() cluster.Offset {
-	from := p.log.LocalStartOffset()
+	from := max(p.log.LocalStartOffset(), p.floor())
 	holes := p.log.Missing()
 	if len(holes) == 0 || p.log.Compacted() {
 		return from

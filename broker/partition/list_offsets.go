@@ -105,6 +105,9 @@ func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (Timestamp
 		return TimestampOffset{Offset: here.Offset, Timestamp: here.Timestamp, LeaderEpoch: here.LeaderEpoch}, ok, p.lookupError(err)
 	}
 	found, ok, err := p.atTime(ctx, max(0, here.Timestamp), bound)
+	if err == nil && !ok && here.Offset < p.floor() { // the tier has removed that record
+		found, ok, err = p.atTime(ctx, 0, bound)
+	}
 	if err != nil || !ok {
 		return TimestampOffset{}, false, err
 	}
@@ -138,7 +141,7 @@ func (p *Partition) newest(ctx context.Context, bound cluster.Offset) (Timestamp
 // atTime finds the first record at or above ts below bound: in the remote part
 // first, then in the local one, which begin and end so that nothing lies between
 // them (I4). A trim in between moves records from the second to the first, so
-// the lookup starts over where the local start moved.
+// the lookup starts over where the local start or the floor moved.
 func (p *Partition) atTime(ctx context.Context, ts int64, bound cluster.Offset) (TimestampOffset, bool, error) {
 	for range attempts {
 		start, local := p.log.StartOffset(), p.localFrom()
@@ -151,7 +154,7 @@ func (p *Partition) atTime(ctx context.Context, ts int64, bound cluster.Offset) 
 				return found, found.Offset < bound, nil
 			}
 		}
-		found, ok, err := p.log.OffsetForTimestamp(ts, bound)
+		found, ok, err := p.log.OffsetForTimestamp(ts, p.floor(), bound)
 		if p.cfg.Remote != nil && p.localFrom() != local {
 			continue
 		}

@@ -15,15 +15,18 @@ import (
 // context's error when it ends.
 type RemoteLog interface {
 	// RemoteEndOffset returns one past the last published offset, and whether
-	// the catalog knows the partition at all. It only rises.
+	// the catalog knows the partition at all. It only rises, except that the tier
+	// shows as empty during an import.
 	RemoteEndOffset(tp cluster.TopicPartition) (end cluster.Offset, known bool)
 	// LogStartOffset returns the log start offset that the catalog holds.
 	LogStartOffset(tp cluster.TopicPartition) (start cluster.Offset, known bool)
+	// Floor returns the end of the offsets that were compacted in the tier, or 0.
+	Floor(tp cluster.TopicPartition) cluster.Offset
 	// LastEpoch returns the leader epoch of the last published batch, with
 	// RemoteEndOffset. It is NoLeaderEpoch if no other replica can have published one.
 	LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset)
 	// ReachableEnd returns how far this broker is known to reach the objects from an
-	// offset on. It is at most RemoteEndOffset.
+	// offset on. It is at most RemoteEndOffset, and falls when an object is replaced.
 	ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset
 	// LiveBytes returns the bytes of the live remote segments, 0 if unknown.
 	LiveBytes(tp cluster.TopicPartition) int64
@@ -37,9 +40,6 @@ type RemoteLog interface {
 	// EpochEnd answers as leaderepoch.List.EndOffset for epochs that only the
 	// catalog still knows.
 	EpochEnd(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (found cluster.LeaderEpoch, end cluster.Offset, ok bool)
-	// Aborted returns the aborted transactions that overlap [from, to). It fails with
-	// ErrOffsetOutOfRange if a segment of that range has expired.
-	Aborted(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset) ([]producerstate.AbortedTxn, error)
 	// State returns what a leader needs to continue at RemoteEndOffset.
 	State(ctx context.Context, tp cluster.TopicPartition) (RemoteState, error)
 }
@@ -50,6 +50,7 @@ type RemoteRead struct {
 	Bound       cluster.Offset // exclusive: no batch that reaches it or past it, 0 bytes is then the answer
 	MaxBytes    int
 	MinOneBatch bool // return the first batch even where it is larger than MaxBytes
+	Committed   bool // return the aborted transactions too
 }
 
 // RemoteSlice is the result of a remote read. The caller owns the regions and
@@ -58,6 +59,9 @@ type RemoteSlice struct {
 	Regions    []disk.Region
 	Bytes      int
 	NextOffset cluster.Offset // exclusive end of the batches returned
+	// Aborted holds the aborted transactions that overlap the batches, if asked for.
+	// Both come from one object, because a rewrite removes them together.
+	Aborted []producerstate.AbortedTxn
 }
 
 // TimestampOffset is the answer of a lookup by time.

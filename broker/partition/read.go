@@ -100,6 +100,9 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 			if req.Offset < p.remoteEnd() {
 				return p.result(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 			}
+			if req.Offset < p.floor() {
+				break // a repair of the catalog has not reached the floor yet
+			}
 			req.Offset = local // neither tier has the offset: go on with the next record
 		}
 		slice, err := p.slice(&req, bound)
@@ -166,6 +169,7 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 		bound := b.visible(req.Replica, req.ReadCommitted)
 		slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
 			Offset: req.Offset, Bound: bound, MaxBytes: req.MaxBytes, MinOneBatch: req.MinOneBatch,
+			Committed: req.ReadCommitted && req.Replica < 0,
 		})
 		if errors.Is(err, ErrOffsetOutOfRange) {
 			p.refreshLogStart()
@@ -174,31 +178,13 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 		if err != nil {
 			return ReadResult{}, p.remoteError(ctx, err)
 		}
-		if len(slice.Regions) == 0 && slice.NextOffset > req.Offset {
+		if len(slice.Regions) == 0 && slice.NextOffset > req.Offset && slice.NextOffset <= b.end {
 			req.Offset = slice.NextOffset // the remote part ends with a hole
 			continue
 		}
-		result, err := p.remote(ctx, req, b, slice)
-		if !errors.Is(err, ErrOffsetOutOfRange) {
-			return result, err
-		}
-		p.refreshLogStart() // expired before its aborted transactions were read
+		return p.result(req, b, ReadResult{Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, Aborted: slice.Aborted, Tier: Remote}), nil
 	}
 	return ReadResult{}, p.notFound(req.Offset)
-}
-
-// remote makes the result of a remote slice; it owns the slice.
-func (p *Partition) remote(ctx context.Context, req ReadRequest, b bounds, slice RemoteSlice) (ReadResult, error) {
-	result := p.result(req, b, ReadResult{Regions: slice.Regions, Bytes: slice.Bytes, NextOffset: slice.NextOffset, Tier: Remote})
-	if req.ReadCommitted && req.Replica < 0 && slice.Bytes > 0 {
-		aborted, err := p.cfg.Remote.Aborted(ctx, p.cfg.TopicPartition, req.Offset, slice.NextOffset)
-		if err != nil {
-			result.Release()
-			return ReadResult{}, p.remoteError(ctx, err)
-		}
-		result.Aborted = aborted
-	}
-	return result, nil
 }
 
 func (p *Partition) remoteError(ctx context.Context, err error) error {

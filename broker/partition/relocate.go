@@ -111,10 +111,10 @@ func (m *movable) MaxTimestamp(bound cluster.Offset) (locallog.Found, bool, erro
 	return m.log.Load().MaxTimestamp(bound)
 }
 
-func (m *movable) OffsetForTimestamp(ts int64, bound cluster.Offset) (locallog.Found, bool, error) {
+func (m *movable) OffsetForTimestamp(ts int64, from, bound cluster.Offset) (locallog.Found, bool, error) {
 	m.moving.RLock()
 	defer m.moving.RUnlock()
-	return m.log.Load().OffsetForTimestamp(ts, bound)
+	return m.log.Load().OffsetForTimestampFrom(ts, from, bound)
 }
 
 func (m *movable) RunDeferred(now time.Time) (time.Time, error) {

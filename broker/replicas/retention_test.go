@@ -14,7 +14,6 @@ import (
 
 	"strandline/broker/cleaner"
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
@@ -211,9 +210,7 @@ func (r *tier) EpochEnd(cluster.TopicPartition, cluster.LeaderEpoch) (cluster.Le
 	return cluster.NoLeaderEpoch, cluster.NoOffset, false
 }
 
-func (r *tier) Aborted(context.Context, cluster.TopicPartition, cluster.Offset, cluster.Offset) ([]producerstate.AbortedTxn, error) {
-	return nil, errNoObjects
-}
+func (r *tier) Floor(cluster.TopicPartition) cluster.Offset { return 0 }
 
 func (r *tier) State(context.Context, cluster.TopicPartition) (partition.RemoteState, error) {
 	return partition.RemoteState{}, errNoObjects

@@ -42,6 +42,8 @@ func (s *leadership) Leads(tp cluster.TopicPartition) bool { return s.n.lifecycl
 
 func (s *leadership) Outdated(p *image.Partition) bool { return s.n.lifecycle.Outdated(p) }
 
+func (s *leadership) Lapsed() time.Duration { return s.n.lifecycle.Lapsed() }
+
 func (s *leadership) Confirm(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/config"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/drivers"
@@ -59,12 +60,18 @@ func (n *Node) startTier(ctx context.Context) error {
 			}
 			return topic.Name, true
 		},
+		OnlyCompacted: func(id cluster.TopicID) bool {
+			topic, ok := n.meta.Image().TopicByID(id)
+			return ok && !config.EffectiveTopic(config.Layers{Topic: topic.Configs}).CleanupPolicy.Delete()
+		},
 	})
 	cancel := n.meta.Catalog().SubscribeCatalog(func(tp cluster.TopicPartition) {
 		if _, exists := n.meta.Image().TopicByID(tp.Topic); !exists {
 			n.remote.Forget(tp)
 		}
+		n.remote.CatalogChanged(tp)
 	})
+	n.remote.Start()
 	n.onClose("remote reads", func(context.Context) error {
 		cancel()
 		return n.remote.Close()

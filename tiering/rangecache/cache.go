@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"path"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -315,6 +317,17 @@ func (c *Cache) Drop(object cluster.SegmentID) {
 	for _, e := range idle {
 		c.removeFile(e)
 	}
+}
+
+// Objects returns each object that has a range in the cache or on its way there.
+func (c *Cache) Objects() []cluster.SegmentID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ids := make(map[cluster.SegmentID]struct{})
+	for k := range c.entries {
+		ids[k.Object] = struct{}{}
+	}
+	return slices.Collect(maps.Keys(ids))
 }
 
 func (c *Cache) name(e *entry) string {

@@ -26,6 +26,8 @@ type BadObject struct {
 	until time.Time
 	// withheld: the store did not hand the object out, but it may be intact.
 	withheld bool
+	// onlyCompacted: the topic refuses DeleteRecords.
+	onlyCompacted bool
 }
 
 // position is where the damage is; -1: nowhere in particular.
@@ -42,7 +44,13 @@ func (b BadObject) Remedy() string {
 	if b.withheld { // Err carries the store's own remedy
 		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out", b.Segment.Base, b.Segment.End-1)
 	}
-	return fmt.Sprintf("put the object back from a copy of the bucket; it is read again by itself. "+
+	const restore = "put the object back from a copy of the bucket; it is read again by itself. "
+	if b.onlyCompacted {
+		return fmt.Sprintf(restore+"If there is none, offsets %d to %d are lost. To go on after them, set retention.ms=-1, retention.bytes=-1 and "+
+			"cleanup.policy=compact,delete, and run kafka-delete-records with offset %d. That also deletes every key whose latest value is below that offset",
+			b.Segment.Base, b.Segment.End-1, b.Segment.End)
+	}
+	return fmt.Sprintf(restore+
 		"If there is none, the records below offset %d are lost: kafka-delete-records with that offset goes on after them", b.Segment.End)
 }
 
@@ -143,6 +151,7 @@ func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) e
 		return err
 	}
 	o := BadObject{Partition: tp, Segment: seg, Err: err, until: time.Now().Add(l.cfg.BadFor)}
+	o.onlyCompacted = l.cfg.OnlyCompacted != nil && l.cfg.OnlyCompacted(tp.Topic)
 	l.counts.badObjects.Add(1)
 	if l.bad.add(o) {
 		l.cfg.Logger.Error("a remote object is damaged or missing; what it holds is not served", "key", seg.Key,

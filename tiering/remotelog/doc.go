@@ -4,8 +4,9 @@
 //
 // Owns: the lookup from an offset, a time or an epoch to bytes (catalog entry,
 // object index, position, chunks); parsed indexes in memory, up to a limit;
-// read-ahead for sequential readers; the list of objects found bad. May not
-// touch: the catalog's content, other than to ask for an advanced log start;
+// read-ahead for sequential readers; the list of objects found bad; dropping
+// retired objects from the caches. May not touch:
+// the catalog's content, other than to ask for an advanced log start;
 // objects, other than to read them.
 //
 // Invariants:
@@ -16,20 +17,24 @@
 //   - R2 (I8) A read in range returns whole batches from the one that holds the
 //     offset on, or says at which offset to go on.
 //   - R3 A cancelled read still finishes filling the cache.
-//   - R4 A lookup by offset, time or aborted transaction costs at most one GET
-//     for an index and one for a range, whatever the number of segments; a
-//     lookup past everything costs none.
+//   - R4 A lookup by offset or time costs at most one GET for an index and one for
+//     a range, whatever the number of segments; a lookup past everything costs
+//     none. A lookup by time also reads objects whose match compaction removed.
 //   - R5 An object that is not found is looked up again, in a catalog that has
 //     caught up and then in the store, before it is called missing and left
 //     alone for a while.
 //   - R6 When the store is down, only calls that take a context block, and only
 //     until it ends.
 //   - R7 (I4) In a cluster, ReachableEnd passes a segment only after this broker
-//     has found its object in its own store.
+//     has found its object in its own store. A replacement must be found again.
+//   - R8 After Start, the cached ranges and the index of an object leave within
+//     seconds once it is no longer live and no read holds them. This includes
+//     ranges from before a restart.
+//   - R9 A read takes batches and aborted transactions from one object.
 //
 // Goroutines: reading ahead into the next segment, at most Config.AheadSegments
-// at a time, and up to eight that look for objects (R7). Close cancels them and
-// waits. Fills are the cache's own.
+// at a time, up to eight that look for objects (R7), and one for R8. Close
+// cancels them and waits. Fills are the cache's own.
 //
 // Files: none of its own; see tiering/rangecache. The caller opens and closes the
 // cache.

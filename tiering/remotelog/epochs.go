@@ -13,7 +13,7 @@ const historyReadsMax = 32
 
 // LastEpoch implements partition.RemoteLog.
 func (l *Log) LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset) {
-	sum, known := l.cfg.Catalog.Summary(tp)
+	sum, known := l.summary(tp)
 	if !known || !l.cfg.Clustered() {
 		return cluster.NoLeaderEpoch, sum.RemoteEnd
 	}
@@ -38,6 +38,7 @@ func (l *Log) history(ctx context.Context, tp cluster.TopicPartition, epochs []l
 		older := []leaderepoch.Entry{{Epoch: seg.Object.FirstEpoch, Start: seg.Base}}
 		if seg.Object.FirstEpoch != seg.Object.LastEpoch {
 			reads++
+			l.owners.note(tp, seg.ID)
 			x, err := l.index(ctx, seg)
 			if err != nil {
 				break

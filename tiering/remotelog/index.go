@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 
 	"strandline/metadata/catalog"
@@ -52,6 +54,20 @@ func (c *indexCache) put(id cluster.SegmentID, x *segmentobject.Index) {
 	c.bytes += x.Bytes()
 	for c.bytes > c.limit && c.recent.Len() > 1 {
 		c.removeLocked(c.recent.Back())
+	}
+}
+
+func (c *indexCache) ids() []cluster.SegmentID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Keys(c.byID))
+}
+
+func (c *indexCache) remove(id cluster.SegmentID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e, ok := c.byID[id]; ok {
+		c.removeLocked(e)
 	}
 }
 
@@ -113,7 +129,7 @@ func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, from acquire) 
 	return nil, errDamagedCache
 }
 
-// indexKey is the range of everything after the batches.
+// indexKey is the range of everything after the batches and the key block.
 func indexKey(seg catalog.Segment) rangecache.Key {
 	o := seg.Object
 	return rangecache.Key{Object: seg.ID, Position: o.IndexPosition, Bytes: o.ObjectBytes - o.IndexPosition}

@@ -67,6 +67,9 @@ type Config struct {
 	// TopicName is the name of a topic, for log lines; false where it is not known.
 	// Nil: no topic has one.
 	TopicName func(id cluster.TopicID) (name string, ok bool)
+	// OnlyCompacted reports whether a topic's cleanup policy refuses DeleteRecords,
+	// which changes the remedy for a lost object. Nil: no topic's does.
+	OnlyCompacted func(id cluster.TopicID) bool
 }
 
 // nameOf returns a topic's name for log lines, or its id.
@@ -124,6 +127,7 @@ type Log struct {
 	readers readers
 	bad     badObjects
 	reach   reach
+	owners  owners
 	counts  counts
 
 	mu     sync.Mutex // guards closed against jobs
@@ -141,11 +145,12 @@ func New(cfg Config) *Log {
 	l := &Log{cfg: cfg, slots: make(chan struct{}, cfg.AheadSegments)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.reach.partitions = map[cluster.TopicPartition]*reached{}
+	l.owners.byID, l.owners.changed = map[cluster.SegmentID]*owner{}, map[cluster.TopicPartition]bool{}
 	l.indexes.limit = cfg.IndexBytes
 	return l
 }
 
-// Close ends reading ahead. Reads that are under way end by their contexts.
+// Close ends the work in the background. Reads that are under way end by their contexts.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	l.closed = true
@@ -155,10 +160,22 @@ func (l *Log) Close() error {
 	return nil
 }
 
+// summary is a partition's catalog entry as replicas see it: empty during an import.
+func (l *Log) summary(tp cluster.TopicPartition) (catalog.Summary, bool) {
+	sum, ok := l.cfg.Catalog.Summary(tp)
+	return sum.Readable(), ok
+}
+
 // RemoteEndOffset implements partition.RemoteLog.
 func (l *Log) RemoteEndOffset(tp cluster.TopicPartition) (cluster.Offset, bool) {
-	sum, ok := l.cfg.Catalog.Summary(tp)
+	sum, ok := l.summary(tp)
 	return sum.RemoteEnd, ok
+}
+
+// Floor implements partition.RemoteLog.
+func (l *Log) Floor(tp cluster.TopicPartition) cluster.Offset {
+	sum, _ := l.summary(tp)
+	return sum.Floor
 }
 
 // LogStartOffset implements partition.RemoteLog.
@@ -170,7 +187,7 @@ func (l *Log) LogStartOffset(tp cluster.TopicPartition) (cluster.Offset, bool) {
 // LiveBytes implements partition.RemoteLog: the record batches alone, which is
 // what size retention counts.
 func (l *Log) LiveBytes(tp cluster.TopicPartition) int64 {
-	sum, _ := l.cfg.Catalog.Summary(tp)
+	sum, _ := l.summary(tp)
 	return sum.LiveSegmentBytes
 }
 
@@ -213,21 +230,23 @@ func (l *Log) onSegment(ctx context.Context, tp cluster.TopicPartition, find fun
 	if err != nil || !ok {
 		return ok, err
 	}
-	err = f(seg)
-	if !errors.Is(err, objstore.ErrNotFound) {
-		return true, l.judge(tp, seg, err)
+	for repeated := false; ; {
+		l.owners.note(tp, seg.ID)
+		switch err = f(seg); {
+		case !errors.Is(err, objstore.ErrNotFound):
+			return true, l.judge(tp, seg, err)
+		case repeated:
+			return true, l.judge(tp, seg, fmt.Errorf("%w: %q", ErrMissingObject, seg.Key))
+		}
+		if err := l.cfg.CatchUp(ctx); err != nil {
+			return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w", seg.Key, err)
+		}
+		// The same one, too: a store that lost it for a moment costs a request, not
+		// the time for which a bad object is left alone.
+		before := seg.ID
+		if seg, ok, err = find(); err != nil || !ok {
+			return ok, err
+		}
+		repeated = seg.ID == before
 	}
-	if err := l.cfg.CatchUp(ctx); err != nil {
-		return true, fmt.Errorf("object %q is not in the store, and the catalog cannot be brought up to date: %w", seg.Key, err)
-	}
-	again, ok, ferr := find()
-	if ferr != nil || !ok {
-		return ok, ferr
-	}
-	// The same one, too: a store that lost it for a moment costs a request, not
-	// the time for which a bad object is left alone.
-	if err = f(again); errors.Is(err, objstore.ErrNotFound) {
-		err = fmt.Errorf("%w: %q", ErrMissingObject, again.Key)
-	}
-	return true, l.judge(tp, again, err)
 }

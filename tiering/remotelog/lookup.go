@@ -7,7 +7,6 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
@@ -33,7 +32,7 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 		})
 		switch {
 		case errors.Is(err, errPastLast) && end > from:
-			from = end // the highest timestamps of that segment lie below from
+			from = end // its highest timestamps lie below from, or their records were removed
 		case err != nil:
 			return partition.TimestampOffset{}, false, remoteError(ctx, err)
 		default:
@@ -88,50 +87,9 @@ func (l *Log) timestampIn(ctx context.Context, seg catalog.Segment, ts int64, fr
 	}
 }
 
-// Aborted implements partition.RemoteLog. It reads the indexes of the segments
-// that [from, to) overlaps and no others: each lists the transactions that
-// overlap it, wherever their markers are.
-func (l *Log) Aborted(ctx context.Context, tp cluster.TopicPartition, from, to cluster.Offset) ([]producerstate.AbortedTxn, error) {
-	type txn struct {
-		producer cluster.ProducerID
-		first    cluster.Offset
-	}
-	var out []producerstate.AbortedTxn
-	seen := make(map[txn]bool)
-	for at := from; at < to; {
-		var part []producerstate.AbortedTxn
-		ok, err := l.onSegment(ctx, tp, func() (catalog.Segment, bool, error) {
-			return l.cfg.Catalog.FindOffset(tp, at)
-		}, func(seg catalog.Segment) error {
-			x, err := l.index(ctx, seg)
-			if err == nil {
-				part, at = x.Aborted(from, to), seg.End
-			}
-			return err
-		})
-		if err != nil {
-			return nil, remoteError(ctx, err)
-		}
-		if !ok {
-			if sum, _ := l.cfg.Catalog.Summary(tp); at > from && at >= sum.RemoteEnd {
-				break
-			}
-			// An incomplete list would pass aborted records off as committed.
-			return nil, fmt.Errorf("%w: no live remote segment holds offset %d", partition.ErrOffsetOutOfRange, at)
-		}
-		for _, a := range part {
-			if k := (txn{a.ProducerID, a.First}); !seen[k] {
-				seen[k] = true
-				out = append(out, a)
-			}
-		}
-	}
-	return out, nil
-}
-
 // State implements partition.RemoteLog.
 func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.RemoteState, error) {
-	sum, ok := l.cfg.Catalog.Summary(tp)
+	sum, ok := l.summary(tp)
 	if !ok {
 		return partition.RemoteState{}, nil
 	}
@@ -141,6 +99,7 @@ func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.R
 	}, func(seg catalog.Segment) error {
 		x, err := l.index(ctx, seg)
 		if err == nil {
+			state.End = seg.End // a merge with later objects may have moved it
 			state.Epochs, state.ProducerSnapshot = l.history(ctx, tp, x.Epochs(), sum.LogStart), x.ProducerSnapshot()
 			state.Aborted = x.Aborted(seg.End, seg.End)
 		}

@@ -31,16 +31,25 @@ type reach struct {
 // reached says that the objects of the offsets [from, end) were found.
 type reached struct {
 	from, end cluster.Offset
+	objects   []foundObject // those objects, in order
+	// generation is the catalog's when the objects were last known to be live.
+	generation int64
+
 	busy      bool
 	pause     time.Duration
 	notBefore time.Time
 	missing   cluster.SegmentID // the last one that was logged
 }
 
+type foundObject struct {
+	id  cluster.SegmentID
+	end cluster.Offset
+}
+
 // ReachableEnd implements partition.RemoteLog. In a cluster it starts to look up the
 // objects that it has not seen yet, so a later call returns more.
 func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) cluster.Offset {
-	sum, _ := l.cfg.Catalog.Summary(tp)
+	sum, _ := l.summary(tp)
 	if from = max(from, sum.LogStart); from >= sum.RemoteEnd || !l.cfg.Clustered() {
 		return sum.RemoteEnd
 	}
@@ -52,7 +61,38 @@ func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) clust
 		l.reach.partitions[tp] = r
 	}
 	if from < r.from || from > r.end {
-		r.from, r.end = from, from
+		r.end, r.objects = from, nil
+	}
+	for r.from = from; len(r.objects) > 0 && r.objects[0].end <= from; {
+		r.objects = r.objects[1:]
+	}
+	l.reachOnLocked(tp, r, sum)
+	return r.end
+}
+
+// reachReplacements looks for new objects right after a swap. Otherwise a trim could
+// meet another unseen replacement each time, and never proceed.
+func (l *Log) reachReplacements(tp cluster.TopicPartition) {
+	sum, _ := l.summary(tp)
+	l.reach.mu.Lock()
+	defer l.reach.mu.Unlock()
+	if r := l.reach.partitions[tp]; r != nil && r.generation != sum.Generation {
+		l.reachOnLocked(tp, r, sum)
+	}
+}
+
+// reachOnLocked moves r.end back to the first object that was replaced, and starts
+// to look up the objects from there on.
+func (l *Log) reachOnLocked(tp cluster.TopicPartition, r *reached, sum catalog.Summary) {
+	if r.generation != sum.Generation {
+		r.generation, r.end = sum.Generation, r.from
+		for i, o := range r.objects {
+			if seg, ok, err := l.cfg.Catalog.Find(tp, o.id); err != nil || !ok || seg.State != catalog.Live {
+				r.objects = r.objects[:i]
+				break
+			}
+			r.end = o.end
+		}
 	}
 	if r.end < sum.RemoteEnd && !r.busy && !time.Now().Before(r.notBefore) {
 		r.busy, l.reach.queue = true, append(l.reach.queue, tp)
@@ -63,7 +103,6 @@ func (l *Log) ReachableEnd(tp cluster.TopicPartition, from cluster.Offset) clust
 			l.jobs.Go(l.checkQueued)
 		}
 	}
-	return r.end
 }
 
 // Forget drops what is remembered about a partition that is no longer hosted.
@@ -84,14 +123,15 @@ func (l *Log) checkQueued() {
 		if r == nil {
 			continue
 		}
-		at := r.end
+		at, generation := r.end, r.generation
 		l.reach.mu.Unlock()
 		seg, found, err := l.lookUp(tp, at)
 		l.reach.mu.Lock()
 		switch r.busy = found && err == nil; {
 		case r.busy:
 			if r.pause = 0; r.end == at {
-				r.end = seg.End
+				// The object may have been replaced during the lookup.
+				r.end, r.objects, r.generation = seg.End, append(r.objects, foundObject{seg.ID, seg.End}), generation
 			}
 			l.reach.queue = append(l.reach.queue, tp)
 		case err != nil:

@@ -87,7 +87,7 @@ func (l *Log) readSegment(ctx context.Context, tp cluster.TopicPartition, seg ca
 	if err := l.check(seg); err != nil {
 		return partition.RemoteSlice{}, err
 	}
-	reader, sequential := l.readers.take(tp, rd.Offset, seg.ID)
+	reader, sequential := l.readers.take(tp, rd.Offset, seg)
 	start, reach := reader.position, int64(0)
 	if !sequential {
 		// A restored segment's range also covers a hole before its object.
@@ -112,6 +112,9 @@ func (l *Log) readSegment(ctx context.Context, tp cluster.TopicPartition, seg ca
 		return partition.RemoteSlice{}, err
 	}
 	if slice.Bytes > 0 {
+		if rd.Committed {
+			slice.Aborted = x.Aborted(rd.Offset, slice.NextOffset)
+		}
 		l.well(seg, r.from, r.seen)
 		reader.goOn(l, tp, r, end, sequential)
 		l.readers.put(tp, slice.NextOffset, reader)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync"
 
+	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 )
 
@@ -44,18 +45,20 @@ type waitingReader struct {
 
 // take returns the reader that waits at the offset, in the segment, and forgets
 // it until put; false where there is none.
-func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset, segment cluster.SegmentID) (reader, bool) {
+func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset, seg catalog.Segment) (reader, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e, ok := r.byKey[readerKey{tp, o}]
 	if !ok {
-		return reader{segment: segment}, false
+		return reader{segment: seg.ID}, false
 	}
 	w := r.removeLocked(e)
-	if w.segment != segment && w.segment != (cluster.SegmentID{}) { // replaced meanwhile
-		return reader{segment: segment}, false
+	if w.segment == (cluster.SegmentID{}) && o == seg.Base {
+		w.segment = seg.ID
 	}
-	w.segment = segment
+	if w.segment != seg.ID { // replaced meanwhile, or merged with the one before
+		return reader{segment: seg.ID}, false
+	}
 	return w.reader, true
 }
 
@@ -123,14 +126,15 @@ func (l *Log) prefetch(r *reading, from, to int64) int64 {
 	return keys[n-1].End()
 }
 
-// openAhead reads the first bytes of the segment at an offset ahead of a reader:
-// at once where its index is at hand, else after that was read, in the
+// openAhead reads the first bytes of the segment that starts at o ahead of a
+// reader: at once where its index is at hand, else after that was read, in the
 // background.
 func (l *Log) openAhead(tp cluster.TopicPartition, o cluster.Offset, bytes int64) {
 	seg, ok, err := l.cfg.Catalog.FindOffset(tp, o)
-	if err != nil || !ok || l.check(seg) != nil {
+	if err != nil || !ok || seg.Base != o || l.check(seg) != nil {
 		return
 	}
+	l.owners.note(tp, seg.ID)
 	if x := l.indexes.get(seg.ID); x != nil {
 		l.prefetch(l.newReading(l.ctx, seg, x), 0, bytes)
 		return

@@ -385,17 +385,17 @@ func TestAbortedLookups(t *testing.T) {
 	w.tier(r)
 	w.wipe()
 	aborted := func(from, to cluster.Offset) []producerstate.AbortedTxn {
-		got, err := w.log.Aborted(context.Background(), r.TP, from, to)
+		s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: from, Bound: to, MaxBytes: 1 << 20, Committed: true})
 		require.NoError(t, err)
-		return got
+		require.NotEmpty(t, contents(t, s))
+		return s.Aborted
 	}
 	require.Empty(t, aborted(0, segments[0].Next))
-	require.EqualValues(t, 1, w.store.gets.Load())
-	require.ElementsMatch(t, []producerstate.AbortedTxn{long}, aborted(segments[1].Base, segments[1].Next))
-	require.EqualValues(t, 2, w.store.gets.Load())
+	require.EqualValues(t, 2, w.store.gets.Load(), "the index and the batches")
 	require.ElementsMatch(t, []producerstate.AbortedTxn{long, short}, aborted(segments[2].Base, segments[2].Next), "the marker is in a later segment")
-	require.ElementsMatch(t, []producerstate.AbortedTxn{long, short}, aborted(0, noBound), "each once")
-	require.Empty(t, aborted(segments[5].Base, segments[5].Base+1))
+	require.EqualValues(t, 4, w.store.gets.Load())
+	require.Equal(t, []producerstate.AbortedTxn{long}, aborted(segments[1].Base, noBound), "only those of the batches returned")
+	require.Empty(t, aborted(segments[5].Base, noBound))
 }
 
 func TestEpochsAndState(t *testing.T) {

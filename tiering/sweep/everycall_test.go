@@ -301,9 +301,6 @@ func (w *tier) readBack(r *tiertest.Replica) {
 		if !clean(err) {
 			return false
 		}
-		if _, err = w.log.Aborted(ctx, r.TP, sum.LogStart, sum.RemoteEnd); !clean(err) {
-			return false
-		}
 		_, err = w.log.State(ctx, r.TP)
 		return clean(err)
 	})

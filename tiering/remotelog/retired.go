@@ -1,0 +1,144 @@
+package remotelog
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+)
+
+// dropEvery is how often the caches are searched for objects that are no longer live.
+// A download can end after its object was replaced, so one search is not enough.
+const dropEvery = 5 * time.Second
+
+// owners remembers the partition of each cached object, since the caches know only ids.
+type owners struct {
+	mu      sync.Mutex
+	byID    map[cluster.SegmentID]*owner
+	changed map[cluster.TopicPartition]bool // since the last search
+}
+
+type owner struct {
+	tp cluster.TopicPartition
+	// live: the object was seen live after its partition's last change.
+	live bool
+	// used: the object was read since the last search, so a download may be starting.
+	used bool
+}
+
+func (o *owners) note(tp cluster.TopicPartition, id cluster.SegmentID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if known := o.byID[id]; known != nil {
+		known.used = true
+		return
+	}
+	o.byID[id] = &owner{tp: tp, used: true}
+}
+
+func (o *owners) partitionChanged(tp cluster.TopicPartition) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.changed[tp] = true
+}
+
+// review starts a search. It returns the cached objects that may have stopped being live,
+// and those of unknown partitions. It forgets objects that have left the caches.
+func (o *owners) review(cached map[cluster.SegmentID]bool) (doubtful map[cluster.SegmentID]cluster.TopicPartition, unknown map[cluster.SegmentID]bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	doubtful, unknown = map[cluster.SegmentID]cluster.TopicPartition{}, maps.Clone(cached)
+	for id, known := range o.byID {
+		delete(unknown, id)
+		known.live = known.live && !o.changed[known.tp]
+		switch {
+		case cached[id] && !known.live:
+			doubtful[id] = known.tp
+		case !cached[id] && !known.used:
+			delete(o.byID, id)
+		}
+		known.used = false
+	}
+	clear(o.changed)
+	return doubtful, unknown
+}
+
+func (o *owners) seenLive(tp cluster.TopicPartition, id cluster.SegmentID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.byID[id] = &owner{tp: tp, live: true, used: true}
+}
+
+// Start begins to drop the cached ranges and indexes of objects that are no longer
+// live (R8). The caller must report every change of the catalog to CatalogChanged.
+func (l *Log) Start() {
+	l.jobs.Go(func() {
+		ticker := time.NewTicker(dropEvery)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-l.ctx.Done():
+				return
+			case <-ticker.C:
+				l.dropRetired()
+			}
+		}
+	})
+}
+
+// CatalogChanged takes note that a partition's catalog entry has changed. It does not block.
+func (l *Log) CatalogChanged(tp cluster.TopicPartition) {
+	l.owners.partitionChanged(tp)
+	l.reachReplacements(tp)
+}
+
+// dropRetired searches the caches once. If the catalog fails, the next search tries again.
+func (l *Log) dropRetired() {
+	cached := map[cluster.SegmentID]bool{}
+	for _, id := range slices.Concat(l.cfg.Cache.Objects(), l.indexes.ids()) {
+		cached[id] = true
+	}
+	doubtful, unknown := l.owners.review(cached)
+	for id, tp := range doubtful {
+		switch seg, ok, err := l.cfg.Catalog.Find(tp, id); {
+		case err != nil:
+		case ok && seg.State == catalog.Live:
+			l.owners.seenLive(tp, id)
+		default:
+			l.drop(id)
+		}
+	}
+	if len(unknown) > 0 && l.findOwners(unknown) {
+		for id := range unknown {
+			l.drop(id)
+		}
+	}
+}
+
+// findOwners reads the whole catalog for objects that an earlier run has cached, and
+// removes the live ones from ids. It returns false if it could not finish.
+func (l *Log) findOwners(ids map[cluster.SegmentID]bool) bool {
+	for tp := range l.cfg.Catalog.Partitions() {
+		for seg, err := range l.cfg.Catalog.Live(tp, 0) {
+			if err != nil || l.ctx.Err() != nil {
+				return false
+			}
+			if !ids[seg.ID] {
+				continue
+			}
+			l.owners.note(tp, seg.ID)
+			if delete(ids, seg.ID); len(ids) == 0 {
+				return true
+			}
+		}
+	}
+	return true
+}
+
+func (l *Log) drop(id cluster.SegmentID) {
+	l.cfg.Cache.Drop(id)
+	l.indexes.remove(id)
+}
