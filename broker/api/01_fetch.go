@@ -182,6 +182,9 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.Broker
 	if p.code == codeNone && replica >= 0 {
 		p.code = codeForFollower(p.image, replica)
 	}
+	if p.code == codeNone && replica != debuggingReplica && f.h.leftBehind(p.image) {
+		p.code = codeNotLeaderOrFollower
+	}
 	f.failed = f.failed || p.code != codeNone
 }
 

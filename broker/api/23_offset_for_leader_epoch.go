@@ -27,7 +27,7 @@ func (h *Handler) offsetForLeaderEpoch(_ context.Context, req *kmsg.OffsetForLea
 			if code == codeNone {
 				var replica Partition
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
-				if p.ErrorCode == codeNone && h.outdated(topic.Partitions[a.Partition]) {
+				if p.ErrorCode == codeNone && (h.outdated(topic.Partitions[a.Partition]) || h.leftBehind(topic.Partitions[a.Partition])) {
 					p.ErrorCode = codeNotLeaderOrFollower
 				}
 				if p.ErrorCode == codeNone {

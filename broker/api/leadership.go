@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,6 +33,13 @@ func (h *Handler) deposed(t *image.Topic, partition int32) bool {
 // outdated is Leadership.Outdated.
 func (h *Handler) outdated(p *image.Partition) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.Outdated(p)
+}
+
+// leftBehind reports whether this broker neither leads a partition nor is in its ISR. Its
+// replica may still act as the leader, since a role change waits for a disk that hangs.
+func (h *Handler) leftBehind(p *image.Partition) bool {
+	self := cluster.BrokerID(h.cfg.Broker.NodeID)
+	return p.Leader != self && !slices.Contains(p.ISR, self)
 }
 
 // leaderOn is leaderFor, except that a broker without a lease does not name itself. A
