@@ -113,10 +113,15 @@ func (p *processes) Exited(node int32) error {
 }
 
 func (p *processes) Supports(kind chaos.Kind) bool {
-	if kind == chaos.FailDisk || kind == chaos.FillDisk {
+	switch kind {
+	case chaos.FailDisk, chaos.FillDisk:
 		return len(p.disks) > 0
+	case chaos.PowerLoss, chaos.ClockJump, chaos.Reset, chaos.Refuse,
+		chaos.DropControllerPort, chaos.DropBrokerPort, chaos.HangDisk, chaos.SlowDisk:
+		return false
+	default:
+		return true
 	}
-	return kind != chaos.PowerLoss && kind != chaos.ClockJump && kind != chaos.Reset
 }
 
 func (p *processes) Inject(f chaos.Fault) {

@@ -15,6 +15,7 @@ import (
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/sim"
+	"strandline/metadata/disk"
 	"strandline/metadata/planted"
 )
 
@@ -82,6 +83,7 @@ func runChild(t *testing.T, input string) {
 	var j job
 	require.NoError(t, json.Unmarshal([]byte(input), &j))
 	plant(j.Bug)
+	disk.DurableLocksForTesting()
 	log, err := os.Create(filepath.Join(j.Dir, "nodes.log"))
 	require.NoError(t, err)
 	defer log.Close()

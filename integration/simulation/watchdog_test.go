@@ -29,7 +29,7 @@ func startWatchdog(ctx context.Context, bark func(reason string)) *watchdog {
 				last, still = now, 0
 			}
 		}
-		bark("the fake clock stands still: a goroutine spins, or holds a mutex while it waits")
+		bark("the fake clock stands still: a goroutine spins, or holds a sync.Mutex while it waits (see disk.Mutex)")
 	}()
 	return w
 }

@@ -49,33 +49,51 @@ type Kind string
 // Faults that leave a node down when Inject returns. The node may have exited already.
 const (
 	Kill      Kind = "kill"       // SIGKILL, also of a frozen node
-	Stop      Kind = "stop"       // SIGTERM, never of a frozen node
+	Stop      Kind = "stop"       // SIGTERM, never of a frozen node or one whose disk hangs
 	PowerLoss Kind = "power-loss" // the machine falls silent and loses what is not synced
 	Wipe      Kind = "wipe"       // all directories of a node that is down are emptied
 )
 
 // Faults that last until Heal.
 const (
-	Freeze     Kind = "freeze"      // SIGSTOP
-	Cut        Kind = "cut"         // no traffic between Node and Peer; clients reach both
-	CutOneWay  Kind = "cut-one-way" // no bytes from Node to Peer
-	Slow       Kind = "slow"        // a delay of Amount between Node and Peer
-	FailDisk   Kind = "fail-disk"   // a log directory answers EIO; the node is killed before Heal
-	FillDisk   Kind = "fill-disk"   // the log directories have no space
-	StoreDown  Kind = "store-down"  // the store refuses Node, or every node
-	StoreSlow  Kind = "store-slow"  // calls to the store take Amount
-	StoreFlaky Kind = "store-flaky" // some calls fail, before or after their effect
-	ClockJump  Kind = "clock-jump"  // the wall clock is off by Amount
+	Freeze             Kind = "freeze"               // SIGSTOP
+	Cut                Kind = "cut"                  // no traffic between Node and Peer; clients reach both
+	CutOneWay          Kind = "cut-one-way"          // no bytes from Node to Peer
+	Slow               Kind = "slow"                 // a delay of Amount between Node and Peer
+	Refuse             Kind = "refuse"               // connections between Node and Peer are reset, and new ones refused
+	DropControllerPort Kind = "drop-controller-port" // no traffic on connections from Peer to that port of Node
+	DropBrokerPort     Kind = "drop-broker-port"     // the same for the inter-broker port
+	HangDisk           Kind = "hang-disk"            // calls to Disk do not return
+	SlowDisk           Kind = "slow-disk"            // calls to Disk take Amount
+	FailDisk           Kind = "fail-disk"            // a log directory answers EIO; the node is killed before Heal
+	FillDisk           Kind = "fill-disk"            // the log directories have no space
+	StoreDown          Kind = "store-down"           // the store refuses Node, or every node
+	StoreSlow          Kind = "store-slow"           // calls to the store take Amount
+	StoreFlaky         Kind = "store-flaky"          // some calls fail, before or after their effect
+	ClockJump          Kind = "clock-jump"           // the wall clock is off by Amount
 )
 
 // Reset breaks a node's open connections, once.
 const Reset Kind = "reset"
+
+// Disk names some of a machine's storage.
+type Disk string
+
+// What a HangDisk or SlowDisk may strike.
+const (
+	MetadataDisk Disk = "the metadata disk"
+	OneLogDir    Disk = "one log directory"
+	AllDisks     Disk = "all disks"
+)
 
 // Fault is one fault on one node.
 type Fault struct {
 	Kind       Kind
 	Node, Peer int32
 	Amount     time.Duration
+	Disk       Disk
+	// SyncsOnly spares the other calls to Disk, as the page cache does.
+	SyncsOnly bool
 	// Abrupt asks for a Kill or PowerLoss this instant. Otherwise the cluster may
 	// wait briefly for an awkward moment.
 	Abrupt bool
@@ -87,6 +105,12 @@ func (f Fault) String() string {
 	text := fmt.Sprintf("%s node %d", f.Kind, f.Node)
 	if f.Peer != 0 {
 		text += fmt.Sprintf(" to node %d", f.Peer)
+	}
+	if f.Disk != "" {
+		text += fmt.Sprintf(", %s", f.Disk)
+	}
+	if f.SyncsOnly {
+		text += ", syncs only"
 	}
 	if f.Amount != 0 {
 		text += fmt.Sprintf(" by %v", f.Amount)

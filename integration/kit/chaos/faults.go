@@ -26,7 +26,7 @@ func (r *run) inject(f Fault) {
 	r.noticeExit(f.Node)
 	switch f.Kind {
 	case Kill, Stop, PowerLoss, Freeze:
-		if !s.up || s.frozen && f.Kind == Stop {
+		if !s.up || (s.frozen || s.diskHung) && f.Kind == Stop {
 			return
 		}
 		s.up, s.frozen = f.Kind == Freeze, f.Kind == Freeze
@@ -34,6 +34,8 @@ func (r *run) inject(f Fault) {
 		s.wiped = s.directory
 	case FailDisk:
 		s.diskFailed = true
+	case HangDisk:
+		s.diskHung = true
 	case FillDisk:
 		s.diskFull = true
 	default:
@@ -57,7 +59,7 @@ func (r *run) mend() {
 		if s.diskFailed || s.diskFull && s.up && r.cluster.Exited(node) != nil {
 			r.inject(Fault{Kind: Kill, Node: node})
 		}
-		s.frozen, s.diskFailed, s.diskFull = false, false, false
+		s.frozen, s.diskFailed, s.diskFull, s.diskHung = false, false, false, false
 	}
 	r.history.Addf(history.Note, "fault: heal")
 	r.cluster.Heal()
@@ -154,6 +156,8 @@ func (e episode) disturb() {
 		func() { e.around(pick(e.rng, Cut, CutOneWay), node, 0) },
 		func() { e.inject(Fault{Kind: pick(e.rng, Cut, CutOneWay), Node: other, Peer: node}) },
 		func() { e.around(Slow, node, upTo(e.rng, pick(e.rng, 80*time.Millisecond, time.Second))) },
+		func() { e.around(pick(e.rng, Refuse, DropControllerPort, DropBrokerPort), node, 0) },
+		func() { e.strike(pick(e.rng, e.hang(), e.slowSyncs()), node) },
 		func() { e.hit(pick(e.rng, StoreDown, StoreFlaky), node) },
 		func() { e.inject(Fault{Kind: StoreSlow, Node: node, Amount: upTo(e.rng, 2*sessionTimeout)}) },
 		func() { e.inject(Fault{Kind: ClockJump, Node: node, Amount: upTo(e.rng, 6*time.Hour) - 3*time.Hour}) },

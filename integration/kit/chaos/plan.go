@@ -57,6 +57,7 @@ func (p Plan) Settings() map[string]string {
 	return map[string]string{
 		"broker.session.timeout.ms":                     strconv.Itoa(int(sessionTimeout.Milliseconds())),
 		"broker.heartbeat.interval.ms":                  "400",
+		"disk.hang.timeout.ms":                          "2200",
 		"replica.lag.time.max.ms":                       "1500",
 		"replica.high.watermark.checkpoint.interval.ms": "2000",
 		"log.flush.offset.checkpoint.interval.ms":       "3000",

@@ -45,7 +45,7 @@ type run struct {
 }
 
 type nodeState struct {
-	up, frozen, diskFailed, diskFull bool
+	up, frozen, diskFailed, diskFull, diskHung bool
 	// directory is the id under which the node last voted, and wiped the one that it lost.
 	directory, wiped [16]byte
 }
@@ -56,7 +56,7 @@ func Run(plan Plan, cluster Cluster, recorder *history.Recorder) {
 	defer r.admin.close()
 	recorder.Addf(history.Note, "plan: %+v", plan)
 	for _, t := range append(plan.topics(), plan.internalTopics()...) {
-		r.partitions = append(r.partitions, &partition{topic: t})
+		r.partitions = append(r.partitions, &partition{topic: t, probe: newProducer(8)})
 	}
 	if plan.Grows {
 		r.addNodes(1)
@@ -159,7 +159,7 @@ func (r *run) awaitWrites() bool {
 	for _, p := range r.partitions {
 		before[p] = p.acks.Load()
 	}
-	return r.await("writing to the healed cluster", func() error {
+	return r.await("waiting for writes", func() error {
 		for _, p := range r.partitions {
 			if p.acks.Load() == before[p] {
 				return fmt.Errorf("%s acknowledges nothing", p.name)

@@ -32,8 +32,15 @@ var scenarios = []scenario{
 	{"reassignments", 2, Kill, false, episode.reassignments},
 	{"an upload outlives its leader", 2, StoreSlow, false, episode.lateUpload},
 	{"markers outlive their coordinator", 2, Slow, false, episode.lateMarkers},
+	{"a hung disk", 3, HangDisk, false, episode.hangDisk},
+	{"all disks pause", 1, HangDisk, false, episode.pauseDisks},
+	{"slow disks", 2, SlowDisk, false, episode.slowDisks},
+	{"a controller that cannot be dialled", 2, DropControllerPort, false, episode.dropControllerPort},
+	{"a broker that cannot be dialled", 1, DropBrokerPort, false, episode.dropBrokerPort},
+	{"links that refuse connections", 1, Refuse, false, episode.refuseLinks},
 	{"a full disk", 2, FillDisk, false, episode.fillDisk},
 	{"a failing disk", 2, FailDisk, true, episode.failDisk},
+	{"a crash while a disk hangs", 3, HangDisk, true, episode.crashHung},
 	{"a power loss", 2, PowerLoss, true, episode.losePower},
 	{"crashes while catching up", 4, Kill, true, episode.crashCatchingUp},
 	{"a wiped follower is asked to lead", 2, Wipe, true, episode.promoteWiped},
@@ -108,13 +115,14 @@ func (e episode) chaseLeaders() {
 }
 
 func (e episode) isolateLeader() {
-	leader := e.cast()[0]
+	leader, before := e.cast()[0], e.placements()
 	e.around(Cut, leader, 0)
 	if e.rng.IntN(3) == 0 {
 		e.pause()
 		e.hit(Freeze, leader)
 	}
 	e.outlastSession()
+	e.askDeposed(before, false)
 }
 
 // lastStanding shrinks the ISR to the leader, ends it, and brings the others back first.

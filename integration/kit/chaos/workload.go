@@ -28,6 +28,8 @@ type partition struct {
 	ackedAt  atomic.Int64 // the offset of the last of them
 	retrying atomic.Bool  // the idempotent producer has unacknowledged batches
 
+	probe *producer // of expectWrites
+
 	mu     sync.Mutex
 	newest placement
 }
@@ -283,6 +285,9 @@ func (r *reader) round(w *worker) error {
 func (w *worker) read(level isolation, node int32, offset int64) (records []history.Record, next int64, err error) {
 	asked := time.Now()
 	answer, err := w.fetch(level, node, w.at.LeaderEpoch, w.p.name, offset)
+	if errors.Is(err, kerr.OffsetOutOfRange) && node == w.at.Leader {
+		w.record(history.Event{Kind: history.OutOfRange, Offset: offset, Asked: asked})
+	}
 	if err != nil {
 		return nil, offset, fmt.Errorf("fetching offset %d from node %d: %w", offset, node, err)
 	}

@@ -9,7 +9,7 @@ import (
 // Rule names a promise.
 type Rule string
 
-// The rules. All but NothingHangs and Liveness are safety rules.
+// The rules. All but NothingHangs, RidesOut and Liveness are safety rules.
 const (
 	NothingLost       Rule = "nothing acknowledged is lost"
 	OneContent        Rule = "no offset has two contents"
@@ -21,6 +21,7 @@ const (
 	WatermarkRises    Rule = "watermarks never go back"
 	CommitRises       Rule = "committed offsets never go back"
 	NoGap             Rule = "reads and tiers have no gap"
+	StaysInRange      Rule = "an acknowledged offset is in range until it is deleted"
 	CurrentPublishes  Rule = "only the current epoch publishes"
 	StaysDeleted      Rule = "deleted records stay deleted"
 	Atomic            Rule = "a transaction is visible whole, and only if committed"
@@ -29,6 +30,7 @@ const (
 	StableRises       Rule = "the last stable offset never goes back"
 	StaysFenced       Rule = "a fenced producer writes nothing"
 	NothingHangs      Rule = "every transaction ends"
+	RidesOut          Rule = "the cluster rides out a partial failure"
 	Liveness          Rule = "the cluster recovers"
 )
 
@@ -78,7 +80,7 @@ func (c *checker) check() {
 	if len(c.of(Unprotected)) > 0 {
 		// A loss takes back what clients saw. The other rules still hold. Only the
 		// transactions of a lone broker, which syncs them, write here with acks=all.
-		c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging)
+		c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging)
 		c.lastSent = map[string]int32{}
 		for sent := range c.contents(Sent) {
 			c.lastSent[sent.Key] = max(c.lastSent[sent.Key], sent.Number)
@@ -87,6 +89,7 @@ func (c *checker) check() {
 	c.buildLog()
 	c.checkProducers()
 	c.checkReads()
+	c.checkRange()
 	for _, final := range c.of(Final) {
 		c.checkFinal(final)
 		for _, replica := range c.of(Replica) {
@@ -100,6 +103,9 @@ func (c *checker) check() {
 	c.checkTier()
 	for _, e := range c.of(Corrupt) {
 		c.fail(NothingInvented, "node %d: %s", e.Node, e.Text)
+	}
+	for _, e := range c.of(Outage) {
+		c.fail(RidesOut, "%s", e.Text)
 	}
 	for _, e := range c.of(Stuck) {
 		c.fail(Liveness, "%s", e.Text)

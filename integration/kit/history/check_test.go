@@ -105,6 +105,11 @@ func TestEachRuleCanFail(t *testing.T) {
 			"a key":            {span(Acked, 0, "kKm"), span(Final, 0, "k.m")},
 			"a follower's key": {span(Acked, 0, "kKm"), span(Final, 0, "..m"), span(Replica, 0, "k.m")},
 		},
+		StaysInRange: {
+			"a deposed leader": {span(Acked, 0, "ab"), mark(OutOfRange, 0, 1)},
+			"at the log start": {span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), mark(OutOfRange, 0, 1)},
+		},
+		RidesOut: {"an outage": {{Kind: Outage}}},
 		Liveness: {"stuck": {{Kind: Stuck}}},
 	} {
 		for name, events := range cases {
@@ -127,6 +132,7 @@ func TestLegalHistoriesPass(t *testing.T) {
 		"a new leader's fetch":   {mark(Watermark, 1, 5), mark(Watermark, 2, 4)},
 		"a deposed leader":       {mark(Latest, 2, 5), mark(Latest, 1, 4)},
 		"concurrent watermarks":  {mark(Latest, 0, 5), {Kind: Latest, Offset: 4, Asked: time.Unix(0, 0)}},
+		"out of range":           {span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), mark(OutOfRange, 0, 0), mark(OutOfRange, 0, 3)},
 		"a late commit":          {mark(CommitUnanswered, 0, 1), mark(Committed, 0, 2), mark(CommitRead, 0, 1)},
 		"an unclean leader wins": {{Kind: Unprotected}, span(Read, 0, "ab"), span(Final, 0, "x")},
 	} {

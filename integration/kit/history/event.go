@@ -22,6 +22,8 @@ const (
 	AckedByLeader Kind = "acked-by-leader"
 	// Read: Node answered a consumer's fetch at Offset with Records.
 	Read Kind = "read"
+	// OutOfRange: the leader of Epoch answered a fetch at Offset with OFFSET_OUT_OF_RANGE.
+	OutOfRange Kind = "out-of-range"
 	// Watermark: the leader of Epoch gave Offset as high watermark in a fetch.
 	Watermark Kind = "watermark"
 	// Latest: the leader of Epoch answered ListOffsets for the latest offset with Offset.
@@ -79,6 +81,8 @@ const (
 	Replica Kind = "replica"
 	// Stuck: the cluster did not recover, or the run did too little. Text says how.
 	Stuck Kind = "stuck"
+	// Outage: a fault did more harm while it lasted than the product allows. Text says how.
+	Outage Kind = "outage"
 	// Corrupt: Node served or stored bytes that are no valid batch.
 	Corrupt Kind = "corrupt"
 	// Note: Text describes a fault or a refusal. No rule reads it.

@@ -119,6 +119,25 @@ func (c *checker) checkReads() {
 	}
 }
 
+// checkRange finds an answer that would make a consumer reset its position for no reason.
+func (c *checker) checkRange() {
+	events := c.of(Acked, DeleteSent, OutOfRange)
+	for i, e := range events {
+		if e.Kind != OutOfRange {
+			continue
+		}
+		var acked, deleted bool
+		for _, before := range events[:i] {
+			_, has := search(before.Records, e.Offset)
+			acked = acked || has && before.At.Before(e.Asked)
+			deleted = deleted || before.Kind == DeleteSent && before.Offset > e.Offset
+		}
+		if acked && !deleted {
+			c.fail(StaysInRange, "offset %d in epoch %d (%s)", e.Offset, e.Epoch, source(e))
+		}
+	}
+}
+
 // checkTombstones finds a key whose tombstone is gone while an older value is not.
 func (c *checker) checkTombstones(e Event) {
 	last := map[string]Record{}

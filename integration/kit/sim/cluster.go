@@ -7,8 +7,10 @@
 //     of the disk. The old broker is then closed where it can affect nothing.
 //   - A frozen broker exchanges nothing with nodes, clients or the store, but its
 //     timers fire on time.
-//   - Disk faults spare metadata.log.dir. An error there ends a real process, which
+//   - Disk errors spare metadata.log.dir. An error there ends a real process, which
 //     equals a kill at that call.
+//
+// The process must call disk.DurableLocksForTesting first, or a slow disk stops the clock.
 package sim
 
 import (
@@ -31,7 +33,12 @@ import (
 	"strandline/tiering/objstore/mem"
 )
 
-const clientHost = "clients"
+const (
+	clientHost = "clients"
+	// brokerPort serves clients and other brokers.
+	brokerPort     = 9092
+	controllerPort = 9093
+)
 
 // Cluster is a simulated cluster. Make, use and close it inside one bubble.
 type Cluster struct {
@@ -81,8 +88,10 @@ func (c *Cluster) Close() {
 
 func hostOf(node int32) string { return fmt.Sprintf("node%d.invalid", node) }
 
+func addressOf(node int32, port int) string { return fmt.Sprintf("%s:%d", hostOf(node), port) }
+
 // Address implements chaos.Cluster.
-func (c *Cluster) Address(node int32) string { return hostOf(node) + ":9092" }
+func (c *Cluster) Address(node int32) string { return addressOf(node, brokerPort) }
 
 // Dial implements chaos.Cluster.
 func (c *Cluster) Dial(ctx context.Context, address string) (net.Conn, error) {
@@ -105,17 +114,17 @@ func (c *Cluster) Exited(node int32) error {
 func (c *Cluster) settings(node int32, alone bool) map[string]string {
 	set := c.plan.Settings()
 	set["node.id"], set["listeners"], set["admin.listeners"] = fmt.Sprint(node), "PLAINTEXT://"+c.Address(node), ""
-	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","), "/metadata", "/cache"
+	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","), metadataDir, "/cache"
 	set["remote.store.url"] = "mem:"
 	if alone {
 		return set
 	}
 	var voters []string
 	for id := range c.plan.Voters {
-		voters = append(voters, fmt.Sprintf("%d@%s:9093", id+1, hostOf(id+1)))
+		voters = append(voters, fmt.Sprintf("%d@%s", id+1, addressOf(id+1, controllerPort)))
 	}
 	set["controller.quorum.voters"], set["controller.listener.names"] = strings.Join(voters, ","), "CONTROLLER"
-	set["listeners"] += ",CONTROLLER://" + hostOf(node) + ":9093"
+	set["listeners"] += ",CONTROLLER://" + addressOf(node, controllerPort)
 	return set
 }
 
@@ -147,8 +156,17 @@ func (c *Cluster) Inject(f chaos.Fault) {
 		for _, other := range c.machines {
 			c.net.Reset(host, hostOf(other.id))
 		}
+	case chaos.Refuse:
+		c.net.Refuse(host, peer)
+	case chaos.DropControllerPort:
+		c.net.Drop(peer, host, controllerPort)
+	case chaos.DropBrokerPort:
+		c.net.Drop(peer, host, brokerPort)
+	case chaos.HangDisk, chaos.SlowDisk:
+		dirs := map[chaos.Disk]string{chaos.MetadataDisk: metadataDir, chaos.OneLogDir: c.anyLogDir(), chaos.AllDisks: "/"}
+		m.setStall(&stall{Fault: f, dir: dirs[f.Disk], over: make(chan struct{})})
 	case chaos.FailDisk:
-		m.failure.Store(&diskFailure{dir: c.logDirs[c.rng.IntN(len(c.logDirs))], reads: c.rng.IntN(2) == 0})
+		m.failure.Store(&diskFailure{dir: c.anyLogDir(), reads: c.rng.IntN(2) == 0})
 	case chaos.FillDisk:
 		m.full.Store(true)
 	case chaos.StoreDown:
@@ -164,12 +182,15 @@ func (c *Cluster) Inject(f chaos.Fault) {
 	}
 }
 
+func (c *Cluster) anyLogDir() string { return c.logDirs[c.rng.IntN(len(c.logDirs))] }
+
 // Heal implements chaos.Cluster.
 func (c *Cluster) Heal() {
 	c.net.MendAll()
 	for _, m := range c.machines {
 		m.failure.Store(nil)
 		m.full.Store(false)
+		m.setStall(nil)
 		m.clockOffset.Store(0)
 		if p := m.process.Load(); p != nil {
 			p.logger.Info("FAULTS end")

@@ -12,13 +12,17 @@ import (
 	"strandline/metadata/disk"
 )
 
-const logsRoot = "/logs/"
+const (
+	logsRoot    = "/logs/"
+	metadataDir = "/metadata"
+)
 
 // machine is what outlives a process: the disk, its faults and the wall clock.
 type machine struct {
 	id          int32
 	process     atomic.Pointer[process] // the latest, which may be dead
 	failure     atomic.Pointer[diskFailure]
+	stall       atomic.Pointer[stall]
 	full        atomic.Bool
 	clockOffset atomic.Int64
 

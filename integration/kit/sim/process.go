@@ -90,6 +90,7 @@ func (p *process) run(settings map[string]string) error {
 }
 
 func (p *process) onDiskCall(op disk.Op) error {
+	p.awaitDisk(op)
 	if !op.Kind.Mutates() {
 		return p.machine.diskError(op)
 	}

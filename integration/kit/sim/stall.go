@@ -1,0 +1,68 @@
+package sim
+
+import (
+	"path"
+	"runtime"
+	"strings"
+	"time"
+
+	"strandline/integration/kit/chaos"
+	"strandline/metadata/disk"
+)
+
+// stall is a HangDisk or SlowDisk of the files under dir.
+type stall struct {
+	chaos.Fault
+	dir  string
+	over chan struct{}
+}
+
+// setStall ends the machine's stall and begins the next one, which may be nil.
+func (m *machine) setStall(next *stall) {
+	if old := m.stall.Swap(next); old != nil {
+		close(old.over)
+	}
+}
+
+// awaitDisk delays a call for as long as a stall asks. The call takes effect afterwards,
+// so a machine that loses power meanwhile loses it.
+func (p *process) awaitDisk(op disk.Op) {
+	s := p.machine.stall.Load()
+	if s == nil || !s.covers(op) {
+		return
+	}
+	var served <-chan time.Time
+	if s.Kind == chaos.SlowDisk {
+		served = time.After(s.Amount)
+	}
+	select {
+	case <-served:
+	case <-s.over:
+	case <-p.dead:
+	}
+}
+
+// covers spares most calls of Pebble, whose mutexes would stop the clock. Pebble holds
+// none while it appends to a WAL, and the commits to the Raft log take turns outside it.
+func (s *stall) covers(op disk.Op) bool {
+	syncs := op.Kind == disk.OpSyncData || op.Kind == disk.OpSyncDir
+	if !strings.HasPrefix(op.Name, s.dir) || s.SyncsOnly && !syncs {
+		return false
+	}
+	if isRaftWAL, _ := path.Match(metadataDir+"/raft/*.log", op.Name); isRaftWAL {
+		return syncs || op.Kind == disk.OpWriteAt
+	}
+	return !calledFrom("strandline/metadata/store.")
+}
+
+// calledFrom reports whether one of the nearest callers has a name with the prefix.
+func calledFrom(prefix string) bool {
+	var callers [16]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])])
+	for {
+		frame, more := frames.Next()
+		if found := strings.HasPrefix(frame.Function, prefix); found || !more {
+			return found
+		}
+	}
+}
