@@ -118,12 +118,21 @@ func TestAWSSmallest(t *testing.T) {
 		return
 	}
 	r := motoOpen(t, "smallest")
-	r.vars["deletion_protection"] = false
 	r.edit("keep_deleted_objects_days = 7")
 	r.apply()
 	r.expectEmptyPlan()
+
+	// A broker has its new volume before the old one's snapshot begins, which may take hours.
+	old := r.brokers()["1"]
+	out := r.run("apply", "-auto-approve", `-replace=module.strandline.aws_ebs_volume.data["1"]`)
+	assert.Regexp(t, `(?s)aws_volume_attachment.data\["1"\]: Creation complete.*Destroying... \[id=`+old.Volume, out)
+	assert.NotEqual(t, old.Instance, r.brokers()["1"].Instance)
+	assert.Equal(t, "1", r.aws("length(Snapshots)", "ec2 describe-snapshots --filters Name=volume-id,Values="+old.Volume))
+	assert.Regexp(t, `delete += "24h"`, r.run("state", "show", `module.strandline.aws_ebs_volume.data["1"]`))
+	r.vars["deletion_protection"] = false
+	r.apply()
+
 	assert.Equal(t, "broker-1.strandline.internal:9092", tfOutput[string](r.tfRoot, "bootstrap_servers"))
-	assert.Contains(t, r.changes("plan", `-replace=module.strandline.aws_ebs_volume.data["1"]`), `replace aws_instance.broker["1"]`)
 	// moto cannot create this endpoint.
 	assert.Contains(t, r.changes("plan", "-var=ssh_endpoint=true"), "create aws_ec2_instance_connect_endpoint.ssh[0]")
 	r.refuses("no route to the internet", "plan", "-var=binary_url=https://localhost/strandline")

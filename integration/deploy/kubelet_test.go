@@ -47,7 +47,10 @@ type kubePod struct {
 	}
 }
 
-type kubeProbe struct{ HTTPGet struct{ Path, Port string } }
+type kubeProbe struct {
+	HTTPGet             struct{ Path, Port string }
+	InitialDelaySeconds int // the kubelet here does not wait, because its DNS is stale only for kubeStale
+}
 
 // kubeRun is a pod that runs.
 type kubeRun struct {

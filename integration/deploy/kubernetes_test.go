@@ -120,7 +120,6 @@ func TestKubernetes(t *testing.T) {
 		pods: map[string]*kubeRun{}, claims: map[string]string{}, unnamed: "strandline-1",
 	}
 	k.kubectl("apply", "--validate=strict", "-f", repoPath(t, "terraform/kubernetes"))
-	k.must("PATCH", "/apis/apps/v1/namespaces/logs/statefulsets/strandline", `{"spec":{"minReadySeconds":0}}`)
 
 	k.until("a pod says which name is late", func() bool {
 		return len(k.pods) == 3 && strings.Contains(k.pods["strandline-0"].process.output(), "strandline-1.strandline.logs.svc:9093 has a name that does not resolve")
@@ -128,6 +127,7 @@ func TestKubernetes(t *testing.T) {
 	first := k.pods["strandline-0"]
 	require.Zero(t, k.ready())
 	require.True(t, first.passes(first.Spec.Containers[0].LivenessProbe), "a pod that waits is not killed")
+	require.Greater(t, first.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds, 30, "the next pod stops only after DNS caches have expired")
 	require.Regexp(t, `"clusterIP":"None".*"publishNotReadyAddresses":true`, k.must("GET", "services/"+first.Spec.Subdomain, ""))
 	for _, name := range []string{first.Spec.Subdomain, "strandline-bootstrap"} {
 		var service struct {

@@ -72,8 +72,6 @@ spec:
   # No pod is ready without the others. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
-  # DNS caches keep a pod's old address for up to 30 s.
-  minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: strandline}
   template:
@@ -122,7 +120,7 @@ spec:
             - name: STRANDLINE_NODE_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
-            # Empty where Kubernetes does not copy the node's zone to the pod.
+            # Kubernetes copies the node's zone to the pod by default from 1.35 on. Else this is empty.
             - name: STRANDLINE_BROKER_RACK
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
@@ -141,6 +139,9 @@ spec:
           # rolling updates and evictions.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
+            # DNS caches keep a pod's old address for up to 30 s. minReadySeconds would not
+            # delay evictions, nor updates of Parallel pods before Kubernetes 1.34.
+            initialDelaySeconds: 35
             periodSeconds: 5
             timeoutSeconds: 5
           # This also answers while the broker recovers its logs or waits for the others.

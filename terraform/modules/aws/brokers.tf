@@ -42,7 +42,15 @@ resource "aws_ebs_volume" "data" {
   final_snapshot    = var.deletion_protection
   tags              = local.broker_tags[each.key]
 
+  # The deletion waits for the final snapshot, which can take hours. The default is 10 minutes.
+  timeouts {
+    delete = "24h"
+  }
+
   lifecycle {
+    # A broker gets its new volume first, so it is not down during that snapshot.
+    create_before_destroy = true
+
     # A change to any of these would replace the volume with an empty one.
     ignore_changes = [availability_zone, kms_key_id, snapshot_id]
 
