@@ -27,11 +27,11 @@ func (s *State) Apply(index, term uint64, data []byte) any {
 	if err != nil {
 		return s.stop(fmt.Errorf("metadata command at index %d: %w", index, err))
 	}
-	err = s.apply(image.Position{Index: index, Term: term}, c)
+	err = s.apply(image.Position{Index: index, Term: term}, c, data)
 	if refusal(err) {
 		s.counts.refused.Add(1)
 		s.log.Warn("metadata command refused", "index", index, "term", term, "err", err)
-		if serr := s.skip(index); serr != nil {
+		if serr := s.skip(index, data); serr != nil {
 			return s.stop(serr)
 		}
 		return err
@@ -69,7 +69,7 @@ func (s *State) stop(err error) error {
 }
 
 // apply carries a command out, or changes nothing and answers why.
-func (s *State) apply(at image.Position, c command.Command) error {
+func (s *State) apply(at image.Position, c command.Command, data []byte) error {
 	before := s.Image()
 	img, delta, err := before.Apply(at, c)
 	if err != nil {
@@ -90,6 +90,8 @@ func (s *State) apply(at image.Position, c command.Command) error {
 		e.batch.Set(store.ImageKey(p.Key), p.Value)
 	}
 	e.batch.Set(store.AppliedKey(), appendApplied(img.Level(), at.Index))
+	history := s.History().after(img, data, false)
+	history.write(e.batch, s.History())
 	durability := store.NoSync
 	if img.Level() != before.Level() {
 		durability = store.Sync // an older build must find the level even after a crash
@@ -97,7 +99,7 @@ func (s *State) apply(at image.Position, c command.Command) error {
 	if err := e.batch.Commit(durability); err != nil {
 		return err
 	}
-	change := Change{Image: img, Delta: delta, Partitions: s.publish(at.Index, img, e)}
+	change := Change{Image: img, Delta: delta, Partitions: s.publish(img, history, e)}
 	if s.cfg.Applied != nil && (!delta.Empty() || len(change.Partitions) > 0) {
 		s.cfg.Applied(change)
 	}
@@ -105,22 +107,24 @@ func (s *State) apply(at image.Position, c command.Command) error {
 }
 
 // skip moves the applied index over a refused command.
-func (s *State) skip(index uint64) error {
+func (s *State) skip(index uint64, data []byte) error {
 	img := s.Image().Skip(index)
 	b := s.current().NewBatch()
 	defer func() { _ = b.Close() }()
 	meta := img.MetaEntry()
 	b.Set(store.ImageKey(meta.Key), meta.Value)
 	b.Set(store.AppliedKey(), appendApplied(img.Level(), index))
+	history := s.History().after(img, data, true)
+	history.write(b, s.History())
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}
-	s.publish(index, img, &edits{})
+	s.publish(img, history, &edits{})
 	return nil
 }
 
 // publish shows a committed batch, and gives the partitions that it changed.
-func (s *State) publish(index uint64, img *image.Image, e *edits) []cluster.TopicPartition {
+func (s *State) publish(img *image.Image, history History, e *edits) []cluster.TopicPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for tp, sum := range e.summaries {
@@ -136,8 +140,9 @@ func (s *State) publish(index uint64, img *image.Image, e *edits) []cluster.Topi
 			s.tables.deleted[topic] = *d
 		}
 	}
+	s.history.Store(&history)
 	s.image.Store(img)
-	s.applied.Store(index)
+	s.applied.Store(img.Index())
 	return e.changed
 }
 

@@ -26,6 +26,8 @@
 //   - T5 Image, summaries and store show a command before Apply returns.
 //   - T6 The live folder changes only by a rename of current, after the new
 //     one is complete, durable and was opened.
+//   - T7 The History is written in the command's batch, and travels in snapshots. It
+//     claims nothing about commands that an older release has applied.
 //
 // Errors: ErrNewerFormat, ErrStopped; *command.CorruptError,
 // *command.UnknownRecordError, *image.CorruptError, *catalog.CorruptError,

@@ -66,6 +66,7 @@ type State struct {
 
 	image   atomic.Pointer[image.Image]
 	applied atomic.Uint64
+	history atomic.Pointer[History]
 	stopped atomic.Pointer[error]
 	counts  struct{ applied, refused, skipped, restores atomic.Uint64 }
 
@@ -123,6 +124,7 @@ type loaded struct {
 	db      *store.DB
 	image   *image.Image
 	applied uint64
+	history History
 	tables  tables
 }
 
@@ -147,6 +149,9 @@ func (s *State) load(n uint64) (l loaded, err error) {
 		return l, &store.CorruptError{Dir: s.folders.path(n), Cause: fmt.Errorf(
 			"the image is of index %d, applied is %d", l.image.Index(), l.applied)}
 	}
+	if l.history, err = readHistory(db, l.image); err != nil {
+		return l, err
+	}
 	l.tables, err = readTables(db)
 	return l, err
 }
@@ -156,6 +161,7 @@ func (s *State) show(l loaded) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.db, s.tables = l.db, l.tables
+	s.history.Store(&l.history)
 	s.image.Store(l.image)
 	s.applied.Store(l.applied)
 }

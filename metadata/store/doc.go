@@ -18,6 +18,8 @@
 //	  's' name                          a value of the Raft stable store
 //	cluster state database
 //	  'a'                               what the state has applied
+//	  'm'                               marks of the state's history
+//	  'n'                               index up to which they are complete
 //	  'i' entry key                     piece of the image
 //	  'p' topic(16) partition(4)        summary of a partition's catalog
 //	  'g' topic partition base(8)       live remote segment

@@ -11,6 +11,8 @@ const (
 	prefixRaftLog    = 'l'
 	prefixRaftStable = 's'
 	prefixApplied    = 'a'
+	prefixMarks      = 'm'
+	prefixMarked     = 'n'
 	prefixImage      = 'i'
 	prefixSummary    = 'p'
 	prefixLive       = 'g'
@@ -72,6 +74,12 @@ func RaftStableKey(name []byte) []byte {
 
 // AppliedKey is the key of the state's applied index.
 func AppliedKey() []byte { return []byte{prefixApplied} }
+
+// MarksKey is the key of the marks of the state's history.
+func MarksKey() []byte { return []byte{prefixMarks} }
+
+// MarkedKey is the key of the index up to which those marks are complete.
+func MarkedKey() []byte { return []byte{prefixMarked} }
 
 // ImageKey is the key of a piece of the image.
 func ImageKey(entry []byte) []byte { return append([]byte{prefixImage}, entry...) }

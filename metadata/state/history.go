@@ -1,0 +1,127 @@
+package state
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"hash/crc32"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/store"
+)
+
+// marksMax bounds the marks of a History. The oldest leave first.
+const marksMax = 128
+
+// History is an outline of the commands that led to a state. Two nodes compare theirs
+// to find out whether they have applied the same commands.
+//
+// Raft's index and term cannot tell that: a majority that is restored from backups uses
+// both again. The first command of a tenure carries its controller and time, so it is
+// unique, and a tenure writes each index only once. Nodes that agree on where each tenure
+// began and ended, and on which commands they refused, therefore have the same state.
+//
+// A History is immutable. The zero value is unknown and differs from none.
+type History struct {
+	Applied uint64 `json:"applied"`
+	// Marks are sorted by index. The first only says where the outline begins.
+	Marks []Mark `json:"marks"`
+}
+
+// Mark is a command that began a tenure or was refused.
+type Mark struct {
+	Index uint64 `json:"index"`
+	// Previous is the index of the command before. The entries in between are Raft's own.
+	Previous uint64                  `json:"previous"`
+	Epoch    cluster.ControllerEpoch `json:"epoch"` // of the image after the command
+	Sum      uint32                  `json:"sum"`   // of the command's bytes
+	Refused  bool                    `json:"refused,omitempty"`
+}
+
+// Differs reports whether neither state can be an earlier stage of the other.
+func (h History) Differs(o History) bool {
+	if len(h.Marks) == 0 || len(o.Marks) == 0 {
+		return false
+	}
+	from, to := max(h.Marks[0].Index, o.Marks[0].Index), min(h.Applied, o.Applied)
+	return !slices.Equal(h.between(from, to), o.between(from, to)) || h.excludes(o) || o.excludes(h)
+}
+
+// Overruns reports whether the state has applied commands past the end of the log of
+// controller, which wrote the whole tenure that both are in. That shows a difference even
+// where an older release has left no marks.
+func (h History) Overruns(controller History, logEnd uint64) bool {
+	return len(h.Marks) > 0 && h.last().Epoch == controller.last().Epoch && h.Applied > logEnd
+}
+
+// Reaches reports whether the state has applied the index of o's newest mark, or is unknown.
+func (h History) Reaches(o History) bool {
+	return len(h.Marks) == 0 || len(o.Marks) == 0 || h.Applied >= o.last().Index
+}
+
+func (h History) last() Mark { return h.Marks[len(h.Marks)-1] }
+
+// epochAt returns the epoch at an index, or where the outline begins if that is later.
+func (h History) epochAt(index uint64) cluster.ControllerEpoch {
+	epoch := h.Marks[0].Epoch
+	for _, m := range h.Marks {
+		if m.Index <= index {
+			epoch = m.Epoch
+		}
+	}
+	return epoch
+}
+
+// between returns the marks after from, up to and including to.
+func (h History) between(from, to uint64) []Mark {
+	return slices.DeleteFunc(slices.Clone(h.Marks), func(m Mark) bool { return m.Index <= from || m.Index > to })
+}
+
+// excludes reports whether h has no command at the index of o's last one, or has reached
+// an epoch at a lower index than o has.
+func (h History) excludes(o History) bool {
+	return slices.ContainsFunc(h.Marks, func(m Mark) bool {
+		return m.Previous < o.Applied && o.Applied < m.Index || m.Index <= o.Applied && m.Epoch > o.epochAt(m.Index)
+	})
+}
+
+// after returns the history after a command that has led to img.
+func (h History) after(img *image.Image, data []byte, refused bool) History {
+	if refused || img.ControllerEpoch() != h.last().Epoch {
+		// Not CRC32C: a command ends with its own, so all would have the same sum.
+		m := Mark{Index: img.Index(), Previous: h.Applied, Epoch: img.ControllerEpoch(), Sum: crc32.ChecksumIEEE(data), Refused: refused}
+		h.Marks = append(slices.Clone(h.Marks[max(0, len(h.Marks)+1-marksMax):]), m)
+	}
+	h.Applied = img.Index()
+	return h
+}
+
+// write adds the changes since before to a batch.
+func (h History) write(b *store.Batch, before History) {
+	b.Set(store.MarkedKey(), binary.BigEndian.AppendUint64(nil, h.Applied))
+	// An outline that readHistory has just begun is not stored yet.
+	if h.last() != before.last() || before.Applied == before.Marks[0].Index {
+		marks, _ := json.Marshal(h.Marks) // numbers always encode
+		b.Set(store.MarksKey(), marks)
+	}
+}
+
+// readHistory reads the history of a stored image. An older release applies commands
+// without marking them, and the outline then begins again at the image.
+func readHistory(r store.Reader, img *image.Image) (History, error) {
+	h := History{Applied: img.Index()}
+	marked, _, err := r.Get(store.MarkedKey())
+	if err != nil || !slices.Equal(marked, binary.BigEndian.AppendUint64(nil, h.Applied)) {
+		h.Marks = []Mark{{Index: h.Applied, Previous: h.Applied, Epoch: img.ControllerEpoch()}}
+		return h, err
+	}
+	marks, _, err := r.Get(store.MarksKey())
+	if err != nil {
+		return h, err
+	}
+	return h, json.Unmarshal(marks, &h.Marks)
+}
+
+// History returns the history of the latest image. It never waits for the disk.
+func (s *State) History() History { return *s.history.Load() }
