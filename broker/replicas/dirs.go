@@ -67,6 +67,8 @@ type dir struct {
 	startsCertain bool
 	// outdated says that it was closed before the broker's last run, as a backup was.
 	outdated bool
+	// strayed are the folders that SetAside has renamed, which are not lost.
+	strayed  []folderKey
 	replicas atomic.Int64
 	names    names
 }

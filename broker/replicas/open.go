@@ -218,6 +218,9 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 	for _, f := range m.damaged {
 		here[f.key] = struct{}{}
 	}
+	for _, k := range d.strayed {
+		here[k] = struct{}{}
+	}
 	for k, point := range d.recovery.all() {
 		topic, ok := img.Topic(k.topic)
 		if _, there := here[k]; there || point == 0 || !ok || int(k.partition) >= len(topic.Partitions) ||

@@ -93,7 +93,8 @@ func (d *Dirs) readableFolders(one *dir) []folder {
 
 // Rebase lowers every metadata index in the directories to at most index, so that
 // M6 holds for repaired metadata. That metadata must list every topic that is to stay.
-func (d *Dirs) Rebase(index uint64) error {
+// A clean stop at or after the broker epoch then counts as a clean stop at that epoch.
+func (d *Dirs) Rebase(index uint64, epoch cluster.BrokerEpoch) error {
 	for _, one := range d.dirs {
 		for _, f := range d.readableFolders(one) {
 			if f.meta.index == indexUnknown || f.meta.index <= index {
@@ -105,11 +106,29 @@ func (d *Dirs) Rebase(index uint64) error {
 			}
 		}
 		if one.clean {
-			one.epoch = cluster.NoBrokerEpoch
+			one.epoch = min(one.epoch, epoch)
 			if err := writeCleanStop(d.cfg.FS, one.path, one.epoch); err != nil {
 				return &DirError{Dir: one.path, Reason: cleanName + " cannot be written", Cause: err}
 			}
 		}
 	}
 	return nil
+}
+
+// SetAside renames the folders of the chosen partitions to strays, and counts them.
+// Call it before Manager.Start.
+func (d *Dirs) SetAside(chosen func(cluster.TopicPartition) bool) (count int, err error) {
+	for _, one := range d.dirs {
+		for _, f := range d.readableFolders(one) {
+			if !chosen(f.tp()) {
+				continue
+			}
+			if _, err := setAside(d.cfg.FS, f, straySuffix); err != nil {
+				return count, &DirError{Dir: f.path(), Reason: "it cannot be renamed", Cause: err}
+			}
+			one.strayed = append(one.strayed, f.key)
+			count++
+		}
+	}
+	return count, nil
 }

@@ -1,7 +1,8 @@
 // Package recovery repairs a lone broker's metadata when it is older than the logs,
 // for example after metadata.log.dir was restored from a backup. It runs at start,
 // before any log is opened. Topics come from the log directories, and remote
-// segments from the manifests and footers in the object store.
+// segments from the manifests and footers in the object store. In a cluster, Adopt
+// does the opposite: it fits the logs of a diverged node to the metadata.
 //
 // Owns: metadata-checkpoint in each log directory, recovery-pending and
 // recovery-count in metadata.log.dir (FORMAT.md).
@@ -16,8 +17,11 @@
 //   - V3 An object that overlaps the local log becomes live only if it is in the
 //     store and agrees with that log.
 //   - V4 A cluster's metadata is never repaired from one node's logs: the quorum has it.
+//     Adopt only raises its counters.
 //   - V5 Where the repair cannot tell which configs of a topic are the latest, it
 //     chooses ones that keep the records, and warns.
+//   - V6 A log that was written under diverged metadata is set aside, or its
+//     partition goes on above every leader epoch in it.
 //
 // Goroutines: a Checkpointer has one until Close. Run has a bounded number that end
 // with it.

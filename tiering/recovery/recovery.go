@@ -207,7 +207,7 @@ func (r *Recovery) hasHoles() bool {
 // finish ties the log directories to the repaired metadata.
 func (r *Recovery) finish() error {
 	img := r.cfg.Metadata.Image()
-	if err := r.cfg.Dirs.Rebase(img.Index()); err != nil {
+	if err := r.cfg.Dirs.Rebase(img.Index(), cluster.NoBrokerEpoch); err != nil {
 		return err
 	}
 	r.saved.Repairs++

@@ -1,0 +1,54 @@
+package recovery
+
+import (
+	"context"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// Adopt fits a node's logs to the cluster's metadata, after the node has given up
+// metadata that had diverged. Call it before any log is opened. It can be repeated.
+//
+// Both histories may have used one leader epoch for different records, and replication
+// would not notice that. A log is therefore kept only if its partition has no other
+// leader, because it may then be the last complete copy. The rest is set aside (V6).
+func Adopt(ctx context.Context, cfg Config) error {
+	saved, _ := readCheckpoint(cfg.FS, cfg.Broker.LogDirs) // the gaps stand in for a damaged one
+	r, img := &Recovery{cfg: cfg, saved: saved}, cfg.Metadata.Image()
+	used := map[cluster.TopicID]cluster.LeaderEpoch{}
+	for _, t := range saved.Topics {
+		used[t.ID.TopicID] = t.LeaderEpoch
+	}
+	kept := map[cluster.TopicPartition]cluster.LeaderEpoch{}
+	for tp := range cfg.Dirs.Survey().Folders {
+		_, p, ok := img.Partition(tp)
+		if ok && slices.Contains(p.Replicas, r.self()) && (p.Leader == cluster.NoBroker || p.Leader == r.self()) {
+			kept[tp] = max(p.LeaderEpoch, used[tp.Topic]) + leaderEpochGap
+		}
+	}
+	err := r.submit(ctx, request.RaiseCounters{
+		LeaderEpochs: kept, NextProducerID: max(img.NextProducerID(), saved.NextProducerID) + producerIDGap,
+	})
+	if err != nil {
+		return err
+	}
+	strays, err := cfg.Dirs.SetAside(func(tp cluster.TopicPartition) bool { _, ok := kept[tp]; return !ok })
+	if strays > 0 {
+		cfg.Logger.Warn("logs that were written under the diverged metadata are kept in folders named *-stray, and the replicas are copied from their leaders; "+
+			"remove those folders once you need none of their records", "folders", strays, "kept", len(kept))
+	}
+	if err != nil {
+		return err
+	}
+	// After a clean stop the logs have all that the cluster counts on, so they stay electable.
+	epoch := cluster.NoBrokerEpoch
+	if b, ok := img.Broker(r.self()); ok {
+		epoch = b.Epoch
+	}
+	if err := cfg.Dirs.Rebase(img.Index(), epoch); err != nil {
+		return err
+	}
+	return r.writeCheckpoint(cfg.Metadata.Image(), cfg.Broker.LogDirs...)
+}
