@@ -67,6 +67,11 @@ func (l ownLogs) SeenIndex() uint64 {
 	return recovery.SeenIndex(l.n.cfg.FS, l.n.cfg.Broker.LogDirs, l.n.dirs)
 }
 
+func (l ownLogs) Adopt(ctx context.Context) error {
+	n := l.n
+	return recovery.Adopt(ctx, recovery.Config{FS: n.cfg.FS, Broker: n.cfg.Broker, Dirs: n.dirs, Metadata: n.meta, Logger: n.cfg.Logger})
+}
+
 func (n *Node) startMetadata(ctx context.Context) error {
 	if err := n.findOwnHost(ctx); err != nil {
 		return err
@@ -93,6 +98,15 @@ func withExitCode(err error) error {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	case errors.As(err, new(*node.ConfigError)):
 		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	return err
+}
+
+// withDivergedCode gives metadata that is found to have diverged at run time the exit
+// code that the next start would have.
+func withDivergedCode(err error) error {
+	if errors.Is(err, node.ErrDiverged) {
+		return withExitCode(err)
 	}
 	return err
 }

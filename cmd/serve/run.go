@@ -63,7 +63,7 @@ func Run(src Sources, p Process) error {
 		case errStopped:
 			return nil
 		default:
-			return cause // err only reports that the start was interrupted
+			return withDivergedCode(cause) // err only reports that the start was interrupted
 		}
 	}
 	if err := announce(p, broker, n.line); err != nil {
@@ -78,7 +78,7 @@ func Run(src Sources, p Process) error {
 	}
 	if cause != errStopped {
 		closeFailed(logger, n)
-		return cause
+		return withDivergedCode(cause)
 	}
 	stop, stopped := context.WithTimeout(context.Background(), closeMax)
 	defer stopped()

@@ -7,9 +7,11 @@ import (
 	"reflect"
 	"slices"
 
+	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/peer"
 	"strandline/metadata/request"
+	"strandline/metadata/state"
 )
 
 const joinMethod = "quorum.join"
@@ -26,15 +28,24 @@ const (
 type joinRequest struct {
 	Card  card  `json:"card"`
 	Stage stage `json:"stage"`
+	// History and Voters are those of the node's metadata. Older releases send neither.
+	History state.History      `json:"history"`
+	Voters  []cluster.BrokerID `json:"voters"`
 }
 
 type joinReply struct {
 	Card    card   `json:"card"`
 	Refusal string `json:"refusal,omitempty"` // final; a call's error is worth another attempt
+	// Diverged tells the node to stop until it is told to rejoin.
+	Diverged bool `json:"diverged,omitempty"`
 }
 
 func (n *Node) serveJoin(ctx context.Context, _ peer.Identity, req joinRequest) (joinReply, error) {
 	err := n.admit(ctx, &req)
+	if errors.Is(err, errOutvoted) {
+		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Card.Node.ID, req.Card.Node.Address, err))
+		return joinReply{Diverged: true}, nil
+	}
 	if refusal, ok := errors.AsType[*ConfigError](err); ok {
 		n.warn(fmt.Sprintf("node %d at %s was refused: %v", req.Card.Node.ID, req.Card.Node.Address, refusal))
 		return joinReply{Refusal: refusal.Message}, nil
@@ -99,6 +110,9 @@ func (n *Node) admit(ctx context.Context, req *joinRequest) error {
 	}
 	if c.ClusterID != self.ClusterID || c.Node.Directory.IsZero() {
 		return errors.New("the node has not applied to this cluster")
+	}
+	if err := n.judge(req); err != nil {
+		return err
 	}
 	return n.inTurn(ctx, func(ctx context.Context) error {
 		if err := n.enrol(ctx, &self, c); err != nil {

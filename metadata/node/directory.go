@@ -33,14 +33,16 @@ var (
 	ErrNewerFormat = errors.New("directory was written by a newer version")
 	// ErrWiped: the metadata is gone while log directories have data.
 	ErrWiped = errors.New("metadata is missing")
+	// ErrDiverged: the metadata has another history than the cluster's.
+	ErrDiverged = errors.New("metadata has diverged")
 )
 
-// DirError refuses metadata.log.dir at start. The process exits 3 on it.
+// DirError refuses metadata.log.dir. The process exits 3 on it.
 type DirError struct {
 	Dir    string
 	Reason string // a sentence
 	Remedy string // a sentence, may be empty
-	Cause  error  // disk.ErrLocked, ErrForeign, ErrNewerFormat, ErrWiped, or another
+	Cause  error  // disk.ErrLocked, ErrForeign, ErrNewerFormat, ErrWiped, ErrDiverged, or another
 }
 
 func (e *DirError) Error() string {

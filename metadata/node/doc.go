@@ -16,6 +16,7 @@
 //	meta.properties   Kafka's: version, cluster.id, node.id, directory.id; and
 //	                  strandline.format
 //	rejoin            made by an operator: fetch the metadata from the cluster again
+//	diverged          the controller's verdict; refuses every start until a rejoin
 //	state/            package state
 //	raft/ snapshots/  package quorum
 //
@@ -40,6 +41,8 @@
 //     raises the level, and only then changes the Raft membership.
 //   - D8 A directory that has lost Raft entries or votes never takes part under its
 //     old id. Only a node with log directories can notice an older copy.
+//   - D9 No Raft stream opens between nodes whose histories differ (state.History).
+//     A node stops for that only if most voters agree with the controller (divergence.go).
 //
 // # Joining
 //
@@ -56,6 +59,6 @@
 // replace a dead or stopping controller (succession.go). A controller that cannot do
 // its job nominates a successor (abdication.go). See docs/decisions/0011 and 0023.
 //
-// Errors: *DirError from Open and Start; *ConfigError from Start; from Submit the
-// sentinels of package request.
+// Errors: *DirError from Open, Start and Config.Fatal; *ConfigError from Start; from
+// Submit the sentinels of package request.
 package node

@@ -128,7 +128,7 @@ func (m *machine) spawn() *machine {
 		if m.err = m.Start(ctx, m.logsID); m.err == nil {
 			m.err = m.Assemble(ctx)
 		} else if ctx.Err() == nil { // otherwise stop closes the node, and then the mesh
-			_ = m.mesh.Close() // the process exits
+			_, _ = m.Close(), m.mesh.Close() // the process exits
 		}
 	}()
 	return m
@@ -235,10 +235,16 @@ type fakeLogs struct {
 	clustered bool
 	seen      uint64
 	mark      func() error
+	adopted   *atomic.Int32
 }
 
 func (l fakeLogs) Clustered() bool   { return l.clustered }
 func (l fakeLogs) SeenIndex() uint64 { return l.seen }
+
+func (l fakeLogs) Adopt(context.Context) error {
+	l.adopted.Add(1)
+	return nil
+}
 
 func (l fakeLogs) MarkClustered() error {
 	if l.mark == nil {

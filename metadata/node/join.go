@@ -89,7 +89,7 @@ func hookError(ctx context.Context, err error) error {
 func (n *Node) askToJoin(ctx context.Context, controller peer.Endpoint, req joinRequest) (reply joinReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, joinMax)
 	defer cancel()
-	req.Card = n.card()
+	req = n.introduce(req)
 	if req.Card.Running && n.quorum.Leader() == req.Card.server() {
 		return joinReply{Card: req.Card}, n.admit(ctx, &req)
 	}
@@ -97,6 +97,8 @@ func (n *Node) askToJoin(ctx context.Context, controller peer.Endpoint, req join
 	switch {
 	case err != nil:
 		return reply, fmt.Errorf("asking the controller, node %d: %w", controller.Node, err)
+	case reply.Diverged:
+		return reply, n.dir.condemn(controller.Node)
 	case reply.Refusal != "":
 		return reply, misfit("%s", reply.Refusal)
 	}
@@ -162,7 +164,7 @@ func (n *Node) enter(ctx context.Context) error {
 		if err := n.CatchUp(bounded); err != nil {
 			return fmt.Errorf("catching up with the cluster's metadata: %w", err)
 		}
-		if err := n.dir.rejoined(); err != nil {
+		if err := n.finishRejoin(ctx); err != nil {
 			return err
 		}
 		return n.announce(ctx, caughtUp, n.look)
@@ -175,6 +177,7 @@ func (n *Node) stay() {
 	ctx := n.members.ctx
 	look := func(ctx context.Context) (*view, error) { return n.survey(ctx), nil }
 	for failures := 0; ; {
+		n.contest(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -182,15 +185,14 @@ func (n *Node) stay() {
 		case <-time.After(announceEvery):
 		}
 		if !n.Image().Clustered() {
-			text, _ := n.survey(ctx).stranger()
-			n.warn(text)
 			continue
 		}
 		switch err := n.announce(ctx, caughtUp, look); {
 		case err == nil || ctx.Err() != nil:
 			failures = 0
 		case final(err) && n.cfg.Fatal != nil:
-			n.fatal()(err) // another process has taken this node's place
+			n.fatal()(err) // this node has diverged, or another process has taken its place
+			return
 		default:
 			if failures++; failures > 3 {
 				n.warn(err.Error())

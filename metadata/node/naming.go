@@ -68,13 +68,6 @@ func (d *directory) discard() error {
 	return d.remove(storeNames...)
 }
 
-func (d *directory) rejoined() error {
-	if !d.rejoins() {
-		return nil
-	}
-	return d.remove(rejoinName)
-}
-
 func (d *directory) remove(names ...string) error {
 	for _, name := range names {
 		if err := d.fs.RemoveAll(path.Join(d.path, name)); err != nil {

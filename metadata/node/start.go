@@ -21,6 +21,9 @@ type Logs interface {
 	MarkClustered() error
 	// SeenIndex is the highest metadata index that they refer to.
 	SeenIndex() uint64
+	// Adopt fits logs that were written under diverged metadata to the current image.
+	// It may call Submit.
+	Adopt(ctx context.Context) error
 }
 
 // Start opens the state and the quorum, founds or joins a cluster where everything is
@@ -65,6 +68,7 @@ func (n *Node) run() error {
 	n.serveForwarded()
 	n.members.running.Store(true)
 	if n.cfg.Mesh != nil {
+		n.cfg.Mesh.HandleStream(checkedRaftStream, peer.Controller, n.members.streams.serveChecked)
 		n.cfg.Mesh.HandleStream(raftStream, peer.Controller, n.members.streams.serve)
 	}
 	return nil
@@ -143,6 +147,9 @@ func (n *Node) bootstrap() error {
 // resume opens a named directory. It returns false if the node stopped while it joined,
 // before it had a log: it then joins again under a new directory id.
 func (n *Node) resume(ctx context.Context, logsID string) (bool, error) {
+	if err := n.dir.checkVerdict(); err != nil {
+		return false, err
+	}
 	if err := n.open(); err != nil {
 		return false, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/peer"
+	"strandline/metadata/state"
 )
 
 const (
@@ -32,6 +33,7 @@ type streams struct {
 type stream struct {
 	net.Conn
 	layer   *streams
+	history state.History // of the dialled node
 	release func() bool
 }
 
@@ -74,10 +76,18 @@ func (s *streams) Accept() (net.Conn, error) {
 }
 
 func (s *streams) Dial(server string, _ time.Duration) (net.Conn, error) {
+	c, err := s.dial(server)
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (s *streams) dial(server string) (*stream, error) {
 	id := serverNode(server)
 	err := fmt.Errorf("no address is known for node %d", id)
 	for _, address := range s.n.addresses(id) {
-		var c net.Conn
+		var c *stream
 		if c, err = s.open(server, peer.Endpoint{Node: id, Address: address}); err == nil {
 			return c, nil
 		}
@@ -85,10 +95,10 @@ func (s *streams) Dial(server string, _ time.Duration) (net.Conn, error) {
 	return nil, err
 }
 
-func (s *streams) open(server string, to peer.Endpoint) (net.Conn, error) {
+func (s *streams) open(server string, to peer.Endpoint) (*stream, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, dialMax)
 	defer cancel()
-	raw, found, err := s.n.cfg.Mesh.Open(ctx, to, raftStream)
+	raw, found, history, err := s.n.openChecked(ctx, to)
 	if err != nil {
 		return nil, err
 	}
@@ -97,16 +107,21 @@ func (s *streams) open(server string, to peer.Endpoint) (net.Conn, error) {
 		_ = raw.Close()
 		return nil, fmt.Errorf("node %d has another metadata directory now", to.Node)
 	}
+	if err := s.n.compare(to.Node, history); err != nil {
+		_ = raw.Close()
+		return nil, err
+	}
 	s.n.reach(to)
 	c := s.adopt(raw)
+	c.history = history
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dialled[c] = to.Node
 	return c, nil
 }
 
-// drop closes the connections to a node that has restarted. If its machine lost
-// power, each would otherwise have to time out.
+// drop closes the connections to a node that has diverged or restarted. If its machine
+// lost power, each would otherwise have to time out.
 func (s *streams) drop(id cluster.BrokerID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,0 +1,192 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path"
+	"slices"
+	"strings"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+	"strandline/metadata/peer"
+	"strandline/metadata/state"
+)
+
+const (
+	// checkedRaftStream is a raftStream on which the accepting node first sends its history.
+	checkedRaftStream = "raft.checked"
+	historyMaxBytes   = 1 << 20
+	// divergedName is a file that keeps a diverged directory refused, also while no
+	// controller runs. It holds the reason, and stays until a rejoin is complete.
+	divergedName = "diverged"
+)
+
+// serveChecked accepts a checkedRaftStream.
+func (s *streams) serveChecked(c net.Conn, from peer.Identity) {
+	history, _ := json.Marshal(s.n.state.History()) // numbers always encode
+	if _, err := c.Write(history); err != nil {
+		_ = c.Close()
+		return
+	}
+	s.serve(c, from)
+}
+
+// openChecked opens a stream for Raft, and returns the history of the node at its other
+// end. That is unknown for a node of an older release.
+func (n *Node) openChecked(ctx context.Context, to peer.Endpoint) (c net.Conn, found peer.Identity, h state.History, err error) {
+	c, found, err = n.cfg.Mesh.Open(ctx, to, checkedRaftStream)
+	if errors.Is(err, peer.ErrNotServed) {
+		var plain net.Conn
+		if plain, found, err = n.cfg.Mesh.Open(ctx, to, raftStream); err != nil {
+			return nil, found, h, err
+		}
+		// The node may only have been starting. It serves checked streams before plain ones.
+		var again peer.Identity
+		if c, again, err = n.cfg.Mesh.Open(ctx, to, checkedRaftStream); errors.Is(err, peer.ErrNotServed) {
+			return plain, found, h, nil
+		}
+		_, found = plain.Close(), again
+	}
+	if err != nil {
+		return nil, found, h, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
+	// Nothing follows the history until Raft has asked, so the decoder cannot read too far.
+	err = json.NewDecoder(io.LimitReader(c, historyMaxBytes)).Decode(&h)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = c.Close()
+	}
+	return c, found, h, err
+}
+
+// compare fails if another node has a different history (D9).
+func (n *Node) compare(id cluster.BrokerID, h state.History) error {
+	if !n.state.History().Differs(h) {
+		return nil
+	}
+	return n.part(id)
+}
+
+// part ends the Raft streams to a node with a different history, and describes the problem.
+func (n *Node) part(id cluster.BrokerID) error {
+	n.members.streams.drop(id) // they were opened before the histories parted
+	err := fmt.Errorf("the metadata of node %d and node %d have diverged, as after a restore from backups, so they do not vote together; "+
+		"start all voters, and the nodes in the minority then stop and name the remedy; "+
+		"if no majority agrees, restore all nodes again and start the newest backup first", min(n.id, id), max(n.id, id))
+	n.warn(err.Error())
+	return err
+}
+
+// errOutvoted is the controller's verdict on a node that has to give its metadata up.
+var errOutvoted = errors.New("the node's metadata has diverged from that of most voters")
+
+// judge compares a node that announces itself with this controller. The controller may
+// be the one that has diverged, so only a majority of the voters overrules the node.
+func (n *Node) judge(req *joinRequest) error {
+	id, own := req.Card.Node.ID, n.state.History()
+	// own must be of this node's tenure, so presiding is asked after it was read.
+	if !own.Differs(req.History) && (!req.History.Overruns(own, n.quorum.LastIndex()) || n.presiding() != nil) {
+		return nil
+	}
+	err, voters := n.part(id), n.voterServers()
+	agreeing := []cluster.BrokerID{n.id}
+	for voter, server := range voters {
+		if voter == n.id || voter == id {
+			continue
+		}
+		if c, err := n.members.streams.dial(server); err == nil {
+			_ = c.Close()
+			if c.history.Reaches(own) {
+				agreeing = append(agreeing, voter)
+			}
+		}
+	}
+	if outvoted(agreeing, len(voters), req.Voters) {
+		return errOutvoted
+	}
+	return err
+}
+
+// outvoted reports whether the agreeing voters overrule a node that knows the voters in
+// theirs. Either side may be a backup from before the cluster grew, so a controller with
+// no more voters than the node also needs a majority of the node's.
+func outvoted(agreeing []cluster.BrokerID, voters int, theirs []cluster.BrokerID) bool {
+	shared := slices.DeleteFunc(slices.Clone(theirs), func(id cluster.BrokerID) bool { return !slices.Contains(agreeing, id) })
+	return 2*len(agreeing) > voters && (voters > len(theirs) || 2*len(shared) > len(theirs))
+}
+
+// contest announces a sole voter to any other controller of its cluster. Such a node
+// elects itself, also if it is a backup from before the cluster got more voters.
+func (n *Node) contest(ctx context.Context) {
+	if voters := n.voterServers(); len(voters) > 1 || voters[n.id] == "" {
+		return
+	}
+	v := n.survey(ctx)
+	text, _ := v.stranger()
+	n.warn(text)
+	v.sightings = slices.DeleteFunc(v.sightings, func(s sighting) bool { return s.card.Leader.Node == n.id })
+	rival, ok := v.controller()
+	if !ok {
+		return
+	}
+	reply, err := peer.Call[joinReply](ctx, n.cfg.Mesh, rival, joinMethod, n.introduce(joinRequest{Stage: following}))
+	if err == nil && reply.Diverged && n.cfg.Fatal != nil {
+		n.fatal()(n.dir.condemn(rival.Node))
+	}
+}
+
+// introduce adds this node's card and history to a request.
+func (n *Node) introduce(req joinRequest) joinRequest {
+	if req.Card = n.card(); req.Card.Running {
+		req.History, req.Voters = n.state.History(), n.roster().voterIDs()
+	}
+	return req
+}
+
+// condemn records the controller's verdict, and returns the refusal.
+func (d *directory) condemn(controller cluster.BrokerID) error {
+	reason := fmt.Sprintf("its metadata has diverged from that of the controller, node %d, and of most voters, as after a restore from backups", controller)
+	err := disk.WriteFileAtomic(d.fs, path.Join(d.path, divergedName), []byte(reason+"\n"))
+	return errors.Join(d.diverged(reason), err)
+}
+
+// checkVerdict refuses a directory that has been condemned.
+func (d *directory) checkVerdict() error {
+	reason, err := disk.ReadFile(d.fs, path.Join(d.path, divergedName))
+	if err != nil {
+		return nil //nolint:nilerr // the controller repeats a verdict that cannot be read
+	}
+	return d.diverged(strings.TrimSpace(string(reason)))
+}
+
+// finishRejoin ends a rejoin, if there is one, once the node has caught up.
+func (n *Node) finishRejoin(ctx context.Context) error {
+	if !n.dir.rejoins() {
+		return nil
+	}
+	// Logs that are ahead of the cluster have diverged too, even without a verdict.
+	if logs := n.cfg.Logs; logs != nil && (n.dir.checkVerdict() != nil || logs.SeenIndex() > n.Image().Index()) {
+		if err := logs.Adopt(ctx); err != nil {
+			return fmt.Errorf("fitting the logs to the cluster's metadata: %w", err)
+		}
+	}
+	if err := n.dir.remove(divergedName); err != nil {
+		return err
+	}
+	return n.dir.remove(rejoinName)
+}
+
+func (d *directory) diverged(reason string) error {
+	return &DirError{
+		Dir: d.path, Reason: reason, Cause: ErrDiverged,
+		Remedy: "to give it up and fetch the metadata from the other nodes, run: touch " + path.Join(d.path, rejoinName),
+	}
+}
