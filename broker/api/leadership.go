@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -47,6 +48,13 @@ func (h *Handler) floorInDoubt(img *image.Image, t *image.Topic, p *image.Partit
 		return false
 	}
 	return config.EffectiveTopic(h.layers(img, t)).TierCompacted
+}
+
+// leftBehind reports whether this broker neither leads a partition nor is in its ISR. Its
+// replica may still act as the leader, since a role change waits for a disk that hangs.
+func (h *Handler) leftBehind(p *image.Partition) bool {
+	self := cluster.BrokerID(h.cfg.Broker.NodeID)
+	return p.Leader != self && !slices.Contains(p.ISR, self)
 }
 
 // leaderOn is leaderFor, except that a broker without a lease does not name itself. A
