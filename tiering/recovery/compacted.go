@@ -13,7 +13,7 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// takeWhole plans a partition from its manifest alone (V6).
+// takeWhole plans a partition from its manifest alone (V7).
 func (r *Recovery) takeWhole(part *partitionPlan) {
 	m, old := part.manifest, part.summary.Readable()
 	// Logs that have seen later metadata are those that the objects were made from.
@@ -26,7 +26,7 @@ func (r *Recovery) takeWhole(part *partitionPlan) {
 	part.summary.LogStart, part.summary.RemoteEnd = max(old.LogStart, m.LogStart), m.LiveStart
 }
 
-// trustsFooter reports whether an object may become live without a manifest that names it (V6).
+// trustsFooter reports whether an object may become live without a manifest that names it (V7).
 func (r *Recovery) trustsFooter(part *partitionPlan, x *segmentobject.Index) (bool, error) {
 	if o := x.Summary(); o.Rewritten || o.Imported {
 		return false, nil

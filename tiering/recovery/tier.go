@@ -48,7 +48,7 @@ type partitionPlan struct {
 	manifestKnown bool
 	// trimmed is set if the manifest moves the log start although the metadata matches the logs.
 	trimmed bool
-	// whole is set if the manifest's list replaces the catalog's (V6). summary is then
+	// whole is set if the manifest's list replaces the catalog's (V7). summary is then
 	// that of an empty tier.
 	whole bool
 	// unverified is set if that list covers local records which cannot be compared with it.
