@@ -21,6 +21,7 @@ type session struct {
 	stopping   bool
 	condition  cluster.Condition
 	unreached  []cluster.BrokerID
+	reported   time.Time // when those two arrived; unlike last, a pause of this node does not move it
 	unfitSince time.Time // see sidelineUnfit
 }
 
@@ -129,7 +130,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 		c.dirty = true // it can be elected now
 	}
 	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
-	s.condition, s.unreached = r.Condition, r.Unreached
+	s.condition, s.unreached, s.reported = r.Condition, r.Unreached, c.now
 
 	want := *b
 	if !slices.Equal(r.OfflineDirs, b.OfflineDirs) && len(r.OfflineDirs) > 0 {

@@ -76,18 +76,18 @@ func (c *Controller) bestBeside(id cluster.BrokerID) cluster.Condition {
 
 // reporting reports whether an unfenced broker's last heartbeat is recent.
 func (c *Controller) reporting(b *image.Broker) bool {
-	return !b.Fenced && c.Heard(b.ID) && !c.overdue(c.sessions[b.ID], c.now)
+	return !b.Fenced && c.Heard(b.ID) && !c.overdue(c.sessions[b.ID].reported, c.now)
 }
 
 // overdue reports whether a heartbeat is late. Brokers send three or more in a session.
-func (c *Controller) overdue(s *session, now time.Time) bool {
-	return now.Sub(s.last) >= c.cfg.Broker.SessionTimeout/2
+func (c *Controller) overdue(last, now time.Time) bool {
+	return now.Sub(last) >= c.cfg.Broker.SessionTimeout/2
 }
 
 // MissesHeartbeats reports whether an unfenced broker has been silent for half a session.
 func (c *Controller) MissesHeartbeats(now time.Time) bool {
 	return slices.ContainsFunc(c.img.Brokers(), func(b *image.Broker) bool {
 		s := c.sessions[b.ID]
-		return s != nil && !b.Fenced && c.overdue(s, now)
+		return s != nil && !b.Fenced && c.overdue(s.last, now)
 	})
 }

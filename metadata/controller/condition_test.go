@@ -59,6 +59,18 @@ func TestSidelining(t *testing.T) {
 	}
 }
 
+// The disks of all brokers pause, and the controller waits for its own.
+func TestReportsFromBeforeAPauseSidelineNoBroker(t *testing.T) {
+	f := newFleet(t, 3).on(1, 2, 3)
+	f.report(time.Second, nil)
+	f.now = f.now.Add(time.Minute)
+	f.must(request.Heartbeat{Broker: 1, Epoch: f.epoch(1), CaughtUpTo: f.index, Condition: cluster.Unfit})
+	for end := f.now.Add(2 * time.Second); f.now.Before(end); f.now = f.now.Add(TickInterval) {
+		f.play(f.c.Tick(f.now))
+	}
+	f.has("leader=1; isr=[1 2 3]")
+}
+
 func TestSidelinedBrokerKeepsWhatNoOtherCanLead(t *testing.T) {
 	f := newFleet(t, 3).on(1, 2, 3)
 	f.must(creation("alone", -1, -1, ids{1}))
