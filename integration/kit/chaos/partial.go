@@ -17,7 +17,7 @@ const (
 	outageMax = sessionTimeout * 10 / 3
 	// syncMax is the slowest sync that moves no leader.
 	syncMax = 150 * time.Millisecond
-	// blipMax is the longest refusal of the controller's links that fences no broker.
+	// blipMax is the longest refusal of all links that fences no broker.
 	blipMax = 130 * time.Millisecond
 )
 
@@ -122,17 +122,13 @@ func (e episode) refuseLinks() {
 		e.askDeposed(before, false)
 		return
 	}
-	controller := e.activeController()
-	e.around(Refuse, controller, 0)
-	time.Sleep(pick(e.rng, blipMax, upTo(e.rng, blipMax)))
+	for _, node := range e.nodes {
+		e.around(Refuse, node, 0)
+	}
+	time.Sleep(blipMax - upTo(e.rng, blipMax/4))
 	e.mend()
 	time.Sleep(sessionTimeout / 2)
-	for p, at := range before {
-		if at.Leader == controller {
-			delete(before, p) // the others may have taken the controller for dead
-		}
-	}
-	e.expectLeaders(before, "a short refusal of the controller's links")
+	e.expectLeaders(before, "a short refusal of all links")
 }
 
 // activeController returns the leader of the quorum.
