@@ -50,6 +50,9 @@ type PutOptions struct {
 	HasCRC bool
 	// ContentType is the MIME type; empty: application/octet-stream.
 	ContentType string
+	// DefaultClass ignores remote.store.storage.class, for an object that may soon be
+	// replaced: cold classes bill a minimum lifetime.
+	DefaultClass bool
 }
 
 // Info describes an object.

@@ -216,9 +216,13 @@ func (o *Object) Footer() *Footer { return o.footer }
 // ContentType is the MIME type of segment objects.
 const ContentType = "application/vnd.strandline.segment"
 
-// PutOptions are the options to upload with: if absent, with the checksum.
+// PutOptions are the options to upload with: if absent, with the checksum. A rewritten
+// object takes the bucket's storage class.
 func (o *Object) PutOptions() objstore.PutOptions {
-	return objstore.PutOptions{IfAbsent: true, CRC32C: o.sum.CRC32C, HasCRC: true, ContentType: ContentType}
+	return objstore.PutOptions{
+		IfAbsent: true, CRC32C: o.sum.CRC32C, HasCRC: true, ContentType: ContentType,
+		DefaultClass: o.src.Rewritten,
+	}
 }
 
 var _ objstore.RangeSummer = (*Object)(nil)

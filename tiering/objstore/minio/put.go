@@ -23,9 +23,9 @@ const (
 )
 
 // options returns the options common to all uploads.
-func (s *Store) options(contentType string, metadata map[string]string) miniogo.PutObjectOptions {
+func options(contentType, class string, metadata map[string]string) miniogo.PutObjectOptions {
 	out := miniogo.PutObjectOptions{
-		ContentType: contentType, StorageClass: s.Config.StorageClass,
+		ContentType: contentType, StorageClass: class,
 		UserMetadata: map[string]string{}, DisableContentSha256: true,
 	}
 	maps.Copy(out.UserMetadata, metadata)
@@ -57,7 +57,7 @@ func (s *Store) Put(ctx context.Context, key string, body objstore.Body, o objst
 
 func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
 	r := s3proto.NewReader(w.Body)
-	opts := s.options(w.ContentType, w.Metadata)
+	opts := options(w.ContentType, w.Class, w.Metadata)
 	maps.Copy(opts.UserMetadata, sumHeaders(w.Sums))
 	if w.IfNoneMatch {
 		opts.SetMatchETagExcept("*")
@@ -78,7 +78,7 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 		return objstore.Upload{}, err
 	}
 	sum := s.PartsChecksum()
-	opts := s.options(s3proto.ContentType(o), sum.Metadata(o))
+	opts := options(s3proto.ContentType(o), s.Class(o), sum.Metadata(o))
 	if name := sum.Algorithm(); name != "" {
 		opts.UserMetadata[headerAlgorithm] = name
 	}

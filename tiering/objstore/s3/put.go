@@ -35,7 +35,7 @@ func (s *Store) put(ctx context.Context, w s3proto.Write) (string, error) {
 	out, err := s.client.PutObject(ctx, &s3.PutObjectInput{
 		Bucket: &s.Config.Bucket, Key: &w.Key, Body: r, ContentLength: aws.Int64(w.Body.Size()), ContentType: &w.ContentType,
 		ChecksumCRC32C: maybe(w.Sums.CRC32C), ChecksumSHA256: maybe(w.Sums.SHA256), ContentMD5: maybe(w.Sums.MD5),
-		StorageClass: types.StorageClass(s.Config.StorageClass), Metadata: w.Metadata, IfNoneMatch: condition(w.IfNoneMatch),
+		StorageClass: types.StorageClass(w.Class), Metadata: w.Metadata, IfNoneMatch: condition(w.IfNoneMatch),
 	}, unsigned)
 	if err != nil {
 		return "", s.FailPut(ctx, objstore.VerbPut, w.Key, r, err, answer(err))
@@ -62,7 +62,7 @@ func (s *Store) BeginUpload(ctx context.Context, key string, size int64, o objst
 	sum := s.PartsChecksum()
 	in := &s3.CreateMultipartUploadInput{
 		Bucket: &s.Config.Bucket, Key: &key, ContentType: aws.String(s3proto.ContentType(o)),
-		StorageClass: types.StorageClass(s.Config.StorageClass), Metadata: sum.Metadata(o),
+		StorageClass: types.StorageClass(s.Class(o)), Metadata: sum.Metadata(o),
 		ChecksumAlgorithm: types.ChecksumAlgorithm(sum.Algorithm()),
 	}
 	if sum == s3proto.ChecksumCRC32C {

@@ -34,6 +34,15 @@ type Write struct {
 	ContentType string
 	Metadata    map[string]string
 	IfNoneMatch bool
+	Class       string // storage class
+}
+
+// Class returns the storage class of an upload, "" for the bucket's.
+func (s *Session) Class(o objstore.PutOptions) string {
+	if o.DefaultClass {
+		return ""
+	}
+	return s.Config.StorageClass
 }
 
 // Bind gives the session its driver. Open calls it once.
@@ -85,6 +94,7 @@ func (s *Session) put(ctx context.Context, key string, body objstore.Body, o obj
 	}
 	crc, err := s.send.Put(ctx, Write{
 		Key: key, Body: body, Sums: sums, ContentType: ContentType(o), Metadata: form.checksum.Metadata(o), IfNoneMatch: form.conditional,
+		Class: s.Class(o),
 	})
 	if err != nil {
 		return err
