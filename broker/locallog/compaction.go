@@ -128,6 +128,14 @@ func (l *Log) Compacted() bool {
 	return l.mu.compaction.known
 }
 
+// CompactedBelow returns the end of the offsets that compaction may have changed, 0
+// if there are none.
+func (l *Log) CompactedBelow() cluster.Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return min(max(l.mu.compaction.removedBelow, l.mu.compaction.durableBelow), l.EndOffset())
+}
+
 // noteCompaction applies change to the compaction state and persists the result
 // if it differs.
 func (l *Log) noteCompaction(change func(c *compaction)) error {

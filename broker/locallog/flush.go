@@ -59,6 +59,18 @@ func (l *Log) Flush(ctx context.Context) error {
 	}
 }
 
+// SealedAndSynced returns the end of the leading sealed segments that are durable with
+// the producer snapshots at their ends.
+func (l *Log) SealedAndSynced() cluster.Offset {
+	end := l.ActiveBase()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.mu.unsynced) > 0 {
+		end = min(end, l.mu.unsynced[0].segment.Base())
+	}
+	return end
+}
+
 // board returns own if the caller must sync and then call land. It returns other
 // if a sync is already running, and neither if target is already durable.
 func (l *Log) board(target cluster.Offset) (own, other *flight) {

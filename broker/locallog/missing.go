@@ -3,6 +3,7 @@ package locallog
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
@@ -15,6 +16,15 @@ type Missing struct{ From, To cluster.Offset } // To is exclusive
 // batches: gaps left by compaction or by a removed file. With Config.Replicated the
 // last range may be a lost tail.
 func (l *Log) Missing() []Missing { return l.missing }
+
+// Lost returns the ranges of Missing that compaction does not explain.
+func (l *Log) Lost() []Missing {
+	if len(l.missing) == 0 {
+		return nil
+	}
+	compacted := l.CompactedBelow()
+	return slices.DeleteFunc(slices.Clone(l.missing), func(m Missing) bool { return m.To <= compacted })
+}
 
 func (l *Log) noteMissing(end, next cluster.Offset) {
 	if end < next {

@@ -24,7 +24,8 @@ func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entr
 
 // InstallRewrite replaces sealed segments with their rewrite. Appends wait only
 // for the swap, not for disk I/O. After an error that left the log unchanged, the
-// caller can abort the rewrite. Any other error takes the replica offline.
+// caller can abort the rewrite. Any other error takes the replica offline. It fails with
+// locallog.ErrOvertaken once the topic is tiered.
 func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
@@ -32,6 +33,9 @@ func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Of
 	defer p.log.moving.RUnlock()
 	if err := p.online(); err != nil {
 		return err
+	}
+	if p.settings.Load().Tiered { // P15
+		return locallog.ErrOvertaken
 	}
 	if err := rw.Prepare(removedBelow); err != nil {
 		return p.rewriteError(err)

@@ -8,5 +8,15 @@ func (p *Partition) floor() cluster.Offset {
 	if p.cfg.Remote == nil {
 		return 0
 	}
-	return p.cfg.Remote.Floor(p.cfg.TopicPartition)
+	floor := p.cfg.Remote.Floor(p.cfg.TopicPartition)
+	// If no import covered this log, objects may hold values whose tombstones it has
+	// lost. A reader must then get all offsets below those from one of the two (P15).
+	switch lost := p.log.CompactedTombstonesBelow(); {
+	case lost <= floor || !p.continuesTier():
+		return floor
+	case p.mayImport():
+		return 0
+	default:
+		return max(floor, min(lost, p.remoteEnd()))
+	}
 }

@@ -156,7 +156,7 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 	markerAtRisk := p.resumesCopyInTxn(f)
 	switch {
 	case empty:
-	case (leaders > own || markerAtRisk) && !p.settings.Load().Tiered:
+	case (leaders > own || markerAtRisk) && !p.continuesTier():
 		p.cfg.Logger.Info("follower copies the log again: the leader has removed tombstones that it has not seen",
 			"partition", p.name, "log_end_offset", f.Offset, "tombstones_below", f.TombstonesBelow)
 		return p.emptyAt(f.LogStartOffset)

@@ -176,7 +176,8 @@ func batchesOf(t testing.TB, data []byte) []recordbatch.Batch {
 // fakeRemote keeps what is published in one file in memory. It answers as the
 // ports say: whole batches, bounds, an error where nothing holds the offset.
 type fakeRemote struct {
-	fs *disk.Crash
+	fs        *disk.Crash
+	importing bool
 
 	mu      sync.Mutex
 	known   bool
@@ -307,6 +308,8 @@ func (r *fakeRemote) OffsetForTimestamp(_ context.Context, _ cluster.TopicPartit
 func (r *fakeRemote) EpochEnd(_ cluster.TopicPartition, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, bool) {
 	return cluster.NoLeaderEpoch, cluster.NoOffset, false
 }
+
+func (r *fakeRemote) Importing(cluster.TopicPartition) bool { return r.importing }
 
 func (r *fakeRemote) Floor(cluster.TopicPartition) cluster.Offset {
 	r.mu.Lock()

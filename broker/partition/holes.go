@@ -10,8 +10,8 @@ import (
 // LocalLogStartOffset or the floor, unless a later segment was lost and the tier has it.
 func (p *Partition) localFrom() cluster.Offset {
 	from := max(p.log.LocalStartOffset(), p.floor())
-	holes := p.log.Missing()
-	if len(holes) == 0 || p.log.Compacted() {
+	holes := p.log.Lost()
+	if len(holes) == 0 {
 		return from
 	}
 	remoteEnd := p.remoteEnd()
@@ -34,7 +34,8 @@ func (p *Partition) notFound(offset cluster.Offset) error {
 
 // reportHole logs the offsets below the first local segment that are not remote.
 func (p *Partition) reportHole() {
-	if local, end := p.log.LocalStartOffset(), p.remoteEnd(); end < local && !p.log.Compacted() {
+	compacted := p.log.Compacted() && !p.continuesTier() || p.importing()
+	if local, end := p.log.LocalStartOffset(), p.remoteEnd(); end < local && !compacted {
 		p.cfg.Logger.Error("records are missing before the first local segment; consumers skip them",
 			"partition", p.name, "from", end, "to", local-1,
 			"remedy", "if a backup has the segment files, stop the broker and copy them into the partition's folder")

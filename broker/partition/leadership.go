@@ -106,6 +106,7 @@ func (p *Partition) lead(elected *role, state RemoteState) error {
 		p.offered.Store(0) // the last leader may have left uploads
 		p.handOverSealed()
 	}
+	p.offerImport()
 	return nil
 }
 

@@ -89,6 +89,8 @@ type Partition struct {
 
 	// leaderStart is a leader's log start offset that the flusher has yet to persist, or 0.
 	leaderStart atomic.Int64
+	// compactedUntil is the log end offset at which local compaction was switched off, or 0.
+	compactedUntil atomic.Int64
 	// ceiling caps the checkpoints while the log is being cut.
 	ceiling atomic.Pointer[Checkpoints]
 
@@ -200,6 +202,9 @@ func (p *Partition) LastStableOffset() cluster.Offset { return cluster.Offset(p.
 // LogStartOffset returns the first offset that a client may read.
 func (p *Partition) LogStartOffset() cluster.Offset { return p.log.StartOffset() }
 
+// LocalLogStartOffset returns the first offset on this replica's disk.
+func (p *Partition) LocalLogStartOffset() cluster.Offset { return p.log.LocalStartOffset() }
+
 // LogEndOffset returns the next offset to be written.
 func (p *Partition) LogEndOffset() cluster.Offset { return p.log.EndOffset() }
 
@@ -209,9 +214,12 @@ func (p *Partition) FlushedOffset() cluster.Offset { return p.log.FlushedOffset(
 
 // SetConfig changes the topic's effective configuration while the replica runs.
 func (p *Partition) SetConfig(settings config.Topic) {
-	p.settings.Store(&settings)
+	if was := p.settings.Swap(&settings); was.CleanupPolicy.Compact() && !was.Tiered && !settings.CleanupPolicy.Compact() {
+		p.compactedUntil.Store(int64(p.log.EndOffset()))
+	}
 	p.log.SetSettings(LogSettings(settings))
 	p.advance()
+	p.offerImport()
 }
 
 // LogSettings are the settings of the log below that follow from a topic's.
@@ -221,8 +229,13 @@ func LogSettings(t config.Topic) locallog.Settings {
 		IndexBytes: int(t.IndexBytes), IndexIntervalBytes: int(t.IndexInterval),
 		FileDeleteDelay: t.FileDeleteDelay,
 	}
-	if t.CleanupPolicy.Compact() {
-		s.SegmentAge = min(s.SegmentAge, t.MaxCompactionLag) // the active segment is never compacted
+	switch { // the active segment is never compacted
+	case t.TierCompacted && t.MaxCompactionLag < config.Forever:
+		// The rest of the lag is for the upload and the rewrites.
+		s.SegmentAge = min(s.SegmentAge, t.MaxCompactionLag/4)
+		s.SegmentJitter = min(s.SegmentJitter, s.SegmentAge/2)
+	case t.CleanupPolicy.Compact():
+		s.SegmentAge = min(s.SegmentAge, t.MaxCompactionLag)
 	}
 	if t.FlushMessages < config.Unlimited {
 		s.FlushMessages = t.FlushMessages

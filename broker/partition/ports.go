@@ -22,6 +22,8 @@ type RemoteLog interface {
 	LogStartOffset(tp cluster.TopicPartition) (start cluster.Offset, known bool)
 	// Floor returns the end of the offsets that were compacted in the tier, or 0.
 	Floor(tp cluster.TopicPartition) cluster.Offset
+	// Importing reports whether the upload of a locally compacted log has yet to end.
+	Importing(tp cluster.TopicPartition) bool
 	// LastEpoch returns the leader epoch of the last published batch, with
 	// RemoteEndOffset. It is NoLeaderEpoch if no other replica can have published one.
 	LastEpoch(tp cluster.TopicPartition) (cluster.LeaderEpoch, cluster.Offset)

@@ -100,8 +100,8 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 			if req.Offset < p.remoteEnd() {
 				return p.result(req, b, ReadResult{Remote: true, Tier: Remote}), nil
 			}
-			if req.Offset < p.floor() {
-				break // a repair of the catalog has not reached the floor yet
+			if req.Offset < p.floor() || p.importing() {
+				break // a repair of the catalog, or another replica's import, will bring the offset
 			}
 			req.Offset = local // neither tier has the offset: go on with the next record
 		}

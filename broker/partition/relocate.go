@@ -41,8 +41,9 @@ func (c *current) FlushedOffset() cluster.Offset     { return c.log.Load().Flush
 func (c *current) StartOffset() cluster.Offset       { return c.log.Load().StartOffset() }
 func (c *current) LocalStartOffset() cluster.Offset  { return c.log.Load().LocalStartOffset() }
 func (c *current) Epochs() *leaderepoch.List         { return c.log.Load().Epochs() }
-func (c *current) Missing() []locallog.Missing       { return c.log.Load().Missing() }
+func (c *current) Lost() []locallog.Missing          { return c.log.Load().Lost() }
 func (c *current) Compacted() bool                   { return c.log.Load().Compacted() }
+func (c *current) CompactedBelow() cluster.Offset    { return c.log.Load().CompactedBelow() }
 func (c *current) Err() error                        { return c.log.Load().Err() }
 func (c *current) FlushDue(now time.Time) bool       { return c.log.Load().FlushDue(now) }
 func (c *current) Segments() []locallog.SegmentInfo  { return c.log.Load().Segments() }

@@ -33,11 +33,17 @@ func (p *Partition) RestartFromTier(ctx context.Context, epoch cluster.LeaderEpo
 	})
 }
 
+// continuesTier reports whether the log is the tail of a tier with records. Its leader may
+// then lack the head, so copying the log again would not bring back a missed tombstone.
+func (p *Partition) continuesTier() bool {
+	return p.settings.Load().Tiered && p.remoteEnd() > p.catalogStart()
+}
+
 // trimBound returns the offset below which local segments may go (P4): their records
 // are deleted, or the tier is on and this broker can read the same ones from it.
 func (p *Partition) trimBound() cluster.Offset {
 	start := p.log.StartOffset()
-	if p.cfg.Remote == nil || !p.settings.Load().Tiered || p.contradictsTier(RemoteState{}) {
+	if p.cfg.Remote == nil || !p.settings.Load().Tiered || p.mayImport() || p.contradictsTier(RemoteState{}) {
 		return start
 	}
 	bound := p.reachableEnd()

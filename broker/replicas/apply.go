@@ -353,10 +353,10 @@ func openRemedy(f folder, err error) string {
 // reportMissing says which offsets are gone between segments. Compaction leaves
 // such holes too.
 func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.Log) {
-	if settings.CleanupPolicy.Compact() || log.Compacted() {
+	if !showsLosses(settings, log) {
 		return
 	}
-	for _, gone := range log.Missing() {
+	for _, gone := range log.Lost() {
 		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served", "partition", f.key.String(), "dir", f.dir.path, "from", gone.From, "to", gone.To-1)
 	}
 }

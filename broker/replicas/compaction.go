@@ -3,6 +3,7 @@ package replicas
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"math"
@@ -216,7 +217,7 @@ func (m *Manager) dirtiest(idleFor time.Duration) *replica {
 		if !m.compactable(tp, r) || m.stillIdle(tp, r, idleFor) {
 			continue
 		}
-		d, err := m.compactor(budget{}, r).Examine(source{r.p}, CompactionLimits(r.p.Settings()))
+		d, err := m.compactor(budget{}, r).Examine(source{m, r.p}, CompactionLimits(r.p.Settings()))
 		if err != nil {
 			m.compactionFailed(r, err)
 			continue
@@ -293,6 +294,26 @@ func compacts(t config.Topic) bool { return t.CleanupPolicy.Compact() && !t.Tier
 // errNotCompacted ends a pass whose topic is not compacted any more.
 var errNotCompacted = errors.New("topic is not compacted any more")
 
+// errUnconfirmed ends a pass that cannot reach the controller.
+var errUnconfirmed = errors.New("tombstones stay until the controller confirms that the topic is not tiered")
+
+// confirmUntiered precedes the removal of tombstones and markers. An import that the
+// controller starts later then ends above them, whichever replica uploads it.
+func (m *Manager) confirmUntiered(tp cluster.TopicPartition) error {
+	if m.cfg.CatchUp != nil {
+		ctx, cancel := context.WithTimeout(m.ctx, stepMax)
+		defer cancel()
+		if err := m.cfg.CatchUp(ctx); err != nil {
+			return fmt.Errorf("%w: %w", errUnconfirmed, err)
+		}
+	}
+	img := m.cfg.Watch.Image()
+	if topic, ok := img.TopicByID(tp.Topic); !ok || m.settings(img, topic).Tiered {
+		return errNotCompacted
+	}
+	return nil
+}
+
 // CompactionLimits are the settings of compaction that follow from a topic's
 // configuration.
 func CompactionLimits(t config.Topic) cleaner.CompactionLimits {
@@ -358,7 +379,7 @@ func (m *Manager) compactOne(r *replica, b budget) {
 	c := &m.compactions
 	began := m.cfg.Now()
 	limits := CompactionLimits(r.p.Settings())
-	result, err := m.compactor(b, r).Compact(m.ctx, source{r.p}, limits)
+	result, err := m.compactor(b, r).Compact(m.ctx, source{m, r.p}, limits)
 	c.passes.Add(1)
 	c.records.Add(result.RecordsRemoved)
 	c.read.Add(result.BytesRead)
@@ -394,6 +415,9 @@ func (m *Manager) compactionFailed(r *replica, err error) {
 	switch {
 	case m.ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage), errors.Is(err, locallog.ErrClosed),
 		errors.Is(err, store.ErrClosed), errors.Is(err, errNotCompacted), m.lookup(r.tp()) != r:
+		return
+	case errors.Is(err, errUnconfirmed):
+		m.cfg.Logger.Info("compaction is tried again", "partition", r.key.String(), "err", err)
 		return
 	case errors.Is(err, cleaner.ErrInterrupted):
 		m.cfg.Logger.Debug("compaction was overtaken and begins again", "partition", r.key.String(), "err", err)
@@ -456,7 +480,10 @@ func (m *Manager) usesIndex(r *replica) bool {
 }
 
 // source is a replica as compaction needs it.
-type source struct{ p *partition.Partition }
+type source struct {
+	m *Manager
+	p *partition.Partition
+}
 
 func (s source) TopicPartition() cluster.TopicPartition { return s.p.TopicPartition() }
 
@@ -465,6 +492,11 @@ func (s source) Decided() cluster.Offset { return min(s.p.LastStableOffset(), s.
 func (s source) Step(fn func(log *locallog.Log) error) (int64, error) { return s.p.Copying(fn) }
 
 func (s source) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
+	if removedBelow > 0 && !cluster.InternalTopic(s.p.Topic()) {
+		if err := s.m.confirmUntiered(s.p.TopicPartition()); err != nil {
+			return err
+		}
+	}
 	return s.p.InstallRewrite(rw, removedBelow)
 }
 

@@ -31,7 +31,7 @@ func compacting(t *testing.T, fs disk.FS, ctl *controller, props map[string]stri
 		dirs = []string{"/data/logs"}
 	}
 	require.NoError(t, disk.EnsureDir(fs, metadataDir))
-	n := &node{t: t, fs: fs, ctl: ctl}
+	n := &node{t: t, fs: fs, ctl: ctl, catchUp: context.Context.Err}
 	logger := slog.New(slog.NewTextHandler(&n.log, nil))
 	index, err := keyindex.Open(keyindex.Config{FS: fs, Dir: path.Join(metadataDir, "keyindex")})
 	require.NoError(t, err)
@@ -42,6 +42,7 @@ func compacting(t *testing.T, fs disk.FS, ctl *controller, props map[string]stri
 	n.m = New(Config{
 		FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Logger: logger, Index: index,
 		OnCompaction: func(busy bool) { n.compacts = append(n.compacts, busy) },
+		CatchUp:      func(ctx context.Context) error { return n.catchUp(ctx) },
 	})
 	require.NoError(t, n.m.Start(context.Background()))
 	n.activate()

@@ -135,6 +135,7 @@ type node struct {
 	epoch    cluster.BrokerEpoch
 	log      logText
 	compacts []bool // arguments of OnCompaction
+	catchUp  func(context.Context) error
 }
 
 // logText collects the node's log output.

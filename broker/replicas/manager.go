@@ -55,6 +55,8 @@ type Config struct {
 	// Replication and ISR connect the replicas to other brokers. Both may be nil.
 	Replication Replication
 	ISR         partition.ISRChanger
+	// CatchUp, if set, returns once the image holds all that the controller has committed.
+	CatchUp func(ctx context.Context) error
 	// Index is the key index of compaction. Nil: nothing is compacted.
 	Index *keyindex.Index
 	// OnCompaction, if set, is called with true when compaction starts and with

@@ -60,21 +60,27 @@ func hasPeers(img *image.Image, tp cluster.TopicPartition) bool {
 }
 
 // firstHole returns the first offset of a lost segment that the tier does not have and
-// a peer may, or NoOffset. In a compacted log only a lost tail can be told from a gap.
+// a peer may, or NoOffset.
 func firstHole(settings config.Topic, cfg locallog.Config, log *locallog.Log) cluster.Offset {
 	if !cfg.Replicated {
 		return cluster.NoOffset
 	}
-	dense, needed := !settings.CleanupPolicy.Compact() && !log.Compacted(), max(cfg.LogStart, cfg.RemoteEnd)
+	dense, needed := showsLosses(settings, log), max(cfg.LogStart, cfg.RemoteEnd)
 	if dense && cfg.LogStart != cluster.NoOffset && needed < log.LocalStartOffset() {
 		return cfg.LogStart
 	}
-	for _, gone := range log.Missing() {
+	for _, gone := range log.Lost() {
 		if gone.To > needed && (dense || gone.To > log.EndOffset()) {
 			return gone.From
 		}
 	}
 	return cluster.NoOffset
+}
+
+// showsLosses reports whether the gaps in Log.Lost are lost segments. In a log that is
+// compacted locally, only a lost tail can be told from a gap.
+func showsLosses(settings config.Topic, log *locallog.Log) bool {
+	return settings.Tiered || !settings.CleanupPolicy.Compact() && !log.Compacted()
 }
 
 // acceptLoss lowers the checkpoints of a log that lost its tail, before it is written

@@ -132,6 +132,9 @@ func (m *Manager) sweepOne(r *replica) {
 	}
 	err := r.p.RollIfDue()
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
+		err = m.trimBelowFloor(r)
+	}
+	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = r.p.Sweep()
 	}
 	if len(m.flushing) < sweepFlushesMax && r.p.FlushDue() {
@@ -141,6 +144,13 @@ func (m *Manager) sweepOne(r *replica) {
 	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {
 		m.cfg.Logger.Warn("log housekeeping failed", "partition", r.key.String(), "err", err)
 	}
+}
+
+// trimBelowFloor does not wait for a retention pass, because erasure has a deadline.
+func (m *Manager) trimBelowFloor(r *replica) error {
+	removed, bytes, err := r.p.TrimBelowFloor()
+	m.countRemoved(r, removed, bytes, cleaner.ReasonFloor)
+	return err
 }
 
 // runRetention runs a pass over every replica every log.retention.check.interval.ms.
@@ -186,7 +196,7 @@ func (m *Manager) retainOne(r *replica) (future int) {
 
 // retain runs one pass over one replica.
 func (m *Manager) retain(r *replica) (future int, err error) {
-	if r.p.Settings().CleanupPolicy.Delete() {
+	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.CheckTimes(); err != nil {
 			return 0, err
 		}
@@ -275,7 +285,7 @@ func (m *Manager) Outlook(tp cluster.TopicPartition) (Outlook, error) {
 	var o Outlook
 	o.Plan, o.Status = m.plan(r, false)
 	o.Settings = r.p.Settings()
-	if o.Settings.CleanupPolicy.Compact() && !o.Settings.Tiered {
+	if compacts(o.Settings) {
 		o.Compaction = m.compactionOutlook(tp)
 	}
 	if n := len(o.Status.Segments); n > 0 {

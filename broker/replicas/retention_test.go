@@ -210,6 +210,8 @@ func (r *tier) EpochEnd(cluster.TopicPartition, cluster.LeaderEpoch) (cluster.Le
 	return cluster.NoLeaderEpoch, cluster.NoOffset, false
 }
 
+func (r *tier) Importing(cluster.TopicPartition) bool { return false }
+
 func (r *tier) Floor(cluster.TopicPartition) cluster.Offset { return 0 }
 
 func (r *tier) State(context.Context, cluster.TopicPartition) (partition.RemoteState, error) {

@@ -18,7 +18,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 			}
 		},
 		Replication: replicated{n.replication}, ISR: n.replication,
-		Hosting: n.coordinated, Index: n.keyIndex, OnCompaction: scheduler.compacting,
+		Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: scheduler.compacting,
 		OnOffer: func(tp cluster.TopicPartition) {
 			if a := n.offers.Load(); a != nil {
 				a.Wake(tp)

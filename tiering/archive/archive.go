@@ -14,6 +14,7 @@ import (
 	"strandline/broker/producerstate"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/disk"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -36,6 +37,15 @@ type Replica interface {
 	AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error)
 	BatchBase(offset cluster.Offset) (cluster.Offset, error)
 	Status() partition.Status
+	Leading() (cluster.LeaderEpoch, bool)
+	LocalLogStartOffset() cluster.Offset
+	// CompactedBelow and CompactedTombstonesBelow bound what local compaction may have
+	// changed, and the tombstones and markers that it may have removed.
+	CompactedBelow() cluster.Offset
+	CompactedTombstonesBelow() cluster.Offset
+	// SealForImport seals the active segment, and returns the log end offset with the
+	// leader epoch.
+	SealForImport() (cluster.Offset, cluster.LeaderEpoch, error)
 }
 
 // Step names passed to Config.Hook in the middle of each step.
@@ -67,6 +77,9 @@ type Config struct {
 	// Permit returns why nothing may be uploaded now, or nil. It logs the cause itself.
 	// Nil: uploads are always permitted.
 	Permit func() error
+	// Scratch returns a temporary file for a key block of at most so many bytes. Closing
+	// the file removes it. If it is nil or fails, the object has no key block.
+	Scratch func(bytes int64) (disk.File, error)
 	// Workers bounds the uploads at a time.
 	Workers int
 	// Interval is how often all partitions are looked at, and how long after
@@ -301,9 +314,8 @@ func (a *Archiver) hasWork(r Replica) bool {
 	if !s.Tiered || s.TierCopyDisabled {
 		return false
 	}
-	sum, _ := a.cfg.Catalog.Summary(r.TopicPartition())
-	segments, _ := r.Archivable(sum.RemoteEnd)
-	return len(segments) > 0
+	now := a.situationOf(r)
+	return len(now.offered) > 0 || now.importDue()
 }
 
 // labour is one worker: one segment of one partition at a time.

@@ -23,6 +23,14 @@ type situation struct {
 	// the size of the local log past the last of them.
 	offered   []locallog.SegmentInfo
 	tailBytes int64
+
+	leading bool
+	epoch   cluster.LeaderEpoch
+	// localStart is the first offset on this replica's disk.
+	localStart cluster.Offset
+	// compactedBelow and tombstonesBelow bound what local compaction may have changed,
+	// and the tombstones and markers that it may have removed.
+	compactedBelow, tombstonesBelow cluster.Offset
 }
 
 // action is the next step for a partition.
@@ -32,11 +40,25 @@ const (
 	nothing action = iota
 	align          // tell the catalog where the log starts
 	upload         // the first segment offered, from RemoteEndOffset on
+	begin          // an import of this replica's log
+	refuse         // an import is due, and this replica lacks the head of the log
 )
 
 // decide gives the next action.
 func decide(s situation) action {
-	if !s.settings.Tiered || s.settings.TierCopyDisabled || len(s.offered) == 0 {
+	if !s.settings.Tiered || s.settings.TierCopyDisabled {
+		return nothing
+	}
+	switch {
+	case !s.importDue():
+	case s.logStart > s.summary.LogStart:
+		return align
+	case s.whole():
+		return begin
+	default:
+		return refuse
+	}
+	if len(s.offered) == 0 {
 		return nothing
 	}
 	first := s.offered[0]
@@ -53,6 +75,28 @@ func decide(s situation) action {
 	return upload
 }
 
+// importDue reports whether the leader must begin an import before it uploads (A8). The
+// controller demands one when it tiers a compacted topic. Only the logs show that a topic
+// was compacted earlier.
+func (s situation) importDue() bool {
+	sum := s.summary
+	end := max(sum.RemoteEnd, sum.LogStart, s.logStart)
+	switch {
+	case !s.leading:
+		return false
+	case sum.Importing():
+		return sum.ImportEpoch != s.epoch
+	case sum.LiveCount == 0:
+		return s.compactedBelow > end && s.whole()
+	}
+	// The objects are from a replica that was never compacted, and may hold values whose
+	// tombstones this log has lost. They can be replaced as long as none is rewritten.
+	return s.tombstonesBelow > end && s.whole() && sum.Floor <= sum.LogStart
+}
+
+// whole reports whether the replica has the log from its start.
+func (s situation) whole() bool { return s.localStart <= max(s.logStart, s.summary.LogStart) }
+
 // lostBatch tells whether the batch is gone at whose start uploads were to go on,
 // with nothing above the log start lost: the local log was, and began anew at the
 // log start in its middle.
@@ -63,10 +107,11 @@ func (s situation) lostBatch(firstLocal cluster.Offset) bool {
 // waits tells whether the segment's upload is put off (remote.copy.lag): until
 // it is old enough, or enough of the log follows it, whatever comes first, and
 // at the latest until local retention wants it gone. later is the size of the
-// log after it.
+// log after it. Imports and max.compaction.lag.ms do not wait.
 func (s situation) waits(segment locallog.SegmentInfo, later int64) bool {
 	lag, bytes := s.settings.TierCopyLag, s.settings.TierCopyLagBytes
-	if lag == 0 || bytes == 0 {
+	erases := s.settings.TierCompacted && s.settings.MaxCompactionLag < config.Forever
+	if lag == 0 || bytes == 0 || erases || s.summary.Importing() {
 		return false
 	}
 	if bytes > 0 && later >= bytes || later >= s.settings.LocalRetentionBytes {

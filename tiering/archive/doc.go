@@ -20,6 +20,10 @@
 //     its worker and retries indefinitely with its own backoff.
 //   - A6 A store that does not answer delays nothing but uploads.
 //   - A7 Replicas roll at different offsets, so an upload may start inside a segment.
+//   - A8 Replicas compact their logs independently, so one may hold a value whose
+//     tombstone another has removed. The compacted part of a log therefore comes from
+//     one replica under one leader epoch, in an import.
+//   - A9 Segments of a compacted topic are uploaded as written, with a key block.
 //
 // Goroutines: a scheduler, Config.Workers workers, and four that probe, ping,
 // watch and inspect the store; Close cancels them and waits.

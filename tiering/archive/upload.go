@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
+	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/planted"
 	"strandline/metadata/request"
@@ -22,6 +23,9 @@ const submitTimeout = 30 * time.Second
 
 // uploadMinTime is how much of an intent's time must be left to try it again.
 const uploadMinTime = 50 * time.Millisecond
+
+// keyBlockShare is how many times larger than its key block a segment is at least.
+const keyBlockShare = 5
 
 // errWithheld wraps a refusal of Config.Permit.
 var errWithheld = errors.New("uploads wait")
@@ -47,10 +51,8 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	if !ok {
 		return false, nil
 	}
-	s := situation{now: a.cfg.Now(), settings: r.Settings(), logStart: r.LogStartOffset()}
-	s.summary, _ = a.cfg.Catalog.Summary(t.tp)
-	var epoch cluster.LeaderEpoch
-	s.offered, epoch = r.Archivable(s.summary.RemoteEnd)
+	s := a.situationOf(r)
+	epoch := s.epoch
 	if len(s.offered) > 0 {
 		s.tailBytes = tailBytes(r, s.offered[len(s.offered)-1].Next)
 	} else if st := r.Status(); st.Leading && st.PendingSegments > 0 {
@@ -68,6 +70,10 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	switch decide(s) {
 	case align:
 		return true, a.align(ctx, r, epoch, s.logStart)
+	case begin:
+		return a.beginImport(ctx, t, r, s)
+	case refuse:
+		return false, errShortLeader(s)
 	case upload:
 		if err := a.health.Err(); err != nil {
 			return false, err
@@ -75,7 +81,11 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 		if err := a.cfg.Permit(); err != nil {
 			return false, fmt.Errorf("%w: %w", errWithheld, err)
 		}
-		err := a.copy(ctx, t, r, s.offered[0], s.summary.RemoteEnd, epoch)
+		segment, found, err := firstWithBatches(r, s.offered, s.summary.RemoteEnd)
+		if !found {
+			return false, err
+		}
+		err = a.copy(ctx, t, r, segment, s.summary, epoch)
 		if errors.Is(err, request.ErrFencedLeaderEpoch) {
 			a.cfg.Logger.Debug("an upload ends with its leader epoch", "partition", t.tp, "why", err)
 			return false, nil // the next leader takes over
@@ -87,6 +97,18 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 		return true, err
 	}
 	return false, nil
+}
+
+func (a *Archiver) situationOf(r Replica) situation {
+	s := situation{now: a.cfg.Now(), settings: r.Settings(), localStart: r.LocalLogStartOffset(), logStart: r.LogStartOffset()}
+	s.compactedBelow, s.tombstonesBelow = r.CompactedBelow(), r.CompactedTombstonesBelow()
+	s.summary, _ = a.cfg.Catalog.Summary(r.TopicPartition())
+	s.offered, s.epoch = r.Archivable(s.summary.RemoteEnd)
+	epoch, leads := r.Leading()
+	if s.leading = leads; epoch != s.epoch { // elected or deposed in between
+		s.leading, s.offered = false, nil
+	}
+	return s
 }
 
 // overtaken reports whether a planned upload has become unnecessary. Its records
@@ -131,8 +153,9 @@ func (a *Archiver) align(ctx context.Context, r Replica, epoch cluster.LeaderEpo
 	return nil
 }
 
-// copy uploads and publishes [from, segment.Next).
-func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallog.SegmentInfo, from cluster.Offset, epoch cluster.LeaderEpoch) error {
+// copy uploads and publishes [sum.RemoteEnd, segment.Next).
+func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallog.SegmentInfo, sum catalog.Summary, epoch cluster.LeaderEpoch) error {
+	from := sum.RemoteEnd
 	layout, err := a.cfg.Ownership.Check(ctx)
 	if err != nil {
 		a.health.failed(err)
@@ -156,9 +179,17 @@ func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallo
 		return err
 	}
 	defer view.Release() // the object reads its batches from the file
-	object, err := a.build(uploadCtx, r, view, in)
+	source := segmentobject.Source{Imported: sum.Importing()}
+	compacted := r.Settings().TierCompacted
+	if compacted && a.cfg.Scratch != nil {
+		if scratch, err := a.cfg.Scratch(view.Bytes / keyBlockShare); err == nil {
+			defer func() { _ = scratch.Close() }()
+			source.KeyScratch = scratch
+		}
+	}
+	object, err := a.build(uploadCtx, r, view, in, source)
 	if err == nil {
-		err = a.put(uploadCtx, in.span.Key, object)
+		err = a.put(uploadCtx, in.span.Key, object, compacted)
 	}
 	if err != nil {
 		// An upload left in the store can be aborted only under a key that never
@@ -226,7 +257,8 @@ func (a *Archiver) abandon(ctx context.Context, t *task) {
 	t.intent = nil
 }
 
-func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedView, in *intent) (*segmentobject.Object, error) {
+// build makes the object. It takes only KeyScratch and Imported from form.
+func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedView, in *intent, form segmentobject.Source) (*segmentobject.Object, error) {
 	file := view.Handle.File()
 	position, err := positionOf(file, view.Bytes, max(in.span.Base, view.Base))
 	if err != nil {
@@ -242,7 +274,7 @@ func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedVi
 		Base: in.span.Base, End: in.span.End, LeaderEpoch: in.epoch,
 		Batches: file, Position: position, Bytes: view.Bytes - position,
 		Aborted: aborted, ProducerSnapshot: view.ProducerSnapshot, Epochs: view.Epochs,
-		Created: in.created,
+		Created: in.created, KeyScratch: form.KeyScratch, Imported: form.Imported,
 		// The object also covers lost offsets next to it, so that uploads can go on (I4).
 		Sparse: in.span.Base < view.Base || view.EndsEarly,
 	}
@@ -254,6 +286,31 @@ func (a *Archiver) build(ctx context.Context, r Replica, view *locallog.SealedVi
 		return segmentobject.Build(ctx, source)
 	}
 	return object, err
+}
+
+// errNoBatch means that a segment's batches end before an offset.
+var errNoBatch = fmt.Errorf("%w: the segment has no more batches", ErrGap)
+
+// firstWithBatches returns the first segment with a batch at or after an offset. The
+// segments before it were emptied by compaction, and join its object.
+func firstWithBatches(r Replica, offered []locallog.SegmentInfo, from cluster.Offset) (_ locallog.SegmentInfo, found bool, _ error) {
+	for _, segment := range offered {
+		if segment.Base >= from {
+			if segment.Bytes > 0 {
+				return segment, true, nil
+			}
+			continue
+		}
+		view, err := r.OpenSealed(segment.Base)
+		if err != nil {
+			return segment, false, err
+		}
+		_, err = positionOf(view.Handle.File(), view.Bytes, from)
+		if view.Release(); !errors.Is(err, errNoBatch) {
+			return segment, true, nil // the upload reports any other error
+		}
+	}
+	return locallog.SegmentInfo{}, false, nil
 }
 
 // positionOf finds the first batch at or after an offset, which must not cut one (A2).
@@ -268,17 +325,19 @@ func positionOf(file io.ReaderAt, size int64, base cluster.Offset) (int64, error
 			return position, nil
 		}
 		if b.NextOffset() > base || b.Bytes() < recordbatch.HeaderBytes {
-			break
+			return 0, fmt.Errorf("%w: no batch starts at the remote end offset %d", ErrGap, base)
 		}
 		position += int64(b.Bytes())
 	}
-	return 0, fmt.Errorf("%w: no batch starts at the remote end offset %d", ErrGap, base)
+	return 0, errNoBatch
 }
 
 // put uploads an object. An object of the same key is this one, of an attempt
 // whose answer was lost, or it is not ours.
-func (a *Archiver) put(ctx context.Context, key string, object *segmentobject.Object) error {
-	_, err := a.cfg.Store.Put(ctx, key, object, object.PutOptions())
+func (a *Archiver) put(ctx context.Context, key string, object *segmentobject.Object, compacted bool) error {
+	options := object.PutOptions()
+	options.DefaultClass = compacted
+	_, err := a.cfg.Store.Put(ctx, key, object, options)
 	if errors.Is(err, objstore.ErrExists) {
 		same, serr := objstore.SameObject(ctx, a.cfg.Store, key, object.Size(), object.Summary().CRC32C)
 		switch {

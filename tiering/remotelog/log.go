@@ -178,10 +178,20 @@ func (l *Log) Floor(tp cluster.TopicPartition) cluster.Offset {
 	return sum.Floor
 }
 
-// LogStartOffset implements partition.RemoteLog.
+// Importing implements partition.RemoteLog.
+func (l *Log) Importing(tp cluster.TopicPartition) bool {
+	sum, _ := l.cfg.Catalog.Summary(tp)
+	return sum.Importing()
+}
+
+// LogStartOffset implements partition.RemoteLog. The controller's demand for an import
+// creates an entry without knowing where the log starts. Until a leader has said so, the
+// replicas' checkpoints stay valid.
 func (l *Log) LogStartOffset(tp cluster.TopicPartition) (cluster.Offset, bool) {
 	sum, ok := l.cfg.Catalog.Summary(tp)
-	return sum.LogStart, ok
+	begun := sum.Importing() && sum.ImportEnd != catalog.ImportEndUnknown
+	untold := sum.Generation > 0 && sum.LogStart == 0 && sum.RemoteEnd == 0 && !begun
+	return sum.LogStart, ok && !untold
 }
 
 // LiveBytes implements partition.RemoteLog: the record batches alone, which is

@@ -52,9 +52,11 @@ type Replica struct {
 	leading  bool
 	start    cluster.Offset
 	stable   cluster.Offset
-	segments []*Segment
-	rng      *rand.Rand
-	clock    int64
+	// compacted and purged are CompactedBelow and CompactedTombstonesBelow.
+	compacted, purged cluster.Offset
+	segments          []*Segment
+	rng               *rand.Rand
+	clock             int64
 }
 
 // NewReplica returns an empty leader under epoch 1 of a tiered topic without
@@ -151,6 +153,16 @@ func (r *Replica) SetStart(o cluster.Offset) { r.set(func() { r.start = o }) }
 // Change changes the settings.
 func (r *Replica) Change(f func(*config.Topic)) { r.set(func() { f(&r.settings) }) }
 
+// SetCompacted says how far local compaction has changed the log and removed tombstones.
+func (r *Replica) SetCompacted(below, tombstonesBelow cluster.Offset) {
+	r.set(func() { r.compacted, r.purged = below, tombstonesBelow })
+}
+
+// KeepBatches removes all but the first batches of a segment, as compaction may.
+func (r *Replica) KeepBatches(s *Segment, count int) {
+	r.set(func() { s.Bytes, s.Batches = s.Batches[count].Position, s.Batches[:count] })
+}
+
 // DropLocal removes the segments that end at or below an offset from the local
 // log.
 func (r *Replica) DropLocal(below cluster.Offset) {
@@ -196,6 +208,36 @@ func (r *Replica) LogStartOffset() cluster.Offset {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.start
+}
+
+func (r *Replica) LocalLogStartOffset() cluster.Offset {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.segments) == 0 {
+		return r.start
+	}
+	return max(r.start, r.segments[0].Base)
+}
+
+func (r *Replica) CompactedBelow() cluster.Offset {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.compacted
+}
+
+func (r *Replica) CompactedTombstonesBelow() cluster.Offset {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.purged
+}
+
+func (r *Replica) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.leading {
+		return cluster.NoOffset, cluster.NoLeaderEpoch, partition.ErrNotLeader
+	}
+	return r.endLocked(), r.epoch, nil
 }
 
 func (r *Replica) Leading() (cluster.LeaderEpoch, bool) {

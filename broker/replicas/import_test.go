@@ -1,0 +1,99 @@
+package replicas
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/locallog"
+	"strandline/broker/recordbatch"
+	"strandline/broker/segment"
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/disk"
+	"strandline/metadata/image"
+)
+
+// tier switches a topic's tier on.
+func (c *controller) tier(topic cluster.TopicID) {
+	c.apply(command.ConfigsChanged{Topic: topic, Broker: cluster.NoBroker, Changes: []command.ConfigChange{{Key: "remote.storage.enable", Value: "true"}}})
+}
+
+func TestTombstonesGoOnlyOnceTheControllerConfirmsAnUntieredTopic(t *testing.T) {
+	for _, tiered := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := compacting(t, disk.NewCrash(1), newController(t), map[string]string{"log.cleaner.backoff.ms": "1000"})
+			defer n.stop()
+			configs := compacted("compact")
+			configs["delete.retention.ms"] = "1000"
+			topic := n.ctl.create("t", 1, configs)
+			var reachable atomic.Bool
+			n.catchUp = func(context.Context) error {
+				if !reachable.Load() {
+					return errors.New("no controller")
+				}
+				if tiered {
+					n.ctl.tier(topic)
+				}
+				return nil
+			}
+			synctest.Wait()
+			p, tombstone := n.get(topic, 0), recordbatch.NewBuilder(recordbatch.Options{})
+			n.keys(topic, "a")
+			tombstone.Add(time.Now().UnixMilli(), []byte("a"), nil)
+			_, err := produce(p, tombstone.Build())
+			require.NoError(t, err)
+			n.keys(topic, "b")
+			require.NoError(t, p.Roll())
+			rounds(10 * time.Second)
+			require.Equal(t, []cluster.Offset{1, 2}, n.offsets(topic))
+			reachable.Store(true)
+			rounds(10 * time.Second)
+			require.Equal(t, tiered, len(n.offsets(topic)) == 2)
+			require.Zero(t, n.m.CompactionStats().Failures)
+		})
+	}
+}
+
+func TestGapInATieredLogIsALossOnlyAboveTheCompactedPart(t *testing.T) {
+	for _, lose := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := disk.NewCrash(1)
+			n := compacting(t, fs, newController(t), map[string]string{"log.cleaner.backoff.ms": "1000"})
+			n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
+			tp := cluster.TopicPartition{Topic: n.ctl.create("t", 1, compacted("compact"))}
+			n.ctl.place(tp, self, self, peer)
+			p := n.get(tp.Topic, 0)
+			write := func(keys ...string) (base cluster.Offset) {
+				base = p.LogEndOffset()
+				n.keys(tp.Topic, keys...)
+				require.NoError(t, p.Roll())
+				return base
+			}
+			write("a", "b", "c", "d", "e", "x", "x")
+			write("f", "g", "h", "i", "j", "k", "x")
+			rounds(time.Second)
+			n.ctl.tier(tp.Topic)
+			synctest.Wait()
+			write("l")
+			lost := write("m")
+			write("n")
+			n.stop()
+			if lose {
+				require.NoError(t, fs.Remove(oneDir+"/t-0/"+segment.Name(lost, segment.LogSuffix)))
+			}
+			n = n.next(fs)
+			require.Equal(t, lose, len(n.m.Incomplete()) == 1)
+			_, err := n.get(tp.Topic, 0).Copying(func(l *locallog.Log) error {
+				require.Len(t, l.Missing(), len(l.Lost())+1, "compaction has left a gap")
+				return nil
+			})
+			require.NoError(t, err)
+		})
+	}
+}

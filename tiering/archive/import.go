@@ -1,0 +1,44 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/broker/partition"
+	"strandline/metadata/request"
+)
+
+// beginImport has the catalog discard the partition's objects and expect this leader's
+// log, up to its present end (A8).
+func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situation) (more bool, err error) {
+	base, err := r.BatchBase(s.summary.LogStart)
+	if err != nil {
+		return false, err
+	}
+	end, epoch, err := r.SealForImport()
+	if errors.Is(err, partition.ErrNotLeader) || err == nil && epoch != s.epoch {
+		return true, nil // decide again
+	}
+	if err == nil {
+		a.abandon(ctx, t)
+		err = a.submit(ctx, request.BeginImport{Partition: t.tp, LeaderEpoch: epoch, Base: base, End: end})
+	}
+	switch {
+	case errors.Is(err, request.ErrFencedLeaderEpoch):
+		return false, nil // the next leader begins its own
+	case err != nil:
+		return false, fmt.Errorf("begin the import of the compacted log: %w", err)
+	}
+	a.cfg.Logger.Info("the import of a compacted log into the tier begins; it starts again if the leader changes",
+		"topic", r.Topic(), "partition", t.tp.Partition, "from", base, "end_offset", end)
+	return true, nil
+}
+
+// errShortLeader explains why an import cannot begin. Going on would lose offsets that
+// another replica may have.
+func errShortLeader(s situation) error {
+	return fmt.Errorf("the import of the compacted log waits, because this replica lacks the offsets %d to %d: "+
+		"elect a replica that has them; if none does, add delete to cleanup.policy and delete the records below offset %d",
+		s.summary.LogStart, s.localStart-1, s.localStart)
+}
