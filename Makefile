@@ -61,7 +61,7 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 	  --set remote.cache.dir=./data/cache \
 	  --set "remote.store.url=file://$$(pwd -P | sed 's/%/%25/g; s/#/%23/g; s/?/%3F/g')/data/tier" \
 	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 \
-	  --set log.local.retention.bytes=4194304 \
+	  --set log.local.retention.bytes=4194304 --set log.remote.storage.compacted.enable=true \
 	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 --set remote.log.manager.task.interval.ms=1000 \
 	  --set log.cleaner.backoff.ms=2000 --set group.initial.rebalance.delay.ms=0
 

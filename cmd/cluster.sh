@@ -58,6 +58,7 @@ remote.store.url=file://$(printf %s "$root" | sed 's/%/%25/g; s/#/%23/g; s/?/%3F
 log.segment.bytes=1048576
 log.roll.ms=10000
 log.local.retention.bytes=4194304
+log.remote.storage.compacted.enable=true
 log.initial.task.delay.ms=1000
 log.retention.check.interval.ms=2000
 remote.log.manager.task.interval.ms=1000
