@@ -51,6 +51,7 @@ const (
 	ReasonLocalAge     Reason = "in the remote tier and older than local.retention.ms"
 	ReasonLocalBytes   Reason = "in the remote tier and beyond local.retention.bytes"
 	ReasonDiskPressure Reason = "in the remote tier and free disk space is below disk.reserved.bytes"
+	ReasonRoom         Reason = "in the remote tier and a rewrite needs the room"
 	ReasonFloor        Reason = "compacted in the remote tier"
 )
 

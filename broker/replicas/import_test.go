@@ -3,6 +3,7 @@ package replicas
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -96,4 +97,61 @@ func TestGapInATieredLogIsALossOnlyAboveTheCompactedPart(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
+}
+
+// tableDisk has room for as many bytes beside the segments of t-0.
+type tableDisk struct {
+	disk.FS
+	spare *atomic.Int64
+}
+
+func (d tableDisk) Usage(dir string) (disk.Usage, error) {
+	u := disk.Usage{FreeBytes: d.spare.Load(), TotalBytes: 1 << 40}
+	if dir == "/elsewhere" {
+		u.TotalBytes++
+	}
+	names, _ := d.List(oneDir + "/t-0")
+	for _, name := range names {
+		if info, err := d.Stat(oneDir + "/t-0/" + name); err == nil && strings.Contains(name, segment.LogSuffix) {
+			u.FreeBytes -= info.Bytes
+		}
+	}
+	return u, nil
+}
+
+func TestCompactedTieredLogLeavesTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var spare atomic.Int64
+		spare.Store(1 << 30)
+		ctl, remote := newController(t), &tier{}
+		n := tieredNode(t, tableDisk{disk.NewCrash(1), &spare}, ctl, remote)
+		defer n.stop()
+		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.CompactionLevel})
+		topic := ctl.create("t", 1, map[string]string{"cleanup.policy": "compact", "remote.storage.enable": "true", "local.retention.ms": "3600000"})
+		synctest.Wait()
+		p, reserve := n.get(topic, 0), n.m.cfg.Broker.DiskReservedBytes
+		for range 9 {
+			n.keys(topic, "a")
+			require.NoError(t, p.Roll())
+		}
+		requireLocalFrom := func(want cluster.Offset, why string) {
+			pass()
+			require.Equal(t, want, p.LocalLogStartOffset(), why)
+			require.Zero(t, p.LogStartOffset())
+		}
+		remote.set(8)
+		require.False(t, n.m.compactable(p.TopicPartition(), n.m.lookup(p.TopicPartition())))
+		requireLocalFrom(0, "local retention keeps it")
+
+		spare.Store(reserve + reserve/2 + p.LocalBytes() - 1)
+		requireLocalFrom(1, "disk pressure")
+		n.m.MakeRoom("/elsewhere", reserve)
+		requireLocalFrom(1, "another disk gains nothing")
+		n.m.MakeRoom("/data/cache", reserve/2+p.LocalBytes()/8)
+		requireLocalFrom(2, "a rewrite needs room")
+		remote.floor.Store(4)
+		requireLocalFrom(4, "the floor")
+		time.Sleep(time.Hour)
+		requireLocalFrom(8, "local retention removes what is uploaded")
+	})
 }

@@ -153,6 +153,8 @@ func TestFutureStamp(t *testing.T) {
 
 // tier is a catalog in memory: enough to trim by.
 type tier struct {
+	floor atomic.Int64
+
 	mu         sync.Mutex
 	known      bool
 	start, end cluster.Offset
@@ -212,7 +214,7 @@ func (r *tier) EpochEnd(cluster.TopicPartition, cluster.LeaderEpoch) (cluster.Le
 
 func (r *tier) Importing(cluster.TopicPartition) bool { return false }
 
-func (r *tier) Floor(cluster.TopicPartition) cluster.Offset { return 0 }
+func (r *tier) Floor(cluster.TopicPartition) cluster.Offset { return cluster.Offset(r.floor.Load()) }
 
 func (r *tier) State(context.Context, cluster.TopicPartition) (partition.RemoteState, error) {
 	return partition.RemoteState{}, errNoObjects

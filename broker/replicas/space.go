@@ -207,12 +207,7 @@ func (m *Manager) largestTopic(d *dir) (string, int64) {
 // that they can be uploaded.
 func (m *Manager) relieve(d *dir) {
 	m.hasten(d)
-	var here []*replica
-	for _, r := range m.replicas() {
-		if r.dir == d && r.p != nil {
-			here = append(here, r)
-		}
-	}
+	here := m.replicasIn(d)
 	for _, r := range here {
 		if m.ctx.Err() != nil {
 			return
@@ -235,6 +230,34 @@ func (m *Manager) relieve(d *dir) {
 		s := r.p.Status()
 		if n := len(s.Segments); s.Tiered && s.Leading && n > 0 && s.Segments[n-1].Bytes >= sealBytesMin {
 			_ = r.p.Roll()
+		}
+	}
+}
+
+func (m *Manager) replicasIn(d *dir) (here []*replica) {
+	for _, r := range m.replicas() {
+		if r.dir == d && r.p != nil {
+			here = append(here, r)
+		}
+	}
+	return here
+}
+
+// MakeRoom removes uploaded segments, oldest first, until another directory has so many
+// bytes beyond the reserve. Local retention alone may keep a shared disk too full for
+// ever. Only log directories on a file system of the same size give way.
+func (m *Manager) MakeRoom(other string, bytes int64) {
+	theirs, err := m.fs.Usage(other)
+	for _, d := range m.cfg.Dirs.dirs {
+		if err != nil || d.offlineErr() != nil || d.totalBytes.Load() != theirs.TotalBytes {
+			continue
+		}
+		for _, l := range m.leaving(m.replicasIn(d)) {
+			if usage, err := m.fs.Usage(d.path); err != nil || usage.FreeBytes-bytes >= m.cfg.Broker.DiskReservedBytes {
+				break
+			}
+			l.removal.Reason = cleaner.ReasonRoom
+			m.leave(l)
 		}
 	}
 }

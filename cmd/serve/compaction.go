@@ -36,6 +36,7 @@ func (n *Node) startCompactor(context.Context) error {
 	n.compactor = tiercompaction.New(tiercompaction.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
 		Scratch: n.scratch, ScratchRoom: n.scratchRoom, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
+		MakeRoom: func(bytes int64) { n.replicas.MakeRoom(b.Cache.Dir, bytes) },
 		Replicas: n.compactable, Cleaner: n.replicas.CleanerConfig, MayRewrite: n.mayRewrite, Pace: n.replicas.PaceCompaction,
 		IndexRoom: n.replicas.IndexRoom, OnBusy: scheduler.compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})

@@ -47,6 +47,8 @@ type Config struct {
 	// closed. ScratchRoom is how many bytes such files may take now.
 	Scratch     func(bytes int64) (disk.File, error)
 	ScratchRoom func() int64
+	// MakeRoom, if set, tries to raise ScratchRoom to so many bytes.
+	MakeRoom func(bytes int64)
 	// UploadDeadline is when an upload is cancelled; its intent lasts longer.
 	UploadDeadline time.Duration
 	// DeleteDelay is remote.object.delete.delay.ms.

@@ -2,6 +2,7 @@ package compaction
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"strandline/metadata/cluster"
@@ -138,6 +139,17 @@ func (s *situation) worthCleaning() (to cluster.Offset) {
 type job struct {
 	first, next int
 	reason      reason
+}
+
+// smallestOutput returns the room that lets one of the due rewrites run.
+func (s *situation) smallestOutput() int64 {
+	least := int64(math.MaxInt64)
+	for i, r := range s.reasons() {
+		if o := &s.objects[i]; r != noReason {
+			least = min(least, o.bytes()-s.dead(o))
+		}
+	}
+	return least
 }
 
 // toRewrite returns the most urgent rewrite. Without one, its reason is noReason, and

@@ -75,6 +75,11 @@ func (t *turn) run(ctx context.Context) (err error) {
 		}
 	}
 	job, cramped := t.s.toRewrite()
+	if cramped && t.cfg.MakeRoom != nil {
+		t.cfg.MakeRoom((t.s.smallestOutput()/5 + 1) * 6)
+		t.s.outputRoom = t.outputRoom()
+		job, cramped = t.s.toRewrite()
+	}
 	if job.reason != noReason {
 		if err := t.rewrite(ctx, job); err != nil {
 			return err
@@ -91,6 +96,9 @@ func (t *turn) run(ctx context.Context) (err error) {
 	return nil
 }
 
+// outputRoom leaves room for a key block, which may add a fifth.
+func (t *turn) outputRoom() int64 { return t.cfg.ScratchRoom() / 6 * 5 }
+
 // look reads the situation from one snapshot of the catalog and from the key index.
 func (t *turn) look() error {
 	summary, segments, err := t.cfg.Catalog.Snapshot(t.task.tp, 0)
@@ -106,8 +114,7 @@ func (t *turn) look() error {
 	}
 	t.s = situation{
 		now: t.cfg.Now(), settings: t.replica.Settings(), deleteDelay: t.cfg.DeleteDelay, summary: summary,
-		position: t.index.Position().Offset, indexRoom: t.cfg.IndexRoom(),
-		outputRoom: t.cfg.ScratchRoom() / 6 * 5, // a key block may add a fifth
+		position: t.index.Position().Offset, indexRoom: t.cfg.IndexRoom(), outputRoom: t.outputRoom(),
 	}
 	if !t.s.settings.TierCompacted {
 		return errOvertaken
