@@ -33,7 +33,7 @@ func (n *Node) startArchive(context.Context) error {
 		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return n.meta.Image().TopicByID(id) },
 		Subscribe: n.meta.Subscribe, Replicas: n.sweepable, ClusterID: n.meta.ClusterID(),
 		Responsible: n.sweepsDeletedTopics, Clustered: n.clustered, Confirm: n.confirmSweep,
-		Dropped: n.cache.Drop, Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
+		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
 		RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.sweeper.Collectors()...)

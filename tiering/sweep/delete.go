@@ -119,7 +119,6 @@ func (s *Sweeper) deleteObjects(ctx context.Context, tp cluster.TopicPartition, 
 	for _, key := range deleted {
 		seg := byKey[key]
 		ids = append(ids, seg.ID)
-		s.cfg.Dropped(seg.ID)
 		if seg.State == catalog.Started {
 			s.parts.addKey(key)
 		}

@@ -60,8 +60,6 @@ type Config struct {
 	// committed at the call, and this broker may change the store. A cluster needs it.
 	Confirm   func(ctx context.Context) error
 	ClusterID string
-	// Dropped, if set, is called for each segment whose object was deleted.
-	Dropped func(id cluster.SegmentID)
 
 	Interval         time.Duration // remote.log.manager.task.interval.ms
 	ManifestInterval time.Duration // remote.manifest.interval.ms
@@ -82,9 +80,6 @@ func (c *Config) setDefaults() {
 	}
 	if c.ScrubInterval == 0 {
 		c.ScrubInterval = DefaultScrubInterval
-	}
-	if c.Dropped == nil {
-		c.Dropped = func(cluster.SegmentID) {}
 	}
 	if c.Clustered == nil {
 		c.Clustered = func() bool { return false }
