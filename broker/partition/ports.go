@@ -53,6 +53,10 @@ type RemoteRead struct {
 	MaxBytes    int
 	MinOneBatch bool // return the first batch even where it is larger than MaxBytes
 	Committed   bool // return the aborted transactions too
+	// SkipEmptied leaves out the batches without records of rewritten and imported
+	// objects, because several clients fail on them. One that ends at Bound is
+	// returned, alone: a consumer has no other way to reach the end.
+	SkipEmptied bool
 }
 
 // RemoteSlice is the result of a remote read. The caller owns the regions and

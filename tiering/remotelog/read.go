@@ -80,6 +80,11 @@ func twice(f func(final bool) error) error {
 }
 
 func (l *Log) readSegment(ctx context.Context, tp cluster.TopicPartition, seg catalog.Segment, rd partition.RemoteRead, final bool) (partition.RemoteSlice, error) {
+	rd.SkipEmptied = rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported)
+	if rd.SkipEmptied && seg.Object.RecordCount == 0 && seg.End < rd.Bound {
+		l.readers.skip(tp, rd.Offset, seg)
+		return partition.RemoteSlice{}, errPastLast
+	}
 	x, err := l.index(ctx, seg)
 	if err != nil {
 		return partition.RemoteSlice{}, err
@@ -108,6 +113,9 @@ func (l *Log) readSegment(ctx context.Context, tp cluster.TopicPartition, seg ca
 	if err != nil {
 		if sequential {
 			l.readers.put(tp, rd.Offset, reader)
+		}
+		if errors.Is(err, errPastLast) {
+			l.readers.skip(tp, rd.Offset, seg)
 		}
 		return partition.RemoteSlice{}, err
 	}
@@ -154,7 +162,9 @@ func (r *reading) slice(start, reach int64, rd partition.RemoteRead, sequential 
 	}
 	defer r.v.release()
 	w := r.walk(start)
-	first, err := r.find(w, func(b batch) bool { return b.next > rd.Offset })
+	first, err := r.find(w, func(b batch) bool {
+		return b.next > rd.Offset && (!rd.SkipEmptied || !b.emptied || b.next >= rd.Bound)
+	})
 	if err != nil {
 		return partition.RemoteSlice{}, 0, err
 	}
@@ -172,7 +182,7 @@ func (r *reading) slice(start, reach int64, rd partition.RemoteRead, sequential 
 		if errors.Is(err, io.EOF) && r.seg.End <= rd.Bound {
 			next = r.seg.End
 		}
-		if err != nil || b.end() > limit || b.next > rd.Bound {
+		if err != nil || b.end() > limit || b.next > rd.Bound || rd.SkipEmptied && b.emptied {
 			break
 		}
 		end, next = b.end(), b.next

@@ -62,6 +62,14 @@ func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset, seg catalog.
 	return w.reader, true
 }
 
+// skip moves the reader that waits at the offset, if any, to the segment's end. It keeps
+// its window, so reading ahead does not start anew.
+func (r *readers) skip(tp cluster.TopicPartition, o cluster.Offset, seg catalog.Segment) {
+	if rd, ok := r.take(tp, o, seg); ok {
+		r.put(tp, seg.End, reader{window: rd.window})
+	}
+}
+
 func (r *readers) put(tp cluster.TopicPartition, o cluster.Offset, rd reader) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -128,6 +128,52 @@ func TestLookupsOverRewrittenObjects(t *testing.T) {
 	})
 }
 
+func TestConsumersGetOnlyTheLastEmptiedBatch(t *testing.T) {
+	w := newWorld(t, 16<<20)
+	r := w.replica(0, 6, 3, 20)
+	old := w.live(r)
+	end := old[5].End
+	var kept []recordbatch.Batch
+	for i := range old {
+		w.swap(r, old[i:i+1], func(b recordbatch.Batch) bool {
+			keep := i%4 == 0 && b.NextOffset() < old[i].End
+			if keep {
+				kept = append(kept, bytes.Clone(b))
+			}
+			return keep
+		})
+	}
+	w.store.before = func(key string, _, _ int64) error {
+		if key == w.live(r)[2].Key {
+			t.Error("an object without records was read")
+		}
+		return nil
+	}
+	for from := range end {
+		var want, got []byte
+		for _, b := range kept {
+			if b.NextOffset() > from {
+				want = append(want, b...)
+			}
+		}
+		for o := from; ; {
+			s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: o, Bound: end, MaxBytes: 1 << 20, SkipEmptied: true})
+			require.NoError(t, err)
+			data := contents(t, s)
+			require.NotEmpty(t, data, "offset %d", o)
+			if o = s.NextOffset; o == end {
+				require.Len(t, data, recordbatch.HeaderBytes)
+				break
+			}
+			got = append(got, data...)
+		}
+		require.Equal(t, want, got, "from %d", from)
+	}
+	s, err := w.log.Read(t.Context(), r.TP, partition.RemoteRead{Offset: old[4].End - 1, Bound: end + 1, MaxBytes: 1 << 20, SkipEmptied: true})
+	require.NoError(t, err)
+	require.Equal(t, partition.RemoteSlice{NextOffset: end}, s, "the local log goes on")
+}
+
 func TestASwapDuringARead(t *testing.T) {
 	w := newWorld(t, 16<<20)
 	r := w.replica(0, 0, 0, 0)

@@ -83,6 +83,7 @@ type batch struct {
 	base, next      cluster.Offset
 	maxTimestamp    int64
 	leaderEpoch     cluster.LeaderEpoch
+	emptied         bool // it has no records
 }
 
 func (b batch) end() int64 { return b.position + b.bytes }
@@ -130,7 +131,7 @@ func (w *walker) next() (batch, error) {
 	b := batch{
 		position: w.position, bytes: int64(h.Bytes()),
 		base: h.BaseOffset(), next: h.NextOffset(),
-		maxTimestamp: h.MaxTimestamp(), leaderEpoch: h.PartitionLeaderEpoch(),
+		maxTimestamp: h.MaxTimestamp(), leaderEpoch: h.PartitionLeaderEpoch(), emptied: h.RecordCount() == 0,
 	}
 	if h.Magic() != 2 || b.bytes < recordbatch.HeaderBytes || b.end() > w.limit || b.base < w.lastNext || b.next <= b.base {
 		return batch{}, fmt.Errorf("%w: position %d", errMalformed, w.position)
