@@ -40,6 +40,7 @@ func (n *Node) startCompactor(context.Context) error {
 		Replicas: n.compactable, Cleaner: n.replicas.CleanerConfig, MayRewrite: n.mayRewrite, Pace: n.replicas.PaceCompaction,
 		IndexRoom: n.replicas.IndexRoom, OnBusy: scheduler.compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
+	n.registry.MustRegister(tierCompactionCollector{n.compactor})
 	n.compactor.Start()
 	n.onClose("compaction of objects", func(context.Context) error { return n.compactor.Close() })
 	return nil

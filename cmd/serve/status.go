@@ -71,6 +71,7 @@ type (
 		ReportedBy cluster.BrokerID `json:"reportedBy"` // the leader, if it answers
 
 		OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
+		TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
 	}
 	tierSegment struct {
 		Topic      string         `json:"topic"`
@@ -115,6 +116,7 @@ type (
 		Copies           []replicaState      `json:"copies"` // of the brokers that answered
 
 		OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
+		TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
 	}
 	replicaState struct {
 		Broker           cluster.BrokerID `json:"broker"`
@@ -156,7 +158,7 @@ func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 			Topic: s.Topic, Partition: s.Partition.Partition, LogStartOffset: s.LogStartOffset, LocalStartOffset: s.LocalLogStartOffset,
 			RemoteEndOffset: s.RemoteEndOffset, LogEndOffset: s.LogEndOffset, LocalBytes: s.LocalBytes, ReportedBy: cluster.BrokerID(n.cfg.Broker.NodeID),
 			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
-			OpenTransaction: openTransaction(&s, now),
+			OpenTransaction: openTransaction(&s, now), TierCompaction: n.tierCompaction(s.Partition, p.Settings()),
 		}
 		if u, ok := uploads[s.Partition]; ok {
 			t.LastError = u.LastError
@@ -323,7 +325,9 @@ func (n *Node) describePartition(t *image.Topic, index int32) partitionState {
 	p.HighWatermark, p.LogEndOffset, p.LocalBytes, p.RemoteBytes = s.HighWatermark, s.LogEndOffset, s.LocalBytes, summary.LiveBytes
 	p.Seals, p.NextRetention = seals(o, n.cfg.Now()), nextRetention(o)
 	p.OpenTransaction = openTransaction(&s, n.cfg.Now())
-	if c := o.Compaction; c != nil {
+	if p.TierCompaction = n.tierCompaction(tp, o.Settings); p.TierCompaction != nil {
+		p.Compaction = p.TierCompaction.Detail
+	} else if c := o.Compaction; c != nil {
 		p.Compaction = compaction(c, o.Settings)
 		if c.Seen {
 			p.DirtyRatio = &c.Dirt.Ratio

@@ -78,5 +78,5 @@ func tierCollectors() []prometheus.Collector {
 	c = append(c, remotelog.New(remotelog.Config{}).Collectors()...)
 	c = append(c, archive.New(archive.Config{}).Collectors()...)
 	c = append(c, sweep.New(sweep.Config{}).Collectors()...)
-	return c
+	return append(c, tierCompactionCollector{})
 }

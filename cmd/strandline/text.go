@@ -149,7 +149,7 @@ type footnotes struct{ failures }
 
 func (f *footnotes) note(topic string, partition int32, message string) {
 	if message != "" {
-		f.add(shown(topic), partition, errors.New(shown(strings.Join(strings.Fields(message), " "))))
+		f.add(shown(topic), partition, errors.New(shown(oneLine(message))))
 	}
 }
 

@@ -83,6 +83,7 @@ type tierPartition struct {
 	NextUpload           string  `json:"nextUpload"`
 
 	OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
+	TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
 }
 
 func tierStatus(ctx context.Context, c *clientFlags, args []string, prices config.Prices) (err error) {
@@ -169,6 +170,7 @@ func printTierPartitions(w io.Writer, partitions []tierPartition) {
 		sealed = sealed || p.RemoteSegments+p.PendingSegments > 0
 	}
 	notes.print(w)
+	printTierCompaction(w, partitions)
 	if !sealed {
 		fmt.Fprintf(w, "\nThe next segment leaves for the store when it reaches segment.bytes or segment.ms. To upload sooner:\n"+
 			"  strandline topic alter %s --config segment.ms=60000\n", partitions[0].Topic)

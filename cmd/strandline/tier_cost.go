@@ -19,7 +19,8 @@ import (
 
 func tierStatusHelp() string {
 	var help strings.Builder
-	help.WriteString("Show local and remote sizes, and when the next segment is uploaded.\n\n" +
+	help.WriteString("Show local and remote sizes, and when the next segment is uploaded.\n" +
+		"For a compacted topic, show live and dead bytes and what compaction does next.\n\n" +
 		"For a bucket, it also estimates the whole cluster's requests and cost a month.\n" +
 		"The prices are keys of the brokers, and a file given to --prices overrides them.\n" +
 		"The defaults are the dollar prices of S3 Standard in us-east-1:\n")

@@ -33,7 +33,7 @@ type partitionStatus struct {
 	RemoteBytes      int64  `json:"remoteBytes"`
 	Seals            string `json:"activeSegmentSeals"`
 	NextRetention    string `json:"nextRetention"`
-	// Compaction and DirtyRatio are there for compacted topics.
+	// Compaction and DirtyRatio are there for compacted topics, DirtyRatio for untiered ones only.
 	Compaction string   `json:"compaction,omitempty"`
 	DirtyRatio *float64 `json:"dirtyRatio,omitempty"`
 	Offline    string   `json:"offline,omitempty"` // the reason, if the partition is offline
@@ -43,6 +43,7 @@ type partitionStatus struct {
 	Copies   []replicaStatus `json:"copies"`
 
 	OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
+	TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
 }
 
 type replicaStatus struct {
@@ -159,7 +160,9 @@ func printTopic(s topicStatus) error {
 		if p.OpenTransaction != nil {
 			fmt.Fprintf(w, "\t%s\n", heldText(p.OpenTransaction))
 		}
-		if p.Compaction != "" {
+		if p.TierCompaction != nil {
+			describeTierCompaction(w, p.TierCompaction)
+		} else if p.Compaction != "" {
 			fmt.Fprintf(w, "\tcompaction: %s\n", p.Compaction)
 		}
 	}

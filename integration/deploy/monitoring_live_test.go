@@ -127,6 +127,7 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	// No broker hosts all of "single", so a coordinator has to ask for two of its ends.
 	c.CreateTopic("single", 3, 1)
 	c.CreateTopic("orders", 3, 3, "segment.bytes=12000000", "local.retention.bytes=1")
+	c.CreateTopic("table", 1, 3, "cleanup.policy=compact", "remote.storage.enable=true")
 	w := watchNodes(t, c.Nodes...)
 	w.alerts()
 
@@ -153,17 +154,18 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	remote := c.status("orders").Partitions[0].RemoteBytes
 	for query, want := range map[string][]float64{
 		"overview/Brokers serving/A": {3}, "overview/Nodes down/A": {0}, "overview/Object store/A": {1},
-		"overview/In the tier/A": {remote}, "overview/Topics/D": {0, remote}, "overview/Largest group lag/A": {151},
+		"overview/In the tier/A": {remote}, "overview/Topics/D": {0, 0, remote}, "overview/Largest group lag/A": {151},
 		"topic/Partitions/A": {3}, "topic/Not in sync/A": {0}, "topic/Leaders/A": {0, 20, 130}, "topic/Lag by group/A": {100},
 		"topic/In the tier/A": {remote}, "topic/Storage cost a month/A": {remote / (1 << 20)},
 		"tier/Awaiting upload/A": {0}, "tier/The month's bill/A": {0, 0, 0.0004, 0.005, 0.5, 1024},
 		"groups/Partitions furthest behind/A": {0, 0, 0, 7, 17, 27, 100}, "groups/Groups/B": {0, 151},
 		"groups/Groups with members/A": {1}, "groups/Groups without members/A": {1}, "groups/Lag figures/A": {0},
-		"cluster/Controller/A": {float64(c.Controller())}, "cluster/Nodes/A": {1, 2, 3}, "cluster/Nodes/E": {7, 7, 7},
+		"cluster/Controller/A": {float64(c.Controller())}, "cluster/Nodes/A": {1, 2, 3}, "cluster/Nodes/E": {8, 8, 8},
+		"tier/What compaction does/A": {1}, "tier/Overdue erasure/A": {0, 0, 0},
 	} {
 		w.shows(query, want...)
 	}
-	w.gives("sum("+w.queries["cluster/Leaders by broker/A"].expr+")", 9)
+	w.gives("sum("+w.queries["cluster/Leaders by broker/A"].expr+")", 10)
 	w.gives(w.total("topic/Records a second/A"), 150)
 	w.gives(w.total("groups/Groups/C"), 39, 60)
 	for _, query := range []string{"overview/Produced/A", "overview/Consumed/A", "topic/Throughput/A", "topic/Throughput/B"} {
@@ -178,13 +180,13 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	move.Assign("orders", 0, []int32{from%3 + 1, (from+1)%3 + 1})
 	_, err := admin.AlterPartitionAssignments(t.Context(), move)
 	require.NoError(t, err)
-	w.shows("cluster/Nodes/E", 6, 7, 7)
+	w.shows("cluster/Nodes/E", 7, 8, 8)
 	require.Greater(t, c.Node(from).Metric("strandline_topic_in_bytes_total", `topic="orders"`), 13e6)
 
 	c.Node(from).Kill()
 	w.alerts("NodeDown", "BrokerFenced", "PartitionsOffline", "PartitionsUnderReplicated")
 	for query, want := range map[string]float64{
-		"overview/Brokers serving/A": 2, "overview/Nodes down/A": 1, "overview/Offline partitions/A": 1, "overview/Under-replicated/A": 6,
+		"overview/Brokers serving/A": 2, "overview/Nodes down/A": 1, "overview/Offline partitions/A": 1, "overview/Under-replicated/A": 7,
 		"topic/Partitions/A": 3, "topic/Not in sync/A": 2, "topic/In the tier/A": remote, "topic/Lag by group/A": 100,
 	} {
 		w.shows(query, want)

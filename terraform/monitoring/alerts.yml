@@ -215,6 +215,22 @@ groups:
           summary: "{{ $labels.instance }} keeps failing to delete expired objects or to write manifests."
           remedy: "Read the error in `strandline tier status`, and check that the credentials allow s3:DeleteObject and s3:PutObject."
 
+      - alert: StrandlineErasureOverdue
+        expr: strandline_remote_compaction_overdue_seconds > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} keeps deleted or overwritten values readable past max.compaction.lag.ms."
+          remedy: "Remove the cause that `strandline tier status` shows for the overdue partitions; if rewrites are too slow, raise log.cleaner.threads, log.cleaner.io.max.bytes.per.second or the lag."
+
+      - alert: StrandlineRewritesFailing
+        expr: strandline_remote_compaction_failing_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to compact objects in the tier."
+          remedy: "Mend the error that `strandline tier status` shows; no record is lost, and the broker tries again by itself."
+
   - name: strandline-groups
     rules:
       - alert: StrandlineGroupFallingBehind

@@ -381,6 +381,36 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_remote_compaction_overdue_seconds{job="strandline", instance="a"}', values: 0+0x60 60+60x59 0+0x79}
+      - {series: 'strandline_remote_compaction_overdue_seconds{job="strandline", instance="b"}', values: 0+0x116 60+60x3 0+0x79}
+    alert_rule_test:
+      - {alertname: StrandlineErasureOverdue, eval_time: 65m, exp_alerts: []}
+      - alertname: StrandlineErasureOverdue
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: strandline, instance: a}
+            exp_annotations:
+              summary: "a keeps deleted or overwritten values readable past max.compaction.lag.ms."
+              remedy: "Remove the cause that `strandline tier status` shows for the overdue partitions; if rewrites are too slow, raise log.cleaner.threads, log.cleaner.io.max.bytes.per.second or the lag."
+      - {alertname: StrandlineErasureOverdue, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_remote_compaction_failing_partitions{job="strandline", instance="a"}', values: 0+0x60 1+0x59 0+0x79}
+      - {series: 'strandline_remote_compaction_failing_partitions{job="strandline", instance="b"}', values: 0+0x106 1+0x13 0+0x79}
+    alert_rule_test:
+      - {alertname: StrandlineRewritesFailing, eval_time: 75m, exp_alerts: []}
+      - alertname: StrandlineRewritesFailing
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a}
+            exp_annotations:
+              summary: "a keeps failing to compact objects in the tier."
+              remedy: "Mend the error that `strandline tier status` shows; no record is lost, and the broker tries again by itself."
+      - {alertname: StrandlineRewritesFailing, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_group_lag{job="strandline", instance="a", group="slow", topic="t", partition="0"}', values: 0+0x60 5000+5000x59 300000+0x79}
       - {series: 'strandline_group_lag{job="strandline", instance="a", group="steady", topic="t", partition="0"}', values: 50000+0x200}
       - {series: 'strandline_group_lag{job="strandline", instance="a", group="recovering", topic="t", partition="0"}', values: 900000-1000x200}

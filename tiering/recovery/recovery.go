@@ -146,12 +146,12 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	case o.AcceptLoss:
 	case storeErr != nil && (r.behind || holes):
 		return false, fmt.Errorf("%w without the object store: %w. Make the store available and start again", ErrIncomplete, storeErr)
-	case len(outrun) > 0 && o.Rescan:
-		return false, fmt.Errorf("%w: %s has later records or log start offsets that do not continue the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
-			ErrIncomplete, store.Location(), strings.Join(outrun, " "))
 	case len(unverified) > 0:
 		return false, fmt.Errorf("%w: %s has compacted later records, which cannot be compared with the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
 			ErrIncomplete, store.Location(), strings.Join(unverified, " "))
+	case len(outrun) > 0 && o.Rescan:
+		return false, fmt.Errorf("%w: %s has later records or log start offsets that do not continue the local logs. To give up the local records and follow the store, move these folders out of log.dirs and start again: %s",
+			ErrIncomplete, store.Location(), strings.Join(outrun, " "))
 	case len(lost) > 0 && r.behind || p.losesCompacted():
 		return false, fmt.Errorf("%w: neither the logs nor %s have %s. Restore the objects or a newer metadata.log.dir and start again",
 			ErrIncomplete, store.Location(), firstFew(lost))
@@ -161,6 +161,9 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	}
 	for _, what := range lost {
 		r.cfg.Logger.Error("records were found neither in the logs nor in the object store; consumers skip them", "records", what)
+	}
+	for _, folder := range unverified {
+		r.cfg.Logger.Error("compacted objects take the place of local records that could not be compared with them", "folder", folder)
 	}
 	segments, err := r.apply(ctx, p)
 	if err == nil && r.behind {

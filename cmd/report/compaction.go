@@ -1,0 +1,41 @@
+package report
+
+import "strandline/metadata/cluster"
+
+// TierCompaction is the compaction of a partition's objects, as its leader sees it.
+type TierCompaction struct {
+	// LiveBytes, DeadBytes and UnindexedBytes add up to the stored batches.
+	LiveBytes      int64          `json:"liveBytes"`
+	DeadBytes      int64          `json:"deadBytes"`
+	UnindexedBytes int64          `json:"unindexedBytes"`
+	Tombstones     int64          `json:"tombstones"`
+	IndexedOffset  cluster.Offset `json:"indexedOffset"`
+	// UnreadableBatches have malformed records. They are kept whole, and escape erasure.
+	UnreadableBatches int64 `json:"unreadableBatches,omitempty"`
+
+	// Activity is what happens next, or why nothing does. Detail says it to people.
+	Activity string `json:"activity"`
+	Detail   string `json:"detail"`
+	// WaitSeconds is set for a wait that ends by itself.
+	WaitSeconds *float64 `json:"waitSeconds,omitempty"`
+	// OverdueSeconds is how long a superseded record may have outlived max.compaction.lag.ms.
+	OverdueSeconds float64            `json:"overdueSeconds"`
+	Failure        *CompactionFailure `json:"failure,omitempty"`
+
+	Generation int64          `json:"generation"`
+	Floor      cluster.Offset `json:"floor"`
+	CleanPoint cluster.Offset `json:"cleanPoint"`
+	PurgePoint cluster.Offset `json:"purgePoint"`
+}
+
+// NotRequested is the activity of a tiered topic that only a broker default makes compacted.
+const NotRequested = "not_requested"
+
+// CompactionFailure is a step that failed and is tried again.
+type CompactionFailure struct {
+	During     string  `json:"during"`           // an activity
+	Object     string  `json:"object,omitempty"` // the key of an object that could not be read
+	Error      string  `json:"error"`
+	AgeSeconds float64 `json:"ageSeconds"`
+	Count      int     `json:"count"` // in a row
+}
