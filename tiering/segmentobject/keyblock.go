@@ -9,6 +9,8 @@ import (
 	"iter"
 	"math"
 
+	"github.com/klauspost/compress/zstd"
+
 	"strandline/broker/recordbatch"
 	"strandline/metadata/cluster"
 	"strandline/tiering/objstore"
@@ -34,6 +36,9 @@ type keyWriter struct {
 	to      Scratch
 	limit   int64 // of the block's bytes
 	entries entryReader
+	// Each block has its own encoder and decoder. They hold channels, so pooled ones
+	// cannot pass between the tests that run on a fake clock.
+	encoder *zstd.Encoder
 
 	next    cluster.Offset // one past the last entry
 	frame   []byte         // entries that are not written yet
@@ -43,7 +48,10 @@ type keyWriter struct {
 }
 
 func newKeyWriter(src *Source) *keyWriter {
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest),
+		zstd.WithWindowSize(frameBytes), zstd.WithLowerEncoderMem(true))
 	return &keyWriter{
+		encoder: encoder, gaveUp: err != nil,
 		to: src.KeyScratch, limit: src.Bytes / keyBlockShare, entries: entryReader{aborted: newAbortedSet(src.Aborted)},
 		next: src.Base, section: Section{Type: SectionKeys, Position: src.Bytes},
 	}
@@ -76,7 +84,7 @@ func (w *keyWriter) flush() {
 		return
 	}
 	b := append(w.packed[:0], make([]byte, frameHeaderBytes)...)
-	b = recordbatch.Zstd.CompressAt(1, b, w.frame)
+	b = w.encoder.EncodeAll(w.frame, b)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-frameHeaderBytes))
 	binary.BigEndian.PutUint32(b[4:], objstore.CRC32C(b[frameHeaderBytes:]))
 	w.packed, w.frame = b, w.frame[:0]
@@ -103,7 +111,13 @@ func (w *keyWriter) finish() []Section {
 func (x *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
 	return func(yield func(KeyEntry, error) bool) {
 		s, _ := x.footer.keySection()
-		r := frameReader{key: x.key, from: newWindow(ctx, get, s.Position, s.Bytes), position: s.Position, end: s.Position + s.Bytes}
+		decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxFrameBytes))
+		if err != nil {
+			yield(KeyEntry{}, err)
+			return
+		}
+		defer decoder.Close()
+		r := frameReader{key: x.key, decoder: decoder, from: newWindow(ctx, get, s.Position, s.Bytes), position: s.Position, end: s.Position + s.Bytes}
 		next, count := x.footer.Base, int64(0)
 		for r.position < r.end {
 			at := r.position
@@ -132,6 +146,7 @@ func (x *Index) keyBlock(ctx context.Context, get getRange) iter.Seq2[KeyEntry, 
 type frameReader struct {
 	key           string
 	from          io.Reader
+	decoder       *zstd.Decoder
 	position, end int64  // in the object
 	crc           uint32 // of the bytes before position
 	packed, frame []byte
@@ -159,7 +174,7 @@ func (r *frameReader) next() ([]byte, error) {
 		return nil, corrupt(r.key, r.position, "key block: frame checksum: stored %08x, computed %08x", sum, got)
 	}
 	var err error
-	if r.frame, err = recordbatch.Zstd.Decompress(r.frame[:0], r.packed, maxFrameBytes); err != nil {
+	if r.frame, err = r.decoder.DecodeAll(r.packed, r.frame[:0]); err != nil {
 		return nil, corrupt(r.key, r.position, "key block: %w", err)
 	}
 	r.crc = objstore.UpdateCRC32C(objstore.UpdateCRC32C(r.crc, header[:]), r.packed)
