@@ -92,6 +92,7 @@ test-long: test-long-cluster test-long-transactions test-long-kill test-long-pow
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted ./integration/simulation
+	$(LONG) -tags planted ./tiering/compaction -seeds 300
 	$(LONG) -timeout 60m -parallel=4 ./integration/cluster ./integration/samples
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
 
@@ -156,7 +157,7 @@ LINT = $(STATIC) $(GOLANGCI) run
 lint: ## golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) ./...
 	$(LINT) --build-tags steps ./cmd/...
-	$(LINT) --build-tags planted ./metadata/planted ./integration/simulation
+	$(LINT) --build-tags planted ./metadata/planted ./tiering/compaction ./integration/simulation
 	$(LINT) --build-tags deploy,moto ./integration/deploy
 	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./metadata/background ./metadata/disk
 

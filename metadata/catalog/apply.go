@@ -205,7 +205,7 @@ func checkObject(id cluster.SegmentID, o request.ObjectSummary, epoch cluster.Le
 		o.IndexPosition <= o.ObjectBytes && o.IndexBytes <= o.ObjectBytes-o.IndexPosition &&
 		o.FooterBytes <= o.ObjectBytes-o.IndexPosition-o.IndexBytes &&
 		o.RecordCount >= 0 && o.MaxTimestamp >= -1 && o.FirstEpoch <= o.LastEpoch &&
-		(o.LastEpoch <= epoch || planted.On(planted.PublishUnderOldEpoch))
+		(o.LastEpoch <= epoch || planted.On(planted.PublishUnderOldEpoch) || planted.On(planted.SwapByDeposedLeader))
 	if !ok {
 		return request.Refuse(request.ErrInvalidRequest, "segment %s: the object's summary contradicts itself", id)
 	}
