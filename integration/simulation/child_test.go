@@ -40,6 +40,7 @@ type result struct {
 	Violations []history.Violation
 	Acked      int
 	Committed  int // transactions
+	Work       history.Work
 	FakeTime   time.Duration
 
 	dir string
@@ -96,6 +97,9 @@ func runChild(t *testing.T, input string) {
 		go dog.feed(t.Context())
 		cluster := sim.New(j.Plan, &recorder, log)
 		chaos.Run(j.Plan, cluster, &recorder)
+		if j.Plan.Tables {
+			cluster.AuditStore()
+		}
 		cluster.Close()
 		require.NoError(t, j.report(recorder.Events()))
 		time.Sleep(time.Second) // the clock stops with this function, and a library may still sleep
@@ -103,7 +107,7 @@ func runChild(t *testing.T, input string) {
 }
 
 func (j job) report(events []history.Event) error {
-	r := result{Violations: history.Check(events)}
+	r := result{Violations: history.Check(events), Work: history.WorkIn(events)}
 	for _, e := range events {
 		if e.Kind == history.Acked {
 			r.Acked += len(e.Records)

@@ -15,8 +15,8 @@ import (
 
 func init() { plant = planted.Set }
 
-// TestPlantedBugsAreCaught shows that the plans of TestSeeds can fail. Each bug must
-// break the safety rule that guards against it. A crash or a timeout does not count.
+// TestPlantedBugsAreCaught shows that the plans of TestSeeds and TestTables can fail. Each
+// bug must break the safety rule that guards against it. A crash or a timeout does not count.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	for bug, rule := range map[planted.Bug]history.Rule{
 		planted.AckBeforeReplication: history.NothingLost,
@@ -25,11 +25,17 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		planted.CountWipedFollower:   history.NothingLost,
 		planted.MarkerToOnePartition: history.Atomic,
 		planted.PendingOffsetVisible: history.PendingHidden,
+		planted.PurgeTombstoneEarly:  history.TombstonesStay,
+		planted.SwapByDeposedLeader:  history.CurrentSwaps,
 	} {
 		t.Run(string(bug), func(t *testing.T) {
 			t.Parallel()
+			planOf := chaos.NewPlan
+			if rule == history.TombstonesStay || rule == history.CurrentSwaps {
+				planOf = chaos.NewTablePlan
+			}
 			for _, seed := range chaos.Seeds(t, 50) {
-				r := simulate(t, chaos.NewPlan(seed), bug)
+				r := simulate(t, planOf(seed), bug)
 				require.NoError(t, os.RemoveAll(r.dir))
 				for _, v := range r.Violations {
 					if v.Rule == rule {

@@ -10,6 +10,7 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
 )
 
 // TestSeeds runs clusters of three to five nodes through the faults of each seed.
@@ -18,7 +19,7 @@ func TestSeeds(t *testing.T) {
 		runChild(t, input)
 		return
 	}
-	runSeeds(t, 10, 500, chaos.NewPlan)
+	runSeeds(t, 7, 500, chaos.NewPlan)
 }
 
 // TestLoneBroker runs the same workload and faults against one node.
@@ -30,16 +31,45 @@ func TestLoneBroker(t *testing.T) {
 	})
 }
 
-func runSeeds(t *testing.T, count, longCount uint64, planOf func(seed uint64) chaos.Plan) {
+// TestTables runs topics that are compacted in the tier, every twelfth seed on one node.
+func TestTables(t *testing.T) {
+	results := runSeeds(t, 3, 300, func(seed uint64) chaos.Plan {
+		plan := chaos.NewTablePlan(seed)
+		if seed%12 == 3 {
+			plan.Nodes, plan.Voters, plan.Grows = 1, 1, false
+		}
+		return plan
+	})
+	t.Cleanup(func() {
+		var sum history.Work
+		seeds := len(results)
+		for range seeds {
+			w := (<-results).Work
+			sum = history.Work{Rewrites: sum.Rewrites + w.Rewrites, Imports: sum.Imports + w.Imports, Purges: sum.Purges + w.Purges}
+		}
+		t.Logf("%d seeds did %+v", seeds, sum)
+		// One seed may do little, such as one whose clocks jump.
+		if seeds > 2 && (sum.Rewrites < 5*seeds || sum.Purges < seeds || sum.Imports < (seeds+1)/2) {
+			t.Error("that is too little to prove anything")
+		}
+	})
+}
+
+// runSeeds starts a parallel subtest for each seed. The channel has their results when
+// the test's cleanup runs.
+func runSeeds(t *testing.T, count, longCount uint64, planOf func(seed uint64) chaos.Plan) <-chan result {
 	if kit.Long() {
 		count = longCount
 	}
-	for _, seed := range chaos.Seeds(t, count) {
+	seeds := chaos.Seeds(t, count)
+	results := make(chan result, len(seeds))
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r := simulate(t, planOf(seed), "")
-			t.Logf("%d records acknowledged and %d transactions committed in %v of fake time, %.2f CPU seconds",
-				r.Acked, r.Committed, r.FakeTime.Round(time.Second), r.cpu.Seconds())
+			results <- r
+			t.Logf("%d records acknowledged, %d transactions committed and %d objects rewritten in %v of fake time, %.2f CPU seconds",
+				r.Acked, r.Committed, r.Work.Rewrites, r.FakeTime.Round(time.Second), r.cpu.Seconds())
 			if len(r.Violations) > 0 {
 				chaos.Fail(t, seed, r.dir, r.Violations)
 				return
@@ -47,4 +77,5 @@ func runSeeds(t *testing.T, count, longCount uint64, planOf func(seed uint64) ch
 			require.NoError(t, os.RemoveAll(r.dir))
 		})
 	}
+	return results
 }

@@ -23,7 +23,8 @@ func (r *run) audit() {
 		r.awaitTransactions()
 	}
 	for _, p := range r.partitions {
-		w := &worker{client: r.admin, run: r, p: p}
+		w := &worker{client: r.admin, run: r, p: p, rng: r.plan.rand(9)}
+		w.awaitErasure()
 		r.await("auditing "+p.name, w.audit)
 	}
 	for _, node := range r.nodes {
@@ -53,13 +54,20 @@ func (w *worker) audit() error {
 	if err != nil {
 		return err
 	}
-	if w.p.name == "tiered" && lastTiered < final.End/2 && !w.run.stuck {
+	if (w.p.name == "tiered" || w.p.table && !w.p.trimmed) && lastTiered < final.End/2 && !w.run.stuck {
 		return fmt.Errorf("the tier has only reached offset %d of %d", lastTiered, final.End)
 	}
 	if w.run.plan.Transactions {
 		if err := w.auditCommitted(final, events[1:]); err != nil {
 			return fmt.Errorf("with read_committed: %w", err)
 		}
+	}
+	if w.p.table && !w.run.stuck {
+		scans, err := w.scanTable(final)
+		if err != nil {
+			return fmt.Errorf("scanning the table: %w", err)
+		}
+		events = append(events, scans...)
 	}
 	if start, end, err := w.bounds(); err != nil || start != final.Offset || end != final.End {
 		return errors.Join(errors.New("the log changed during the audit"), err)

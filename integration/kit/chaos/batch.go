@@ -98,6 +98,12 @@ func decode(level isolation, fetched *kmsg.FetchResponseTopicPartition, from int
 	return records, next, p.Err
 }
 
+// Decode returns the records and markers of stored batches, from an offset on.
+func Decode(batches []byte, from int64) ([]history.Record, error) {
+	records, _, err := decode(readUncommitted, &kmsg.FetchResponseTopicPartition{RecordBatches: batches}, from)
+	return records, err
+}
+
 func fetchedContent(r *kgo.Record) history.Content {
 	if len(r.Headers) > 0 {
 		return contentOf(r.Headers[0].Value, r.Key, r.Value)

@@ -70,6 +70,7 @@ const (
 	StoreDown          Kind = "store-down"           // the store refuses Node, or every node
 	StoreSlow          Kind = "store-slow"           // calls to the store take Amount
 	StoreFlaky         Kind = "store-flaky"          // some calls fail, before or after their effect
+	Hold               Kind = "hold"                 // work that reaches Step waits; Inject waits for that briefly, and ends an earlier Hold
 	ClockJump          Kind = "clock-jump"           // the wall clock is off by Amount
 )
 
@@ -99,6 +100,8 @@ type Fault struct {
 	Abrupt bool
 	// Topic, if set, suggests that moment: while files of the topic are cut, renamed or removed.
 	Topic string
+	// Step names a step of an upload or a rewrite.
+	Step string
 }
 
 func (f Fault) String() string {
@@ -108,6 +111,9 @@ func (f Fault) String() string {
 	}
 	if f.Disk != "" {
 		text += fmt.Sprintf(", %s", f.Disk)
+	}
+	if f.Step != "" {
+		text += " at " + f.Step
 	}
 	if f.SyncsOnly {
 		text += ", syncs only"

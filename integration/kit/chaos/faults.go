@@ -20,7 +20,7 @@ func (r *run) noticeExit(node int32) {
 // inject applies a fault if the cluster supports it and the node's state allows it.
 func (r *run) inject(f Fault) {
 	s := r.state[f.Node]
-	if !r.cluster.Supports(f.Kind) || f.Node == f.Peer {
+	if !r.cluster.Supports(f.Kind) || f.Node == f.Peer || f.Kind == ClockJump && r.plan.SteadyClocks {
 		return
 	}
 	r.noticeExit(f.Node)

@@ -29,6 +29,10 @@ type Plan struct {
 	Recreates bool
 	// Transactions adds transactional producers and read_committed consumers.
 	Transactions bool
+	// Tables replaces the topics with ones that are compacted in the tier.
+	Tables bool
+	// SteadyClocks rules out clock jumps, so that waits can be checked.
+	SteadyClocks bool
 	// Episodes is the number of rounds of faults, of about four seconds each.
 	Episodes int
 	// Pace is the mean pause of a client between two rounds of requests.
@@ -54,6 +58,10 @@ func NewPlan(seed uint64) Plan {
 // Settings returns the broker configuration that the schedule's timing relies on.
 func (p Plan) Settings() map[string]string {
 	internalSegmentBytes := pick(p.rand(6), "4096", "16384", "1048576") // the small ones get compacted
+	cleanerBackoff := "2000"
+	if p.Tables {
+		cleanerBackoff = "500"
+	}
 	return map[string]string{
 		"broker.session.timeout.ms":                     strconv.Itoa(int(sessionTimeout.Milliseconds())),
 		"broker.heartbeat.interval.ms":                  "400",
@@ -64,7 +72,7 @@ func (p Plan) Settings() map[string]string {
 		"log.retention.check.interval.ms":               "1000",
 		"log.initial.task.delay.ms":                     "500",
 		"log.segment.delete.delay.ms":                   "500",
-		"log.cleaner.backoff.ms":                        "2000",
+		"log.cleaner.backoff.ms":                        cleanerBackoff,
 		"log.cleaner.dedupe.buffer.size":                "1048576",
 		"log.message.timestamp.after.max.ms":            "86400000",
 		"log.remote.storage.enable":                     "false",
@@ -99,9 +107,18 @@ type topic struct {
 	name string
 	// trimmed topics get DeleteRecords. The others keep all evidence for the audit.
 	tiered, compacted, flushed, trimmed, unclean bool
+	// A table starts as tiered and compacted say, and then makes the switches. It has
+	// max.compaction.lag.ms if it erases.
+	table, erases bool
+	switches      []setting
 }
 
+func (t topic) keyed() bool { return t.compacted || t.table }
+
 func (p Plan) topics() []topic {
+	if p.Tables {
+		return p.tables()
+	}
 	r := p.rand(1)
 	extra := r.IntN(4)
 	return []topic{
@@ -135,6 +152,9 @@ func (p Plan) configOf(t topic) map[string]string {
 	if t.compacted {
 		c["cleanup.policy"], c["internal.segment.bytes"] = "compact", "2048"
 		c["min.cleanable.dirty.ratio"], c["delete.retention.ms"] = "0.1", "1000"
+	}
+	if t.table {
+		p.configureTable(t, c)
 	}
 	if t.flushed || p.Flushed {
 		c["flush.messages"] = "1"

@@ -47,6 +47,15 @@ func (c *client) createTopic(node int32, name string, partitions int32, replicas
 	return err
 }
 
+func (c *client) alterTopic(node int32, name string, s setting) error {
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: s.key, Value: &s.value}},
+	}}}
+	_, err := ask(c, node, req, func(r *kmsg.IncrementalAlterConfigsResponse) int16 { return r.Resources[0].ErrorCode })
+	return err
+}
+
 func (c *client) producerID(node int32) (int64, error) {
 	req := &kmsg.InitProducerIDRequest{Version: 4, ProducerID: -1, ProducerEpoch: -1}
 	resp, err := ask(c, node, req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })

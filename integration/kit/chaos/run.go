@@ -112,6 +112,7 @@ func (r *run) underLoad() {
 	for i := 0; i < r.plan.Episodes && !r.stuck; i++ {
 		r.runEpisode(r.plan.rand(100 + i))
 	}
+	r.finishSwitches()
 	if r.stuck || !r.settle() || !r.awaitWrites() {
 		return
 	}

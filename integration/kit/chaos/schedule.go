@@ -49,7 +49,11 @@ var scenarios = []scenario{
 
 func (r *run) runEpisode(rng *rand.Rand) {
 	var lots []scenario
-	for _, s := range scenarios {
+	all := scenarios
+	if r.plan.Tables {
+		all = slices.Concat(scenarios, tableScenarios)
+	}
+	for _, s := range all {
 		if r.cluster.Supports(s.needs) && (!s.lossy || r.replicas() == replicationFactor) {
 			lots = append(lots, slices.Repeat([]scenario{s}, s.weight)...)
 		}

@@ -169,7 +169,7 @@ func (t *transactor) fill(txn int32) error {
 		targets = append(targets, pick(t.rng, t.run.transactional()...))
 	}
 	// A tombstone erases its own traces, so another partition must show the outcome.
-	mayDelete := slices.ContainsFunc(targets, func(p *partition) bool { return !p.compacted && !p.trimmed })
+	mayDelete := slices.ContainsFunc(targets, func(p *partition) bool { return !p.keyed() && !p.trimmed })
 	if !t.session.second {
 		distinct := slices.DeleteFunc(t.run.transactional(), func(p *partition) bool { return !slices.Contains(targets, p) })
 		if err := t.retry("AddPartitionsToTxn", transactionsTopic, func(leader int32) error { return t.addPartitions(leader, t.session, distinct) }); err != nil {
@@ -276,7 +276,7 @@ func (t *transactor) newBatch(s session, txn int32, p *partition, mayDelete bool
 	for i := range records {
 		r := &records[i]
 		r.Value = fmt.Appendf(nil, "%0*x", t.rng.IntN(100), t.rng.Uint32())
-		if p.compacted {
+		if p.keyed() {
 			r.Key = fmt.Appendf(nil, "t-%d", txn/12+t.rng.Int32N(3))
 			if mayDelete && t.rng.IntN(3) == 0 {
 				r.Value = nil

@@ -28,6 +28,8 @@ type partition struct {
 	ackedAt  atomic.Int64 // the offset of the last of them
 	retrying atomic.Bool  // the idempotent producer has unacknowledged batches
 
+	switched atomic.Int32 // the number of switches that are done
+
 	probe *producer // of expectWrites
 
 	mu     sync.Mutex
@@ -121,6 +123,9 @@ func (r *run) startWorkload(ctx context.Context) {
 			}
 		}
 		r.spawn(ctx, p, pace, new(reader).round)
+		if p.table {
+			r.startTable(ctx, p)
+		}
 		if p.trimmed {
 			r.spawn(ctx, p, 6*r.plan.Pace, trim)
 		}
@@ -183,10 +188,14 @@ func (p *producer) newBatch(w *worker) batch {
 	for i := range records {
 		r := &records[i]
 		r.Value = fmt.Appendf(nil, "%0*x", w.rng.IntN(100), w.rng.Uint32())
-		if w.p.compacted {
+		if w.p.keyed() {
 			// The keys drift, so later writes do not cover up what happened to a key.
 			r.Key = fmt.Appendf(nil, "%d-%d", p.next.Producer, p.next.Number/4+w.rng.Int32N(8))
-			if p.id >= 0 && w.rng.IntN(4) == 0 {
+			if w.p.table && w.rng.IntN(5) == 0 { // a key of an old object
+				r.Key = fmt.Appendf(nil, "%d-%d", p.next.Producer, w.rng.Int32N(p.next.Number/4+1))
+			}
+			// The history must learn of each tombstone, by its acknowledgement or its upload.
+			if (p.id >= 0 || w.p.table && w.p.tiered) && w.rng.IntN(4) == 0 {
 				r.Value = nil
 			}
 		}
@@ -301,10 +310,12 @@ func (w *worker) read(level isolation, node int32, offset int64) (records []hist
 	if err != nil {
 		w.record(history.Event{Kind: history.Corrupt, Node: node, Text: fmt.Sprintf("a fetch at offset %d: %v", offset, err)})
 	}
-	if level == readCommitted && next > offset {
-		w.record(history.Event{Kind: history.ReadCommitted, Node: node, Offset: offset, End: next, Records: records})
-	} else if len(records) > 0 {
-		w.record(history.Event{Kind: history.Read, Node: node, Offset: offset, Records: records})
+	kind := history.Read
+	if level == readCommitted {
+		kind = history.ReadCommitted
+	}
+	if next > offset {
+		w.record(history.Event{Kind: kind, Node: node, Offset: offset, End: next, Records: records, Asked: asked})
 	}
 	return records, next, err
 }

@@ -9,7 +9,7 @@ import (
 // Rule names a promise.
 type Rule string
 
-// The rules. All but NothingHangs, RidesOut and Liveness are safety rules.
+// The rules. All but NothingHangs, Erased, RidesOut and Liveness are safety rules.
 const (
 	NothingLost       Rule = "nothing acknowledged is lost"
 	OneContent        Rule = "no offset has two contents"
@@ -24,6 +24,11 @@ const (
 	StaysInRange      Rule = "an acknowledged offset is in range until it is deleted"
 	CurrentPublishes  Rule = "only the current epoch publishes"
 	StaysDeleted      Rule = "deleted records stay deleted"
+	LatestValue       Rule = "a key keeps its latest value"
+	TombstonesStay    Rule = "tombstones stay for delete.retention.ms"
+	CurrentSwaps      Rule = "only the current epoch swaps"
+	Erased            Rule = "old values are erased"
+	StoreMatches      Rule = "the store has what catalog and manifests name, and no more"
 	Atomic            Rule = "a transaction is visible whole, and only if committed"
 	OffsetsFollow     Rule = "offsets commit with their records"
 	PendingHidden     Rule = "pending and aborted offsets are never visible"
@@ -44,19 +49,28 @@ type Violation struct {
 func (v Violation) String() string { return fmt.Sprintf("[%s] %s %s", v.Rule, v.Partition, v.Detail) }
 
 // Check returns the first violation of each rule in each partition.
-func Check(events []Event) []Violation {
-	partitions := map[string][]Event{}
-	for _, e := range events {
-		partitions[e.Partition] = append(partitions[e.Partition], e)
-	}
-	var found []Violation
-	transactions := newLedger(events)
-	for _, name := range slices.Sorted(maps.Keys(partitions)) {
-		c := checker{name: name, events: partitions[name], ledger: transactions}
+func Check(events []Event) (found []Violation) {
+	for _, c := range checkers(events) {
 		c.check()
 		found = append(found, c.found...)
 	}
 	return found
+}
+
+func checkers(events []Event) (all []*checker) {
+	partitions := map[string][]Event{}
+	for _, e := range events {
+		partitions[e.Partition] = append(partitions[e.Partition], e)
+	}
+	transactions := newLedger(events)
+	for _, name := range slices.Sorted(maps.Keys(partitions)) {
+		c := &checker{name: name, events: partitions[name], ledger: transactions}
+		if len(c.of(Unprotected)) > 0 {
+			c.allowLosses()
+		}
+		all = append(all, c)
+	}
+	return all
 }
 
 // checker checks one partition.
@@ -76,16 +90,23 @@ type checker struct {
 	lastSent map[string]int32
 }
 
-func (c *checker) check() {
-	if len(c.of(Unprotected)) > 0 {
-		// A loss takes back what clients saw. The other rules still hold. Only the
-		// transactions of a lone broker, which syncs them, write here with acks=all.
-		c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging)
-		c.lastSent = map[string]int32{}
-		for sent := range c.contents(Sent) {
-			c.lastSent[sent.Key] = max(c.lastSent[sent.Key], sent.Number)
-		}
+// allowLosses drops what a loss may take back. The other rules still hold. Only the
+// transactions of a lone broker, which syncs them, write here with acks=all.
+func (c *checker) allowLosses() {
+	// Compaction in the tier goes by uploaded records, which are never lost.
+	inTier := len(c.of(TierOnly)) > 0 && len(c.of(Imported)) == 0
+	c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging,
+		Imported, Swapped, Scanned, NotErased, StoreDiffers)
+	if inTier {
+		return
 	}
+	c.lastSent = map[string]int32{}
+	for sent := range c.contents(Sent) {
+		c.lastSent[sent.Key] = max(c.lastSent[sent.Key], sent.Number)
+	}
+}
+
+func (c *checker) check() {
 	c.buildLog()
 	c.checkProducers()
 	c.checkReads()
@@ -101,6 +122,10 @@ func (c *checker) check() {
 	c.checkTransactions()
 	c.checkCommits()
 	c.checkTier()
+	c.checkTable()
+	for _, e := range c.of(StoreDiffers) {
+		c.fail(StoreMatches, "%s", e.Text)
+	}
 	for _, e := range c.of(Corrupt) {
 		c.fail(NothingInvented, "node %d: %s", e.Node, e.Text)
 	}
@@ -136,9 +161,11 @@ func (c *checker) highest(kind Kind) (offset int64) {
 	return offset
 }
 
+const timeLayout = "15:04:05.000"
+
 // source names an event in a message.
 func source(e Event) string {
-	return fmt.Sprintf("%s of node %d at %s", e.Kind, e.Node, e.At.Format("15:04:05.000"))
+	return fmt.Sprintf("%s of node %d at %s", e.Kind, e.Node, e.At.Format(timeLayout))
 }
 
 func (c *checker) checkLeaders() {
@@ -187,14 +214,26 @@ func (c *checker) checkCommits() {
 
 func (c *checker) checkTier() {
 	ends, deleted := c.of(TierEnd), c.highest(DeleteSent)
+	for _, s := range c.of(Swapped) {
+		for _, t := range ends {
+			if t.Generation < s.Generation && t.Epoch > s.Epoch {
+				c.fail(CurrentSwaps, "epoch %d made generation %d, but in epoch %d the generation was still %d (%s)",
+					s.Epoch, s.Generation, t.Epoch, t.Generation, source(t))
+			}
+		}
+	}
 	var end int64
-	for _, s := range c.of(Published) {
+	for _, s := range c.of(Imported, Published) {
+		if s.Kind == Imported { // it takes the place of all earlier objects
+			end = s.End
+			continue
+		}
 		if s.Offset < end || s.Offset > max(end, deleted) {
 			c.fail(NoGap, "the remote segment [%d, %d) follows one that ends at %d", s.Offset, s.End, end)
 		}
 		end = s.End
 		for _, t := range ends {
-			if t.End <= s.Offset && t.Epoch > s.Epoch {
+			if t.End <= s.Offset && t.Epoch > s.Epoch && t.Generation <= s.Generation {
 				c.fail(CurrentPublishes, "epoch %d published [%d, %d), but in epoch %d the tier still ended at %d (%s)",
 					s.Epoch, s.Offset, s.End, t.Epoch, t.End, source(t))
 			}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ var contents = map[rune]Content{
 	'a': {ID: ID{1, 1}}, 'b': {ID: ID{1, 2}}, 'c': {ID: ID{1, 3}}, 'x': {ID: ID{2, 1}},
 	'k': {ID: ID{3, 1}, Key: "k"}, 'l': {ID: ID{3, 2}, Key: "k"},
 	'K': {ID: ID{3, 3}, Key: "k", Tombstone: true}, 'm': {ID: ID{3, 4}, Key: "m"},
+	'n': {ID: ID{3, 5}, Key: "n"}, 'o': {ID: ID{3, 6}, Key: "m"}, 'M': {ID: ID{3, 7}, Key: "m", Tombstone: true},
 	'?': {ID: ID{1, 1}, Sum: 1},
 	// Transaction 1 and its markers.
 	't': {ID: ID{4, 1}, Txn: 1}, 'u': {ID: ID{4, 2}, Txn: 1}, '+': {Marker: "commit"}, '-': {Marker: "abort"},
@@ -39,8 +41,15 @@ func published(epoch int32, from, to int64) Event {
 	return Event{Kind: Published, Epoch: epoch, Offset: from, End: to}
 }
 
+func table(retention time.Duration) Event { return Event{Kind: Table, Retention: retention} }
+
+// deletion writes m and its tombstone to a table, and waits for the retention to pass.
+func deletion(first Kind) []Event {
+	return []Event{table(2 * time.Second), {Kind: first}, span(Sent, 0, "M"), span(Acked, 0, "mM"), {Kind: Note}}
+}
+
 func rulesBrokenBy(events []Event) (rules []Rule) {
-	events = append([]Event{span(Sent, 0, "abcxklKmtuvV")}, events...)
+	events = append([]Event{span(Sent, 0, "abcxklKmntuvV")}, events...)
 	for i := range events {
 		events[i].At = time.Unix(int64(i), 0)
 		if events[i].Asked.IsZero() {
@@ -59,6 +68,7 @@ func TestEachRuleCanFail(t *testing.T) {
 	for rule, cases := range map[Rule]map[string][]Event{
 		NothingLost: {
 			"the tail":         {span(Acked, 0, "ab"), span(Final, 0, "a")},
+			"an uploaded key":  {{Kind: Unprotected}, {Kind: TierOnly}, span(Published, 0, "km"), span(Final, 0, ".m")},
 			"the head":         {span(Acked, 0, "ab"), span(Final, 1, "b")},
 			"a record read":    {span(Read, 0, "ax"), span(Final, 0, "a")},
 			"a key's last one": {span(Acked, 0, "klm"), span(Final, 0, "k.m")},
@@ -101,6 +111,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		},
 		CurrentPublishes: {"a deposed leader": {tierEnd(2, 0), published(1, 0, 2)}},
 		StaysDeleted: {
+			"a scanned key":    {span(Acked, 0, "kKm"), span(Scanned, 0, "k.m")},
 			"the log start":    {mark(Deleted, 0, 1), span(Final, 0, "ab")},
 			"a key":            {span(Acked, 0, "kKm"), span(Final, 0, "k.m")},
 			"a follower's key": {span(Acked, 0, "kKm"), span(Final, 0, "..m"), span(Replica, 0, "k.m")},
@@ -110,7 +121,20 @@ func TestEachRuleCanFail(t *testing.T) {
 			"at the log start": {span(Acked, 0, "ab"), mark(DeleteSent, 0, 1), mark(OutOfRange, 0, 1)},
 		},
 		RidesOut: {"an outage": {{Kind: Outage}}},
-		Liveness: {"stuck": {{Kind: Stuck}}},
+		LatestValue: {
+			"an older value":       {span(Acked, 0, "klm"), span(Scanned, 0, "k.m")},
+			"from the middle":      {span(Acked, 0, "klm"), span(Scanned, 1, "..")},
+			"before its successor": {table(0), span(Acked, 0, "mn"), span(Read, 0, ".n"), span(Sent, 0, "o"), span(Acked, 0, "mno")},
+		},
+		TombstonesStay: {
+			"too young":            {table(time.Hour), span(Acked, 0, "klKm"), span(Read, 0, "...m")},
+			"a value just served":  slices.Concat(deletion(TierOnly), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
+			"a value that is back": slices.Concat(deletion(TierOnly), []Event{span(Read, 1, "."), span(Read, 0, "m")}),
+		},
+		CurrentSwaps: {"a deposed leader": {{Kind: TierEnd, Epoch: 2, Generation: 4}, {Kind: Swapped, Epoch: 1, Generation: 5}}},
+		Erased:       {"an old value": {{Kind: NotErased}}},
+		StoreMatches: {"an orphan": {{Kind: StoreDiffers}}},
+		Liveness:     {"stuck": {{Kind: Stuck}}},
 	} {
 		for name, events := range cases {
 			require.Equal(t, []Rule{rule}, rulesBrokenBy(events), name)
@@ -120,6 +144,10 @@ func TestEachRuleCanFail(t *testing.T) {
 
 func TestLegalHistoriesPass(t *testing.T) {
 	for name, events := range map[string][]Event{
+		"a purge in time":        slices.Concat(deletion(TierOnly), []Event{span(Read, 0, ".."), span(Scanned, 0, "..")}),
+		"a local purge":          slices.Concat(deletion(Note), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
+		"an earlier swap":        {{Kind: TierEnd, Epoch: 2, Generation: 5}, {Kind: Swapped, Epoch: 1, Generation: 5}},
+		"an import":              {published(0, 0, 2), {Kind: Imported, End: 5}, published(0, 5, 6)},
 		"acks=1 is lost":         {span(AckedByLeader, 0, "x"), span(Final, 0, "a")},
 		"a retry is recognised":  {span(Acked, 0, "ab"), span(Acked, 0, "ab"), span(Final, 0, "ab")},
 		"a late request":         {span(AckedByLeader, 0, "b"), span(Final, 0, "ba")},

@@ -20,7 +20,7 @@ const (
 	Acked Kind = "acked"
 	// AckedByLeader: Node acknowledged Records with acks=1. They are never sent again.
 	AckedByLeader Kind = "acked-by-leader"
-	// Read: Node answered a consumer's fetch at Offset with Records.
+	// Read: Node answered a consumer's fetch with Records for [Offset, End).
 	Read Kind = "read"
 	// OutOfRange: the leader of Epoch answered a fetch at Offset with OFFSET_OUT_OF_RANGE.
 	OutOfRange Kind = "out-of-range"
@@ -67,13 +67,32 @@ const (
 	Hanging Kind = "hanging"
 )
 
+// Events of partitions that are compacted in the tier.
+const (
+	// Table: the partition keeps tombstones for Retention. That is 0 if clocks may jump.
+	Table Kind = "table"
+	// TierOnly: from now on, no replica compacts its own log.
+	TierOnly Kind = "tier-only"
+	// Imported: an import has ended, and the tier ended at End.
+	Imported Kind = "imported"
+	// Swapped: the leader of Epoch rewrote [Offset, End), which made the Generation.
+	Swapped Kind = "swapped"
+	// Scanned: after healing, a read_committed consumer got Records from Node for [Offset, End).
+	Scanned Kind = "scanned"
+	// NotErased: the idle partition keeps a record past its maximum lag. Text names it.
+	NotErased Kind = "not-erased"
+	// StoreDiffers: the store lacks an object, or has one too many. Text names it.
+	StoreDiffers Kind = "store-differs"
+)
+
 // Events of observers and of the final audit.
 const (
 	// Unprotected: the partition may lose records, as in an unclean election.
 	Unprotected Kind = "unprotected"
-	// TierEnd: the tier ended at End when the leader epoch had reached Epoch.
+	// TierEnd: the tier ended at End and had the Generation when the leader epoch had reached Epoch.
 	TierEnd Kind = "tier-end"
-	// Published: the leader of Epoch uploaded [Offset, End), and the segment is live.
+	// Published: the leader of Epoch uploaded [Offset, End), and the segment is live in the
+	// Generation. In a table, Records are its content.
 	Published Kind = "published"
 	// Final: after healing, the log is [Offset, End) and a consumer reads Records.
 	Final Kind = "final"
@@ -135,6 +154,10 @@ type Event struct {
 	End       int64     `json:"end,omitempty"`
 	Txn       int32     `json:"txn,omitempty"`
 	Group     string    `json:"group,omitempty"`
+
+	Generation int64         `json:"generation,omitempty"`
+	Retention  time.Duration `json:"retention,omitempty"`
+
 	// Asked is when the request was sent. Events before it precede this one, and
 	// later ones are concurrent with it.
 	Asked   time.Time `json:"asked,omitzero"`

@@ -9,7 +9,7 @@ import (
 // buildLog merges all sightings of committed records.
 func (c *checker) buildLog() {
 	records, witness := map[int64]Record{}, map[int64]*Event{}
-	for _, e := range c.of(Acked, Read, ReadCommitted, Final) {
+	for _, e := range c.of(Acked, Read, ReadCommitted, Published, Final, Scanned) {
 		for _, r := range e.Records {
 			if first, seen := records[r.Offset]; !seen {
 				records[r.Offset], witness[r.Offset] = r, &e
@@ -111,7 +111,7 @@ func (c *checker) checkSequence(e Event) (end int64) {
 
 func (c *checker) checkReads() {
 	for _, e := range c.of(Read, Final) {
-		end := c.checkSequence(e)
+		end := max(c.checkSequence(e), e.End)
 		// Without the final log, a record that superseded the missing one may be unknown.
 		if r, ok := c.missing(e.Records, e.Offset, end); ok && e.Kind == Read && len(c.of(Final)) > 0 {
 			c.fail(NoGap, "%s skips %v", source(e), r)

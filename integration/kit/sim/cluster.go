@@ -177,6 +177,8 @@ func (c *Cluster) Inject(f chaos.Fault) {
 		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Class: objstore.ErrUnavailable, AfterEffect: true})
 		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Class: objstore.ErrThrottled})
 		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Verb: objstore.VerbGet, CutBody: 100})
+	case chaos.Hold:
+		p.holdAt(f.Step)
 	case chaos.ClockJump:
 		m.clockOffset.Store(int64(f.Amount))
 	}
@@ -195,6 +197,7 @@ func (c *Cluster) Heal() {
 		if p := m.process.Load(); p != nil {
 			p.logger.Info("FAULTS end")
 			p.storeFaults.Clear()
+			p.holdAt("")
 			p.thaw()
 		}
 	}

@@ -3,10 +3,12 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit/history"
+	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -15,11 +17,13 @@ const observeEvery = 25 * time.Millisecond
 
 // observed is what the history holds of one partition's metadata.
 type observed struct {
-	state     *image.Partition
-	published cluster.Offset
+	state    *image.Partition
+	summary  catalog.Summary
+	segments map[cluster.SegmentID]bool
 }
 
-// observe records what clients cannot see: when and by which epoch segments are published.
+// observe records what clients cannot see: when and by which epoch segments are published
+// and swapped.
 func (c *Cluster) observe(ctx context.Context) {
 	seen := map[string]*observed{}
 	var index uint64
@@ -36,7 +40,7 @@ func (c *Cluster) observe(ctx context.Context) {
 					continue // a predecessor of the workload's topic
 				}
 				if seen[topic.Name] == nil {
-					seen[topic.Name] = &observed{}
+					seen[topic.Name] = &observed{segments: map[cluster.SegmentID]bool{}}
 				}
 				c.observeTopic(m, node, topic, seen[topic.Name])
 			}
@@ -62,17 +66,56 @@ func (c *Cluster) observeTopic(m *machine, node *serve.Node, topic *image.Topic,
 			state.Leader, state.LeaderEpoch, state.PartitionEpoch, state.Replicas, state.ISR, state.ELR, state.LastKnownELR)
 		m.process.Load().logger.Info("STATE of " + topic.Name + ": " + text)
 		c.history.Add(history.Event{
-			Kind: history.TierEnd, Partition: topic.Name, Node: m.id, Epoch: int32(state.LeaderEpoch), End: int64(summary.RemoteEnd), Text: text,
+			Kind: history.TierEnd, Partition: topic.Name, Node: m.id, Epoch: int32(state.LeaderEpoch), Text: text,
+			End: int64(summary.Readable().RemoteEnd), Generation: summary.Generation,
 		})
 	}
-	if summary, _ := node.Catalog().Summary(tp); summary.RemoteEnd <= seen.published {
+	if summary, _ := node.Catalog().Summary(tp); summary == seen.summary || summary.Importing() {
 		return
 	}
-	for s, err := range node.Catalog().Live(tp, seen.published) {
-		if err != nil {
-			return // the node is closing
+	summary, segments, err := node.Catalog().Snapshot(tp, 0)
+	if err != nil || summary.Importing() { // the node is closing, or the segments may be discarded
+		return
+	}
+	seen.summary = summary
+	segments = slices.DeleteFunc(segments, func(s catalog.Segment) bool { return s.State == catalog.Started || seen.segments[s.ID] })
+	var importEnd cluster.Offset
+	for _, s := range segments {
+		if seen.segments[s.ID] = true; s.Object.Imported && !s.Object.Rewritten {
+			importEnd = max(importEnd, s.End)
 		}
-		seen.published = s.End
-		c.history.Add(history.Event{Kind: history.Published, Partition: topic.Name, Epoch: int32(s.StartEpoch), Offset: int64(s.Base), End: int64(s.End)})
+	}
+	if importEnd > 0 {
+		c.history.Add(history.Event{Kind: history.Imported, Partition: topic.Name, End: int64(importEnd)})
+	}
+	for _, s := range segments {
+		c.observeSegment(topic.Name, summary, s)
+	}
+	if c.plan.Tables {
+		c.noteDifference(topic.Name, c.checkManifest(tp, summary.Location))
+	}
+}
+
+func (c *Cluster) observeSegment(topic string, summary catalog.Summary, s catalog.Segment) {
+	e := history.Event{Partition: topic, Epoch: int32(s.StartEpoch), Offset: int64(s.Base), End: int64(s.End)}
+	switch {
+	case s.Object.Rewritten && s.State == catalog.Live: // a replaced one has lost its own generation
+		e.Kind, e.Generation = history.Swapped, s.Generation
+	case s.Object.Rewritten || s.Object.Imported:
+		return
+	default:
+		e.Kind, e.Generation = history.Published, summary.Generation
+		if c.plan.Tables {
+			var err error
+			e.Records, err = c.recordsOf(s)
+			c.noteDifference(topic, err)
+		}
+	}
+	c.history.Add(e)
+}
+
+func (c *Cluster) noteDifference(topic string, err error) {
+	if err != nil {
+		c.history.Add(history.Event{Kind: history.StoreDiffers, Partition: topic, Text: err.Error()})
 	}
 }

@@ -47,6 +47,7 @@ type process struct {
 	cancel context.CancelCauseFunc
 	node   atomic.Pointer[serve.Node] // once it is ready
 	fuse   atomic.Pointer[fuse]
+	hold   atomic.Pointer[hold]
 	thawed atomic.Pointer[chan struct{}] // set while it is frozen
 	dying  sync.Once
 	dead   chan struct{} // closed once it can affect nothing
@@ -73,6 +74,7 @@ func (p *process) run(settings map[string]string) error {
 		Broker: broker, Version: "simulated", Logger: p.logger, Network: p.host, Now: p.machine.now, RaftLimits: p.cluster.limits,
 		FS:     sizedDisk{disk.NewFault(p.disk, p.onDiskCall), p.machine},
 		Store:  objstore.NewGuard(p.storeFaults, objstore.DefaultGuard()),
+		Hook:   p.onStep,
 		Failed: func(err error) { p.die(chaos.Kill, err) },
 	})
 	if err != nil {

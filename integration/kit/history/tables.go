@@ -1,0 +1,149 @@
+package history
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// checkTable checks a partition that is compacted in the tier at some time.
+func (c *checker) checkTable() {
+	for _, scan := range c.of(Scanned) {
+		c.checkMap(scan)
+	}
+	for _, e := range c.of(NotErased) {
+		c.fail(Erased, "%s", e.Text)
+	}
+	for _, table := range c.of(Table) {
+		c.checkRemovals(table.Retention)
+	}
+}
+
+// tableOf returns what a consumer knows of each key after it has applied the records.
+func (c *checker) tableOf(records []Record) map[string]Record {
+	table := map[string]Record{}
+	for _, r := range records {
+		switch r.Epoch = 0; {
+		case !c.ledger.counts(r):
+		case r.Tombstone:
+			delete(table, r.Key)
+		default:
+			table[r.Key] = r
+		}
+	}
+	return table
+}
+
+// checkMap compares a consumer's map with that of the uncompacted log.
+func (c *checker) checkMap(scan Event) {
+	c.checkSequence(scan)
+	got, want := c.tableOf(scan.Records), c.tableOf(c.between(scan.Offset, scan.End))
+	for _, key := range slices.Sorted(maps.Keys(got)) {
+		if _, ok := want[key]; !ok {
+			c.fail(StaysDeleted, "%s from offset %d ends with %v, whose key is deleted", source(scan), scan.Offset, got[key])
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		if got[key] != want[key] && !c.removable(want[key]) {
+			c.fail(LatestValue, "%s from offset %d does not end with %v", source(scan), scan.Offset, want[key])
+		}
+	}
+}
+
+// write is a record that a producer sent.
+type write struct {
+	Content
+	sent time.Time
+	// offset is -1 unless the record is known to be in the log.
+	offset int64
+	// served is when the last fetch was sent that returned the record.
+	served time.Time
+}
+
+// writes returns the writes of each key.
+func (c *checker) writes() map[string][]*write {
+	byKey, byID := map[string][]*write{}, map[ID]*write{}
+	for _, e := range c.of(Sent, Read, ReadCommitted) {
+		for _, r := range e.Records {
+			if w := byID[r.ID]; e.Kind == Sent {
+				byID[r.ID] = &write{Content: r.Content, sent: e.At, offset: -1}
+				byKey[r.Key] = append(byKey[r.Key], byID[r.ID])
+			} else if w != nil && e.Asked.After(w.served) {
+				w.served = e.Asked
+			}
+		}
+	}
+	for _, r := range c.log {
+		if w := byID[r.ID]; w != nil {
+			w.offset = r.Offset
+		}
+	}
+	return byKey
+}
+
+// checkRemovals asks for each record that a fetch lacks whether it could be gone by then.
+func (c *checker) checkRemovals(retention time.Duration) {
+	writes, tierOnly := c.writes(), c.of(TierOnly)
+	for _, read := range c.of(Read, ReadCommitted) {
+		for _, r := range c.between(read.Offset, read.End) {
+			if _, shown := search(read.Records, r.Offset); shown || !c.ledger.counts(r) {
+				continue
+			}
+			others := writes[r.Key]
+			own := slices.IndexFunc(others, func(w *write) bool { return w.ID == r.ID })
+			if own < 0 || slices.ContainsFunc(others, func(w *write) bool { return c.maySupersede(w, r, read.At) }) {
+				continue
+			}
+			sent := others[own].sent
+			switch age := read.At.Sub(sent); {
+			case !r.Tombstone:
+				c.fail(LatestValue, "%s lacks %v, which had no successor yet", source(read), r)
+			case age < retention:
+				c.fail(TombstonesStay, "%s lacks the tombstone %v, which was sent only %v before", source(read), r, age)
+			case retention > 0 && len(tierOnly) > 0 && sent.After(tierOnly[0].At):
+				c.checkOlderValues(read, r, others, retention)
+			}
+		}
+	}
+}
+
+func (c *checker) maySupersede(w *write, r Record, at time.Time) bool {
+	return (w.offset < 0 || w.offset > r.Offset) && w.sent.Before(at) && c.ledger.hidden(w.Txn, at) == ""
+}
+
+// checkOlderValues requires that no replica has served a value of a purged tombstone's
+// key within the retention. A consumer of that value would miss the deletion.
+func (c *checker) checkOlderValues(read Event, tombstone Record, writes []*write, retention time.Duration) {
+	for _, w := range writes {
+		older := !w.Tombstone && w.offset >= 0 && w.offset < tombstone.Offset && c.ledger.counts(Record{Content: w.Content})
+		if older && read.At.Sub(w.served) < retention {
+			c.fail(TombstonesStay, "%s lacks the tombstone %v, but its value at offset %d was served at %s",
+				source(read), tombstone, w.offset, w.served.Format(timeLayout))
+		}
+	}
+}
+
+// Work counts what compaction in the tier has done, so that a test can tell that it ran.
+type Work struct {
+	Rewrites, Imports int
+	// Purges counts tombstones that were uploaded as the last record of a key, and are gone.
+	Purges int
+}
+
+// WorkIn returns the work that a history shows.
+func WorkIn(events []Event) (w Work) {
+	for _, c := range checkers(events) {
+		w.Rewrites += len(c.of(Swapped))
+		w.Imports += min(1, len(c.of(Imported)))
+		c.buildLog()
+		uploaded := c.contents(Published)
+		for _, final := range c.of(Final) {
+			for _, r := range c.between(final.Offset, final.End) {
+				if _, kept := search(final.Records, r.Offset); !kept && r.Tombstone && uploaded[r.Content] && c.newest[r.Key] == r.Offset {
+					w.Purges++
+				}
+			}
+		}
+	}
+	return w
+}
