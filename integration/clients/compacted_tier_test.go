@@ -25,7 +25,7 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{
 		"remote.store.url": "file://" + filepath.Join(t.TempDir(), "tier"), "remote.log.manager.task.interval.ms": "100",
-		"remote.manifest.interval.ms": "200", "remote.object.delete.delay.ms": "300", "log.cleaner.backoff.ms": "100", "log.initial.task.delay.ms": "100",
+		"remote.manifest.interval.ms": "200", "remote.object.delete.delay.ms": "300", "log.cleaner.backoff.ms": "100",
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3",
 	})
 	const topic = "table"

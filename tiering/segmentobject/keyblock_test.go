@@ -342,7 +342,7 @@ func TestKeyBlocksThatContradictTheirObject(t *testing.T) {
 		"2 entries":                frame([]byte{3, 0, 1, 3, 0, 1}),
 		"within a frame's header":  append(frame([]byte{3, 0, 1}), 0),
 		"are left":                 frame([]byte{3, 0, 1})[:12],
-		"size exceeds":        frame(make([]byte, 2<<20+1)),
+		"size exceeds":             frame(make([]byte, 2<<20+1)),
 		"differs from the batches": frame([]byte{1, 2, 1, 1, 'k'}),
 	} {
 		store := storeBytes(t, object(block, 1))
