@@ -150,6 +150,13 @@ var nodeRows = map[string]func(t *testing.T){
 		require.NotContains(t, with(t, "log.level=error").Log(), "level=INFO")
 		require.Contains(t, with(t).Log(), "level=INFO")
 	},
+	"log.remote.storage.compacted.enable": func(t *testing.T) {
+		for _, on := range []string{"true", "false"} {
+			n := with(t, "log.remote.storage.compacted.enable="+on)
+			require.Equal(t, on, *n.describe(ofTopic, n.create(1, "cleanup.policy=compact"))["remote.storage.enable"].Value)
+			require.Equal(t, "false", *n.describe(ofTopic, n.create(1))["remote.storage.enable"].Value)
+		}
+	},
 	"log.remote.storage.enable": func(t *testing.T) {
 		for _, on := range []string{"true", "false"} {
 			n := with(t, "log.remote.storage.enable="+on)
