@@ -99,6 +99,17 @@ func (c *client) listOffsetAs(level isolation, at placement, topic string, times
 	return resp.Topics[0].Partitions[0].Offset, nil
 }
 
+func (c *client) epochEnd(at placement, topic string, epoch int32) (int64, error) {
+	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{
+		{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: at.LeaderEpoch, LeaderEpoch: epoch}}},
+	}}
+	resp, err := ask(c, at.Leader, req, func(r *kmsg.OffsetForLeaderEpochResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	if err != nil {
+		return 0, err
+	}
+	return resp.Topics[0].Partitions[0].EndOffset, nil
+}
+
 func (c *client) deleteRecords(node int32, topic string, below int64) error {
 	req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: brokerTimeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: below}}},

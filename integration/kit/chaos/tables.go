@@ -30,6 +30,7 @@ type setting struct{ key, value string }
 var (
 	toCompact = setting{"cleanup.policy", "compact"}
 	toDelete  = setting{"cleanup.policy", "delete"}
+	toLocal   = setting{"remote.storage.enable", "false"}
 	toTier    = setting{"remote.storage.enable", "true"}
 )
 
@@ -55,9 +56,12 @@ func (p Plan) tables() []topic {
 			topic{name: "unclean", table: true, tiered: true, compacted: true, unclean: true},
 			topic{name: "switching", table: true, tiered: true, switches: []setting{toCompact, toDelete}},
 			topic{name: "switching", table: true, tiered: true, switches: []setting{toCompact, toDelete, toCompact}},
+			topic{name: "returning", table: true, tiered: true, compacted: true, trimmed: true, switches: []setting{toDelete, toLocal, toCompact, toTier}},
 		),
 	}
 }
+
+func (t topic) alwaysTiered() bool { return t.tiered && !slices.Contains(t.switches, toLocal) }
 
 // configureTable sets the keys in which a table differs from other topics.
 func (p Plan) configureTable(t topic, c map[string]string) {
@@ -67,6 +71,9 @@ func (p Plan) configureTable(t topic, c map[string]string) {
 	c["internal.segment.bytes"], c["local.retention.bytes"] = pick(r, "1500", "2048"), pick(r, "2048", "-2")
 	if t.trimmed {
 		c["cleanup.policy"] = "compact,delete"
+	}
+	if slices.Contains(t.switches, toLocal) {
+		c["remote.log.delete.on.disable"] = "true"
 	}
 	if t.erases {
 		c["max.compaction.lag.ms"] = strconv.Itoa(int(erasureLag.Milliseconds()))
@@ -80,7 +87,7 @@ func (r *run) startTable(ctx context.Context, p *partition) {
 		e.Retention = tombstoneRetention
 	}
 	r.history.Add(e)
-	if p.tiered {
+	if p.alwaysTiered() {
 		r.history.Add(history.Event{Kind: history.TierOnly, Partition: p.name})
 	}
 	if !r.plan.mayLose(p.topic) {
@@ -104,6 +111,9 @@ func (r *run) switchNext(c *client, via int32, p *partition) error {
 		return nil
 	}
 	next := p.switches[done]
+	if next == toLocal { // this deletes what only the tier has when the request arrives
+		r.history.Add(history.Event{Kind: history.DeleteSent, Partition: p.name, Offset: p.ackedAt.Load() + 100})
+	}
 	err := c.alterTopic(via, p.name, next)
 	r.history.Addf(history.Note, "operator: set %s=%s for %s: %v", next.key, next.value, p.name, err)
 	if err == nil && p.switched.CompareAndSwap(done, done+1) && next == toTier {
@@ -134,6 +144,7 @@ func browse(w *worker) (err error) {
 }
 
 // scanTable reads a table at rest from each replica: from its start, and from elsewhere.
+// It also asks where each earlier leader epoch ends.
 func (w *worker) scanTable(final history.Event) (scans []history.Event, _ error) {
 	for _, node := range w.at.ISR {
 		for _, from := range []int64{final.Offset, final.Offset + w.rng.Int64N(final.End-final.Offset+1)} {
@@ -146,6 +157,13 @@ func (w *worker) scanTable(final history.Event) (scans []history.Event, _ error)
 			}
 			scans = append(scans, history.Event{Kind: history.Scanned, Node: node, Offset: from, End: final.End, Records: records})
 		}
+	}
+	for epoch := range w.at.LeaderEpoch {
+		end, err := w.epochEnd(w.at, w.p.name, epoch)
+		if err != nil {
+			return nil, err
+		}
+		scans = append(scans, history.Event{Kind: history.EpochEnd, Node: w.at.Leader, Epoch: epoch, End: end})
 	}
 	return scans, nil
 }
@@ -279,10 +297,16 @@ func (e episode) loseAnswers() {
 // that it never saw. Consumers still reach it, and afterwards it leads.
 func (e episode) outlastTombstones() {
 	e = e.aroundTable(func(*partition) bool { return true })
-	cast := e.cast()
-	away := e.rng.IntN(2)
+	cast, away, before := e.cast(), e.rng.IntN(2), e.p.placement()
 	e.around(pick(e.rng, Cut, Refuse), cast[away], 0)
+	_ = e.switchNext(e.admin, cast[2], e.p)
 	time.Sleep(3*tombstoneRetention + upTo(e.rng, 2*tombstoneRetention))
+	for _, node := range cast[:2] {
+		for _, at := range []placement{before, e.p.placement()} {
+			w := &worker{client: e.admin, run: e.run, p: e.p, at: at}
+			_, _ = w.readRange(readUncommitted, node, 0, e.p.ackedAt.Load()) // the history judges the answers
+		}
+	}
 	e.mend()
 	if e.settle() {
 		e.move(cast[2], e.p, []int32{cast[away], cast[1-away], cast[2]}[:e.replicas()])

@@ -27,6 +27,7 @@ const (
 	LatestValue       Rule = "a key keeps its latest value"
 	TombstonesStay    Rule = "tombstones stay for delete.retention.ms"
 	CurrentSwaps      Rule = "only the current epoch swaps"
+	EpochsKept        Rule = "a leader epoch ends where it did"
 	Erased            Rule = "old values are erased"
 	StoreMatches      Rule = "the store has what catalog and manifests name, and no more"
 	Atomic            Rule = "a transaction is visible whole, and only if committed"
@@ -96,7 +97,7 @@ func (c *checker) allowLosses() {
 	// Compaction in the tier goes by uploaded records, which are never lost.
 	inTier := len(c.of(TierOnly)) > 0 && len(c.of(Imported)) == 0
 	c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging,
-		Imported, Swapped, Scanned, NotErased, StoreDiffers)
+		Imported, Swapped, Scanned, EpochEnd, NotErased, StoreDiffers)
 	if inTier {
 		return
 	}

@@ -132,6 +132,7 @@ func TestEachRuleCanFail(t *testing.T) {
 			"a value that is back": slices.Concat(deletion(TierOnly), []Event{span(Read, 1, "."), span(Read, 0, "m")}),
 		},
 		CurrentSwaps: {"a deposed leader": {{Kind: TierEnd, Epoch: 2, Generation: 4}, {Kind: Swapped, Epoch: 1, Generation: 5}}},
+		EpochsKept:   {"too early": {span(Read, 0, "km"), {Kind: EpochEnd, End: 1}}},
 		Erased:       {"an old value": {{Kind: NotErased}}},
 		StoreMatches: {"an orphan": {{Kind: StoreDiffers}}},
 		Liveness:     {"stuck": {{Kind: Stuck}}},

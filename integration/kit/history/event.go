@@ -79,6 +79,8 @@ const (
 	Swapped Kind = "swapped"
 	// Scanned: after healing, a read_committed consumer got Records from Node for [Offset, End).
 	Scanned Kind = "scanned"
+	// EpochEnd: after healing, Node gave End as the end of the leader Epoch.
+	EpochEnd Kind = "epoch-end"
 	// NotErased: the idle partition keeps a record past its maximum lag. Text names it.
 	NotErased Kind = "not-erased"
 	// StoreDiffers: the store lacks an object, or has one too many. Text names it.

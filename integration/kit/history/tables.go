@@ -11,6 +11,7 @@ func (c *checker) checkTable() {
 	for _, scan := range c.of(Scanned) {
 		c.checkMap(scan)
 	}
+	c.checkEpochEnds()
 	for _, e := range c.of(NotErased) {
 		c.fail(Erased, "%s", e.Text)
 	}
@@ -46,6 +47,21 @@ func (c *checker) checkMap(scan Event) {
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		if got[key] != want[key] && !c.removable(want[key]) {
 			c.fail(LatestValue, "%s from offset %d does not end with %v", source(scan), scan.Offset, want[key])
+		}
+	}
+}
+
+// checkEpochEnds finds an answer that shows a consumer a truncation that never happened.
+// That includes a consumer whose last record has been compacted away.
+func (c *checker) checkEpochEnds() {
+	ends, start := c.of(EpochEnd), c.highest(DeleteSent)
+	for _, e := range c.of(Read, Published, Final) {
+		for _, r := range e.Records {
+			for _, end := range ends {
+				if r.Offset >= start && r.Epoch <= end.Epoch && r.Offset >= end.End {
+					c.fail(EpochsKept, "epoch %d ends at %d (%s), but %s has %v", end.Epoch, end.End, source(end), source(e), r)
+				}
+			}
 		}
 	}
 }
