@@ -93,7 +93,7 @@ func decode(level isolation, fetched *kmsg.FetchResponseTopicPartition, from int
 	}
 	p, next := kgo.ProcessFetchPartition(opts, fetched, kgo.DefaultDecompressor(), nil)
 	for _, r := range p.Records {
-		records = append(records, history.Record{Offset: r.Offset, Epoch: r.LeaderEpoch, Content: fetchedContent(r)})
+		records = append(records, history.Record{Offset: r.Offset, Epoch: r.LeaderEpoch, ProducerID: r.ProducerID, Content: fetchedContent(r)})
 	}
 	return records, next, p.Err
 }

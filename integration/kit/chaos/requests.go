@@ -47,9 +47,9 @@ func (c *client) createTopic(node int32, name string, partitions int32, replicas
 	return err
 }
 
-func (c *client) alterTopic(node int32, name string, s setting) error {
+func (c *client) alterConfig(node int32, kind kmsg.ConfigResourceType, name string, s setting) error {
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+		ResourceType: kind, ResourceName: name,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: s.key, Value: &s.value}},
 	}}}
 	_, err := ask(c, node, req, func(r *kmsg.IncrementalAlterConfigsResponse) int16 { return r.Resources[0].ErrorCode })

@@ -109,6 +109,9 @@ func (r *run) underLoad() {
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
 	}
+	if r.plan.importsUnevenly() {
+		episode{run: r, rng: r.plan.rand(10)}.importUnevenly()
+	}
 	for i := 0; i < r.plan.Episodes && !r.stuck; i++ {
 		r.runEpisode(r.plan.rand(100 + i))
 	}

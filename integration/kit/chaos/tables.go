@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit/history"
 	"strandline/tiering/archive"
@@ -38,6 +39,9 @@ var (
 func NewTablePlan(seed uint64) Plan {
 	p := NewPlan(seed)
 	p.Tables, p.SteadyClocks = true, seed%5 != 0
+	if p.importsUnevenly() { // that takes as long as two
+		p.Episodes -= 2
+	}
 	return p
 }
 
@@ -96,7 +100,8 @@ func (r *run) startTable(ctx context.Context, p *partition) {
 	if len(p.switches) > 0 {
 		began := time.Now()
 		r.spawn(ctx, p, 20*r.plan.Pace/time.Duration(len(p.switches)), func(w *worker) error {
-			if !p.tiered && time.Since(began) < 3*tombstoneRetention { // local compaction removes tombstones first
+			// Local compaction removes tombstones first.
+			if !p.tiered && p.switched.Load() == 0 && (r.plan.importsUnevenly() || time.Since(began) < 3*tombstoneRetention) {
 				return nil
 			}
 			return r.switchNext(w.client, pick(w.rng, append(slices.Clone(w.at.Replicas), 1)...), p)
@@ -114,7 +119,7 @@ func (r *run) switchNext(c *client, via int32, p *partition) error {
 	if next == toLocal { // this deletes what only the tier has when the request arrives
 		r.history.Add(history.Event{Kind: history.DeleteSent, Partition: p.name, Offset: p.ackedAt.Load() + 100})
 	}
-	err := c.alterTopic(via, p.name, next)
+	err := c.alterConfig(via, kmsg.ConfigResourceTypeTopic, p.name, next)
 	r.history.Addf(history.Note, "operator: set %s=%s for %s: %v", next.key, next.value, p.name, err)
 	if err == nil && p.switched.CompareAndSwap(done, done+1) && next == toTier {
 		r.history.Add(history.Event{Kind: history.TierOnly, Partition: p.name})
@@ -283,6 +288,35 @@ func (e episode) switchInTrouble() {
 		e.pause()
 		e.heal(e.rng)
 	}
+}
+
+func (p Plan) importsUnevenly() bool { return p.Tables && p.Seed%3 == 2 }
+
+// importUnevenly tiers a table whose replicas differ: one still has values whose tombstones
+// the others have removed. The leader changes during the first uploads.
+func (e episode) importUnevenly() {
+	e = e.aroundTable(func(p *partition) bool { return !p.tiered })
+	cast := e.cast()
+	behind := strconv.Itoa(int(pick(e.rng, cast[0], cast[0], cast[1])))
+	setCleaners := func(threads string) {
+		e.await("setting the cleaner threads of node "+behind, func() error {
+			return e.admin.alterConfig(e.reachable(), kmsg.ConfigResourceTypeBroker, behind, setting{"log.cleaner.threads", threads})
+		})
+	}
+	setCleaners("0")
+	time.Sleep(4 * tombstoneRetention)
+	e.strike(Fault{Kind: StoreSlow, Amount: 100 * time.Millisecond}, e.nodes...)
+	for range slices.Index(e.p.switches, toTier) + 1 {
+		_ = e.switchNext(e.admin, e.reachable(), e.p)
+	}
+	for range 1 + e.rng.IntN(2) {
+		time.Sleep(upTo(e.rng, time.Second))
+		e.depose(cast)
+		e.heal(e.rng)
+		cast = e.cast()
+	}
+	e.settle()
+	setCleaners("1")
 }
 
 func (e episode) loseAnswers() {

@@ -133,6 +133,7 @@ func TestEachRuleCanFail(t *testing.T) {
 		},
 		CurrentSwaps: {"a deposed leader": {{Kind: TierEnd, Epoch: 2, Generation: 4}, {Kind: Swapped, Epoch: 1, Generation: 5}}},
 		EpochsKept:   {"too early": {span(Read, 0, "km"), {Kind: EpochEnd, End: 1}}},
+		Atomic:       {"a marker goes first": {table(0), span(Read, 0, "v+m"), span(Final, 0, "v.m")}},
 		Erased:       {"an old value": {{Kind: NotErased}}},
 		StoreMatches: {"an orphan": {{Kind: StoreDiffers}}},
 		Liveness:     {"stuck": {{Kind: Stuck}}},

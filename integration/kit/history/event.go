@@ -129,8 +129,9 @@ type Content struct {
 
 // Record is a content at its place in a log.
 type Record struct {
-	Offset int64 `json:"o"`
-	Epoch  int32 `json:"e,omitempty"` // of the batch; producers do not learn it
+	Offset     int64 `json:"o"`
+	Epoch      int32 `json:"e,omitempty"`   // of the batch; producers do not learn it
+	ProducerID int64 `json:"pid,omitempty"` // Kafka's; only in records that were read
 	Content
 }
 

@@ -17,6 +17,7 @@ func (c *checker) checkTable() {
 	}
 	for _, table := range c.of(Table) {
 		c.checkRemovals(table.Retention)
+		c.checkMarkers()
 	}
 }
 
@@ -24,7 +25,7 @@ func (c *checker) checkTable() {
 func (c *checker) tableOf(records []Record) map[string]Record {
 	table := map[string]Record{}
 	for _, r := range records {
-		switch r.Epoch = 0; {
+		switch r.Epoch, r.ProducerID = 0, 0; {
 		case !c.ledger.counts(r):
 		case r.Tombstone:
 			delete(table, r.Key)
@@ -61,6 +62,25 @@ func (c *checker) checkEpochEnds() {
 				if r.Offset >= start && r.Epoch <= end.Epoch && r.Offset >= end.End {
 					c.fail(EpochsKept, "epoch %d ends at %d (%s), but %s has %v", end.Epoch, end.End, source(end), source(e), r)
 				}
+			}
+		}
+	}
+}
+
+// checkMarkers requires that a marker stays as long as a record of its transaction.
+func (c *checker) checkMarkers() {
+	for _, final := range c.of(Final) {
+		for _, r := range final.Records {
+			if r.Txn == 0 {
+				continue
+			}
+			later := c.between(r.Offset, final.End)
+			i := slices.IndexFunc(later, func(m Record) bool { return m.Marker != "" && m.ProducerID == r.ProducerID })
+			if i < 0 {
+				continue // NothingHangs covers an open transaction
+			}
+			if _, kept := search(final.Records, later[i].Offset); !kept {
+				c.fail(Atomic, "%s has %v without %v", source(final), r, later[i])
 			}
 		}
 	}
