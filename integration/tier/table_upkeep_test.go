@@ -124,6 +124,29 @@ func TestOlderMetadataTakesTheCompactedManifest(t *testing.T) {
 	}
 }
 
+func TestMetadataFromBeforeAnImportIsRepaired(t *testing.T) {
+	t.Parallel()
+	b := start(t, fast(map[string]string{"log.cleaner.backoff.ms": "100"}))
+	b.create("t", 1, small(tenRecords, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.1"))
+	b.writeRows(0, 35)
+	kit.Eventually(t, settled, "the local log is compacted", func() bool { return b.Metric("strandline_compaction_records_removed_total") > 0 })
+	require.Zero(t, b.Stop())
+	restore := b.backUp("metadata")
+	b.resume()
+	require.NoError(t, b.alter("t", "remote.storage.enable", "true"))
+	b.awaitRest(35)
+	b.localOnlyTail("t", 0)
+	keys := b.liveKeys()
+	require.Zero(t, b.Stop())
+	restore()
+
+	b.resume()
+	b.requireRows(35)
+	b.awaitRest(35)
+	require.Equal(t, keys, b.liveKeys())
+	require.NotContains(t, b.Log(), "level=ERROR")
+}
+
 // A snapshot of a running broker knows the store's claim, so the start must see by itself that it is old.
 func TestRestoredSnapshotOfATableFollowsTheStore(t *testing.T) {
 	t.Parallel()
