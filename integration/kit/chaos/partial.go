@@ -28,7 +28,13 @@ func (e episode) hang() Fault {
 }
 
 func (e episode) slowSyncs() Fault {
-	return Fault{Kind: SlowDisk, Disk: pick(e.rng, AllDisks, e.anyDisk()), SyncsOnly: true, Amount: pick(e.rng, syncMax, upTo(e.rng, syncMax))}
+	most := syncMax
+	if e.plan.Tables {
+		// Rewrites keep the quorum busy. A heartbeat then waits for two commits of four syncs
+		// each, and must be answered within half of this short session.
+		most /= 2
+	}
+	return Fault{Kind: SlowDisk, Disk: pick(e.rng, AllDisks, e.anyDisk()), SyncsOnly: true, Amount: pick(e.rng, most, upTo(e.rng, most))}
 }
 
 // strike applies the same fault to each of the nodes.

@@ -148,6 +148,7 @@ func TestLegalHistoriesPass(t *testing.T) {
 	for name, events := range map[string][]Event{
 		"a purge in time":        slices.Concat(deletion(TierOnly), []Event{span(Read, 0, ".."), span(Scanned, 0, "..")}),
 		"a local purge":          slices.Concat(deletion(Note), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
+		"a missed switch":        slices.Concat(deletion(TierOnly), []Event{{Kind: Unaware}, span(Read, 0, "m"), span(Read, 1, ".")}),
 		"an earlier swap":        {{Kind: TierEnd, Epoch: 2, Generation: 5}, {Kind: Swapped, Epoch: 1, Generation: 5}},
 		"an import":              {published(0, 0, 2), {Kind: Imported, End: 5}, published(0, 5, 6)},
 		"acks=1 is lost":         {span(AckedByLeader, 0, "x"), span(Final, 0, "a")},

@@ -73,6 +73,10 @@ const (
 	Table Kind = "table"
 	// TierOnly: from now on, no replica compacts its own log.
 	TierOnly Kind = "tier-only"
+	// Unaware and Aware: from now on, Node's metadata does not, or does, say that the
+	// partition is compacted in the tier.
+	Unaware Kind = "unaware"
+	Aware   Kind = "aware"
 	// Imported: an import has ended, and the tier ended at End.
 	Imported Kind = "imported"
 	// Swapped: the leader of Epoch rewrote [Offset, End), which made the Generation.

@@ -92,19 +92,24 @@ type write struct {
 	sent time.Time
 	// offset is -1 unless the record is known to be in the log.
 	offset int64
-	// served is when the last fetch was sent that returned the record.
+	// served is when the last fetch was sent that returned the record. A node that is
+	// cut off and has missed a switch keeps the promises of before, so it does not count.
 	served time.Time
 }
 
 // writes returns the writes of each key.
 func (c *checker) writes() map[string][]*write {
 	byKey, byID := map[string][]*write{}, map[ID]*write{}
-	for _, e := range c.of(Sent, Read, ReadCommitted) {
+	unaware := map[int32]bool{}
+	for _, e := range c.of(Sent, Read, ReadCommitted, Unaware, Aware) {
+		if e.Kind == Unaware || e.Kind == Aware {
+			unaware[e.Node] = e.Kind == Unaware
+		}
 		for _, r := range e.Records {
 			if w := byID[r.ID]; e.Kind == Sent {
 				byID[r.ID] = &write{Content: r.Content, sent: e.At, offset: -1}
 				byKey[r.Key] = append(byKey[r.Key], byID[r.ID])
-			} else if w != nil && e.Asked.After(w.served) {
+			} else if w != nil && !unaware[e.Node] && e.Asked.After(w.served) {
 				w.served = e.Asked
 			}
 		}

@@ -67,7 +67,7 @@ func New(plan chaos.Plan, recorder *history.Recorder, log io.Writer) *Cluster {
 		c.limits.SnapshotEntries, c.limits.TrailingEntries = 48, 8
 	}
 	for id := range plan.Nodes {
-		c.machines = append(c.machines, &machine{id: id + 1, disk: disk.NewCrash(c.rng.Uint64())})
+		c.machines = append(c.machines, &machine{id: id + 1, disk: disk.NewCrash(c.rng.Uint64()), awareness: map[string]history.Kind{}})
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stopObserver = cancel

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"strandline/integration/kit/history"
 	"strandline/metadata/disk"
 )
 
@@ -25,6 +26,7 @@ type machine struct {
 	stall       atomic.Pointer[stall]
 	full        atomic.Bool
 	clockOffset atomic.Int64
+	awareness   map[string]history.Kind // by topic; it belongs to the observer
 
 	mu   sync.Mutex
 	disk *disk.Crash

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"strandline/cmd/serve"
@@ -30,6 +31,9 @@ func (c *Cluster) observe(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(observeEvery) {
 		for _, m := range c.machines {
 			node := m.readyNode()
+			if node != nil && c.plan.Tables {
+				c.observeSwitches(m, node.Image())
+			}
 			if node == nil || node.Image().Index() <= index {
 				continue
 			}
@@ -44,6 +48,20 @@ func (c *Cluster) observe(ctx context.Context) {
 				}
 				c.observeTopic(m, node, topic, seen[topic.Name])
 			}
+		}
+	}
+}
+
+// observeSwitches records which topics a node takes for compacted in the tier.
+func (c *Cluster) observeSwitches(m *machine, img *image.Image) {
+	for topic := range img.Topics() {
+		kind := history.Unaware
+		if topic.Tiered && strings.Contains(topic.Configs["cleanup.policy"], "compact") {
+			kind = history.Aware
+		}
+		if m.awareness[topic.Name] != kind {
+			m.awareness[topic.Name] = kind
+			c.history.Add(history.Event{Kind: kind, Partition: topic.Name, Node: m.id})
 		}
 	}
 }
