@@ -203,6 +203,17 @@ func TestUnreadableObjectIsNamedAndHoldsUpOnlyWhatNeedsIt(t *testing.T) {
 	}
 }
 
+func TestRewriteAsksForTheRoomThatItNeeds(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.room.Store(-1)
+		w.cfg.MakeRoom = w.room.Store
+		w.table()
+		w.start()
+		w.ends()
+		require.Positive(t, w.c.Stats().Rewrites)
+	})
+}
+
 func TestRewriteWaitsForRoomAndPermission(t *testing.T) {
 	inWorld(t, func(w *world) {
 		var permitted atomic.Bool
