@@ -153,10 +153,10 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 
 // readSpans passes records to take until ctx ends or, if bounded, the spans do.
 func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[int32]span, bounded bool, take func([]*kgo.Record) error) error {
-	from, open := map[int32]kgo.Offset{}, map[int32]int64{}
+	from, next, open := map[int32]kgo.Offset{}, map[int32]int64{}, map[int32]int64{}
 	for p, s := range spans {
 		if s.from < s.end {
-			open[p] = s.end
+			next[p], open[p] = s.from, s.end
 		}
 		if s.from < s.end || !bounded {
 			from[p] = kgo.NewOffset().At(s.from)
@@ -171,10 +171,11 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 	}
 	defer c.close()
 	for !bounded || len(open) > 0 {
-		fetches, err := f.fetch(ctx, c, open, bounded)
+		fetches, err := f.fetch(ctx, c, next, open, bounded)
 		if err != nil || ctx.Err() != nil {
 			return c.outcome(err)
 		}
+		fetches.EachRecord(func(r *kgo.Record) { next[r.Partition] = r.Offset + 1 })
 		records := slices.DeleteFunc(fetches.Records(), func(r *kgo.Record) bool {
 			return r.Attrs.IsControl() || bounded && r.Offset >= spans[r.Partition].end
 		})
@@ -186,9 +187,29 @@ func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[in
 	return nil
 }
 
-// fetch waits for records. open holds the ends of the partitions that are known to
-// have some. A bounded read waits no longer than --timeout.
-func (f *consumeFlags) fetch(ctx context.Context, c *consumer, open map[int32]int64, bounded bool) (kgo.Fetches, error) {
+// await waits for records. It removes the partitions that have none left from open, and
+// returns nothing once that was the last.
+func (f *consumeFlags) await(ctx context.Context, c *consumer, next, open map[int32]int64) kgo.Fetches {
+	if len(open) == 0 {
+		return c.PollFetches(ctx)
+	}
+	for len(open) > 0 {
+		quiet, cancel := context.WithTimeout(ctx, quietMax)
+		fetches := c.PollFetches(quiet)
+		cancel()
+		if ctx.Err() != nil || fetches.NumRecords() > 0 || !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+			return fetches
+		}
+		for _, p := range f.exhausted(ctx, c.topic, next, open) {
+			delete(open, p)
+		}
+	}
+	return nil
+}
+
+// fetch waits for records. open holds the ends of the partitions that may have some
+// from next on. A bounded read waits no longer than --timeout.
+func (f *consumeFlags) fetch(ctx context.Context, c *consumer, next, open map[int32]int64, bounded bool) (kgo.Fetches, error) {
 	if len(open) > 0 {
 		defer f.noteIfSlow(f.bootstrap + " to send the stored records of " + c.topic)()
 	}
@@ -198,12 +219,12 @@ func (f *consumeFlags) fetch(ctx context.Context, c *consumer, open map[int32]in
 		waiting, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
-	fetches := c.PollFetches(waiting)
+	fetches := f.await(waiting, c, next, open)
 	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return f.failingOver(e.Err) })
 	switch {
 	case ctx.Err() != nil:
 		return nil, nil
-	case waiting.Err() != nil && fetches.NumRecords() == 0:
+	case waiting.Err() != nil && fetches.NumRecords() == 0 && len(open) > 0:
 		return nil, f.stuck(open)
 	case len(errs) == 0:
 		return fetches, nil

@@ -52,7 +52,7 @@ func visibleEnd(ctx context.Context, conn *connection, t kadm.TopicDetail, parti
 		from := max(s.from, s.end-size)
 		end := from
 		for at := from; at < s.end; {
-			fetched, next := fetchCommitted(ctx, conn, t, partition, at)
+			fetched, next := fetchOnce(ctx, conn, t, partition, at, readCommitted)
 			if at = next; fetched.Err != nil {
 				return 0, fetched.Err
 			}
@@ -69,17 +69,20 @@ func visibleEnd(ctx context.Context, conn *connection, t kadm.TopicDetail, parti
 	return s.end, nil
 }
 
-// fetchCommitted sends one Fetch, and also returns the offset for the next one.
-func fetchCommitted(ctx context.Context, conn *connection, t kadm.TopicDetail, partition int32, offset int64) (kgo.FetchPartition, int64) {
+// fetchOnce sends one Fetch, and also returns the offset for the next one.
+func fetchOnce(ctx context.Context, conn *connection, t kadm.TopicDetail, partition int32, offset int64, isolation string) (kgo.FetchPartition, int64) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
 	req := kmsg.NewFetchRequest()
-	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 1, 1, 500
+	req.MinBytes, req.MaxWaitMillis = 1, 500
+	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: offset, Topic: t.Topic, Partition: partition}
+	if isolation == readCommitted {
+		req.IsolationLevel, opts.IsolationLevel = 1, kgo.ReadCommitted()
+	}
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(ctx, conn.Broker(int(t.Partitions[partition].Leader)))
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return kgo.FetchPartition{Err: cmp.Or(err, errNoAnswer)}, offset
 	}
-	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, IsolationLevel: kgo.ReadCommitted(), Offset: offset, Topic: t.Topic, Partition: partition}
 	return kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 }

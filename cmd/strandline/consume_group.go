@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -40,6 +41,8 @@ type groupReader struct {
 	printed int64
 	// open holds the end offsets that the group has yet to reach, for --exit-at-end.
 	open map[int32]int64
+	// from holds where the group was last seen in those partitions.
+	from map[int32]int64
 	// mu guards owned and since, which the client's callbacks also write. owned holds
 	// this member's partitions. since is the time of the last rebalance or record.
 	mu    sync.Mutex
@@ -51,13 +54,13 @@ type groupReader struct {
 
 // runGroup reads as a member of --group.
 func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
-	open, err := f.groupEnds(ctx, topic)
+	from, open, err := f.groupEnds(ctx, topic)
 	if err != nil || f.exitAtEnd && len(open) == 0 {
 		return err
 	}
 	begin := f.from.clientOffset()
 	g := &groupReader{
-		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(os.Stdout, 64<<10), open: open,
+		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(os.Stdout, 64<<10), open: open, from: from,
 		next: map[int32]kgo.EpochOffset{}, owned: map[int32]bool{}, since: time.Now(),
 	}
 	var joined atomic.Bool
@@ -94,8 +97,8 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 	return err
 }
 
-// groupEnds returns the end offset of each partition that has unread records.
-func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (open map[int32]int64, err error) {
+// groupEnds returns the next offset and the end offset of each partition that has unread records.
+func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open map[int32]int64, err error) {
 	unread := map[int32]span{}
 	err = f.withGroups(ctx, f.group, func(ctx context.Context, adm *kadm.Client) error {
 		begins, err := f.spans(ctx, adm, topic)
@@ -132,13 +135,13 @@ func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (open map[in
 	if err == nil {
 		err = f.trimAborted(ctx, topic, unread)
 	}
-	open = map[int32]int64{}
+	from, open = map[int32]int64{}, map[int32]int64{}
 	for p, s := range unread {
 		if s.from < s.end {
-			open[p] = s.end
+			from[p], open[p] = s.from, s.end
 		}
 	}
-	return open, err
+	return from, open, err
 }
 
 func (g *groupReader) read(ctx context.Context) error {
@@ -190,6 +193,11 @@ func (g *groupReader) waiting(fetches kgo.Fetches) map[int32]int64 {
 	if time.Since(g.since) < g.timeout {
 		return nil
 	}
+	return g.ownOpenLocked()
+}
+
+// ownOpenLocked returns this member's part of open.
+func (g *groupReader) ownOpenLocked() map[int32]int64 {
 	open := maps.Clone(g.open)
 	maps.DeleteFunc(open, func(p int32, _ int64) bool { return !g.owned[p] })
 	return open
@@ -342,9 +350,23 @@ func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, err
 		return false, nil
 	}
 	for p, end := range g.open {
-		if c, ok := committed.Lookup(g.topic, p); ok && c.Err == nil && c.At >= end {
+		if c, ok := committed.Lookup(g.topic, p); ok && c.Err == nil {
+			g.from[p] = max(g.from[p], c.At)
+		}
+		if g.from[p] >= end {
 			delete(g.open, p)
 		}
 	}
+	g.mu.Lock()
+	own := g.ownOpenLocked()
+	g.mu.Unlock()
+	for _, p := range g.exhausted(ctx, g.topic, g.from, own) {
+		g.next[p] = kgo.EpochOffset{Epoch: -1, Offset: own[p]}
+	}
+	passed := slices.Collect(maps.Keys(g.next))
+	if ok, err := g.commit(ctx); !ok {
+		return false, err
+	}
+	maps.DeleteFunc(g.open, func(p int32, _ int64) bool { return slices.Contains(passed, p) })
 	return len(g.open) == 0, nil
 }

@@ -63,6 +63,18 @@ func TestEveryClientReadsEmptiedObjects(t *testing.T) {
 		}
 	}
 
+	t.Run("strandline consume reaches the end", func(t *testing.T) {
+		for args, want := range map[string]int{
+			"--exit-at-end": len(left), "--exit-at-end --isolation-level read_committed": len(left), "--exit-at-end --group cli": len(left), "--last 3": 3,
+		} {
+			out, errOut, code := s.CLI("", append([]string{"consume", topic}, strings.Fields(args)...)...)
+			require.Zero(t, code, errOut)
+			require.Equal(t, want, strings.Count(out, "\n"), args)
+		}
+		req := kmsg.NewPtrOffsetFetchRequest()
+		req.Version, req.Group = 7, "cli"
+		require.Equal(t, end, raw.Call(req).(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset)
+	})
 	t.Run("kcat reaches the end", func(t *testing.T) {
 		out, err := newKcat(t, s.Addr).(kcat).run("", "-C", "-q", "-e", "-t", topic, "-o", "beginning", "-f", `%o\n`)
 		require.NoError(t, err)
