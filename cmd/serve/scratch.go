@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"path"
 
-	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
+	"strandline/tiering/rangecache"
 )
 
 // scratch returns an empty file in remote.cache.dir for at most so many bytes. The file
-// has no name, so it goes when it is closed, and a crash leaves none of its content.
-// It takes nothing of disk.reserved.bytes.
+// has no name, so it goes when it is closed. If a crash leaves it, the next start removes
+// it. It takes nothing of disk.reserved.bytes.
 func (n *Node) scratch(bytes int64) (disk.File, error) {
 	fs, dir := n.cfg.FS, n.cfg.Broker.Cache.Dir
 	usage, err := fs.Usage(dir)
@@ -21,7 +21,7 @@ func (n *Node) scratch(bytes int64) (disk.File, error) {
 	if room := usage.FreeBytes - n.cfg.Broker.DiskReservedBytes; bytes > room {
 		return nil, fmt.Errorf("a temporary file needs %d bytes, and remote.cache.dir can spare %d", bytes, max(room, 0))
 	}
-	name := path.Join(dir, cluster.NewSegmentID().String()+".tmp")
+	name := path.Join(dir, rangecache.ScratchName())
 	file, err := fs.Create(name)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"time"
 
@@ -184,13 +185,27 @@ func Open(cfg Config) (*Cache, error) {
 	return c, nil
 }
 
-const lockName = ".lock"
+const (
+	lockName      = ".lock"
+	scratchSuffix = ".strandline-scratch"
+)
+
+// ScratchName returns a new name for a temporary file in the cache directory. Open removes
+// such files, since a crash can leave one, or bring back one that was removed.
+func ScratchName() string { return cluster.NewSegmentID().String() + scratchSuffix }
 
 // load scans the directory: oldest files are the first to be evicted.
 func (c *Cache) load() error {
 	names, err := c.cfg.FS.List(c.cfg.Dir)
 	if err != nil {
 		return err
+	}
+	for _, name := range names {
+		if strings.HasSuffix(name, scratchSuffix) {
+			if err := c.cfg.FS.Remove(path.Join(c.cfg.Dir, name)); err != nil {
+				return err
+			}
+		}
 	}
 	type found struct {
 		e        *entry
@@ -249,7 +264,7 @@ func (c *Cache) ownNames(names []string) (own []string) {
 	for _, name := range names {
 		if _, _, ok := parseFileName(name); ok {
 			own = append(own, name)
-		} else if name != lockName && name != "lost+found" {
+		} else if name != lockName && name != "lost+found" && !strings.HasSuffix(name, scratchSuffix) {
 			foreign = append(foreign, name)
 		}
 	}

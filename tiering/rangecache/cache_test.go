@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -338,6 +339,20 @@ func TestBadBytesAreNeverVisible(t *testing.T) {
 		require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 		require.EqualValues(t, 4, o.opens.Load(), "bounded")
 	})
+}
+
+func TestOpenRemovesScratchFiles(t *testing.T) {
+	fs := disk.NewCrash(1)
+	require.NoError(t, fs.MkdirAll(testDir))
+	for _, name := range []string{ScratchName(), "notes.tmp"} {
+		file, err := fs.Create(testDir + "/" + name)
+		require.NoError(t, err)
+		require.NoError(t, file.Close())
+	}
+	open(t, fs)
+	names, err := fs.List(testDir)
+	require.NoError(t, err)
+	require.Equal(t, []string{"notes.tmp"}, slices.DeleteFunc(names, func(name string) bool { return name == lockName }))
 }
 
 func TestRestartKeepsGoodFilesAndRefetchesBadOnes(t *testing.T) {

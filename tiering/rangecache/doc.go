@@ -19,7 +19,8 @@
 //   - C5 A fill outlives its caller's context, so the caller's next attempt finds
 //     the range.
 //   - C6 A file from before a restart is used only after its checksum was
-//     verified. Damaged and short ranges are removed; other files never are.
+//     verified. Damaged and short ranges are removed, and so are files with a
+//     ScratchName. Other files never are.
 //   - C7 No reader waits for space while holding a range, and a prefetch never
 //     waits at all.
 //   - C8 A fill starts only if it leaves more than ReservedBytes free on the
