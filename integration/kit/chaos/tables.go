@@ -53,7 +53,7 @@ func (p Plan) tables() []topic {
 		{name: "plain", flushed: p.Blackouts},
 		{name: "table", table: true, tiered: true, compacted: true, erases: p.Seed%2 == 1, trimmed: r.IntN(4) == 0},
 		{
-			name: "imported", table: true, compacted: true, erases: r.IntN(4) == 0, flushed: p.Blackouts,
+			name: "imported", table: true, compacted: true, erases: r.IntN(4) == 0, flushed: p.Blackouts, unclean: p.Seed%7 == 6,
 			switches: pick(r, []setting{toTier}, []setting{toTier}, []setting{toDelete, toTier, toCompact}),
 		},
 		pick(r,
@@ -229,6 +229,7 @@ func (w *worker) checkErased() error {
 var tableScenarios = []scenario{
 	{"a rewrite is interrupted", 10, Hold, false, episode.interruptRewrite},
 	{"a switch among failovers", 8, Hold, false, episode.switchInTrouble},
+	{"clocks jump among rewrites", 8, ClockJump, false, episode.jumpClocks},
 	{"the store loses answers", 5, StoreFlaky, false, episode.loseAnswers},
 	{"a replica outlasts tombstones", 5, Cut, false, episode.outlastTombstones},
 }
@@ -317,6 +318,14 @@ func (e episode) importUnevenly() {
 	}
 	e.settle()
 	setCleaners("1")
+}
+
+func (e episode) jumpClocks() {
+	for _, node := range e.nodes {
+		e.inject(Fault{Kind: ClockJump, Node: node, Amount: pick(e.rng, 0, time.Hour, -time.Hour, upTo(e.rng, 20*time.Second))})
+	}
+	e.pause()
+	e.interruptRewrite()
 }
 
 func (e episode) loseAnswers() {

@@ -95,7 +95,8 @@ type checker struct {
 // transactions of a lone broker, which syncs them, write here with acks=all.
 func (c *checker) allowLosses() {
 	// Compaction in the tier goes by uploaded records, which are never lost.
-	inTier := len(c.of(TierOnly)) > 0 && len(c.of(Imported)) == 0
+	first := c.of(TierOnly, Sent)
+	inTier := len(first) > 0 && first[0].Kind == TierOnly
 	c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging,
 		Imported, Swapped, Scanned, EpochEnd, NotErased, StoreDiffers)
 	if inTier {

@@ -49,7 +49,8 @@ func deletion(first Kind) []Event {
 }
 
 func rulesBrokenBy(events []Event) (rules []Rule) {
-	events = append([]Event{span(Sent, 0, "abcxklKmntuvV")}, events...)
+	settings := 1 + slices.IndexFunc(events, func(e Event) bool { return e.Kind == TierOnly })
+	events = slices.Concat(events[:settings], []Event{span(Sent, 0, "abcxklKmntuvV")}, events[settings:])
 	for i := range events {
 		events[i].At = time.Unix(int64(i), 0)
 		if events[i].Asked.IsZero() {
