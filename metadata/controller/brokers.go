@@ -195,7 +195,7 @@ func (c *Controller) expireSessions() {
 	if late := c.now.Sub(c.lastTick) - timeout/2; late > 0 {
 		// This node was paused, so the missed heartbeats prove nothing.
 		for _, s := range c.sessions {
-			s.last = s.last.Add(late + timeout/2)
+			s.last = s.last.Add(min(late+timeout/2, c.now.Sub(s.last)))
 		}
 	}
 	c.lastTick = c.now

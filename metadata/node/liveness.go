@@ -122,6 +122,11 @@ func (v *liveness) watch(ctx context.Context, to peer.Endpoint) {
 				pause = probeIdleEvery
 			}
 		})
+		if isRefusal(err) {
+			for _, other := range v.n.others() {
+				v.awaitsEcho(other.Node, time.Now()) // see evidence.ended
+			}
+		}
 		if died {
 			v.died(to.Node)
 		}

@@ -75,10 +75,11 @@ func (e evidence) down() bool { return e.downSince.After(e.heard) }
 
 // ended reports whether one incarnation of the node is known to have ended. Refusals
 // prove that only if this node was not cut off itself. So its connections to enough
-// other nodes must have stayed open while the refusals added up.
+// other nodes must have stayed open while the refusals added up. An idle connection
+// looks open on a broken link, so each must also have answered a ping since they began.
 func (e evidence) ended(run cluster.IncarnationID, others []evidence, enough int) bool {
 	for _, o := range others {
-		if o.open && e.lastRefusal.Sub(o.opened) >= refusedFor {
+		if o.open && e.lastRefusal.Sub(o.opened) >= refusedFor && !o.echoed.Before(e.firstRefusal) {
 			enough--
 		}
 	}

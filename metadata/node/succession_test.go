@@ -65,9 +65,10 @@ func TestRefusalsProveNothingToACutOffNode(t *testing.T) {
 		now = now.Add(probeEvery)
 		e.failed(syscall.ECONNREFUSED, now)
 	}
-	require.True(t, e.ended(run, []evidence{{open: true, opened: now.Add(-time.Minute)}}, 1))
-	require.False(t, e.ended(run, []evidence{{opened: now.Add(-time.Minute)}}, 1), "that link is down too")
-	require.False(t, e.ended(run, []evidence{{open: true, opened: now.Add(-probeEvery)}}, 1), "that link has just come back")
+	require.True(t, e.ended(run, []evidence{{open: true, opened: now.Add(-time.Minute), echoed: now}}, 1))
+	require.False(t, e.ended(run, []evidence{{open: true, opened: now.Add(-time.Minute)}}, 1), "that link has been idle")
+	require.False(t, e.ended(run, []evidence{{opened: now.Add(-time.Minute), echoed: now}}, 1), "that link is down too")
+	require.False(t, e.ended(run, []evidence{{open: true, opened: now.Add(-probeEvery), echoed: now}}, 1), "that link has just come back")
 }
 
 func TestHeir(t *testing.T) {

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"net"
+	"time"
 )
 
 // Network opens sockets. Simulations replace it. Addresses are host:port, and a
@@ -20,6 +21,8 @@ func (TCP) Listen(address string) (net.Listener, error) { return net.Listen("tcp
 
 // Dial implements Network.
 func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
-	var d net.Dialer
+	// A firewall may reset only the other end. The next probe then ends this one too, where
+	// a waiting reader would sit out its timeout.
+	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 120}}
 	return d.DialContext(ctx, "tcp", address)
 }
