@@ -170,6 +170,11 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 		result.ErrorCode = codeNotLeaderOrFollower
 		return nil, nil
 	}
+	if h.blocked(topic, result.Partition) {
+		out := refused(codeNotEnoughReplicas, "The leader's disk hangs")
+		result.ErrorCode, result.ErrorMessage = out.code, out.text
+		return nil, nil
+	}
 	if topic.Internal {
 		out := refused(codeInvalidTopic, "Cannot append to internal topic "+topic.Name)
 		result.ErrorCode, result.ErrorMessage = out.code, out.text

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/partition"
 	"strandline/broker/wire"
 )
 
@@ -71,10 +72,13 @@ func (p *production) Complete(ctx context.Context, out *wire.Out) error {
 		return err
 	}
 	for _, w := range p.waiting {
-		if result := &p.resp.Topics[w.topic].Partitions[w.partition]; w.pending() {
-			timedOut(result)
-		} else {
+		switch result := &p.resp.Topics[w.topic].Partitions[w.partition]; {
+		case !w.pending():
 			p.answerAck(result, w.ack)
+		case p.forlorn(w):
+			p.h.refuse(result, partition.ErrNotLeader)
+		default:
+			timedOut(result)
 		}
 	}
 	p.respond(out, &p.header)
@@ -95,23 +99,39 @@ func (w waiting) pending() bool {
 	}
 }
 
-// awaitAcks returns nil when all acks are done or the request has timed out.
+// awaitAcks returns nil when the request has timed out, or each ack is done or forlorn.
 func (p *production) awaitAcks(ctx context.Context) error {
 	if p.Ready() {
 		return nil
 	}
-	timer := time.NewTimer(time.Until(p.deadline))
+	timer := time.NewTimer(min(time.Until(p.deadline), time.Second))
 	defer timer.Stop()
-	for _, w := range p.waiting {
+	for i, late := 0, false; i < len(p.waiting); {
+		if late && p.forlorn(p.waiting[i]) {
+			i++
+			continue
+		}
 		select {
-		case <-w.ack.Done():
+		case <-p.waiting[i].ack.Done():
+			i++
 		case <-timer.C:
-			return nil
+			if late = true; !time.Now().Before(p.deadline) {
+				return nil
+			}
+			timer.Reset(min(time.Until(p.deadline), time.Second))
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 	return nil
+}
+
+// forlorn reports whether this broker may no longer lead w's partition. A broker that is
+// cut off learns of no successor, and its client would wait for the request's timeout.
+func (p *production) forlorn(w waiting) bool {
+	to := &p.resp.Topics[w.topic]
+	topic, code := topicFor(p.h.cfg.Cluster.Image(), p.header.Version >= 13, to.Topic, to.TopicID)
+	return code == codeNone && p.h.deposed(topic, to.Partitions[w.partition].Partition)
 }
 
 func (p *production) answerAck(result *kmsg.ProduceResponseTopicPartition, c PendingAck) {

@@ -39,7 +39,7 @@ func (h *Handler) metadata(c *Conn, clientID []byte, req *kmsg.MetadataRequest) 
 	if id := img.ClusterID(); id != "" {
 		resp.ClusterID = &id
 	}
-	resp.ControllerID = controllerFor(img, c.Listener)
+	resp.ControllerID = h.controllerFor(img, c.Listener)
 	resp.AuthorizedOperations = notAsked
 	if req.IncludeClusterAuthorizedOperations && req.Version <= 10 {
 		resp.AuthorizedOperations = clusterOperations

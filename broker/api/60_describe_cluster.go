@@ -31,7 +31,7 @@ func (h *Handler) describeCluster(c *Conn, req *kmsg.DescribeClusterRequest) *km
 		resp.ErrorMessage = kmsg.StringPtr(fmt.Sprintf("Unsupported endpoint type %d", req.EndpointType))
 		return resp
 	}
-	resp.ClusterID, resp.ControllerID = img.ClusterID(), controllerFor(img, c.Listener)
+	resp.ClusterID, resp.ControllerID = img.ClusterID(), h.controllerFor(img, c.Listener)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}

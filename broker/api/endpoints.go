@@ -54,17 +54,18 @@ func clientOf(c *Conn, q *wire.Request) group.Client {
 
 // controllerFor is the broker that admin clients send their requests to: the
 // controller where it is a live broker, else any live one, since each forwards. A
-// broker that is shutting down is the last choice.
-func controllerFor(img *image.Image, listener string) int32 {
+// broker that is shutting down is the last choice, as is this one while its disk hangs.
+func (h *Handler) controllerFor(img *image.Image, listener string) int32 {
 	found := int32(cluster.NoBroker)
 	for _, b := range img.Brokers() {
 		if _, ok := endpointOn(b, listener); !ok || b.Fenced {
 			continue
 		}
-		if b.ID == img.Controller() && b.Active() {
+		fit := b.Active() && (int32(b.ID) != h.cfg.Broker.NodeID || h.cfg.Leadership == nil || !h.cfg.Leadership.Hung())
+		if b.ID == img.Controller() && fit {
 			return int32(b.ID)
 		}
-		if found < 0 || b.Active() {
+		if found < 0 || fit {
 			found = int32(b.ID)
 		}
 	}

@@ -21,6 +21,10 @@ type Leadership interface {
 	Outdated(p *image.Partition) bool
 	// Lapsed returns how long this broker has had no lease from the controller itself.
 	Lapsed() time.Duration
+	// Hung reports whether a disk of this broker hangs while others could work.
+	Hung() bool
+	// Blocked reports whether an append to a partition would then wait for that disk.
+	Blocked(tp cluster.TopicPartition) bool
 	// Confirm returns true once the image holds all that the controller has committed. It
 	// gives up within a second.
 	Confirm(ctx context.Context) bool
@@ -55,6 +59,12 @@ func (h *Handler) floorInDoubt(img *image.Image, t *image.Topic, p *image.Partit
 func (h *Handler) leftBehind(p *image.Partition) bool {
 	self := cluster.BrokerID(h.cfg.Broker.NodeID)
 	return p.Leader != self && !slices.Contains(p.ISR, self)
+}
+
+// blocked reports whether an append would hang. It would hold up the client's later
+// requests, also those whose answer names a new leader.
+func (h *Handler) blocked(t *image.Topic, partition int32) bool {
+	return h.cfg.Leadership != nil && h.cfg.Leadership.Blocked(cluster.TopicPartition{Topic: t.ID, Partition: partition})
 }
 
 // leaderOn is leaderFor, except that a broker without a lease does not name itself. A

@@ -44,6 +44,18 @@ func (s *leadership) Outdated(p *image.Partition) bool { return s.n.lifecycle.Ou
 
 func (s *leadership) Lapsed() time.Duration { return s.n.lifecycle.Lapsed() }
 
+func (s *leadership) Hung() bool {
+	return s.n.disks.Condition() == cluster.Unfit && s.n.meta.Image().Clustered()
+}
+
+func (s *leadership) Blocked(tp cluster.TopicPartition) bool {
+	if !s.Hung() {
+		return false
+	}
+	dir, ok := s.n.replicas.DirOf(tp)
+	return ok && s.n.disks.Blocks(dir)
+}
+
 func (s *leadership) Confirm(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

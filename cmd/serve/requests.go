@@ -65,6 +65,9 @@ func (s servingCluster) Submit(ctx context.Context, req request.Request) (reques
 			return nil, err
 		}
 	}
+	if s.n.leadership != nil && s.n.leadership.Hung() { // its image might never show the outcome
+		return nil, request.Refuse(request.ErrNotController, "a disk of broker %d hangs; ask another broker", s.n.cfg.Broker.NodeID)
+	}
 	if _, bounded := ctx.Deadline(); !bounded && s.n.mayCluster() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.n.cfg.Broker.RequestTimeout)

@@ -70,6 +70,11 @@ func missingVoters(s *report.Cluster) string {
 }
 
 func noQuorum(s *report.Cluster) string {
+	for _, n := range s.Nodes {
+		if n.Voter && n.State == report.Hung {
+			return fmt.Sprintf("no quorum: node %d reaches no controller (%s), and a disk of voter %d hangs; check the volumes", s.ReportedBy, votersText(s), n.ID)
+		}
+	}
 	return fmt.Sprintf("no quorum: node %d reaches no controller (%s); start the missing voters or mend the network", s.ReportedBy, votersText(s))
 }
 

@@ -37,6 +37,8 @@ type halfBroken struct {
 	net    *memnet.Net
 	nodes  []*serve.Node
 	delays [3]atomic.Pointer[syncDelay]
+	// writesToo makes a delay hang the writes to the log directory.
+	writesToo atomic.Bool
 }
 
 // syncDelay holds back the syncs under a directory, until it ends.
@@ -69,6 +71,9 @@ func withHalfBroken(t *testing.T, name string, test func(*testing.T, *halfBroken
 // stop the fake clock.
 func (c *halfBroken) onDisk(node int, op disk.Op) {
 	d := c.delays[node].Load()
+	if d != nil && c.writesToo.Load() && (op.Kind == disk.OpWriteAt || op.Kind == disk.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
+		<-d.ended
+	}
 	safe := strings.HasPrefix(op.Name, "/logs/") || strings.HasSuffix(op.Name, ".lock") || strings.HasPrefix(op.Name, "/metadata/raft/") && strings.HasSuffix(op.Name, ".log")
 	if d != nil && op.Kind == disk.OpSyncData && safe && strings.HasPrefix(op.Name, d.dir) {
 		select {
@@ -190,6 +195,26 @@ func TestHungDisk(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A request that waited for the disk would hold up the later ones on its connection.
+func TestHungDiskHoldsNoClient(t *testing.T) {
+	withHalfBroken(t, "", func(t *testing.T, c *halfBroken) {
+		c.writesToo.Store(true)
+		c.delaySyncs("/", hang, 1)
+		time.Sleep(healsWithin)
+		require.Equal(t, kerr.NotEnoughReplicas.Code, soleErrorCode(c.call(1, produceOfValue("sole1", -1, "v"))))
+		require.Equal(t, kerr.NotController.Code, c.call(1, creationOn("later", 2)).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+		next := c.call(1, &kmsg.MetadataRequest{Version: 7}).(*kmsg.MetadataResponse).ControllerID
+		require.Zero(t, c.call(next, creationOn("later", 2)).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+		c.requireWhole()
+	})
+}
+
+func TestCutOffLeaderHoldsNoProducer(t *testing.T) {
+	withHalfBroken(t, "", func(t *testing.T, c *halfBroken) {
+		require.Less(t, c.longestPause(func() { around(2, c.net.Cut) }), 11*time.Second)
+	})
 }
 
 func TestDisksThatMoveNothing(t *testing.T) {

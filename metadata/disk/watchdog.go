@@ -51,6 +51,7 @@ type watched struct {
 	synced    atomic.Bool   // a sync has returned since the last tick
 	probe     chan struct{} // unbuffered: the prober is idle when a send succeeds
 	condition atomic.Int32
+	blocks    atomic.Bool // see Watchdog.Blocks
 
 	// The ticking goroutine owns these.
 	earlier []*cohort // oldest first
@@ -60,7 +61,8 @@ type watched struct {
 // cohort counts the running calls that began between two ticks.
 type cohort struct {
 	running atomic.Int64
-	age     int // in ticks
+	syncing atomic.Int64 // of those
+	age     int          // in ticks
 }
 
 // vitals holds the rules for one directory. It is pure.
@@ -132,6 +134,9 @@ func (w *Watchdog) tick(d *watched) {
 	}
 	v, wasHung := &d.vitals, d.vitals.hung
 	d.condition.Store(int32(v.tick(d.earlier[0].age, d.synced.Swap(false))))
+	d.blocks.Store(v.hung && slices.ContainsFunc(d.earlier, func(c *cohort) bool {
+		return c.age > slowTicks && c.running.Load() > c.syncing.Load()
+	}))
 	if v.hung || v.quiet >= idleTicks && w.cfg.Probing() {
 		select {
 		case d.probe <- struct{}{}:
@@ -178,6 +183,13 @@ func (w *Watchdog) Hung() (dirs []string) {
 	return dirs
 }
 
+// Blocks reports whether a name's directory hangs, and not only in syncs. Writes to the
+// page cache often go on while syncs wait.
+func (w *Watchdog) Blocks(name string) bool {
+	d := w.holder(name)
+	return d != nil && d.blocks.Load()
+}
+
 // Close ends the watching. It waits for a probe that hangs.
 func (w *Watchdog) Close() {
 	w.cancel()
@@ -203,6 +215,21 @@ func (d *watched) enter() *cohort {
 	c := d.current.Load()
 	c.running.Add(1)
 	return c
+}
+
+// enterSync is enter for a sync, which ends with leaveSync.
+func (d *watched) enterSync() *cohort {
+	c := d.enter()
+	if c != nil {
+		c.syncing.Add(1)
+	}
+	return c
+}
+
+func (c *cohort) leaveSync() {
+	if c.leave(); c != nil {
+		c.syncing.Add(-1)
+	}
 }
 
 func (c *cohort) leave() {

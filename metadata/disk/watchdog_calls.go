@@ -46,7 +46,7 @@ func (w *Watchdog) MkdirAll(dir string) error {
 }
 
 func (w *Watchdog) SyncDir(dir string) error {
-	defer w.holder(dir).enter().leave()
+	defer w.holder(dir).enterSync().leaveSync()
 	return w.FS.SyncDir(dir)
 }
 
@@ -82,6 +82,6 @@ func (f *watchedFile) Truncate(size int64) error {
 
 func (f *watchedFile) SyncData() error {
 	defer f.dir.synced.Store(true)
-	defer f.dir.enter().leave()
+	defer f.dir.enterSync().leaveSync()
 	return f.File.SyncData()
 }

@@ -94,6 +94,8 @@ func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
 				time.Sleep(time.Second)
 				require.Equal(t, cluster.Unfit, g.Condition())
 				require.Equal(t, []string{"/logs/meta"}, g.Hung())
+				require.Equal(t, kind != OpSyncData && kind != OpSyncDir, g.Blocks(name))
+				require.False(t, g.Blocks("/logs/t-0"))
 				time.Sleep(time.Minute)
 				require.Equal(t, cluster.Fit, g.Condition())
 				require.Equal(t, "/logs/meta true, /logs/meta false", g.changed())
