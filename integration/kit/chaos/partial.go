@@ -15,8 +15,10 @@ const (
 	// outageMax is how long one hung disk or undialable controller may stop writes. It is
 	// the 30 s of the default settings, scaled to the session.
 	outageMax = sessionTimeout * 10 / 3
-	// syncMax is the slowest sync that moves no leader.
-	syncMax = 150 * time.Millisecond
+	// syncMax is the slowest sync that moves no leader. A heartbeat may wait for two commits of
+	// four syncs each, and must be answered within half of this short session. With the
+	// default session, that equals 340 ms.
+	syncMax = 75 * time.Millisecond
 	// blipMax is the longest refusal of all links that fences no broker.
 	blipMax = 130 * time.Millisecond
 )
@@ -28,13 +30,7 @@ func (e episode) hang() Fault {
 }
 
 func (e episode) slowSyncs() Fault {
-	most := syncMax
-	if e.plan.Tables {
-		// Rewrites keep the quorum busy. A heartbeat then waits for two commits of four syncs
-		// each, and must be answered within half of this short session.
-		most /= 2
-	}
-	return Fault{Kind: SlowDisk, Disk: pick(e.rng, AllDisks, e.anyDisk()), SyncsOnly: true, Amount: pick(e.rng, most, upTo(e.rng, most))}
+	return Fault{Kind: SlowDisk, Disk: pick(e.rng, AllDisks, e.anyDisk()), SyncsOnly: true, Amount: pick(e.rng, syncMax, upTo(e.rng, syncMax))}
 }
 
 // strike applies the same fault to each of the nodes.
