@@ -22,8 +22,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// describe counts the partition's bytes, and says why no step is due, supposing that
-// none is.
+// describe counts the partition's bytes, and says which rewrite is due or why none is.
 func (s *situation) describe() outlook {
 	out := outlook{status: Status{Indexed: s.position}}
 	st := &out.status
@@ -65,7 +64,9 @@ func (s *situation) describe() outlook {
 func (s *situation) wait(st *Status, eraseAt time.Time) (_ Activity, until time.Time, detail string) {
 	next := s.holder(s.position)
 	purgeAt, purging := s.purgeAt()
-	switch {
+	switch due, _ := s.toRewrite(); {
+	case due.reason != noReason:
+		return Rewriting, until, "a rewrite is next, because " + due.reason.String()
 	case len(s.objects) == 0:
 		return NoObjects, until, "no segment is in the store yet; the active segment is never compacted"
 	case next < len(s.objects) && !s.indexRoom:
