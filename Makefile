@@ -123,9 +123,9 @@ test-long-groups: ## every client's group with the server killed ten times, and 
 test-long-clients: tools ## the other tests of clients and those of configuration keys, on the disk instead of in memory
 	$(LONG) -timeout 60m -skip 'TestGroups$$|EachBrokerIsKilled|CompactedLogs' ./integration/clients ./integration/configs
 
-test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, every client from every offset
+test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a tiered table of four disks (needs root), every client from every offset
 	$(LONG) -timeout 60m ./broker/cleaner ./integration/compaction
-	$(LONG) -timeout 30m -run CompactedLogs ./integration/clients
+	$(LONG) -timeout 30m -run 'CompactedLogs|EmptiedObjects' ./integration/clients
 
 test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
 	$(GO) test -count=1 -race -timeout 60m ./broker/... ./metadata/... ./tiering/...

@@ -111,6 +111,51 @@ func TestWordCountExactlyOnce(t *testing.T) {
 	}.run(t, c)
 }
 
+// The application loses its state store and restores it from a changelog that has been
+// compacted in the tier. Each word's counts are still 1, 2, 3 and so on.
+func TestRestoreFromATieredChangelogExactlyOnce(t *testing.T) {
+	c := kit.StartCluster(t, 1, map[string]string{
+		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+		"remote.store.url": "file://" + t.TempDir(), "log.remote.storage.compacted.enable": "true", "log.cleaner.backoff.ms": "100",
+		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "50", "remote.log.manager.task.interval.ms": "100",
+	})
+	s := c.Node(1)
+	c.CreateTopic("lines", 1, 1)
+	c.CreateTopic("counts", 1, 1)
+	writer := c.Client(kgo.DefaultProduceTopic("lines"))
+	reader := c.Client(kgo.ConsumeTopics("counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	const lines = 200
+	seen, total := map[string]int{}, 0
+	count := func(goal int) *app {
+		for range lines {
+			writer.Produce(t.Context(), kgo.StringRecord(strings.Join(kit.Numbered("word", words), " ")), nil)
+		}
+		require.NoError(t, writer.Flush(t.Context()))
+		running := start(t, s.Addr, t.TempDir(), "processing.guarantee=exactly_once_v2")
+		ctx, cancel := context.WithTimeout(t.Context(), 2*limit)
+		defer cancel()
+		for total < goal*words {
+			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+				total++
+				seen[string(r.Key)]++
+				require.Equal(t, strconv.Itoa(seen[string(r.Key)]), string(r.Value), "key %q at offset %d", r.Key, r.Offset)
+			})
+			require.NoError(t, ctx.Err(), "each word reaches %d: %v", goal, seen)
+		}
+		return running
+	}
+	count(lines).kill()
+	kit.Eventually(t, limit, "the changelog is compacted in the tier", func() bool {
+		return s.Metric("strandline_remote_compaction_records_removed_total") > lines*words/2
+	})
+	restored := 0
+	for _, line := range count(2 * lines).heard() {
+		_, _ = fmt.Sscanf(line, "restored "+changelog+"-0 %d", &restored)
+	}
+	require.GreaterOrEqual(t, restored, words)
+	require.Less(t, restored, lines*words/2)
+}
+
 const workerProperties = `bootstrap.servers=%s
 listeners=http://%s
 group.id=connect
