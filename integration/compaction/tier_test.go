@@ -74,7 +74,7 @@ func TestErasure(t *testing.T) {
 			t.Parallel()
 			store := newBucket(t, driver)
 			c := kit.StartCluster(t, nodes, store.set)
-			c.CreateTopic("t", 1, int16(nodes), "cleanup.policy=compact", "max.compaction.lag.ms=2000", "local.retention.bytes=1", "file.delete.delay.ms=0")
+			c.CreateTopic("t", 1, int16(nodes), "cleanup.policy=compact", "max.compaction.lag.ms=2000", "local.retention.ms=1", "file.delete.delay.ms=0")
 			writer := c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 			records := []*kgo.Record{kgo.KeyStringRecord("deleted", "secret-1"), kgo.KeyStringRecord("overwritten", "secret-2")}
 			for i := range 1000 { // so that no rewrite pays

@@ -39,6 +39,9 @@
 //   - X5 A tombstone goes only below the purge point. So does a marker, and only if its
 //     transaction began inside the inputs and has no batch left.
 //   - X6 The entry of an aborted transaction goes exactly when its marker does.
+//   - X7 Above the floor, due objects are rewritten in offset order, and none after one
+//     whose read has failed. The floor would pass it, and replicas would drop what may be
+//     the last good copy.
 //
 // Goroutines: a scheduler, and up to log.cleaner.threads low-priority workers; Close
 // cancels them and waits. The local cleaner has its own workers, so that a slow store

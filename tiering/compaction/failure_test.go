@@ -203,6 +203,25 @@ func TestUnreadableObjectIsNamedAndHoldsUpOnlyWhatNeedsIt(t *testing.T) {
 	}
 }
 
+func TestFloorDoesNotPassAnUnreadableObject(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.keyBlocks = true
+		w.set(func(s *config.Topic) { s.SegmentBytes = 1 })
+		w.object(append(values("a", 20), values("kept", 1)...)...)
+		for _, prefix := range []string{"a", "b", "b"} {
+			w.object(values(prefix, 20)...)
+		}
+		restore := w.damage(w.live()[0])
+		w.start()
+		time.Sleep(10 * time.Minute) // of synctest
+		require.Equal(t, WaitingAfterError, w.status().Activity)
+		require.Zero(t, w.c.Stats().Rewrites)
+		restore()
+		w.rests()
+		require.Len(t, w.stored(), 41)
+	})
+}
+
 func TestRewriteAsksForTheRoomThatItNeeds(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.room.Store(-1)

@@ -179,5 +179,10 @@ func (s *situation) toRewrite() (_ job, cramped bool) {
 	if seed < 0 {
 		return m.smallRun(), cramped
 	}
+	for i := range seed { // X7
+		if o := &s.objects[i]; o.End > s.summary.Floor && reasons[i] != noReason && o.bytes()-s.dead(o) <= s.outputRoom {
+			return m.around(i, reasons), false
+		}
+	}
 	return m.around(seed, reasons), false
 }

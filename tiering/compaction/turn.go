@@ -119,9 +119,14 @@ func (t *turn) look() error {
 	if !t.s.settings.TierCompacted {
 		return errOvertaken
 	}
+	var held time.Time // X7
 	for _, s := range segments {
 		counts, _ := t.index.Segment(s.Base)
-		t.s.objects = append(t.s.objects, object{Segment: s, counts: counts, retryAt: t.task.unread[s.ID].retryAt})
+		retryAt := slices.MaxFunc([]time.Time{held, t.task.unread[s.ID].retryAt}, time.Time.Compare)
+		if s.End > summary.Floor {
+			held = retryAt
+		}
+		t.s.objects = append(t.s.objects, object{Segment: s, counts: counts, retryAt: retryAt})
 	}
 	t.publish(t.task, t.s.describe())
 	return nil
