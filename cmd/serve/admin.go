@@ -62,7 +62,7 @@ func (n *Node) readiness() admin.Readiness {
 		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: "starting"}
 	}
 	if hung := n.disks.Hung(); len(hung) > 0 { // the checks below might wait for that disk
-		r := admin.Readiness{Reasons: []string{"disk: calls to " + strings.Join(hung, " and ") + " do not return"}, Tier: tierOff}
+		r := admin.Readiness{Reasons: []string{"disk: calls to " + strings.Join(hung, " and ") + " do not return; check the volume and the kernel's log"}, Tier: tierOff}
 		if n.replicas != nil {
 			r.Tier = n.tierWord()
 		}

@@ -75,6 +75,9 @@ func noQuorum(s *report.Cluster) string {
 			return fmt.Sprintf("no quorum: node %d reaches no controller (%s), and a disk of voter %d hangs; check the volumes", s.ReportedBy, votersText(s), n.ID)
 		}
 	}
+	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.Voter && (!n.Answers || n.VoteLost) }) {
+		return fmt.Sprintf("no quorum: node %d reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", s.ReportedBy, votersText(s))
+	}
 	return fmt.Sprintf("no quorum: node %d reaches no controller (%s); start the missing voters or mend the network", s.ReportedBy, votersText(s))
 }
 
