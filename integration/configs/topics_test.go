@@ -125,6 +125,7 @@ func TestTopicKeys(t *testing.T) {
 var old = func() time.Time { return time.Now().Add(-2 * time.Hour) }
 
 func cleanupPolicy(w way) {
+	w.running = start(w.t) // a default of compact is refused beside the other rows' tiered topics
 	topic := w.create(1, "retention.ms=60000", "internal.segment.bytes=200")
 	w.set(topic, "compact")
 	w.write(topic, 3, 100, old())
