@@ -109,7 +109,12 @@ func BenchmarkRewritesInTheTier(b *testing.B) {
 // BenchmarkProducersBesideRewrites reports the p99 of producers to another topic while the
 // tier is compacted, as a multiple of its value before and after.
 func BenchmarkProducersBesideRewrites(b *testing.B) {
-	store := newBucket(b, "aws")
+	for _, driver := range []string{"file", "aws"} {
+		b.Run(driver, func(b *testing.B) { probeBesideRewrites(b, newBucket(b, driver)) })
+	}
+}
+
+func probeBesideRewrites(b *testing.B, store *bucket) {
 	store.set["log.cleaner.threads"] = "0"
 	s := kit.Start(b, store.set)
 	o := subject{at: at{b, s.Addr}}
