@@ -35,7 +35,8 @@ var offsetsRows = map[string]func(t *testing.T){
 		for i := range 60 {
 			n.commit("g", i)
 		}
-		require.Greater(t, len(n.offsetLogs("*.log")), 1)
+		// Compaction renames the sealed segment for a moment.
+		n.eventually("there is a second segment", func() bool { return len(n.offsetLogs("*.log")) > 1 })
 		n = grouped(t, "offsets.topic.segment.bytes=2097152")
 		require.Equal(t, "2097152", *n.describe(ofTopic, "__consumer_offsets")["segment.bytes"].Value)
 	},
