@@ -152,7 +152,8 @@ fuzz: ## every fuzz target for FUZZTIME, one after the other
 TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) env GOPATH)))/bin)
 LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
 GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
-LINT = $(STATIC) $(GOLANGCI) run
+# The linter's cache holds paths. Shared between checkouts, it misses the nolint comments of one that is gone.
+LINT = $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
 
 lint: ## golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) ./...
