@@ -174,7 +174,7 @@ func storeKeys() []Key {
 		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads.")),
 		clusterWide(def("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1), "Deletions at once.").
 			ignored("one worker deletes objects in batches")),
-		nextStart(def("remote.log.reader.threads", Int, "32", atLeast(1), "Maximum number of concurrent reads from the store.")),
+		nextStart(def("remote.log.reader.threads", Int, "64", atLeast(1), "Maximum number of concurrent reads from the store. A late GET and its repeat count as one read.")),
 		def("remote.log.reader.max.pending.tasks", Int, "100", atLeast(1), "Reads that may wait for the store.").
 			ignored("each connection's limit on requests in progress bounds the waiting reads"),
 		clusterWide(def("remote.fetch.max.wait.ms", Int, "500", atLeast(1), "How long a fetch waits for remote data at most.").

@@ -31,8 +31,11 @@
 //     Location().Prefix is for the caller to build keys with.
 //   - O7 Put never aborts an upload that may have been completed. Some stores
 //     delete the finished object with the abort.
+//   - O8 Guard repeats a GET whose answer is much later than usual, and uses the
+//     earlier answer. At no moment have more than 5 % of its GETs been repeated.
 //
-// Goroutines: none that outlive a call; the parts of one upload go in parallel.
+// Goroutines: none that outlive a call; the parts of one upload go in parallel,
+// and so do a GET and its repeat.
 //
 // Errors: *Error, which wraps one of the class sentinels (ErrNotFound,
 // ErrExists ...) and says what a person can do.

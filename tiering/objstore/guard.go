@@ -22,6 +22,7 @@ type GuardConfig struct {
 	// Concurrency is the number of attempts in flight for each verb; a verb
 	// that is not in the map gets DefaultConcurrency. A reader of Get counts
 	// until it is closed. Further calls wait, within the caller's context.
+	// The repeat of a late GET shares the place of the first request.
 	Concurrency map[Verb]int
 	// Metrics may be nil.
 	Metrics *Metrics
@@ -42,6 +43,6 @@ func DefaultGuard() GuardConfig {
 		Attempts:          5,
 		BackoffMin:        100 * time.Millisecond,
 		BackoffMax:        5 * time.Second,
-		Concurrency:       map[Verb]int{VerbPut: 8, VerbPart: 8, VerbGet: 32, VerbHead: 16, VerbDelete: 4, VerbList: 4},
+		Concurrency:       map[Verb]int{VerbPut: 8, VerbPart: 8, VerbGet: 64, VerbHead: 16, VerbDelete: 4, VerbList: 4},
 	}
 }

@@ -35,15 +35,13 @@ func (r *guardReader) open() error {
 		if err != nil {
 			return err
 		}
-		body, err := r.g.inner.Get(actx, r.key, r.off, r.n)
-		if err == nil {
-			a.dog.pause()
-			r.current, r.body = a, &watchedReader{body, a.dog}
+		got := r.get(actx, a, bytes)
+		if got.err == nil {
+			r.current, r.body = got.attempt, &watchedReader{got.body, got.attempt.dog}
 			return nil
 		}
-		err = a.outcome(err)
-		a.end(err)
-		if err := r.g.pause(r.ctx, VerbGet, r.key, r.attempts, err); err != nil {
+		got.attempt.end(got.err)
+		if err := r.g.pause(r.ctx, VerbGet, r.key, r.attempts, got.err); err != nil {
 			return err
 		}
 	}

@@ -17,11 +17,12 @@ import (
 // reader of Get resumes after a retriable failure, on the ground that objects are
 // immutable.
 type Guard struct {
-	inner  Store
-	parts  PartUploader // nil where the driver has none
-	cfg    GuardConfig
-	slots  map[Verb]chan struct{}
-	stalls stalls
+	inner   Store
+	parts   PartUploader // nil where the driver has none
+	cfg     GuardConfig
+	slots   map[Verb]chan struct{}
+	stalls  stalls
+	repeats repeats
 }
 
 // NewGuard returns the guarded store; closing it closes inner.
@@ -79,13 +80,14 @@ func (g *Guard) deadline(bytes int64) time.Duration {
 	return g.cfg.RequestTimeout + time.Duration(float64(bytes)/float64(g.cfg.MinBytesPerSecond)*float64(time.Second))
 }
 
-// attempt is one request under way: it holds a slot of its verb until end.
+// attempt is one request under way.
 type attempt struct {
 	g     *Guard
 	verb  Verb
 	key   string
 	start time.Time
 	dog   *watchdog
+	slot  bool // it holds a slot of its verb until end
 }
 
 // begin waits for a slot and starts the clock. end must be called.
@@ -101,11 +103,18 @@ func (g *Guard) begin(ctx context.Context, verb Verb, key string, bytes int64) (
 			return nil, nil, g.fail(verb, key, ErrUnavailable, fmt.Errorf("waiting for the concurrency limit: %w", context.Cause(ctx)))
 		}
 	}
+	ctx, a := g.start(ctx, verb, key, bytes)
+	a.slot = true
+	return ctx, a, nil
+}
+
+// start is begin without a slot.
+func (g *Guard) start(ctx context.Context, verb Verb, key string, bytes int64) (context.Context, *attempt) {
 	g.cfg.Metrics.inFlight.WithLabelValues(string(verb)).Inc()
 	a := &attempt{g: g, verb: verb, key: key, start: time.Now()}
 	ctx, a.dog = newWatchdog(ctx, g.cfg.RequestTimeout, g.deadline(bytes))
 	g.stalls.begin(a)
-	return ctx, a, nil
+	return ctx, a
 }
 
 // outcome turns an error that the watchdog caused into ErrStalled.
@@ -128,7 +137,9 @@ func (a *attempt) outcome(err error) error {
 func (a *attempt) end(err error) {
 	a.g.stalls.end(a, err)
 	a.dog.stop()
-	<-a.g.slots[a.verb]
+	if a.slot {
+		<-a.g.slots[a.verb]
+	}
 	m := a.g.cfg.Metrics
 	m.inFlight.WithLabelValues(string(a.verb)).Dec()
 	m.requests.WithLabelValues(string(a.verb), result(err)).Inc()

@@ -15,6 +15,7 @@ type Metrics struct {
 	retries  *prometheus.CounterVec
 	inFlight *prometheus.GaugeVec
 	limited  *prometheus.CounterVec
+	repeats  *prometheus.CounterVec
 }
 
 // NewMetrics registers the metrics with reg, which may be nil.
@@ -46,16 +47,30 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "strandline_remote_limited_total",
 			Help: "Requests to the object store that had to wait for the concurrency limit of their verb.",
 		}, verb),
+		repeats: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "strandline_remote_repeated_gets_total",
+			Help: "GET requests that were sent a second time because the answer was late, by the request whose answer was used: first or repeat.",
+		}, []string{"winner"}),
 	}
+	m.repeats.WithLabelValues("first")
+	m.repeats.WithLabelValues("repeat")
 	for _, v := range Verbs() {
 		m.inFlight.WithLabelValues(string(v))
 	}
 	m.bytes.WithLabelValues(string(VerbGet))
 	m.bytes.WithLabelValues(string(VerbPut))
 	if reg != nil {
-		reg.MustRegister(m.requests, m.bytes, m.seconds, m.retries, m.inFlight, m.limited)
+		reg.MustRegister(m.requests, m.bytes, m.seconds, m.retries, m.inFlight, m.limited, m.repeats)
 	}
 	return m
+}
+
+func (m *Metrics) repeated(repeatWon bool) {
+	winner := "first"
+	if repeatWon {
+		winner = "repeat"
+	}
+	m.repeats.WithLabelValues(winner).Inc()
 }
 
 // result is the label for the outcome of a request.

@@ -19,7 +19,8 @@ func Tune(t *http.Transport) {
 	t.TLSHandshakeTimeout = 10 * time.Second
 	t.ExpectContinueTimeout = time.Second
 	t.IdleConnTimeout = 90 * time.Second
-	t.MaxIdleConns, t.MaxIdleConnsPerHost = 128, 128
+	// More than the guard lets run at once, so a burst finds its connections again.
+	t.MaxIdleConns, t.MaxIdleConnsPerHost = 256, 256
 	t.ReadBufferSize, t.WriteBufferSize = 64<<10, 64<<10
 	t.DisableCompression = true
 

@@ -1,0 +1,95 @@
+package objstore
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+)
+
+// lateCheckEvery is how often an unanswered GET consults the rule. It keeps doing
+// so, because other GETs may bring the samples or the credit that were missing.
+const lateCheckEvery = 25 * time.Millisecond
+
+// repeats is the repeatRule that a guard's GETs share.
+type repeats struct {
+	mu   sync.Mutex
+	rule repeatRule
+}
+
+func (r *repeats) sent() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rule.sent()
+}
+
+func (r *repeats) answered(latency time.Duration, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rule.answered(latency, err)
+}
+
+func (r *repeats) take(waited time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.rule.take(waited)
+}
+
+// answer is the outcome of a GET up to its body. The attempt has not ended yet.
+type answer struct {
+	attempt *attempt
+	body    io.ReadCloser // nil with an error
+	err     error
+}
+
+// get sends the GET of the attempt first, and repeats it once if its answer is
+// late (O8). The returned attempt holds first's slot; the other one has ended.
+func (r *guardReader) get(ctx context.Context, first *attempt, bytes int64) answer {
+	g, answers := r.g, make(chan answer, 2)
+	send := func(ctx context.Context, a *attempt) {
+		body, err := g.inner.Get(ctx, r.key, r.off, r.n)
+		if err == nil {
+			a.dog.pause()
+		}
+		g.repeats.answered(time.Since(a.start), err)
+		answers <- answer{a, body, a.outcome(err)}
+	}
+	g.repeats.sent()
+	go send(ctx, first)
+	check := time.NewTicker(lateCheckEvery)
+	defer check.Stop()
+	for {
+		select {
+		case only := <-answers:
+			return only
+		case <-check.C:
+		}
+		if ctx.Err() == nil && len(answers) == 0 && g.repeats.take(time.Since(first.start)) {
+			// The repeat takes no slot: it must not queue behind the read-ahead.
+			ctx, second := g.start(r.ctx, VerbGet, r.key, bytes)
+			go send(ctx, second)
+			won := race(first, second, answers)
+			g.cfg.Metrics.repeated(won.attempt == second)
+			return won
+		}
+	}
+}
+
+// race returns the earlier answer, unless that is a failure of the repeat. It
+// cancels the other attempt and waits for its end.
+func race(first, second *attempt, answers <-chan answer) answer {
+	won, loser := <-answers, second
+	if won.attempt == second {
+		if won.err != nil {
+			second.end(won.err)
+			return <-answers
+		}
+		loser, first.slot, second.slot = first, false, true
+	}
+	loser.dog.cancel(context.Canceled)
+	if lost := <-answers; lost.err == nil {
+		_ = lost.body.Close()
+	}
+	loser.end(context.Canceled)
+	return won
+}

@@ -1,0 +1,220 @@
+package objstore_test
+
+import (
+	"context"
+	"io"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/mem"
+)
+
+const (
+	usual = 30 * time.Millisecond
+	tail  = 2 * time.Second
+)
+
+// distant answers its i-th GET, counted from 1, as plan says.
+type distant struct {
+	objstore.Store
+	t     *testing.T
+	plan  func(i int64) (time.Duration, error)
+	deaf  bool // a cancelled request is answered all the same
+	guard *objstore.Guard
+	reg   *prometheus.Registry
+
+	reads, gets, open atomic.Int64
+}
+
+func newDistant(t *testing.T, slots int, plan func(i int64) (time.Duration, error)) *distant {
+	d := &distant{Store: mem.New(), t: t, plan: plan, reg: prometheus.NewRegistry()}
+	require.NoError(t, putTen(d, "k", objstore.PutOptions{}))
+	d.guard = objstore.NewGuard(d, objstore.GuardConfig{
+		Attempts: 1, Metrics: objstore.NewMetrics(d.reg), Concurrency: map[objstore.Verb]int{objstore.VerbGet: slots},
+	})
+	t.Cleanup(func() {
+		assert.Zero(t, d.open.Load(), "bodies left open")
+		assert.Zero(t, count(t, d.reg, "strandline_remote_requests_in_flight", "verb", "get"))
+	})
+	return d
+}
+
+func (d *distant) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
+	i := d.gets.Add(1)
+	reads := d.reads.Load()
+	assert.LessOrEqual(d.t, 20*(i-reads), reads, "O8")
+	delay, err := d.plan(i)
+	select {
+	case <-time.After(delay):
+	case <-ctx.Done():
+		if !d.deaf {
+			err = context.Cause(ctx)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	body, err := d.Store.Get(context.WithoutCancel(ctx), key, off, n)
+	d.open.Add(1)
+	return distantBody{body, ctx, d}, err
+}
+
+type distantBody struct {
+	io.Reader
+	ctx context.Context
+	d   *distant
+}
+
+func (b distantBody) Read(p []byte) (int, error) {
+	if err := b.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return b.Reader.Read(p)
+}
+
+func (b distantBody) Close() error {
+	b.d.open.Add(-1)
+	return nil
+}
+
+func (d *distant) read(ctx context.Context) (time.Duration, error) {
+	start := time.Now()
+	d.reads.Add(1)
+	b, err := objstore.ReadRange(ctx, d.guard, "k", 2, 3)
+	if err == nil {
+		assert.Equal(d.t, "234", string(b))
+	}
+	return time.Since(start), err
+}
+
+// slowest runs readers side by side and returns the longest read.
+func (d *distant) slowest(readers, each int) (longest time.Duration) {
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for range readers {
+		all.Go(func() {
+			for range each {
+				took, err := d.read(d.t.Context())
+				assert.NoError(d.t, err)
+				mu.Lock()
+				longest = max(longest, took)
+				mu.Unlock()
+			}
+		})
+	}
+	all.Wait()
+	return longest
+}
+
+func (d *distant) repeats() int { return int(d.gets.Load() - d.reads.Load()) }
+
+func TestALateGetIsRepeated(t *testing.T) {
+	for name, c := range map[string]struct {
+		readers   int
+		firstLate int64
+		deaf      bool
+	}{
+		"one reader":                 {readers: 1, firstLate: 20},
+		"every slot is taken":        {readers: 16, firstLate: 50},
+		"the first GET ever is late": {readers: 8, firstLate: 1},
+		"the loser has a body":       {readers: 4, firstLate: 50, deaf: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDistant(t, c.readers, func(i int64) (time.Duration, error) {
+					if i%100 == c.firstLate {
+						return tail, nil
+					}
+					return usual, nil
+				})
+				d.deaf = c.deaf
+				require.Equal(t, 125*time.Millisecond+usual, d.slowest(c.readers, 960/c.readers))
+				require.Equal(t, 10, d.repeats())
+				require.EqualValues(t, 10, count(t, d.reg, "strandline_remote_repeated_gets_total", "winner", "repeat"))
+				require.EqualValues(t, 10, count(t, d.reg, "strandline_remote_requests_total", "verb", "get", "result", "canceled"))
+				require.Zero(t, count(t, d.reg, "strandline_remote_limited_total", "verb", "get"), "no slot was lost")
+			})
+		})
+	}
+}
+
+func TestRepeatsAddLittleToAStoreInTrouble(t *testing.T) {
+	for name, c := range map[string]struct {
+		plan        func(i int64) (time.Duration, error)
+		least, most int
+	}{
+		"every answer is slow": {func(int64) (time.Duration, error) { return tail, nil }, 1, 12},
+		"every third is slow":  {func(i int64) (time.Duration, error) { return usual + tail*time.Duration(i%3/2), nil }, 40, 60},
+		"it throttles":         {func(i int64) (time.Duration, error) { return throttleEvery(i, 10) }, 0, 0},
+		"it fails slowly":      {func(int64) (time.Duration, error) { return tail, objstore.ErrUnavailable }, 40, 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDistant(t, 1, func(int64) (time.Duration, error) { return usual, nil })
+				d.slowest(1, 999)
+				d.plan = c.plan
+				for range 1000 {
+					_, _ = d.read(t.Context())
+				}
+				require.GreaterOrEqual(t, d.repeats(), c.least)
+				require.LessOrEqual(t, d.repeats(), c.most)
+			})
+		})
+	}
+}
+
+// throttleEvery refuses each n-th request, and delays the one after it.
+func throttleEvery(i, n int64) (time.Duration, error) {
+	switch i % n {
+	case 0:
+		return usual, objstore.ErrThrottled
+	case 1:
+		return tail, nil
+	}
+	return usual, nil
+}
+
+func TestTheRaceOfAGetAndItsRepeat(t *testing.T) {
+	for name, c := range map[string]struct {
+		first, repeat       time.Duration
+		firstErr, repeatErr error
+		took                time.Duration
+		want                error
+	}{
+		"the first wins":      {first: tail, repeat: tail, took: tail},
+		"the repeat fails":    {first: tail, repeat: usual, repeatErr: objstore.ErrUnavailable, took: tail},
+		"the first fails":     {first: tail, repeat: tail, firstErr: objstore.ErrNotFound, took: tail, want: objstore.ErrNotFound},
+		"the caller gives up": {first: time.Hour, repeat: time.Hour, took: 2 * tail, want: context.DeadlineExceeded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDistant(t, 1, func(i int64) (time.Duration, error) {
+					switch i {
+					case 101:
+						return c.first, c.firstErr
+					case 102:
+						return c.repeat, c.repeatErr
+					}
+					return usual, nil
+				})
+				d.slowest(1, 100)
+				ctx, cancel := context.WithTimeout(t.Context(), 2*tail)
+				defer cancel()
+				took, err := d.read(ctx)
+				require.ErrorIs(t, err, c.want)
+				require.Equal(t, c.took, took)
+				require.Equal(t, 1, d.repeats())
+				require.EqualValues(t, 1, count(t, d.reg, "strandline_remote_repeated_gets_total", "winner", "first"))
+				require.Equal(t, usual, d.slowest(1, 1), "the slot is free")
+			})
+		})
+	}
+}
