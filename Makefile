@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build install release run cluster test test-all test-deploy tools tools-deploy lint bench docs clean \
+.PHONY: help build install release run cluster test test-all test-deploy tools tools-deploy lint bench bench-tier docs clean \
   test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
@@ -164,6 +164,9 @@ lint: ## golangci-lint on all code, also that behind build tags or for other sys
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./tiering/... ./metadata/...
+
+bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
 
 docs: build ## write the generated reference pages
 	./$(BIN) docs apis > docs/apis.md

@@ -16,8 +16,10 @@ const clockTicks = 100
 type Process struct {
 	CPU           time.Duration // user and system
 	ResidentBytes int64
-	Descriptors   int
-	Threads       int
+	// PeakResidentBytes is the most since the process started.
+	PeakResidentBytes int64
+	Descriptors       int
+	Threads           int
 }
 
 // ProcessOf reads a process's figures from /proc.
@@ -40,6 +42,13 @@ func ProcessOf(t testing.TB, pid int) Process {
 	p.CPU = time.Duration(number(11)+number(12)) * time.Second / clockTicks
 	p.Threads = int(number(17))
 	p.ResidentBytes = number(21) * int64(os.Getpagesize())
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	_, _ = fmt.Sscan(peak, &p.PeakResidentBytes) // a process that has ended has no such line
+	p.PeakResidentBytes <<= 10
 	fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 	if err != nil {
 		t.Fatal(err)
