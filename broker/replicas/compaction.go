@@ -19,6 +19,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/store"
+	"strandline/metadata/throttle"
 )
 
 const (
@@ -48,7 +49,7 @@ type CompactionStats struct {
 
 // compactions is the state of the cleaner.
 type compactions struct {
-	pace pace
+	pace throttle.Limiter
 	mu   struct {
 		sync.Mutex
 		busy map[cluster.TopicPartition]struct{}
@@ -171,6 +172,7 @@ func (m *Manager) runCompaction() {
 			running--
 		case <-timer.C:
 			cleaner := m.CleanerConfig()
+			m.compactions.pace.SetRate(cleaner.BytesPerSecond) // for the passes that wait
 			if rest := cleaner.Backoff - m.cfg.Now().Sub(looked); !looked.IsZero() && rest > 0 {
 				timer.Reset(min(rest, compactPauseMax))
 				continue
@@ -361,10 +363,12 @@ func (m *Manager) compactor(b budget, r *replica) *cleaner.Compactor {
 // PaceCompaction waits until so many more bytes are within
 // log.cleaner.io.max.bytes.per.second, which compaction of logs and of objects share.
 func (m *Manager) PaceCompaction(ctx context.Context, bytes int64) error {
-	return m.compactions.pace.wait(ctx, m.cfg.Now, bytes, func() float64 {
-		cleaner := m.CleanerConfig()
-		return cleaner.BytesPerSecond
-	})
+	pace, cleaner := &m.compactions.pace, m.CleanerConfig()
+	pace.SetRate(cleaner.BytesPerSecond)
+	if err := pace.Take(bytes).Wait(ctx); err != nil {
+		return err
+	}
+	return pace.Take(0).Wait(ctx) // begins once these bytes are paid for too
 }
 
 // IndexRoom says whether metadata.log.dir has room for the key index to grow: metadata
@@ -503,49 +507,3 @@ func (s source) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error
 func (s source) LastOfProducers() (map[cluster.ProducerID]producerstate.Entry, error) {
 	return s.p.LastOfProducers()
 }
-
-// pace keeps all passes together within a number of bytes a second.
-type pace struct {
-	mu   sync.Mutex
-	debt float64 // bytes that are not paid for by the time that has passed
-	at   time.Time
-}
-
-const (
-	// paceSlack is how much may be done ahead, so that there are not too many sleeps.
-	paceSlack = 20 * time.Millisecond
-	// paceStep is the longest sleep: the rate may change meanwhile.
-	paceStep = time.Second
-)
-
-// wait pays for bytes, and returns once all is paid for.
-func (p *pace) wait(ctx context.Context, now func() time.Time, bytes int64, perSecond func() float64) error {
-	owed := p.owe(now(), float64(bytes), perSecond())
-	for owed > paceSlack {
-		timer := time.NewTimer(min(owed, paceStep))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
-		}
-		owed = p.owe(now(), 0, perSecond())
-	}
-	return ctx.Err()
-}
-
-// owe adds bytes and tells how long it takes until all are paid for.
-func (p *pace) owe(now time.Time, bytes, perSecond float64) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	perSecond = max(perSecond, 1)
-	if passed := now.Sub(p.at).Seconds(); passed > 0 {
-		p.debt = max(0, p.debt-min(passed*perSecond, p.debt))
-	}
-	p.at = now
-	p.debt += bytes
-	return time.Duration(min(p.debt/perSecond, paceMost.Seconds()) * float64(time.Second))
-}
-
-// paceMost caps a throttling delay.
-const paceMost = time.Hour
