@@ -42,6 +42,8 @@ type fetching struct {
 	doubtful bool // parts wait for confirmRange
 	deadline time.Time
 	draining <-chan struct{}
+
+	remoteTurn *remoteTurn // of the connection
 }
 
 var fetchings = sync.Pool{New: func() any { return new(fetching) }}
@@ -80,9 +82,15 @@ type fetchPart struct {
 	left      bool          // omitted from the response: unchanged in this session
 }
 
+// readsRemote reports whether the part needs a remote read and has a budget for it.
+func (p *fetchPart) readsRemote() bool {
+	return p.result.Remote && p.code == codeNone && (p.read.MaxBytes > 0 || p.read.MinOneBatch)
+}
+
 func (h *Handler) fetch(c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
 	f := fetchings.Get().(*fetching)
 	f.h, f.listener, f.draining, f.img = h, c.Listener, c.Draining, h.cfg.Cluster.Image()
+	f.remoteTurn = &c.remoteTurn
 	if err := h.decode(q, &f.req, false); err != nil {
 		f.free()
 		return nil, err
@@ -191,7 +199,9 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.Broker
 
 // readLocal reads every partition in order within the budget. It reserves budget
 // for the parts that need a remote read.
-func (f *fetching) readLocal() {
+func (f *fetching) readLocal() { f.readParts(true) }
+
+func (f *fetching) readParts(reserveRemote bool) {
 	f.bytes, f.remote = 0, false
 	budget, first := f.maxBytes, true
 	for i := range f.parts {
@@ -216,7 +226,7 @@ func (f *fetching) readLocal() {
 		case res.Diverging != nil:
 			f.doubt(p)
 		case f.redirects(p):
-		case res.Remote:
+		case res.Remote && reserveRemote:
 			f.remote = true
 			budget, first = budget-p.read.MaxBytes, false
 		case res.Bytes > 0:
@@ -282,8 +292,9 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 	defer timer.Stop()
 	for {
 		f.readLocal()
+		var turnBegun <-chan struct{}
 		if f.remote && !f.failed {
-			f.readRemote(ctx)
+			turnBegun = f.readRemoteWithinLimit(ctx)
 		}
 		if _, old := f.oldFormat(); old {
 			f.downgrade(ctx)
@@ -301,6 +312,7 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 		f.release()
 		select {
 		case <-waiter.C:
+		case <-turnBegun:
 		case <-timer.C:
 			f.deadline = time.Time{} // answer with the data at hand
 		case <-f.draining:
@@ -309,6 +321,7 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 			return ctx.Err()
 		}
 	}
+	f.settleRemote()
 	f.write(out)
 	return nil
 }
@@ -330,7 +343,7 @@ func (f *fetching) readRemote(parent context.Context) {
 	answers := make(chan answer, len(f.parts))
 	for i := range f.parts {
 		p := &f.parts[i]
-		if !p.result.Remote || p.code != codeNone || p.read.MaxBytes == 0 && !p.read.MinOneBatch {
+		if !p.readsRemote() {
 			continue
 		}
 		pending++

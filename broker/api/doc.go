@@ -31,4 +31,6 @@
 //	    topic.
 //	A3  The bytes of a fetch response's records are at most the larger of
 //	    max_bytes and the first batch returned.
+//	A4  Config.RemoteFetchLimit delays only the remote parts of a fetch, and never
+//	    causes an error code.
 package api

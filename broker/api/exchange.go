@@ -22,6 +22,8 @@ type Conn struct {
 
 	// holds has its own lock: deferred responses use it too.
 	holds holds
+
+	remoteTurn remoteTurn
 }
 
 // Deferred is a response that could not be given at once.

@@ -19,6 +19,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
+	"strandline/metadata/throttle"
 )
 
 // ErrNoAnswer means that a request failed that expects no answer: closing the
@@ -63,6 +64,8 @@ type Config struct {
 	Conversions *Conversions
 	// Errors counts the error codes in responses. It may be nil.
 	Errors *ErrorCounts
+	// RemoteFetchLimit bounds the bytes that fetches get from the remote tier; nil: no limit.
+	RemoteFetchLimit *throttle.Limiter
 	// LimitHit, if set, is called when a limit is reached.
 	LimitHit func(limit string)
 	Logger   *slog.Logger
@@ -100,6 +103,9 @@ func New(cfg Config) *Handler {
 	}
 	if cfg.CatchUp == nil {
 		cfg.CatchUp = func(context.Context) error { return nil }
+	}
+	if cfg.RemoteFetchLimit == nil {
+		cfg.RemoteFetchLimit = new(throttle.Limiter)
 	}
 	if cfg.LimitHit == nil {
 		cfg.LimitHit = func(string) {}

@@ -20,8 +20,9 @@ const (
 	warnedMax = 10_000
 )
 
-// dynamicConfig applies the connection limits set through AlterConfigs, and logs
-// the overrides that have no effect. Other parts read their own keys from the image.
+// dynamicConfig applies the limits on connections and on the tier set through
+// AlterConfigs, and logs the overrides that have no effect. Other parts read their
+// own keys from the image.
 type dynamicConfig struct {
 	n       *Node
 	atStart config.Layers
@@ -73,6 +74,7 @@ func (d *dynamicConfig) layers() config.Layers {
 
 func (d *dynamicConfig) apply(ctx context.Context) {
 	layers, listeners := d.layers(), d.n.cfg.Broker.Listeners
+	d.n.tierLimits.set(config.EffectiveTierRates(layers))
 	limits := config.EffectiveConnections(layers, listeners)
 	limits.Overrides = d.resolve(ctx, limits.Overrides)
 	d.n.server.SetLimits(limits)

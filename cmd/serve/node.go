@@ -104,6 +104,7 @@ type Node struct {
 	registered atomic.Pointer[lifecycle.Lifecycle] // the same, once it is there
 	archiver   *archive.Archiver
 	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
+	tierLimits tierLimits
 	sweeper    *sweep.Sweeper
 	compactor  *tiercompaction.Compactor
 	metrics    *server.Metrics

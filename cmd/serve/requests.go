@@ -28,7 +28,7 @@ func (n *Node) serve(context.Context) error {
 		Cluster: servingCluster{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.pageForClient,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
-		LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
+		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
 	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
 	n.onClose("transactions", n.closeTransactions)

@@ -20,11 +20,12 @@ func (n *Node) startArchive(context.Context) error {
 	n.ownership.Start()
 	n.onClose("claim to the object store", n.ownership.Close) // closes after its users
 	n.archiver = archive.New(archive.Config{
-		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
+		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
 		Replicas: n.archivable, Replica: n.archivableOne, Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
 		UploadDeadline: b.TierUploadDeadline, Permit: n.sharing.MayUpload, Scratch: n.scratch, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)
+	n.registry.MustRegister(n.tierLimits.collectors()...)
 	n.archiver.Start()
 	n.offers.Store(n.archiver)
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
@@ -78,5 +79,6 @@ func tierCollectors() []prometheus.Collector {
 	c = append(c, remotelog.New(remotelog.Config{}).Collectors()...)
 	c = append(c, archive.New(archive.Config{}).Collectors()...)
 	c = append(c, sweep.New(sweep.Config{}).Collectors()...)
+	c = append(c, new(tierLimits).collectors()...)
 	return append(c, tierCompactionCollector{})
 }

@@ -39,6 +39,9 @@ var usedWhileParsing = map[string]string{
 	"group.consumer.assignment.interval.ms":     "config.EffectiveGroup gives it to groups without a value of their own",
 	"group.consumer.min.assignment.interval.ms": "it bounds the keys of one group",
 	"group.consumer.max.assignment.interval.ms": "it bounds the keys of one group",
+
+	"remote.log.manager.copy.max.bytes.per.second":  "config.EffectiveTierRates passes it to the archiver",
+	"remote.log.manager.fetch.max.bytes.per.second": "config.EffectiveTierRates passes it to the request handler",
 }
 
 // candidates are values to try until one is allowed and makes a difference.

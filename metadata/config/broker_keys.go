@@ -171,6 +171,10 @@ func storeKeys() []Key {
 			"Default of remote.storage.enable for new topics that set cleanup.policy to compact or compact,delete. "+
 				"It applies once every node supports compaction in the tier.").ours(),
 		def("remote.log.manager.task.interval.ms", Long, "30000", atLeast(1), "How often the broker looks for segments to upload or expire."),
+		clusterWide(def("remote.log.manager.copy.max.bytes.per.second", Long, "9223372036854775807", atLeast(1),
+			"Maximum average number of bytes per second that one broker uploads as segments. Compaction in the tier does not count.")),
+		clusterWide(def("remote.log.manager.fetch.max.bytes.per.second", Long, "9223372036854775807", atLeast(1),
+			"Maximum number of bytes per second that one broker serves to consumers from the tier, cached or not.")),
 		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads.")),
 		clusterWide(def("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1), "Deletions at once.").
 			ignored("one worker deletes objects in batches")),

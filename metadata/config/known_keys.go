@@ -122,13 +122,15 @@ metadata.max.idle.interval.ms INT 500
 metadata.max.retention.bytes LONG 104857600
 metadata.max.retention.ms LONG 604800000
 `},
-	{"the tier is built in and has keys of its own, see remote.store.url", `
-remote.log.index.file.cache.total.size.bytes LONG 1073741824 cluster 1
-remote.log.index.file.cache.ttl.ms LONG 900000
+	{"the tier's rate limits pace each transfer and need no window of samples", `
 remote.log.manager.copy.quota.window.num INT 11
 remote.log.manager.copy.quota.window.size.seconds INT 1
 remote.log.manager.fetch.quota.window.num INT 11
 remote.log.manager.fetch.quota.window.size.seconds INT 1
+`},
+	{"the tier is built in and has keys of its own, see remote.store.url", `
+remote.log.index.file.cache.total.size.bytes LONG 1073741824 cluster 1
+remote.log.index.file.cache.ttl.ms LONG 900000
 remote.log.manager.follower.thread.pool.size INT 2 cluster 1
 remote.log.manager.task.retry.backoff.max.ms LONG 30000
 remote.log.manager.task.retry.backoff.ms LONG 500
@@ -285,8 +287,6 @@ create.topic.policy.class.name CLASS -
 	{"quotas are not implemented yet", `
 client.quota.callback.class CLASS -
 cordoned.log.dirs LIST "" broker
-remote.log.manager.copy.max.bytes.per.second LONG 9223372036854775807 cluster 1
-remote.log.manager.fetch.max.bytes.per.second LONG 9223372036854775807 cluster 1
 `},
 }
 

@@ -110,7 +110,7 @@ func TestParseRefuses(t *testing.T) {
 		{m("log.retention.bytes", "10", "log.local.retention.bytes", "20", "remote.store.url", "mem:"), "log.local.retention.bytes", "must not be more than"},
 		{m("log.retention.hours", "0"), "log.retention.hours", "at least 1"},
 		{m("admin.listeners", "localhost:1"), "admin.listeners", "http://host:port"},
-		{m("remote.log.manager.copy.max.bytes.per.second", "5"), "remote.log.manager.copy.max.bytes.per.second", "quotas"},
+		{m("remote.log.manager.copy.max.bytes.per.second", "0"), "remote.log.manager.copy.max.bytes.per.second", "at least 1"},
 	} {
 		_, _, err := ParseBroker(c.props)
 		require.ErrorIs(t, err, ErrInvalid, "%v", c.props)

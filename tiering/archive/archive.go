@@ -15,6 +15,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
+	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -77,6 +78,8 @@ type Config struct {
 	// Permit returns why nothing may be uploaded now, or nil. It logs the cause itself.
 	// Nil: uploads are always permitted.
 	Permit func() error
+	// Limit bounds the bytes of segments that are uploaded. Nil: no limit.
+	Limit *throttle.Limiter
 	// Scratch returns a temporary file for a key block of at most so many bytes. Closing
 	// the file removes it. If it is nil or fails, the object has no key block.
 	Scratch func(bytes int64) (disk.File, error)
@@ -110,6 +113,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Permit == nil {
 		c.Permit = func() error { return nil }
+	}
+	if c.Limit == nil {
+		c.Limit = new(throttle.Limiter)
 	}
 	if c.Hook == nil {
 		c.Hook = func(string) {}

@@ -85,6 +85,9 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 		if !found {
 			return false, err
 		}
+		if !a.admit(ctx, t.tp, segment, epoch) {
+			return true, nil
+		}
 		err = a.copy(ctx, t, r, segment, s.summary, epoch)
 		if errors.Is(err, request.ErrFencedLeaderEpoch) {
 			a.cfg.Logger.Debug("an upload ends with its leader epoch", "partition", t.tp, "why", err)

@@ -1,0 +1,32 @@
+package archive
+
+import (
+	"context"
+
+	"strandline/broker/locallog"
+	"strandline/metadata/cluster"
+)
+
+// admit waits until Config.Limit allows a segment's upload. It must come before the
+// intent, so that no deadline runs meanwhile. A wait can take hours. If the upload is no
+// longer due after it, admit returns false and charges nothing, and the caller decides again.
+func (a *Archiver) admit(ctx context.Context, tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
+	turn := a.cfg.Limit.Take(segment.Bytes)
+	if turn.HasBegun() {
+		return true
+	}
+	if turn.Wait(ctx) == nil && a.stillDue(tp, segment, epoch) {
+		return true
+	}
+	turn.Settle(0)
+	return false
+}
+
+func (a *Archiver) stillDue(tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
+	r, hosted := a.cfg.Replica(tp)
+	if !hosted {
+		return false
+	}
+	s := a.situationOf(r)
+	return decide(s) == upload && s.epoch == epoch && s.summary.RemoteEnd < segment.Next && a.health.Err() == nil && a.cfg.Permit() == nil
+}
