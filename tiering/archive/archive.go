@@ -63,7 +63,7 @@ const (
 	DefaultWorkers        = 4
 	DefaultInterval       = 30 * time.Second
 	DefaultUploadDeadline = 10 * time.Minute
-	DefaultProbeInterval  = 30 * time.Second
+	DefaultProbeInterval  = 5 * time.Minute
 )
 
 // Config configures an Archiver.
@@ -90,7 +90,7 @@ type Config struct {
 	Interval time.Duration
 	// UploadDeadline is when an upload is cancelled; its intent lasts longer.
 	UploadDeadline time.Duration
-	// ProbeInterval is how often the store is asked whether it is there.
+	// ProbeInterval is how often the store is probed while no request fails.
 	ProbeInterval time.Duration
 	// Hook is called at named steps; nil in production.
 	Hook   func(step string)
@@ -185,7 +185,6 @@ func (a *Archiver) Start() {
 	a.done.Go(a.schedule)
 	a.done.Go(func() { a.health.run(a.ctx) })
 	if a.health.guard != nil {
-		a.done.Go(func() { a.health.ping(a.ctx) })
 		a.done.Go(func() { a.health.watch(a.ctx) })
 		a.done.Go(func() { a.health.inspect(a.ctx) })
 	}

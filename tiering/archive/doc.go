@@ -25,7 +25,7 @@
 //     one replica under one leader epoch, in an import.
 //   - A9 Segments of a compacted topic are uploaded as written, with a key block.
 //
-// Goroutines: a scheduler, Config.Workers workers, and four that probe, ping,
+// Goroutines: a scheduler, Config.Workers workers, and three that probe,
 // watch and inspect the store; Close cancels them and waits.
 //
 // Objects: segment objects, see tiering/segmentobject.

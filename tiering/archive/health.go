@@ -15,8 +15,9 @@ import (
 // the store count as failing.
 const uploadFailureLasts = time.Minute
 
-// health tracks whether the store can be used. It probes the store at intervals,
-// and more often after a failure. monitor.go adds what the guard observes.
+// health tracks whether the store can be used. It probes the store rarely, and
+// at once when an upload or a renewal of the claim fails. The renewals never pause,
+// so they show an outage to an idle broker. monitor.go adds what the guard observes.
 type health struct {
 	ownership *manifest.Ownership
 	store     objstore.Store
@@ -84,6 +85,8 @@ func (h *health) run(ctx context.Context) {
 			return
 		case <-timer.C:
 		case <-h.again:
+			timer.Stop()
+		case <-h.ownership.RenewalFailed():
 			timer.Stop()
 		case <-lost:
 			timer.Stop()

@@ -2,21 +2,12 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
-
-	"strandline/tiering/objstore"
 )
 
-const (
-	// pingEvery is the pause between the HEAD requests that show an outage
-	// while the broker has nothing else to ask.
-	pingEvery   = 3 * time.Second
-	pingTimeout = objstore.HeadPatience + time.Second
-	// watchEvery is how often the guard's findings are read. No request is sent.
-	watchEvery = 500 * time.Millisecond
-)
+// watchEvery is how often the guard's findings are read. No request is sent.
+const watchEvery = 500 * time.Millisecond
 
 // sleep waits, and reports false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
@@ -25,21 +16,6 @@ func sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	case <-time.After(d):
 		return true
-	}
-}
-
-// ping sends the cheapest request there is. The guard notices one that hangs. The
-// first one that fails starts a full probe, whose error names the cause.
-func (h *health) ping(ctx context.Context) {
-	for failing := false; sleep(ctx, pingEvery); {
-		bounded, cancel := context.WithTimeout(ctx, pingTimeout)
-		_, err := h.store.Head(bounded, h.ownership.OwnerKey())
-		cancel()
-		failed := err != nil && !errors.Is(err, context.DeadlineExceeded)
-		if failed && !failing {
-			signal(h.again)
-		}
-		failing = failed
 	}
 }
 

@@ -17,11 +17,14 @@ import (
 	"strandline/tiering/objstore/faultstore"
 )
 
-// guarded puts a guard and a source of faults in front of the world's store.
+// guarded puts a guard and a source of faults in front of the world's store. The
+// claim is renewed at the default interval.
 func (w *world) guarded() (*faultstore.Store, *bytes.Buffer) {
 	faults, log := faultstore.New(w.store, 1), new(bytes.Buffer)
 	w.cfg.Store = objstore.NewGuard(faults, objstore.GuardConfig{})
-	w.cfg.Ownership = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.cfg.Store, ClusterID: "c"})
+	w.cfg.Ownership = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.cfg.Store, ClusterID: "c", Lease: manifest.LeaseConfig{Interval: 10 * time.Second}})
+	w.cfg.Ownership.Start()
+	w.t.Cleanup(func() { require.NoError(w.t, w.cfg.Ownership.Close(context.Background())) })
 	w.cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 	return faults, log
 }
@@ -32,10 +35,11 @@ func TestAnOutageShowsWithinSeconds(t *testing.T) {
 		atStart, upload bool
 		within          time.Duration
 	}{
-		"hangs while idle":     {rule: faultstore.Rule{Hang: true}, within: 9 * time.Second},
-		"hangs from the start": {rule: faultstore.Rule{Hang: true}, atStart: true, within: 9 * time.Second},
+		"hangs while idle":     {rule: faultstore.Rule{Hang: true}, within: 21 * time.Second},
+		"hangs from the start": {rule: faultstore.Rule{Hang: true}, atStart: true, within: 11 * time.Second},
 		"only uploads hang":    {rule: faultstore.Rule{Verb: objstore.VerbPut, Hang: true}, upload: true, within: 12 * time.Second},
-		"is gone while idle":   {rule: faultstore.Rule{Class: objstore.ErrUnavailable}, within: 7 * time.Second},
+		"is gone while idle":   {rule: faultstore.Rule{Class: objstore.ErrUnavailable}, within: 14 * time.Second},
+		"denies while idle":    {rule: faultstore.Rule{Class: objstore.ErrAccess}, within: 11 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -46,7 +50,7 @@ func TestAnOutageShowsWithinSeconds(t *testing.T) {
 					w.start()
 				} else {
 					w.start()
-					w.pass(3 * time.Second)
+					w.pass(10*time.Second + time.Millisecond) // just after a renewal
 					require.True(t, w.a.Store().OK)
 					faults.Add(c.rule)
 				}
@@ -67,6 +71,24 @@ func TestAnOutageShowsWithinSeconds(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestRequestsOfAnIdleBroker gives the figures of docs/deploy.md.
+func TestRequestsOfAnIdleBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		faults, _ := w.guarded()
+		faults.Add(faultstore.Rule{Delay: 30 * time.Millisecond})
+		w.start()
+		w.pass(time.Minute)
+		all, gets := faults.AllCalls(), faults.Calls(objstore.VerbGet)
+		w.pass(time.Hour)
+		const brokerHours = 3 * 730
+		all, gets = (faults.AllCalls()-all)*brokerHours, (faults.Calls(objstore.VerbGet)-gets)*brokerHours
+		t.Logf("three brokers send %d requests a month, %d of them GET", all, gets)
+		require.InDelta(t, 2_000_000, all, 100_000)
+		require.True(t, w.a.Store().OK)
+	})
 }
 
 func TestASlowStoreStaysOK(t *testing.T) {

@@ -61,6 +61,7 @@ type lease struct {
 	cancel      context.CancelFunc
 	done        sync.WaitGroup
 	lost        chan struct{} // closed once lostErr is set
+	failed      chan struct{} // signalled by a renewal that fails
 
 	// Only the goroutine that holds the turn uses these fields.
 	mine  Claim
@@ -83,7 +84,7 @@ func newLease(cfg LeaseConfig) *lease {
 	}
 	return &lease{
 		cfg: cfg, incarnation: cluster.NewUUID().String(), turn: make(chan struct{}, 1), lost: make(chan struct{}),
-		cancel: func() {}, warned: make(map[string]time.Time),
+		failed: make(chan struct{}, 1), cancel: func() {}, warned: make(map[string]time.Time),
 	}
 }
 

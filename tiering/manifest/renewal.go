@@ -45,6 +45,10 @@ func (o *Ownership) RenewalFailure() error {
 	return l.failure
 }
 
+// RenewalFailed receives a value after a renewal has failed. It is for one reader,
+// and failures that were not read yet count as one.
+func (o *Ownership) RenewalFailed() <-chan struct{} { return o.lease.failed }
+
 // renewalFailed records a failure. Fewer than leaseHold in a row do not end a
 // lease, so they are not reported. A cause with another remedy is logged at once.
 func (o *Ownership) renewalFailed(cause error) {
@@ -58,6 +62,10 @@ func (o *Ownership) renewalFailed(cause error) {
 		l.warned[failure.remedy()] = time.Now()
 	}
 	l.mu.Unlock()
+	select {
+	case l.failed <- struct{}{}:
+	default:
+	}
 	if !due {
 		o.cfg.Logger.Debug("the claim to the object store was not renewed", "error", cause)
 		return

@@ -10,8 +10,8 @@ import (
 // A request counts as hanging after this long without progress. It goes on until
 // the request timeout all the same.
 const (
-	// HeadPatience is for a HEAD, which costs a store next to nothing.
-	HeadPatience = 5 * time.Second
+	// headPatience is for a HEAD, which costs a store next to nothing.
+	headPatience = 5 * time.Second
 	patience     = 10 * time.Second
 	// stallLasts is how long a request counts after it was cut. It bridges
 	// the time until the retry counts.
@@ -35,7 +35,7 @@ type stall struct {
 // too long.
 func (a *attempt) hanging() (time.Duration, bool) {
 	idle := a.dog.idle()
-	return idle, idle >= patience || a.verb == VerbHead && idle >= HeadPatience
+	return idle, idle >= patience || a.verb == VerbHead && idle >= headPatience
 }
 
 func (s *stalls) begin(a *attempt) {
