@@ -437,6 +437,8 @@ func missingObject(f *faults) {
 func emptiedBucket(f *faults) {
 	f.prepare()
 	f.write("well", 0, 100, 5, 1000, time.Time{})
+	f.tiered("well", 0, 10) // the write has sealed a segment, whose upload must not race with the deletes
+	f.localOnlyTail("well", 0)
 	for _, k := range f.keys("") {
 		require.NoError(f.t, f.m.Client().RemoveObject(f.t.Context(), f.m.Bucket, k, minio.RemoveObjectOptions{}))
 	}
