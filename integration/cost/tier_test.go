@@ -32,18 +32,19 @@ var (
 //	make bench-tier LOAD=OneReader/128MiB TESTFLAGS='-tier.mib 512 -tier.profiles /tmp'
 func BenchmarkTier(b *testing.B) {
 	size := *tierMiB * mib
-	bySegment := func(load func(b *testing.B, size, segment int)) func(*testing.B) {
+	bySegment := func(load func(b *testing.B, size, segment int), sizeInSmallSegments int) func(*testing.B) {
 		return func(b *testing.B) {
 			b.Run("128MiB", func(b *testing.B) { load(b, size, largeSegment) })
-			b.Run("1MiB", func(b *testing.B) { load(b, size/2, smallSegment) })
+			b.Run("1MiB", func(b *testing.B) { load(b, sizeInSmallSegments, smallSegment) })
 		}
 	}
-	b.Run("OneReader", bySegment(oneReader))
+	b.Run("OneReader", bySegment(oneReader, size/2))
 	b.Run("48Partitions", func(b *testing.B) { manyPartitions(b, size) })
 	b.Run("200Readers", func(b *testing.B) { manyReaders(b, 2*size) })
 	b.Run("FirstFetch", firstFetch)
 	b.Run("Tail", func(b *testing.B) { readerWithTail(b, size) })
-	b.Run("Upload", bySegment(backlog))
+	b.Run("Upload", bySegment(backlog, size/16))
+	b.Run("UploadAtLevel4", bySegment(backlogAtLevel4, size/2))
 	b.Run("CopyLimit", func(b *testing.B) { copyLimit(b, size/2) })
 	b.Run("FetchLimit", func(b *testing.B) { fetchLimit(b, size/2) })
 }
@@ -143,16 +144,26 @@ func readerWithTail(b *testing.B, size int) {
 }
 
 // backlog uploads the sealed segments of one partition.
-func backlog(b *testing.B, size, segment int) {
+func backlog(b *testing.B, size, segment int) { besidePlainPuts(b, newRig(b), size, segment) }
+
+// backlogAtLevel4 first raises the format level, so that several segments go at once.
+func backlogAtLevel4(b *testing.B, size, segment int) {
 	r := newRig(b)
+	r.raiseLevel()
+	besidePlainPuts(b, r, size, segment)
+}
+
+func besidePlainPuts(b *testing.B, r *rig, size, segment int) {
 	used := r.upload(size, segment)
 	reportBeside(b, r, r.plainPuts(size, min(segment, plainPutBytes)), used.Uploaded, used)
 }
 
+// copyLimit uses many segments, because the limit admits whole ones and the first does not wait.
 func copyLimit(b *testing.B, size int) {
 	r := newRig(b)
+	r.raiseLevel()
 	r.srv.Set("remote.log.manager.copy.max.bytes.per.second", strconv.Itoa(rateLimit))
-	used := r.upload(size, largeSegment)
+	used := r.upload(size, 16*mib)
 	reportLimited(b, used.Uploaded, used)
 }
 
