@@ -23,6 +23,7 @@ type GuardConfig struct {
 	// that is not in the map gets DefaultConcurrency. A reader of Get counts
 	// until it is closed. Further calls wait, within the caller's context.
 	// The repeat of a late GET shares the place of the first request.
+	// Puts and parts reach their limit only on a fast link.
 	Concurrency map[Verb]int
 	// Metrics may be nil.
 	Metrics *Metrics
@@ -43,6 +44,6 @@ func DefaultGuard() GuardConfig {
 		Attempts:          5,
 		BackoffMin:        100 * time.Millisecond,
 		BackoffMax:        5 * time.Second,
-		Concurrency:       map[Verb]int{VerbPut: 8, VerbPart: 8, VerbGet: 64, VerbHead: 16, VerbDelete: 4, VerbList: 4},
+		Concurrency:       map[Verb]int{VerbPut: 32, VerbPart: 32, VerbGet: 64, VerbHead: 16, VerbDelete: 4, VerbList: 4},
 	}
 }

@@ -21,6 +21,7 @@ type Guard struct {
 	parts   PartUploader // nil where the driver has none
 	cfg     GuardConfig
 	slots   map[Verb]chan struct{}
+	widths  map[Verb]*width // of the verbs that send a body
 	stalls  stalls
 	repeats repeats
 }
@@ -38,6 +39,7 @@ func NewGuard(inner Store, cfg GuardConfig) *Guard {
 		}
 		g.slots[v] = make(chan struct{}, n)
 	}
+	g.widths = map[Verb]*width{VerbPut: newWidth(g.slots[VerbPut]), VerbPart: newWidth(g.slots[VerbPart])}
 	return g
 }
 
@@ -137,7 +139,7 @@ func (a *attempt) outcome(err error) error {
 func (a *attempt) end(err error) {
 	a.g.stalls.end(a, err)
 	a.dog.stop()
-	if a.slot {
+	if a.slot && !a.g.widths[a.verb].keeps() {
 		<-a.g.slots[a.verb]
 	}
 	m := a.g.cfg.Metrics
@@ -158,6 +160,7 @@ func (g *Guard) once(ctx context.Context, verb Verb, key string, bytes int64, fn
 		return err
 	}
 	err = a.outcome(fn(actx, func(b Body) Body { return watchedBody{b, a.dog} }))
+	g.adapt(verb, bytes, time.Since(a.start), err)
 	a.end(err)
 	if err == nil && bytes > 0 {
 		g.cfg.Metrics.bytes.WithLabelValues(string(VerbPut)).Add(float64(bytes))
@@ -224,7 +227,7 @@ func (g *Guard) Put(ctx context.Context, key string, body Body, o PutOptions) (I
 		o.CRC32C, o.HasCRC = crc, true
 	}
 	if g.parts != nil && body.Size() > g.parts.PartBytes() {
-		return putInParts(ctx, g, g.parts, g.run, key, body, o)
+		return putInParts(ctx, g, g.parts, g.run, g.widths[VerbPart].share, key, body, o)
 	}
 	var info Info
 	for i := 1; ; i++ {

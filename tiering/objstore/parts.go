@@ -60,8 +60,6 @@ type Part struct {
 }
 
 const (
-	// partsInFlight is how many parts of one upload go at a time.
-	partsInFlight = 4
 	// abortTimeout bounds the clean-up of a failed upload.
 	abortTimeout = 30 * time.Second
 	// abortGrace is how long the clean-up may outlast its caller's context.
@@ -83,10 +81,11 @@ func runPlainly(ctx context.Context, _ Verb, _ string, _ int64, step func(contex
 // PutInParts uploads a body in parts, each step once. It is for drivers, whose
 // Put calls it above the part size.
 func PutInParts(ctx context.Context, s Store, up PartUploader, key string, body Body, o PutOptions) (Info, error) {
-	return putInParts(ctx, s, up, runPlainly, key, body, o)
+	return putInParts(ctx, s, up, runPlainly, func() int { return widthMin / 2 }, key, body, o)
 }
 
-func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, key string, body Body, o PutOptions) (Info, error) {
+// putInParts keeps as many parts in flight as atOnce allows at each moment.
+func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, atOnce func() int, key string, body Body, o PutOptions) (Info, error) {
 	if o.IfAbsent {
 		// The condition is checked again on completion; asking first saves
 		// sending everything in vain.
@@ -97,7 +96,7 @@ func putInParts(ctx context.Context, s Store, up PartUploader, run stepRunner, k
 		}
 	}
 	for i := 1; ; i++ {
-		info, err := (&partsUpload{store: s, up: up, run: run}).put(ctx, key, body, o)
+		info, err := (&partsUpload{store: s, up: up, run: run, atOnce: atOnce}).put(ctx, key, body, o)
 		if i == beginsMax || !errors.Is(err, ErrBeginAgain) || errors.Is(err, ErrUploadLeft) {
 			return info, err
 		}
@@ -109,6 +108,7 @@ type partsUpload struct {
 	store  Store
 	up     PartUploader
 	run    stepRunner
+	atOnce func() int
 	upload Upload
 }
 
@@ -120,7 +120,7 @@ func (p *partsUpload) put(ctx context.Context, key string, body Body, o PutOptio
 	if err != nil {
 		return Info{}, err
 	}
-	parts, crc, err := sendParts(ctx, p.up, p.run, p.upload, body)
+	parts, crc, err := p.sendParts(ctx, body)
 	if err == nil && o.HasCRC && o.CRC32C != crc {
 		err = &Error{
 			Op: VerbPut, Key: key, Class: ErrChecksum,
@@ -187,25 +187,31 @@ func abortUpload(ctx context.Context, up PartUploader, run stepRunner, u Upload)
 }
 
 // sendParts uploads all parts and returns them with the checksum of the whole.
-func sendParts(ctx context.Context, up PartUploader, run stepRunner, u Upload, body Body) ([]Part, uint32, error) {
+func (p *partsUpload) sendParts(ctx context.Context, body Body) ([]Part, uint32, error) {
+	up, u := p.up, p.upload
 	size, partBytes := body.Size(), up.PartBytes()
 	count := int((size + partBytes - 1) / partBytes)
 	parts := make([]Part, count)
 	var sent atomic.Int64
 	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(partsInFlight)
+	ended, running := make(chan struct{}, count), 0
 	for i := range count {
+		for ; running >= p.atOnce(); running-- {
+			<-ended
+		}
 		if gctx.Err() != nil {
 			break
 		}
+		running++
 		g.Go(func() error {
+			defer func() { ended <- struct{}{} }()
 			off := int64(i) * partBytes
 			n := min(partBytes, size-off)
 			crc, err := RangeCRC32C(body, off, n)
 			if err != nil {
 				return &Error{Op: VerbPart, Key: u.Key, Class: ErrInvalid, Cause: err, Remedy: "the local file could not be read"}
 			}
-			err = run(gctx, VerbPart, u.Key, n, func(ctx context.Context, wrap bodyWrapper) (err error) {
+			err = p.run(gctx, VerbPart, u.Key, n, func(ctx context.Context, wrap bodyWrapper) (err error) {
 				parts[i], err = up.PutPart(ctx, u, i+1, wrap(newPartBody(body, off, n)), crc)
 				return err
 			})
@@ -221,8 +227,8 @@ func sendParts(ctx context.Context, up PartUploader, run stepRunner, u Upload, b
 		return nil, 0, &Error{Op: VerbPart, Key: u.Key, Class: ErrUnavailable, Cause: context.Cause(ctx)}
 	}
 	var crc uint32
-	for _, p := range parts {
-		crc = CombineCRC32C(crc, p.CRC32C, p.Bytes)
+	for _, part := range parts {
+		crc = CombineCRC32C(crc, part.CRC32C, part.Bytes)
 	}
 	return parts, crc, nil
 }
