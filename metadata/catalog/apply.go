@@ -79,7 +79,7 @@ func checkEpoch(ctx Context, asked cluster.LeaderEpoch) error {
 
 func start(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	sp := ev.Span
-	if sp.End <= sp.Base || sp.Key == "" || sp.LeaderEpoch > ev.LeaderEpoch {
+	if sp.End <= sp.Base || sp.Key == "" || sp.LeaderEpoch > ev.LeaderEpoch || ev.Rewrite && ev.Ahead {
 		return Edit{}, request.Refuse(request.ErrInvalidRequest,
 			"segment [%d, %d) of epoch %d under key %q is not well formed", sp.Base, sp.End, sp.LeaderEpoch, sp.Key)
 	}
@@ -97,7 +97,7 @@ func start(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	if ev.Rewrite {
 		err = checkRewrite(sum, r, sp)
 	} else {
-		err = checkUpload(sum, sp, ev.LeaderEpoch)
+		err = checkUpload(sum, sp, ev.LeaderEpoch, ev.Ahead)
 	}
 	if err != nil {
 		return Edit{}, err
@@ -117,12 +117,13 @@ func start(ctx Context, sum Summary, r Reader, ev StartedEvent) (Edit, error) {
 	}}}, nil
 }
 
-// checkUpload refuses a segment that does not extend the remote end.
-func checkUpload(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch) error {
+// checkUpload refuses a segment that does not extend the remote end. With ahead, it may
+// start past that end.
+func checkUpload(sum Summary, sp request.SegmentSpan, epoch cluster.LeaderEpoch, ahead bool) error {
 	switch {
 	case sum.Importing() && sum.ImportEpoch != epoch:
 		return request.Refuse(request.ErrInvalidSegmentState, "leader epoch %d has not begun the import", epoch)
-	case sp.Base != sum.RemoteEnd:
+	case sp.Base < sum.RemoteEnd, sp.Base > sum.RemoteEnd && !ahead:
 		return request.Refuse(request.ErrSegmentNotContiguous,
 			"segment starts at %d, the remote end offset is %d", sp.Base, sum.RemoteEnd)
 	case sp.End <= sum.LogStart:
@@ -143,7 +144,7 @@ func publish(ctx Context, sum Summary, r Reader, ev PublishedEvent) (Edit, error
 	if err := checkIntent(ctx, s, ev.LeaderEpoch); err != nil {
 		return Edit{}, err
 	}
-	if err := checkUpload(sum, s.SegmentSpan, ev.LeaderEpoch); err != nil {
+	if err := checkUpload(sum, s.SegmentSpan, ev.LeaderEpoch, false); err != nil {
 		return Edit{}, err
 	}
 	if ev.Object.Rewritten || ev.Object.Imported != sum.Importing() {

@@ -206,6 +206,7 @@ type StartedEvent struct {
 	Span        request.SegmentSpan
 	DeadlineMs  int64
 	Rewrite     bool // the output of a swap
+	Ahead       bool // may start past the remote end
 }
 
 // PublishedEvent makes a started segment live.

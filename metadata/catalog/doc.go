@@ -21,7 +21,8 @@
 // # Invariants
 //
 //   - C1 Live segments of a partition neither overlap nor leave a gap: each
-//     starts where the previous one ends (I4).
+//     starts where the previous one ends (I4). An upload may be announced ahead
+//     of its turn, but is published only at RemoteEnd.
 //   - C2 LogStart and Generation never go back. RemoteEnd, Floor, CleanPoint and
 //     PurgePoint do so only when an import begins or a repair resets the tier.
 //   - C3 Every live segment ends above LogStart; LogStart lies at or below

@@ -13,7 +13,7 @@ func EventOf(req request.Request, now time.Time) (cluster.TopicPartition, Event)
 	switch r := req.(type) {
 	case request.StartSegment:
 		return r.Partition, StartedEvent{
-			LeaderEpoch: r.LeaderEpoch, Span: r.Span, Rewrite: r.Rewrite,
+			LeaderEpoch: r.LeaderEpoch, Span: r.Span, Rewrite: r.Rewrite, Ahead: r.Ahead,
 			DeadlineMs: max(r.Deadline.UnixMilli(), now.Add(r.Lasts).UnixMilli()),
 		}
 	case request.PublishSegment:

@@ -58,7 +58,7 @@ func restore(ctx Context, sum Summary, r Reader, ev RestoredEvent) (Edit, error)
 	case found.End <= sum.LogStart:
 		return Edit{Summary: sum}, nil
 	}
-	if err := checkUpload(sum, found.SegmentSpan, ev.LeaderEpoch); err != nil {
+	if err := checkUpload(sum, found.SegmentSpan, ev.LeaderEpoch, false); err != nil {
 		return Edit{}, err
 	}
 	e := Edit{Summary: sum}

@@ -110,6 +110,8 @@ func TestVerdicts(t *testing.T) {
 		{"start of an earlier epoch's segment", nil, nil, with(120, oldSpan), nil},
 		{"start of a later epoch's segment", nil, nil, with(120, futureSpan), request.ErrInvalidRequest},
 		{"start before the remote end", nil, nil, started(9, 19, 30), request.ErrSegmentNotContiguous},
+		{"start ahead, before the remote end", nil, nil, ahead(started(9, 19, 30)), request.ErrSegmentNotContiguous},
+		{"publish ahead of its turn", []Event{ahead(started(9, 30, 40))}, nil, published(9, epochs(3, 3)), request.ErrSegmentNotContiguous},
 		{"start behind the remote end", nil, nil, started(9, 21, 30), request.ErrSegmentNotContiguous},
 		{"start below the log start", []Event{logStart(25, 20)}, nil, started(9, 20, 25), request.ErrOffsetOutOfRange},
 		{"start across the log start", []Event{logStart(25, 20)}, nil, started(9, 20, 26), nil},
@@ -365,4 +367,10 @@ func TestOverlayOverStoredSegments(t *testing.T) {
 	_, ok, err := over.Segment(id(1))
 	require.NoError(t, err)
 	require.False(t, ok)
+}
+
+func ahead(ev Event) Event {
+	s := ev.(StartedEvent)
+	s.Ahead = true
+	return s
 }

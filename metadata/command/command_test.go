@@ -91,6 +91,7 @@ var samples = map[string]Record{
 	"segments_removed":   SegmentChanged{Partition: part, Event: catalog.RemovedEvent{LeaderEpoch: -1, IDs: []cluster.SegmentID{seg, {1}}}},
 
 	"segment_started_rewrite":    SegmentChanged{Partition: part, Event: catalog.StartedEvent{LeaderEpoch: 6, DeadlineMs: 10, Span: span, Rewrite: true}},
+	"segment_started_ahead":      SegmentChanged{Partition: part, Event: catalog.StartedEvent{LeaderEpoch: 6, DeadlineMs: 10, Span: span, Ahead: true}},
 	"segment_published_imported": SegmentChanged{Partition: part, Event: catalog.PublishedEvent{LeaderEpoch: 6, ID: seg, Object: flagged(false)}},
 	"segments_swapped": SegmentChanged{Partition: part, Event: catalog.SwappedEvent{
 		LeaderEpoch: 6, Inputs: []cluster.SegmentID{{1}, {2}}, Output: seg, Object: flagged(true), FilteredAt: 12,

@@ -55,7 +55,7 @@ func versionOf(r Record) uint64 {
 	case SegmentChanged:
 		switch ev := r.Event.(type) {
 		case catalog.StartedEvent:
-			extended = ev.Rewrite
+			extended = ev.Rewrite || ev.Ahead
 		case catalog.PublishedEvent:
 			extended = ev.Object.Rewritten || ev.Object.Imported
 		}

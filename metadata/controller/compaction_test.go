@@ -68,6 +68,7 @@ func TestCompactionInTheTierWaitsForEveryNode(t *testing.T) {
 			return with(f.switchOn(), policyKey, "delete")
 		},
 		"import of a formerly compacted log": func(f *fleet) request.Request { return request.BeginImport{Partition: f.tp(), End: 200} },
+		"upload ahead of its turn":           func(f *fleet) request.Request { return f.startAhead("c", 200) },
 		"repair of a catalog":                func(f *fleet) request.Request { return request.RestoreSegments{Partition: f.tp(), Generation: 3} },
 		"repair of a topic": func(*fleet) request.Request {
 			return request.RestoreTopics{Broker: 1, Topics: []request.RestoredTopic{
@@ -226,4 +227,28 @@ func TestSwitchingTheTierOffCancelsAnImport(t *testing.T) {
 	require.False(t, f.summary().Importing())
 	require.Zero(t, f.logStart())
 	require.ErrorContains(t, f.ask(request.BeginImport{Partition: f.tp(), End: 150}), "not tiered")
+}
+
+func (f *fleet) startAhead(name string, base cluster.Offset) request.StartSegment {
+	span := request.SegmentSpan{ID: segmentID(name), Base: base, End: base + 100, Key: name}
+	return request.StartSegment{Partition: f.tp(), Span: span, Deadline: f.now.AddDate(0, 0, 1), Ahead: true}
+}
+
+func TestSegmentsArePublishedInOrderUpToTheFirstRefusal(t *testing.T) {
+	f := tieredFleet(t)
+	publish := func(names ...string) (req request.PublishSegments) {
+		for _, name := range names {
+			req.Segments = append(req.Segments, request.PublishSegment{
+				Partition: f.tp(), ID: segmentID(name), Object: request.ObjectSummary{SegmentBytes: 1, IndexPosition: 1, ObjectBytes: 1},
+			})
+		}
+		return req
+	}
+	f.must(f.startAhead("d", 300))
+	f.must(f.startAhead("c", 200))
+	f.must(f.startAhead("b", 100))
+	require.ErrorIs(t, f.ask(publish("b", "d", "c")), request.ErrSegmentNotContiguous)
+	require.EqualValues(t, 200, f.summary().RemoteEnd)
+	f.must(publish("b", "c", "d"))
+	require.EqualValues(t, 400, f.summary().RemoteEnd)
 }

@@ -244,6 +244,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(nil, c.raiseCounters(r))
 	case request.RestoreSegments:
 		return c.answer(nil, c.restoreSegments(r))
+	case request.PublishSegments:
+		return c.answer(nil, c.publishSegments(r))
 	case request.AllocateProducerIDs:
 		return c.answer(c.allocateProducerIDs(r))
 	}

@@ -38,6 +38,15 @@ func (c *Controller) segmentRequest(req request.Request) (request.Result, error)
 	return nil, err
 }
 
+func (c *Controller) publishSegments(r request.PublishSegments) error {
+	for _, s := range r.Segments {
+		if _, err := c.segmentRequest(s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkTopicAllows refuses an event that the topic's configuration rules out.
 func checkTopicAllows(t *image.Topic, ev catalog.Event) error {
 	var tiered, compacted bool

@@ -266,7 +266,7 @@ type SegmentSpan struct {
 }
 
 // StartSegment records the intent to upload, before the upload. Base must be
-// the partition's RemoteEndOffset, except for a rewrite. The answer is nil.
+// the partition's RemoteEndOffset, unless Rewrite or Ahead is set. The answer is nil.
 type StartSegment struct {
 	Partition   cluster.TopicPartition
 	LeaderEpoch cluster.LeaderEpoch // of the leader that asks
@@ -279,6 +279,9 @@ type StartSegment struct {
 	Lasts time.Duration
 	// Rewrite announces the output of SwapSegments. Span then covers whole live segments.
 	Rewrite bool
+	// Ahead lets Base lie past RemoteEndOffset, while the segments before it are still
+	// being uploaded. It needs format level 4, and excludes Rewrite.
+	Ahead bool
 }
 
 // PublishSegment makes an uploaded segment live. The answer is nil; after it
@@ -288,6 +291,13 @@ type PublishSegment struct {
 	LeaderEpoch cluster.LeaderEpoch // of the leader that asks
 	ID          cluster.SegmentID
 	Object      ObjectSummary
+}
+
+// PublishSegments publishes segments in order, in one round trip. It stops at the first
+// refusal, and the segments before that one become live. Controllers know it from format
+// level 4 on. The answer is nil.
+type PublishSegments struct {
+	Segments []PublishSegment
 }
 
 // ObjectSummary is the catalog's description of a complete object, so that a
@@ -362,6 +372,7 @@ func (AssignDirs) isRequest()          {}
 func (AllocateProducerIDs) isRequest() {}
 func (StartSegment) isRequest()        {}
 func (PublishSegment) isRequest()      {}
+func (PublishSegments) isRequest()     {}
 func (AbandonSegment) isRequest()      {}
 func (AdvanceLogStart) isRequest()     {}
 func (RemoveSegments) isRequest()      {}

@@ -21,6 +21,7 @@ var requestTypes = byName(
 	ElectLeaders{},
 	Heartbeat{},
 	PublishSegment{},
+	PublishSegments{},
 	RaiseCounters{},
 	Reassign{},
 	RecordCleanPoint{},
