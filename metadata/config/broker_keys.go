@@ -160,7 +160,7 @@ func storeKeys() []Key {
 		def("remote.cache.dir", String, "./data/cache", notEmpty{}, "Directory that caches data read from the tier.").ours(),
 		def("remote.cache.size.bytes", Long, gib, atLeast(4<<20), "Hard limit of the cache directory. It must hold at least 4 chunks (remote.chunk.size.bytes).").ours(),
 		def("remote.chunk.size.bytes", Long, "1048576", atLeast(4<<10), "Unit in which remote data is read and cached. It is rounded up to whole MiB, because each checksum covers one MiB.").ours(),
-		def("remote.upload.deadline.ms", Long, "600000", atLeast(1), "How long the upload of a segment may take before it is cancelled.").ours(),
+		def("remote.upload.deadline.ms", Long, "600000", atLeast(1), "How long the upload of a segment may take before it is cancelled. If it was still advancing, the next attempt gets twice the time, up to 16 times this value.").ours(),
 		def("remote.manifest.interval.ms", Long, "10000", atLeast(1), "How often the manifest of a changing partition is written. The broker renews its claim to the store at the same interval, kept between 100 ms and 10 s.").ours(),
 		def("remote.object.delete.delay.ms", Long, "60000", atLeast(0), "How long an object stays in the store after its segment was removed, so that reads in progress can finish.").ours(),
 		def("remote.recovery.window.ms", Long, "0", atLeast(0),
@@ -175,7 +175,7 @@ func storeKeys() []Key {
 			"Maximum average number of bytes per second that one broker uploads as segments. Compaction in the tier does not count.")),
 		clusterWide(def("remote.log.manager.fetch.max.bytes.per.second", Long, "9223372036854775807", atLeast(1),
 			"Maximum number of bytes per second that one broker serves to consumers from the tier, cached or not.")),
-		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads.")),
+		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads. A partition with a backlog may use all but one of them.")),
 		clusterWide(def("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1), "Deletions at once.").
 			ignored("one worker deletes objects in batches")),
 		nextStart(def("remote.log.reader.threads", Int, "64", atLeast(1), "Maximum number of concurrent reads from the store. A late GET and its repeat count as one read.")),

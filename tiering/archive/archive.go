@@ -83,7 +83,10 @@ type Config struct {
 	// Scratch returns a temporary file for a key block of at most so many bytes. Closing
 	// the file removes it. If it is nil or fails, the object has no key block.
 	Scratch func(bytes int64) (disk.File, error)
-	// Workers bounds the uploads at a time.
+	// Ahead reports whether the catalog takes the intent of a segment before the previous
+	// one is published. Nil: it does not.
+	Ahead func() bool
+	// Workers bounds the uploads at a time, of all partitions together.
 	Workers int
 	// Interval is how often all partitions are looked at, and how long after
 	// Start that begins (remote.log.manager.task.interval.ms).
@@ -117,6 +120,9 @@ func (c *Config) setDefaults() {
 	if c.Limit == nil {
 		c.Limit = new(throttle.Limiter)
 	}
+	if c.Ahead == nil {
+		c.Ahead = func() bool { return false }
+	}
 	if c.Hook == nil {
 		c.Hook = func(string) {}
 	}
@@ -129,7 +135,7 @@ func (c *Config) setDefaults() {
 }
 
 // task is the work on one partition. Its fields are guarded by Archiver.mu,
-// except intent and ledUnder, which belong to the running worker.
+// except intents, stretch and ledUnder, which belong to the running worker.
 type task struct {
 	tp       cluster.TopicPartition
 	queued   bool
@@ -138,7 +144,10 @@ type task struct {
 	failures int
 	timer    *time.Timer // of the pause after a failure
 	lastErr  error
-	intent   *intent
+	// intents are left from uploads that failed or were cancelled, for the next attempt.
+	intents []*intent
+	// stretch counts the doublings of the upload deadline on a slow link.
+	stretch int
 	// rechecks counts the looks at a sealed segment that was not replicated yet.
 	rechecks int
 	recheck  *time.Timer
@@ -164,10 +173,12 @@ type Archiver struct {
 	counts counts
 
 	mu     sync.Mutex
-	work   *sync.Cond // ready or closed changed
+	work   *sync.Cond // ready, closed or the number of free workers changed
 	closed bool
 	tasks  map[cluster.TopicPartition]*task
-	ready  []*task // first come, first served: one segment a turn
+	ready  []*task // first come, first served
+	turns  int     // tasks that are running
+	lent   int     // workers that stay idle, because turns run further uploads in their place
 }
 
 // New returns an Archiver that does nothing before Start.
@@ -323,11 +334,11 @@ func (a *Archiver) hasWork(r Replica) bool {
 	return len(now.offered) > 0 || now.importDue()
 }
 
-// labour is one worker: one segment of one partition at a time.
+// labour is one worker: it gives one partition at a time a turn.
 func (a *Archiver) labour() {
 	for {
 		a.mu.Lock()
-		for len(a.ready) == 0 && !a.closed {
+		for (len(a.ready) == 0 || a.turns+a.lent >= a.cfg.Workers) && !a.closed {
 			a.work.Wait()
 		}
 		if a.closed {
@@ -337,10 +348,39 @@ func (a *Archiver) labour() {
 		t := a.ready[0]
 		a.ready = a.ready[1:]
 		t.queued, t.running, t.again = false, true, false
+		a.turns++
 		a.mu.Unlock()
 		more, err := a.step(a.ctx, t)
 		a.finish(t, more, err)
 	}
+}
+
+// contended reports whether a partition waits for a turn that no free worker can give it.
+func (a *Archiver) contended() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.turns+a.lent+len(a.ready) > a.cfg.Workers
+}
+
+// borrow takes a worker for a turn that has so many uploads already. The turns get equal
+// shares, and one worker stays free for a partition that has no turn yet (A5).
+func (a *Archiver) borrow(has int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	partitions, spare := a.turns+len(a.ready), a.cfg.Workers-1
+	if partitions+a.lent >= spare || has*partitions >= spare {
+		return false
+	}
+	a.lent++
+	return true
+}
+
+// giveBack undoes one borrow.
+func (a *Archiver) giveBack() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lent--
+	a.work.Signal()
 }
 
 // Pauses after failures.
@@ -360,6 +400,13 @@ func pause(failures int, err error) time.Duration {
 	return p/2 + rand.N(p/2)
 }
 
+// succeeded clears a task's failures in the middle of a turn, which may last long.
+func (a *Archiver) succeeded(t *task) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	t.failures, t.lastErr = 0, nil
+}
+
 func (a *Archiver) finish(t *task, more bool, err error) {
 	topic := "" // of one that left meanwhile
 	if err != nil {
@@ -370,6 +417,7 @@ func (a *Archiver) finish(t *task, more bool, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t.running = false
+	a.turns--
 	if a.closed {
 		return
 	}

@@ -90,7 +90,7 @@ func newWorld(t *testing.T, partitions int) *world {
 	}
 	w.cfg = archive.Config{
 		Store: w.store, Ownership: manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "c"}),
-		Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, Workers: 2,
+		Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, Workers: 4, Ahead: func() bool { return true },
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for _, r := range w.replicas {

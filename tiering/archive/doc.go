@@ -10,23 +10,28 @@
 //   - A1 (I5) The intent is in the catalog before the upload begins; it outlives
 //     the deadline after which the upload is cancelled. A segment is published
 //     only after the store has the object and has verified its checksum.
-//   - A2 (I4) An upload starts exactly at RemoteEndOffset, at the start of a
-//     batch or of a range of lost offsets.
+//   - A2 (I4) An upload starts exactly at RemoteEndOffset, or where the upload before
+//     it ends. That is the start of a batch or of a range of lost offsets. Segments
+//     are published in order, and a failure cancels the uploads after it.
 //   - A3 (I6) Only segments that the partition offers are uploaded: below the
 //     last stable offset and the flushed offset.
 //   - A4 (I3) Every command names the leader epoch under which the segment was
 //     offered.
 //   - A5 One partition's failures never delay another. A failed upload releases
-//     its worker and retries indefinitely with its own backoff.
+//     its worker and retries indefinitely with its own backoff. A partition runs
+//     further uploads only in the place of idle workers, and never of the last one.
 //   - A6 A store that does not answer delays nothing but uploads.
 //   - A7 Replicas roll at different offsets, so an upload may start inside a segment.
 //   - A8 Replicas compact their logs independently, so one may hold a value whose
 //     tombstone another has removed. The compacted part of a log therefore comes from
 //     one replica under one leader epoch, in an import.
 //   - A9 Segments of a compacted topic are uploaded as written, with a key block.
+//   - A10 A slow link does not stop uploads. A partition overlaps only as many as the
+//     link has just carried in an eighth of the deadline. An upload that misses the
+//     deadline while it advances gets twice the time, up to 16 times the deadline.
 //
-// Goroutines: a scheduler, Config.Workers workers, and three that probe,
-// watch and inspect the store; Close cancels them and waits.
+// Goroutines: a scheduler, Config.Workers workers, one for each upload, and three that
+// probe, watch and inspect the store; Close cancels them and waits.
 //
 // Objects: segment objects, see tiering/segmentobject.
 //

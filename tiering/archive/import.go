@@ -21,7 +21,8 @@ func (a *Archiver) beginImport(ctx context.Context, t *task, r Replica, s situat
 		return true, nil // decide again
 	}
 	if err == nil {
-		a.abandon(ctx, t)
+		a.abandon(ctx, t.tp, t.intents...)
+		t.intents = nil
 		err = a.submit(ctx, request.BeginImport{Partition: t.tp, LeaderEpoch: epoch, Base: base, End: end})
 	}
 	switch {

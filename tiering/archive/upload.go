@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/planted"
 	"strandline/metadata/request"
-	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
 )
@@ -30,22 +29,25 @@ const keyBlockShare = 5
 // errWithheld wraps a refusal of Config.Permit.
 var errWithheld = errors.New("uploads wait")
 
-// intent is an upload that the catalog knows of.
+// errNotDue ends a turn whose situation changed during a wait for Config.Limit.
+var errNotDue = errors.New("the upload is no longer due")
+
+// intent is an upload as the catalog knows it.
 type intent struct {
 	span    request.SegmentSpan
 	epoch   cluster.LeaderEpoch
 	created time.Time
-	giveUp  time.Time // when the upload is cancelled, by the monotonic clock
+	// giveUp is when the upload is cancelled, by the monotonic clock. It is zero until
+	// the catalog has the intent.
+	giveUp time.Time
 }
 
-// fits tells whether the intent can be carried out for a segment.
-func (i *intent) fits(base, end cluster.Offset, epoch cluster.LeaderEpoch, location string, now time.Time) bool {
-	return i != nil && i.span.Base == base && i.span.End == end && i.epoch == epoch &&
-		i.span.Location == location && i.giveUp.Sub(now) > uploadMinTime
+// usable tells whether the intent can still be carried out.
+func (i *intent) usable(epoch cluster.LeaderEpoch, location string) bool {
+	return i.epoch == epoch && i.span.Location == location && time.Until(i.giveUp) > uploadMinTime
 }
 
-// step takes a partition one segment further; more tells that there may be
-// another one.
+// step is one turn of a partition; more tells that there may be work left.
 func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 	r, ok := a.cfg.Replica(t.tp)
 	if !ok {
@@ -85,15 +87,15 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 		if !found {
 			return false, err
 		}
-		if !a.admit(ctx, t.tp, segment, epoch) {
+		p := pipeline{a: a, t: t, r: r, epoch: epoch, importing: s.summary.Importing(), published: s.summary.RemoteEnd}
+		if err = p.run(ctx, segment); errors.Is(err, errNotDue) {
 			return true, nil
 		}
-		err = a.copy(ctx, t, r, segment, s.summary, epoch)
 		if errors.Is(err, request.ErrFencedLeaderEpoch) {
 			a.cfg.Logger.Debug("an upload ends with its leader epoch", "partition", t.tp, "why", err)
 			return false, nil // the next leader takes over
 		}
-		if err != nil && a.overtaken(t.tp, s.summary.RemoteEnd) {
+		if err != nil && a.overtaken(t.tp, p.published) {
 			a.cfg.Logger.Debug("a segment need not be copied any more", "partition", t.tp, "why", err)
 			return true, nil
 		}
@@ -156,33 +158,56 @@ func (a *Archiver) align(ctx context.Context, r Replica, epoch cluster.LeaderEpo
 	return nil
 }
 
-// copy uploads and publishes [sum.RemoteEnd, segment.Next).
-func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallog.SegmentInfo, sum catalog.Summary, epoch cluster.LeaderEpoch) error {
-	from := sum.RemoteEnd
-	layout, err := a.cfg.Ownership.Check(ctx)
-	if err != nil {
-		a.health.failed(err)
+// flight is one attempt to upload a segment. Its goroutine owns the results until it
+// closes done.
+type flight struct {
+	in       *intent
+	segment  locallog.SegmentInfo
+	imported bool
+	deadline time.Duration // for a new intent
+	began    time.Time
+	// load is the size of the segment and of those that were in flight before it.
+	load int64
+	// ahead tells that the previous segment may be unpublished when this one is announced.
+	ahead bool
+	// These are closed when the flight has passed Config.Limit, has ended, and is live.
+	admitted, done, published chan struct{}
+	// These belong to the previous flight, if there is one to wait for. A partition thus
+	// has one place in the limit's queue.
+	admitAfter, announceAfter <-chan struct{}
+
+	// The results.
+	object request.ObjectSummary
+	err    error
+	spent  bool // the intent is of no use to another attempt
+	slow   bool // the deadline passed while bytes were moving
+}
+
+// uploaded reports whether the flight has ended, and the store has its object.
+func (f *flight) uploaded() bool {
+	select {
+	case <-f.done:
+		return f.err == nil
+	default:
+		return false
+	}
+}
+
+// upload verifies a segment, announces it and puts its object into the store.
+func (a *Archiver) upload(ctx context.Context, r Replica, f *flight) error {
+	if err := await(ctx, f.admitAfter); err != nil {
 		return err
 	}
-	if !t.intent.fits(from, segment.Next, epoch, layout.Location, time.Now()) {
-		if t.intent != nil && t.intent.span.Base < from {
-			t.intent = nil // published, though the answer was lost; or the log start passed it
-		}
-		a.abandon(ctx, t)
-		if t.intent, err = a.announce(ctx, r, layout, from, segment.Next, epoch); err != nil {
-			return err
-		}
+	if !a.admit(ctx, r.TopicPartition(), f.segment, f.in.epoch) {
+		return errNotDue
 	}
-	in := t.intent
-	began := time.Now()
-	uploadCtx, cancel := context.WithDeadline(ctx, in.giveUp)
-	defer cancel()
-	view, err := r.OpenSealed(segment.Base)
+	close(f.admitted)
+	view, err := r.OpenSealed(f.segment.Base)
 	if err != nil {
 		return err
 	}
 	defer view.Release() // the object reads its batches from the file
-	source := segmentobject.Source{Imported: sum.Importing()}
+	source := segmentobject.Source{Imported: f.imported}
 	compacted := r.Settings().TierCompacted
 	if compacted && a.cfg.Scratch != nil {
 		if scratch, err := a.cfg.Scratch(view.Bytes / keyBlockShare); err == nil {
@@ -190,37 +215,69 @@ func (a *Archiver) copy(ctx context.Context, t *task, r Replica, segment locallo
 			source.KeyScratch = scratch
 		}
 	}
-	object, err := a.build(uploadCtx, r, view, in, source)
-	if err == nil {
-		err = a.put(uploadCtx, in.span.Key, object, compacted)
-	}
+	object, err := a.build(ctx, r, view, f.in, source)
 	if err != nil {
+		return fmt.Errorf("upload of offsets %d to %d: %w", f.in.span.Base, f.in.span.End-1, err)
+	}
+	if err := await(ctx, f.announceAfter); err != nil {
+		return err
+	}
+	if f.in.giveUp.IsZero() {
+		if err := a.announce(ctx, r.TopicPartition(), f); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithDeadline(ctx, f.in.giveUp)
+	defer cancel()
+	body, began := &timedBody{Object: object}, time.Now()
+	if err := a.put(ctx, f.in.span.Key, body, compacted); err != nil {
 		// An upload left in the store can be aborted only under a key that never
 		// becomes live, so the next attempt takes a new one.
-		keySpent := errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrUploadLeft)
-		if uploadCtx.Err() != nil || keySpent || errors.Is(err, segmentobject.ErrCorrupt) {
-			a.abandon(ctx, t)
-		}
-		return fmt.Errorf("upload %q: %w", in.span.Key, err)
+		late := errors.Is(ctx.Err(), context.DeadlineExceeded)
+		f.spent = late || errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrUploadLeft)
+		halfway := f.in.giveUp.Add(-f.deadline / 2)
+		f.slow = late && began.Before(halfway) && body.advancedSince(halfway)
+		return fmt.Errorf("upload %q: %w", f.in.span.Key, err)
 	}
 	a.health.uploaded()
-	a.cfg.Hook(StepUpload)
-	err = a.submit(ctx, request.PublishSegment{
-		Partition: r.TopicPartition(), LeaderEpoch: epoch, ID: in.span.ID, Object: object.Summary(),
-	})
-	if err != nil {
-		if !retriableOutcome(err) {
-			a.abandon(ctx, t)
-		}
-		return fmt.Errorf("publish %q: %w", in.span.Key, err)
-	}
-	t.intent = nil
-	a.cfg.Hook(StepPublish)
-	a.counts.segments.Add(1)
-	a.counts.bytes.Add(object.Size())
-	a.cfg.Logger.Debug("segment copied to the store", "topic", r.Topic(), "partition", r.TopicPartition().Partition,
-		"base_offset", in.span.Base, "end_offset", in.span.End, "mid_segment", from > segment.Base, "bytes", object.Size(), "took", time.Since(began))
+	f.object = object.Summary()
 	return nil
+}
+
+// await waits until c is closed. A nil channel counts as closed.
+func await(ctx context.Context, c <-chan struct{}) error {
+	if c != nil {
+		select {
+		case <-c:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+// timedBody notes when an upload last got further, which tells a slow link from a dead one.
+// A retry that reads the same bytes again does not count.
+type timedBody struct {
+	*segmentobject.Object
+
+	mu       sync.Mutex
+	furthest int64
+	at       time.Time
+}
+
+func (b *timedBody) ReadAt(p []byte, off int64) (int, error) {
+	b.mu.Lock()
+	if off > b.furthest {
+		b.furthest, b.at = off, time.Now()
+	}
+	b.mu.Unlock()
+	return b.Object.ReadAt(p, off)
+}
+
+func (b *timedBody) advancedSince(t time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.at.After(t)
 }
 
 // retriableOutcome tells whether the same command may be sent again.
@@ -229,35 +286,32 @@ func retriableOutcome(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// announce puts an intent into the catalog (A1).
-func (a *Archiver) announce(ctx context.Context, r Replica, layout manifest.Layout, base, end cluster.Offset, epoch cluster.LeaderEpoch) (*intent, error) {
-	now, tp := a.cfg.Now(), r.TopicPartition()
-	in := &intent{epoch: epoch, created: now, giveUp: time.Now().Add(a.cfg.UploadDeadline)}
-	in.span = request.SegmentSpan{
-		ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: epoch, Location: layout.Location,
-	}
-	in.span.Key = layout.SegmentKey(tp, base, in.span.ID)
+// announce puts a flight's intent into the catalog (A1), and starts its deadline.
+func (a *Archiver) announce(ctx context.Context, tp cluster.TopicPartition, f *flight) error {
+	in, giveUp := f.in, time.Now().Add(f.deadline)
 	// A request that was cancelled may still reach the store for a while.
-	lasts := a.cfg.UploadDeadline + max(time.Second, a.cfg.UploadDeadline/10)
-	err := a.submit(ctx, request.StartSegment{Partition: tp, LeaderEpoch: epoch, Span: in.span, Deadline: now.Add(lasts), Lasts: lasts})
+	lasts := f.deadline + max(time.Second, f.deadline/10)
+	err := a.submit(ctx, request.StartSegment{
+		Partition: tp, LeaderEpoch: in.epoch, Span: in.span, Deadline: a.cfg.Now().Add(lasts), Lasts: lasts, Ahead: f.ahead,
+	})
 	if err != nil {
-		return nil, fmt.Errorf("announce the upload of offsets %d to %d: %w", base, end-1, err)
+		return fmt.Errorf("announce the upload of offsets %d to %d: %w", in.span.Base, in.span.End-1, err)
 	}
-	return in, nil
+	in.giveUp = giveUp
+	return nil
 }
 
-// abandon gives up the intent of a task. Where the catalog cannot be told, the
-// sweeper finds it by its deadline.
-func (a *Archiver) abandon(ctx context.Context, t *task) {
-	if t.intent == nil {
-		return
+// abandon gives up intents. Where the catalog cannot be told, the sweeper finds them by
+// their deadlines.
+func (a *Archiver) abandon(ctx context.Context, tp cluster.TopicPartition, intents ...*intent) {
+	for _, in := range intents {
+		err := a.submit(ctx, request.AbandonSegment{Partition: tp, LeaderEpoch: in.epoch, ID: in.span.ID})
+		if err != nil {
+			a.cfg.Logger.Debug("an upload could not be given up in the catalog and will be by its deadline",
+				"key", in.span.Key, "error", err)
+			return
+		}
 	}
-	err := a.submit(ctx, request.AbandonSegment{Partition: t.tp, LeaderEpoch: t.intent.epoch, ID: t.intent.span.ID})
-	if err != nil {
-		a.cfg.Logger.Debug("an upload could not be given up in the catalog and will be by its deadline",
-			"key", t.intent.span.Key, "error", err)
-	}
-	t.intent = nil
 }
 
 // build makes the object. It takes only KeyScratch and Imported from form.
@@ -337,7 +391,7 @@ func positionOf(file io.ReaderAt, size int64, base cluster.Offset) (int64, error
 
 // put uploads an object. An object of the same key is this one, of an attempt
 // whose answer was lost, or it is not ours.
-func (a *Archiver) put(ctx context.Context, key string, object *segmentobject.Object, compacted bool) error {
+func (a *Archiver) put(ctx context.Context, key string, object *timedBody, compacted bool) error {
 	options := object.PutOptions()
 	options.DefaultClass = compacted
 	_, err := a.cfg.Store.Put(ctx, key, object, options)

@@ -88,6 +88,14 @@ func (c *Catalog) Submit(ctx context.Context, req request.Request) (request.Resu
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if many, ok := req.(request.PublishSegments); ok {
+		for _, one := range many.Segments {
+			if _, err := c.Submit(ctx, one); err != nil {
+				return nil, err
+			}
+		}
+		return nil, nil
+	}
 	c.mu.Lock()
 	c.log = append(c.log, req)
 	refuse := c.Refuse

@@ -1,0 +1,226 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"strandline/broker/locallog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+	"strandline/tiering/manifest"
+)
+
+const (
+	// flightBytesEnough is the size of a partition's uploads that keeps every stream to the
+	// store busy. Beyond it only a second upload starts, to fill the pauses of the first.
+	flightBytesEnough = 512 << 20
+	// deadlineShare is how many times a partition's uploads must fit into the deadline.
+	deadlineShare = 8
+	// stretchMax bounds the doublings of the deadline.
+	stretchMax = 4
+)
+
+// pipeline is the uploads of one turn of a partition. They run at once and are published
+// in order (A2). Only the worker that has the turn calls its methods.
+type pipeline struct {
+	a         *Archiver
+	t         *task
+	r         Replica
+	epoch     cluster.LeaderEpoch
+	importing bool
+
+	published cluster.Offset // the first flight starts here
+	flights   []*flight      // each but the first has a borrowed worker
+	bytes     int64          // of the flights
+	// budget is how many bytes may be in flight at the speed last seen (A10). It starts at
+	// zero, so the first segment of a turn goes alone.
+	budget float64
+}
+
+// run uploads first and the segments that follow it. It ends at the first failure, when
+// nothing is left, or when another partition needs the worker.
+func (p *pipeline) run(ctx context.Context, first locallog.SegmentInfo) error {
+	flying, cancel := context.WithCancel(ctx)
+	defer func() {
+		cancel()
+		for len(p.flights) > 0 {
+			p.keepIntent(ctx, p.land())
+		}
+	}()
+	layout, err := p.a.cfg.Ownership.Check(ctx)
+	if err != nil {
+		p.a.health.failed(err)
+		return err
+	}
+	p.launch(flying, layout, first)
+	for len(p.flights) > 0 {
+		f := p.flights[0]
+		if <-f.done; f.err != nil {
+			if f.slow {
+				p.t.stretch = min(p.t.stretch+1, stretchMax)
+			}
+			return f.err
+		}
+		if err := p.publish(ctx); err != nil {
+			return err
+		}
+		p.fill(flying)
+	}
+	return nil
+}
+
+// end is the offset at which the next flight starts.
+func (p *pipeline) end() cluster.Offset {
+	if n := len(p.flights); n > 0 {
+		return p.flights[n-1].in.span.End
+	}
+	return p.published
+}
+
+// fill launches the uploads that are due and have room. It leaves every obstacle to the
+// next turn, which reports it.
+func (p *pipeline) fill(ctx context.Context) {
+	a := p.a
+	if _, hosted := a.cfg.Replica(p.t.tp); !hosted || a.contended() || a.health.Err() != nil || a.cfg.Permit() != nil {
+		return
+	}
+	layout, err := a.cfg.Ownership.Check(ctx)
+	s := a.situationOf(p.r)
+	if err != nil || len(s.offered) == 0 || s.epoch != p.epoch || s.summary.Importing() != p.importing {
+		return
+	}
+	s.tailBytes = tailBytes(p.r, s.offered[len(s.offered)-1].Next)
+	for {
+		from := p.end()
+		for len(s.offered) > 0 && s.offered[0].Next <= from {
+			s.offered = s.offered[1:]
+		}
+		// An object is marked as imported when it is built, so no turn crosses an import's end.
+		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || decide(s) != upload {
+			return
+		}
+		segment, found, _ := firstWithBatches(p.r, s.offered, from)
+		if !found || len(p.flights) > 0 && !(p.hasRoom(segment.Bytes) && a.borrow(len(p.flights))) {
+			return
+		}
+		p.launch(ctx, layout, segment)
+	}
+}
+
+// hasRoom tells whether a further upload of that size is of use, and safe from the deadline.
+func (p *pipeline) hasRoom(bytes int64) bool {
+	useful := len(p.flights) < 2 || p.a.cfg.Ahead() && p.bytes < flightBytesEnough
+	return useful && float64(p.bytes+bytes) <= p.budget
+}
+
+// launch starts the upload of [p.end(), segment.Next).
+func (p *pipeline) launch(ctx context.Context, layout manifest.Layout, segment locallog.SegmentInfo) {
+	p.bytes += segment.Bytes
+	f := &flight{
+		in: p.intentFor(ctx, layout, p.end(), segment.Next), segment: segment, imported: p.importing,
+		deadline: max(p.a.cfg.UploadDeadline, p.a.cfg.UploadDeadline<<p.t.stretch), began: time.Now(), load: p.bytes,
+		admitted: make(chan struct{}), done: make(chan struct{}), published: make(chan struct{}),
+	}
+	if n := len(p.flights); n > 0 {
+		f.admitAfter = p.flights[n-1].admitted
+		if f.ahead = p.a.cfg.Ahead(); !f.ahead {
+			f.announceAfter = p.flights[n-1].published
+		}
+	}
+	p.flights = append(p.flights, f)
+	go func() {
+		defer close(f.done)
+		f.err = p.a.upload(ctx, p.r, f)
+	}()
+}
+
+// intentFor returns the intent that an earlier attempt left for these offsets, or a new
+// one. It abandons the other intents that start before end.
+func (p *pipeline) intentFor(ctx context.Context, layout manifest.Layout, base, end cluster.Offset) *intent {
+	in := &intent{epoch: p.epoch, created: p.a.cfg.Now(), span: request.SegmentSpan{
+		ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: p.epoch, Location: layout.Location,
+	}}
+	in.span.Key = layout.SegmentKey(p.t.tp, base, in.span.ID)
+	var stale []*intent
+	p.t.intents = slices.DeleteFunc(p.t.intents, func(old *intent) bool {
+		switch {
+		case old.span.Base >= end:
+			return false
+		case old.span.Base < base: // published, though the answer was lost; or the log start passed it
+		case old.span.Base == base && old.span.End == end && old.usable(p.epoch, layout.Location):
+			in = old
+		default:
+			stale = append(stale, old)
+		}
+		return true
+	})
+	p.a.abandon(ctx, p.t.tp, stale...)
+	return in
+}
+
+// land waits for the first flight to end, and removes it.
+func (p *pipeline) land() *flight {
+	f := p.flights[0]
+	<-f.done
+	p.flights, p.bytes = p.flights[1:], p.bytes-f.segment.Bytes
+	if len(p.flights) > 0 {
+		p.a.giveBack()
+	}
+	return f
+}
+
+// keepIntent saves the intent of an unpublished flight for the next attempt, which then
+// finds the object if the store has it.
+func (p *pipeline) keepIntent(ctx context.Context, f *flight) {
+	switch {
+	case f.spent:
+		p.a.abandon(ctx, p.t.tp, f.in)
+	case !f.in.giveUp.IsZero():
+		p.t.intents = append(p.t.intents, f.in)
+	}
+}
+
+// publish makes the segment of the first flight live, with those after it that are
+// uploaded. One round trip for each would bound the speed of small segments.
+func (p *pipeline) publish(ctx context.Context) error {
+	var ready []request.PublishSegment
+	for _, f := range p.flights {
+		if !f.uploaded() {
+			break
+		}
+		p.a.cfg.Hook(StepUpload)
+		ready = append(ready, request.PublishSegment{Partition: p.t.tp, LeaderEpoch: p.epoch, ID: f.in.span.ID, Object: f.object})
+	}
+	var req request.Request = ready[0]
+	if len(ready) > 1 { // only flights that went ahead, so the controller knows the request
+		req = request.PublishSegments{Segments: ready}
+	}
+	if err := p.a.submit(ctx, req); err != nil {
+		first := p.flights[0]
+		first.spent = !retriableOutcome(err)
+		return fmt.Errorf("publish %q: %w", first.in.span.Key, err)
+	}
+	for range ready {
+		p.a.cfg.Hook(StepPublish)
+		p.account(p.land())
+	}
+	return nil
+}
+
+// account takes note of a flight that was published.
+func (p *pipeline) account(f *flight) {
+	a, span, took := p.a, f.in.span, time.Since(f.began)
+	close(f.published)
+	p.published = span.End
+	p.budget = float64(f.load) * a.cfg.UploadDeadline.Seconds() / deadlineShare / max(took, time.Millisecond).Seconds()
+	if p.t.stretch > 0 && took < f.deadline/4 {
+		p.t.stretch--
+	}
+	a.succeeded(p.t)
+	a.counts.segments.Add(1)
+	a.counts.bytes.Add(f.object.ObjectBytes)
+	a.cfg.Logger.Debug("segment copied to the store", "topic", p.r.Topic(), "partition", p.t.tp.Partition,
+		"base_offset", span.Base, "end_offset", span.End, "mid_segment", span.Base > f.segment.Base, "bytes", f.object.ObjectBytes, "took", took)
+}
