@@ -57,6 +57,9 @@ type RemoteRead struct {
 	// objects, because several clients fail on them. One that ends at Bound is
 	// returned, alone: a consumer has no other way to reach the end.
 	SkipEmptied bool
+	// LocalFrom is where the reader will go on in the local log, so nothing from there on is
+	// read ahead. 0: nowhere.
+	LocalFrom cluster.Offset
 }
 
 // RemoteSlice is the result of a remote read. The caller owns the regions and

@@ -169,7 +169,7 @@ func (p *Partition) ReadRemote(ctx context.Context, req ReadRequest) (ReadResult
 		bound := b.visible(req.Replica, req.ReadCommitted)
 		slice, err := p.cfg.Remote.Read(ctx, p.cfg.TopicPartition, RemoteRead{
 			Offset: req.Offset, Bound: bound, MaxBytes: req.MaxBytes, MinOneBatch: req.MinOneBatch,
-			Committed: req.ReadCommitted && req.Replica < 0, SkipEmptied: req.Replica < 0,
+			Committed: req.ReadCommitted && req.Replica < 0, SkipEmptied: req.Replica < 0, LocalFrom: p.localFrom(),
 		})
 		if errors.Is(err, ErrOffsetOutOfRange) {
 			p.refreshLogStart()

@@ -91,6 +91,10 @@ func (c *Cache) join(keys []Key, src Source, u urgency) (*entry, error) {
 		c.fills.Go(func() { c.verify(e) })
 	default:
 		c.counts.hits.Add(1)
+		select {
+		case e.wanted <- struct{}{}:
+		default:
+		}
 	}
 	c.pinLocked(e)
 	return e, nil
@@ -135,7 +139,7 @@ func (e *entry) await(ctx context.Context, u urgency) error {
 
 // residentBytes is how many of the last bytes filled are taken as lying in the
 // page cache.
-const residentBytes = 64 << 20
+const residentBytes = 256 << 20
 
 // open makes the Region of an entry that the caller has pinned; releasing the
 // Region gives the pin back.
@@ -145,6 +149,7 @@ func (c *Cache) open(e *entry) (disk.Region, error) {
 		return disk.Region{}, storageError(err)
 	}
 	c.mu.Lock()
+	c.setFreshLocked(e, false)
 	resident := e.filledAt > 0 && c.filledBytes-e.filledAt < residentBytes
 	c.mu.Unlock()
 	h := disk.NewHandle(f, func(err error) {
@@ -155,31 +160,4 @@ func (c *Cache) open(e *entry) (disk.Region, error) {
 		c.unpin(e)
 	})
 	return disk.Region{Handle: h, Bytes: e.key.Bytes, Resident: resident}, nil
-}
-
-// Prefetch starts fills for missing keys, within the spare room and the prefetch
-// limit. It returns at once with the number of leading keys that are cached or
-// being filled. Some fills may still find no room.
-func (c *Cache) Prefetch(keys []Key, src Source) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	i := 0
-	for i < len(keys) && !c.closed {
-		if c.entries[keys[i]] != nil {
-			i++
-			continue
-		}
-		select {
-		case c.ahead <- struct{}{}:
-		default:
-			return i
-		}
-		run := c.newRunLocked(keys[i:])
-		i += len(run)
-		c.fills.Go(func() {
-			defer func() { <-c.ahead }()
-			c.fill(run, src, ahead)
-		})
-	}
-	return i
 }

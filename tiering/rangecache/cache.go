@@ -57,9 +57,9 @@ type Config struct {
 	LimitBytes int64
 	// ReservedBytes of the directory's disk are left free (C8); 0: none.
 	ReservedBytes int64
-	// FillLimit bounds the fills that read from a Source at a time; half of
-	// them, at least one, may be prefetches. Default 16.
-	FillLimit int
+	// PrefetchLimit bounds the prefetches that read from a Source at a time. The others
+	// queue. The Source must bound the fills that readers wait for. Default 24.
+	PrefetchLimit int
 	// FillTimeout bounds one fill, retries included. Default 1 minute.
 	FillTimeout time.Duration
 	// FillAttempts bounds the reads of one fill that bring nothing. Default 4.
@@ -71,8 +71,8 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.FillLimit <= 0 {
-		c.FillLimit = 16
+	if c.PrefetchLimit <= 0 {
+		c.PrefetchLimit = 24
 	}
 	if c.FillTimeout <= 0 {
 		c.FillTimeout = time.Minute
@@ -106,8 +106,11 @@ type entry struct {
 	serial uint64
 	state  state
 	pins   int
-	// fresh is set while the range has its space and has never been read.
-	fresh bool
+	// fresh is set while the range has its space and is unread (C9).
+	fresh     bool
+	shelvedAt time.Time
+	// wanted lets a queued prefetch start at once; nil for other fills.
+	wanted chan struct{}
 	// unwritten is set while space is reserved but the file is not yet written.
 	unwritten bool
 	// err is set before done is closed where the fill failed.
@@ -127,7 +130,6 @@ type Cache struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	fills   sync.WaitGroup
-	slots   chan struct{} // running fills
 	ahead   chan struct{} // running prefetches
 	bypass  chan struct{} // reads around the cache
 	buffers sync.Pool
@@ -142,7 +144,7 @@ type Cache struct {
 	pinned      int64
 	freshBytes  int64 // of ranges with the fresh flag, those on their way included
 	filledBytes int64
-	// fresh holds ranges that have never been read, used the others; both in order
+	// fresh holds unread ranges, used the others; both in order
 	// of age, oldest first. Pinned ranges are in neither.
 	fresh, used *list.List
 	// freed is closed, and replaced, when space may have become available and a
@@ -168,8 +170,7 @@ func Open(cfg Config) (*Cache, error) {
 	c := &Cache{
 		cfg:     cfg,
 		lock:    lock,
-		slots:   make(chan struct{}, cfg.FillLimit),
-		ahead:   make(chan struct{}, max(1, cfg.FillLimit/2)),
+		ahead:   make(chan struct{}, cfg.PrefetchLimit),
 		bypass:  make(chan struct{}, bypassLimit),
 		entries: make(map[Key]*entry),
 		charged: baseChargeBytes,
@@ -355,7 +356,7 @@ func (c *Cache) shelveLocked(e *entry) {
 	if e.fresh {
 		e.in = c.fresh
 	}
-	e.elem = e.in.PushBack(e)
+	e.elem, e.shelvedAt = e.in.PushBack(e), time.Now()
 	c.signalLocked()
 }
 
@@ -407,7 +408,6 @@ func (c *Cache) pinLocked(e *entry) {
 		c.pinned += chargeBytes(e.key.Bytes)
 	}
 	e.pins++
-	c.setFreshLocked(e, false)
 }
 
 // unpin gives a pin back; the last one makes the entry evictable, or removes

@@ -267,7 +267,7 @@ func TestWaitsForSpaceOnlyWithNothingInHand(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, more, 1)
 		more[0].Release()
-		require.Equal(t, 5, c.Prefetch(o.keys(0, 5), o), "cached")
+		require.Zero(t, c.Prefetch(o.keys(0, 5), o), "cached")
 
 		all[3].Release()
 		require.Equal(t, 1, <-got)
@@ -291,15 +291,18 @@ func TestPrefetchedRangesOutliveReadOnes(t *testing.T) {
 		take(t, c, o, o.keys(0, 4))
 		require.Equal(t, before, o.opens.Load(), "prefetched and still there")
 
-		// At most half of the cache is kept for readers to come,
-		c.Prefetch(o.keys(300, 20), o)
+		// An unread range outlives any amount of reading, as does one that a reader keeps,
+		c.Prefetch(o.keys(300, 2), o)
+		c.Keep(o.keys(3, 1))
 		synctest.Wait()
-		c.mu.Lock()
-		require.LessOrEqual(t, c.freshBytes, int64(testLimit/2))
-		require.Greater(t, c.freshBytes, int64(testLimit/3))
-		c.mu.Unlock()
-		// and not for ever.
-		for i := 400; i < 440; i++ {
+		for i := 500; i < 540; i++ {
+			take(t, c, o, o.keys(i, 1))
+		}
+		require.Equal(t, Cached, c.Presence(append(o.keys(3, 1), o.keys(300, 2)...)))
+		require.Equal(t, Missing, c.Presence(o.keys(2, 1)))
+		// but not for ever.
+		time.Sleep(unreadFor + time.Second) // on the fake clock
+		for i := 400; i < 404; i++ {
 			take(t, c, o, o.keys(i, 1))
 		}
 		before = o.opens.Load()

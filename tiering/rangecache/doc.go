@@ -26,9 +26,11 @@
 //   - C8 A fill starts only if it leaves more than ReservedBytes free on the
 //     disk. Otherwise a reader's fill first evicts a few older ranges. If that is
 //     not enough, the read bypasses the cache.
+//   - C9 Ranges that were read are evicted before unread ones, so nothing is downloaded
+//     twice. An unread range goes first only after two minutes, or while unread ranges
+//     fill three quarters of the cache.
 //
-// Goroutines: one per running fill, at most Config.FillLimit of them reading
-// from a Source; Close cancels them and waits.
+// Goroutines: one per fill, queued or running; Close cancels them and waits.
 //
 // Lock order: one mutex, never held over I/O.
 //

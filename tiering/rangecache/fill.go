@@ -39,18 +39,7 @@ func (c *Cache) fill(run []*entry, src Source, u urgency) {
 		reserved++
 		u = min(u, extra)
 	}
-	run = run[:reserved]
-	if len(run) == 0 {
-		return
-	}
-	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-	case <-ctx.Done():
-		c.fail(run, context.Cause(ctx), len(run))
-		return
-	}
-	c.readAll(ctx, run, src)
+	c.readAll(ctx, run[:reserved], src)
 }
 
 // readAll reads the ranges of a run that has its space, going on after failures

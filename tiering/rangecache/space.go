@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"os"
+	"time"
 )
 
 // urgency decides whether a fill may evict or wait for space.
 type urgency int8
 
 const (
-	ahead  urgency = iota // a prefetch: may evict ranges that were already read, up to half of the cache
+	ahead  urgency = iota // a prefetch: evicts unread ranges only where C9 does not protect them
 	extra                 // optional for its reader: never waits
 	needed                // required by a reader that holds no range: waits
 )
@@ -32,15 +33,11 @@ func (c *Cache) reserve(ctx context.Context, e *entry, u urgency, stalled func()
 	}
 	for {
 		c.mu.Lock()
-		if u == ahead && c.freshBytes+need > c.cfg.LimitBytes/2 {
-			c.mu.Unlock()
-			return errNoSpace
-		}
 		if c.charged+need <= c.cfg.LimitBytes {
 			c.charged += need
 			c.unwritten += need
 			e.unwritten = true
-			c.setFreshLocked(e, e.pins == 0)
+			c.setFreshLocked(e, true)
 			c.mu.Unlock()
 			return nil
 		}
@@ -106,10 +103,7 @@ func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
 	for n > 0 {
 		var e *entry
 		switch {
-		// Evict ranges that were read before prefetched ones. Prefetched ranges go
-		// first if they fill half the cache, or stayed unread for a full turnover
-		// of the cache.
-		case fresh != nil && (c.staleLocked(fresh) || u != ahead && (freshLeft > c.cfg.LimitBytes/2 || used == nil)):
+		case fresh != nil && (stale(fresh) || freshLeft > c.cfg.LimitBytes/4*3 || u != ahead && used == nil): // C9
 			e = fresh.Value.(*entry)
 			fresh = fresh.Next()
 			freshLeft -= chargeBytes(e.key.Bytes)
@@ -128,8 +122,8 @@ func (c *Cache) victimsLocked(n int64, u urgency) []*entry {
 	return victims
 }
 
-func (c *Cache) staleLocked(fresh *list.Element) bool {
-	return c.filledBytes-fresh.Value.(*entry).filledAt > c.cfg.LimitBytes
+func stale(fresh *list.Element) bool {
+	return time.Since(fresh.Value.(*entry).shelvedAt) > unreadFor
 }
 
 // fullDiskFactor is how many times its size is evicted for a range that the disk

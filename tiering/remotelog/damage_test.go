@@ -133,5 +133,5 @@ func TestEveryDamagedCachedByteIsFetchedAnew(t *testing.T) {
 			require.Empty(t, w.log.BadObjects())
 		}
 	}
-	require.Equal(t, 2, files)
+	require.Equal(t, 1, files, "a small object is one range")
 }

@@ -32,9 +32,12 @@
 //     seconds once it is no longer live and no read holds them. This includes
 //     ranges from before a restart.
 //   - R9 A read takes batches and aborted transactions from one object.
+//   - R10 Reading ahead starts with a reader's second read. The window grows when the
+//     reader waits for the store, and holds at most four seconds of its reading. All
+//     windows share half of the cache, so no range is evicted before it is read.
+//   - R11 Nothing is read ahead past the start of the local log.
 //
-// Goroutines: reading ahead into the next segment, at most Config.AheadSegments
-// at a time, up to eight that look for objects (R7), and one for R8. Close
+// Goroutines: up to four that load indexes for EpochEnd, up to eight that look for objects (R7), and one for R8. Close
 // cancels them and waits. Fills are the cache's own.
 //
 // Files: none of its own; see tiering/rangecache. The caller opens and closes the

@@ -80,20 +80,33 @@ func (c *indexCache) removeLocked(e *list.Element) {
 // index returns the index of a segment's object: from memory, from the cache, or
 // with one GET.
 func (l *Log) index(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
+	return l.indexIn(ctx, seg, indexKey(seg))
+}
+
+// indexToRead is index for a caller that reads batches next. A small object comes whole.
+func (l *Log) indexToRead(ctx context.Context, seg catalog.Segment) (*segmentobject.Index, error) {
+	if key, whole := l.wholeKey(seg); whole {
+		return l.indexIn(ctx, seg, key)
+	}
+	return l.index(ctx, seg)
+}
+
+// indexIn is index, where a range that ends with the index is to be read.
+func (l *Log) indexIn(ctx context.Context, seg catalog.Segment, key rangecache.Key) (*segmentobject.Index, error) {
 	if x := l.indexes.get(seg.ID); x != nil {
 		return x, nil
 	}
 	if err := l.check(seg); err != nil {
 		return nil, err
 	}
-	x, err := l.loadIndex(ctx, seg, l.cfg.Cache.Acquire)
+	x, err := l.loadIndex(ctx, seg, key, l.cfg.Cache.Acquire)
 	if errors.Is(err, errDamagedCache) {
-		x, err = l.loadIndex(ctx, seg, l.cfg.Cache.Bypass)
+		x, err = l.loadIndex(ctx, seg, key, l.cfg.Cache.Bypass)
 	}
 	if err != nil {
 		return nil, err
 	}
-	l.well(seg, seg.Object.IndexPosition, seg.Object.ObjectBytes)
+	l.well(seg, key.Position, key.End())
 	return x, nil
 }
 
@@ -103,8 +116,7 @@ var errDamagedCache = errors.New("the cached copy of a remote range is damaged")
 // acquire is how ranges are had: Cache.Acquire or Cache.Bypass.
 type acquire func(context.Context, []rangecache.Key, rangecache.Source) ([]disk.Region, error)
 
-func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, from acquire) (*segmentobject.Index, error) {
-	key := indexKey(seg)
+func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, key rangecache.Key, from acquire) (*segmentobject.Index, error) {
 	src := &source{log: l, seg: seg}
 	regions, err := from(ctx, []rangecache.Key{key}, src)
 	if errors.Is(err, rangecache.ErrTooLarge) || errors.Is(err, rangecache.ErrStorage) {
@@ -117,8 +129,8 @@ func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, from acquire) 
 	if x := l.indexes.get(seg.ID); x != nil { // parsed when it came in
 		return x, nil
 	}
-	b := make([]byte, key.Bytes)
-	if err := readFull(regions[0], b, 0); err == nil {
+	b := make([]byte, indexKey(seg).Bytes)
+	if err := readFull(regions[0], b, seg.Object.IndexPosition-key.Position); err == nil {
 		x, err := segmentobject.ParseIndex(seg.Key, seg.Object, b)
 		if err == nil {
 			l.indexes.put(seg.ID, x)
@@ -129,10 +141,27 @@ func (l *Log) loadIndex(ctx context.Context, seg catalog.Segment, from acquire) 
 	return nil, errDamagedCache
 }
 
-// indexKey is the range of everything after the batches and the key block.
-func indexKey(seg catalog.Segment) rangecache.Key {
-	o := seg.Object
-	return rangecache.Key{Object: seg.ID, Position: o.IndexPosition, Bytes: o.ObjectBytes - o.IndexPosition}
+// loadingLimit bounds the indexes that are loaded in the background at a time.
+const loadingLimit = 4
+
+// loadIndexLater brings an index into memory in the background, unless too many are on their way.
+func (l *Log) loadIndexLater(tp cluster.TopicPartition, seg catalog.Segment) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || l.loading[seg.ID] || len(l.loading) >= loadingLimit {
+		return
+	}
+	l.loading[seg.ID] = true
+	l.jobs.Go(func() {
+		ctx, cancel := context.WithTimeout(l.ctx, DefaultIndexTimeout)
+		defer cancel()
+		l.owners.note(tp, seg.ID)
+		_, err := l.index(ctx, seg)
+		_ = l.judge(tp, seg, err) // logs and remembers it
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.loading, seg.ID)
+	})
 }
 
 func releaseAll(regions []disk.Region) {

@@ -28,12 +28,10 @@ var (
 
 // Defaults of Config.
 const (
-	DefaultChunkBytes     = 1 << 20
-	DefaultIndexBytes     = 16 << 20
-	DefaultReadAheadBytes = 8 << 20
-	DefaultAheadSegments  = 4
-	DefaultBadFor         = 30 * time.Second
-	DefaultIndexTimeout   = time.Minute
+	DefaultChunkBytes   = 1 << 20
+	DefaultIndexBytes   = 16 << 20
+	DefaultBadFor       = 30 * time.Second
+	DefaultIndexTimeout = time.Minute
 )
 
 // Config configures a Log. Store, Catalog, Submitter and Cache are required.
@@ -56,11 +54,6 @@ type Config struct {
 	// IndexBytes bounds the parsed indexes kept in memory; the one in use is
 	// kept whatever its size.
 	IndexBytes int64
-	// ReadAheadBytes bounds how far ahead of one sequential reader is read. At
-	// most a quarter of the cache.
-	ReadAheadBytes int64
-	// AheadSegments bounds the segments that are being opened ahead of readers.
-	AheadSegments int
 	// BadFor is how long an object that was found bad is not read again.
 	BadFor time.Duration
 	Logger *slog.Logger
@@ -91,15 +84,6 @@ func (c *Config) setDefaults() {
 	if c.IndexBytes <= 0 {
 		c.IndexBytes = DefaultIndexBytes
 	}
-	if c.ReadAheadBytes <= 0 {
-		c.ReadAheadBytes = DefaultReadAheadBytes
-	}
-	if c.Cache != nil {
-		c.ReadAheadBytes = min(c.ReadAheadBytes, c.Cache.LimitBytes()/4)
-	}
-	if c.AheadSegments <= 0 {
-		c.AheadSegments = DefaultAheadSegments
-	}
 	if c.BadFor <= 0 {
 		c.BadFor = DefaultBadFor
 	}
@@ -121,7 +105,6 @@ type Log struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	jobs   sync.WaitGroup
-	slots  chan struct{} // segments being opened ahead
 
 	indexes indexCache
 	readers readers
@@ -130,8 +113,9 @@ type Log struct {
 	owners  owners
 	counts  counts
 
-	mu     sync.Mutex // guards closed against jobs
-	closed bool
+	mu      sync.Mutex // guards closed against jobs, and loading
+	closed  bool
+	loading map[cluster.SegmentID]bool // indexes that are being loaded in the background
 }
 
 var (
@@ -142,11 +126,15 @@ var (
 // New returns a Log.
 func New(cfg Config) *Log {
 	cfg.setDefaults()
-	l := &Log{cfg: cfg, slots: make(chan struct{}, cfg.AheadSegments)}
+	l := &Log{cfg: cfg, loading: map[cluster.SegmentID]bool{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.reach.partitions = map[cluster.TopicPartition]*reached{}
 	l.owners.byID, l.owners.changed = map[cluster.SegmentID]*owner{}, map[cluster.TopicPartition]bool{}
 	l.indexes.limit = cfg.IndexBytes
+	l.readers.byPartition = map[cluster.TopicPartition][]*reader{}
+	if cfg.Cache != nil {
+		l.readers.budget = cfg.Cache.LimitBytes() / 2
+	}
 	return l
 }
 

@@ -43,7 +43,7 @@ func (l *Log) OffsetForTimestamp(ctx context.Context, tp cluster.TopicPartition,
 
 func (l *Log) timestampIn(ctx context.Context, seg catalog.Segment, ts int64, from cluster.Offset, final bool) (partition.TimestampOffset, error) {
 	none := partition.TimestampOffset{}
-	x, err := l.index(ctx, seg)
+	x, err := l.indexToRead(ctx, seg)
 	if err != nil {
 		return none, err
 	}
@@ -51,7 +51,7 @@ func (l *Log) timestampIn(ctx context.Context, seg catalog.Segment, ts int64, fr
 	if !ok {
 		return none, errPastLast
 	}
-	r := l.newReading(ctx, seg, x)
+	r := l.newReading(ctx, seg, x.Short())
 	r.final = final
 	chunk := l.cfg.ChunkBytes
 	to := min(max(where.Start+lookupBytes, where.End), (where.Start/chunk+randomChunks)*chunk)
@@ -123,7 +123,7 @@ func (l *Log) EpochEnd(tp cluster.TopicPartition, epoch cluster.LeaderEpoch) (cl
 	}
 	x := l.indexes.get(seg.ID)
 	if x == nil {
-		l.openAhead(tp, seg.Base, 0)
+		l.loadIndexLater(tp, seg)
 		return none, cluster.NoOffset, false
 	}
 	return leaderepoch.FromEntries(x.Epochs()).EndOffset(epoch, seg.End)

@@ -21,7 +21,8 @@ type Stats struct {
 	BadObjects int64
 	// SequentialReads went on where another had ended.
 	SequentialReads int64
-	// AheadChunks were asked for ahead of a reader, AheadDenied found no room.
+	// AheadChunks were asked for ahead of a reader, AheadDenied were read while the budget
+	// kept a window small.
 	AheadChunks, AheadDenied int64
 }
 
@@ -50,6 +51,9 @@ func (l *Log) Collectors() []prometheus.Collector {
 			Name: "strandline_remote_bad_objects", Help: "Remote objects that were found damaged or missing and have not been read successfully since.",
 		}, func() float64 { return float64(len(l.BadObjects())) }),
 		counter("strandline_remote_read_ahead_chunks_total", "Chunks prefetched for sequential readers.", &c.aheadChunks),
-		counter("strandline_remote_read_ahead_denied_total", "Chunks not prefetched for lack of room.", &c.aheadDenied),
+		counter("strandline_remote_read_ahead_denied_total", "Chunks that were read while the broker's budget kept the reader's read-ahead small.", &c.aheadDenied),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "strandline_remote_read_ahead_bytes", Help: "Bytes asked for ahead of readers and not yet read. The budget is half of the cache.",
+		}, func() float64 { return float64(l.readers.heldBytes()) }),
 	}
 }

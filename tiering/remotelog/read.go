@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
@@ -42,7 +43,14 @@ func (l *Log) Read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 
 func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.RemoteRead) (partition.RemoteSlice, error) {
 	first := rd.Offset
+	reader := l.readers.take(tp, first)
+	claim := reader.claim
+	defer func() {
+		reader.pace = reader.pace.seen(time.Now())
+		l.readers.put(reader, claim)
+	}()
 	for {
+		var r *reading
 		var slice partition.RemoteSlice
 		var end cluster.Offset
 		ok, err := l.onSegment(ctx, tp, func() (catalog.Segment, bool, error) {
@@ -51,7 +59,7 @@ func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 			var err error
 			end = seg.End
 			return twice(func(final bool) error {
-				slice, err = l.readSegment(ctx, tp, seg, rd, final)
+				r, slice, err = l.readSegment(ctx, reader, seg, rd, final)
 				return err
 			})
 		})
@@ -65,6 +73,10 @@ func (l *Log) read(ctx context.Context, tp cluster.TopicPartition, rd partition.
 		case !ok:
 			return partition.RemoteSlice{NextOffset: rd.Offset}, nil
 		default:
+			if slice.Bytes > 0 {
+				rd.Offset = first
+				claim = l.goOn(reader, r, rd, slice)
+			}
 			return slice, nil
 		}
 	}
@@ -79,55 +91,59 @@ func twice(f func(final bool) error) error {
 	return err
 }
 
-func (l *Log) readSegment(ctx context.Context, tp cluster.TopicPartition, seg catalog.Segment, rd partition.RemoteRead, final bool) (partition.RemoteSlice, error) {
+// passedOver reports whether a read skips an object, because compaction has emptied it.
+func passedOver(seg catalog.Segment, rd partition.RemoteRead) bool {
+	return rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported) && seg.Object.RecordCount == 0 && seg.End < rd.Bound
+}
+
+func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segment, rd partition.RemoteRead, final bool) (*reading, partition.RemoteSlice, error) {
+	none := partition.RemoteSlice{}
+	if passedOver(seg, rd) {
+		return nil, none, errPastLast
+	}
 	rd.SkipEmptied = rd.SkipEmptied && (seg.Object.Rewritten || seg.Object.Imported)
-	if rd.SkipEmptied && seg.Object.RecordCount == 0 && seg.End < rd.Bound {
-		l.readers.skip(tp, rd.Offset, seg)
-		return partition.RemoteSlice{}, errPastLast
-	}
-	x, err := l.index(ctx, seg)
-	if err != nil {
-		return partition.RemoteSlice{}, err
-	}
 	if err := l.check(seg); err != nil {
-		return partition.RemoteSlice{}, err
+		return nil, none, err
 	}
-	reader, sequential := l.readers.take(tp, rd.Offset, seg)
-	start, reach := reader.position, int64(0)
-	if !sequential {
+	sequential := reader.to > reader.from && (rd.Offset > reader.from || reader.pace.wanted > 0)
+	short, start, reach := reader.short, reader.position, int64(0)
+	if reader.segment != seg.ID || reader.next != rd.Offset {
+		if sequential && rd.Offset == seg.Base {
+			l.notice(reader, seg, 0, 1) // the wait for the index counts too
+		}
+		x, err := l.indexToRead(ctx, seg)
+		if err != nil {
+			return nil, none, err
+		}
 		// A restored segment's range also covers a hole before its object.
 		where, ok := x.Find(max(rd.Offset, x.Footer().Base))
 		if !ok {
-			return partition.RemoteSlice{}, errPastLast
+			return nil, none, errPastLast
 		}
-		start = where.Start
+		short, start = x.Short(), where.Start
 		if rd.MinOneBatch {
 			reach = where.End // the batch's end at the latest: one range brings it in whole
 		}
-	} else {
+	}
+	chunk, chunks := l.cfg.ChunkBytes, int64(randomChunks)
+	if sequential {
+		chunks = sequentialChunks
 		l.counts.sequential.Add(1)
 	}
-	r := l.newReading(ctx, seg, x)
-	r.final = final
-	slice, end, err := r.slice(start, reach, rd, sequential)
-	if err != nil {
-		if sequential {
-			l.readers.put(tp, rd.Offset, reader)
-		}
-		if errors.Is(err, errPastLast) {
-			l.readers.skip(tp, rd.Offset, seg)
-		}
-		return partition.RemoteSlice{}, err
+	to := min(max(reach, start+max(1, int64(rd.MaxBytes))), (start/chunk+chunks)*chunk)
+	if sequential {
+		l.notice(reader, seg, start, to)
 	}
+	r := l.newReading(ctx, seg, short)
+	r.final = final
+	slice, err := r.slice(start, to, rd)
 	if slice.Bytes > 0 {
 		if rd.Committed {
-			slice.Aborted = x.Aborted(rd.Offset, slice.NextOffset)
+			slice.Aborted = short.Aborted(rd.Offset, slice.NextOffset)
 		}
 		l.well(seg, r.from, r.seen)
-		reader.goOn(l, tp, r, end, sequential)
-		l.readers.put(tp, slice.NextOffset, reader)
 	}
-	return slice, nil
+	return r, slice, err
 }
 
 // reading is one read of one object's batches.
@@ -139,26 +155,21 @@ type reading struct {
 	v   view
 	// from is the start of the last view, seen its end; both outlive it.
 	from, seen int64
+	// end is the position after the answer.
+	end int64
 	// final is set once damaged data has already been downloaded again.
 	final bool
 }
 
-func (l *Log) newReading(ctx context.Context, seg catalog.Segment, x *segmentobject.Index) *reading {
-	return &reading{log: l, ctx: ctx, seg: seg, src: &source{log: l, seg: seg, index: x}}
+func (l *Log) newReading(ctx context.Context, seg catalog.Segment, short *segmentobject.ShortIndex) *reading {
+	return &reading{log: l, ctx: ctx, seg: seg, src: &source{log: l, seg: seg, short: short}}
 }
 
-// slice returns the batches from the one that reaches past rd.Offset on, and the
-// position after them. The walk begins at start. Bytes before reach are
-// downloaded with the first chunk, even where MaxBytes asks for less.
-func (r *reading) slice(start, reach int64, rd partition.RemoteRead, sequential bool) (partition.RemoteSlice, int64, error) {
-	chunk := r.log.cfg.ChunkBytes
-	chunks := int64(randomChunks)
-	if sequential {
-		chunks = sequentialChunks
-	}
-	to := max(reach, start+max(1, int64(rd.MaxBytes)))
-	if err := r.open(start, min(to, (start/chunk+chunks)*chunk)); err != nil {
-		return partition.RemoteSlice{}, 0, err
+// slice returns the batches from the one that reaches past rd.Offset on. The walk
+// begins at start, with the chunks up to position to.
+func (r *reading) slice(start, to int64, rd partition.RemoteRead) (partition.RemoteSlice, error) {
+	if err := r.open(start, to); err != nil {
+		return partition.RemoteSlice{}, err
 	}
 	defer r.v.release()
 	w := r.walk(start)
@@ -166,14 +177,14 @@ func (r *reading) slice(start, reach int64, rd partition.RemoteRead, sequential 
 		return b.next > rd.Offset && (!rd.SkipEmptied || !b.emptied || b.next >= rd.Bound)
 	})
 	if err != nil {
-		return partition.RemoteSlice{}, 0, err
+		return partition.RemoteSlice{}, err
 	}
 	empty := partition.RemoteSlice{NextOffset: rd.Offset}
 	if first.next > rd.Bound || first.bytes > int64(rd.MaxBytes) && !rd.MinOneBatch {
-		return empty, first.position, nil
+		return empty, nil
 	}
 	if err := r.ensure(first.position, first.end()); err != nil {
-		return partition.RemoteSlice{}, 0, err
+		return partition.RemoteSlice{}, err
 	}
 	end, next := first.end(), first.next
 	limit := min(first.position+int64(rd.MaxBytes), r.v.end)
@@ -187,10 +198,10 @@ func (r *reading) slice(start, reach int64, rd partition.RemoteRead, sequential 
 		}
 		end, next = b.end(), b.next
 	}
-	r.from, r.seen = r.v.start, r.v.end
+	r.from, r.seen, r.end = r.v.start, r.v.end, end
 	out := partition.RemoteSlice{NextOffset: next, Bytes: int(end - first.position)}
 	out.Regions = r.v.cut(first.position, end)
-	return out, end, nil
+	return out, nil
 }
 
 func (r *reading) walk(start int64) *walker {
@@ -228,26 +239,16 @@ func (r *reading) damaged(err error) error {
 		return fmt.Errorf("object %q: %w: %w", r.seg.Key, rangecache.ErrStorage, err)
 	}
 	r.log.cfg.Logger.Warn("the cached copy of a remote object is damaged and is fetched again", "key", r.seg.Key, "error", err)
-	for _, k := range r.keys(r.v.start, r.v.end) {
+	for _, k := range r.log.keys(r.seg, r.v.start, r.v.end) {
 		r.log.cfg.Cache.Discard(k)
 	}
 	return errDamagedCache
 }
 
-// keys are the chunks that overlap [from, to).
-func (r *reading) keys(from, to int64) []rangecache.Key {
-	chunk, limit := r.log.cfg.ChunkBytes, r.seg.Object.SegmentBytes
-	var keys []rangecache.Key
-	for at := from / chunk * chunk; at < min(to, limit); at += chunk {
-		keys = append(keys, rangecache.Key{Object: r.seg.ID, Position: at, Bytes: min(chunk, limit-at)})
-	}
-	return keys
-}
-
 // open makes the view from the chunk that holds from on, up to the chunk that
 // ends at to or as far as there is room.
 func (r *reading) open(from, to int64) error {
-	keys := r.keys(from, to)
+	keys := r.log.keys(r.seg, from, to)
 	if len(keys) == 0 {
 		return errPastLast
 	}
@@ -270,7 +271,7 @@ func (r *reading) ensure(from, to int64) error {
 	if to <= r.v.end {
 		return nil
 	}
-	r.v.add(r.log.cfg.Cache.Extend(r.ctx, r.keys(r.v.end, to), r.src))
+	r.v.add(r.log.cfg.Cache.Extend(r.ctx, r.log.keys(r.seg, r.v.end, to), r.src))
 	if to <= r.v.end {
 		return nil
 	}
@@ -282,7 +283,7 @@ func (r *reading) ensure(from, to int64) error {
 }
 
 func (r *reading) bypass(from, to int64) error {
-	keys := r.keys(from, to)
+	keys := r.log.keys(r.seg, from, to)
 	if len(keys) == 0 || keys[len(keys)-1].End() < to {
 		return r.damaged(fmt.Errorf("%w: position %d", errMalformed, from))
 	}

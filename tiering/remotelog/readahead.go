@@ -1,192 +1,159 @@
 package remotelog
 
 import (
-	"container/list"
-	"context"
-	"sync"
+	"slices"
+	"time"
 
+	"strandline/broker/partition"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
+	"strandline/tiering/rangecache"
+	"strandline/tiering/segmentobject"
 )
 
-// readersLimit bounds the readers that are remembered; past it the one that has
-// been idle longest starts again without reading ahead.
-const readersLimit = 4096
-
-// reader tracks one sequential reader.
-type reader struct {
-	// segment and position say where the offset is that the reader waits at;
-	// a zero segment is the one that starts there.
+// progress is where a reader stands, and how far it has been read ahead of.
+type progress struct {
+	// The batch at offset next lies at position in segment. short is that object's.
+	next     cluster.Offset
 	segment  cluster.SegmentID
 	position int64
-	// window is how far ahead to read; 0: not yet.
-	window int64
-	// ahead is up to where in segment chunks have been asked for.
-	ahead int64
+	short    *segmentobject.ShortIndex
+
+	pace pace
+	// waited: the reader has waited for the store since its last answer.
+	waited bool
+	plan   plan
 }
 
-type readerKey struct {
-	tp     cluster.TopicPartition
-	offset cluster.Offset
+// plan lists adjacent objects, from the reader's own on. Everything up to position
+// asked in the last one has been asked of the cache.
+type plan struct {
+	objects []catalog.Segment
+	asked   int64
 }
 
-// readers remembers readers by the offset that they will ask for next.
-type readers struct {
-	mu      sync.Mutex
-	byKey   map[readerKey]*list.Element
-	recent  list.List // of waitingReader, most recent first
-	opening map[cluster.SegmentID]bool
-}
-
-type waitingReader struct {
-	key readerKey
-	reader
-}
-
-// take returns the reader that waits at the offset, in the segment, and forgets
-// it until put; false where there is none.
-func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset, seg catalog.Segment) (reader, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	e, ok := r.byKey[readerKey{tp, o}]
-	if !ok {
-		return reader{segment: seg.ID}, false
+// moveTo drops the objects before seg, of which the reader has seen everything up to a
+// position. A plan without seg starts anew: its objects were replaced.
+func (p *plan) moveTo(seg catalog.Segment, seen int64) {
+	if i := p.indexOf(seg); i >= 0 {
+		p.objects = p.objects[i:]
+	} else {
+		*p = plan{objects: []catalog.Segment{seg}}
 	}
-	w := r.removeLocked(e)
-	if w.segment == (cluster.SegmentID{}) && o == seg.Base {
-		w.segment = seg.ID
-	}
-	if w.segment != seg.ID { // replaced meanwhile, or merged with the one before
-		return reader{segment: seg.ID}, false
-	}
-	return w.reader, true
-}
-
-// skip moves the reader that waits at the offset, if any, to the segment's end. It keeps
-// its window, so reading ahead does not start anew.
-func (r *readers) skip(tp cluster.TopicPartition, o cluster.Offset, seg catalog.Segment) {
-	if rd, ok := r.take(tp, o, seg); ok {
-		r.put(tp, seg.End, reader{window: rd.window})
+	if len(p.objects) == 1 {
+		p.asked = max(p.asked, seen)
 	}
 }
 
-func (r *readers) put(tp cluster.TopicPartition, o cluster.Offset, rd reader) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.byKey == nil {
-		r.byKey = make(map[readerKey]*list.Element)
+// bytesFrom is the size of the plan from a position in its first object on.
+func (p *plan) bytesFrom(position int64) int64 {
+	n := p.asked - position
+	for i := range len(p.objects) - 1 {
+		n += p.objects[i].Object.SegmentBytes + objectCharge
 	}
-	k := readerKey{tp, o}
-	if e, ok := r.byKey[k]; ok {
-		r.removeLocked(e)
-	}
-	r.byKey[k] = r.recent.PushFront(waitingReader{k, rd})
-	if r.recent.Len() > readersLimit {
-		r.removeLocked(r.recent.Back())
+	return n
+}
+
+// covers reports whether everything before a position in seg has been asked for.
+func (p *plan) covers(seg catalog.Segment, to int64) bool {
+	i := p.indexOf(seg)
+	return i >= 0 && (i < len(p.objects)-1 || min(to, seg.Object.SegmentBytes) <= p.asked)
+}
+
+func (p *plan) indexOf(seg catalog.Segment) int {
+	return slices.IndexFunc(p.objects, func(s catalog.Segment) bool { return s.ID == seg.ID })
+}
+
+// notice records whether a sequential reader is about to wait for [from, to).
+func (l *Log) notice(rd *reader, seg catalog.Segment, from, to int64) {
+	found := l.cfg.Cache.Presence(l.keys(seg, from, to))
+	rd.waited = rd.waited || found != rangecache.Cached
+	if found == rangecache.Missing && rd.plan.covers(seg, to) {
+		// Reading ahead has failed, or its ranges were evicted. It starts again, small.
+		rd.plan, rd.pace.wanted = plan{}, 0
 	}
 }
 
-func (r *readers) removeLocked(e *list.Element) waitingReader {
-	w := r.recent.Remove(e).(waitingReader)
-	delete(r.byKey, w.key)
-	return w
-}
-
-// goOn advances the reader to end and reads ahead.
-func (rd *reader) goOn(l *Log, tp cluster.TopicPartition, r *reading, end int64, sequential bool) {
-	if sequential {
-		rd.window = min(max(2*l.cfg.ChunkBytes, 2*rd.window), l.cfg.ReadAheadBytes)
-	}
-	rd.position = end
-	rd.ahead = max(rd.ahead, r.seen)
-	size := r.seg.Object.SegmentBytes
-	if rd.window > 0 {
-		rd.fetchAhead(l, r)
-		if rest := end + rd.window - size; rest > 0 {
-			l.openAhead(tp, r.seg.End, rest)
-		}
-	}
+// goOn moves a reader past the answer that r has given. Unless this
+// was its first answer, it reads ahead. It returns the reader's new claim.
+func (l *Log) goOn(rd *reader, r *reading, read partition.RemoteRead, slice partition.RemoteSlice) claim {
+	now, end := time.Now(), r.end
+	rd.pace = rd.pace.seen(now)
+	c := claim{from: read.Offset, to: max(rd.to, slice.NextOffset)}
+	chunk, size := l.cfg.ChunkBytes, r.seg.Object.SegmentBytes
+	bytes, unread := int64(slice.Bytes), end/chunk*chunk
 	if end == size {
-		rd.segment, rd.position, rd.ahead = cluster.SegmentID{}, 0, 0
+		bytes, unread = bytes+objectCharge, size
 	}
+	if read.Offset > rd.from {
+		rd.pace = rd.pace.advanced(bytes, rd.waited, chunk)
+	}
+	rd.next, rd.segment, rd.position, rd.short, rd.waited = slice.NextOffset, r.seg.ID, end, r.src.short, false
+	if c.demand = rd.pace.window(chunk); c.demand == 0 {
+		return c
+	}
+	if unread < size {
+		l.cfg.Cache.Keep(l.keys(r.seg, unread, r.seen))
+	}
+	rd.plan.moveTo(r.seg, min(r.seen, size))
+	window := l.readers.grant(rd, c.demand, now)
+	more := l.extend(rd, read, rd.plan.bytesFrom(unread), window)
+	c.held = rd.plan.bytesFrom(unread)
+	switch {
+	case !more:
+		c.demand = min(c.demand, c.held)
+	case window < c.demand:
+		l.counts.aheadDenied.Add(int64(slice.Bytes+int(chunk)-1) / chunk)
+	}
+	return c
 }
 
-// fetchAhead asks for chunks once half of the window has been read, so that one
-// GET brings several.
-func (rd *reader) fetchAhead(l *Log, r *reading) {
-	size := r.seg.Object.SegmentBytes
-	target := min(rd.position+rd.window, size)
-	if rd.ahead >= target || rd.ahead-rd.position > rd.window/2 && target < size {
-		return
-	}
-	rd.ahead = l.prefetch(r, rd.ahead, target)
-}
-
-// prefetch asks for the chunks of [from, to) and returns how far it came.
-func (l *Log) prefetch(r *reading, from, to int64) int64 {
-	keys := r.keys(from, to)
-	n := l.cfg.Cache.Prefetch(keys, r.src)
-	l.counts.aheadChunks.Add(int64(n))
-	l.counts.aheadDenied.Add(int64(len(keys) - n))
-	if n == 0 {
-		return from
-	}
-	return keys[n-1].End()
-}
-
-// openAhead reads the first bytes of the segment that starts at o ahead of a
-// reader: at once where its index is at hand, else after that was read, in the
-// background.
-func (l *Log) openAhead(tp cluster.TopicPartition, o cluster.Offset, bytes int64) {
-	seg, ok, err := l.cfg.Catalog.FindOffset(tp, o)
-	if err != nil || !ok || seg.Base != o || l.check(seg) != nil {
-		return
-	}
-	l.owners.note(tp, seg.ID)
-	if x := l.indexes.get(seg.ID); x != nil {
-		l.prefetch(l.newReading(l.ctx, seg, x), 0, bytes)
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closed || !l.readers.startOpening(seg.ID) {
-		return
-	}
-	select {
-	case l.slots <- struct{}{}:
-	default:
-		l.readers.endOpening(seg.ID)
-		return
-	}
-	l.jobs.Go(func() {
-		defer func() { <-l.slots }()
-		defer l.readers.endOpening(seg.ID)
-		ctx, cancel := context.WithTimeout(l.ctx, DefaultIndexTimeout)
-		defer cancel()
-		x, err := l.index(ctx, seg)
-		if l.judge(tp, seg, err) == nil {
-			l.prefetch(l.newReading(ctx, seg, x), 0, bytes)
+// extend asks for GETs while they fit into the window, of which held bytes are in use.
+// It returns false if the reader needs nothing more from the tier.
+func (l *Log) extend(rd *reader, read partition.RemoteRead, held, window int64) (more bool) {
+	p, get := &rd.plan, getBytes(window, l.cfg.ChunkBytes)
+	for held < window {
+		seg := p.objects[len(p.objects)-1]
+		need := l.neededBytes(seg, read, get)
+		if p.asked >= need {
+			next, ok, err := l.cfg.Catalog.FindOffset(rd.tp, seg.End)
+			if err != nil || !ok || next.Base != seg.End || read.LocalFrom > 0 && next.Base >= read.LocalFrom || l.check(next) != nil {
+				return false
+			}
+			l.owners.note(rd.tp, next.ID)
+			held += seg.Object.SegmentBytes - p.asked + objectCharge
+			p.objects, p.asked = append(p.objects, next), 0
+			continue
 		}
-	})
-}
-
-// startOpening marks a segment as being opened. It returns false if it already
-// was.
-func (r *readers) startOpening(id cluster.SegmentID) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.opening[id] {
-		return false
+		keys := l.keys(seg, p.asked, min(p.asked+get, need))
+		to := min(keys[len(keys)-1].End(), seg.Object.SegmentBytes)
+		if held += to - p.asked; held > window {
+			break
+		}
+		src := &source{log: l, seg: seg}
+		if seg.ID == rd.segment {
+			src.short = rd.short
+		}
+		l.counts.aheadChunks.Add(int64(l.cfg.Cache.Prefetch(keys, src)))
+		p.asked = to
 	}
-	if r.opening == nil {
-		r.opening = make(map[cluster.SegmentID]bool)
-	}
-	r.opening[id] = true
 	return true
 }
 
-func (r *readers) endOpening(id cluster.SegmentID) {
-	r.mu.Lock()
-	delete(r.opening, id)
-	r.mu.Unlock()
+// neededBytes is how much of an object a reader will take from the tier. Where the local
+// log starts inside the object, only the index can tell; the first GET brings it in.
+func (l *Log) neededBytes(seg catalog.Segment, read partition.RemoteRead, get int64) int64 {
+	size := seg.Object.SegmentBytes
+	if passedOver(seg, read) {
+		return 0
+	}
+	if read.LocalFrom <= 0 || read.LocalFrom >= seg.End {
+		return size
+	}
+	x := l.indexes.get(seg.ID)
+	if x == nil {
+		return min(get, size)
+	}
+	where, _ := x.Find(read.LocalFrom)
+	return where.End
 }

@@ -391,9 +391,9 @@ func TestAbortedLookups(t *testing.T) {
 		return s.Aborted
 	}
 	require.Empty(t, aborted(0, segments[0].Next))
-	require.EqualValues(t, 2, w.store.gets.Load(), "the index and the batches")
+	require.EqualValues(t, 1, w.store.gets.Load(), "the index comes with the batches")
 	require.ElementsMatch(t, []producerstate.AbortedTxn{long, short}, aborted(segments[2].Base, segments[2].Next), "the marker is in a later segment")
-	require.EqualValues(t, 4, w.store.gets.Load())
+	require.EqualValues(t, 2, w.store.gets.Load())
 	require.Equal(t, []producerstate.AbortedTxn{long}, aborted(segments[1].Base, noBound), "only those of the batches returned")
 	require.Empty(t, aborted(segments[5].Base, noBound))
 }
@@ -513,6 +513,11 @@ func TestManyReadersInASmallCache(t *testing.T) {
 
 // TI-29, and R1: bytes that are wrong are never served.
 func TestBadObjects(t *testing.T) {
+	t.Run("whole", func(t *testing.T) { testBadObjects(t, 500) })
+	t.Run("in chunks", func(t *testing.T) { testBadObjects(t, 60_000) })
+}
+
+func testBadObjects(t *testing.T, valueBytes int) {
 	for _, c := range []struct {
 		name string
 		body func(o request.ObjectSummary) func(string, int64, []byte) []byte
@@ -527,8 +532,8 @@ func TestBadObjects(t *testing.T) {
 		}},
 		{"index", func(o request.ObjectSummary) func(string, int64, []byte) []byte {
 			return func(_ string, off int64, b []byte) []byte {
-				if off == o.IndexPosition {
-					b[3] ^= 1
+				if at := o.IndexPosition + 3 - off; at < int64(len(b)) {
+					b[at] ^= 1
 				}
 				return b
 			}
@@ -541,7 +546,7 @@ func TestBadObjects(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var lines logLines
 				w := newWorld(t, 16<<20, lines.attach)
-				r := w.replica(0, 1, 20, 500)
+				r := w.replica(0, 1, 20, valueBytes)
 				seg, _, err := w.catalog.FindOffset(r.TP, 0)
 				require.NoError(t, err)
 				bad := c.body(seg.Object)
@@ -622,7 +627,7 @@ func TestDamagedCacheIsFetchedAgain(t *testing.T) {
 			require.NoError(t, file.Close())
 			n++
 		}
-		require.Equal(t, 2, n)
+		require.Equal(t, 1, n)
 	}
 	junk := func(f disk.File) error { _, err := f.WriteAt(make([]byte, 5000), 0); return err }
 	damage(junk) // while it runs: batch headers are gone

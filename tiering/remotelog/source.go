@@ -2,6 +2,7 @@ package remotelog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,31 +14,44 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// source gives the cache ranges of one object: its index (index nil), or its
-// batches, checked by the index.
+// source gives the cache ranges of an object: batches, the index, or both.
 type source struct {
-	log     *Log
-	seg     catalog.Segment
-	index   *segmentobject.Index
+	log *Log
+	seg catalog.Segment
+	// short checks batches. If it is nil, Open loads it first.
+	short   *segmentobject.ShortIndex
+	loaded  atomic.Pointer[segmentobject.ShortIndex]
 	corrupt atomic.Int32
 }
 
 // Open implements rangecache.Source.
 func (s *source) Open(ctx context.Context, position, n int64) (io.ReadCloser, error) {
+	if s.short == nil && position+n < s.seg.Object.ObjectBytes {
+		x, err := s.log.index(ctx, s.seg)
+		if err != nil {
+			return nil, err
+		}
+		s.loaded.Store(x.Short())
+	}
 	s.log.counts.opens.Add(1)
 	return s.log.cfg.Store.Get(ctx, s.seg.Key, position, n)
 }
 
 // Check implements rangecache.Source.
 func (s *source) Check(position int64, data []byte) error {
-	if s.index != nil {
-		return s.index.VerifyChunks(position, data)
+	o := s.seg.Object
+	if position+int64(len(data)) < o.ObjectBytes {
+		return cmp.Or(s.short, s.loaded.Load()).VerifyChunks(position, data)
 	}
-	x, err := segmentobject.ParseIndex(s.seg.Key, s.seg.Object, bytes.Clone(data))
-	if err == nil {
-		s.log.indexes.put(s.seg.ID, x)
+	x, err := segmentobject.ParseIndex(s.seg.Key, o, bytes.Clone(data[o.IndexPosition-position:]))
+	if err != nil {
+		return err
 	}
-	return err
+	s.log.indexes.put(s.seg.ID, x)
+	if position == o.IndexPosition {
+		return nil
+	}
+	return x.VerifyChunks(0, data[:o.SegmentBytes])
 }
 
 // Retriable implements rangecache.Source. The store handles most retries. This

@@ -1,0 +1,37 @@
+package remotelog
+
+import (
+	"strandline/metadata/catalog"
+	"strandline/tiering/rangecache"
+)
+
+// wholeBytes is the size up to which an object is read and cached as one range. That
+// saves a request and a round trip for its index.
+const wholeBytes = 5 << 19
+
+// wholeKey returns the range of an object that is read whole. An object is not if that
+// would bring in a large key block, or take much of the cache.
+func (l *Log) wholeKey(seg catalog.Segment) (rangecache.Key, bool) {
+	o := seg.Object
+	small := o.ObjectBytes <= min(wholeBytes, l.cfg.Cache.LimitBytes()/8)
+	return rangecache.Key{Object: seg.ID, Bytes: o.ObjectBytes}, small && o.IndexPosition-o.SegmentBytes <= o.SegmentBytes/16
+}
+
+// indexKey is the range of everything after the batches and the key block.
+func indexKey(seg catalog.Segment) rangecache.Key {
+	o := seg.Object
+	return rangecache.Key{Object: seg.ID, Position: o.IndexPosition, Bytes: o.ObjectBytes - o.IndexPosition}
+}
+
+// keys are the ranges that hold the batches in [from, to).
+func (l *Log) keys(seg catalog.Segment, from, to int64) []rangecache.Key {
+	chunk, limit := l.cfg.ChunkBytes, seg.Object.SegmentBytes
+	if key, whole := l.wholeKey(seg); whole && from < limit {
+		return []rangecache.Key{key}
+	}
+	var keys []rangecache.Key
+	for at := from / chunk * chunk; at < min(to, limit); at += chunk {
+		keys = append(keys, rangecache.Key{Object: seg.ID, Position: at, Bytes: min(chunk, limit-at)})
+	}
+	return keys
+}

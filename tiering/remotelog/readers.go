@@ -1,0 +1,132 @@
+package remotelog
+
+import (
+	"container/list"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+const (
+	// readersLimit bounds the readers that are remembered; past it the one that has
+	// been idle longest starts again without reading ahead.
+	readersLimit = 4096
+	// shareEvery is how often reads divide the budget anew.
+	shareEvery = 100 * time.Millisecond
+)
+
+// reader is one consumer's way through a partition. Fetches carry no identity, so a
+// read belongs to the reader whose last answer covers or ends at its offset.
+type reader struct {
+	tp   cluster.TopicPartition
+	elem *list.Element
+	// busy is set between take and put. The read then owns progress, and may read claim.
+	busy bool
+	claim
+	progress
+}
+
+// claim is what other reads see of a reader. readers.mu guards changes.
+type claim struct {
+	// from is the offset of the last answer; to is the furthest that any answer ended.
+	from, to cluster.Offset
+	// demand is the window that the reader wants; held is what it has of the budget.
+	demand, held int64
+}
+
+// readers remembers the readers, and shares the broker's budget for reading ahead (R10).
+type readers struct {
+	budget int64
+
+	mu          sync.Mutex
+	byPartition map[cluster.TopicPartition][]*reader
+	recent      list.List // of *reader, most recent first
+	held        int64
+	share       int64
+	sharedAt    time.Time
+}
+
+// take returns the reader of an offset, or a new one. The caller must put it back.
+func (r *readers) take(tp cluster.TopicPartition, o cluster.Offset) *reader {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var found *reader
+	for _, rd := range r.byPartition[tp] {
+		if !rd.busy && rd.from <= o && o <= rd.to && (found == nil || rd.next == o) {
+			found = rd
+		}
+	}
+	if found == nil {
+		found = &reader{tp: tp, claim: claim{from: o, to: o}}
+		found.elem = r.recent.PushFront(found)
+		r.byPartition[tp] = append(r.byPartition[tp], found)
+	}
+	found.busy = true
+	r.recent.MoveToFront(found.elem)
+	if oldest := r.recent.Back().Value.(*reader); r.recent.Len() > readersLimit && !oldest.busy {
+		r.removeLocked(oldest)
+	}
+	return found
+}
+
+// grant returns how much of its demand a reader may hold now.
+func (r *readers) grant(rd *reader, demand int64, now time.Time) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rd.demand = demand
+	if now.Sub(r.sharedAt) >= shareEvery {
+		r.shareLocked(now)
+	}
+	return min(demand, r.share, r.budget-r.held+rd.held)
+}
+
+// shareLocked takes the budget from the readers that have left, and divides it.
+func (r *readers) shareLocked(now time.Time) {
+	var demands []int64
+	for e := r.recent.Front(); e != nil; e = e.Next() {
+		rd := e.Value.(*reader)
+		if !rd.busy && rd.pace.lapsed(now) {
+			r.held -= rd.held
+			rd.demand, rd.held, rd.plan = 0, 0, plan{}
+		}
+		if rd.demand > 0 {
+			demands = append(demands, rd.demand)
+		}
+	}
+	r.share, r.sharedAt = fairShare(demands, r.budget), now
+}
+
+// put ends a read. Of two readers that have met at an offset, the one that holds more stays.
+func (r *readers) put(rd *reader, c claim) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.held += c.held - rd.held
+	rd.claim, rd.busy = c, false
+	for _, other := range r.byPartition[rd.tp] {
+		if other != rd && !other.busy && other.to == rd.to {
+			if other.held > rd.held {
+				other = rd
+			}
+			r.removeLocked(other)
+			return
+		}
+	}
+}
+
+func (r *readers) removeLocked(rd *reader) {
+	r.held -= rd.held
+	r.recent.Remove(rd.elem)
+	r.byPartition[rd.tp] = slices.DeleteFunc(r.byPartition[rd.tp], func(other *reader) bool { return other == rd })
+	if len(r.byPartition[rd.tp]) == 0 {
+		delete(r.byPartition, rd.tp)
+	}
+}
+
+// heldBytes is how much of the budget is in use.
+func (r *readers) heldBytes() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.held
+}

@@ -1,0 +1,23 @@
+package segmentobject
+
+import (
+	"strandline/broker/producerstate"
+	"strandline/metadata/cluster"
+)
+
+// ShortIndex is the part of an index that a reader needs once it knows its position. It leaves
+// out the offset and time indexes, which take up to 2 MiB for each GiB of batches.
+type ShortIndex struct{ x Index }
+
+// Short returns that part. It does not keep the rest of the index in memory.
+func (x *Index) Short() *ShortIndex {
+	return &ShortIndex{Index{key: x.key, footer: x.footer, aborted: x.aborted}}
+}
+
+// VerifyChunks is Index.VerifyChunks.
+func (s *ShortIndex) VerifyChunks(position int64, b []byte) error { return s.x.VerifyChunks(position, b) }
+
+// Aborted is Index.Aborted.
+func (s *ShortIndex) Aborted(from, to cluster.Offset) []producerstate.AbortedTxn {
+	return s.x.Aborted(from, to)
+}
