@@ -175,7 +175,7 @@ func storeKeys() []Key {
 			"Maximum average number of bytes per second that one broker uploads as segments. Compaction in the tier does not count.")),
 		clusterWide(def("remote.log.manager.fetch.max.bytes.per.second", Long, "9223372036854775807", atLeast(1),
 			"Maximum number of bytes per second that one broker serves to consumers from the tier, cached or not.")),
-		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of concurrent segment uploads. A partition with a backlog may use all but one of them.")),
+		nextStart(def("remote.log.manager.copier.thread.pool.size", Int, "10", atLeast(1), "Maximum number of partitions that upload at once. Those with a backlog share 2 * (this value - 1) further uploads.")),
 		clusterWide(def("remote.log.manager.expiration.thread.pool.size", Int, "10", atLeast(1), "Deletions at once.").
 			ignored("one worker deletes objects in batches")),
 		nextStart(def("remote.log.reader.threads", Int, "64", atLeast(1), "Maximum number of concurrent reads from the store. A late GET and its repeat count as one read.")),

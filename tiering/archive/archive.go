@@ -86,7 +86,8 @@ type Config struct {
 	// Ahead reports whether the catalog takes the intent of a segment before the previous
 	// one is published. Nil: it does not.
 	Ahead func() bool
-	// Workers bounds the uploads at a time, of all partitions together.
+	// Workers bounds the partitions that upload at a time. They share 2 * (Workers - 1)
+	// places for further uploads.
 	Workers int
 	// Interval is how often all partitions are looked at, and how long after
 	// Start that begins (remote.log.manager.task.interval.ms).
@@ -173,12 +174,12 @@ type Archiver struct {
 	counts counts
 
 	mu     sync.Mutex
-	work   *sync.Cond // ready, closed or the number of free workers changed
+	work   *sync.Cond // ready or closed changed
 	closed bool
 	tasks  map[cluster.TopicPartition]*task
 	ready  []*task // first come, first served
 	turns  int     // tasks that are running
-	lent   int     // workers that stay idle, because turns run further uploads in their place
+	lent   int     // places for further uploads that are taken
 }
 
 // New returns an Archiver that does nothing before Start.
@@ -338,7 +339,7 @@ func (a *Archiver) hasWork(r Replica) bool {
 func (a *Archiver) labour() {
 	for {
 		a.mu.Lock()
-		for (len(a.ready) == 0 || a.turns+a.lent >= a.cfg.Workers) && !a.closed {
+		for len(a.ready) == 0 && !a.closed {
 			a.work.Wait()
 		}
 		if a.closed {
@@ -359,16 +360,16 @@ func (a *Archiver) labour() {
 func (a *Archiver) contended() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.turns+a.lent+len(a.ready) > a.cfg.Workers
+	return a.turns+len(a.ready) > a.cfg.Workers
 }
 
-// borrow takes a worker for a turn that has so many uploads already. The turns get equal
-// shares, and one worker stays free for a partition that has no turn yet (A5).
+// borrow takes a place for a further upload of a turn that has so many already. The turns
+// get equal shares (A5).
 func (a *Archiver) borrow(has int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	partitions, spare := a.turns+len(a.ready), a.cfg.Workers-1
-	if partitions+a.lent >= spare || has*partitions >= spare {
+	places := 2 * (a.cfg.Workers - 1)
+	if a.lent >= places || (has-1)*a.turns >= places {
 		return false
 	}
 	a.lent++
@@ -380,7 +381,6 @@ func (a *Archiver) giveBack() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lent--
-	a.work.Signal()
 }
 
 // Pauses after failures.

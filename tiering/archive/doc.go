@@ -18,8 +18,8 @@
 //   - A4 (I3) Every command names the leader epoch under which the segment was
 //     offered.
 //   - A5 One partition's failures never delay another. A failed upload releases
-//     its worker and retries indefinitely with its own backoff. A partition runs
-//     further uploads only in the place of idle workers, and never of the last one.
+//     its worker and retries indefinitely with its own backoff. The further uploads
+//     of a backlog take no worker.
 //   - A6 A store that does not answer delays nothing but uploads.
 //   - A7 Replicas roll at different offsets, so an upload may start inside a segment.
 //   - A8 Replicas compact their logs independently, so one may hold a value whose

@@ -15,7 +15,7 @@ import (
 const (
 	// flightBytesEnough is the size of a partition's uploads that keeps every stream to the
 	// store busy. Beyond it only a second upload starts, to fill the pauses of the first.
-	flightBytesEnough = 512 << 20
+	flightBytesEnough = 1 << 30
 	// deadlineShare is how many times a partition's uploads must fit into the deadline.
 	deadlineShare = 8
 	// stretchMax bounds the doublings of the deadline.
@@ -32,7 +32,7 @@ type pipeline struct {
 	importing bool
 
 	published cluster.Offset // the first flight starts here
-	flights   []*flight      // each but the first has a borrowed worker
+	flights   []*flight      // each but the first has a borrowed place
 	bytes     int64          // of the flights
 	// budget is how many bytes may be in flight at the speed last seen (A10). It starts at
 	// zero, so the first segment of a turn goes alone.
