@@ -22,6 +22,10 @@ const (
 	sequentialChunks = 8
 )
 
+// uncachedFor is how long a reader goes around a cache whose disk has failed. Each try
+// of the cache downloads bytes that may be lost.
+const uncachedFor = 5 * time.Second
+
 // errPastLast tells that a segment has no batch that reaches past the offset,
 // though the offset is in its range: compaction removed it.
 var errPastLast = errors.New("no batch at or after the offset in this segment")
@@ -135,8 +139,12 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 		l.notice(reader, seg, start, to)
 	}
 	r := l.newReading(ctx, seg, short)
-	r.final = final
+	r.final, r.uncached = final, time.Now().Before(reader.uncachedUntil)
+	wasUncached := r.uncached
 	slice, err := r.slice(start, to, rd)
+	if r.uncached && !wasUncached {
+		reader.uncachedUntil = time.Now().Add(uncachedFor)
+	}
 	if slice.Bytes > 0 {
 		if rd.Committed {
 			slice.Aborted = short.Aborted(rd.Offset, slice.NextOffset)
@@ -159,6 +167,8 @@ type reading struct {
 	end int64
 	// final is set once damaged data has already been downloaded again.
 	final bool
+	// uncached is set while the cache's disk fails or is full.
+	uncached bool
 }
 
 func (l *Log) newReading(ctx context.Context, seg catalog.Segment, short *segmentobject.ShortIndex) *reading {
@@ -252,9 +262,13 @@ func (r *reading) open(from, to int64) error {
 	if len(keys) == 0 {
 		return errPastLast
 	}
+	around := min(keys[min(len(keys), randomChunks)-1].End(), r.seg.Object.SegmentBytes)
+	if r.uncached {
+		return r.bypass(from, around)
+	}
 	regions, err := r.log.cfg.Cache.Acquire(r.ctx, keys, r.src)
-	if errors.Is(err, rangecache.ErrTooLarge) || errors.Is(err, rangecache.ErrStorage) {
-		return r.bypass(from, from+1)
+	if r.uncached = errors.Is(err, rangecache.ErrStorage); r.uncached || errors.Is(err, rangecache.ErrTooLarge) {
+		return r.bypass(from, around)
 	}
 	if err != nil {
 		return err
@@ -271,7 +285,9 @@ func (r *reading) ensure(from, to int64) error {
 	if to <= r.v.end {
 		return nil
 	}
-	r.v.add(r.log.cfg.Cache.Extend(r.ctx, r.log.keys(r.seg, r.v.end, to), r.src))
+	if !r.uncached {
+		r.v.add(r.log.cfg.Cache.Extend(r.ctx, r.log.keys(r.seg, r.v.end, to), r.src))
+	}
 	if to <= r.v.end {
 		return nil
 	}

@@ -23,6 +23,8 @@ type progress struct {
 	// waited: the reader has waited for the store since its last answer.
 	waited bool
 	plan   plan
+	// Until then the reader goes around the cache, and is not read ahead of.
+	uncachedUntil time.Time
 }
 
 // plan lists adjacent objects, from the reader's own on. Everything up to position
@@ -89,6 +91,9 @@ func (l *Log) goOn(rd *reader, r *reading, read partition.RemoteRead, slice part
 		rd.pace = rd.pace.advanced(bytes, rd.waited, chunk)
 	}
 	rd.next, rd.segment, rd.position, rd.short, rd.waited = slice.NextOffset, r.seg.ID, end, r.src.short, false
+	if r.uncached {
+		rd.plan, rd.pace.wanted = plan{}, 0
+	}
 	if c.demand = rd.pace.window(chunk); c.demand == 0 {
 		return c
 	}

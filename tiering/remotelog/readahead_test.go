@@ -15,8 +15,10 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/objstore"
+	"strandline/tiering/rangecache"
 	"strandline/tiering/remotelog"
 )
 
@@ -231,5 +233,26 @@ func TestRepeatedReadsKeepTheWindow(t *testing.T) {
 			require.NoError(t, errors.Join(again.fetch(), reader.fetch()))
 		}
 		require.Greater(t, float64(reader.bytes)/time.Since(began).Seconds(), 2*streamRate)
+	})
+}
+
+func TestAFailedCacheDiskDoesNotMultiplyDownloads(t *testing.T) {
+	farWorld(t, 1<<30, func(w *world, d *distant) {
+		reader := consumer{w: w, r: w.objects(0, 1, 48*mib)}
+		w.close()
+		fault := disk.NewFault(w.fs, nil)
+		var err error
+		w.cache, err = rangecache.Open(rangecache.Config{FS: fault, Dir: cacheDir, LimitBytes: 1 << 30})
+		require.NoError(t, err)
+		w.cfg.Cache = w.cache
+		w.log = remotelog.New(w.cfg)
+		fault.SetInjector(func(op disk.Op) error {
+			if op.Kind == disk.OpCreate {
+				return disk.ErrInjected
+			}
+			return nil
+		})
+		reader.readTo(all)
+		require.Less(t, float64(d.bytes.Load()), 2.3*float64(reader.bytes), "a chunk serves two fetches")
 	})
 }

@@ -128,5 +128,6 @@ func (r *readers) removeLocked(rd *reader) {
 func (r *readers) heldBytes() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.shareLocked(time.Now())
 	return r.held
 }

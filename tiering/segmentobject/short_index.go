@@ -15,7 +15,9 @@ func (x *Index) Short() *ShortIndex {
 }
 
 // VerifyChunks is Index.VerifyChunks.
-func (s *ShortIndex) VerifyChunks(position int64, b []byte) error { return s.x.VerifyChunks(position, b) }
+func (s *ShortIndex) VerifyChunks(position int64, b []byte) error {
+	return s.x.VerifyChunks(position, b)
+}
 
 // Aborted is Index.Aborted.
 func (s *ShortIndex) Aborted(from, to cluster.Offset) []producerstate.AbortedTxn {
