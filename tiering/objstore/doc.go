@@ -32,7 +32,7 @@
 //   - O7 Put never aborts an upload that may have been completed. Some stores
 //     delete the finished object with the abort.
 //   - O8 Guard repeats a GET whose answer is much later than usual, and uses the
-//     earlier answer. At no moment have more than 5 % of its GETs been repeated.
+//     earlier answer. From the 20th GET on, at most 5 % of them have been repeated.
 //
 // Goroutines: none that outlive a call; the parts of one upload go in parallel,
 // and so do a GET and its repeat.

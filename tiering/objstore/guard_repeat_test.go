@@ -50,7 +50,7 @@ func newDistant(t *testing.T, slots int, plan func(i int64) (time.Duration, erro
 func (d *distant) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
 	i := d.gets.Add(1)
 	reads := d.reads.Load()
-	assert.LessOrEqual(d.t, 20*(i-reads), reads, "O8")
+	assert.LessOrEqual(d.t, 20*(i-reads), max(reads, 20), "O8")
 	delay, err := d.plan(i)
 	select {
 	case <-time.After(delay):

@@ -23,7 +23,10 @@ const (
 type repeatRule struct {
 	latencies [latencySamples]time.Duration // a ring
 	answers   int
-	credit    int // GETs that have not paid for a repeat yet
+	credit    int // GETs that have not paid for a repeat yet; negative while the first is owed
+	// lent: the first repeat has been taken, or the store has throttled. That one needs no
+	// credit, because a reader that waits for one of the first GETs sends no more.
+	lent bool
 }
 
 // sent counts a GET that is no repeat.
@@ -38,20 +41,20 @@ func (r *repeatRule) answered(latency time.Duration, err error) {
 		r.latencies[r.answers%latencySamples] = latency
 		r.answers++
 	case errors.Is(err, ErrThrottled):
-		r.credit = 0 // the store asks for fewer requests
+		r.credit, r.lent = min(r.credit, 0), true // the store asks for fewer requests
 	}
 }
 
 // take reports whether a GET that has waited so long is repeated now, and pays
 // for the repeat.
 func (r *repeatRule) take(waited time.Duration) bool {
-	if waited < lateMin || r.credit < getsPerRepeat || r.answers == 0 {
+	if waited < lateMin || r.lent && r.credit < getsPerRepeat || r.answers == 0 {
 		return false
 	}
 	sorted := slices.Sorted(slices.Values(r.latencies[:min(r.answers, latencySamples)]))
 	if waited < lateFactor*sorted[(len(sorted)-1)/2] {
 		return false
 	}
-	r.credit -= getsPerRepeat
+	r.credit, r.lent = r.credit-getsPerRepeat, true
 	return true
 }
