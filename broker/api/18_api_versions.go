@@ -104,6 +104,9 @@ func supportedFeatures(img *image.Image, id cluster.BrokerID) []namedRange {
 	for _, name := range sortedKeys(b.Features) {
 		if r := b.Features[name]; r.Max > 0 {
 			r.Max = max(r.Max, img.Features()[name]) // the level rises under a running broker
+			if name == image.VersionFeature {
+				r.Max = image.SupportedFeatures()[name].Max // a lone broker registers only the level in use
+			}
 			all = append(all, namedRange{name, r})
 		}
 	}

@@ -74,7 +74,7 @@ func (d *dynamicConfig) layers() config.Layers {
 
 func (d *dynamicConfig) apply(ctx context.Context) {
 	layers, listeners := d.layers(), d.n.cfg.Broker.Listeners
-	d.n.tierLimits.set(config.EffectiveTierRates(layers))
+	d.n.tierLimits.set(config.EffectiveTierRates(layers), d.n.cfg.Logger)
 	limits := config.EffectiveConnections(layers, listeners)
 	limits.Overrides = d.resolve(ctx, limits.Overrides)
 	d.n.server.SetLimits(limits)

@@ -16,8 +16,9 @@ type nextUpload struct {
 	SealsInSeconds *float64 `json:"sealsInSeconds"`
 }
 
-// predictUpload describes the next upload. failing says that uploads fail now.
-func predictUpload(o replicas.Outlook, failing bool, now time.Time) nextUpload {
+// predictUpload describes the next upload. failing says that uploads fail now, and
+// throttled that they wait for the rate limit.
+func predictUpload(o replicas.Outlook, failing, throttled bool, now time.Time) nextUpload {
 	next := nextUpload{NextUpload: seals(o, now), SealsInBytes: o.SealBytes}
 	if !o.SealsBy.IsZero() {
 		next.SealsInSeconds = new(max(0, o.SealsBy.Sub(now).Seconds()))
@@ -30,6 +31,8 @@ func predictUpload(o replicas.Outlook, failing bool, now time.Time) nextUpload {
 		next.NextUpload = "when the open transaction ends"
 	case pending && failing:
 		next.NextUpload = "overdue"
+	case pending && throttled:
+		next.NextUpload = "when remote.log.manager.copy.max.bytes.per.second allows"
 	case pending && lags:
 		next.NextUpload = "when remote.copy.lag.ms or .bytes is reached"
 	case pending:

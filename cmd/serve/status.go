@@ -168,7 +168,8 @@ func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 		}
 		if o, err := n.replicas.Outlook(s.Partition); err == nil {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // the counts that this row shows
-			t.nextUpload = predictUpload(o, t.LastError != "" || !store.OK, now)
+			_, waiting := n.tierLimits.copy.State()
+			t.nextUpload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
 		}
 		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[s.Partition])
 		status.Partitions = append(status.Partitions, t)

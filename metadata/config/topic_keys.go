@@ -43,7 +43,7 @@ var (
 func topicKeys() []Key {
 	return []Key{
 		def("cleanup.policy", List, "delete", cleanupPolicies,
-			"How old data is removed. delete removes segments by retention, and compact keeps the last record of each key. An empty list keeps everything. Compacted topics cannot be tiered.").
+			"How old data is removed. delete removes segments by retention, and compact keeps the last record of each key. An empty list keeps everything.").
 			synonyms("log.cleanup.policy"),
 		def("compression.gzip.level", Int, "-1", gzipLevel{}, "Level for compression.type=gzip. -1 uses the library's default.").
 			synonyms("compression.gzip.level"),

@@ -54,6 +54,13 @@ func (l *Limiter) WaitedSeconds() (seconds float64) {
 	return seconds
 }
 
+// State returns the rate, which is 0 without a limit, and how many turns wait.
+func (l *Limiter) State() (bytesPerSecond float64, waiting int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.rate, len(l.queue)
+}
+
 // Take queues a turn for work that cannot be divided.
 func (l *Limiter) Take(bytes int64) *Turn { return l.enqueue(bytes, false) }
 
