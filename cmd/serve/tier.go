@@ -22,7 +22,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
 		Replicas: n.archivable, Replica: n.archivableOne, Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
-		Ahead:          func() bool { return n.meta.Image().Level() >= image.CompactionLevel },
+		Ahead:          func() bool { return n.meta.Image().UploadsMayOverlap() },
 		UploadDeadline: b.TierUploadDeadline, Permit: n.sharing.MayUpload, Scratch: n.scratch, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)

@@ -35,7 +35,6 @@ func TestDefaultPolicyStartsNoCompactionInTheTier(t *testing.T) {
 	k.overwrite(5)
 	require.Equal(t, map[string]bool{"object 1": true, "manifest 1": true}, k.formats())
 	require.Equal(t, 5, k.records()["key-0"])
-	require.Equal(t, 1, c.Node(1).Feature(levelFeature))
 	out, stderr, _ := c.Node(1).CLI("", "topic", "describe", "t")
 	require.Contains(t, out, "cleanup.policy on the topic", stderr)
 

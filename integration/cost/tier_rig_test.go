@@ -18,7 +18,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
 	"strandline/integration/kit/distant"
@@ -57,15 +56,6 @@ func (r *rig) admin() *kadm.Client {
 	client, err := kgo.NewClient(kgo.SeedBrokers(r.srv.Addr))
 	require.NoError(r.t, err)
 	return kadm.NewClient(client)
-}
-
-// raiseLevel moves the broker to format level 4.
-func (r *rig) raiseLevel() {
-	const feature, level = "strandline.version", 4
-	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.Version, req.FeatureUpdates = 1, []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: feature, MaxVersionLevel: level, UpgradeType: 1}}
-	require.Zero(r.t, kit.Dial(r.t, r.srv.Addr).Call(req).(*kmsg.UpdateFeaturesResponse).ErrorCode)
-	kit.Eventually(r.t, patience, "the level is raised", func() bool { return r.srv.Feature(feature) >= level })
 }
 
 func (r *rig) create(topic string, partitions int, config map[string]string) {

@@ -43,8 +43,7 @@ func BenchmarkTier(b *testing.B) {
 	b.Run("200Readers", func(b *testing.B) { manyReaders(b, 2*size) })
 	b.Run("FirstFetch", firstFetch)
 	b.Run("Tail", func(b *testing.B) { readerWithTail(b, size) })
-	b.Run("Upload", bySegment(backlog, size/16))
-	b.Run("UploadAtLevel4", bySegment(backlogAtLevel4, size/2))
+	b.Run("Upload", bySegment(backlog, size/2))
 	b.Run("CopyLimit", func(b *testing.B) { copyLimit(b, size/2) })
 	b.Run("FetchLimit", func(b *testing.B) { fetchLimit(b, size/2) })
 }
@@ -144,16 +143,8 @@ func readerWithTail(b *testing.B, size int) {
 }
 
 // backlog uploads the sealed segments of one partition.
-func backlog(b *testing.B, size, segment int) { besidePlainPuts(b, newRig(b), size, segment) }
-
-// backlogAtLevel4 first raises the format level, so that several segments go at once.
-func backlogAtLevel4(b *testing.B, size, segment int) {
+func backlog(b *testing.B, size, segment int) {
 	r := newRig(b)
-	r.raiseLevel()
-	besidePlainPuts(b, r, size, segment)
-}
-
-func besidePlainPuts(b *testing.B, r *rig, size, segment int) {
 	used := r.upload(size, segment)
 	reportBeside(b, r, r.plainPuts(size, min(segment, plainPutBytes)), used.Uploaded, used)
 }
@@ -161,7 +152,6 @@ func besidePlainPuts(b *testing.B, r *rig, size, segment int) {
 // copyLimit uses many segments, because the limit admits whole ones and the first does not wait.
 func copyLimit(b *testing.B, size int) {
 	r := newRig(b)
-	r.raiseLevel()
 	r.srv.Set("remote.log.manager.copy.max.bytes.per.second", strconv.Itoa(rateLimit))
 	used := r.upload(size, 16*mib)
 	reportLimited(b, used.Uploaded, used)

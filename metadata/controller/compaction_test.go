@@ -7,6 +7,7 @@ import (
 
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
+	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
@@ -251,4 +252,22 @@ func TestSegmentsArePublishedInOrderUpToTheFirstRefusal(t *testing.T) {
 	require.EqualValues(t, 200, f.summary().RemoteEnd)
 	f.must(publish("b", "c", "d"))
 	require.EqualValues(t, 400, f.summary().RemoteEnd)
+}
+
+func TestUploadsOverlapByThemselvesOnlyInANewCluster(t *testing.T) {
+	f := tieredFleet(t)
+	require.True(t, f.img.UploadsMayOverlap())
+	require.NotContains(t, f.img.ShownFeatures(), image.FoundedAtLevel4)
+	f.must(node7OfLevel3)
+	require.False(t, f.img.UploadsMayOverlap())
+
+	// The first command of an earlier release.
+	upgraded, _, err := image.Empty().Apply(image.Position{}, command.Command{Level: 1, ControllerEpoch: 1, Records: []command.Record{
+		command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"}, command.FeatureSet{Name: image.VersionFeature, Level: 1},
+	}})
+	require.NoError(t, err)
+	require.False(t, upgraded.UploadsMayOverlap())
+	raised, _, err := upgraded.Apply(image.Position{}, command.Command{Level: 4, ControllerEpoch: 1, Sequence: 1, Records: image.RaiseLevel(4, 2)})
+	require.NoError(t, err)
+	require.True(t, raised.UploadsMayOverlap())
 }

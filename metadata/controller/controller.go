@@ -121,6 +121,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 		for _, f := range image.FirstFeatures() {
 			records = append(records, command.FeatureSet{Name: f.Name, Level: f.Level})
 		}
+		records = append(records, command.FeatureSet{Name: image.FoundedAtLevel4})
 	}
 	for _, b := range img.Brokers() {
 		if !b.Fenced {

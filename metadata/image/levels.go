@@ -9,8 +9,20 @@ import (
 )
 
 // CompactionLevel is the level of VersionFeature from which topics may be compacted in
-// the tier. The first such topic or import raises the level.
+// the tier. The first such topic or import raises the level; see also UploadsMayOverlap.
 const CompactionLevel cluster.FeatureLevel = 4
+
+// FoundedAtLevel4 marks a cluster whose first release supported level 4. It is stored as a
+// feature of level 0, which every release keeps and none shows.
+const FoundedAtLevel4 = "strandline.founded.at.4"
+
+// UploadsMayOverlap reports whether an upload may be announced ahead of its turn. The first
+// such upload raises the level to CompactionLevel. An upgraded cluster would then lose its
+// way back, so it waits until the level has risen for another reason.
+func (i *Image) UploadsMayOverlap() bool {
+	_, founded := i.meta.Features[FoundedAtLevel4]
+	return i.Level() >= CompactionLevel || founded && i.CompactionObstacle() == ""
+}
 
 // CompactionObstacle says why no topic can be compacted in the tier yet, or "".
 func (i *Image) CompactionObstacle() string {

@@ -48,6 +48,7 @@ func (i *Image) TransactionsObstacle() string {
 // protocol before it names its transactional id.
 func (i *Image) ShownFeatures() map[string]cluster.FeatureLevel {
 	shown := maps.Clone(i.meta.Features)
+	delete(shown, FoundedAtLevel4)
 	if _, ok := shown[TransactionFeature]; ok {
 		shown[TransactionFeature] = 0
 		if i.TransactionsObstacle() == "" {
