@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -147,9 +148,10 @@ func glitches(f *faults) {
 		f.Kill()
 		require.NoError(f.t, os.RemoveAll(filepath.Join(f.Dir, "cache")))
 		var hit atomic.Int64
+		var spoiled sync.Map // GETs run in parallel, and an object that fails twice is no glitch
 		f.proxy.Set(func(r *http.Request) kit.Fault {
-			if r.Method == http.MethodGet && isSegment(r) {
-				if hit.Add(1)%3 == 1 {
+			if r.Method == http.MethodGet && isSegment(r) && hit.Add(1)%3 == 1 {
+				if _, again := spoiled.LoadOrStore(r.URL.Path, true); !again {
 					return bad
 				}
 			}
