@@ -8,9 +8,16 @@ import (
 
 // Paths of the status pages that this package describes.
 const (
-	ClusterPath = "/cluster/status"
-	SizesPath   = "/topics/sizes"
+	ClusterPath  = "/cluster/status"
+	TierPath     = "/tier/status"
+	SegmentsPath = "/tier/segments"
+	TopicPath    = "/topics/status"
+	SizesPath    = "/topics/sizes"
 )
+
+// ClusterIDHeader carries the cluster id in the answers of the status pages. The
+// commands compare it with the id that the bootstrap server reports.
+const ClusterIDHeader = "Strandline-Cluster-Id"
 
 // StaleHeader carries Page.Stale in the answers of the admin listener.
 const StaleHeader = "Strandline-Stale"

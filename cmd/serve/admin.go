@@ -14,10 +14,6 @@ import (
 	"strandline/broker/admin"
 )
 
-// ClusterIDHeader carries the cluster id in the answers of the status pages. The
-// commands compare it with the id that the bootstrap server reports.
-const ClusterIDHeader = "Strandline-Cluster-Id"
-
 func (n *Node) listenAdmin() error {
 	n.admin = admin.New(admin.Config{
 		Ready: n.readiness, Metrics: prometheus.Gatherers{n.disks.metrics, prometheus.GathererFunc(n.gatherUnlessHung)}, Logger: n.cfg.Logger,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"strandline/cmd/report"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -13,18 +14,12 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// storeUsage is one broker's part of the cost estimate.
-type storeUsage struct {
-	billing.Reading
-	Prices config.Prices `json:"prices"`
-}
-
 // storeUsage returns nil unless the store is a bucket. A directory has no bill.
-func (n *Node) storeUsage() *storeUsage {
+func (n *Node) storeUsage() *report.StoreUsage {
 	if n.store.Location().Scheme != objstore.SchemeS3 {
 		return nil
 	}
-	return &storeUsage{n.meter.Read(), n.cfg.Broker.Store.Prices}
+	return &report.StoreUsage{Reading: n.meter.Read(), Prices: n.cfg.Broker.Store.Prices}
 }
 
 // storedBytes is the size of the cluster's segment objects, live or awaiting deletion.
@@ -39,7 +34,7 @@ func (n *Node) storedBytes() (bytes int64) {
 
 // addCost estimates the whole cluster's bill. It takes the first broker's prices, so
 // that every node gives the same answer.
-func (n *Node) addCost(status *tierStatus, img *image.Image, answers map[cluster.BrokerID]tierStatus) {
+func (n *Node) addCost(status *report.Tier, img *image.Image, answers map[cluster.BrokerID]report.Tier) {
 	readings := map[cluster.BrokerID]*billing.Reading{}
 	var prices config.Prices
 	var first cluster.BrokerID

@@ -4,22 +4,14 @@ import (
 	"time"
 
 	"strandline/broker/replicas"
+	"strandline/cmd/report"
 	"strandline/cmd/units"
 )
 
-// nextUpload says when a partition's next segment leaves for the store.
-type nextUpload struct {
-	NextUpload string `json:"nextUpload"`
-	// The active segment is sealed at whichever of these two limits comes first.
-	// SealsInSeconds is null if the segment is empty or has no time limit.
-	SealsInBytes   int64    `json:"sealsInBytes"`
-	SealsInSeconds *float64 `json:"sealsInSeconds"`
-}
-
 // predictUpload describes the next upload. failing says that uploads fail now, and
 // throttled that they wait for the rate limit.
-func predictUpload(o replicas.Outlook, failing, throttled bool, now time.Time) nextUpload {
-	next := nextUpload{NextUpload: seals(o, now), SealsInBytes: o.SealBytes}
+func predictUpload(o replicas.Outlook, failing, throttled bool, now time.Time) report.Upload {
+	next := report.Upload{NextUpload: seals(o, now), SealsInBytes: o.SealBytes}
 	if !o.SealsBy.IsZero() {
 		next.SealsInSeconds = new(max(0, o.SealsBy.Sub(now).Seconds()))
 	}

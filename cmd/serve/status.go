@@ -17,121 +17,13 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/tiering/archive"
-	"strandline/tiering/billing"
-)
-
-// Responses of the admin listener. Scripts rely on the field names.
-type (
-	tierStatus struct {
-		Store      storeStatus     `json:"store"`
-		Cache      cacheStatus     `json:"cache"`
-		Partitions []tierPartition `json:"partitions"`
-		Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
-		// DeletionErrors say, with the topic's name, what keeps them.
-		DeletionErrors []string `json:"deletionErrors,omitempty"`
-		// In a cluster, Store and Cache sum up Brokers.
-		Brokers    []brokerTier        `json:"brokers,omitempty"`
-		Unanswered []report.Unanswered `json:"unanswered,omitempty"`
-		// Brokers send each other Usage, and the page has Cost. Both need a bucket.
-		Usage *storeUsage       `json:"usage,omitempty"`
-		Cost  *billing.Estimate `json:"cost,omitempty"`
-	}
-	brokerTier struct {
-		Broker cluster.BrokerID `json:"broker"`
-		Store  storeStatus      `json:"store"`
-		Cache  cacheStatus      `json:"cache"`
-	}
-	storeStatus struct {
-		OK        bool     `json:"ok"`
-		URL       string   `json:"url"`
-		LastError string   `json:"lastError"`
-		Checksum  string   `json:"checksum,omitempty"`
-		Warnings  []string `json:"warnings,omitempty"`
-	}
-	cacheStatus struct {
-		Bytes      int64 `json:"bytes"`
-		LimitBytes int64 `json:"limitBytes"`
-	}
-	tierPartition struct {
-		Topic                string         `json:"topic"`
-		Partition            int32          `json:"partition"`
-		LogStartOffset       cluster.Offset `json:"logStartOffset"`
-		LocalStartOffset     cluster.Offset `json:"localStartOffset"`
-		RemoteEndOffset      cluster.Offset `json:"remoteEndOffset"`
-		LogEndOffset         cluster.Offset `json:"logEndOffset"`
-		LocalBytes           int64          `json:"localBytes"`
-		RemoteBytes          int64          `json:"remoteBytes"`
-		RemoteSegments       int64          `json:"remoteSegments"`
-		PendingSegments      int            `json:"pendingSegments"`
-		PendingBytes         int64          `json:"pendingBytes"`
-		OldestPendingSeconds float64        `json:"oldestPendingSeconds"`
-		LastError            string         `json:"lastError"`
-		nextUpload
-
-		ReportedBy cluster.BrokerID `json:"reportedBy"` // the leader, if it answers
-
-		OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
-		TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
-	}
-	tierSegment struct {
-		Topic      string         `json:"topic"`
-		Partition  int32          `json:"partition"`
-		BaseOffset cluster.Offset `json:"baseOffset"`
-		LastOffset cluster.Offset `json:"lastOffset"`
-		Bytes      int64          `json:"bytes"`
-		Key        string         `json:"key"`
-		State      string         `json:"state"`
-	}
-	topicStatus struct {
-		Topic      string              `json:"topic"`
-		ID         string              `json:"id"`
-		Tiered     bool                `json:"tiered"`
-		Retention  []configSource      `json:"retention"`
-		Partitions []partitionState    `json:"partitions"`
-		Unanswered []report.Unanswered `json:"unanswered,omitempty"`
-	}
-	configSource struct {
-		Key    string `json:"key"`
-		Value  string `json:"value"`
-		Source string `json:"source"`
-	}
-	partitionState struct {
-		Partition        int32               `json:"partition"`
-		Leader           cluster.BrokerID    `json:"leader"`
-		LeaderEpoch      cluster.LeaderEpoch `json:"leaderEpoch"`
-		LogStartOffset   cluster.Offset      `json:"logStartOffset"`
-		LocalStartOffset cluster.Offset      `json:"localStartOffset"`
-		RemoteEndOffset  cluster.Offset      `json:"remoteEndOffset"`
-		HighWatermark    cluster.Offset      `json:"highWatermark"`
-		LogEndOffset     cluster.Offset      `json:"logEndOffset"`
-		LocalBytes       int64               `json:"localBytes"`
-		RemoteBytes      int64               `json:"remoteBytes"`
-		Seals            string              `json:"activeSegmentSeals"`
-		NextRetention    string              `json:"nextRetention"`
-		Compaction       string              `json:"compaction,omitempty"`
-		DirtyRatio       *float64            `json:"dirtyRatio,omitempty"`
-		Offline          string              `json:"offline,omitempty"`
-		Replicas         []cluster.BrokerID  `json:"replicas"`
-		ISR              []cluster.BrokerID  `json:"isr"`
-		Copies           []replicaState      `json:"copies"` // of the brokers that answered
-
-		OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
-		TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
-	}
-	replicaState struct {
-		Broker           cluster.BrokerID `json:"broker"`
-		LocalStartOffset cluster.Offset   `json:"localStartOffset"`
-		LogEndOffset     cluster.Offset   `json:"logEndOffset"`
-		LocalBytes       int64            `json:"localBytes"`
-		Offline          string           `json:"offline,omitempty"`
-	}
 )
 
 // localTier is this broker's view of the tier, with a row for each of its replicas.
-func (n *Node) localTier(topic cluster.TopicID) tierStatus {
-	status := tierStatus{Partitions: []tierPartition{}, Deleting: []string{}, Usage: n.storeUsage()}
+func (n *Node) localTier(topic cluster.TopicID) report.Tier {
+	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: []string{}, Usage: n.storeUsage()}
 	store := n.storeStatus()
-	status.Store = storeStatus{OK: store.OK, URL: n.cfg.Broker.Store.URL, LastError: store.LastError}
+	status.Store = report.Store{OK: store.OK, URL: n.cfg.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, n.sweeper.Warnings()...)
 	if err := n.ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
 		status.Store.OK, status.Store.LastError = false, err.Error()
@@ -140,7 +32,7 @@ func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 		}
 	}
 	cache := n.cache.Stats()
-	status.Cache = cacheStatus{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
+	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
 	sweeping := n.sweeper.Status().LastErrors
 	uploads := map[cluster.TopicPartition]archive.PartitionStatus{}
 	for _, u := range n.archiver.Status() {
@@ -154,7 +46,7 @@ func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 			continue
 		}
 		summary, _ := n.meta.Catalog().Summary(s.Partition)
-		t := tierPartition{
+		t := report.TierPartition{
 			Topic: s.Topic, Partition: s.Partition.Partition, LogStartOffset: s.LogStartOffset, LocalStartOffset: s.LocalLogStartOffset,
 			RemoteEndOffset: s.RemoteEndOffset, LogEndOffset: s.LogEndOffset, LocalBytes: s.LocalBytes, ReportedBy: cluster.BrokerID(n.cfg.Broker.NodeID),
 			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
@@ -169,12 +61,12 @@ func (n *Node) localTier(topic cluster.TopicID) tierStatus {
 		if o, err := n.replicas.Outlook(s.Partition); err == nil {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // the counts that this row shows
 			_, waiting := n.tierLimits.copy.State()
-			t.nextUpload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
+			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
 		}
 		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[s.Partition])
 		status.Partitions = append(status.Partitions, t)
 	}
-	slices.SortFunc(status.Partitions, func(a, b tierPartition) int {
+	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
 		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
 			return c
 		}
@@ -220,7 +112,7 @@ func (n *Node) segmentsPage(_ context.Context, q pageQuery) (any, error) {
 	if n.store == nil { // the keys depend on the store's location
 		return nil, errors.New("this node runs no broker; ask a broker for the tier's segments")
 	}
-	segments := []tierSegment{}
+	segments := []report.TierSegment{}
 	for t := range q.img.Topics() {
 		if !q.wants(t) {
 			continue
@@ -238,20 +130,20 @@ func (n *Node) segmentsPage(_ context.Context, q pageQuery) (any, error) {
 	return segments, nil
 }
 
-func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) tierSegment {
-	return tierSegment{
+func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) report.TierSegment {
+	return report.TierSegment{
 		Topic: topic, Partition: tp.Partition, BaseOffset: s.Base, LastOffset: s.End - 1,
 		Bytes: s.Object.ObjectBytes, Key: s.Key, State: strings.ToLower(s.State.String()),
 	}
 }
 
 // localPartitions describes this broker's replicas of a topic.
-func (n *Node) localPartitions(topic cluster.TopicID) map[int32]partitionState {
+func (n *Node) localPartitions(topic cluster.TopicID) map[int32]report.PartitionState {
 	t, ok := n.meta.Image().TopicByID(topic)
 	if !ok {
 		return nil
 	}
-	states := map[int32]partitionState{}
+	states := map[int32]report.PartitionState{}
 	for i, p := range t.Partitions {
 		if slices.Contains(p.Replicas, cluster.BrokerID(n.cfg.Broker.NodeID)) {
 			states[int32(i)] = n.describePartition(t, int32(i))
@@ -272,8 +164,8 @@ func (n *Node) topicConfig(t *image.Topic) config.Topic { return config.Effectiv
 
 // retention lists the settings that limit a topic's size, with their sources. It
 // omits those that have no effect on a compacted topic.
-func (n *Node) retention(t *image.Topic) []configSource {
-	var list []configSource
+func (n *Node) retention(t *image.Topic) []report.ConfigSource {
+	var list []report.ConfigSource
 	settings := n.topicConfig(t)
 	compacted, deletes := settings.CleanupPolicy.Compact(), settings.CleanupPolicy.Delete()
 	for _, v := range config.DescribeTopic(n.layers(t)) {
@@ -291,7 +183,7 @@ func (n *Node) retention(t *image.Topic) []configSource {
 			shown = compacted
 		}
 		if shown {
-			list = append(list, configSource{Key: v.Name, Value: v.Value, Source: sourceName(v.Source)})
+			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: sourceName(v.Source)})
 		}
 	}
 	return list
@@ -312,9 +204,9 @@ func sourceName(s config.Source) string {
 	}
 }
 
-func (n *Node) describePartition(t *image.Topic, index int32) partitionState {
+func (n *Node) describePartition(t *image.Topic, index int32) report.PartitionState {
 	tp := cluster.TopicPartition{Topic: t.ID, Partition: index}
-	p := partitionState{Partition: index, Leader: t.Partitions[index].Leader, LeaderEpoch: t.Partitions[index].LeaderEpoch}
+	p := report.PartitionState{Partition: index, Leader: t.Partitions[index].Leader, LeaderEpoch: t.Partitions[index].LeaderEpoch}
 	o, err := n.replicas.Outlook(tp)
 	if err != nil {
 		p.Offline = err.Error()

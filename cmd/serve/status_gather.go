@@ -27,8 +27,8 @@ type share[T any] struct {
 }
 
 var (
-	tierShare  = share[tierStatus]{"status.tier", (*Node).localTier}
-	topicShare = share[map[int32]partitionState]{"status.topic", (*Node).localPartitions}
+	tierShare  = share[report.Tier]{"status.tier", (*Node).localTier}
+	topicShare = share[map[int32]report.PartitionState]{"status.topic", (*Node).localPartitions}
 	sizesShare = share[map[string]int64]{"status.sizes", (*Node).localSizes}
 )
 

@@ -27,7 +27,7 @@ func (n *Node) tierPage(ctx context.Context, q pageQuery) (any, error) {
 		partition int32
 		broker    cluster.BrokerID
 	}
-	rows := map[key]tierPartition{}
+	rows := map[key]report.TierPartition{}
 	for id, answer := range answers {
 		for _, row := range answer.Partitions {
 			rows[key{row.Topic, row.Partition, id}] = row
@@ -38,7 +38,7 @@ func (n *Node) tierPage(ctx context.Context, q pageQuery) (any, error) {
 			continue
 		}
 		for i, p := range t.Partitions {
-			var copies []tierPartition
+			var copies []report.TierPartition
 			for _, id := range byAuthority(p) {
 				if row, ok := rows[key{t.Name, int32(i), id}]; ok {
 					copies = append(copies, row)
@@ -54,16 +54,16 @@ func (n *Node) tierPage(ctx context.Context, q pageQuery) (any, error) {
 }
 
 // catalogRow is what is known of a partition without any of its replicas.
-func (n *Node) catalogRow(t *image.Topic, index int32) tierPartition {
+func (n *Node) catalogRow(t *image.Topic, index int32) report.TierPartition {
 	s, _ := n.meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
-	return tierPartition{
+	return report.TierPartition{
 		Topic: t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
 		LogStartOffset: s.LogStart, RemoteEndOffset: s.RemoteEnd, RemoteBytes: s.LiveBytes, RemoteSegments: s.LiveCount,
 	}
 }
 
 // mergeTierRows returns the first row with the errors of all.
-func mergeTierRows(p *image.Partition, rows []tierPartition) tierPartition {
+func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierPartition {
 	row := rows[0]
 	for _, other := range rows[1:] {
 		if other.LastError != "" && other.LastError != rows[0].LastError {
@@ -71,21 +71,21 @@ func mergeTierRows(p *image.Partition, rows []tierPartition) tierPartition {
 		}
 	}
 	if note := standIn(p, row.ReportedBy); note != "" {
-		row.LastError, row.nextUpload = join(note, row.LastError), nextUpload{}
+		row.LastError, row.Upload = join(note, row.LastError), report.Upload{}
 	}
 	return row
 }
 
 // mergeStores sums the caches. The store is in order if every broker finds it so.
-func mergeStores(answers map[cluster.BrokerID]tierStatus) tierStatus {
-	all := tierStatus{Partitions: []tierPartition{}}
+func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
+	all := report.Tier{Partitions: []report.TierPartition{}}
 	for i, id := range slices.Sorted(maps.Keys(answers)) {
 		one := answers[id]
 		if i == 0 {
 			all.Store = one.Store
 			all.Store.LastError, all.Store.Warnings = "", nil
 		}
-		all.Brokers = append(all.Brokers, brokerTier{Broker: id, Store: one.Store, Cache: one.Cache})
+		all.Brokers = append(all.Brokers, report.BrokerTier{Broker: id, Store: one.Store, Cache: one.Cache})
 		all.Store.OK = all.Store.OK && one.Store.OK
 		if !one.Store.OK || one.Store.LastError != "" {
 			all.Store.LastError = join(all.Store.LastError, fmt.Sprintf("broker %d: %s", id, cmp.Or(one.Store.LastError, "the store has not answered yet")))
@@ -138,26 +138,26 @@ func (n *Node) topicPage(ctx context.Context, q pageQuery) (any, error) {
 		return nil, fmt.Errorf("%w in the request; add ?topic=NAME", errNoTopic)
 	}
 	answers, unanswered := topicShare.gather(ctx, n, q)
-	status := topicStatus{Topic: t.Name, ID: t.ID.String(), Tiered: n.topicConfig(t).Tiered, Retention: n.retention(t), Unanswered: unanswered}
+	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: n.topicConfig(t).Tiered, Retention: n.retention(t), Unanswered: unanswered}
 	for i := range t.Partitions {
 		status.Partitions = append(status.Partitions, n.mergePartition(t, int32(i), answers))
 	}
 	return status, nil
 }
 
-func (n *Node) mergePartition(t *image.Topic, index int32, answers map[cluster.BrokerID]map[int32]partitionState) partitionState {
+func (n *Node) mergePartition(t *image.Topic, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
 	p, remote := t.Partitions[index], n.catalogRow(t, index)
-	row := partitionState{
+	row := report.PartitionState{
 		Partition: index, LogStartOffset: remote.LogStartOffset, RemoteEndOffset: remote.RemoteEndOffset, RemoteBytes: remote.RemoteBytes,
 		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
 	}
-	source, copies := cluster.NoBroker, []replicaState{}
+	source, copies := cluster.NoBroker, []report.ReplicaState{}
 	for _, id := range byAuthority(p) {
 		one, ok := answers[id][index]
 		if !ok {
 			continue
 		}
-		copies = append(copies, replicaState{Broker: id, LocalStartOffset: one.LocalStartOffset, LogEndOffset: one.LogEndOffset, LocalBytes: one.LocalBytes, Offline: one.Offline})
+		copies = append(copies, report.ReplicaState{Broker: id, LocalStartOffset: one.LocalStartOffset, LogEndOffset: one.LogEndOffset, LocalBytes: one.LocalBytes, Offline: one.Offline})
 		if source == cluster.NoBroker {
 			row, source = one, id
 		}

@@ -31,11 +31,11 @@ var errNoTopic = errors.New("there is no topic")
 // pages returns the status pages by path. None changes anything.
 func (n *Node) pages() map[string]func(context.Context, pageQuery) (any, error) {
 	return map[string]func(context.Context, pageQuery) (any, error){
-		"/tier/status":     n.tierPage,
-		"/tier/segments":   n.segmentsPage,
-		"/topics/status":   n.topicPage,
-		report.SizesPath:   n.sizesPage,
-		report.ClusterPath: n.clusterPage,
+		report.TierPath:     n.tierPage,
+		report.SegmentsPath: n.segmentsPage,
+		report.TopicPath:    n.topicPage,
+		report.SizesPath:    n.sizesPage,
+		report.ClusterPath:  n.clusterPage,
 	}
 }
 
@@ -88,7 +88,7 @@ func (n *Node) pageHandlers() map[string]http.Handler {
 func (n *Node) servePage(w http.ResponseWriter, r *http.Request) {
 	page := n.page(r.Context(), r.URL)
 	if page.Status != http.StatusServiceUnavailable {
-		w.Header().Set(ClusterIDHeader, n.line.ClusterID)
+		w.Header().Set(report.ClusterIDHeader, n.line.ClusterID)
 	}
 	if page.Stale {
 		w.Header().Set(report.StaleHeader, "true")

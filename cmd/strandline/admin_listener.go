@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/cmd/report"
-	"strandline/cmd/serve"
 )
 
 const adminRemedy = "give its URL with --admin or " + adminEnv
@@ -156,7 +155,7 @@ func (c *clientFlags) getFromAdmin(ctx context.Context, path string, into any) e
 	case resp.StatusCode != http.StatusOK && (resp.StatusCode != http.StatusNotFound || !req.URL.Query().Has("topic")):
 		return fmt.Errorf("%s: %s: %.200s", req.URL, resp.Status, strings.TrimSpace(string(body)))
 	}
-	if err := c.checkCluster(resp.Header.Get(serve.ClusterIDHeader)); err != nil {
+	if err := c.checkCluster(resp.Header.Get(report.ClusterIDHeader)); err != nil {
 		return err
 	}
 	c.stale = resp.Header.Get(report.StaleHeader) != ""

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/report"
 )
 
 func TestNamesStayOnTheirLine(t *testing.T) {
@@ -86,7 +88,7 @@ func TestSettingsHaveUnits(t *testing.T) {
 
 func TestErrorsComeBelowTheTable(t *testing.T) {
 	var out strings.Builder
-	printTierPartitions(&out, []tierPartition{
+	printTierPartitions(&out, []report.TierPartition{
 		{Topic: "a", PendingSegments: 1, LastError: "access\n\tdenied"}, {Topic: "a", Partition: 1, LastError: "access denied"}, {Topic: "b"},
 	})
 	table, below, _ := strings.Cut(out.String(), "\n\n")

@@ -17,7 +17,6 @@ import (
 	"strandline/cmd/serve"
 	"strandline/cmd/units"
 	"strandline/metadata/config"
-	"strandline/tiering/billing"
 )
 
 func newTier(c *clientFlags) *cobra.Command {
@@ -65,49 +64,12 @@ func topicQuery(args []string) string {
 	return "?topic=" + url.QueryEscape(args[0])
 }
 
-// tierPartition is one entry of tier status.
-type tierPartition struct {
-	Topic                string  `json:"topic"`
-	Partition            int32   `json:"partition"`
-	LogStartOffset       int64   `json:"logStartOffset"`
-	LocalStartOffset     int64   `json:"localStartOffset"`
-	RemoteEndOffset      int64   `json:"remoteEndOffset"`
-	LogEndOffset         int64   `json:"logEndOffset"`
-	LocalBytes           int64   `json:"localBytes"`
-	RemoteBytes          int64   `json:"remoteBytes"`
-	RemoteSegments       int64   `json:"remoteSegments"`
-	PendingSegments      int64   `json:"pendingSegments"`
-	PendingBytes         int64   `json:"pendingBytes"`
-	OldestPendingSeconds float64 `json:"oldestPendingSeconds"`
-	LastError            string  `json:"lastError"`
-	NextUpload           string  `json:"nextUpload"`
-
-	OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
-	TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
-}
-
 func tierStatus(ctx context.Context, c *clientFlags, args []string, prices config.Prices) (err error) {
 	var raw json.RawMessage
-	if err := c.getJSON(ctx, "/tier/status"+topicQuery(args), &raw); err != nil {
+	if err := c.getJSON(ctx, report.TierPath+topicQuery(args), &raw); err != nil {
 		return err
 	}
-	var status struct {
-		Store struct {
-			OK        bool     `json:"ok"`
-			URL       string   `json:"url"`
-			LastError string   `json:"lastError"`
-			Warnings  []string `json:"warnings"`
-		} `json:"store"`
-		Cache struct {
-			Bytes      int64 `json:"bytes"`
-			LimitBytes int64 `json:"limitBytes"`
-		} `json:"cache"`
-		Partitions     []tierPartition     `json:"partitions"`
-		Deleting       []string            `json:"deleting"`
-		DeletionErrors []string            `json:"deletionErrors"`
-		Unanswered     []report.Unanswered `json:"unanswered"`
-		Cost           *billing.Estimate   `json:"cost"`
-	}
+	var status report.Tier
 	if err := json.Unmarshal(raw, &status); err != nil {
 		return fmt.Errorf("tier status: %w", err)
 	}
@@ -150,7 +112,7 @@ func tierStatus(ctx context.Context, c *clientFlags, args []string, prices confi
 	return w.Flush()
 }
 
-func printTierPartitions(w io.Writer, partitions []tierPartition) {
+func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
 	if len(partitions) == 0 {
 		fmt.Fprintln(w, "no tiered partitions; `strandline topic alter TOPIC --config remote.storage.enable=true` turns tiering on")
 		return
@@ -167,7 +129,7 @@ func printTierPartitions(w io.Writer, partitions []tierPartition) {
 			p.LogEndOffset, sizeText(p.LocalBytes), sizeText(p.RemoteBytes), p.RemoteSegments, pending, orDash(p.NextUpload))
 		notes.note(p.Topic, p.Partition, p.LastError)
 		notes.note(p.Topic, p.Partition, heldText(p.OpenTransaction))
-		sealed = sealed || p.RemoteSegments+p.PendingSegments > 0
+		sealed = sealed || p.RemoteSegments > 0 || p.PendingSegments > 0
 	}
 	notes.print(w)
 	printTierCompaction(w, partitions)
@@ -177,20 +139,9 @@ func printTierPartitions(w io.Writer, partitions []tierPartition) {
 	}
 }
 
-// tierSegment is one line of tier ls.
-type tierSegment struct {
-	Topic      string `json:"topic"`
-	Partition  int32  `json:"partition"`
-	BaseOffset int64  `json:"baseOffset"`
-	LastOffset int64  `json:"lastOffset"`
-	Bytes      int64  `json:"bytes"`
-	Key        string `json:"key"`
-	State      string `json:"state"`
-}
-
 func tierList(ctx context.Context, c *clientFlags, args []string) error {
-	var segments []tierSegment
-	if err := c.getJSON(ctx, "/tier/segments"+topicQuery(args), &segments); err != nil {
+	var segments []report.TierSegment
+	if err := c.getJSON(ctx, report.SegmentsPath+topicQuery(args), &segments); err != nil {
 		return err
 	}
 	defer c.warnOfGaps(nil)

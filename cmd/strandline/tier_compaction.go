@@ -13,8 +13,8 @@ import (
 )
 
 // printTierCompaction lists the partitions that are compacted in the tier, if any.
-func printTierCompaction(w io.Writer, partitions []tierPartition) {
-	if !slices.ContainsFunc(partitions, func(p tierPartition) bool { return p.TierCompaction != nil }) {
+func printTierCompaction(w io.Writer, partitions []report.TierPartition) {
+	if !slices.ContainsFunc(partitions, func(p report.TierPartition) bool { return p.TierCompaction != nil }) {
 		return
 	}
 	var notes footnotes

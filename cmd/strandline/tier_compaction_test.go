@@ -11,11 +11,11 @@ import (
 
 func TestTierCompactionTable(t *testing.T) {
 	var out strings.Builder
-	printTierCompaction(&out, []tierPartition{{Topic: "plain"}})
+	printTierCompaction(&out, []report.TierPartition{{Topic: "plain"}})
 	require.Empty(t, out.String())
 
 	failure := &report.CompactionFailure{During: "indexing", Object: "a/b.seg", Error: "not\nfound", Count: 2}
-	printTierCompaction(&out, []tierPartition{
+	printTierCompaction(&out, []report.TierPartition{
 		{Topic: "plain"},
 		{Topic: "table", TierCompaction: &report.TierCompaction{LiveBytes: 2048, DeadBytes: 1024, Detail: "waits", WaitSeconds: new(89.5)}},
 		{Topic: "table", Partition: 1, TierCompaction: &report.TierCompaction{UnindexedBytes: 10, Detail: "retries", Failure: failure, OverdueSeconds: 0.2}},

@@ -62,7 +62,7 @@ func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswe
 			lone = errors.Is(err, errNoPage)
 		}
 		if lone {
-			err = f.getFromAdmin(ctx, "/tier/status", &sizes) // it has "deleting" too
+			err = f.getFromAdmin(ctx, report.TierPath, &sizes) // it has "deleting" too
 		}
 		switch _, hosted := sizes.Local[id]; {
 		case err == nil && !f.stale && !hosted && !slices.Contains(sizes.Deleting, id):

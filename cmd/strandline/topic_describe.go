@@ -19,56 +19,6 @@ import (
 	"strandline/cmd/report"
 )
 
-// partitionStatus is one partition in the admin listener's /topics/status.
-type partitionStatus struct {
-	Partition        int32  `json:"partition"`
-	Leader           int32  `json:"leader"`
-	LeaderEpoch      int32  `json:"leaderEpoch"`
-	LogStartOffset   int64  `json:"logStartOffset"`
-	LocalStartOffset int64  `json:"localStartOffset"`
-	RemoteEndOffset  int64  `json:"remoteEndOffset"`
-	HighWatermark    int64  `json:"highWatermark"`
-	LogEndOffset     int64  `json:"logEndOffset"`
-	LocalBytes       int64  `json:"localBytes"`
-	RemoteBytes      int64  `json:"remoteBytes"`
-	Seals            string `json:"activeSegmentSeals"`
-	NextRetention    string `json:"nextRetention"`
-	// Compaction and DirtyRatio are there for compacted topics, DirtyRatio for untiered ones only.
-	Compaction string   `json:"compaction,omitempty"`
-	DirtyRatio *float64 `json:"dirtyRatio,omitempty"`
-	Offline    string   `json:"offline,omitempty"` // the reason, if the partition is offline
-
-	Replicas []int32         `json:"replicas"`
-	ISR      []int32         `json:"isr"`
-	Copies   []replicaStatus `json:"copies"`
-
-	OpenTransaction *report.OpenTransaction `json:"openTransaction,omitempty"`
-	TierCompaction  *report.TierCompaction  `json:"tierCompaction,omitempty"`
-}
-
-type replicaStatus struct {
-	Broker           int32  `json:"broker"`
-	LocalStartOffset int64  `json:"localStartOffset"`
-	LogEndOffset     int64  `json:"logEndOffset"`
-	LocalBytes       int64  `json:"localBytes"`
-	Offline          string `json:"offline,omitempty"`
-}
-
-type topicStatus struct {
-	Topic      string              `json:"topic"`
-	ID         string              `json:"id"`
-	Tiered     bool                `json:"tiered"`
-	Retention  []configSource      `json:"retention"`
-	Partitions []partitionStatus   `json:"partitions"`
-	Unanswered []report.Unanswered `json:"unanswered,omitempty"`
-}
-
-type configSource struct {
-	Key    string `json:"key"`
-	Value  string `json:"value"`
-	Source string `json:"source"`
-}
-
 func (f *topicFlags) describe(ctx context.Context, name string) error {
 	status, err := f.status(ctx, name)
 	if err != nil {
@@ -115,8 +65,8 @@ func topicError(name string, err error) error {
 
 // status reads a topic's status page. With the admin listener, comparing topic ids
 // detects the wrong cluster even if an older broker sends no cluster id.
-func (f *topicFlags) status(ctx context.Context, name string) (s topicStatus, err error) {
-	path := "/topics/status?topic=" + url.QueryEscape(name)
+func (f *topicFlags) status(ctx context.Context, name string) (s report.Topic, err error) {
+	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
 	if f.admin == "" {
 		if err = f.getPage(ctx, path, &s); !errors.Is(err, errNoPage) {
 			return s, err
@@ -136,7 +86,7 @@ func (f *topicFlags) status(ctx context.Context, name string) (s topicStatus, er
 	return s, nil
 }
 
-func printTopic(s topicStatus) error {
+func printTopic(s report.Topic) error {
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
 	for _, r := range s.Retention {
@@ -146,8 +96,8 @@ func printTopic(s topicStatus) error {
 	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal size\tremote size")
 	sort.Slice(s.Partitions, func(i, j int) bool { return s.Partitions[i].Partition < s.Partitions[j].Partition })
 	for _, p := range s.Partitions {
-		fmt.Fprintf(w, "%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset, unlessNegative(p.LocalStartOffset), p.RemoteEndOffset,
-			unlessNegative(p.HighWatermark), sizeText(p.LocalBytes), sizeText(p.RemoteBytes))
+		fmt.Fprintf(w, "%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset, unlessNegative(int64(p.LocalStartOffset)), p.RemoteEndOffset,
+			unlessNegative(int64(p.HighWatermark)), sizeText(p.LocalBytes), sizeText(p.RemoteBytes))
 	}
 	printReplicas(w, s.Partitions)
 	fmt.Fprintln(w)
@@ -170,15 +120,15 @@ func printTopic(s topicStatus) error {
 }
 
 // printReplicas lists the copies of a replicated topic.
-func printReplicas(w io.Writer, partitions []partitionStatus) {
-	if !slices.ContainsFunc(partitions, func(p partitionStatus) bool { return len(p.Replicas) > 1 }) {
+func printReplicas(w io.Writer, partitions []report.PartitionState) {
+	if !slices.ContainsFunc(partitions, func(p report.PartitionState) bool { return len(p.Replicas) > 1 }) {
 		return
 	}
 	fmt.Fprintln(w, "\npartition\treplicas\tin sync\tlog end and local size on each broker")
 	for _, p := range partitions {
 		var copies []string
 		for _, id := range p.Replicas {
-			switch i := slices.IndexFunc(p.Copies, func(c replicaStatus) bool { return c.Broker == id }); {
+			switch i := slices.IndexFunc(p.Copies, func(c report.ReplicaState) bool { return c.Broker == id }); {
 			case i < 0:
 				copies = append(copies, fmt.Sprintf("%d: no answer", id))
 			case p.Copies[i].Offline != "":

@@ -96,8 +96,8 @@ func (f *topicFlags) remoteSizes(ctx context.Context, adm *kadm.Client) (map[str
 	if err := f.findAdmin(ctx, adm); err != nil {
 		return nil, err
 	}
-	var status struct{ Partitions []tierPartition }
-	err := f.getJSON(ctx, "/tier/status", &status)
+	var status struct{ Partitions []report.TierPartition }
+	err := f.getJSON(ctx, report.TierPath, &status)
 	sizes := map[string]int64{}
 	for _, p := range status.Partitions {
 		sizes[p.Topic] += p.RemoteBytes

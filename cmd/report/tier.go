@@ -1,0 +1,94 @@
+package report
+
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/tiering/billing"
+)
+
+// Tier is the page behind `tier status`.
+type Tier struct {
+	Store      Store           `json:"store"`
+	Cache      Cache           `json:"cache"`
+	Partitions []TierPartition `json:"partitions"`
+	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
+	// DeletionErrors say, with the topic's name, what keeps them.
+	DeletionErrors []string `json:"deletionErrors,omitempty"`
+	// In a cluster, Store and Cache sum up Brokers.
+	Brokers    []BrokerTier `json:"brokers,omitempty"`
+	Unanswered []Unanswered `json:"unanswered,omitempty"`
+	// Brokers send each other Usage, and the page has Cost. Both need a bucket.
+	Usage *StoreUsage       `json:"usage,omitempty"`
+	Cost  *billing.Estimate `json:"cost,omitempty"`
+}
+
+// BrokerTier is one broker's view of the store, and its cache.
+type BrokerTier struct {
+	Broker cluster.BrokerID `json:"broker"`
+	Store  Store            `json:"store"`
+	Cache  Cache            `json:"cache"`
+}
+
+// Store is the health of the object store.
+type Store struct {
+	OK        bool     `json:"ok"`
+	URL       string   `json:"url"`
+	LastError string   `json:"lastError"`
+	Checksum  string   `json:"checksum,omitempty"`
+	Warnings  []string `json:"warnings,omitempty"`
+}
+
+// Cache is the size of the cache of remote reads.
+type Cache struct {
+	Bytes      int64 `json:"bytes"`
+	LimitBytes int64 `json:"limitBytes"`
+}
+
+// TierPartition is one row of Tier.
+type TierPartition struct {
+	Topic                string         `json:"topic"`
+	Partition            int32          `json:"partition"`
+	LogStartOffset       cluster.Offset `json:"logStartOffset"`
+	LocalStartOffset     cluster.Offset `json:"localStartOffset"`
+	RemoteEndOffset      cluster.Offset `json:"remoteEndOffset"`
+	LogEndOffset         cluster.Offset `json:"logEndOffset"`
+	LocalBytes           int64          `json:"localBytes"`
+	RemoteBytes          int64          `json:"remoteBytes"`
+	RemoteSegments       int64          `json:"remoteSegments"`
+	PendingSegments      int            `json:"pendingSegments"`
+	PendingBytes         int64          `json:"pendingBytes"`
+	OldestPendingSeconds float64        `json:"oldestPendingSeconds"`
+	LastError            string         `json:"lastError"`
+	Upload
+
+	ReportedBy cluster.BrokerID `json:"reportedBy"` // the leader, if it answers
+
+	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
+	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`
+}
+
+// TierSegment is one line of `tier ls`.
+type TierSegment struct {
+	Topic      string         `json:"topic"`
+	Partition  int32          `json:"partition"`
+	BaseOffset cluster.Offset `json:"baseOffset"`
+	LastOffset cluster.Offset `json:"lastOffset"`
+	Bytes      int64          `json:"bytes"`
+	Key        string         `json:"key"`
+	State      string         `json:"state"`
+}
+
+// Upload says when a partition's next segment leaves for the store.
+type Upload struct {
+	NextUpload string `json:"nextUpload"`
+	// The active segment is sealed at whichever of these two limits comes first.
+	// SealsInSeconds is null if the segment is empty or has no time limit.
+	SealsInBytes   int64    `json:"sealsInBytes"`
+	SealsInSeconds *float64 `json:"sealsInSeconds"`
+}
+
+// StoreUsage is one broker's part of the cost estimate.
+type StoreUsage struct {
+	billing.Reading
+	Prices config.Prices `json:"prices"`
+}

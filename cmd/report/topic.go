@@ -1,0 +1,54 @@
+package report
+
+import "strandline/metadata/cluster"
+
+// Topic is the page behind `topic describe`.
+type Topic struct {
+	Topic      string           `json:"topic"`
+	ID         string           `json:"id"`
+	Tiered     bool             `json:"tiered"`
+	Retention  []ConfigSource   `json:"retention"`
+	Partitions []PartitionState `json:"partitions"`
+	Unanswered []Unanswered     `json:"unanswered,omitempty"`
+}
+
+// ConfigSource is a setting, with the place that it comes from.
+type ConfigSource struct {
+	Key    string `json:"key"`
+	Value  string `json:"value"`
+	Source string `json:"source"`
+}
+
+// PartitionState is one partition of Topic, as its leader sees it.
+type PartitionState struct {
+	Partition        int32               `json:"partition"`
+	Leader           cluster.BrokerID    `json:"leader"`
+	LeaderEpoch      cluster.LeaderEpoch `json:"leaderEpoch"`
+	LogStartOffset   cluster.Offset      `json:"logStartOffset"`
+	LocalStartOffset cluster.Offset      `json:"localStartOffset"`
+	RemoteEndOffset  cluster.Offset      `json:"remoteEndOffset"`
+	HighWatermark    cluster.Offset      `json:"highWatermark"`
+	LogEndOffset     cluster.Offset      `json:"logEndOffset"`
+	LocalBytes       int64               `json:"localBytes"`
+	RemoteBytes      int64               `json:"remoteBytes"`
+	Seals            string              `json:"activeSegmentSeals"`
+	NextRetention    string              `json:"nextRetention"`
+	Compaction       string              `json:"compaction,omitempty"`
+	DirtyRatio       *float64            `json:"dirtyRatio,omitempty"`
+	Offline          string              `json:"offline,omitempty"`
+	Replicas         []cluster.BrokerID  `json:"replicas"`
+	ISR              []cluster.BrokerID  `json:"isr"`
+	Copies           []ReplicaState      `json:"copies"` // of the brokers that answered
+
+	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
+	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`
+}
+
+// ReplicaState is one broker's copy of a partition.
+type ReplicaState struct {
+	Broker           cluster.BrokerID `json:"broker"`
+	LocalStartOffset cluster.Offset   `json:"localStartOffset"`
+	LogEndOffset     cluster.Offset   `json:"logEndOffset"`
+	LocalBytes       int64            `json:"localBytes"`
+	Offline          string           `json:"offline,omitempty"`
+}
