@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/cmd/configfile"
 	"strandline/metadata/config"
 )
 
@@ -44,7 +47,9 @@ func TestAWarningIsLoggedByItsKind(t *testing.T) {
 		"node.id=1\nnode.id=2":         "a key has no effect",
 		"log.dirs=~/it has no effect/": "check this key",
 	} {
-		_, warnings, err := parseText(t, "a.properties", text)
+		name := filepath.Join(t.TempDir(), "a.properties")
+		require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
+		_, warnings, _, err := configfile.Parse(configfile.Sources{Files: []string{name}})
 		require.NoError(t, err)
 		require.Len(t, warnings, 1)
 		var out bytes.Buffer

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"strandline/cmd/configfile"
 	"strandline/metadata/config"
 )
 
@@ -28,10 +29,10 @@ type Process struct {
 
 // Run is the server command: it starts a node, serves until p.Stop is closed or
 // the node fails, and stops it.
-func Run(src Sources, p Process) error {
-	broker, warnings, _, err := Parse(src)
+func Run(src configfile.Sources, p Process) error {
+	broker, warnings, _, err := configfile.Parse(src)
 	if err != nil {
-		return err
+		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	if broker.ReadyFile != "" {
 		made := append([]string{broker.MetadataLogDir, broker.Cache.Dir}, broker.LogDirs...)
@@ -162,41 +163,6 @@ func errorText(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// oldNames are the keys that speak for another one where it is not set.
-var oldNames = map[string]string{"log.dirs": "log.dir", "node.id": "broker.id"}
-
-// EffectiveKey is one line of --check-config.
-type EffectiveKey struct{ Key, Value, Source string }
-
-// Effective lists every key with the value that it has and where that comes
-// from. It touches nothing but the files that src names.
-func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
-	broker, warnings, set, err := Parse(src)
-	if err != nil {
-		return nil, warnings, err
-	}
-	var keys []EffectiveKey
-	for _, v := range config.DescribeBroker(config.Layers{Static: broker.Static}) {
-		if v.Key.Effect != config.Effective && v.Source == config.SourceDefault {
-			continue
-		}
-		e := EffectiveKey{Key: v.Name, Value: v.Value, Source: "default"}
-		if p, ok := set[v.Name]; ok {
-			e.Source = p.Source
-		} else if p, ok := set[oldNames[v.Name]]; ok && p.Value != "" && p.Value != "-1" { // broker.id=-1 is none
-			e.Value, e.Source = p.Value, p.Source+", as "+oldNames[v.Name]
-		}
-		switch {
-		case v.Sensitive:
-			e.Value = "[hidden]"
-		case v.Null:
-			e.Value = "(none)"
-		}
-		keys = append(keys, e)
-	}
-	return keys, warnings, nil
-}
-
 // Formats are the versions of everything on disk and in the store that this
 // binary reads and writes.
 func Formats() map[string]string {
@@ -220,4 +186,12 @@ func MetricsReference() (string, error) {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", d.name, d.labels, d.help)
 	}
 	return b.String(), nil
+}
+
+func logWarning(logger *slog.Logger, w config.Warning) {
+	message := "check this key"
+	if w.NoEffect {
+		message = "a key has no effect"
+	}
+	logger.Warn(message, "key", w.Key, "reason", w.Text)
 }

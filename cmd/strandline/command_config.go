@@ -1,23 +1,20 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/magiconair/properties"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/cmd/configfile"
 	"strandline/metadata/config"
-	"strandline/metadata/textfile"
 )
 
 // clientKey applies the value of one key of a --command-config file.
@@ -81,50 +78,8 @@ var (
 	securityKey = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
 	addressKey  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
 	// addressValue matches host:port.
-	addressValue  = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
-	bootstrapLine = regexp.MustCompile(`(?m)^[ \t]*bootstrap\.servers\b`)
+	addressValue = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
 )
-
-// readProperties reads a Java properties file. It removes the blanks and quotes
-// around each value.
-func (c *clientFlags) readProperties(name string) (map[string]string, error) {
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return nil, cmp.Or(errors.Unwrap(err), err)
-	}
-	text, err := plainText(data)
-	if err != nil {
-		return nil, err
-	}
-	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes([]byte(text + "\n"))
-	if err != nil {
-		return nil, fmt.Errorf(`%w (write a backslash as \\)`, err)
-	}
-	if len(bootstrapLine.FindAllString(text, 2)) > 1 && c.bootstrapFrom < fromFile {
-		c.notef("warning: %s: bootstrap.servers is set more than once; the last line counts", name)
-	}
-	values := p.Map()
-	for key, value := range values {
-		value = strings.TrimSpace(value)
-		if n := len(value); n >= 2 && value[0] == value[n-1] && (value[0] == '"' || value[0] == '\'') {
-			value = value[1 : n-1]
-		}
-		values[key] = value
-	}
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if strings.Contains(values[key], "bootstrap.servers=") && values["bootstrap.servers"] == "" && c.bootstrapFrom < fromFile {
-			return nil, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", shown(key))
-		}
-	}
-	return values, nil
-}
-
-// plainText decodes a text file to UTF-8 with \n as the line end. It also drops the
-// byte order marks that joining files leaves in the middle, and a final Ctrl-Z.
-func plainText(data []byte) (string, error) {
-	data, err := textfile.Decode(data)
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n", byteOrderMark, "").Replace(strings.TrimSuffix(string(data), ctrlZ)), err
-}
 
 func badFile(name string, err error) error {
 	return usagef("--command-config %s: %w", shellWord(name), err)
@@ -136,11 +91,18 @@ func (c *clientFlags) mergeCommandConfigs() (map[string]string, error) {
 	merged := map[string]string{}
 	c.fileOf = map[string]string{}
 	for _, name := range c.commandConfigs {
-		values, err := c.readProperties(name)
+		values, repeated, err := configfile.ReadClient(name)
 		if err != nil {
 			return nil, badFile(name, err)
 		}
-		for key, value := range values {
+		if repeated["bootstrap.servers"] && c.bootstrapFrom < fromFile {
+			c.notef("warning: %s: bootstrap.servers is set more than once; the last line counts", name)
+		}
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			value := values[key]
+			if strings.Contains(value, "bootstrap.servers=") && values["bootstrap.servers"] == "" && c.bootstrapFrom < fromFile {
+				return nil, badFile(name, fmt.Errorf("bootstrap.servers is part of the value of %s; give it its own line, after one that does not end in a backslash", shown(key)))
+			}
 			if earlier, ok := merged[key]; ok && earlier != value && key == "bootstrap.servers" && c.bootstrapFrom < fromFile {
 				c.notef("warning: %s: bootstrap.servers overrides that of %s", name, c.fileOf[key])
 			}

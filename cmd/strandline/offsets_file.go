@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"strandline/cmd/configfile"
 )
 
 const maxPlanBytes = 64 << 20
@@ -44,7 +46,7 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 		return nil, 0, fmt.Errorf("the file is larger than %s", sizeText(maxPlanBytes))
 	}
 	var entries []planEntry
-	text, err := plainText(data)
+	text, err := configfile.Text(data)
 	text = slashComment.ReplaceAllString(text, "")
 	switch {
 	case err != nil:

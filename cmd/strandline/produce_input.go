@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/metadata/textfile"
+	"strandline/cmd/configfile"
 )
 
 const (
@@ -52,7 +52,7 @@ func (u *notedLines) add(number int, line []byte) {
 // lines calls send with a record for each line, until the input or ctx ends.
 func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
 	if !p.raw {
-		in = textfile.NewReader(in)
+		in = configfile.NewReader(in)
 	}
 	reader := bufio.NewReaderSize(in, 64<<10)
 	for n := 1; ctx.Err() == nil; n++ {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/cmd/configfile"
 	"strandline/cmd/serve"
 	"strandline/metadata/background"
 )
@@ -26,7 +27,7 @@ func newServer() *cobra.Command {
 			"else the last --config file that has them, else their default.",
 		Args: exactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			src := serve.Sources{Files: files, Environ: os.Environ(), Sets: sets}
+			src := configfile.Sources{Files: files, Environ: os.Environ(), Sets: sets}
 			if checkConfig {
 				return asExit(printConfig(src))
 			}
@@ -58,15 +59,15 @@ func asExit(err error) error {
 }
 
 // runServer serves until ctx ends.
-func runServer(ctx context.Context, src serve.Sources) error {
+func runServer(ctx context.Context, src configfile.Sources) error {
 	background.Enable()
 	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done()})
 }
 
-func printConfig(src serve.Sources) error {
-	effective, warnings, err := serve.Effective(src)
+func printConfig(src configfile.Sources) error {
+	effective, warnings, err := configfile.Effective(src)
 	if err != nil {
-		return err
+		return &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}
 	for _, warning := range warnings {
 		fmt.Fprintln(os.Stderr, "strandline: warning:", warning.Text)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/cmd/configfile"
 	"strandline/cmd/report"
-	"strandline/cmd/serve"
 	"strandline/cmd/units"
 	"strandline/metadata/config"
 )
@@ -39,7 +39,7 @@ func newTierStatus(c *clientFlags) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var prices config.Prices
 			if cmd.Flags().Changed("prices") {
-				if prices, err = serve.ReadPrices(file); err != nil {
+				if prices, err = configfile.ReadPrices(file); err != nil {
 					return usagef("--prices %s: %w", shellWord(file), err)
 				}
 			}

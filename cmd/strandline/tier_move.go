@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/cmd/configfile"
 	"strandline/cmd/serve"
 	"strandline/tiering/move"
 	"strandline/tiering/objstore"
@@ -35,7 +36,7 @@ func newTierMove(c *clientFlags) *cobra.Command {
 			if slices.ContainsFunc([]string{"bootstrap-server", "admin", "command-config"}, cmd.Flags().Changed) {
 				return usagef("tier move does not talk to a broker; name the source with FROM-URL or with the server's --config file")
 			}
-			from := serve.Sources{Files: files, Environ: os.Environ(), Sets: sets}
+			from := configfile.Sources{Files: files, Environ: os.Environ(), Sets: sets}
 			to, toURL := from, args[len(args)-1]
 			to.Sets = slices.Concat(sets, toSets, []string{"remote.store.url=" + toURL})
 			if len(args) == 2 {
@@ -52,10 +53,10 @@ func newTierMove(c *clientFlags) *cobra.Command {
 }
 
 // openMoveStore opens the store that a server with this configuration would use.
-func openMoveStore(ctx context.Context, src serve.Sources, mustExist bool) (objstore.Store, error) {
-	b, _, _, err := serve.Parse(src)
+func openMoveStore(ctx context.Context, src configfile.Sources, mustExist bool) (objstore.Store, error) {
+	b, _, _, err := configfile.Parse(src)
 	if err != nil {
-		return nil, err
+		return nil, &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}
 	where, err := objstore.ParseURL(b.Store.URL)
 	if err == nil && where.Scheme == objstore.SchemeMem {
@@ -72,7 +73,7 @@ func openMoveStore(ctx context.Context, src serve.Sources, mustExist bool) (objs
 	return drivers.OpenGuarded(ctx, serve.DriverConfig(b.Store, nil, nil), objstore.DefaultGuard())
 }
 
-func tierMove(ctx context.Context, c *clientFlags, fromConfig, toConfig serve.Sources, toURL string) error {
+func tierMove(ctx context.Context, c *clientFlags, fromConfig, toConfig configfile.Sources, toURL string) error {
 	from, err := openMoveStore(ctx, fromConfig, true)
 	if err != nil {
 		return err

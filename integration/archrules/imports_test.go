@@ -31,7 +31,6 @@ var table = map[string][]string{
 	"metadata/peer":       {},
 	"metadata/planted":    {},
 	"metadata/varint":     {},
-	"metadata/textfile":   {},
 	"metadata/image":      {"metadata/command", "metadata/request", "metadata/varint"},
 	"metadata/catalog":    {"metadata/request", "metadata/varint"},
 	"metadata/command":    {"metadata/catalog", "metadata/request", "metadata/varint"},
@@ -79,6 +78,8 @@ var table = map[string][]string{
 	"tiering/recovery":      append([]string{"broker/replicas"}, archive...),
 	"tiering/sharing":       {"metadata/peer", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
+
+	"cmd/configfile": {},
 }
 
 var archive = []string{

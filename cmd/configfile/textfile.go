@@ -1,4 +1,4 @@
-package textfile
+package configfile
 
 import (
 	"bufio"
@@ -25,10 +25,17 @@ const (
 	markUTF32BE = "\x00\x00\xfe\xff"
 )
 
-// Decode returns the content of a text file as UTF-8. It also recognises UTF-16
+// Text decodes a text file to UTF-8 with \n as the line end. It also drops the
+// byte order marks that joining files leaves in the middle, and a final Ctrl-Z.
+func Text(data []byte) (string, error) {
+	data, err := decode(data)
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n", markUTF8, "").Replace(strings.TrimSuffix(string(data), "\x1a")), err
+}
+
+// decode returns the content of a text file as UTF-8. It also recognises UTF-16
 // without a byte order mark if the text starts with two ASCII characters. Any
 // other content is returned unchanged.
-func Decode(data []byte) ([]byte, error) {
+func decode(data []byte) ([]byte, error) {
 	head := string(data[:min(len(data), 4)])
 	var order unicode.Endianness
 	switch {

@@ -1,4 +1,4 @@
-package serve
+package configfile
 
 import (
 	"cmp"
@@ -10,8 +10,6 @@ import (
 
 	"github.com/magiconair/properties"
 	"golang.org/x/text/encoding/charmap"
-
-	"strandline/metadata/textfile"
 )
 
 // setting is one key of a configuration file.
@@ -47,10 +45,6 @@ func (l *loaded) readFile(name string) error {
 	return nil
 }
 
-// lineEnds normalises line ends. It also drops the byte order marks that remain
-// after files were concatenated.
-var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "")
-
 func parseFile(name string) ([]setting, error) {
 	var parse func(string) ([]setting, error)
 	switch ext := filepath.Ext(name); strings.ToLower(ext) {
@@ -67,16 +61,17 @@ func parseFile(name string) ([]setting, error) {
 // readSettings decodes a file and parses its text.
 func readSettings(name string, parse func(string) ([]setting, error)) ([]setting, error) {
 	data, err := os.ReadFile(name)
-	if err == nil {
-		data, err = textfile.Decode(data)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil && !utf8.Valid(data) {
-		data, err = charmap.Windows1252.NewDecoder().Bytes(data) // covers Latin-1, which Kafka reads
+	text, err := Text(data)
+	if err == nil && !utf8.ValidString(text) {
+		text, err = charmap.Windows1252.NewDecoder().String(text) // covers Latin-1, which Kafka reads
 	}
 	if err != nil {
 		return nil, err
 	}
-	return parse(lineEnds.Replace(string(data)))
+	return parse(text)
 }
 
 // parseProperties reads Java properties. It passes one entry at a time to the

@@ -1,9 +1,8 @@
-package serve
+package configfile
 
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -79,7 +78,7 @@ func emptyIsDoubtful(key string) bool {
 func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, error) {
 	l, err := s.load()
 	if err != nil {
-		return config.Broker{}, nil, nil, &ExitError{Code: ExitConfig, Err: err}
+		return config.Broker{}, nil, nil, err
 	}
 	flat := map[string]string{}
 	for k, p := range l.set {
@@ -88,17 +87,9 @@ func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, err
 	b, warnings, err := config.ParseBroker(flat)
 	warnings = append(warnings, l.warnings...)
 	if err != nil {
-		return b, warnings, l.set, &ExitError{Code: ExitConfig, Err: located(err, l.set)}
+		return b, warnings, l.set, located(err, l.set)
 	}
 	return b, warnings, l.set, nil
-}
-
-func logWarning(logger *slog.Logger, w config.Warning) {
-	message := "check this key"
-	if w.NoEffect {
-		message = "a key has no effect"
-	}
-	logger.Warn(message, "key", w.Key, "reason", w.Text)
 }
 
 // located adds to each error the file or environment variable that set its key.
@@ -117,4 +108,39 @@ func located(err error, set map[string]Property) error {
 		}
 	}
 	return err
+}
+
+// oldNames are the keys that speak for another one where it is not set.
+var oldNames = map[string]string{"log.dirs": "log.dir", "node.id": "broker.id"}
+
+// EffectiveKey is one line of --check-config.
+type EffectiveKey struct{ Key, Value, Source string }
+
+// Effective lists every key with the value that it has and where that comes
+// from. It touches nothing but the files that src names.
+func Effective(src Sources) ([]EffectiveKey, []config.Warning, error) {
+	broker, warnings, set, err := Parse(src)
+	if err != nil {
+		return nil, warnings, err
+	}
+	var keys []EffectiveKey
+	for _, v := range config.DescribeBroker(config.Layers{Static: broker.Static}) {
+		if v.Key.Effect != config.Effective && v.Source == config.SourceDefault {
+			continue
+		}
+		e := EffectiveKey{Key: v.Name, Value: v.Value, Source: "default"}
+		if p, ok := set[v.Name]; ok {
+			e.Source = p.Source
+		} else if p, ok := set[oldNames[v.Name]]; ok && p.Value != "" && p.Value != "-1" { // broker.id=-1 is none
+			e.Value, e.Source = p.Value, p.Source+", as "+oldNames[v.Name]
+		}
+		switch {
+		case v.Sensitive:
+			e.Value = "[hidden]"
+		case v.Null:
+			e.Value = "(none)"
+		}
+		keys = append(keys, e)
+	}
+	return keys, warnings, nil
 }
