@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/metadata/cluster"
+	"strandline/metadata/placement"
 )
+
+// placed is where one partition is, or is going.
+type placed struct {
+	topic     string
+	partition int32
+	leader    int32   // -1: none
+	replicas  []int32 // the target, if a move is running; the preferred leader first
+	isr       []int32
+	moving    bool
+}
+
+// lagging returns the replicas that are not in sync.
+func (p *placed) lagging() []int32 {
+	return slices.DeleteFunc(slices.Clone(p.replicas), func(id int32) bool { return slices.Contains(p.isr, id) })
+}
+
+// complete reports whether every replica is in its place and in sync with a leader.
+func (p *placed) complete() bool { return !p.moving && p.leader >= 0 && len(p.lagging()) == 0 }
 
 // layout is where all partitions of a cluster are.
 type layout struct {
@@ -68,6 +88,35 @@ func readLayout(ctx context.Context, conn *connection) (layout, error) {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 	})
 	return l, nil
+}
+
+// resize gives factor replicas to some of the layout's partitions. The seed is fixed, so
+// the same layout gives the same plan.
+func (l layout) resize(change []*placed, factor int) {
+	var brokers []placement.Broker
+	for _, id := range slices.Sorted(maps.Keys(l.racks)) {
+		brokers = append(brokers, placement.Broker{ID: cluster.BrokerID(id), Rack: l.racks[id], Running: true})
+	}
+	planner := placement.New(brokers, rand.New(rand.NewPCG(0, 0)))
+	for _, p := range l.partitions {
+		planner.Count(p.topic, convertIDs[cluster.BrokerID](p.replicas))
+	}
+	plan := make([]*placement.Partition, len(change))
+	for i, p := range change {
+		plan[i] = &placement.Partition{Topic: p.topic, Replicas: convertIDs[cluster.BrokerID](p.replicas), ISR: convertIDs[cluster.BrokerID](p.isr)}
+	}
+	planner.Resize(plan, factor)
+	for i, p := range change {
+		p.replicas = convertIDs[int32](plan[i].Replicas)
+	}
+}
+
+func convertIDs[To, From ~int32](ids []From) []To {
+	out := make([]To, len(ids))
+	for i, id := range ids {
+		out[i] = To(id)
+	}
+	return out
 }
 
 // resize is one run of topic alter --replication-factor.
@@ -144,7 +193,6 @@ func (r *resize) plan() (change []*placed, err error) {
 	}
 	r.failed = failures{}
 	factor := int(r.replication)
-	var others []*placed
 	for _, p := range r.last.partitions {
 		switch {
 		case !r.covers(p):
@@ -159,11 +207,9 @@ func (r *resize) plan() (change []*placed, err error) {
 			r.failed.add(p.topic, p.partition, &kafkaError{kafka: kerr.LeaderNotAvailable, sentence: "offline, and left as it is; see `strandline cluster status`"})
 		default:
 			change = append(change, p)
-			continue
 		}
-		others = append(others, p)
 	}
-	planReplicas(r.last.racks, change, others, factor)
+	r.last.resize(change, factor)
 	return change, nil
 }
 

@@ -80,7 +80,7 @@ func (c *Controller) checkReplicas(replicas []cluster.BrokerID) error {
 
 // placed chooses the replicas of new partitions. Brokers that are down get replicas
 // too, as in Kafka, but lead none.
-func (c *Controller) placed(existing []*image.Partition, partitions, replication int, load *load) ([]command.NewPartition, error) {
+func (c *Controller) placed(topic string, partitions, replication int, load *load) ([]command.NewPartition, error) {
 	brokers := c.img.Brokers()
 	started, expected := c.brokerCounts()
 	switch {
@@ -94,7 +94,7 @@ func (c *Controller) placed(existing []*image.Partition, partitions, replication
 			"The target replication factor of %d cannot be reached because only %d broker(s) are registered.", replication, len(brokers))
 	}
 	parts := make([]command.NewPartition, partitions)
-	for n, replicas := range load.place(existing, partitions, replication) {
+	for n, replicas := range load.planner().Place(topic, partitions, replication) {
 		parts[n], _ = c.newPartition(replicas, load) // the first replica is active
 	}
 	return parts, nil

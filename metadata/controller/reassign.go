@@ -127,7 +127,7 @@ func (d *draft) grow() {
 	if !d.pass.shouldGrow(d.topic, d.old) {
 		return
 	}
-	target := d.pass.load.extend(d.Replicas, d.pass.defaults.InternalReplication(d.topic.Name), (*image.Broker).Active)
+	target := d.pass.load.planner().Grow(d.topic.Name, d.Replicas, d.pass.defaults.InternalReplication(d.topic.Name))
 	if len(target) > len(d.Replicas) {
 		slices.Sort(target)
 		first := int(d.number) % len(target)

@@ -181,7 +181,7 @@ func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.N
 	if nt.Replication == -1 {
 		replication = c.defaults().Replication
 	}
-	parts, err := c.placed(nil, int(c.partitionCount(nt)), replication, load)
+	parts, err := c.placed(nt.Name, int(c.partitionCount(nt)), replication, load)
 	if err != nil {
 		return nil, request.Refuse(errors.Unwrap(err), "Unable to replicate the partition %d time(s): %v", replication, err)
 	}
@@ -289,7 +289,7 @@ func (c *Controller) morePartitions(mp request.MorePartitions, load *load) ([]co
 		}
 		parts, err = c.assigned(mp.Assignment, have, replication, load)
 	} else {
-		parts, err = c.placed(t.Partitions, additional, replication, load)
+		parts, err = c.placed(t.Name, additional, replication, load)
 	}
 	if err != nil {
 		return nil, err
