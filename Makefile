@@ -101,11 +101,11 @@ test-long-transactions: tools ## exactly once through 200 kills; seven client li
 	$(LONG) -timeout 30m -run ExactlyOnce ./integration/streams
 
 test-long-kill: ## kill -9 at named steps and at random, under load
-	$(LONG) -timeout 60m -run 'TestKill|TestCommitsSurviveKills|TestCrowd|TestDamagedFiles|TestHostile|TestOffsetsAreLinearizable' ./integration/cases
-	$(LONG) -timeout 10m -run TestCompressedBatches ./integration/conformance
+	$(LONG) -timeout 60m -skip 'Power|TestDiskErrors' ./integration/crashes
+	$(LONG) -timeout 30m -run 'TestHostile|TestCompressedBatches' ./integration/protocol ./integration/process
 
 test-long-power: ## power losses at random and directed points, on the disk in memory
-	$(LONG) -timeout 60m -run Power ./integration/cases ./broker/locallog
+	$(LONG) -timeout 60m -run Power ./integration/crashes ./broker/locallog
 
 test-long-tier: ## 2 GiB through MinIO and back, a 1 GiB segment, the store's failures
 	$(LONG) -timeout 60m ./integration/tier -skip 'TestTierOnEqualsTierOff|$(SOAK)'
@@ -118,7 +118,7 @@ test-long-soak: ## minutes of load on the cases of the tier
 	$(LONG) -timeout 120m -run '$(SOAK)' ./integration/tier
 
 test-long-groups: ## every client's group with the server killed ten times, and minutes of groups over a log that is compacted
-	$(LONG) -timeout 60m -run 'TestGroups$$|TestGroupsSurviveCompaction' ./integration/clients ./integration/cases
+	$(LONG) -timeout 60m -run 'TestGroups$$|TestGroupsSurviveCompaction' ./integration/clients ./integration/protocol
 
 test-long-clients: tools ## the other tests of clients and those of configuration keys, on the disk instead of in memory
 	$(LONG) -timeout 60m -skip 'TestGroups$$|EachBrokerIsKilled|CompactedLogs' ./integration/clients ./integration/configs
@@ -129,7 +129,7 @@ test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a ti
 
 test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
 	$(GO) test -count=1 -race -timeout 60m ./broker/... ./metadata/... ./tiering/...
-	$(LONG) -timeout 60m -run 'TestEveryCallMayFail|TestDiskErrors' ./tiering/sweep ./integration/cases
+	$(LONG) -timeout 60m -run 'TestEveryCallMayFail|TestDiskErrors' ./tiering/sweep ./integration/crashes
 
 test-long-terraform: tools ## the AWS examples with the real provider against moto, from apply to destroy; needs root
 	./integration/deploy/tools.sh terraform aws-provider moto

@@ -294,7 +294,7 @@ func commit(t *testing.T, raw *kit.Raw, group string) {
 
 // TestOffsetsNeverCommitted (WI-09): a partition without a commit has offset -1,
 // leader epoch -1, no metadata, and no error, for sarama's admin client.
-// TestGroups in integration/cases asks with every version of OffsetFetch.
+// TestGroups in integration/protocol asks with every version of OffsetFetch.
 func TestOffsetsNeverCommitted(t *testing.T) {
 	t.Parallel()
 	s := kit.Start(t, map[string]string{"offsets.topic.num.partitions": "3"})

@@ -29,7 +29,7 @@ Flags are those of go test, each one word; packages are its patterns, all where
 none is given:
 
   make test TESTFLAGS=./cmd/...
-  make test TESTFLAGS="-run=TestGroup ./integration/conformance"`
+  make test TESTFLAGS="-run=TestGroup ./integration/process"`
 
 // simulation only computes, so it gets half the processors while the clusters wait.
 // Its build has the planted bugs, which stay off except in the test that looks for them.
@@ -124,7 +124,7 @@ func testProduct(t *tally, flags, packages []string) bool {
 
 // longest are the packages that start first, so that none of them runs alone at
 // the end.
-var longest = []string{"integration/tier", "integration/cases", "integration/clients", "tiering/objstore/drivers"}
+var longest = []string{"integration/tier", "integration/protocol", "integration/clients", "tiering/objstore/drivers"}
 
 func longestFirst(packages []string) []string {
 	for _, name := range slices.Backward(longest) {
