@@ -26,19 +26,18 @@ import (
 // the leader where it is another; 11 knows TRANSACTION_ABORTABLE; 12 adds the partitions
 // to the transaction; 13 names topics by id.
 type production struct {
-	req      kmsg.ProduceRequest
-	resp     kmsg.ProduceResponse
-	waiting  []waiting
-	failed   bool
-	h        *Handler
-	listener string
+	req     kmsg.ProduceRequest
+	resp    kmsg.ProduceResponse
+	waiting []waiting
+	failed  bool
+	h       *Handler
+	call    call
 	// txn holds the transactional batches of a request with a transactional id.
 	txn map[cluster.TopicPartition]*txnBatch
 	// Set only for a deferred response.
-	header   wire.Request
 	deadline time.Time
-	// Of a request with batches that wait for disk space:
-	conn      *Conn
+	// holding: batches wait for disk space, at most until holdUntil.
+	holding   bool
 	holdUntil time.Time
 }
 
@@ -59,24 +58,24 @@ func (p *production) free() {
 	}
 	clear(p.waiting)
 	p.waiting = p.waiting[:0]
-	p.failed, p.conn, p.h = false, nil, nil
+	p.failed, p.holding, p.h = false, false, nil
 	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID, p.txn = nil, nil
-	p.header = wire.Request{}
+	p.call = call{}
 	productions.Put(p)
 }
 
-func (h *Handler) produce(ctx context.Context, c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
+func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred, error) {
 	if err := c.holds.throttle(ctx); err != nil {
 		return nil, err
 	}
 	p := productions.Get().(*production)
-	if err := h.decode(q, &p.req, true); err != nil {
+	if err := h.decode(&c.Request, &p.req, true); err != nil {
 		p.free()
 		return nil, err
 	}
-	p.h, p.listener = h, c.Listener
+	p.h, p.call = h, c
 	img := h.cfg.Cluster.Image()
 	if p.req.TransactionID != nil {
 		h.verifyTxn(ctx, p, img)
@@ -95,13 +94,13 @@ func (h *Handler) produce(ctx context.Context, c *Conn, q *wire.Request, out *wi
 		return nil, nil
 	}
 	if len(p.waiting) == 0 && len(held) == 0 {
-		p.respond(out, q)
+		p.respond(out)
 		p.free()
 		return nil, nil
 	}
-	p.detach(q)
+	p.detach()
 	if len(held) > 0 {
-		p.conn, p.holdUntil = c, time.Now().Add(holdFor(time.Until(p.deadline)))
+		p.holding, p.holdUntil = true, time.Now().Add(holdFor(time.Until(p.deadline)))
 		c.holds.add(h, held)
 	}
 	return p, nil

@@ -158,7 +158,7 @@ func (q *holds) refuseLocked() {
 
 // awaitRoom returns when all held batches of p are appended or refused.
 func (p *production) awaitRoom(ctx context.Context) {
-	q := &p.conn.holds
+	q := &p.call.holds
 	giveUp := time.NewTimer(time.Until(p.holdUntil))
 	defer giveUp.Stop()
 	tick := time.NewTicker(holdRetryEvery)
@@ -169,7 +169,7 @@ func (p *production) awaitRoom(ctx context.Context) {
 			q.retry()
 			continue
 		case <-giveUp.C:
-		case <-p.conn.Draining:
+		case <-p.call.Draining:
 		case <-ctx.Done():
 		}
 		q.refuse()

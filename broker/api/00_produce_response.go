@@ -13,7 +13,8 @@ import (
 )
 
 // respond writes the response, with errors in the form that its version has.
-func (p *production) respond(out *wire.Out, q *wire.Request) {
+func (p *production) respond(out *wire.Out) {
+	q := &p.call.Request
 	for i := range p.resp.Topics {
 		t := &p.resp.Topics[i]
 		for j := range t.Partitions {
@@ -44,7 +45,7 @@ func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.Produ
 			return
 		}
 	}
-	if e, ok := endpointOf(img, leader.Leader, p.listener); ok {
+	if e, ok := endpointOf(img, leader.Leader, p.call.Listener); ok {
 		b := kmsg.NewProduceResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = e.id, e.host, e.port, e.rack
 		p.resp.Brokers = append(p.resp.Brokers, b)
@@ -52,19 +53,18 @@ func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.Produ
 }
 
 // detach makes the response independent of the frame.
-func (p *production) detach(q *wire.Request) {
+func (p *production) detach() {
 	for i := range p.resp.Topics {
 		p.resp.Topics[i].Topic = strings.Clone(p.resp.Topics[i].Topic)
 	}
-	p.header = *q
-	p.header.ClientID, p.header.Body = nil, nil
+	p.call.detach()
 	p.deadline = time.Now().Add(time.Duration(max(p.req.TimeoutMillis, 0)) * time.Millisecond)
 }
 
 // Complete waits for the appends to be as durable as the request asks, each
 // until the request's timeout.
 func (p *production) Complete(ctx context.Context, out *wire.Out) error {
-	if p.conn != nil {
+	if p.holding {
 		p.awaitRoom(ctx)
 	}
 	defer p.free()
@@ -81,13 +81,13 @@ func (p *production) Complete(ctx context.Context, out *wire.Out) error {
 			timedOut(result)
 		}
 	}
-	p.respond(out, &p.header)
+	p.respond(out)
 	return nil
 }
 
 // Ready reports whether every append has its outcome.
 func (p *production) Ready() bool {
-	return p.conn == nil && !slices.ContainsFunc(p.waiting, waiting.pending)
+	return !p.holding && !slices.ContainsFunc(p.waiting, waiting.pending)
 }
 
 func (w waiting) pending() bool {
@@ -130,7 +130,7 @@ func (p *production) awaitAcks(ctx context.Context) error {
 // cut off learns of no successor, and its client would wait for the request's timeout.
 func (p *production) forlorn(w waiting) bool {
 	to := &p.resp.Topics[w.topic]
-	topic, code := topicFor(p.h.cfg.Cluster.Image(), p.header.Version >= 13, to.Topic, to.TopicID)
+	topic, code := topicFor(p.h.cfg.Cluster.Image(), p.call.Version >= 13, to.Topic, to.TopicID)
 	return code == codeNone && p.h.deposed(topic, to.Partitions[w.partition].Partition)
 }
 
@@ -152,8 +152,8 @@ func timedOut(result *kmsg.ProduceResponseTopicPartition) {
 
 // Abandon drops the response; the appends stay, held batches are dropped.
 func (p *production) Abandon() {
-	if p.conn != nil {
-		p.conn.holds.refuse()
+	if p.holding {
+		p.call.holds.refuse()
 	}
 	p.free()
 }

@@ -27,8 +27,7 @@ const remoteGrace = 10 * time.Millisecond
 // 15 moves the replica id into a tag, 16 names the leader where it is another.
 type fetching struct {
 	h        *Handler
-	header   wire.Request
-	listener string
+	call     call
 	req      kmsg.FetchRequest
 	img      *image.Image
 	code     int16 // of the whole request
@@ -41,9 +40,6 @@ type fetching struct {
 	remote   bool // parts wait for the remote tier
 	doubtful bool // parts wait for confirmRange
 	deadline time.Time
-	draining <-chan struct{}
-
-	remoteTurn *remoteTurn // of the connection
 }
 
 var fetchings = sync.Pool{New: func() any { return new(fetching) }}
@@ -87,16 +83,14 @@ func (p *fetchPart) readsRemote() bool {
 	return p.result.Remote && p.code == codeNone && (p.read.MaxBytes > 0 || p.read.MinOneBatch)
 }
 
-func (h *Handler) fetch(c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
+func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (Deferred, error) {
 	f := fetchings.Get().(*fetching)
-	f.h, f.listener, f.draining, f.img = h, c.Listener, c.Draining, h.cfg.Cluster.Image()
-	f.remoteTurn = &c.remoteTurn
-	if err := h.decode(q, &f.req, false); err != nil {
+	f.h, f.call, f.img = h, c, h.cfg.Cluster.Image()
+	if err := h.decode(&c.Request, &f.req, false); err != nil {
 		f.free()
 		return nil, err
 	}
-	f.header = *q
-	f.header.ClientID, f.header.Body = nil, nil
+	f.call.detach()
 	if f.prepare(); f.code != codeNone {
 		f.write(out)
 		f.free()
@@ -315,7 +309,7 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 		case <-turnBegun:
 		case <-timer.C:
 			f.deadline = time.Time{} // answer with the data at hand
-		case <-f.draining:
+		case <-f.call.Draining:
 			f.deadline = time.Time{}
 		case <-ctx.Done():
 			return ctx.Err()

@@ -27,7 +27,7 @@ func (f *fetching) readRemoteWithinLimit(ctx context.Context) (begun <-chan stru
 			wanted += max(p.read.MaxBytes, 1)
 		}
 	}
-	limit, held := f.h.cfg.RemoteFetchLimit, f.remoteTurn
+	limit, held := f.h.cfg.RemoteFetchLimit, &f.call.remoteTurn
 	if held.turn == nil {
 		turn := limit.TakeSlice(int64(wanted))
 		held.turn, held.stop = turn, context.AfterFunc(ctx, func() { turn.Settle(0) })
@@ -82,7 +82,7 @@ func (f *fetching) remoteBytes() (bytes int64) {
 
 // settleRemote ends the connection's turn if the response has remote data.
 func (f *fetching) settleRemote() {
-	held := f.remoteTurn
+	held := &f.call.remoteTurn
 	if held.turn == nil {
 		return
 	}

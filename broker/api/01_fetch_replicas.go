@@ -40,7 +40,7 @@ func (f *fetching) redirects(p *fetchPart) bool {
 		if !ok || !b.Active() || b.Rack != f.req.Rack {
 			continue
 		}
-		if _, ok := endpointOn(b, f.listener); ok {
+		if _, ok := endpointOn(b, f.call.Listener); ok {
 			r.Release()
 			*r = partition.ReadResult{HighWatermark: r.HighWatermark, LastStableOffset: r.LastStableOffset, LogStartOffset: r.LogStartOffset}
 			p.redirect = b

@@ -13,7 +13,7 @@ import (
 // records are file regions. It takes over every region (A1).
 func (f *fetching) write(out *wire.Out) {
 	e := fetchEncoder{f: f, out: out, version: f.req.Version, flexible: f.req.Version >= 12}
-	out.Begin(f.header.CorrelationID, e.flexible)
+	out.Begin(f.call.CorrelationID, e.flexible)
 	if e.version >= 1 {
 		e.int32(0) // throttle
 	}
@@ -226,7 +226,7 @@ func (e *fetchEncoder) leaders() {
 	}
 	var found []endpoint
 	for _, id := range e.others {
-		if b, ok := endpointOf(e.f.img, id, e.f.listener); ok {
+		if b, ok := endpointOf(e.f.img, id, e.f.call.Listener); ok {
 			found = append(found, b)
 		}
 	}

@@ -20,7 +20,7 @@ const lookupsAtOnce = 8
 // Versions: 0 answers with a list of offsets and knows no time index; 2 adds the isolation level, 4 leader epochs, 7 the maximum
 // timestamp (-3), 8 the earliest local offset (-4), 9 the last tiered one (-5),
 // 10 a timeout, 11 the earliest not uploaded (-6).
-func (h *Handler) listOffsets(ctx context.Context, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
+func (h *Handler) listOffsets(ctx context.Context, _ call, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	wait := req.TimeoutMillis
 	if req.Version < 10 {
 		wait = 0 // this version has no timeout field; ignore the decoder's default

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"maps"
 	"sync"
 	"time"
@@ -26,11 +27,11 @@ const (
 // Versions: 0 has no null list, empty means all; 1 to 9 take null for all; 4
 // adds whether to create; 8 to 10 the cluster's operations; 10 topic ids, which
 // 12 may ask by; 13 a top-level code.
-func (h *Handler) metadata(c *Conn, clientID []byte, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
+func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrMetadataResponse()
 	for _, b := range img.Brokers() {
-		if e, ok := endpointOn(b, c.Listener); ok && h.listsBroker(img, b, clientID) {
+		if e, ok := endpointOn(b, c.Listener); ok && h.listsBroker(img, b, c.ClientID) {
 			m := kmsg.NewMetadataResponseBroker()
 			m.NodeID, m.Host, m.Port, m.Rack = e.id, e.host, e.port, e.rack
 			resp.Brokers = append(resp.Brokers, m)
@@ -47,14 +48,14 @@ func (h *Handler) metadata(c *Conn, clientID []byte, req *kmsg.MetadataRequest) 
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
 		for t := range img.Topics() {
-			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
+			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c.Conn, req))
 		}
 		return resp
 	}
 	if req.Version < 12 && byID(req) {
 		return refuseIDs(req)
 	}
-	h.describeAsked(img, c, req, resp)
+	h.describeAsked(img, c.Conn, req, resp)
 	return resp
 }
 

@@ -18,7 +18,7 @@ import (
 // member; 1 alone has times of the commit, which nothing uses any more; 2 to 4 say
 // how long to keep the offsets; 6 adds leader epochs, 7 static members, 9 member
 // epochs of KIP-848 groups, 10 names topics by id.
-func (h *Handler) offsetCommit(ctx context.Context, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+func (h *Handler) offsetCommit(ctx context.Context, _ call, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	byID := req.Version >= 10
 	resp := kmsg.NewPtrOffsetCommitResponse()

@@ -18,7 +18,7 @@ import (
 // partitions; 2 can ask for all offsets; 5 adds leader epochs; 7 may refuse what
 // an open transaction is about to change; 8 asks for several groups; 9 says which
 // member of a KIP-848 group asks; 10 names topics by id.
-func (h *Handler) offsetFetch(ctx context.Context, req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
+func (h *Handler) offsetFetch(ctx context.Context, _ call, req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version >= 8 {

@@ -30,7 +30,7 @@ const (
 //
 // Versions: 1 asks for a transactional id too, 4 for many keys, 6 for share
 // groups. Share groups are not there yet.
-func (h *Handler) findCoordinator(ctx context.Context, c *Conn, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
+func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoordinatorRequest) *kmsg.FindCoordinatorResponse {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	kind := req.CoordinatorType
 	if req.Version < 1 {
@@ -91,7 +91,7 @@ func coordinatorText(code int16) *string {
 var nowhere = endpoint{id: int32(cluster.NoBroker), port: -1}
 
 // coordinatorOf finds the coordinator of one key.
-func (h *Handler) coordinatorOf(img *image.Image, c *Conn, kind int8, key string) (endpoint, int16) {
+func (h *Handler) coordinatorOf(img *image.Image, c call, kind int8, key string) (endpoint, int16) {
 	topic := groupsTopic
 	switch kind {
 	case coordinatorGroup:
@@ -108,7 +108,7 @@ func (h *Handler) coordinatorOf(img *image.Image, c *Conn, kind int8, key string
 		return nowhere, codeCoordinatorNotAvailable
 	}
 	p := t.Partitions[cluster.CoordinatorPartition(key, int32(len(t.Partitions)))]
-	leader, code := h.leaderOn(c, img, p)
+	leader, code := h.leaderOn(c.Conn, img, p)
 	if code != codeNone {
 		return nowhere, codeCoordinatorNotAvailable
 	}

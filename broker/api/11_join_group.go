@@ -18,7 +18,8 @@ import (
 // Versions: 1 has a rebalance timeout; 4 makes new members join again with the id
 // that they are given (KIP-394); 5 adds static members, 8 a reason; a leader of
 // version 9 may be told to keep the assignment.
-func (h *Handler) joinGroup(ctx context.Context, client group.Client, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
+func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
+	client := c.client()
 	join := group.JoinRequest{
 		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), RequireMemberID: req.Version >= 4, CanSkipAssignment: req.Version >= 9,
 		NewMemberID: group.NewMemberID(client.ID, textOf(req.InstanceID), randomText()), Client: client, ProtocolType: req.ProtocolType,

@@ -11,7 +11,7 @@ import (
 
 // heartbeat keeps the session of a member of a classic group. While the
 // coordinator is loading nothing is known against the member: it gets no error.
-func (h *Handler) heartbeat(ctx context.Context, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
+func (h *Handler) heartbeat(ctx context.Context, _ call, req *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := kmsg.NewPtrHeartbeatResponse()
 	err := h.cfg.Groups.Heartbeat(ctx, req.Group, group.HeartbeatRequest{
 		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), Generation: req.Generation,

@@ -13,7 +13,7 @@ import (
 //
 // Versions: before 3 it is one member, whose error is that of the response; 3
 // names several, also static ones by their instance id; 5 adds reasons.
-func (h *Handler) leaveGroup(ctx context.Context, req *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupResponse {
+func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupResponse {
 	leave := group.LeaveRequest{Members: make([]group.LeavingMember, 0, max(1, len(req.Members)))}
 	if req.Version < 3 {
 		leave.Members = append(leave.Members, group.LeavingMember{MemberID: req.MemberID})

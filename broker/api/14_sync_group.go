@@ -13,7 +13,7 @@ import (
 // sent all of them.
 //
 // Versions: 3 adds static members; 5 must say which protocol the member follows.
-func (h *Handler) syncGroup(ctx context.Context, req *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
+func (h *Handler) syncGroup(ctx context.Context, _ call, req *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 	resp := kmsg.NewPtrSyncGroupResponse()
 	resp.MemberAssignment = []byte{}
 	if req.Version >= 5 && (textOf(req.ProtocolType) == "" || textOf(req.Protocol) == "") {

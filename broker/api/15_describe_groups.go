@@ -14,7 +14,7 @@ import (
 //
 // Versions: a group that is not there is Dead, and from 6 on an error; 3 can ask
 // what the client may do, which is everything.
-func (h *Handler) describeGroups(ctx context.Context, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
+func (h *Handler) describeGroups(ctx context.Context, _ call, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
 	eachGroup(len(req.Groups), func(i int) {

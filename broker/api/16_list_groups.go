@@ -11,7 +11,7 @@ import (
 // listGroups lists the groups that this broker coordinates.
 //
 // Versions: 4 filters by state (KIP-518), 5 by type (KIP-848).
-func (h *Handler) listGroups(ctx context.Context, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
+func (h *Handler) listGroups(ctx context.Context, _ call, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	var filter group.ListFilter
 	for _, s := range req.StatesFilter {
 		filter.States = append(filter.States, group.ParseState(s))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"regexp"
 	"slices"
 
@@ -15,34 +16,23 @@ import (
 // softwareName matches a valid client software name (KIP-511).
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
-// apiVersions answers with the version table. A version from the future is
-// answered in version 0 with code 35 and the range of this API, so that the
-// client can ask again on the same connection.
-func (h *Handler) apiVersions(q *wire.Request, out *wire.Out) error {
+// apiVersions answers with the table of APIs.
+func (h *Handler) apiVersions(_ context.Context, _ call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	if api, _ := wire.Lookup(q.Key); q.Version < api.Min || q.Version > api.Max {
-		old := *q
-		old.Version = 0
-		resp.ErrorCode = codeUnsupportedVersion
-		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: api.Key, MinVersion: api.Advertised(h.cfg.Broker.LegacyClients), MaxVersion: api.Max}}
-		h.cfg.Errors.add(q.Key, resp.ErrorCode)
-		respond(out, &old, resp)
-		return nil
-	}
-	if err := wire.CheckShape(q); err != nil {
-		return err
-	}
-	req := kmsg.NewPtrApiVersionsRequest()
-	if err := h.decode(q, req, false); err != nil {
-		return err
-	}
-	resp.ErrorCode = h.checkClient(req)
-	if resp.ErrorCode == codeNone {
+	if resp.ErrorCode = h.checkClient(req); resp.ErrorCode == codeNone {
 		h.describeVersions(resp, req.Version)
 	}
+	return resp
+}
+
+// refuseVersion answers ApiVersions of an unknown version in version 0, with code 35
+// and the range of this API, so that the client can ask again on the same connection.
+func (h *Handler) refuseVersion(api *wire.API, q *wire.Request, out *wire.Out) {
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.ErrorCode = codeUnsupportedVersion
+	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: api.Key, MinVersion: api.Advertised(h.cfg.Broker.LegacyClients), MaxVersion: api.Max}}
 	h.cfg.Errors.add(q.Key, resp.ErrorCode)
-	respond(out, q, resp)
-	return nil
+	respond(out, &wire.Request{Key: q.Key, CorrelationID: q.CorrelationID}, resp)
 }
 
 func (h *Handler) checkClient(req *kmsg.ApiVersionsRequest) int16 {
@@ -65,7 +55,7 @@ func (h *Handler) checkClient(req *kmsg.ApiVersionsRequest) int16 {
 }
 
 func (h *Handler) describeVersions(resp *kmsg.ApiVersionsResponse, version int16) {
-	for _, a := range wire.Supported() {
+	for _, a := range Supported() {
 		resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: a.Key, MinVersion: a.Advertised(h.cfg.Broker.LegacyClients), MaxVersion: a.Max})
 	}
 	img := h.cfg.Cluster.Image()

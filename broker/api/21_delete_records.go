@@ -14,7 +14,7 @@ const deletionsAtOnce = 256
 
 // deleteRecords moves log start offsets forward. An answer means that the new
 // one is durable.
-func (h *Handler) deleteRecords(ctx context.Context, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
+func (h *Handler) deleteRecords(ctx context.Context, _ call, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	img := h.cfg.Cluster.Image()

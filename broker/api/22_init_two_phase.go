@@ -13,19 +13,22 @@ import (
 // twoPhaseVersion is the version of InitProducerId that can ask for two-phase commit.
 const twoPhaseVersion = 6
 
-// initTwoPhase serves that version, and refuses its two options with Kafka's codes.
+// initProducerIDOrTwoPhase also serves that version, and refuses its two options with Kafka's codes.
 // kmsg lacks the version, so the fields that it adds to version 5 are coded here.
-// wire.CheckShape has checked the lengths.
-func (h *Handler) initTwoPhase(ctx context.Context, q *wire.Request, out *wire.Out) error {
+// Serve has checked the lengths.
+func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wire.Out) (Deferred, error) {
+	if c.Version != twoPhaseVersion {
+		return answer((*Handler).initProducerID)(h, ctx, c, out)
+	}
 	const timeoutAndProducerBytes, noTags = 4 + 8 + 2, 0
-	idBytes, at := binary.Uvarint(q.Body) // plus one; 0 is null
+	idBytes, at := binary.Uvarint(c.Body) // plus one; 0 is null
 	at += max(int(idBytes)-1, 0) + timeoutAndProducerBytes
-	twoPhase, keepPrepared := q.Body[at] != 0, q.Body[at+1] != 0
+	twoPhase, keepPrepared := c.Body[at] != 0, c.Body[at+1] != 0
 
-	older, req := *q, kmsg.NewPtrInitProducerIDRequest()
-	older.Version, older.Body = twoPhaseVersion-1, append(q.Body[:at:at], noTags)
+	older, req := c.Request, kmsg.NewPtrInitProducerIDRequest()
+	older.Version, older.Body = twoPhaseVersion-1, append(c.Body[:at:at], noTags)
 	if err := h.decode(&older, req, false); err != nil {
-		return err
+		return nil, err
 	}
 	resp := &kmsg.InitProducerIDResponse{ProducerID: int64(cluster.NoProducerID), ProducerEpoch: int16(cluster.NoProducerEpoch)}
 	switch transactional := req.TransactionalID != nil && *req.TransactionalID != ""; {
@@ -34,11 +37,11 @@ func (h *Handler) initTwoPhase(ctx context.Context, q *wire.Request, out *wire.O
 	case transactional && keepPrepared:
 		resp.ErrorCode = codeUnsupportedVersion
 	default:
-		resp = h.initProducerID(ctx, req)
+		resp = h.initProducerID(ctx, c, req)
 	}
 	h.cfg.Errors.addResponse(resp)
 	respond(out, &older, twoPhaseResponse{resp})
-	return nil
+	return nil, nil
 }
 
 // twoPhaseResponse adds the producer of a kept transaction, which is always none.

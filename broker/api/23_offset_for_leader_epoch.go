@@ -11,7 +11,7 @@ import (
 // offsetForLeaderEpoch tells where leader epochs ended.
 //
 // Versions: 3 adds the replica, which changes nothing here.
-func (h *Handler) offsetForLeaderEpoch(_ context.Context, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+func (h *Handler) offsetForLeaderEpoch(_ context.Context, _ call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range req.Topics {

@@ -16,7 +16,7 @@ import (
 //
 // Versions: 2 knows PRODUCER_FENCED. 4 is the form for brokers, with many
 // transactions that can also be just verified; ours use package txnroute instead.
-func (h *Handler) addPartitionsToTxn(ctx context.Context, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+func (h *Handler) addPartitionsToTxn(ctx context.Context, _ call, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version >= 4 {
 		ctx, cancel := h.withTimeout(ctx, 0)

@@ -13,7 +13,7 @@ import (
 // It creates that topic if necessary, because the partition depends on its size.
 //
 // Versions: 2 knows PRODUCER_FENCED.
-func (h *Handler) addOffsetsToTxn(ctx context.Context, req *kmsg.AddOffsetsToTxnRequest) *kmsg.AddOffsetsToTxnResponse {
+func (h *Handler) addOffsetsToTxn(ctx context.Context, _ call, req *kmsg.AddOffsetsToTxnRequest) *kmsg.AddOffsetsToTxnResponse {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	t, ok := h.awaitInternalTopic(ctx, groupsTopic, groupsTopicFor)
 	if !ok {

@@ -12,7 +12,7 @@ import (
 //
 // Versions: 2 knows PRODUCER_FENCED. 5 follows transaction version 2, whatever the
 // cluster's feature says, and returns the next epoch.
-func (h *Handler) endTxn(ctx context.Context, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
+func (h *Handler) endTxn(ctx context.Context, _ call, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
 	version := int16(0)
 	if req.Version >= 5 {
 		version = txn.Version2

@@ -13,7 +13,7 @@ import (
 // Coordinators use broker/txnroute instead.
 //
 // Versions: 2 adds the transaction version.
-func (h *Handler) writeTxnMarkers(ctx context.Context, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
+func (h *Handler) writeTxnMarkers(ctx context.Context, _ call, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()

@@ -15,7 +15,7 @@ import (
 //
 // Versions: 2 adds leader epochs, 3 the group's member, 4 TRANSACTION_ABORTABLE; 5 adds
 // the group to the transaction by itself; 6 names topics by id.
-func (h *Handler) txnOffsetCommit(ctx context.Context, req *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
+func (h *Handler) txnOffsetCommit(ctx context.Context, _ call, req *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), Generation: req.Generation, Retention: -1}

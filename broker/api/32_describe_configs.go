@@ -16,7 +16,7 @@ import (
 // values and where these come from.
 //
 // Versions: 1 has synonyms, 3 types and documentation.
-func (h *Handler) describeConfigs(_ context.Context, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (h *Handler) describeConfigs(_ context.Context, _ call, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {

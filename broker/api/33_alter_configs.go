@@ -11,7 +11,7 @@ import (
 
 // alterConfigs replaces all overrides of topics and brokers, each resource on
 // its own.
-func (h *Handler) alterConfigs(ctx context.Context, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
+func (h *Handler) alterConfigs(ctx context.Context, _ call, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))
 	for i := range req.Resources {

@@ -14,7 +14,7 @@ import (
 //
 // Versions: 3 has a code for the whole, 4 the size of the file systems, 5 whether
 // a directory takes new replicas, which all of ours do.
-func (h *Handler) describeLogDirs(_ context.Context, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
+func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	asked := map[string][]int32{}
 	for i := range req.Topics {

@@ -30,7 +30,7 @@ func eachGroup(n int, fn func(i int)) {
 }
 
 // deleteGroups deletes empty groups with their offsets, each on its own.
-func (h *Handler) deleteGroups(ctx context.Context, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
+func (h *Handler) deleteGroups(ctx context.Context, _ call, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	seen := map[string]bool{}
 	for _, id := range req.Groups {

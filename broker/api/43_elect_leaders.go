@@ -15,7 +15,7 @@ import (
 // partitions, and the answer then leaves out those that needed no election.
 //
 // Versions: 1 adds the kind of election and an error code for the whole request.
-func (h *Handler) electLeaders(ctx context.Context, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (h *Handler) electLeaders(ctx context.Context, _ call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrElectLeadersResponse()

@@ -11,7 +11,7 @@ import (
 
 // incrementalAlterConfigs changes the overrides of topics and brokers, each
 // resource on its own, all of its keys or none.
-func (h *Handler) incrementalAlterConfigs(ctx context.Context, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+func (h *Handler) incrementalAlterConfigs(ctx context.Context, _ call, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))
 	for i := range req.Resources {

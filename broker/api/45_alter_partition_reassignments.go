@@ -12,7 +12,7 @@ import (
 // cancel a move.
 //
 // Versions: 1 can forbid a change of the number of replicas.
-func (h *Handler) alterReassignments(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
+func (h *Handler) alterReassignments(ctx context.Context, _ call, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()

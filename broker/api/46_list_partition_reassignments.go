@@ -10,7 +10,7 @@ import (
 
 // listReassignments lists the running moves; null topics mean all. Unknown topics
 // and partitions are left out.
-func (h *Handler) listReassignments(ctx context.Context, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
+func (h *Handler) listReassignments(ctx context.Context, _ call, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()

@@ -10,7 +10,7 @@ import (
 
 // offsetDelete deletes offsets that a group has committed (KIP-496), those of
 // topics that its members read apart.
-func (h *Handler) offsetDelete(ctx context.Context, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
+func (h *Handler) offsetDelete(ctx context.Context, _ call, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	var asked group.OffsetDeleteRequest

@@ -19,7 +19,7 @@ const metadataTopic = "__cluster_metadata"
 // describeQuorum describes the metadata quorum.
 //
 // Versions: 1 adds times, 2 directories, texts and the voters' endpoints.
-func (h *Handler) describeQuorum(_ context.Context, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
+func (h *Handler) describeQuorum(_ context.Context, _ call, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if req.Version >= 2 {
 		resp.ErrorMessage = kmsg.StringPtr("")

@@ -13,7 +13,7 @@ import (
 //
 // Versions: 0 only raises levels, 1 names the direction and may validate only,
 // 2 has no results of single features.
-func (h *Handler) updateFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
+func (h *Handler) updateFeatures(ctx context.Context, _ call, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	update := request.UpdateFeatures{ValidateOnly: req.ValidateOnly}
 	for i := range req.FeatureUpdates {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,11 +16,12 @@ const (
 // describeCluster lists the brokers.
 //
 // Versions: 1 asks for brokers or controllers, 2 for fenced brokers too.
-func (h *Handler) describeCluster(c *Conn, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
+func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType, resp.ControllerID = brokerEndpoints, -1
 	resp.ClusterAuthorizedOperations = notAsked
+	h.addPage(ctx, req, resp)
 	switch req.EndpointType {
 	case brokerEndpoints:
 	case controllerEndpoints:

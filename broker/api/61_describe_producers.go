@@ -8,7 +8,7 @@ import (
 
 // describeProducers lists the producers that this broker's replicas remember. Followers
 // answer too, which kafka-transactions find-hanging --broker-id relies on.
-func (h *Handler) describeProducers(_ context.Context, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+func (h *Handler) describeProducers(_ context.Context, _ call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	img := h.cfg.Cluster.Image()
 	for i := range req.Topics {

@@ -10,7 +10,7 @@ import (
 )
 
 // unregisterBroker forgets a broker that does not run.
-func (h *Handler) unregisterBroker(ctx context.Context, req *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
+func (h *Handler) unregisterBroker(ctx context.Context, _ call, req *kmsg.UnregisterBrokerRequest) *kmsg.UnregisterBrokerResponse {
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 
 // describeTransactions shows transactional ids that this broker coordinates. A
 // decided transaction lists all its partitions until it is complete.
-func (h *Handler) describeTransactions(ctx context.Context, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
+func (h *Handler) describeTransactions(ctx context.Context, _ call, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrDescribeTransactionsResponse()

@@ -14,7 +14,7 @@ import (
 // listTransactions lists the transactional ids that this broker coordinates.
 //
 // Versions: 1 filters by duration (KIP-994), 2 by a pattern of the whole id (KIP-1152).
-func (h *Handler) listTransactions(ctx context.Context, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+func (h *Handler) listTransactions(ctx context.Context, _ call, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	filter, unknown, err := transactionFilter(req)
 	if err != nil {

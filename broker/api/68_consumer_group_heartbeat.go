@@ -22,9 +22,9 @@ func (h *Handler) consumerProtocol() bool {
 //
 // Versions: members of 0 may join without an id and are given one; 1 makes its
 // own, and adds regular expressions.
-func (h *Handler) consumerGroupHeartbeat(ctx context.Context, client group.Client, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
 	beat := group.ConsumerHeartbeatRequest{
-		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), MemberEpoch: req.MemberEpoch, Client: client, RackID: req.RackID,
+		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), MemberEpoch: req.MemberEpoch, Client: c.client(), RackID: req.RackID,
 		RebalanceTimeout: -1, SubscribedTopics: req.SubscribedTopicNames, SubscribedRegex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
 	}
 	if req.RebalanceTimeoutMillis >= 0 {

@@ -12,7 +12,7 @@ import (
 // consumerGroupDescribe shows KIP-848 groups with their members.
 //
 // Versions: 1 tells which protocol each member speaks.
-func (h *Handler) consumerGroupDescribe(ctx context.Context, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
+func (h *Handler) consumerGroupDescribe(ctx context.Context, _ call, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	served := h.consumerProtocol()

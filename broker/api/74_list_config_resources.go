@@ -15,7 +15,7 @@ var resourceKinds = []int8{int8(request.GroupResource), 16, 8, int8(kmsg.ConfigR
 // listConfigResources lists the resources that have configurations.
 //
 // Versions: 0 asks for client metrics.
-func (h *Handler) listConfigResources(_ context.Context, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
+func (h *Handler) listConfigResources(_ context.Context, _ call, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	asked := map[int8]bool{}
 	for _, kind := range req.ResourceTypes {

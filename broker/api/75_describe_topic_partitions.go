@@ -12,7 +12,7 @@ import (
 
 // describeTopicPartitions lists topics page by page, ordered by name, with their
 // eligible leader replicas.
-func (h *Handler) describeTopicPartitions(_ context.Context, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
+func (h *Handler) describeTopicPartitions(_ context.Context, _ call, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	from, first := "", int32(0)

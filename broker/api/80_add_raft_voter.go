@@ -17,7 +17,7 @@ import (
 // the listeners may be left out, since the observer has registered both.
 //
 // Versions: 1 may ask for an answer before the commit. It still comes after it.
-func (h *Handler) addRaftVoter(ctx context.Context, req *kmsg.AddRaftVoterRequest) *kmsg.AddRaftVoterResponse {
+func (h *Handler) addRaftVoter(ctx context.Context, _ call, req *kmsg.AddRaftVoterRequest) *kmsg.AddRaftVoterResponse {
 	add := request.AddVoter{Node: cluster.BrokerID(req.VoterID), Directory: req.VoterDirectoryID}
 	for i, l := range req.Listeners {
 		if i == 0 || slices.Index(h.cfg.Broker.ControllerListeners, strings.ToUpper(l.Name)) == 0 {

@@ -12,7 +12,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
-	"strandline/broker/wire"
+	"strandline/broker/api"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -32,9 +32,9 @@ func TestApiVersions(t *testing.T) {
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "kgo", "1.2.3-rc1"
 		resp := ask[*kmsg.ApiVersionsResponse](c, req, version)
 		require.Zero(t, resp.ErrorCode)
-		require.Len(t, resp.ApiKeys, len(wire.Supported()))
+		require.Len(t, resp.ApiKeys, len(api.Supported()))
 		for i, a := range resp.ApiKeys {
-			row := wire.Supported()[i]
+			row := api.Supported()[i]
 			require.Equal(t, []int16{row.Key, row.AdvertisedMin, row.Max}, []int16{a.ApiKey, a.MinVersion, a.MaxVersion})
 		}
 		if version >= 3 {

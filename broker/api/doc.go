@@ -1,5 +1,7 @@
 // Package api answers Kafka requests: one file per API key, named after it. It
-// decodes a request, asks its collaborators, and encodes the response.
+// decodes a request, asks its collaborators, and encodes the response. table.go lists
+// every API once, with its versions, its shape and its handler. Each handler gets a
+// call: the request with its connection.
 //
 // Owns: the meaning of each request, the mapping of errors to Kafka codes (in
 // codes.go), the ports that it needs of the replicas hosted here (Replicas,

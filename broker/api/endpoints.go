@@ -6,7 +6,6 @@ import (
 	"unsafe"
 
 	"strandline/broker/group"
-	"strandline/broker/wire"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -42,14 +41,14 @@ func endpointOn(b *image.Broker, listener string) (endpoint, bool) {
 	return endpoint{}, false
 }
 
-// clientOf identifies a request's sender, with the address formatted as Java
+// client identifies a request's sender, with the address formatted as Java
 // does.
-func clientOf(c *Conn, q *wire.Request) group.Client {
+func (c call) client() group.Client {
 	host, _, err := net.SplitHostPort(c.Remote)
 	if err != nil {
 		host = c.Remote
 	}
-	return group.Client{ID: string(q.ClientID), Host: "/" + host}
+	return group.Client{ID: string(c.ClientID), Host: "/" + host}
 }
 
 // controllerFor is the broker that admin clients send their requests to: the

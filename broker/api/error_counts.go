@@ -25,7 +25,7 @@ func NewErrorCounts(reg prometheus.Registerer) *ErrorCounts {
 		}, []string{"api", "error"}),
 		fields: map[int16][]codeField{},
 	}
-	for _, api := range wire.Supported() {
+	for _, api := range Supported() {
 		c.fields[api.Key] = codeFields(reflect.TypeOf(kmsg.ResponseForKey(api.Key)).Elem())
 	}
 	reg.MustRegister(c.total)
@@ -37,7 +37,7 @@ func (c *ErrorCounts) add(key, code int16) {
 	if c == nil || code == codeNone {
 		return
 	}
-	if api, ok := wire.Lookup(key); ok {
+	if api, ok := Lookup(key); ok {
 		c.total.WithLabelValues(api.Name, kerr.TypedErrorForCode(code).Message).Inc()
 	}
 }

@@ -7,13 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"strandline/broker/wire"
 )
 
 func TestEveryAPIAndCodeCanBeCounted(t *testing.T) {
 	counts := NewErrorCounts(prometheus.NewRegistry())
-	for _, api := range wire.Supported() {
+	for _, api := range Supported() {
 		require.NotEmpty(t, counts.fields[api.Key], api.Name)
 	}
 	for _, c := range codes {

@@ -6,8 +6,8 @@ import (
 	"strandline/broker/wire"
 )
 
-// Conn is the handlers' state for one connection. Only the connection's reader
-// goroutine uses it.
+// Conn is the handlers' state for one connection. A Deferred may read the fields that
+// never change. Only the connection's reader goroutine uses Dismissed.
 type Conn struct {
 	// Listener is the name of the listener that accepted the connection.
 	Listener string
@@ -25,6 +25,16 @@ type Conn struct {
 
 	remoteTurn remoteTurn
 }
+
+// call is a request with its connection. Every handler gets one. It is passed by
+// value, so that it costs no allocation.
+type call struct {
+	*Conn
+	wire.Request
+}
+
+// detach drops the views of the frame, which a Deferred outlives.
+func (c *call) detach() { c.ClientID, c.Body = nil, nil }
 
 // Deferred is a response that could not be given at once.
 type Deferred interface {

@@ -39,14 +39,13 @@ func OwnTagOf(tags *kmsg.Tags) (value []byte) {
 	return value
 }
 
-// withPage adds the status page that a request asks for.
-func (h *Handler) withPage(ctx context.Context, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) *kmsg.DescribeClusterResponse {
+// addPage adds the status page that a request asks for.
+func (h *Handler) addPage(ctx context.Context, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
 	if path := OwnTagOf(&req.UnknownTags); path != nil && h.cfg.Page != nil {
 		if page := h.cfg.Page(ctx, string(path)); page != nil {
 			resp.UnknownTags.Set(OwnTag, page)
 		}
 	}
-	return resp
 }
 
 // nominate copies the nominees of topics into elections, which lists the same

@@ -40,7 +40,7 @@ func (emptyCluster) Quorum() (watch.Quorum, error) {
 // nothing, or closes the connection.
 func FuzzServe(f *testing.F) {
 	rnd := rand.New(rand.NewPCG(1, 1))
-	for _, a := range wire.Supported() {
+	for _, a := range api.Supported() {
 		for version := a.Lowest(); version <= a.Max; version++ {
 			req := kmsg.RequestForKey(a.Key)
 			req.SetVersion(version)
@@ -56,7 +56,7 @@ func FuzzServe(f *testing.F) {
 	close(draining)
 	conn := &api.Conn{Listener: "PLAINTEXT", Draining: draining}
 	f.Fuzz(func(t *testing.T, key, version int16, body []byte) {
-		a, ok := wire.Lookup(key)
+		a, ok := api.Lookup(key)
 		if !ok || version < a.Lowest() || version > a.Max {
 			return
 		}

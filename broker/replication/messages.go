@@ -71,14 +71,14 @@ func readOf(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID) parti
 }
 
 func decodeRequest(frame []byte, req *kmsg.FetchRequest) (correlation int32, err error) {
-	q, err := wire.ParseRequest(frame)
+	q, err := wire.ParseRequest(frame, func(key int16) (*wire.API, bool) { return &wire.Fetch, key == wire.KeyFetch })
 	if err != nil {
 		return 0, err
 	}
-	if q.Key != wire.KeyFetch || q.Version != fetchVersion {
+	if q.Version != fetchVersion {
 		return 0, fmt.Errorf("%w: key %d version %d", wire.ErrUnsupported, q.Key, q.Version)
 	}
-	if err := wire.CheckShape(&q); err != nil {
+	if err := wire.Fetch.CheckShape(&q); err != nil {
 		return 0, err
 	}
 	*req = kmsg.FetchRequest{Version: fetchVersion, Topics: req.Topics[:0]}

@@ -135,7 +135,7 @@ func (c *conn) handle(frame []byte) error {
 	started := time.Now()
 	c.lastUsed.Store(started.UnixNano())
 	var err error
-	c.q, err = wire.ParseRequest(frame)
+	c.q, err = wire.ParseRequest(frame, api.Lookup)
 	q := &c.q
 	if err != nil && (q.Key != wire.KeyAPIVersions || !errors.Is(err, wire.ErrUnsupported)) {
 		return err

@@ -57,7 +57,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		Help:    "Time from a request's last byte to its response being ready to send, by API.",
 		Buckets: []float64{.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 	}, []string{"api"})
-	for _, a := range wire.Supported() {
+	for _, a := range api.Supported() {
 		m.requests[a.Key] = latency.WithLabelValues(a.Name)
 	}
 	for _, l := range []string{LimitConnections, LimitConnectionsPerIP, LimitRequestBytes, LimitInFlight, LimitInFlightBytes, LimitIdle, LimitColdReads, api.LimitAutoCreate, api.LimitFetchSessions, api.LimitOldAnswers} {

@@ -90,7 +90,7 @@ func (l *later) Abandon() { close(l.abandoned) }
 
 func request(key int16, correlation int32) []byte {
 	b := []byte{0, 0, 0, 10}
-	api, _ := wire.Lookup(key)
+	api, _ := api.Lookup(key)
 	b = binary.BigEndian.AppendUint16(b, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(api.Min))
 	b = binary.BigEndian.AppendUint32(b, uint32(correlation))

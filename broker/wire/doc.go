@@ -1,11 +1,11 @@
 // Package wire is the Kafka protocol's transport below the messages: frames,
-// request and response headers, the table of versions that are served, the
-// shape of every request, and responses made of bytes and file regions. The
+// request and response headers, the versions and the
+// shape of a request, and responses made of bytes and file regions. The
 // messages themselves are encoded and decoded by kmsg.
 //
 // Owns: pooled buffers (Buffer), frames read from a stream (Reader), headers
-// (Request), the version table (Supported), bounds on a request's decoding
-// allocations (CheckShape), responses (Out) and the way that they reach a socket
+// (Request), versions (API), bounds on a request's decoding
+// allocations (API.CheckShape), responses (Out) and the way that they reach a socket
 // (Sender, Gate).
 //
 // May not touch: any package of this project except metadata/disk. It knows no

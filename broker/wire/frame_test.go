@@ -142,9 +142,9 @@ func FuzzReader(f *testing.F) {
 				t.Fatal("frame differs from the stream")
 			}
 			rest = rest[4+len(frame):]
-			q, err := ParseRequest(frame)
+			q, err := ParseRequest(frame, func(int16) (*API, bool) { return &Fetch, true })
 			if err == nil {
-				_ = CheckShape(&q)
+				_ = Fetch.CheckShape(&q)
 			}
 		}
 	})

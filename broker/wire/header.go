@@ -21,7 +21,7 @@ type Request struct {
 // ParseRequest decodes the header of a frame. Where the API or the version is
 // not served it returns ErrUnsupported, and the request with key, version and
 // correlation id set.
-func ParseRequest(frame []byte) (Request, error) {
+func ParseRequest(frame []byte, served func(key int16) (*API, bool)) (Request, error) {
 	if len(frame) < headerBytes {
 		return Request{}, fmt.Errorf("%w: header of %d bytes", ErrMalformed, len(frame))
 	}
@@ -31,7 +31,7 @@ func ParseRequest(frame []byte) (Request, error) {
 		CorrelationID: int32(binary.BigEndian.Uint32(frame[4:])),
 		Bytes:         len(frame),
 	}
-	api, ok := Lookup(q.Key)
+	api, ok := served(q.Key)
 	if !ok || q.Version < api.Lowest() || q.Version > api.Max+api.Unstable {
 		return q, fmt.Errorf("%w: key %d version %d", ErrUnsupported, q.Key, q.Version)
 	}

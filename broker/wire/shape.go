@@ -35,11 +35,14 @@ const (
 	one               // nullable struct
 )
 
-// shape parses the shapes of the version table. Words are fields: i8 i16 i32
+// Shape is the fields of a request.
+type Shape []field
+
+// ParseShape parses a shape, and panics on a mistake. Words are fields: i8 i16 i32
 // i64 uuid str bytes; a '?' makes one nullable; '@from-to' limits it to some
 // versions; '[ ]' is an array of structs, '( )' an array of values, '{ }' a
 // nullable struct.
-func shape(text string) []field {
+func ParseShape(text string) Shape {
 	fields, rest := shapeFields(strings.Fields(text), "")
 	if len(rest) > 0 {
 		panic("wire: unbalanced shape " + text)
@@ -106,15 +109,11 @@ func versionBounds(s string) (lowest, highest int16) {
 // CheckShape walks over the body of a request and returns ErrMalformed where it
 // ends early or announces more elements or tags than are allowed. It allocates
 // nothing. A body that passes can be decoded at a cost in proportion to it.
-func CheckShape(q *Request) error {
-	api, ok := Lookup(q.Key)
-	if !ok {
-		return fmt.Errorf("%w: key %d", ErrUnsupported, q.Key)
-	}
-	w := walker{cursor: cursor{b: q.Body}, version: q.Version, flexible: api.IsFlexible(q.Version), left: MaxElements}
-	w.fields(api.fields, true)
+func (a *API) CheckShape(q *Request) error {
+	w := walker{cursor: cursor{b: q.Body}, version: q.Version, flexible: a.IsFlexible(q.Version), left: MaxElements}
+	w.fields(a.Shape, true)
 	if w.bad {
-		return fmt.Errorf("%w: body of %s version %d", ErrMalformed, api.Name, q.Version)
+		return fmt.Errorf("%w: body of %s version %d", ErrMalformed, a.Name, q.Version)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/broker/wire"
+	"strandline/broker/api"
 	"strandline/cmd/serve"
 	"strandline/metadata/config"
 )
@@ -20,7 +20,7 @@ type docsPage struct {
 // they are current.
 func docsPages() []docsPage {
 	return []docsPage{
-		{"apis", "docs/apis.md", func() (string, error) { return wire.Reference(), nil }},
+		{"apis", "docs/apis.md", func() (string, error) { return api.Reference(), nil }},
 		{"config", "docs/configuration.md", func() (string, error) { return config.Reference(), nil }},
 		{"metrics", "docs/metrics.md", serve.MetricsReference},
 	}

@@ -1,4 +1,4 @@
-package wire
+package api
 
 import (
 	"cmp"
@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/wire"
 )
 
 // fill sets every field of a message to something, so that its encoding has
@@ -72,11 +74,11 @@ func TestShapesAgreeWithTheDecoder(t *testing.T) {
 				req.SetVersion(version)
 				require.Equal(t, req.IsFlexible(), api.IsFlexible(version), "%s %d", api.Name, version)
 				frame := format.AppendRequest(nil, req, 42)[4:]
-				q, err := ParseRequest(frame)
+				q, err := wire.ParseRequest(frame, Lookup)
 				require.NoError(t, err, "%s %d", api.Name, version)
 				require.Equal(t, int32(42), q.CorrelationID)
 				require.Equal(t, "shape", string(q.ClientID))
-				require.NoError(t, CheckShape(&q), "%s %d: %+v", api.Name, version, req)
+				require.NoError(t, api.CheckShape(&q), "%s %d: %+v", api.Name, version, req)
 
 				// Whatever the walk refuses, and accepts, the decoder does too.
 				whole := q.Body
@@ -85,7 +87,7 @@ func TestShapesAgreeWithTheDecoder(t *testing.T) {
 					again := kmsg.RequestForKey(api.Key)
 					again.SetVersion(version)
 					decoded := again.ReadFrom(q.Body)
-					if checked := CheckShape(&q); (checked == nil) != (decoded == nil) {
+					if checked := api.CheckShape(&q); (checked == nil) != (decoded == nil) {
 						t.Fatalf("%s %d cut at %d of %d: walk says %v, decoder says %v", api.Name, version, cut, len(whole), checked, decoded)
 					}
 				}
@@ -95,10 +97,11 @@ func TestShapesAgreeWithTheDecoder(t *testing.T) {
 }
 
 func TestTheTableIsWhatKmsgKnows(t *testing.T) {
-	kmsgNames := map[int16]string{KeyInitProducerID: "InitProducerID", KeyAlterReassignments: "AlterPartitionAssignments"}
+	kmsgNames := map[int16]string{22: "InitProducerID", 45: "AlterPartitionAssignments"}
 	for _, api := range Supported() {
 		req := kmsg.RequestForKey(api.Key)
 		require.NotNil(t, req, api.Name)
+		require.NotNil(t, byKey[api.Key].serve, api.Name)
 		require.Equal(t, kmsg.NameForKey(api.Key), cmp.Or(kmsgNames[api.Key], api.Name))
 		require.LessOrEqual(t, api.Max, req.MaxVersion(), api.Name)
 		require.LessOrEqual(t, api.AdvertisedMin, api.Min, api.Name)
@@ -106,6 +109,7 @@ func TestTheTableIsWhatKmsgKnows(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, api.Name, found.Name)
 	}
+	require.Len(t, Supported(), len(table), "a key has two rows")
 	for _, key := range []int16{-1, 4, 99, 127, 128, 1000, 32767} {
 		_, ok := Lookup(key)
 		require.False(t, ok, "%d", key)
@@ -118,33 +122,33 @@ func TestHeadersThatAreNotServed(t *testing.T) {
 		{0, 3, 0, 99, 0, 0, 0, 9, 0xff, 0xff},   // Metadata 99
 		{0x7f, 3, 0, 1, 0, 0, 0, 9, 0xff, 0xff}, // no such key
 	} {
-		q, err := ParseRequest(frame)
-		require.ErrorIs(t, err, ErrUnsupported)
+		q, err := wire.ParseRequest(frame, Lookup)
+		require.ErrorIs(t, err, wire.ErrUnsupported)
 		require.Equal(t, int32(9), q.CorrelationID)
 	}
-	_, err := ParseRequest([]byte{0, 3, 0, 1, 0, 0, 0, 9, 0, 200, 'x'})
-	require.ErrorIs(t, err, ErrMalformed)
-	_, err = ParseRequest([]byte{0, 3})
-	require.ErrorIs(t, err, ErrMalformed)
+	_, err := wire.ParseRequest([]byte{0, 3, 0, 1, 0, 0, 0, 9, 0, 200, 'x'}, Lookup)
+	require.ErrorIs(t, err, wire.ErrMalformed)
+	_, err = wire.ParseRequest([]byte{0, 3}, Lookup)
+	require.ErrorIs(t, err, wire.ErrMalformed)
 }
 
 func TestAnnouncedElementsAreRefusedBeforeTheyAreMade(t *testing.T) {
-	body := make([]byte, 4+2*MaxElements+100) // empty names, one after the other
+	body := make([]byte, 4+2*wire.MaxElements+100) // empty names, one after the other
 	body[0], body[1], body[2], body[3] = 0, 0x20, 0, 0
-	q := Request{Key: KeyMetadata, Version: 1, Body: body}
+	q := wire.Request{Key: wire.KeyMetadata, Version: 1, Body: body}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	err := CheckShape(&q)
+	err := byKey[q.Key].CheckShape(&q)
 	runtime.ReadMemStats(&after)
-	require.ErrorIs(t, err, ErrMalformed)
+	require.ErrorIs(t, err, wire.ErrMalformed)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))
 
 	tags := []byte{0}
-	for range MaxTags + 1 {
+	for range wire.MaxTags + 1 {
 		tags = append(tags, 5, 0)
 	}
-	q = Request{Key: KeyDescribeCluster, Version: 0, Body: append([]byte{1, 0xa1, 0x9c, 0x01}, tags...)}
-	require.ErrorIs(t, CheckShape(&q), ErrMalformed)
+	q = wire.Request{Key: 60, Version: 0, Body: append([]byte{1, 0xa1, 0x9c, 0x01}, tags...)}
+	require.ErrorIs(t, byKey[q.Key].CheckShape(&q), wire.ErrMalformed)
 }
 
 func FuzzCheckShape(f *testing.F) {
@@ -162,8 +166,8 @@ func FuzzCheckShape(f *testing.F) {
 		if !ok || version < api.Lowest() || version > api.Max {
 			return
 		}
-		q := Request{Key: key, Version: version, Body: body}
-		if CheckShape(&q) != nil {
+		q := wire.Request{Key: key, Version: version, Body: body}
+		if api.CheckShape(&q) != nil {
 			return
 		}
 		req := kmsg.RequestForKey(key)

@@ -1,0 +1,335 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/wire"
+)
+
+// row is one API: what ApiVersions advertises, and how a request is served.
+type row struct {
+	wire.API
+	// shape is the source of API.Shape, in the words of wire.ParseShape.
+	shape string
+	serve handlerFunc
+}
+
+// handlerFunc serves a request whose version and shape were checked. Its results are
+// those of Handler.Serve.
+type handlerFunc func(*Handler, context.Context, call, *wire.Out) (Deferred, error)
+
+// byKey indexes table. init fills it, because handlers read it: a handler that named
+// table would be an initialization cycle.
+var byKey [128]*row
+
+func init() {
+	for i := range table {
+		r := &table[i]
+		if r.Shape == nil {
+			r.Shape = wire.ParseShape(r.shape)
+		}
+		byKey[r.Key] = r
+	}
+}
+
+// table lists every API that is served, ordered by key.
+var table = []row{
+	{
+		API:   wire.API{Key: 0, Name: "Produce", Min: 3, Max: 13, AdvertisedMin: 0, Older: 3, Flexible: 9},
+		shape: "str?@3- i16 i32 [ str@-12 uuid@13- [ i32 bytes? ] ]",
+		serve: (*Handler).produce,
+	},
+	{API: wire.Fetch, serve: (*Handler).fetch},
+	{
+		API:   wire.API{Key: 2, Name: "ListOffsets", Min: 1, Max: 11, AdvertisedMin: 1, Older: 1, Flexible: 6},
+		shape: "i32 i8@2- [ str [ i32 i32@4- i64 i32@-0 ] ] i32@10-",
+		serve: answer((*Handler).listOffsets),
+	},
+	{
+		API:   wire.API{Key: 3, Name: "Metadata", Min: 0, Max: 13, AdvertisedMin: 0, Flexible: 9},
+		shape: "[ uuid@10- str@-9 str?@10- ] i8@4- i8@8-10 i8@8-",
+		serve: answer((*Handler).metadata),
+	},
+	{
+		API:   wire.API{Key: 8, Name: "OffsetCommit", Min: 2, Max: 10, AdvertisedMin: 2, Older: 2, Flexible: 8},
+		shape: "str i32@1- str@1- str?@7- i64@2-4 [ str@-9 uuid@10- [ i32 i64 i64@1-1 i32@6- str? ] ]",
+		serve: answer((*Handler).offsetCommit),
+	},
+	{
+		API:   wire.API{Key: 9, Name: "OffsetFetch", Min: 1, Max: 10, AdvertisedMin: 1, Older: 1, Flexible: 6},
+		shape: "str@-7 [ str ( i32 ) ]@-7 [ str str?@9- i32@9- [ str@-9 uuid@10- ( i32 ) ] ]@8- i8@7-",
+		serve: answer((*Handler).offsetFetch),
+	},
+	{
+		API:   wire.API{Key: 10, Name: "FindCoordinator", Min: 0, Max: 6, AdvertisedMin: 0, Flexible: 3},
+		shape: "str@-3 i8@1- ( str )@4-",
+		serve: answer((*Handler).findCoordinator),
+	},
+	{
+		API:   wire.API{Key: 11, Name: "JoinGroup", Min: 0, Max: 9, AdvertisedMin: 0, Flexible: 6},
+		shape: "str i32 i32@1- str str?@5- str [ str bytes ] str?@8-",
+		serve: answer((*Handler).joinGroup),
+	},
+	{
+		API:   wire.API{Key: 12, Name: "Heartbeat", Min: 0, Max: 4, AdvertisedMin: 0, Flexible: 4},
+		shape: "str i32 str str?@3-",
+		serve: answer((*Handler).heartbeat),
+	},
+	{
+		API:   wire.API{Key: 13, Name: "LeaveGroup", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 4},
+		shape: "str str@-2 [ str str? str?@5- ]@3-",
+		serve: answer((*Handler).leaveGroup),
+	},
+	{
+		API:   wire.API{Key: 14, Name: "SyncGroup", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 4},
+		shape: "str i32 str str?@3- str?@5- str?@5- [ str bytes ]",
+		serve: answer((*Handler).syncGroup),
+	},
+	{
+		API:   wire.API{Key: 15, Name: "DescribeGroups", Min: 0, Max: 6, AdvertisedMin: 0, Flexible: 5},
+		shape: "( str ) i8@3-",
+		serve: answer((*Handler).describeGroups),
+	},
+	{
+		API:   wire.API{Key: 16, Name: "ListGroups", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
+		shape: "( str )@4- ( str )@5-",
+		serve: answer((*Handler).listGroups),
+	},
+	{
+		API:   wire.API{Key: 18, Name: "ApiVersions", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
+		shape: "str@3- str@3- str?@5- i32@5-",
+		serve: answer((*Handler).apiVersions),
+	},
+	{
+		API:   wire.API{Key: 19, Name: "CreateTopics", Min: 2, Max: 7, AdvertisedMin: 2, Flexible: 5},
+		shape: "[ str i32 i16 [ i32 ( i32 ) ] [ str str? ] ] i32 i8",
+		serve: answer((*Handler).createTopics),
+	},
+	{
+		API:   wire.API{Key: 20, Name: "DeleteTopics", Min: 1, Max: 6, AdvertisedMin: 1, Flexible: 4},
+		shape: "( str )@-5 [ str? uuid ]@6- i32",
+		serve: answer((*Handler).deleteTopics),
+	},
+	{
+		API:   wire.API{Key: 21, Name: "DeleteRecords", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
+		shape: "[ str [ i32 i64 ] ] i32",
+		serve: answer((*Handler).deleteRecords),
+	},
+	{
+		API:   wire.API{Key: 22, Name: "InitProducerId", Min: 0, Max: 5, Unstable: 1, AdvertisedMin: 0, Flexible: 2},
+		shape: "str? i32 i64@3- i16@3- i8@6- i8@6-",
+		serve: (*Handler).initProducerIDOrTwoPhase,
+	},
+	{
+		API:   wire.API{Key: 23, Name: "OffsetForLeaderEpoch", Min: 2, Max: 4, AdvertisedMin: 2, Flexible: 4},
+		shape: "i32@3- [ str [ i32 i32 i32 ] ]",
+		serve: answer((*Handler).offsetForLeaderEpoch),
+	},
+	{
+		API:   wire.API{Key: 24, Name: "AddPartitionsToTxn", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
+		shape: "str@-3 i64@-3 i16@-3 [ str ( i32 ) ]@-3 [ str i64 i16 i8 [ str ( i32 ) ] ]@4-",
+		serve: answer((*Handler).addPartitionsToTxn),
+	},
+	{
+		API:   wire.API{Key: 25, Name: "AddOffsetsToTxn", Min: 0, Max: 4, AdvertisedMin: 0, Flexible: 3},
+		shape: "str i64 i16 str",
+		serve: answer((*Handler).addOffsetsToTxn),
+	},
+	{
+		API:   wire.API{Key: 26, Name: "EndTxn", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
+		shape: "str i64 i16 i8",
+		serve: answer((*Handler).endTxn),
+	},
+	{
+		API:   wire.API{Key: 27, Name: "WriteTxnMarkers", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 1},
+		shape: "[ i64 i16 i8 [ str ( i32 ) ] i32 i8@2- ]",
+		serve: answer((*Handler).writeTxnMarkers),
+	},
+	{
+		API:   wire.API{Key: 28, Name: "TxnOffsetCommit", Min: 0, Max: 6, AdvertisedMin: 0, Flexible: 3},
+		shape: "str str i64 i16 i32@3- str@3- str?@3- [ str@-5 uuid@6- [ i32 i64 i32@2- str? ] ]",
+		serve: answer((*Handler).txnOffsetCommit),
+	},
+	{
+		API:   wire.API{Key: 32, Name: "DescribeConfigs", Min: 1, Max: 4, AdvertisedMin: 1, Flexible: 4},
+		shape: "[ i8 str ( str ) ] i8 i8@3-",
+		serve: answer((*Handler).describeConfigs),
+	},
+	{
+		API:   wire.API{Key: 33, Name: "AlterConfigs", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
+		shape: "[ i8 str [ str str? ] ] i8",
+		serve: answer((*Handler).alterConfigs),
+	},
+	{
+		API:   wire.API{Key: 34, Name: "AlterReplicaLogDirs", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 2},
+		shape: "[ str [ str ( i32 ) ] ]",
+		serve: answer((*Handler).alterReplicaLogDirs),
+	},
+	{
+		API:   wire.API{Key: 35, Name: "DescribeLogDirs", Min: 1, Max: 5, AdvertisedMin: 1, Flexible: 2},
+		shape: "[ str ( i32 ) ]",
+		serve: answer((*Handler).describeLogDirs),
+	},
+	{
+		API:   wire.API{Key: 37, Name: "CreatePartitions", Min: 0, Max: 3, AdvertisedMin: 0, Flexible: 2},
+		shape: "[ str i32 [ ( i32 ) ] ] i32 i8",
+		serve: answer((*Handler).createPartitions),
+	},
+	{
+		API:   wire.API{Key: 42, Name: "DeleteGroups", Min: 0, Max: 3, AdvertisedMin: 0, Flexible: 2},
+		shape: "( str )",
+		serve: answer((*Handler).deleteGroups),
+	},
+	{
+		API:   wire.API{Key: 43, Name: "ElectLeaders", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
+		shape: "i8@1- [ str ( i32 ) ] i32",
+		serve: answer((*Handler).electLeaders),
+	},
+	{
+		API:   wire.API{Key: 44, Name: "IncrementalAlterConfigs", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1},
+		shape: "[ i8 str [ str i8 str? ] ] i8",
+		serve: answer((*Handler).incrementalAlterConfigs),
+	},
+	{
+		API:   wire.API{Key: 45, Name: "AlterPartitionReassignments", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "i32 i8@1- [ str [ i32 ( i32 ) ] ]",
+		serve: answer((*Handler).alterReassignments),
+	},
+	{
+		API:   wire.API{Key: 46, Name: "ListPartitionReassignments", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "i32 [ str ( i32 ) ]",
+		serve: answer((*Handler).listReassignments),
+	},
+	{
+		API:   wire.API{Key: 47, Name: "OffsetDelete", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 1},
+		shape: "str [ str [ i32 ] ]",
+		serve: answer((*Handler).offsetDelete),
+	},
+	{
+		API:   wire.API{Key: 55, Name: "DescribeQuorum", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
+		shape: "[ str [ i32 ] ]",
+		serve: answer((*Handler).describeQuorum),
+	},
+	{
+		API:   wire.API{Key: 57, Name: "UpdateFeatures", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
+		shape: "i32 [ str i16 i8 ] i8@1-",
+		serve: answer((*Handler).updateFeatures),
+	},
+	{
+		API:   wire.API{Key: 60, Name: "DescribeCluster", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
+		shape: "i8 i8@1- i8@2-",
+		serve: answer((*Handler).describeCluster),
+	},
+	{
+		API:   wire.API{Key: 61, Name: "DescribeProducers", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "[ str ( i32 ) ]",
+		serve: answer((*Handler).describeProducers),
+	},
+	{
+		API:   wire.API{Key: 64, Name: "UnregisterBroker", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "i32",
+		serve: answer((*Handler).unregisterBroker),
+	},
+	{
+		API:   wire.API{Key: 65, Name: "DescribeTransactions", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "( str )",
+		serve: answer((*Handler).describeTransactions),
+	},
+	{
+		API:   wire.API{Key: 66, Name: "ListTransactions", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},
+		shape: "( str ) ( i64 ) i64@1- str?@2-",
+		serve: answer((*Handler).listTransactions),
+	},
+	{
+		API:   wire.API{Key: 68, Name: "ConsumerGroupHeartbeat", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "str str i32 str? str? i32 ( str ) str?@1- str? [ uuid ( i32 ) ]",
+		serve: answer((*Handler).consumerGroupHeartbeat),
+	},
+	{
+		API:   wire.API{Key: 69, Name: "ConsumerGroupDescribe", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "( str ) i8",
+		serve: answer((*Handler).consumerGroupDescribe),
+	},
+	{
+		API:   wire.API{Key: 74, Name: "ListConfigResources", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "( i8 )@1-",
+		serve: answer((*Handler).listConfigResources),
+	},
+	{
+		API:   wire.API{Key: 75, Name: "DescribeTopicPartitions", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "[ str ] i32 { str i32 }",
+		serve: answer((*Handler).describeTopicPartitions),
+	},
+	{
+		API:   wire.API{Key: 80, Name: "AddRaftVoter", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "str? i32 i32 uuid [ str str i16 ] i8@1-",
+		serve: answer((*Handler).addRaftVoter),
+	},
+	{
+		API:   wire.API{Key: 81, Name: "RemoveRaftVoter", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "str? i32 uuid",
+		serve: answer((*Handler).removeRaftVoter),
+	},
+}
+
+// Supported returns the APIs that are served, ordered by key.
+func Supported() (apis []wire.API) {
+	for _, r := range byKey {
+		if r != nil {
+			apis = append(apis, r.API)
+		}
+	}
+	return apis
+}
+
+// Lookup returns an API that is served. The caller may not change it.
+func Lookup(key int16) (*wire.API, bool) {
+	if key < 0 || int(key) >= len(byKey) || byKey[key] == nil {
+		return nil, false
+	}
+	return &byKey[key].API, true
+}
+
+// Serve answers a request: by a frame in out, by a Deferred, or by neither where
+// none is expected. An error closes the connection.
+func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire.Out) (Deferred, error) {
+	api, ok := Lookup(q.Key)
+	switch {
+	case !ok:
+		return nil, fmt.Errorf("%w: key %d", wire.ErrUnsupported, q.Key)
+	case q.Key == wire.KeyAPIVersions && (q.Version < api.Min || q.Version > api.Max):
+		h.refuseVersion(api, q, out)
+		return nil, nil
+	case q.Version < api.Min && !h.cfg.Broker.LegacyClients:
+		return nil, fmt.Errorf("%w: key %d version %d, compat.legacy.clients is off", wire.ErrUnsupported, q.Key, q.Version)
+	}
+	if err := api.CheckShape(q); err != nil {
+		return nil, err
+	}
+	return byKey[q.Key].serve(h, ctx, call{c, *q}, out)
+}
+
+// message is a pointer to a request type of kmsg.
+type message[T any] interface {
+	*T
+	kmsg.Request
+	Default()
+}
+
+// answer decodes, calls fn and encodes, for a request that is answered at once.
+func answer[T any, Q message[T], R kmsg.Response](fn func(*Handler, context.Context, call, Q) R) handlerFunc {
+	return func(h *Handler, ctx context.Context, c call, out *wire.Out) (Deferred, error) {
+		req := Q(new(T))
+		req.Default()
+		if err := h.decode(&c.Request, req, false); err != nil {
+			return nil, err
+		}
+		resp := fn(h, ctx, c, req)
+		h.cfg.Errors.addResponse(resp)
+		respond(out, &c.Request, resp)
+		return nil, nil
+	}
+}
