@@ -57,7 +57,7 @@ func (n *Node) compactable() iter.Seq[tiercompaction.Replica] {
 }
 
 func (n *Node) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
-	if err := n.sharing.MayUpload(); err != nil {
+	if err := n.location.MayUpload(); err != nil {
 		return err
 	}
 	return n.sweeper.CheckCatalog(ctx, tp, epoch)

@@ -34,13 +34,11 @@ import (
 	"strandline/tiering/archive"
 	"strandline/tiering/billing"
 	tiercompaction "strandline/tiering/compaction"
-	"strandline/tiering/manifest"
-	"strandline/tiering/move"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/recovery"
 	"strandline/tiering/remotelog"
-	"strandline/tiering/sharing"
 	"strandline/tiering/sweep"
 )
 
@@ -95,8 +93,8 @@ type Node struct {
 	admin      *admin.Server
 	store      objstore.Store
 	meter      billing.Meter
-	sharing    *sharing.Checker
-	ownership  *manifest.Ownership
+	location   *location.Gate
+	ownership  *location.Ownership
 	remote     *remotelog.Log
 	replicas   *replicas.Manager
 	handler    *api.Handler
@@ -270,9 +268,9 @@ func (n *Node) tierWord() string {
 	switch {
 	case n.archiver == nil:
 		return "starting"
-	case n.tierIsOff():
+	case n.location.TierIsOff():
 		return tierOff
-	case n.sharing.Problem() != nil, n.ownership.RenewalFailure() != nil:
+	case n.location.Problem() != nil, n.ownership.RenewalFailure() != nil:
 		return "degraded"
 	case n.archiver.Store().OK:
 		return "ok"
@@ -287,4 +285,6 @@ func (n *Node) tierWord() string {
 func (n *Node) Image() *image.Image { return n.meta.Image() }
 
 // Catalog reads the remote segments of every partition.
-func (n *Node) Catalog() watch.Catalog { return move.Relocated(n.meta.Catalog(), n.store.Location()) }
+func (n *Node) Catalog() watch.Catalog {
+	return location.Relocated(n.meta.Catalog(), n.store.Location())
+}

@@ -29,7 +29,7 @@ const tierOff = "off"
 // tierInUse returns the URL of the store, or tierOff.
 func (n *Node) tierInUse() string {
 	b := &n.cfg.Broker
-	if n.tierIsOff() {
+	if n.location.TierIsOff() {
 		return tierOff
 	}
 	if b.Store.Explicit || b.TierByDefault || b.TierCompactedByDefault {

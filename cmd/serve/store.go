@@ -2,10 +2,12 @@ package serve
 
 import (
 	"context"
+	"log/slog"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/tiering/manifest"
+	"strandline/metadata/disk"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/drivers"
 	"strandline/tiering/remotelog"
@@ -31,7 +33,11 @@ func (n *Node) openStore(ctx context.Context) error {
 		n.store = store
 	}
 	n.onClose("object store", func(context.Context) error { return n.store.Close() })
-	n.sharing = n.newSharing()
+	n.location = location.New(location.Config{
+		Broker: b, Files: n.storeFiles(), Mesh: n.mesh, Store: n.store, Logger: n.cfg.Logger,
+		Private:  n.cfg.Store == nil && n.store.Location().Scheme != objstore.SchemeS3,
+		Metadata: func() location.Metadata { return n.meta },
+	})
 	return nil
 }
 
@@ -42,14 +48,15 @@ func (n *Node) startTier(ctx context.Context) error {
 		return err
 	}
 	b := n.cfg.Broker
-	n.ownership = manifest.NewOwnership(manifest.OwnershipConfig{
-		Store: n.store, ClusterID: n.meta.ClusterID(), Logger: n.cfg.Logger, Expected: n.expectedLocation,
-		Lease: n.leaseConfig(), Together: len(b.Peers()) > 0 && n.store.Location().Scheme == objstore.SchemeS3,
-	})
+	n.ownership = n.location.Own(n.meta.ClusterID())
 	if err := n.reconcileStore(ctx); err != nil {
 		return err
 	}
-	n.startSharing()
+	n.location.Start()
+	n.onClose("comparison of object stores", func(context.Context) error {
+		n.location.Close()
+		return nil
+	})
 	n.remote = remotelog.New(remotelog.Config{
 		Store: n.store, Catalog: n.Catalog(), Submitter: n.meta, Cache: n.cache, ChunkBytes: b.Cache.ChunkBytes,
 		Location: n.ownership.Location, Clustered: n.clustered, CatchUp: n.catchUpCatalog, Logger: n.cfg.Logger,
@@ -86,4 +93,13 @@ func (n *Node) catchUpCatalog(ctx context.Context) error {
 		return nil
 	}
 	return n.meta.CatchUp(ctx)
+}
+
+// DriverConfig translates the remote.store keys for the drivers. fs and logger may be nil.
+func DriverConfig(s config.Store, fs disk.FS, logger *slog.Logger) drivers.Config {
+	return drivers.Config{
+		URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
+		SecretAccessKey: s.SecretAccessKey, Checksum: s.Checksum, StorageClass: s.StorageClass, PartBytes: s.PartBytes,
+		RequestTimeout: s.RequestTimeout, FS: fs, Logger: logger,
+	}
 }

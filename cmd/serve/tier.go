@@ -23,7 +23,7 @@ func (n *Node) startArchive(context.Context) error {
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
 		Replicas: n.archivable, Replica: n.archivableOne, Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
 		Ahead:          func() bool { return n.meta.Image().UploadsMayOverlap() },
-		UploadDeadline: b.TierUploadDeadline, Permit: n.sharing.MayUpload, Scratch: n.scratch, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		UploadDeadline: b.TierUploadDeadline, Permit: n.location.MayUpload, Scratch: n.scratch, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)
 	n.registry.MustRegister(n.tierLimits.collectors()...)
@@ -34,7 +34,7 @@ func (n *Node) startArchive(context.Context) error {
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
 		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return n.meta.Image().TopicByID(id) },
 		Subscribe: n.meta.Subscribe, Replicas: n.sweepable, ClusterID: n.meta.ClusterID(),
-		Responsible: n.sweepsDeletedTopics, Clustered: n.clustered, Confirm: n.confirmSweep,
+		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
 		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
 		RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})

@@ -77,7 +77,7 @@ var table = map[string][]string{
 	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
 	"tiering/move":          archive,
 	"tiering/recovery":      append([]string{"broker/replicas"}, archive...),
-	"tiering/sharing":       {"metadata/peer", "tiering/manifest", "tiering/objstore"},
+	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
 
 	"cmd/configfile": {},
@@ -86,7 +86,7 @@ var table = map[string][]string{
 var archive = []string{
 	"metadata/disk", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request",
 	"broker/partition", "broker/segment", "broker/locallog", "broker/recordbatch", "broker/leaderepoch", "broker/producerstate",
-	"tiering/objstore", "tiering/segmentobject", "tiering/rangecache", "tiering/manifest",
+	"tiering/objstore", "tiering/segmentobject", "tiering/rangecache", "tiering/manifest", "tiering/location",
 }
 
 // engines names the only package that may import a third-party module.

@@ -10,6 +10,7 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/metadata/cluster"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore/drivers"
 	"strandline/tiering/objstore/objstoretest"
@@ -65,7 +66,7 @@ func (b bucket) manifestKeys(t *testing.T, clusterID string, topic cluster.Topic
 	})
 	require.NoError(t, err)
 	defer store.Close()
-	layout, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: store, ClusterID: clusterID}).Check(ctx)
+	layout, err := location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: clusterID}).Check(ctx)
 	require.NoError(t, err)
 	w := manifest.Writer{Store: store, Layout: layout}
 	var keys []string

@@ -17,7 +17,7 @@ import (
 	"strandline/metadata/disk"
 	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
-	"strandline/tiering/manifest"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
 )
@@ -69,7 +69,7 @@ const (
 // Config configures an Archiver.
 type Config struct {
 	Store     objstore.Store
-	Ownership *manifest.Ownership
+	Ownership *location.Ownership
 	Submitter watch.Submitter
 	Catalog   watch.Catalog
 	// Replicas yields the partitions hosted here, Replica finds one.
@@ -432,7 +432,7 @@ func (a *Archiver) finish(t *task, more bool, err error) {
 	if !withheld {
 		a.counts.failures.Add(1)
 	}
-	if !withheld && (t.lastErr == nil || t.lastErr.Error() != err.Error()) && !errors.Is(err, manifest.ErrCopy) {
+	if !withheld && (t.lastErr == nil || t.lastErr.Error() != err.Error()) && !errors.Is(err, location.ErrCopy) {
 		a.cfg.Logger.Warn("copying a segment to the store failed and is tried again", "topic", topic, "topic_id", t.tp.Topic, "partition", t.tp.Partition, "error", err)
 	}
 	t.lastErr = err

@@ -26,6 +26,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/archive"
 	"strandline/tiering/archive/tiertest"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"
@@ -89,7 +90,7 @@ func newWorld(t *testing.T, partitions int) *world {
 		w.replicas = append(w.replicas, tiertest.NewReplica(w.fs, w.catalog, "orders", int32(i)))
 	}
 	w.cfg = archive.Config{
-		Store: w.store, Ownership: manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "c"}),
+		Store: w.store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c"}),
 		Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, Workers: 4, Ahead: func() bool { return true },
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
@@ -507,7 +508,7 @@ func TestNotTieredIsLeftAlone(t *testing.T) {
 func TestForeignLocationIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
-		other := manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "other"})
+		other := location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "other"})
 		_, err := other.Check(context.Background())
 		require.NoError(t, err)
 		w.replicas[0].AddSegment(3, 100)

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"strandline/tiering/manifest"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 )
 
@@ -19,7 +19,7 @@ const uploadFailureLasts = time.Minute
 // at once when an upload or a renewal of the claim fails. The renewals never pause,
 // so they show an outage to an idle broker. monitor.go adds what the guard observes.
 type health struct {
-	ownership *manifest.Ownership
+	ownership *location.Ownership
 	store     objstore.Store
 	every     time.Duration
 	logger    *slog.Logger
@@ -146,7 +146,7 @@ func (h *health) noteLocked(err error) {
 	}
 	where := h.store.Location()
 	switch ok := h.okLocked(); {
-	case errors.Is(err, manifest.ErrCopy): // the lease has logged it
+	case errors.Is(err, location.ErrCopy): // the lease has logged it
 		h.down = true
 	case err != nil && !h.down:
 		h.down = true

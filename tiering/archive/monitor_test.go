@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -22,7 +23,7 @@ import (
 func (w *world) guarded() (*faultstore.Store, *bytes.Buffer) {
 	faults, log := faultstore.New(w.store, 1), new(bytes.Buffer)
 	w.cfg.Store = objstore.NewGuard(faults, objstore.GuardConfig{})
-	w.cfg.Ownership = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.cfg.Store, ClusterID: "c", Lease: manifest.LeaseConfig{Interval: 10 * time.Second}})
+	w.cfg.Ownership = location.NewOwnership(location.OwnershipConfig{Store: w.cfg.Store, ClusterID: "c", Lease: location.LeaseConfig{Interval: 10 * time.Second}})
 	w.cfg.Ownership.Start()
 	w.t.Cleanup(func() { require.NoError(w.t, w.cfg.Ownership.Close(context.Background())) })
 	w.cfg.Logger = slog.New(slog.NewTextHandler(log, nil))

@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
 	"strandline/metadata/watch"
-	"strandline/tiering/manifest"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 )
 
@@ -39,7 +39,7 @@ const (
 // Config configures a Compactor. The functions from MayRewrite on, Logger and Now may be nil.
 type Config struct {
 	Store     objstore.Store
-	Ownership *manifest.Ownership
+	Ownership *location.Ownership
 	Submitter watch.Submitter
 	Catalog   watch.Catalog
 	Index     *keyindex.Index

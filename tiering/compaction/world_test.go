@@ -26,7 +26,7 @@ import (
 	"strandline/metadata/disk"
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
-	"strandline/tiering/manifest"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 	"strandline/tiering/objstore/mem"
@@ -103,7 +103,7 @@ func inWorld(t *testing.T, f func(w *world)) {
 		w.set(func(s *config.Topic) { *s = settings() })
 		w.room.Store(math.MaxInt64)
 		w.cfg = Config{
-			Store: w.store, Ownership: manifest.NewOwnership(manifest.OwnershipConfig{Store: w.bucket, ClusterID: "c"}),
+			Store: w.store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: w.bucket, ClusterID: "c"}),
 			Submitter: w.catalog, Catalog: w.catalog, Index: w.newIndex(), Scratch: w.scratch, ScratchRoom: w.room.Load,
 			UploadDeadline: time.Minute, DeleteDelay: deleteDelay,
 			Replicas: func() iter.Seq[Replica] { return slices.Values([]Replica{w.replica}) },

@@ -24,7 +24,6 @@ const SegmentSuffix = ".seg"
 const (
 	manifestName = "manifest-"
 	runName      = "run-"
-	ownerFolder  = "owner"
 )
 
 // Root is the prefix of everything but owner objects.
@@ -81,9 +80,6 @@ func SegmentBase(key string) (cluster.Offset, bool) {
 	base, err := strconv.ParseInt(digits, 10, 64)
 	return cluster.Offset(base), err == nil && strings.HasSuffix(key, SegmentSuffix)
 }
-
-// OwnerPrefix is the prefix of a store's owner and claim objects.
-func OwnerPrefix(store objstore.Location) string { return store.Key(ownerFolder) + "/" }
 
 func shard(tp cluster.TopicPartition) string {
 	h := fnv.New32a()

@@ -14,6 +14,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
 	"strandline/tiering/archive/tiertest"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -72,8 +73,8 @@ func (f *fixture) upload(t *testing.T, base cluster.Offset, at time.Time) manife
 }
 
 func own(t *testing.T, b bucket, clusterID string) {
-	o := manifest.NewOwnership(manifest.OwnershipConfig{Store: b, ClusterID: clusterID})
-	require.NoError(t, o.Claim(t.Context(), manifest.Owner{LocationID: "loc", Generation: 1}))
+	o := location.NewOwnership(location.OwnershipConfig{Store: b, ClusterID: clusterID})
+	require.NoError(t, o.Claim(t.Context(), location.Owner{LocationID: "loc", Generation: 1}))
 }
 
 func (f *fixture) writeManifest(t *testing.T, first int) {

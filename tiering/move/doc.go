@@ -1,10 +1,10 @@
-// Package move takes a tier from one object store to another. It copies the objects,
-// checks a copy against the catalog, and translates the catalog's keys to the new prefix.
+// Package move takes a tier from one object store to another. It copies the objects;
+// tiering/location checks the copy when a broker starts on it.
 //
 // Owns: the objects that Copy writes to the target, and its temporary files. May not
 // touch: the source or the catalog; it only reads them.
 //
 // Goroutines: Copy has a bounded number that end with it.
 //
-// Errors: ErrTarget, ErrDamaged, ErrIncomplete, and errors of the stores.
+// Errors: ErrTarget, ErrDamaged, and errors of the stores.
 package move

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -33,7 +34,7 @@ type side struct {
 	objstore.Store
 	layout manifest.Layout
 	sizes  map[string]int64
-	claims map[string]manifest.Claim // the highest of each broker, by folder
+	claims map[string]location.Claim // the highest of each broker, by folder
 }
 
 func (s side) key(name string) string { return s.Location().Key(name) }
@@ -46,14 +47,14 @@ func Prepare(ctx context.Context, from, to objstore.Store, wait time.Duration) (
 	if a, b := from.Location(), to.Location(); contains(a, b) || contains(b, a) {
 		return nil, fmt.Errorf("%w: %s and %s lie one inside the other, so deleting the source could delete the copy; choose a directory or prefix beside the source", ErrTarget, a, b)
 	}
-	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: from}).Peek(ctx, wait)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: from}).Peek(ctx, wait)
 	if err != nil {
 		return nil, fmt.Errorf("reading the source: %w", err)
 	}
 	if !found {
 		return nil, fmt.Errorf("%s holds no tier: it has no owner object; name the broker's present remote.store.url as the source", from.Location())
 	}
-	other, taken, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: to}).Peek(ctx, wait)
+	other, taken, err := location.NewOwnership(location.OwnershipConfig{Store: to}).Peek(ctx, wait)
 	if err != nil {
 		return nil, fmt.Errorf("reading the target: %w", err)
 	}
@@ -108,12 +109,12 @@ func resolve(dir string) string {
 	return dir
 }
 
-func readSide(ctx context.Context, store objstore.Store, location string) (side, error) {
+func readSide(ctx context.Context, store objstore.Store, id string) (side, error) {
 	s := side{
-		Store: store, layout: manifest.Layout{Store: store.Location(), Location: location},
-		sizes: map[string]int64{}, claims: map[string]manifest.Claim{},
+		Store: store, layout: manifest.Layout{Store: store.Location(), Location: id},
+		sizes: map[string]int64{}, claims: map[string]location.Claim{},
 	}
-	owners, lastClaims := manifest.OwnerPrefix(store.Location()), map[string]string{}
+	owners, lastClaims := location.OwnerPrefix(store.Location()), map[string]string{}
 	for _, prefix := range []string{owners, s.layout.Root()} {
 		for info, err := range store.List(ctx, prefix, "") {
 			if err != nil {
@@ -134,7 +135,7 @@ func readSide(ctx context.Context, store objstore.Store, location string) (side,
 		if err != nil {
 			return s, err
 		}
-		if c, err := manifest.DecodeClaim(key, data); err == nil { // Copy replaces a damaged one
+		if c, err := location.DecodeClaim(key, data); err == nil { // Copy replaces a damaged one
 			s.claims[folder] = c
 		}
 	}

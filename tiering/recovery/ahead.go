@@ -12,6 +12,7 @@ import (
 
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -59,7 +60,7 @@ func (r *Recovery) storeIsAhead(ctx context.Context, store objstore.Store) bool 
 	if len(active)+len(compacted) == 0 {
 		return false
 	}
-	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: store}).Peek(ctx, probeWaitMax)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).Peek(ctx, probeWaitMax)
 	if err != nil || !found {
 		return false
 	}

@@ -20,6 +20,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
@@ -71,7 +72,7 @@ func (r *Recovery) planTier(ctx context.Context, store objstore.Store, p *plan) 
 	if len(p.partitions) == 0 {
 		return nil
 	}
-	owner, found, err := manifest.NewOwnership(manifest.OwnershipConfig{Store: store}).Peek(ctx, storeWaitMax)
+	owner, found, err := location.NewOwnership(location.OwnershipConfig{Store: store}).Peek(ctx, storeWaitMax)
 	if err != nil {
 		return err
 	}

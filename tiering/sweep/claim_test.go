@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/metadata/cluster"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -37,7 +38,7 @@ func TestFullStoreHoldsDeletionsUpAndSaysWhy(t *testing.T) {
 			}
 			return nil
 		}
-		w.own = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "c", Lease: manifest.LeaseConfig{Interval: time.Second}})
+		w.own = location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c", Lease: location.LeaseConfig{Interval: time.Second}})
 		w.cfg.Ownership = w.own
 		w.own.Start()
 		defer func() { require.NoError(t, w.own.Close(t.Context())) }()

@@ -16,12 +16,12 @@
 //   - W3 An upload that was announced is swept only after its deadline and the
 //     grace time, so a late one leaves nothing behind.
 //   - W4 Nothing is written or deleted in a location of another cluster
-//     (manifest M3).
+//     (location O1).
 //   - W5 Every failure is shown in Status and retried indefinitely with bounded
 //     backoff.
 //   - W6 The scrubber reports differences and never repairs them.
 //   - W7 Deletions and manifest writes require this process to hold the broker's
-//     claim (manifest M5). Retention decisions do not.
+//     claim (location O2). Retention decisions do not.
 //   - W8 An unfinished upload is aborted only if its key belongs to a segment or
 //     topic whose objects have been deleted. No deletion waits for that.
 //   - W9 (I3) In a cluster the sweeper catches up with the controller before it

@@ -26,6 +26,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/archive"
 	"strandline/tiering/archive/tiertest"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -51,7 +52,7 @@ type tier struct {
 	submit func(i int64, done bool) error
 
 	objects objstore.Store // the store behind the fault injector
-	own     *manifest.Ownership
+	own     *location.Ownership
 	kept    *tiertest.Replica
 	deleted *tiertest.Replica
 	gone    atomic.Bool // the deleted topic
@@ -71,7 +72,7 @@ func newTier(t *testing.T) *tier {
 	w.store = faultstore.New(watchedStore{objects, w}, 1)
 	w.kept = tiertest.NewReplica(files, w.catalog, "kept", 0)
 	w.deleted = tiertest.NewReplica(files, w.catalog, "deleted", 0)
-	w.own = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "c"})
+	w.own = location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c"})
 	var mu sync.Mutex
 	numbers := map[request.Request]int64{}
 	w.catalog.Refuse = func(req request.Request, done bool) error {

@@ -23,6 +23,7 @@ import (
 	"strandline/metadata/node"
 	"strandline/metadata/request"
 	"strandline/tiering/archive"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -41,7 +42,7 @@ type broker struct {
 	meta      *node.Node
 	replicas  *replicas.Manager
 	remote    *remotelog.Log
-	ownership *manifest.Ownership
+	ownership *location.Ownership
 	archiver  *archive.Archiver
 	sweeper   *sweep.Sweeper
 	cache     *rangecache.Cache
@@ -73,7 +74,7 @@ func startBroker(t *testing.T, fs disk.FS, store objstore.Store) *broker {
 	b.cache, err = rangecache.Open(rangecache.Config{FS: fs, Dir: "/cache", LimitBytes: 8 << 20})
 	require.NoError(t, err)
 	b.onClose(b.cache.Close)
-	b.ownership = manifest.NewOwnership(manifest.OwnershipConfig{Store: store, ClusterID: b.meta.ClusterID()})
+	b.ownership = location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: b.meta.ClusterID()})
 	b.remote = remotelog.New(remotelog.Config{Store: store, Catalog: b.meta.Catalog(), Submitter: b.meta, Cache: b.cache, Location: b.ownership.Location})
 	b.onClose(b.remote.Close)
 	b.replicas = replicas.New(replicas.Config{FS: fs, Dirs: dirs, Broker: conf, Watch: b.meta, Remote: b.remote, Keeper: b.remote})

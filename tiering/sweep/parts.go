@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -88,7 +89,7 @@ func (s *Sweeper) abortDeadUploads() {
 			_, err := objstore.AbortUploads(ctx, s.cfg.Store, next.prefix, next.dead)
 			return err
 		})
-		if s.ctx.Err() != nil || errors.Is(err, manifest.ErrCopy) {
+		if s.ctx.Err() != nil || errors.Is(err, location.ErrCopy) {
 			return
 		}
 		if s.parts.record(err) {

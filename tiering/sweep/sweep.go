@@ -16,7 +16,7 @@ import (
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
-	"strandline/tiering/manifest"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 )
 
@@ -41,7 +41,7 @@ const (
 // Config configures a Sweeper.
 type Config struct {
 	Store     objstore.Store
-	Ownership *manifest.Ownership
+	Ownership *location.Ownership
 	Submitter watch.Submitter
 	Catalog   watch.Catalog
 	// Topic finds a topic of the image.

@@ -23,6 +23,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/archive"
 	"strandline/tiering/archive/tiertest"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"
@@ -86,7 +87,7 @@ type world struct {
 	fs       *disk.Crash
 	store    *store
 	catalog  *tiertest.Catalog
-	own      *manifest.Ownership
+	own      *location.Ownership
 	replicas []*tiertest.Replica
 	topic    *image.Topic
 	gone     atomic.Bool // the topic is deleted
@@ -104,7 +105,7 @@ func newWorld(t *testing.T, partitions int) *world {
 		w.topic.ID = w.replicas[0].TP.Topic
 		w.topic.Partitions = append(w.topic.Partitions, &image.Partition{})
 	}
-	w.own = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "c"})
+	w.own = location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c"})
 	w.cfg = sweep.Config{
 		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, ClusterID: "c",
 		Topic: func(id cluster.TopicID) (*image.Topic, bool) { return w.topic, id == w.topic.ID && !w.gone.Load() },
@@ -541,8 +542,8 @@ func TestForeignLocationIsNeitherWrittenNorDeleted(t *testing.T) {
 		w.start()
 		w.pass(10 * time.Second)
 		id, _ := w.own.Location()
-		other := manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "copy"})
-		require.NoError(t, other.Claim(context.Background(), manifest.Owner{LocationID: id, Generation: 2}))
+		other := location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "copy"})
+		require.NoError(t, other.Claim(context.Background(), location.Owner{LocationID: id, Generation: 2}))
 		w.pass(time.Minute)
 		keys := w.keys("")
 		r.AddSegment(3, 100)

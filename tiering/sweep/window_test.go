@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/metadata/cluster"
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -31,7 +32,7 @@ type windowed struct {
 func newWindowed(t *testing.T, storeAhead time.Duration) *windowed {
 	w := &windowed{world: newWorld(t, 1), epoch: 1, needed: map[string]time.Time{}}
 	w.store.ahead = storeAhead
-	w.own = manifest.NewOwnership(manifest.OwnershipConfig{Store: w.store, ClusterID: "c", Lease: manifest.LeaseConfig{Interval: time.Second}})
+	w.own = location.NewOwnership(location.OwnershipConfig{Store: w.store, ClusterID: "c", Lease: location.LeaseConfig{Interval: time.Second}})
 	w.own.Start()
 	t.Cleanup(func() { require.NoError(t, w.own.Close(t.Context())) })
 	w.cfg.Ownership, w.cfg.RecoveryWindow = w.own, window

@@ -1,4 +1,4 @@
-package sharing
+package location
 
 import (
 	"context"
@@ -30,9 +30,9 @@ type Broker struct {
 	Unfenced bool
 }
 
-// Config configures a Checker. Its functions are called only once the caller uses a
-// method, so New may come before the metadata is open.
-type Config struct {
+// CheckerConfig configures a Checker. Its functions are called only once the caller uses a
+// method, so NewChecker may come before the metadata is open.
+type CheckerConfig struct {
 	Mesh  *peer.Mesh
 	Store objstore.Store
 	// Private says that the store belongs to one machine unless proved otherwise.
@@ -48,7 +48,7 @@ type Config struct {
 
 // finding is the last verdict on a broker, and when to compare again.
 type finding struct {
-	verdict
+	comparison
 	broker Broker // as it was at the last comparison
 	pause  time.Duration
 	due    time.Time // zero: not before the broker changes
@@ -57,7 +57,7 @@ type finding struct {
 // Checker compares this broker's store with those of the others. All methods may be
 // called from several goroutines.
 type Checker struct {
-	cfg    Config
+	cfg    CheckerConfig
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -70,8 +70,8 @@ type Checker struct {
 	claims   claims
 }
 
-// New returns a Checker that answers other brokers at once.
-func New(cfg Config) *Checker {
+// NewChecker returns a Checker that answers other brokers at once.
+func NewChecker(cfg CheckerConfig) *Checker {
 	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1), findings: map[cluster.BrokerID]finding{}, changed: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.serve()
@@ -85,7 +85,7 @@ func (c *Checker) Start(holds func() bool) {
 	c.done.Go(c.run)
 }
 
-// Wake says that Config.Others may have changed. It does not block.
+// Wake says that CheckerConfig.Others may have changed. It does not block.
 func (c *Checker) Wake() {
 	select {
 	case c.wake <- struct{}{}:
@@ -162,10 +162,10 @@ func (c *Checker) compareDue(ctx context.Context) {
 	}
 }
 
-func (c *Checker) record(b Broker, v verdict) {
+func (c *Checker) record(b Broker, v comparison) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	f := finding{verdict: v, broker: b}
+	f := finding{comparison: v, broker: b}
 	switch old, known := c.findings[b.Node]; {
 	case v.different():
 		f.due = time.Now().Add(differentFor)
@@ -173,7 +173,7 @@ func (c *Checker) record(b Broker, v verdict) {
 		f.pause = min(max(2*old.pause, pauseMin), pauseMax)
 		f.due = time.Now().Add(f.pause)
 		if known && (old.err == nil || old.different()) {
-			f.verdict = old.verdict // S5
+			f.comparison = old.comparison // S5
 		}
 	}
 	c.findings[b.Node] = f

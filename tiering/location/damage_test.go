@@ -1,4 +1,4 @@
-package manifest
+package location
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"
 )
@@ -26,12 +27,12 @@ func TestRemedyForADamagedOwnerWorks(t *testing.T) {
 	overwrite(t, store, first.OwnerKey(), "")
 
 	_, _, err = NewOwnership(OwnershipConfig{Store: store}).Peek(t.Context(), time.Minute)
-	require.ErrorIs(t, err, ErrCorrupt)
+	require.ErrorIs(t, err, manifest.ErrCorrupt)
 	require.Contains(t, objstore.Remedy(err), "folder beside owner/")
 
 	o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "ours", Expected: func() string { return before.Location }})
 	_, err = o.Check(t.Context())
-	require.ErrorIs(t, err, ErrCorrupt)
+	require.ErrorIs(t, err, manifest.ErrCorrupt)
 	_, content, found := strings.Cut(objstore.Remedy(err), "overwrite it with ")
 	require.True(t, found)
 	overwrite(t, store, first.OwnerKey(), content)
@@ -55,7 +56,7 @@ func TestRemedyForADamagedClaimWorks(t *testing.T) {
 			after(10 * leaseTick)
 			require.ErrorIs(t, p.MayDelete(), ErrUnsettled)
 			_, err := p.Check(t.Context())
-			require.ErrorIs(t, err, ErrCorrupt)
+			require.ErrorIs(t, err, manifest.ErrCorrupt)
 			require.ErrorContains(t, err, key)
 			require.Contains(t, objstore.Remedy(err), "delete that object")
 

@@ -1,4 +1,4 @@
-package manifest
+package location
 
 import (
 	"context"
@@ -13,14 +13,20 @@ import (
 	"time"
 
 	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
 // ErrForeign: the location belongs to another cluster, or was taken over.
 var ErrForeign = errors.New("the store's location belongs to another cluster")
 
-// ownerBytesMax bounds an owner object.
-const ownerBytesMax = 64 << 10
+const (
+	// formatVersion is the format of owner objects, claim objects and the claim record.
+	formatVersion = 1
+	ownerFolder   = "owner"
+	// ownerBytesMax bounds an owner object.
+	ownerBytesMax = 64 << 10
+)
 
 // Owner is the content of an owner object.
 type Owner struct {
@@ -35,14 +41,14 @@ type Owner struct {
 func DecodeOwner(key string, b []byte) (Owner, error) {
 	var o Owner
 	if err := json.Unmarshal(b, &o); err != nil {
-		return Owner{}, &CorruptError{key, 0, "not an owner object: " + err.Error()}
+		return Owner{}, &manifest.CorruptError{Key: key, Reason: "not an owner object: " + err.Error()}
 	}
 	switch {
 	case o.Format > formatVersion:
-		return Owner{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, o.Format, formatVersion, ErrVersion)
+		return Owner{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, o.Format, formatVersion, manifest.ErrVersion)
 	case o.Format != formatVersion, o.ClusterID == "", o.Generation == 0,
 		objstore.ValidateKey(o.LocationID) != nil, strings.Contains(o.LocationID, "/"):
-		return Owner{}, &CorruptError{key, 0, "not an owner object"}
+		return Owner{}, &manifest.CorruptError{Key: key, Reason: "not an owner object"}
 	}
 	return o, nil
 }
@@ -107,26 +113,26 @@ func (o *Ownership) Location() (string, bool) {
 	return o.owner.LocationID, o.owner.LocationID != ""
 }
 
-// Check returns the layout of the location if this process may upload to it (M3,
-// M5), claiming it if it has no owner. Deleting also needs MayDelete. The store
+// Check returns the layout of the location if this process may upload to it (O1,
+// O2), claiming it if it has no owner. Deleting also needs MayDelete. The store
 // is asked only where the last check is too old.
-func (o *Ownership) Check(ctx context.Context) (Layout, error) {
+func (o *Ownership) Check(ctx context.Context) (manifest.Layout, error) {
 	layout, err := o.checkOwner(ctx)
 	if err != nil {
-		return Layout{}, err
+		return manifest.Layout{}, err
 	}
 	if err := o.checkLease(ctx, layout.Location); err != nil {
-		return Layout{}, err
+		return manifest.Layout{}, err
 	}
 	return layout, nil
 }
 
-func (o *Ownership) checkOwner(ctx context.Context) (Layout, error) {
+func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 	select {
 	case o.turn <- struct{}{}:
 		defer func() { <-o.turn }()
 	case <-ctx.Done():
-		return Layout{}, ctx.Err()
+		return manifest.Layout{}, ctx.Err()
 	}
 	o.mu.Lock()
 	owner, fresh := o.owner, !o.checked.IsZero() && time.Since(o.checked) < o.cfg.ValidFor
@@ -134,17 +140,17 @@ func (o *Ownership) checkOwner(ctx context.Context) (Layout, error) {
 	if !fresh {
 		now, err := o.look(ctx)
 		if err != nil {
-			return Layout{}, err
+			return manifest.Layout{}, err
 		}
 		if err := o.judge(owner, now); err != nil {
-			return Layout{}, err
+			return manifest.Layout{}, err
 		}
 		owner = now
 		o.mu.Lock()
 		o.owner, o.checked = now, time.Now()
 		o.mu.Unlock()
 	}
-	return Layout{Store: o.cfg.Store.Location(), Location: owner.LocationID}, nil
+	return manifest.Layout{Store: o.cfg.Store.Location(), Location: owner.LocationID}, nil
 }
 
 func (o *Ownership) judge(before, now Owner) error {
@@ -212,7 +218,7 @@ func (o *Ownership) Peek(ctx context.Context, limit time.Duration) (owner Owner,
 
 func (o *Ownership) last(ctx context.Context) (string, error) {
 	last := ""
-	prefix := o.cfg.Store.Location().Key(ownerFolder) + "/"
+	prefix := OwnerPrefix(o.cfg.Store.Location())
 	for info, err := range o.cfg.Store.List(ctx, prefix, "") {
 		if err != nil {
 			return "", err
@@ -239,3 +245,14 @@ func (o *Ownership) Claim(ctx context.Context, owner Owner) error {
 	})
 	return err
 }
+
+// OwnerKey is the key of the owner object that Check has found, or of the first
+// one before that. The object is small and never changes.
+func (o *Ownership) OwnerKey() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.cfg.Store.Location().Key(ownerFolder, fmt.Sprintf("%020d", max(1, o.owner.Generation)))
+}
+
+// OwnerPrefix is the prefix of a store's owner and claim objects.
+func OwnerPrefix(store objstore.Location) string { return store.Key(ownerFolder) + "/" }

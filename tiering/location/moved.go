@@ -1,4 +1,4 @@
-package move
+package location
 
 import (
 	"context"
@@ -13,11 +13,11 @@ import (
 	"strandline/tiering/objstore"
 )
 
-// ErrIncomplete means that a store lacks objects of live segments.
-var ErrIncomplete = errors.New("the copy is incomplete")
+// errIncomplete means that a store lacks objects of live segments.
+var errIncomplete = errors.New("the copy is incomplete")
 
-// Check verifies that the store has an object of the right size for every live segment.
-func Check(ctx context.Context, store objstore.Store, c watch.Catalog) error {
+// checkComplete verifies that the store has an object of the right size for every live segment.
+func checkComplete(ctx context.Context, store objstore.Store, c watch.Catalog) error {
 	c = Relocated(c, store.Location())
 	deleted := map[cluster.TopicID]bool{}
 	for _, t := range c.DeletedTopics() {
@@ -54,7 +54,7 @@ func Check(ctx context.Context, store objstore.Store, c watch.Catalog) error {
 		}
 	}
 	if bad > 0 {
-		return fmt.Errorf("%w: %d of %d live remote segments are missing or have the wrong size, for example %s", ErrIncomplete, bad, total, example)
+		return fmt.Errorf("%w: %d of %d live remote segments are missing or have the wrong size, for example %s", errIncomplete, bad, total, example)
 	}
 	return nil
 }

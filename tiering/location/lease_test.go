@@ -1,4 +1,4 @@
-package manifest
+package location
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"
 )
@@ -79,10 +80,10 @@ func TestClaimObjects(t *testing.T) {
 	require.Equal(t, Claim{1, "c", 2, 3, "x", 4, true, 5}, c)
 	for _, bad := range []string{"", "{}", "[]", `{"format":1,"clusterId":"c","number":3}`, `{"format":1,"clusterId":"c","incarnation":"x"}`, good[:40]} {
 		_, err := DecodeClaim("k", []byte(bad))
-		require.ErrorIs(t, err, ErrCorrupt, bad)
+		require.ErrorIs(t, err, manifest.ErrCorrupt, bad)
 	}
 	_, err = DecodeClaim("k", []byte(`{"format":2}`))
-	require.ErrorIs(t, err, ErrVersion)
+	require.ErrorIs(t, err, manifest.ErrVersion)
 }
 
 func FuzzDecodeClaim(f *testing.F) {

@@ -1,4 +1,4 @@
-package sharing
+package location
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/peer"
-	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
@@ -42,16 +41,16 @@ type description struct {
 	Holds bool `json:"holds"`
 }
 
-// verdict is the outcome of a comparison with one broker.
-type verdict struct {
+// comparison is the outcome of comparing stores with one broker.
+type comparison struct {
 	description
 	err error // nil: the store is shared
 }
 
-func (v verdict) different() bool { return errors.Is(v.err, ErrDifferent) }
+func (v comparison) different() bool { return errors.Is(v.err, ErrDifferent) }
 
 func (c *Checker) proofKey(token cluster.UUID) string {
-	return manifest.OwnerPrefix(c.cfg.Store.Location()) + "proof-" + token.String()
+	return OwnerPrefix(c.cfg.Store.Location()) + "proof-" + token.String()
 }
 
 func (c *Checker) serve() {
@@ -82,7 +81,7 @@ func mayBeOne(a, b objstore.Location) bool {
 }
 
 // compare finds out whether another broker reads what this one writes.
-func (c *Checker) compare(ctx context.Context, to peer.Endpoint) verdict {
+func (c *Checker) compare(ctx context.Context, to peer.Endpoint) comparison {
 	ctx, cancel := context.WithTimeout(ctx, compareMax)
 	defer cancel()
 	here, seen := c.cfg.Store.Location(), false
@@ -97,7 +96,7 @@ func (c *Checker) compare(ctx context.Context, to peer.Endpoint) verdict {
 		err = fmt.Errorf("%w: what node %d writes to its %s, node %d does not find in its %s. %s",
 			ErrDifferent, c.cfg.Mesh.Self().Node, here, to.Node, d.Store, remedy)
 	}
-	return verdict{d, err}
+	return comparison{d, err}
 }
 
 func (c *Checker) showToken(ctx context.Context, to peer.Endpoint) (seen bool, err error) {

@@ -1,4 +1,4 @@
-package sharing
+package location
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ type tally struct {
 }
 
 // count sums up the brokers that include selects.
-func (c *Checker) count(include func(Broker, verdict) bool) (t tally) {
+func (c *Checker) count(include func(Broker, comparison) bool) (t tally) {
 	others := c.cfg.Others()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -34,7 +34,7 @@ func (c *Checker) count(include func(Broker, verdict) bool) (t tally) {
 		if !known {
 			f.err = ErrUnproved
 		}
-		if !include(b, f.verdict) {
+		if !include(b, f.comparison) {
 			continue
 		}
 		t.brokers++
@@ -51,9 +51,9 @@ func (c *Checker) count(include func(Broker, verdict) bool) (t tally) {
 	return t
 }
 
-func all(Broker, verdict) bool          { return true }
-func unfenced(b Broker, _ verdict) bool { return b.Unfenced }
-func admitted(_ Broker, v verdict) bool { return v.Admitted }
+func all(Broker, comparison) bool          { return true }
+func unfenced(b Broker, _ comparison) bool { return b.Unfenced }
+func admitted(_ Broker, v comparison) bool { return v.Admitted }
 
 func refuse(err error) error {
 	return fmt.Errorf("the cluster has tiered topics, but %w", err)

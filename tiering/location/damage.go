@@ -1,4 +1,4 @@
-package manifest
+package location
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
@@ -19,7 +20,7 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 		return Owner{}, err
 	}
 	owner, err := DecodeOwner(key, b)
-	if !errors.Is(err, ErrCorrupt) {
+	if !errors.Is(err, manifest.ErrCorrupt) {
 		return owner, err
 	}
 	location, _ := o.Location()
@@ -37,13 +38,13 @@ func (o *Ownership) readClaim(ctx context.Context, key string) (Claim, error) {
 		return Claim{}, err
 	}
 	c, err := DecodeClaim(key, b)
-	if errors.Is(err, ErrCorrupt) {
+	if errors.Is(err, manifest.ErrCorrupt) {
 		err = o.damaged(err, "make sure that no copy of this broker's disks runs or has used the store since this broker last did, then delete that object")
 	}
 	return c, err
 }
 
-// damaged gives a *CorruptError a remedy that objstore.Remedy finds.
+// damaged gives a *manifest.CorruptError a remedy that objstore.Remedy finds.
 func (o *Ownership) damaged(corrupt error, remedy string) error {
 	where := o.cfg.Store.Location()
 	return &objstore.Error{Op: objstore.VerbGet, Endpoint: where.Endpoint, Bucket: where.Bucket, Class: corrupt, Remedy: remedy}

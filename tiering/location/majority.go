@@ -1,12 +1,10 @@
-package sharing
+package location
 
 import (
 	"context"
 	"fmt"
 	"sync"
 	"time"
-
-	"strandline/tiering/manifest"
 )
 
 // claimsValidFor is how long the brokers' answers about their claims are used.
@@ -59,7 +57,7 @@ func (c *Checker) MayDelete(ctx context.Context) error {
 	}
 	if sum := c.askClaims(ctx); sum.not > sum.held {
 		return fmt.Errorf("%w: %d of %d running brokers do not hold their claims, and their logs say why",
-			manifest.ErrUnsettled, sum.not, sum.not+sum.held+1)
+			ErrUnsettled, sum.not, sum.not+sum.held+1)
 	}
 	return ctx.Err()
 }

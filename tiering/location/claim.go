@@ -1,4 +1,4 @@
-package manifest
+package location
 
 import (
 	"encoding/json"
@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"strandline/tiering/manifest"
 )
 
 // ErrCopy: another process with the identity of this broker uses the location:
@@ -42,13 +44,13 @@ func (c Claim) same(other Claim) bool {
 func DecodeClaim(key string, b []byte) (Claim, error) {
 	var c Claim
 	if err := json.Unmarshal(b, &c); err != nil {
-		return Claim{}, &CorruptError{key, 0, "not a claim object: " + err.Error()}
+		return Claim{}, &manifest.CorruptError{Key: key, Reason: "not a claim object: " + err.Error()}
 	}
 	switch {
 	case c.Format > formatVersion:
-		return Claim{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, c.Format, formatVersion, ErrVersion)
+		return Claim{}, fmt.Errorf("%q has format %d, this release knows %d: %w", key, c.Format, formatVersion, manifest.ErrVersion)
 	case c.Format != formatVersion, c.ClusterID == "", c.Number == 0, c.Incarnation == "":
-		return Claim{}, &CorruptError{key, 0, "not a claim object"}
+		return Claim{}, &manifest.CorruptError{Key: key, Reason: "not a claim object"}
 	}
 	return c, nil
 }
@@ -91,10 +93,10 @@ func (r claimRecord) with(location, incarnation string) claimRecord {
 	return next
 }
 
-// MergeClaimRecords adds the incarnations in mirror to record. Both are values that
+// mergeClaimRecords adds the incarnations in mirror to record. Both are values that
 // LeaseConfig.Save was given. The mirror replaces a damaged record. An unreadable
 // mirror is ignored.
-func MergeClaimRecords(record, mirror []byte) []byte {
+func mergeClaimRecords(record, mirror []byte) []byte {
 	r, err := decodeClaimRecord(record)
 	m, merr := decodeClaimRecord(mirror)
 	if !json.Valid(record) && merr == nil && len(mirror) > 0 {

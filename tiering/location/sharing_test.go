@@ -1,4 +1,4 @@
-package sharing_test
+package location_test
 
 import (
 	"fmt"
@@ -13,15 +13,14 @@ import (
 	"strandline/integration/kit/memnet"
 	"strandline/metadata/cluster"
 	"strandline/metadata/peer"
-	"strandline/tiering/manifest"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 	"strandline/tiering/objstore/mem"
-	"strandline/tiering/sharing"
 )
 
 type broker struct {
-	*sharing.Checker
+	*location.Checker
 	endpoint      peer.Endpoint
 	host          *memnet.Host
 	holds, fenced atomic.Bool
@@ -30,7 +29,7 @@ type broker struct {
 func (b *broker) start() { b.Start(b.holds.Load) }
 
 // newBrokers returns one broker for each store. None has started.
-func newBrokers(t *testing.T, cfg sharing.Config, stores ...objstore.Store) (all []*broker) {
+func newBrokers(t *testing.T, cfg location.CheckerConfig, stores ...objstore.Store) (all []*broker) {
 	network := memnet.New()
 	for i, store := range stores {
 		name := fmt.Sprint("host", i)
@@ -40,15 +39,15 @@ func newBrokers(t *testing.T, cfg sharing.Config, stores ...objstore.Store) (all
 		require.NoError(t, err)
 		mesh.Split(l, peer.Controller)
 		cfg.Mesh, cfg.Store, cfg.Logger, cfg.Forming = mesh, store, slog.New(slog.DiscardHandler), no
-		cfg.Others = func() (others []sharing.Broker) {
+		cfg.Others = func() (others []location.Broker) {
 			for _, other := range all {
 				if other != b {
-					others = append(others, sharing.Broker{Endpoint: other.endpoint, Unfenced: !other.fenced.Load()})
+					others = append(others, location.Broker{Endpoint: other.endpoint, Unfenced: !other.fenced.Load()})
 				}
 			}
 			return others
 		}
-		b.Checker = sharing.New(cfg)
+		b.Checker = location.NewChecker(cfg)
 		t.Cleanup(func() {
 			b.Close()
 			require.NoError(t, mesh.Close())
@@ -64,18 +63,18 @@ func no() bool  { return false }
 func TestDifferentStoresSwitchAnUnusedTierOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := mem.New()
-		all := newBrokers(t, sharing.Config{Private: true, InUse: no}, shared, shared, mem.New())
+		all := newBrokers(t, location.CheckerConfig{Private: true, InUse: no}, shared, shared, mem.New())
 		for _, b := range all {
 			require.NoError(t, all[0].CheckJoin(t.Context(), b.endpoint))
 			_, err := b.Admit(t.Context())
 			require.NoError(t, err)
 			b.start()
-			require.ErrorIs(t, b.MayTier(t.Context()), sharing.ErrDifferent)
+			require.ErrorIs(t, b.MayTier(t.Context()), location.ErrDifferent)
 			require.ErrorContains(t, b.Problem(), "the tier is off")
 		}
 		all[2].host.Kill()
 		time.Sleep(time.Hour + time.Second)
-		require.ErrorIs(t, all[0].MayTier(t.Context()), sharing.ErrDifferent, "the broker may come back")
+		require.ErrorIs(t, all[0].MayTier(t.Context()), location.ErrDifferent, "the broker may come back")
 		for info := range shared.List(t.Context(), "", "") {
 			t.Errorf("%s was left behind", info.Key)
 		}
@@ -85,7 +84,7 @@ func TestDifferentStoresSwitchAnUnusedTierOff(t *testing.T) {
 func TestTieredTopicsKeepAnotherStoreOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := mem.New()
-		all := newBrokers(t, sharing.Config{Private: true, InUse: yes}, shared, shared, mem.New())
+		all := newBrokers(t, location.CheckerConfig{Private: true, InUse: yes}, shared, shared, mem.New())
 		proved, err := all[0].Admit(t.Context())
 		require.NoError(t, err, "a broker that is still starting refuses no other")
 		require.False(t, proved)
@@ -96,10 +95,10 @@ func TestTieredTopicsKeepAnotherStoreOut(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, proved)
 		_, err = all[2].Admit(t.Context())
-		require.ErrorIs(t, err, sharing.ErrDifferent)
+		require.ErrorIs(t, err, location.ErrDifferent)
 
-		require.ErrorIs(t, all[0].MayUpload(), sharing.ErrDifferent)
-		require.ErrorIs(t, all[0].MayDelete(t.Context()), sharing.ErrDifferent)
+		require.ErrorIs(t, all[0].MayUpload(), location.ErrDifferent)
+		require.ErrorIs(t, all[0].MayDelete(t.Context()), location.ErrDifferent)
 		all[2].fenced.Store(true)
 		require.NoError(t, all[0].MayUpload())
 		require.NoError(t, all[0].Problem())
@@ -107,13 +106,13 @@ func TestTieredTopicsKeepAnotherStoreOut(t *testing.T) {
 }
 
 func TestOutageIsNoVerdict(t *testing.T) {
-	for private, want := range map[bool]error{true: sharing.ErrUnproved, false: nil} {
+	for private, want := range map[bool]error{true: location.ErrUnproved, false: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			var inUse atomic.Bool
 			shared := mem.New()
 			failing := faultstore.New(shared, 1)
 			failing.Outage(true)
-			all := newBrokers(t, sharing.Config{Private: private, InUse: inUse.Load}, shared, failing)
+			all := newBrokers(t, location.CheckerConfig{Private: private, InUse: inUse.Load}, shared, failing)
 			all[0].start()
 			require.ErrorIs(t, all[0].MayTier(t.Context()), want)
 			inUse.Store(true)
@@ -135,12 +134,12 @@ func TestOutageIsNoVerdict(t *testing.T) {
 func TestClaimsDecideWhichBrokerDeletes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shared := mem.New()
-		all := newBrokers(t, sharing.Config{InUse: yes}, shared, shared, shared)
+		all := newBrokers(t, location.CheckerConfig{InUse: yes}, shared, shared, shared)
 		for _, b := range all {
 			b.start()
 		}
 		all[2].holds.Store(true)
-		require.ErrorIs(t, all[2].MayDelete(t.Context()), manifest.ErrUnsettled, "a clone that won one claim")
+		require.ErrorIs(t, all[2].MayDelete(t.Context()), location.ErrUnsettled, "a clone that won one claim")
 
 		all[1].holds.Store(true)
 		time.Sleep(2 * time.Second)

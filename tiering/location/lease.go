@@ -1,4 +1,4 @@
-package manifest
+package location
 
 import (
 	"context"
@@ -31,7 +31,7 @@ const (
 // releaseMax bounds the last request of an orderly stop.
 const releaseMax = 2 * time.Second
 
-// LeaseConfig says how a process shows that it alone uses the location (M5).
+// LeaseConfig says how a process shows that it alone uses the location (O2).
 type LeaseConfig struct {
 	// Interval between renewals; each is one small put and one list. 0: no
 	// lease, for programs that only look.

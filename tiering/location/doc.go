@@ -1,0 +1,44 @@
+// Package location answers two questions: is this object store the cluster's own, and
+// may this process upload or delete there?
+//
+// Ownership is the cluster's claim to a store and one process's lease of it. Checker
+// finds out whether the brokers use one store. Gate joins both with the metadata: it
+// checks the store at a start, and answers the sweeper and the requests that tier a topic.
+//
+// Equal addresses prove nothing: a directory or a localhost endpoint can be a
+// different store on each machine. A broker therefore puts an object under a new
+// random key and asks the others to read it. A copy of the store lacks that object.
+//
+// Owns: the objects under owner/ (see tiering/manifest/FORMAT.md); the node's files
+// remote-store.json, remote-claim.json and accept-data-loss; the verdict on each other
+// broker, in memory. May not touch: the metadata and segment objects, which it only reads.
+//
+// Invariants:
+//
+//   - O1 A location belongs to the cluster of its owner object with the highest
+//     generation. A broker of another cluster, or with a lower generation,
+//     neither writes nor deletes there.
+//   - O2 Of the processes of one broker (one and a copy of its disk, or one
+//     before and after a kill) at most one deletes or writes manifests: the one
+//     whose claim has the highest number and was renewed within three intervals.
+//     A successor writes a higher claim only after the old one was released, or
+//     went unrenewed for four intervals of the successor's clock.
+//   - S1 While tiered topics exist, a node with another store neither joins nor
+//     starts beside a running broker.
+//   - S2 The first tiered topic is refused while stores differ. For a directory it
+//     also needs a proof.
+//   - S3 Nothing is uploaded while an unfenced broker has another store.
+//   - S4 A broker deletes only while most brokers that answer hold their claims
+//     (O2). So a cloned cluster gains nothing from the one claim that a
+//     stopped broker of the original has released.
+//   - S5 A store or broker that does not answer is never taken for a different store.
+//
+// Goroutines: one renews the claim and one compares stores, each from Start to Close.
+// There is one more per broker asked, and one that cancels a deletion with the lease.
+//
+// Errors: *RefusedError for a start with the wrong store. ErrForeign for a location of
+// another cluster, ErrCopy for one that another process of this broker has, and
+// ErrUnsettled while that is not known or the claim cannot be renewed. ErrDifferent and
+// ErrUnproved for a comparison. Damaged and newer objects give the errors of
+// tiering/manifest.
+package location

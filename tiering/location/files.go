@@ -1,0 +1,129 @@
+package location
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"slices"
+
+	"strandline/metadata/disk"
+	"strandline/tiering/objstore"
+)
+
+const (
+	// storeRecord, in metadata.log.dir, says which store the live remote segments of
+	// this node's catalog are in. The catalog has the location's id, which only the
+	// store itself can match with an address.
+	storeRecord = "remote-store.json"
+	// claimRecordName lists the processes that ran on these disks, which tells them from
+	// those of a copy. It is in metadata.log.dir. Each log directory has a mirror,
+	// which stays current when only the metadata is restored.
+	claimRecordName = "remote-claim.json"
+	// acceptLossName is a file that an operator creates in metadata.log.dir to let one
+	// start go on without missing remote records. That start removes it.
+	acceptLossName = "accept-data-loss"
+)
+
+// Files are a node's files about its object store.
+type Files struct {
+	FS disk.FS
+	// Ballast is FS with space reserved for writes to MetadataDir.
+	Ballast     disk.FS
+	MetadataDir string
+	LogDirs     []string
+	Logger      *slog.Logger
+}
+
+func (f Files) path(name string) string { return path.Join(f.MetadataDir, name) }
+
+func (f Files) exists(name string) bool {
+	_, err := f.FS.Stat(name)
+	return err == nil
+}
+
+// AcceptsLoss reports whether the operator lets this start go on without missing records.
+func (f Files) AcceptsLoss() bool { return f.exists(f.path(acceptLossName)) }
+
+// OrAcceptLoss adds the last resort to a refusal.
+func (f Files) OrAcceptLoss(err error) error {
+	return fmt.Errorf("%w. To start without the missing records, run: touch %s", err, f.path(acceptLossName))
+}
+
+// EndStart removes the operator's consent to a loss, which is valid for one start.
+func (f Files) EndStart() error { return f.remove(acceptLossName) }
+
+func (f Files) mirrored() bool {
+	return slices.ContainsFunc(f.LogDirs, func(dir string) bool { return f.exists(path.Join(dir, claimRecordName)) })
+}
+
+// TakesOver reports whether the operator removed the claim record. That takes the
+// store over from a process that may have uploaded more.
+func (f Files) TakesOver() bool { return f.mirrored() && !f.exists(f.path(claimRecordName)) }
+
+// ForgetRestoredClaims follows a repair of the metadata. Without a mirror, the restored
+// record would make this broker's own later claims look like a copy's.
+func (f Files) ForgetRestoredClaims() error {
+	if f.mirrored() {
+		return nil
+	}
+	return f.remove(claimRecordName)
+}
+
+func (f Files) remove(name string) error {
+	if !f.exists(f.path(name)) {
+		return nil
+	}
+	if err := f.FS.Remove(f.path(name)); err != nil {
+		return err
+	}
+	return f.FS.SyncDir(f.MetadataDir)
+}
+
+func (f Files) loadClaims() ([]byte, error) {
+	data, err := disk.ReadFile(f.FS, f.path(claimRecordName))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil // removed to take the store over: the mirrors do not count
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range f.LogDirs {
+		if mirror, err := disk.ReadFile(f.FS, path.Join(dir, claimRecordName)); err == nil {
+			data = mergeClaimRecords(data, mirror)
+		}
+	}
+	return data, nil
+}
+
+func (f Files) saveClaims(data []byte) error {
+	if err := disk.WriteFileAtomic(f.Ballast, f.path(claimRecordName), data); err != nil {
+		return err
+	}
+	for _, dir := range f.LogDirs {
+		// A full or failed log directory must not stop the tier.
+		if err := disk.WriteFileAtomic(f.FS, path.Join(dir, claimRecordName), data); err != nil {
+			f.Logger.Debug("the claim record was not mirrored", "dir", dir, "err", err)
+		}
+	}
+	return nil
+}
+
+func (f Files) readStoreRecord() (objstore.Location, error) {
+	name := f.path(storeRecord)
+	var l objstore.Location
+	data, err := disk.ReadFile(f.FS, name)
+	if errors.Is(err, os.ErrNotExist) {
+		return l, nil
+	}
+	if err != nil {
+		return l, &RefusedError{fmt.Errorf("%s: %w", name, err)}
+	}
+	if err := json.Unmarshal(data, &l); err != nil {
+		return l, &RefusedError{fmt.Errorf(
+			"%s is damaged: %w (the next start writes it again: make sure that remote.store.url names the store that this node last used, and run: rm %s)", name, err, name)}
+	}
+	return l, nil
+}

@@ -1,0 +1,141 @@
+package location
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+	"strandline/metadata/watch"
+	"strandline/tiering/objstore"
+)
+
+// Metadata is what a Gate reads of the node's metadata.
+type Metadata interface {
+	Image() *image.Image
+	Catalog() watch.Catalog
+	Subscribe(fn func(*image.Image, *image.Delta)) (cancel func())
+	CatchUp(ctx context.Context) error
+}
+
+// Config configures a Gate.
+type Config struct {
+	Broker config.Broker
+	Files  Files
+	Mesh   *peer.Mesh
+	Store  objstore.Store
+	// Private says that the store belongs to one machine unless proved otherwise.
+	Private bool
+	// Metadata is not called by New, because the store is open before the metadata.
+	Metadata func() Metadata
+	Logger   *slog.Logger
+}
+
+// Gate decides what a broker may do in its store. It joins the comparison with the
+// other brokers, the cluster's ownership and the metadata. A start calls Own, Verify
+// and Start, in this order.
+type Gate struct {
+	*Checker
+	cfg         Config
+	ownership   *Ownership
+	unsubscribe func()
+}
+
+// New returns a Gate that answers other brokers at once.
+func New(cfg Config) *Gate {
+	g := &Gate{cfg: cfg, unsubscribe: func() {}}
+	g.Checker = NewChecker(CheckerConfig{
+		Mesh: cfg.Mesh, Store: cfg.Store, Private: cfg.Private, Others: g.otherBrokers, InUse: g.InUse, Logger: cfg.Logger,
+		Forming: func() bool { return len(cfg.Metadata().Image().Nodes()) < cfg.Broker.ConfiguredVoters() },
+	})
+	return g
+}
+
+// Own returns the cluster's ownership of the store. The caller starts and closes it.
+func (g *Gate) Own(clusterID string) *Ownership {
+	b := g.cfg.Broker
+	g.ownership = NewOwnership(OwnershipConfig{
+		Store: g.cfg.Store, ClusterID: clusterID, Logger: g.cfg.Logger, Expected: g.expectedLocation,
+		Lease:    LeaseConfig{Interval: b.TierManifestEvery, Broker: b.NodeID, Load: g.cfg.Files.loadClaims, Save: g.cfg.Files.saveClaims},
+		Together: len(b.Peers()) > 0 && g.cfg.Store.Location().Scheme == objstore.SchemeS3,
+	})
+	return g.ownership
+}
+
+// Start compares the stores now, and again whenever a broker joins or restarts.
+func (g *Gate) Start() {
+	g.Checker.Start(func() bool { return g.ownership.MayDelete() == nil })
+	g.unsubscribe = g.cfg.Metadata().Subscribe(func(_ *image.Image, d *image.Delta) {
+		if d.Meta || len(d.Brokers) > 0 {
+			g.Wake()
+		}
+	})
+}
+
+// Close ends the comparisons.
+func (g *Gate) Close() {
+	g.unsubscribe()
+	g.Checker.Close()
+}
+
+func (g *Gate) otherBrokers() (others []Broker) {
+	img := g.cfg.Metadata().Image()
+	for _, other := range img.Nodes() {
+		if other.ID == cluster.BrokerID(g.cfg.Broker.NodeID) || !slices.Contains(other.Roles, config.RoleBroker) {
+			continue
+		}
+		b := Broker{Endpoint: peer.Endpoint{Node: other.ID, Address: other.Address}}
+		if registered, ok := img.Broker(other.ID); ok {
+			b.Epoch, b.Unfenced = registered.Epoch, !registered.Fenced
+		}
+		others = append(others, b)
+	}
+	return others
+}
+
+// InUse reports whether a topic is tiered or still has remote segments.
+func (g *Gate) InUse() bool {
+	img, catalog := g.cfg.Metadata().Image(), g.cfg.Metadata().Catalog()
+	for topic := range img.Topics() {
+		if topic.Tiered {
+			return true
+		}
+	}
+	for tp := range catalog.Partitions() {
+		sum, _ := catalog.Summary(tp)
+		if _, exists := img.TopicByID(tp.Topic); exists && sum.LiveCount > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// ConfirmSweep is what the sweeper asks before it changes the store.
+func (g *Gate) ConfirmSweep(ctx context.Context) error {
+	if err := g.MayDelete(ctx); err != nil {
+		return err
+	}
+	return g.cfg.Metadata().CatchUp(ctx)
+}
+
+// SweepsDeletedTopics reports whether this broker removes the objects of deleted topics.
+// While the tier is off, it removes them only if they are in its own store.
+func (g *Gate) SweepsDeletedTopics() bool {
+	if g.TierIsOff() {
+		own, _ := g.ownership.Location()
+		for tp := range g.cfg.Metadata().Catalog().Partitions() {
+			sum, _ := g.cfg.Metadata().Catalog().Summary(tp)
+			if _, exists := g.cfg.Metadata().Image().TopicByID(tp.Topic); !exists && sum.Location != "" {
+				return sum.Location == own
+			}
+		}
+	}
+	return g.Responsible()
+}
+
+// TierIsOff reports whether the brokers have different stores, which no topic needs.
+// It is false for a nil Gate, which is a node without a store.
+func (g *Gate) TierIsOff() bool { return g != nil && g.Problem() != nil && !g.InUse() }

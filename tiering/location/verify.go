@@ -1,0 +1,173 @@
+package location
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/metadata/config"
+	"strandline/metadata/disk"
+	"strandline/tiering/objstore"
+)
+
+// RefusedError says why a node must not start with its store, and names the remedy.
+type RefusedError struct{ error }
+
+func (e *RefusedError) Unwrap() error { return e.error }
+
+// storeLookMax bounds how long a start waits for a store under a new address to
+// say whether it is the one before.
+const storeLookMax = 5 * time.Second
+
+// Verify refuses a store that lacks the live remote segments, or that the
+// running brokers do not share. A lone broker asks the store only if its address
+// differs from the recorded one.
+func (g *Gate) Verify(ctx context.Context) error {
+	proved, err := g.Admit(ctx)
+	if err != nil {
+		return &RefusedError{err}
+	}
+	here := g.cfg.Store.Location()
+	if here.Scheme == objstore.SchemeMem {
+		return nil // no store in memory is ever the one before
+	}
+	live := g.liveLocations()
+	before, err := g.cfg.Files.readStoreRecord()
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(live) == 0 || proved:
+	case before != here && before != (objstore.Location{}):
+		err = g.compareStores(ctx, before, here, live)
+	case g.cfg.Metadata().Image().Clustered() && g.InUse() && (before != here || here.Scheme == objstore.SchemeFile):
+		err = g.checkOwner(ctx, live)
+	}
+	if errors.Is(err, errUnanswered) {
+		g.cfg.Logger.Warn("the store under the new remote.store.endpoint does not answer; whether it holds the remote segments is not known yet", "err", err)
+		return nil
+	} else if err != nil {
+		return &RefusedError{err}
+	}
+	if before == here {
+		return nil
+	}
+	data, err := json.Marshal(here)
+	if err != nil {
+		return err
+	}
+	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.cfg.Files.path(storeRecord), data)
+}
+
+// liveLocations counts the live remote segments by location id.
+func (g *Gate) liveLocations() map[string]int64 {
+	live := map[string]int64{}
+	for tp := range g.cfg.Metadata().Catalog().Partitions() {
+		if sum, ok := g.cfg.Metadata().Catalog().Summary(tp); ok && sum.LiveCount > 0 {
+			live[sum.Location] += sum.LiveCount
+		}
+	}
+	return live
+}
+
+// expectedLocation is the location that the catalog's live segments are in.
+func (g *Gate) expectedLocation() string {
+	if g.cfg.Metadata().Image().Clustered() && !g.InUse() {
+		return "" // the segments of deleted topics may be in another broker's directory
+	}
+	best, most := "", int64(0)
+	for location, count := range g.liveLocations() {
+		if count > most {
+			best, most = location, count
+		}
+	}
+	return best
+}
+
+var errUnanswered = errors.New("the store does not answer")
+
+// compareStores fails unless here is the store that before names, or a complete copy of it.
+func (g *Gate) compareStores(ctx context.Context, before, here objstore.Location, live map[string]int64) error {
+	segments := int64(0)
+	for _, count := range live {
+		segments += count
+	}
+	key, remedy := "remote.store.url", fmt.Sprintf("set it to %s again", storeURL(before))
+	renamed := before
+	renamed.Endpoint = here.Endpoint
+	if renamed == here {
+		key, remedy = "remote.store.endpoint", fmt.Sprintf("set it to the address of %s again", before)
+	}
+	owner, found, err := g.ownership.Peek(ctx, storeLookMax)
+	if _, known := live[owner.LocationID]; err == nil && found && known {
+		return g.checkCopy(ctx, before, remedy)
+	}
+	switch {
+	case err != nil && renamed == here:
+		return fmt.Errorf("%w: %w", errUnanswered, err)
+	case err != nil:
+		remedy = fmt.Sprintf("the new store cannot be checked for a copy (%v); make it available, or %s", err, remedy)
+	case !found:
+		remedy = fmt.Sprintf("the new store has no copy of them, or an incomplete one without %s; copy them with %s, or %s",
+			OwnerPrefix(here), moveCommand(before, here), remedy)
+	}
+	configured := here.String()
+	if !g.cfg.Broker.Store.Explicit {
+		configured = "not set, which means " + configured
+	}
+	return fmt.Errorf("%s is %s, but %d live remote segments are in %s (location %s): %s, or delete their topics first, or give a new node log.dirs, metadata.log.dir and remote.cache.dir of its own",
+		key, configured, segments, before, strings.Join(slices.Sorted(maps.Keys(live)), ", "), remedy)
+}
+
+// checkCopy accepts a store with the right owner object if it has every live segment.
+func (g *Gate) checkCopy(ctx context.Context, before objstore.Location, goBack string) error {
+	here := g.cfg.Store.Location()
+	switch err := checkComplete(ctx, g.cfg.Store, g.cfg.Metadata().Catalog()); {
+	case err == nil:
+		g.cfg.Logger.Info("the tier has moved; the new store has every live remote segment", "from", before, "to", here)
+	case !errors.Is(err, errIncomplete):
+		return fmt.Errorf("remote.store.url is %s, and the copy there cannot be checked: %w; start again when the store works, or %s", here, err, goBack)
+	case g.cfg.Files.AcceptsLoss():
+		g.cfg.Logger.Error("the tier has moved without some segments; reads of them fail", "from", before, "to", here, "err", err)
+	default:
+		return g.cfg.Files.OrAcceptLoss(fmt.Errorf("remote.store.url is %s, but %w. Finish the copy with %s, or %s", here, err, moveCommand(before, here), goBack))
+	}
+	return nil
+}
+
+func moveCommand(from, to objstore.Location) string {
+	return fmt.Sprintf("`strandline tier move %s %s` (add this server's --config and --set flags)", storeURL(from), storeURL(to))
+}
+
+func storeURL(l objstore.Location) string {
+	if l.Scheme == objstore.SchemeFile {
+		return config.FileURL(l.Bucket)
+	}
+	if l.Scheme != objstore.SchemeS3 {
+		return l.String()
+	}
+	url := "s3://" + l.Bucket
+	if l.Prefix != "" {
+		url += "/" + l.Prefix
+	}
+	return url
+}
+
+// checkOwner refuses a store that answers but is not the cluster's. Without this, the
+// first broker to start could make a wrong store the one that the others must match.
+func (g *Gate) checkOwner(ctx context.Context, live map[string]int64) error {
+	owner, _, err := g.ownership.Peek(ctx, time.Second)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errUnanswered, err)
+	}
+	if _, known := live[owner.LocationID]; !known && !g.cfg.Files.AcceptsLoss() {
+		return g.cfg.Files.OrAcceptLoss(fmt.Errorf("remote.store.url is %s, which does not hold the cluster's remote segments: "+
+			"mount the shared folder, give this node the remote.store settings of the others, or copy the tier to a shared store with `strandline tier move`", g.cfg.Store.Location()))
+	}
+	return nil
+}
