@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build install release run cluster test test-all test-deploy tools tools-deploy lint bench bench-tier docs clean \
+.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint bench bench-tier docs clean \
   test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
@@ -68,27 +68,30 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096
 	@exec $(SHELL) cmd/cluster.sh $(BIN)
 
-test: ## format, vet and all tests; what needs a missing tool is skipped with a visible line
-	$(STATIC) $(GO) run ./integration/testrun $(TESTFLAGS)
+test: ## the quick loop, with only Go: format, vet, unit tests and a short run through each capability; TESTFLAGS=-race adds the race detector
+	$(STATIC) $(GO) run ./integration/testrun quick $(TESTFLAGS)
 
-test-all: tools ## make test with every tool installed and a skip made a failure
-	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun $(TESTFLAGS)
+test-rest: tools ## the tests that make test leaves out; a missing tool is a failure
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun rest $(TESTFLAGS)
+
+test-all: tools ## make test and make test-rest in one run, with the race detector
+	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
 
 tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint
 	./integration/tools.sh
 
 test-deploy: tools tools-deploy ## the tests of Terraform, packages, container, Kubernetes and dashboards; some need root
-	$(STATIC) $(GO) run ./integration/testrun -tags=deploy -count=1 $(TESTFLAGS) ./integration/deploy
+	$(STATIC) $(GO) run ./integration/testrun rest -tags=deploy -count=1 $(TESTFLAGS) ./integration/deploy
 
 tools-deploy: ## install the tools of test-deploy
 	./integration/deploy/tools.sh
 
-# The full forms of what make test runs short, each a target of its own.
+# The full forms of what make test-all runs short, each a target of its own.
 LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-seeds fuzz ## the full forms of what make test runs short; each part is a target
+test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted ./integration/simulation

@@ -27,12 +27,9 @@ func TestChaos(t *testing.T) {
 // can fail or fill up. It needs root, so only the long form runs seeds.
 func TestChaosOnMachines(t *testing.T) {
 	t.Parallel()
-	if !fullChaos() {
-		t.Log("no seed runs without STRANDLINE_LONG=1 or STRANDLINE_SEED")
-		return
-	}
 	seeds := chaos.Seeds(t, 50)
 	if os.Getenv("STRANDLINE_SEED") == "" {
+		kit.OnlyLong(t, "test-long-cluster")
 		seeds = seeds[40:]
 	}
 	if kit.Isolated(t) {

@@ -59,3 +59,13 @@ func goBin() string {
 
 // Long reports whether the full forms run (make test-long).
 func Long() bool { return os.Getenv("STRANDLINE_LONG") == "1" }
+
+// OnlyLong skips a test that has no short form, and names the make target that runs it.
+// This is the only skip that CI allows: testrun knows it by the attribute.
+func OnlyLong(t testing.TB, target string) {
+	t.Helper()
+	if !Long() {
+		t.Attr("form", "long")
+		t.Skip("runs only in the long form: make " + target)
+	}
+}

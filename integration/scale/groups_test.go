@@ -265,9 +265,7 @@ func TestManyGroups(t *testing.T) {
 // TestHundredThousandGroups prints what they cost, beside Apache Kafka unless
 // SCALE_ALONE is set.
 func TestHundredThousandGroups(t *testing.T) {
-	if !kit.Long() {
-		return // TestManyGroups is the short form; this one is make test-long-scale
-	}
+	kit.OnlyLong(t, "test-long-scale") // TestManyGroups is the short form
 	g := groupLoad{groups: 100_000, offsets: 10, connections: 50, again: 50_000}
 	rows := newTable()
 	defer func() { t.Log("\n" + rows.String()) }()

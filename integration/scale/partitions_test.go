@@ -116,9 +116,7 @@ func TestManyPartitions(t *testing.T) {
 // SCALE_ALONE is set. Where the machine does other work CPU-s tell more than
 // s.
 func TestFiveThousandPartitions(t *testing.T) {
-	if !kit.Long() {
-		return // TestManyPartitions is the short form; this one is make test-long-scale
-	}
+	kit.OnlyLong(t, "test-long-scale") // TestManyPartitions is the short form
 	z := size{topics: 100, partitions: 50, segments: 2, records: 10, valueBytes: 1600}
 	rows := newTable()
 	defer func() { t.Log("\n" + rows.String()) }()

@@ -88,9 +88,7 @@ func (o ordeal) run(t *testing.T, c *kit.Cluster) {
 // With exactly_once_v2, each word's counts are 1, 2, 3 and so on. The last start has
 // lost the state store.
 func TestWordCountExactlyOnce(t *testing.T) {
-	if !kit.Long() {
-		return // make test-long-transactions
-	}
+	kit.OnlyLong(t, "test-long-transactions")
 	c := threeBrokers(t)
 	c.CreateTopic("lines", 3, 3)
 	c.CreateTopic("counts", 3, 3)
@@ -192,9 +190,7 @@ func createConnector(t *testing.T, rest, connector string) {
 }
 
 func TestConnectFileSourceExactlyOnce(t *testing.T) {
-	if !kit.Long() {
-		return // make test-long-transactions
-	}
+	kit.OnlyLong(t, "test-long-transactions")
 	c := threeBrokers(t)
 	c.CreateTopic("lines", 1, 3)
 	command, rest := connectWorker(t, c)
@@ -221,9 +217,7 @@ func TestConnectFileSourceExactlyOnce(t *testing.T) {
 
 // A sink skips aborted records, and waits at an open transaction until it ends.
 func TestConnectFileSinkExactlyOnce(t *testing.T) {
-	if !kit.Long() {
-		return // make test-long-transactions
-	}
+	kit.OnlyLong(t, "test-long-transactions")
 	c := threeBrokers(t)
 	c.CreateTopic("lines", 1, 3)
 	begin := func(value string) (end func(kgo.TransactionEndTry)) {

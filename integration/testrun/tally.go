@@ -16,11 +16,12 @@ import (
 
 // event is a line of `go test -json`.
 type event struct {
-	Action  string
-	Package string
-	Test    string
-	Elapsed float64
-	Output  string
+	Action     string
+	Package    string
+	Test       string
+	Elapsed    float64
+	Output     string
+	Key, Value string // of an attribute
 }
 
 // tally counts the results of several runs of go test, which may overlap.
@@ -30,6 +31,8 @@ type tally struct {
 	mu                      sync.Mutex
 	passed, failed, skipped int
 	failures                []string // the name and first lines of each
+	forbiddenSkips          []string // the skipped tests that did not call kit.OnlyLong
+	longOnly                map[string]bool
 	packages                map[string]*progress
 	packageSeconds          map[string]float64
 	testSeconds             map[string]float64
@@ -44,7 +47,7 @@ type progress struct {
 }
 
 func newTally(out io.Writer) *tally {
-	return &tally{out: out, packages: map[string]*progress{}, packageSeconds: map[string]float64{}, testSeconds: map[string]float64{}}
+	return &tally{out: out, longOnly: map[string]bool{}, packages: map[string]*progress{}, packageSeconds: map[string]float64{}, testSeconds: map[string]float64{}}
 }
 
 // restartsMax is how often a package is started again after its process crashed.
@@ -123,6 +126,10 @@ func (t *tally) take(e event) {
 	switch e.Action {
 	case "build-output":
 		fmt.Fprint(t.out, e.Output)
+	case "attr":
+		if e.Key == "form" && e.Value == "long" {
+			t.longOnly[e.Package+" "+e.Test] = true
+		}
 	case "run":
 		p.ended = false
 	case "output":
@@ -154,6 +161,9 @@ func (t *tally) finishTest(p *progress, e event) {
 		fmt.Fprintf(t.out, "FAIL %s\n%s", name, text)
 	case "skip":
 		t.skipped++
+		if !t.longOnly[name] {
+			t.forbiddenSkips = append(t.forbiddenSkips, name)
+		}
 		fmt.Fprintf(t.out, "SKIP %s: %s\n", name, reason(text))
 	}
 }

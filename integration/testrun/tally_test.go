@@ -18,3 +18,11 @@ func TestAPanicHidesNoOtherTest(t *testing.T) {
 	require.NotContains(t, out.String(), "keeps crashing")
 	require.Equal(t, [2]int{3, 3}, [2]int{results.passed, results.failed}, out.String())
 }
+
+func TestOnlyTheSkipOfALongFormIsAllowed(t *testing.T) {
+	var out strings.Builder
+	results := newTally(&out)
+	require.True(t, results.test([]string{"STRANDLINE_LONG="}, nil, []string{"strandline/integration/testrun/testdata/skips"}), out.String())
+	require.Equal(t, [2]int{0, 2}, [2]int{results.passed, results.skipped}, out.String())
+	require.Equal(t, []string{"strandline/integration/testrun/testdata/skips TestOther"}, results.forbiddenSkips)
+}
