@@ -17,6 +17,7 @@ const (
 var quickTests = map[string][]string{
 	"integration/archrules":   {},
 	"integration/kit":         {},
+	"integration/kit/distant": {},
 	"integration/kit/history": {},
 	"integration/kit/memnet":  {},
 	"integration/testrun":     {},
