@@ -9,15 +9,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"strandline/broker/admin"
+	"strandline/cmd/status/metrics"
 )
 
 func (n *Node) listenAdmin() error {
+	n.status = n.newReporter()
 	n.admin = admin.New(admin.Config{
-		Ready: n.readiness, Metrics: prometheus.Gatherers{n.disks.metrics, prometheus.GathererFunc(n.gatherUnlessHung)}, Logger: n.cfg.Logger,
-		Handlers: n.pageHandlers(),
+		Ready: n.readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
+		Handlers: n.status.Handlers(),
 	})
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string
@@ -42,7 +42,9 @@ func (n *Node) listenAdmin() error {
 		static["admin.listeners"] = strings.Join(addresses, ",")
 		b.Static, b.AdminListeners = static, addresses
 	}
-	n.offerStatus()
+	n.status.Admin = n.line.Admin
+	n.status.Offer()
+	n.registry.MustRegister(metrics.Cluster(n.status))
 	n.admin.Serve()
 	if n.cfg.Listening != nil {
 		n.cfg.Listening()

@@ -6,10 +6,9 @@ import (
 	"path"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"strandline/broker/coordinator"
 	"strandline/broker/partition"
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 )
 
@@ -34,7 +33,7 @@ func (n *Node) openViews(context.Context) (err error) {
 	if err != nil {
 		n.cfg.Logger.Warn("views of deleted topics stay for now", "err", fmt.Errorf("%s: %w", viewsName, err))
 	}
-	n.registry.MustRegister(viewsCollector{n})
+	n.registry.MustRegister(metrics.Views(n.views, n.coordinated))
 	return nil
 }
 
@@ -91,36 +90,4 @@ func (n *Node) coordinatorsReady() (bool, []string) {
 		}
 	}
 	return false, reasons
-}
-
-var (
-	viewsDisk = prometheus.NewDesc("strandline_coordinator_views_disk_bytes", "Bytes on disk of the views of all coordinators together.", nil, nil)
-
-	coordinatorPartitions = prometheus.NewDesc("strandline_coordinator_partitions",
-		"Partitions of an internal topic by this broker's role: follow, load, or lead.", []string{"topic", "state"}, nil)
-	coordinatorLag = prometheus.NewDesc("strandline_coordinator_view_lag_offsets",
-		"Offsets below the high watermark of an internal topic that its views have not applied yet.", []string{"topic"}, nil)
-	coordinatorRebuilt = prometheus.NewDesc("strandline_coordinator_views_rebuilt_total",
-		"Views of an internal topic's partitions that were rebuilt because they no longer matched the log.", []string{"topic"}, nil)
-)
-
-// viewsCollector reads what the coordinators count for themselves.
-type viewsCollector struct{ n *Node }
-
-func (viewsCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{viewsDisk, coordinatorPartitions, coordinatorLag, coordinatorRebuilt} {
-		ch <- d
-	}
-}
-
-func (c viewsCollector) Collect(ch chan<- prometheus.Metric) {
-	ch <- prometheus.MustNewConstMetric(viewsDisk, prometheus.GaugeValue, float64(c.n.views.Stats().DiskBytes))
-	for topic, r := range c.n.coordinated {
-		s := r.Status()
-		for state, count := range map[string]int{"follow": s.Partitions - s.Leading, "load": s.Loading, "lead": s.Leading - s.Loading} {
-			ch <- prometheus.MustNewConstMetric(coordinatorPartitions, prometheus.GaugeValue, float64(count), topic, state)
-		}
-		ch <- prometheus.MustNewConstMetric(coordinatorLag, prometheus.GaugeValue, float64(s.Lag), topic)
-		ch <- prometheus.MustNewConstMetric(coordinatorRebuilt, prometheus.CounterValue, float64(s.Rebuilt), topic)
-	}
 }

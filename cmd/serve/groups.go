@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"strandline/broker/coordinator"
 	"strandline/broker/groups"
 	"strandline/broker/recordbatch"
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 )
 
@@ -25,7 +24,7 @@ func (n *Node) startGroups(context.Context) error {
 	n.coordinated[groups.Topic] = runtime
 	n.groups.Start(runtime)
 	n.onClose("consumer groups", n.closeGroups)
-	n.registry.MustRegister(groupsCollector{n})
+	n.registry.MustRegister(metrics.Groups(n.groups))
 	return nil
 }
 
@@ -33,37 +32,4 @@ func (n *Node) startGroups(context.Context) error {
 // called more than once.
 func (n *Node) closeGroups(context.Context) error {
 	return errors.Join(n.groups.Close(), n.coordinated[groups.Topic].Close())
-}
-
-var (
-	groupCount = prometheus.NewDesc("strandline_groups",
-		"Consumer groups that this broker coordinates, by type and state. Those without members are counted every offsets.retention.check.interval.ms.", []string{"type", "state"}, nil)
-	groupOffsets = prometheus.NewDesc("strandline_group_offsets",
-		"Committed offsets of the groups that this broker coordinates, counted every offsets.retention.check.interval.ms.", nil, nil)
-	groupCommits = prometheus.NewDesc("strandline_group_offset_commits_total", "Offsets that were committed.", nil, nil)
-	groupExpired = prometheus.NewDesc("strandline_group_offsets_expired_total",
-		"Committed offsets that were dropped because they had expired or their topic was deleted.", nil, nil)
-	groupRebalances = prometheus.NewDesc("strandline_group_rebalances_total",
-		"Rebalances of classic groups, and new target assignments of consumer groups.", []string{"type"}, nil)
-)
-
-// groupsCollector reads what the groups count for themselves.
-type groupsCollector struct{ n *Node }
-
-func (groupsCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{groupCount, groupOffsets, groupCommits, groupExpired, groupRebalances} {
-		ch <- d
-	}
-}
-
-func (c groupsCollector) Collect(ch chan<- prometheus.Metric) {
-	s := c.n.groups.Stats()
-	for _, g := range s.Groups {
-		ch <- prometheus.MustNewConstMetric(groupCount, prometheus.GaugeValue, float64(g.Count), string(g.Type), string(g.State))
-	}
-	ch <- prometheus.MustNewConstMetric(groupOffsets, prometheus.GaugeValue, float64(s.Offsets))
-	ch <- prometheus.MustNewConstMetric(groupCommits, prometheus.CounterValue, float64(s.Commits))
-	ch <- prometheus.MustNewConstMetric(groupExpired, prometheus.CounterValue, float64(s.Expired))
-	ch <- prometheus.MustNewConstMetric(groupRebalances, prometheus.CounterValue, float64(s.ClassicRebalances), "classic")
-	ch <- prometheus.MustNewConstMetric(groupRebalances, prometheus.CounterValue, float64(s.ConsumerAssignments), "consumer")
 }

@@ -86,7 +86,8 @@ func (n *Node) startMetadata(ctx context.Context) error {
 		return withExitCode(err)
 	}
 	n.line.NodeID, n.line.ClusterID = n.cfg.Broker.NodeID, n.meta.ClusterID()
-	n.followVoters()
+	unfollow := n.status.FollowVoters()
+	n.onClose("voters", func(context.Context) error { unfollow(); return nil })
 	if n.dirs == nil {
 		return nil
 	}

@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/config"
 )
 
@@ -47,25 +47,17 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 
 	families, err := n.registry.Gather()
 	require.NoError(t, err)
-	described, err := describeMetrics()
+	reference, err := metrics.Reference()
 	require.NoError(t, err)
-	known := map[string]metricDesc{}
-	name := regexp.MustCompile(`^strandline_[a-z][a-z0-9_]*[a-z0-9]$`)
-	for _, d := range described {
-		require.Regexp(t, name, d.name)
-		require.NotEmpty(t, d.help, d.name)
-		require.Empty(t, known[d.name], "%s is described twice, with other labels or words", d.name)
-		known[d.name] = d
-	}
 	ours := families[:0]
 	for _, f := range families {
 		if !strings.HasPrefix(f.GetName(), "strandline_") {
 			continue
 		}
-		require.Contains(t, known, f.GetName(), "not in docs/metrics.md")
+		require.Contains(t, reference, "| `"+f.GetName()+"` |", "not in docs/metrics.md")
 		ours = append(ours, f)
 	}
-	require.Greater(t, len(ours), len(known)/2)
+	require.Greater(t, len(ours), strings.Count(reference, "| `strandline_")/2)
 	problems, err := promlint.NewWithMetricFamilies(ours).Lint()
 	require.NoError(t, err)
 	for _, p := range problems {

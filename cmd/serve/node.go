@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +23,8 @@ import (
 	"strandline/broker/server"
 	"strandline/broker/transactions"
 	"strandline/broker/txnroute"
+	"strandline/cmd/status"
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
@@ -77,11 +78,9 @@ type Node struct {
 	ballast   *disk.Ballast
 	ballasted atomic.Bool
 	onDisk    bool // not in memory
-	// joined holds the ids that followVoters has seen.
-	joined sync.Map
 
 	// In the order in which they start; they stop in the opposite one.
-	disks      disks
+	disks      *disk.Watchdog
 	mesh       *peer.Mesh
 	meta       *node.Node
 	recovery   *recovery.Recovery
@@ -90,6 +89,7 @@ type Node struct {
 	dirs       *replicas.Dirs
 	cache      *rangecache.Cache
 	server     *server.Server
+	status     *status.Reporter
 	admin      *admin.Server
 	store      objstore.Store
 	meter      billing.Meter
@@ -142,7 +142,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{cfg: cfg, registry: newRegistry(cfg.Version, cfg.Commit), coordinated: coordinated{}}
+	n := &Node{cfg: cfg, registry: metrics.NewRegistry(cfg.Version, cfg.Commit), coordinated: coordinated{}}
 	defer func() {
 		if err != nil {
 			stop, cancel := context.WithTimeout(context.Background(), closeMax)
@@ -179,6 +179,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.register,
 		n.startArchive,
 		n.startCompactor,
+		n.reportBroker,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"strandline/broker/replicas"
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 )
 
@@ -33,6 +34,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		return err
 	}
 	n.onClose("replicas", n.replicas.Close)
-	n.registry.MustRegister(n.diskCollector(), &topicCollector{n: n}, partitionCollector{n}, heldCollector{n}, compactionCollector{n}, isrCollector{n})
+	n.status.Replicas = n.replicas
+	n.registry.MustRegister(metrics.Replicas(n.status, n.keyIndex)...)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/broker/wire"
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -26,7 +27,7 @@ func (n *Node) serve(context.Context) error {
 	}
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
-		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.pageForClient,
+		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.status.PageForClient,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
@@ -42,8 +43,8 @@ func (n *Node) serve(context.Context) error {
 		unsubscribe()
 		return n.handler.Close()
 	})
-	n.metrics.DeclareLimit(limitSeries)
-	n.registry.MustRegister(append(n.fetchSessionCollectors(), lagCollector{n})...)
+	n.metrics.DeclareLimit(metrics.LimitSeries)
+	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.Lag(n.status, n.groups, n.metrics.LimitHit))...)
 	return nil
 }
 

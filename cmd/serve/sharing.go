@@ -42,7 +42,7 @@ func (n *Node) checkJoinersStore(ctx context.Context, joiner request.Node) error
 type tierLimited struct{ n *Node }
 
 func (t tierLimited) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	return t.n.meta.Submit(ctx, t.n.withLocalStarts(ctx, t.n.location.LimitTier(ctx, req)))
+	return t.n.meta.Submit(ctx, t.n.status.WithLocalStarts(ctx, t.n.location.LimitTier(ctx, req)))
 }
 
 // storeStatus adds the comparison with the other brokers to the store's health.

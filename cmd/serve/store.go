@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
@@ -83,7 +84,7 @@ func (n *Node) startTier(ctx context.Context) error {
 		cancel()
 		return n.remote.Close()
 	})
-	n.registry.MustRegister(append(n.remote.Collectors(), costCollector{n})...)
+	n.registry.MustRegister(append(n.remote.Collectors(), metrics.Cost(n.status))...)
 	return nil
 }
 

@@ -4,13 +4,10 @@ import (
 	"context"
 	"iter"
 
-	"github.com/prometheus/client_golang/prometheus"
-
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/tiering/archive"
-	"strandline/tiering/rangecache"
-	"strandline/tiering/remotelog"
 	"strandline/tiering/sweep"
 )
 
@@ -26,7 +23,7 @@ func (n *Node) startArchive(context.Context) error {
 		UploadDeadline: b.TierUploadDeadline, Permit: n.location.MayUpload, Scratch: n.scratch, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(n.archiver.Collectors()...)
-	n.registry.MustRegister(n.tierLimits.collectors()...)
+	n.registry.MustRegister(metrics.TierLimits(&n.tierLimits.fetch, &n.tierLimits.copy)...)
 	n.archiver.Start()
 	n.offers.Store(n.archiver)
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
@@ -70,16 +67,4 @@ func (n *Node) archivableOne(tp cluster.TopicPartition) (archive.Replica, bool) 
 		return nil, false
 	}
 	return p, true
-}
-
-// tierCollectors are the tier's metrics, of parts that were never started, for
-// the reference page.
-func tierCollectors() []prometheus.Collector {
-	var c []prometheus.Collector
-	c = append(c, (&rangecache.Cache{}).Collectors()...)
-	c = append(c, remotelog.New(remotelog.Config{}).Collectors()...)
-	c = append(c, archive.New(archive.Config{}).Collectors()...)
-	c = append(c, sweep.New(sweep.Config{}).Collectors()...)
-	c = append(c, new(tierLimits).collectors()...)
-	return append(c, tierCompactionCollector{})
 }

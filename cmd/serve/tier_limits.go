@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"math"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"strandline/metadata/config"
 	"strandline/metadata/throttle"
 )
@@ -23,17 +21,4 @@ func (l *tierLimits) set(rates config.TierRates, logger *slog.Logger) {
 	}
 	set(&l.fetch, "remote.log.manager.fetch.max.bytes.per.second", rates.Fetch)
 	set(&l.copy, "remote.log.manager.copy.max.bytes.per.second", rates.Copy)
-}
-
-func (l *tierLimits) collectors() []prometheus.Collector {
-	return []prometheus.Collector{
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "strandline_remote_fetch_throttle_seconds_total",
-			Help: "Time that consumers have waited for remote.log.manager.fetch.max.bytes.per.second, summed over connections.",
-		}, l.fetch.WaitedSeconds),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "strandline_remote_copy_throttle_seconds_total",
-			Help: "Time that uploads have waited for remote.log.manager.copy.max.bytes.per.second, summed over uploads.",
-		}, l.copy.WaitedSeconds),
-	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strandline/broker/api"
-	"strandline/cmd/serve"
+	"strandline/cmd/status/metrics"
 	"strandline/metadata/config"
 )
 
@@ -22,7 +22,7 @@ func docsPages() []docsPage {
 	return []docsPage{
 		{"apis", "docs/apis.md", func() (string, error) { return api.Reference(), nil }},
 		{"config", "docs/configuration.md", func() (string, error) { return config.Reference(), nil }},
-		{"metrics", "docs/metrics.md", serve.MetricsReference},
+		{"metrics", "docs/metrics.md", metrics.Reference},
 	}
 }
 

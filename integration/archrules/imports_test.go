@@ -81,6 +81,20 @@ var table = map[string][]string{
 	"tiering/sweep":         archive,
 
 	"cmd/configfile": {},
+
+	"cmd/report": {"metadata/cluster", "metadata/config", "tiering/billing"},
+	"cmd/status": {
+		"broker/admin", "broker/cleaner", "broker/lifecycle", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
+		"metadata/catalog", "metadata/cluster", "metadata/config", "metadata/disk", "metadata/image", "metadata/peer",
+		"metadata/request", "metadata/throttle", "metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction",
+		"tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep",
+	},
+	"cmd/status/metrics": {
+		"broker/api", "broker/coordinator", "broker/groups", "broker/keyindex", "broker/partition", "broker/replication",
+		"broker/server", "broker/transactions", "cmd/report", "cmd/status", "metadata/cluster", "metadata/image", "metadata/throttle",
+		"metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
+		"tiering/remotelog", "tiering/sweep",
+	},
 }
 
 var archive = []string{

@@ -1,9 +1,10 @@
-package serve
+package metrics
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/cmd/report"
+	"strandline/cmd/status"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -23,7 +24,7 @@ type clusterGauge struct {
 }
 
 func newClusterGauge(name, help string, value func(*clusterSample) int) clusterGauge {
-	return clusterGauge{prometheus.NewDesc(name, help, nil, nil), value}
+	return clusterGauge{desc(name, help), value}
 }
 
 var clusterGauges = []clusterGauge{
@@ -57,40 +58,24 @@ var clusterGauges = []clusterGauge{
 		func(s *clusterSample) int { return s.Moving }),
 }
 
-func oneIf(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-func countWhere[T any](list []T, counts func(T) bool) (n int) {
-	for _, v := range list {
-		n += oneIf(counts(v))
-	}
-	return n
-}
-
-// clusterCollector reads this node's metadata. A scrape asks no other node.
-type clusterCollector struct{ n *Node }
-
-func (clusterCollector) Describe(ch chan<- *prometheus.Desc) {
+// Cluster reads this node's metadata. A scrape asks no other node.
+func Cluster(r *status.Reporter) prometheus.Collector {
+	var descs []*prometheus.Desc
 	for _, g := range clusterGauges {
-		ch <- g.desc
+		descs = append(descs, g.desc)
 	}
-}
-
-func (c clusterCollector) Collect(ch chan<- prometheus.Metric) {
-	if !c.n.ready.Load() {
-		return
-	}
-	quorum, err := c.n.meta.Quorum()
-	if err != nil {
-		return // the node is stopping
-	}
-	img := c.n.meta.Image()
-	s := clusterSample{Cluster: c.n.partitionHealth(img), self: cluster.BrokerID(c.n.cfg.Broker.NodeID), brokers: img.Brokers(), quorum: quorum}
-	for _, g := range clusterGauges {
-		ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, float64(g.value(&s)))
-	}
+	return collector{descs, func(out samples) {
+		if !r.Serving() {
+			return
+		}
+		quorum, err := r.Meta.Quorum()
+		if err != nil {
+			return // the node is stopping
+		}
+		img := r.Meta.Image()
+		s := clusterSample{Cluster: r.PartitionHealth(img), self: r.Self, brokers: img.Brokers(), quorum: quorum}
+		for _, g := range clusterGauges {
+			out.gauge(g.desc, float64(g.value(&s)))
+		}
+	}}
 }

@@ -1,4 +1,4 @@
-package serve
+package status
 
 import (
 	"cmp"
@@ -17,37 +17,37 @@ import (
 	"strandline/metadata/watch"
 )
 
-// clusterPage describes the nodes and the partitions that need attention.
-func (n *Node) clusterPage(ctx context.Context, q pageQuery) (any, error) {
-	quorum, err := n.meta.Quorum()
+// Cluster describes the nodes and the partitions that need attention.
+func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error) {
+	quorum, err := r.Meta.Quorum()
 	if err != nil {
-		return nil, err
+		return report.Cluster{}, err
 	}
-	c := n.partitionHealth(q.img)
-	c.ClusterID, c.ReportedBy, c.Nodes = q.img.ClusterID(), cluster.BrokerID(n.cfg.Broker.NodeID), listNodes(q.img, quorum)
-	if c.Controller, c.Quorum = cluster.NoBroker, !q.stale; c.Quorum {
+	c := r.PartitionHealth(q.img)
+	c.ClusterID, c.ReportedBy, c.Nodes = q.img.ClusterID(), r.Self, listNodes(q.img, quorum)
+	if c.Controller, c.Quorum = cluster.NoBroker, !q.Stale; c.Quorum {
 		c.Controller = q.img.Controller()
 	}
-	c.MissingVoters = n.missingVoters(q.img, c.Nodes)
+	c.MissingVoters = r.missingVoters(q.img, c.Nodes)
 	offline := map[cluster.BrokerID]*offlineCopies{}
 	for _, node := range c.Nodes {
 		offline[node.ID] = &offlineCopies{}
 	}
 	for i := range c.Partitions {
 		if p := &c.Partitions[i]; p.Offline() {
-			n.listCopies(q.img, p, offline)
+			r.listCopies(q.img, p, offline)
 		}
 	}
 	var asking sync.WaitGroup
 	for i := range c.Nodes {
-		asking.Go(func() { n.probeNode(ctx, q.img, &c.Nodes[i], offline[c.Nodes[i].ID]) })
+		asking.Go(func() { r.probeNode(ctx, q.img, &c.Nodes[i], offline[c.Nodes[i].ID]) })
 	}
 	asking.Wait()
 	return c, nil
 }
 
-// partitionHealth fills in the partitions of a report and their counts.
-func (n *Node) partitionHealth(img *image.Image) report.Cluster {
+// PartitionHealth fills in the partitions of a report and their counts.
+func (r *Reporter) PartitionHealth(img *image.Image) report.Cluster {
 	c := report.Cluster{Partitions: []report.Partition{}}
 	count := func(total *int, counts bool) {
 		if counts {
@@ -55,7 +55,7 @@ func (n *Node) partitionHealth(img *image.Image) report.Cluster {
 		}
 	}
 	for t := range img.Topics() {
-		settings := sync.OnceValue(func() config.Topic { return n.topicConfig(t) })
+		settings := sync.OnceValue(func() config.Topic { return r.topicConfig(t) })
 		for i, p := range t.Partitions {
 			if p.Leader != cluster.NoBroker && len(p.ISR) == len(p.Replicas) && len(p.Adding)+len(p.Removing) == 0 {
 				continue
@@ -135,9 +135,9 @@ type offlineCopies struct {
 }
 
 // listCopies gives an offline partition one copy per replica on a registered broker.
-func (n *Node) listCopies(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineCopies) {
+func (r *Reporter) listCopies(img *image.Image, p *report.Partition, offline map[cluster.BrokerID]*offlineCopies) {
 	t, _ := img.Topic(p.Topic)
-	p.RemoteEndOffset = n.catalogRow(t, p.Partition).RemoteEndOffset
+	p.RemoteEndOffset = r.catalogRow(t, p.Partition).RemoteEndOffset
 	for _, id := range p.Replicas {
 		if b, ok := img.Broker(id); ok {
 			p.Copies = append(p.Copies, report.Copy{Broker: id, BrokerEpoch: b.Epoch, LastEpoch: -1, EndOffset: -1})
@@ -151,14 +151,14 @@ func (n *Node) listCopies(img *image.Image, p *report.Partition, offline map[clu
 }
 
 // probeNode completes a node's row and its copies with the node's own answer.
-func (n *Node) probeNode(ctx context.Context, img *image.Image, node *report.Node, offline *offlineCopies) {
+func (r *Reporter) probeNode(ctx context.Context, img *image.Image, node *report.Node, offline *offlineCopies) {
 	var answer report.Probed
 	var err error
-	if int32(node.ID) == n.cfg.Broker.NodeID {
-		answer = n.probed(offline.probe)
-		node.Roles, node.Admin, node.Version = n.cfg.Broker.Roles, n.line.Admin, n.cfg.Version
+	if node.ID == r.Self {
+		answer = r.probed(offline.probe)
+		node.Roles, node.Admin, node.Version = r.Broker.Roles, r.Admin, r.Version
 	} else {
-		answer, err = askNode[report.Probed](ctx, n, img, node.ID, report.ProbeMethod, offline.probe)
+		answer, err = askNode[report.Probed](ctx, r, img, node.ID, report.ProbeMethod, offline.probe)
 	}
 	node.Admin = adminOnHost(node.Admin, node.Host)
 	found := report.Active
@@ -206,20 +206,20 @@ func adminOnHost(admin, address string) string {
 }
 
 // probed is this node's answer to a probe.
-func (n *Node) probed(probe report.Probe) report.Probed {
-	answer := report.Probed{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Serving: n.ready.Load(), Reasons: n.readiness().Reasons}
-	answer.Directory, answer.Full = n.mesh.Self().Directory.String(), []string{}
-	answer.Hung = len(n.disks.Hung()) > 0
-	if !answer.Serving || n.replicas == nil {
+func (r *Reporter) probed(probe report.Probe) report.Probed {
+	answer := report.Probed{Node: r.Self, Serving: r.Serving(), Reasons: r.Readiness().Reasons}
+	answer.Directory, answer.Full = r.Mesh.Self().Directory.String(), []string{}
+	answer.Hung = len(r.Disks.Hung()) > 0
+	if !answer.Serving || r.Replicas == nil {
 		return answer
 	}
-	answer.Unreached = n.lifecycle.Unreached()
-	if writable, reasons := n.replicas.Writable(); !writable {
+	answer.Unreached = r.Parts.Lifecycle.Unreached()
+	if writable, reasons := r.Replicas.Writable(); !writable {
 		answer.Full = reasons
 	}
 	for _, tp := range probe.Partitions {
 		c := report.Copy{Broker: answer.Node, LastEpoch: -1, EndOffset: -1}
-		p, err := n.replicas.Get(tp)
+		p, err := r.Replicas.Get(tp)
 		if err == nil {
 			c.LastEpoch, c.EndOffset, err = p.LogTail()
 		}

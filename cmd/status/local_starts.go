@@ -1,4 +1,4 @@
-package serve
+package status
 
 import (
 	"context"
@@ -12,12 +12,12 @@ import (
 
 // localStartsShare is unknown to releases whose leaders delete records by themselves
 // once the tier is off. The switch is therefore refused while a replica runs one.
-var localStartsShare = share[map[int32]cluster.Offset]{"tier.local_starts", (*Node).localStarts}
+var localStartsShare = share[map[int32]cluster.Offset]{"tier.local_starts", (*Reporter).localStarts}
 
 // localStarts returns the local log start offsets of a topic's replicas on this broker.
-func (n *Node) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
+func (r *Reporter) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
 	starts := map[int32]cluster.Offset{}
-	for p := range n.replicas.All() {
+	for p := range r.Replicas.All() {
 		if tp := p.TopicPartition(); tp.Topic == topic {
 			if s := p.Status(); s.Offline == nil {
 				starts[tp.Partition] = s.LocalLogStartOffset
@@ -27,14 +27,14 @@ func (n *Node) localStarts(topic cluster.TopicID) map[int32]cluster.Offset {
 	return starts
 }
 
-// withLocalStarts fills in LocalStarts where a request may switch a topic's tier off, or
+// WithLocalStarts fills in LocalStarts where a request may switch a topic's tier off, or
 // on again while objects of its earlier tier remain.
-func (n *Node) withLocalStarts(ctx context.Context, req request.Request) request.Request {
+func (r *Reporter) WithLocalStarts(ctx context.Context, req request.Request) request.Request {
 	alter, ok := req.(request.AlterConfigs)
 	if !ok {
 		return req
 	}
-	img := n.meta.Image()
+	img := r.Meta.Image()
 	alter.Resources = slices.Clone(alter.Resources)
 	var asking sync.WaitGroup
 	for i, a := range alter.Resources {
@@ -46,8 +46,8 @@ func (n *Node) withLocalStarts(ctx context.Context, req request.Request) request
 			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool { return op.Key == key })
 		}
 		if changes("remote.log.delete.on.disable") || t.Tiered && changes(image.TierKey) ||
-			!t.Tiered && (a.Replace || changes(image.TierKey)) && n.hasObjects(t) {
-			asking.Go(func() { alter.Resources[i].LocalStarts = n.gatherLocalStarts(ctx, img, t) })
+			!t.Tiered && (a.Replace || changes(image.TierKey)) && r.hasObjects(t) {
+			asking.Go(func() { alter.Resources[i].LocalStarts = r.gatherLocalStarts(ctx, img, t) })
 		}
 	}
 	asking.Wait()
@@ -55,9 +55,9 @@ func (n *Node) withLocalStarts(ctx context.Context, req request.Request) request
 }
 
 // hasObjects reports whether any partition of a topic has live remote segments.
-func (n *Node) hasObjects(t *image.Topic) bool {
+func (r *Reporter) hasObjects(t *image.Topic) bool {
 	for i := range t.Partitions {
-		if sum, _ := n.meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}); sum.LiveCount > 0 {
+		if sum, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}); sum.LiveCount > 0 {
 			return true
 		}
 	}
@@ -66,8 +66,8 @@ func (n *Node) hasObjects(t *image.Topic) bool {
 
 // gatherLocalStarts leaves out replicas that were not in sync before they were asked. An
 // empty log would otherwise seem to hold every record.
-func (n *Node) gatherLocalStarts(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
-	answers, _ := localStartsShare.gather(ctx, n, pageQuery{img: img, topic: t})
+func (r *Reporter) gatherLocalStarts(ctx context.Context, img *image.Image, t *image.Topic) map[request.Replica]cluster.Offset {
+	answers, _ := localStartsShare.gather(ctx, r, Query{img: img, topic: t})
 	starts := map[request.Replica]cluster.Offset{}
 	for i, p := range t.Partitions {
 		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}

@@ -1,4 +1,4 @@
-package serve
+package status
 
 import (
 	"cmp"
@@ -12,16 +12,16 @@ import (
 	"strandline/metadata/image"
 )
 
-// tierPage merges the brokers' views of the tier, with one row per partition.
-func (n *Node) tierPage(ctx context.Context, q pageQuery) (any, error) {
-	answers, unanswered := tierShare.gather(ctx, n, q)
-	if own, ok := answers[cluster.BrokerID(n.cfg.Broker.NodeID)]; ok && !q.img.Clustered() {
-		n.addCost(&own, q.img, answers)
+// Tier merges the brokers' views of the tier, with one row per partition.
+func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
+	answers, unanswered := tierShare.gather(ctx, r, q)
+	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
+		r.addCost(&own, q.img, answers)
 		return own, nil
 	}
 	status := mergeStores(answers)
-	n.addCost(&status, q.img, answers)
-	status.Unanswered, status.Deleting = unanswered, n.deletedTopics()
+	r.addCost(&status, q.img, answers)
+	status.Unanswered, status.Deleting = unanswered, r.deletedTopics()
 	type key struct {
 		topic     string
 		partition int32
@@ -45,7 +45,7 @@ func (n *Node) tierPage(ctx context.Context, q pageQuery) (any, error) {
 				}
 			}
 			if len(copies) == 0 {
-				copies = append(copies, n.catalogRow(t, int32(i)))
+				copies = append(copies, r.catalogRow(t, int32(i)))
 			}
 			status.Partitions = append(status.Partitions, mergeTierRows(p, copies))
 		}
@@ -54,8 +54,8 @@ func (n *Node) tierPage(ctx context.Context, q pageQuery) (any, error) {
 }
 
 // catalogRow is what is known of a partition without any of its replicas.
-func (n *Node) catalogRow(t *image.Topic, index int32) report.TierPartition {
-	s, _ := n.meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
+func (r *Reporter) catalogRow(t *image.Topic, index int32) report.TierPartition {
+	s, _ := r.Meta.Catalog().Summary(cluster.TopicPartition{Topic: t.ID, Partition: index})
 	return report.TierPartition{
 		Topic: t.Name, Partition: index, ReportedBy: cluster.NoBroker, LocalStartOffset: -1, LogEndOffset: -1,
 		LogStartOffset: s.LogStart, RemoteEndOffset: s.RemoteEnd, RemoteBytes: s.LiveBytes, RemoteSegments: s.LiveCount,
@@ -131,22 +131,22 @@ func standIn(p *image.Partition, source cluster.BrokerID) string {
 	return fmt.Sprintf("%s; the figures are those of broker %d", why, source)
 }
 
-// topicPage describes each partition as its leader sees it, and lists its copies.
-func (n *Node) topicPage(ctx context.Context, q pageQuery) (any, error) {
+// Topic describes each partition as its leader sees it, and lists its copies.
+func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	t := q.topic
 	if t == nil {
-		return nil, fmt.Errorf("%w in the request; add ?topic=NAME", errNoTopic)
+		return report.Topic{}, fmt.Errorf("%w in the request; add ?topic=NAME", ErrNoTopic)
 	}
-	answers, unanswered := topicShare.gather(ctx, n, q)
-	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: n.topicConfig(t).Tiered, Retention: n.retention(t), Unanswered: unanswered}
+	answers, unanswered := topicShare.gather(ctx, r, q)
+	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Retention: r.retention(t), Unanswered: unanswered}
 	for i := range t.Partitions {
-		status.Partitions = append(status.Partitions, n.mergePartition(t, int32(i), answers))
+		status.Partitions = append(status.Partitions, r.mergePartition(t, int32(i), answers))
 	}
 	return status, nil
 }
 
-func (n *Node) mergePartition(t *image.Topic, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
-	p, remote := t.Partitions[index], n.catalogRow(t, index)
+func (r *Reporter) mergePartition(t *image.Topic, index int32, answers map[cluster.BrokerID]map[int32]report.PartitionState) report.PartitionState {
+	p, remote := t.Partitions[index], r.catalogRow(t, index)
 	row := report.PartitionState{
 		Partition: index, LogStartOffset: remote.LogStartOffset, RemoteEndOffset: remote.RemoteEndOffset, RemoteBytes: remote.RemoteBytes,
 		LocalStartOffset: -1, HighWatermark: -1, LogEndOffset: -1,
@@ -167,10 +167,10 @@ func (n *Node) mergePartition(t *image.Topic, index int32, answers map[cluster.B
 	return row
 }
 
-// sizesPage sums the bytes of each topic over the cluster.
-func (n *Node) sizesPage(ctx context.Context, q pageQuery) (any, error) {
-	answers, unanswered := sizesShare.gather(ctx, n, q)
-	sizes := report.Sizes{Local: map[string]int64{}, Remote: map[string]int64{}, Deleting: n.deletedTopics(), Unanswered: unanswered}
+// Sizes sums the bytes of each topic over the cluster.
+func (r *Reporter) Sizes(ctx context.Context, q Query) (report.Sizes, error) {
+	answers, unanswered := sizesShare.gather(ctx, r, q)
+	sizes := report.Sizes{Local: map[string]int64{}, Remote: map[string]int64{}, Deleting: r.deletedTopics(), Unanswered: unanswered}
 	for _, answer := range answers {
 		for id, bytes := range answer {
 			sizes.Local[id] += bytes
@@ -181,15 +181,15 @@ func (n *Node) sizesPage(ctx context.Context, q pageQuery) (any, error) {
 			continue
 		}
 		for i := range t.Partitions {
-			sizes.Remote[t.ID.String()] += n.catalogRow(t, int32(i)).RemoteBytes
+			sizes.Remote[t.ID.String()] += r.catalogRow(t, int32(i)).RemoteBytes
 		}
 	}
 	return sizes, nil
 }
 
-func (n *Node) localSizes(topic cluster.TopicID) map[string]int64 {
+func (r *Reporter) localSizes(topic cluster.TopicID) map[string]int64 {
 	sizes := map[string]int64{}
-	for p := range n.replicas.All() {
+	for p := range r.Replicas.All() {
 		if id := p.TopicPartition().Topic; topic.IsZero() || id == topic {
 			sizes[id.String()] += p.LocalBytes()
 		}
@@ -198,9 +198,9 @@ func (n *Node) localSizes(topic cluster.TopicID) map[string]int64 {
 }
 
 // deletedTopics returns the ids of the deleted topics that still have objects.
-func (n *Node) deletedTopics() []string {
+func (r *Reporter) deletedTopics() []string {
 	ids := []string{}
-	for _, d := range n.meta.Catalog().DeletedTopics() {
+	for _, d := range r.Meta.Catalog().DeletedTopics() {
 		ids = append(ids, d.Topic.String())
 	}
 	return ids

@@ -1,4 +1,4 @@
-package serve
+package status
 
 import (
 	"context"
@@ -23,13 +23,13 @@ const (
 // share is one broker's part of a status page. A zero topic id means all topics.
 type share[T any] struct {
 	method string
-	local  func(*Node, cluster.TopicID) T
+	local  func(*Reporter, cluster.TopicID) T
 }
 
 var (
-	tierShare  = share[report.Tier]{"status.tier", (*Node).localTier}
-	topicShare = share[map[int32]report.PartitionState]{"status.topic", (*Node).localPartitions}
-	sizesShare = share[map[string]int64]{"status.sizes", (*Node).localSizes}
+	tierShare  = share[report.Tier]{"status.tier", (*Reporter).localTier}
+	topicShare = share[map[int32]report.PartitionState]{"status.topic", (*Reporter).localPartitions}
+	sizesShare = share[map[string]int64]{"status.sizes", (*Reporter).localSizes}
 )
 
 type shareRequest struct {
@@ -38,34 +38,33 @@ type shareRequest struct {
 
 var errNotServing = errors.New("it is starting or stopping")
 
-// offerStatus answers the questions of other nodes and registers the cluster's metrics.
-func (n *Node) offerStatus() {
-	tierShare.offer(n)
-	topicShare.offer(n)
-	sizesShare.offer(n)
-	localStartsShare.offer(n)
-	peer.Handle(n.mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.Probe) (report.Probed, error) {
-		return n.probed(p), nil
+// Offer answers the questions of other nodes.
+func (r *Reporter) Offer() {
+	tierShare.offer(r)
+	topicShare.offer(r)
+	sizesShare.offer(r)
+	localStartsShare.offer(r)
+	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.Probe) (report.Probed, error) {
+		return r.probed(p), nil
 	})
-	peer.Handle(n.mesh, watermarksMethod, peer.InterBroker, n.ledWatermarks)
-	n.registry.MustRegister(clusterCollector{n})
+	peer.Handle(r.Mesh, watermarksMethod, peer.InterBroker, r.ledWatermarks)
 }
 
-func (s share[T]) offer(n *Node) {
-	peer.Handle(n.mesh, s.method, peer.InterBroker, func(_ context.Context, _ peer.Identity, req shareRequest) (T, error) {
-		return s.of(n, req)
+func (s share[T]) offer(r *Reporter) {
+	peer.Handle(r.Mesh, s.method, peer.InterBroker, func(_ context.Context, _ peer.Identity, req shareRequest) (T, error) {
+		return s.of(r, req)
 	})
 }
 
-func (s share[T]) of(n *Node, req shareRequest) (none T, _ error) {
-	if !n.ready.Load() || n.replicas == nil {
+func (s share[T]) of(r *Reporter, req shareRequest) (none T, _ error) {
+	if !r.Serving() || r.Replicas == nil {
 		return none, errNotServing
 	}
-	return s.local(n, req.Topic), nil
+	return s.local(r, req.Topic), nil
 }
 
 // gather asks all brokers at once. Each of them is in one of the two results.
-func (s share[T]) gather(ctx context.Context, n *Node, q pageQuery) (map[cluster.BrokerID]T, []report.Unanswered) {
+func (s share[T]) gather(ctx context.Context, r *Reporter, q Query) (map[cluster.BrokerID]T, []report.Unanswered) {
 	var req shareRequest
 	if q.topic != nil {
 		req.Topic = q.topic.ID
@@ -75,10 +74,10 @@ func (s share[T]) gather(ctx context.Context, n *Node, q pageQuery) (map[cluster
 	var asking sync.WaitGroup
 	for i, b := range brokers {
 		asking.Go(func() {
-			if int32(b.ID) == n.cfg.Broker.NodeID {
-				replies[i], errs[i] = s.of(n, req)
+			if b.ID == r.Self {
+				replies[i], errs[i] = s.of(r, req)
 			} else {
-				replies[i], errs[i] = askNode[T](ctx, n, q.img, b.ID, s.method, req)
+				replies[i], errs[i] = askNode[T](ctx, r, q.img, b.ID, s.method, req)
 			}
 		})
 	}
@@ -97,8 +96,8 @@ func (s share[T]) gather(ctx context.Context, n *Node, q pageQuery) (map[cluster
 
 // askNode calls another node on its inter-broker listener, or on its controller
 // listener if it has no other. Its errors are short enough for a table.
-func askNode[T any](ctx context.Context, n *Node, img *image.Image, id cluster.BrokerID, method string, req any) (reply T, err error) {
-	to, ok := n.brokerEndpoint(id)
+func askNode[T any](ctx context.Context, r *Reporter, img *image.Image, id cluster.BrokerID, method string, req any) (reply T, err error) {
+	to, ok := r.Endpoint(id)
 	if !ok {
 		node, _ := img.Node(id)
 		to = peer.Endpoint{Node: id, Address: node.Address}
@@ -112,7 +111,7 @@ func askNode[T any](ctx context.Context, n *Node, img *image.Image, id cluster.B
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	switch reply, err = peer.Call[T](ctx, n.mesh, to, method, req); {
+	switch reply, err = peer.Call[T](ctx, r.Mesh, to, method, req); {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		err = fmt.Errorf("%s refuses connections", to.Address)
 	case errors.Is(err, context.DeadlineExceeded):

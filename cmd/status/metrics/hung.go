@@ -1,0 +1,52 @@
+package metrics
+
+import (
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+	"golang.org/x/sync/singleflight"
+
+	"strandline/metadata/cluster"
+)
+
+// gatherMax is how long a scrape waits for collectors that may be waiting for a disk.
+const gatherMax = 2 * time.Second
+
+var diskHung = desc("strandline_disk_hung", "1 while a call to a log or metadata directory has not returned for disk.hang.timeout.ms, else 0.", "dir")
+
+// Watchdog knows which disks hang, and answers without touching them.
+type Watchdog interface {
+	Condition() cluster.Condition
+	Hung() []string
+}
+
+func hungDisks(w Watchdog, dirs []string) prometheus.Collector {
+	return collector{[]*prometheus.Desc{diskHung}, func(out samples) {
+		hung := w.Hung()
+		for _, dir := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
+			out.gauge(diskHung, float64(oneIf(slices.Contains(hung, dir))), dir)
+		}
+	}}
+}
+
+// WithHungDisks adds strandline_disk_hung to a node's other metrics. It leaves those out
+// if they are stuck behind a disk, so that a scrape still shows the hang.
+func WithHungDisks(others prometheus.Gatherer, w Watchdog, dirs []string) prometheus.Gatherer {
+	own := prometheus.NewRegistry()
+	own.MustRegister(hungDisks(w, dirs))
+	var gathering singleflight.Group
+	return prometheus.Gatherers{own, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		if w.Condition() == cluster.Fit {
+			return others.Gather()
+		}
+		select {
+		case r := <-gathering.DoChan("", func() (any, error) { return others.Gather() }):
+			families, _ := r.Val.([]*dto.MetricFamily)
+			return families, r.Err
+		case <-time.After(gatherMax):
+			return nil, nil
+		}
+	})}
+}

@@ -1,0 +1,75 @@
+package status
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"strandline/broker/admin"
+	"strandline/broker/lifecycle"
+	"strandline/broker/replicas"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/disk"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+	"strandline/metadata/throttle"
+	"strandline/metadata/watch"
+	"strandline/tiering/archive"
+	"strandline/tiering/billing"
+	tiercompaction "strandline/tiering/compaction"
+	"strandline/tiering/objstore"
+	"strandline/tiering/rangecache"
+	"strandline/tiering/remotelog"
+	"strandline/tiering/sweep"
+)
+
+// Metadata is the part of the metadata plane that reports read.
+type Metadata interface {
+	ClusterID() string
+	Image() *image.Image
+	Catalog() watch.Catalog
+	Quorum() (watch.Quorum, error)
+	CatchUp(ctx context.Context) error
+	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())
+}
+
+// Reporter describes one node and its cluster. A node answers probes while it starts, so
+// the fields are set in steps. None changes after Serving has returned true.
+type Reporter struct {
+	Self    cluster.BrokerID
+	Broker  *config.Broker
+	Version string
+	Admin   string // URL of the admin listener
+	Now     func() time.Time
+	Meta    Metadata
+	Mesh    *peer.Mesh
+	Disks   *disk.Watchdog
+	// Endpoint returns the inter-broker listener that a broker registered.
+	Endpoint  func(cluster.BrokerID) (peer.Endpoint, bool)
+	Serving   func() bool // false while the node starts or stops
+	Readiness func() admin.Readiness
+
+	// These two are set later, and stay nil without the broker role.
+	Replicas *replicas.Manager
+	Parts    *Parts
+
+	joined sync.Map // the ids that FollowVoters has seen
+}
+
+// Parts are the parts of a broker that are read only while it is serving.
+type Parts struct {
+	Lifecycle *lifecycle.Lifecycle
+	Store     objstore.Location
+	Meter     *billing.Meter
+	Cache     *rangecache.Cache
+	Remote    *remotelog.Log
+	Archiver  *archive.Archiver
+	Sweeper   *sweep.Sweeper
+	Compactor *tiercompaction.Compactor
+	CopyLimit *throttle.Limiter
+	// StoreHealth includes the comparison with the other brokers' stores.
+	StoreHealth func() archive.StoreStatus
+	// RenewalFailure says why the claim to the store is not renewed, or is nil.
+	RenewalFailure func() error
+}

@@ -1,0 +1,133 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/cmd/report"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/tiering/archive"
+	"strandline/tiering/location"
+)
+
+// localTier is this broker's view of the tier, with a row for each of its replicas.
+func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
+	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: []string{}, Usage: r.StoreUsage()}
+	store := r.Parts.StoreHealth()
+	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
+	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, r.Parts.Sweeper.Warnings()...)
+	if err := r.Parts.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
+		status.Store.OK, status.Store.LastError = false, err.Error()
+		if !store.OK && !strings.Contains(err.Error(), store.LastError) {
+			status.Store.LastError = join(store.LastError, err.Error())
+		}
+	}
+	cache := r.Parts.Cache.Stats()
+	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
+	sweeping := r.Parts.Sweeper.Status().LastErrors
+	uploads := map[cluster.TopicPartition]archive.PartitionStatus{}
+	for _, u := range r.Parts.Archiver.Status() {
+		uploads[u.Partition] = u
+	}
+	now := r.Now()
+	bad := r.badObjects()
+	for p := range r.Replicas.All() {
+		s := p.Status()
+		if !s.Tiered || !topic.IsZero() && topic != s.Partition.Topic {
+			continue
+		}
+		summary, _ := r.Meta.Catalog().Summary(s.Partition)
+		t := report.TierPartition{
+			Topic: s.Topic, Partition: s.Partition.Partition, LogStartOffset: s.LogStartOffset, LocalStartOffset: s.LocalLogStartOffset,
+			RemoteEndOffset: s.RemoteEndOffset, LogEndOffset: s.LogEndOffset, LocalBytes: s.LocalBytes, ReportedBy: r.Self,
+			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
+			OpenTransaction: openTransaction(&s, now), TierCompaction: r.tierCompaction(s.Partition, p.Settings()),
+		}
+		if u, ok := uploads[s.Partition]; ok {
+			t.LastError = u.LastError
+			if !u.OldestPending.IsZero() && u.PendingSegments > 0 {
+				t.OldestPendingSeconds = max(0, now.Sub(u.OldestPending).Seconds())
+			}
+		}
+		if o, err := r.Replicas.Outlook(s.Partition); err == nil {
+			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // the counts that this row shows
+			_, waiting := r.Parts.CopyLimit.State()
+			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
+		}
+		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[s.Partition])
+		status.Partitions = append(status.Partitions, t)
+	}
+	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
+		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
+			return c
+		}
+		return int(a.Partition - b.Partition)
+	})
+	for _, d := range r.Meta.Catalog().DeletedTopics() {
+		status.Deleting = append(status.Deleting, d.Topic.String())
+		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
+		if why := sweeping[deletion]; why != "" {
+			status.DeletionErrors = append(status.DeletionErrors, d.Name+": "+why)
+		}
+	}
+	return status
+}
+
+// badObjects says, for each partition that has any, which remote object cannot be
+// read and how many more.
+func (r *Reporter) badObjects() map[cluster.TopicPartition]string {
+	counts, texts := map[cluster.TopicPartition]int{}, map[cluster.TopicPartition]string{}
+	for _, o := range r.Parts.Remote.BadObjects() {
+		if counts[o.Partition]++; counts[o.Partition] == 1 {
+			texts[o.Partition] = o.Err.Error() + "; " + o.Remedy()
+		}
+	}
+	for tp, count := range counts {
+		if count > 1 {
+			texts[tp] += fmt.Sprintf(" (and %d more objects)", count-1)
+		}
+	}
+	return texts
+}
+
+// join combines two messages. Either may be empty.
+func join(a, b string) string {
+	if a == "" || b == "" || a == b {
+		return a + strings.TrimPrefix(b, a)
+	}
+	return a + "; " + b
+}
+
+// Segments lists the catalog, of which every node has a whole copy.
+func (r *Reporter) Segments(_ context.Context, q Query) ([]report.TierSegment, error) {
+	if r.Parts == nil { // the keys depend on the store's location
+		return nil, errors.New("this node runs no broker; ask a broker for the tier's segments")
+	}
+	segments := []report.TierSegment{}
+	for t := range q.img.Topics() {
+		if !q.wants(t) {
+			continue
+		}
+		for p := range t.Partitions {
+			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(p)}
+			for s, err := range location.Relocated(r.Meta.Catalog(), r.Parts.Store).Segments(tp, 0) {
+				if err != nil {
+					return nil, err
+				}
+				segments = append(segments, describeSegment(t.Name, tp, s))
+			}
+		}
+	}
+	return segments, nil
+}
+
+func describeSegment(topic string, tp cluster.TopicPartition, s catalog.Segment) report.TierSegment {
+	return report.TierSegment{
+		Topic: topic, Partition: tp.Partition, BaseOffset: s.Base, LastOffset: s.End - 1,
+		Bytes: s.Object.ObjectBytes, Key: s.Key, State: strings.ToLower(s.State.String()),
+	}
+}

@@ -1,0 +1,75 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+)
+
+const (
+	// watermarksPatience bounds how long a scrape waits for other brokers.
+	watermarksPatience = time.Second
+	// watermarksMethod takes partitions and returns a high watermark for each.
+	watermarksMethod = "status.watermarks"
+)
+
+// Watermarks asks each leader once for its partitions' high watermarks. If a leader
+// does not answer, an in-sync replica on this broker stands in. Without one, the
+// result lacks the partition.
+func (r *Reporter) Watermarks(img *image.Image, partitions []cluster.TopicPartition) map[cluster.TopicPartition]cluster.Offset {
+	self := r.Self
+	ends, elsewhere := map[cluster.TopicPartition]cluster.Offset{}, map[cluster.BrokerID][]cluster.TopicPartition{}
+	for _, tp := range partitions {
+		_, p, ok := img.Partition(tp)
+		if !ok || p.Leader == cluster.NoBroker {
+			continue
+		}
+		if local, err := r.Replicas.Get(tp); err == nil && slices.Contains(p.ISR, self) {
+			ends[tp] = local.HighWatermark()
+		}
+		if p.Leader != self {
+			elsewhere[p.Leader] = append(elsewhere[p.Leader], tp)
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), watermarksPatience)
+	defer cancel()
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	for leader, asked := range elsewhere {
+		asking.Go(func() {
+			marks, err := askNode[[]cluster.Offset](ctx, r, img, leader, watermarksMethod, asked)
+			if err != nil || len(marks) != len(asked) {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for i, mark := range marks {
+				if mark >= 0 {
+					ends[asked[i]] = mark
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return ends
+}
+
+// ledWatermarks serves watermarksMethod. A partition that this broker does not lead gets -1.
+func (r *Reporter) ledWatermarks(_ context.Context, _ peer.Identity, partitions []cluster.TopicPartition) ([]cluster.Offset, error) {
+	if !r.Serving() || r.Replicas == nil {
+		return nil, errNotServing
+	}
+	marks := make([]cluster.Offset, len(partitions))
+	for i, tp := range partitions {
+		marks[i] = -1
+		if p, err := r.Replicas.Get(tp); err == nil && p.LogState().Leading {
+			marks[i] = p.HighWatermark()
+		}
+	}
+	return marks, nil
+}
