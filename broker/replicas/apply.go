@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"strandline/broker/locallog"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
 	"strandline/broker/segment"
@@ -147,7 +148,7 @@ func (m *Manager) todo(img *image.Image, w work, all bool) todo {
 		if _, touched := w.topics[tp.Topic]; !touched && !all {
 			continue
 		}
-		if _, p, ok := img.Partition(tp); (!ok || !slices.Contains(p.Replicas, m.self)) && img.Index() >= r.meta.index {
+		if _, p, ok := img.Partition(tp); (!ok || !slices.Contains(p.Replicas, m.self)) && img.Index() >= r.Meta.Index {
 			t.remove = append(t.remove, r)
 		}
 	}
@@ -161,8 +162,8 @@ func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 	all = slices.DeleteFunc(all, func(w wanted) bool { return undecided[w.tp] })
 	for i := range all {
 		if m.lookup(all[i].tp) == nil {
-			if f, found := m.damagedAs(folderKey{all[i].topic.Name, all[i].tp.Partition}); found {
-				f.meta = partitionMeta{topic: all[i].tp.Topic}
+			if f, found := m.damagedAs(logdir.Key{Topic: all[i].topic.Name, Partition: all[i].tp.Partition}); found {
+				f.Meta = logdir.PartitionMeta{Topic: all[i].tp.Topic}
 				f.dir.replicas.Add(1)
 				m.hostOffline(f)
 				continue
@@ -184,7 +185,7 @@ func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 		if noSpace(err.(error)) { // the full directory is reported once
 			level = slog.LevelDebug
 		}
-		if errors.Is(err.(error), errOccupied) { // its folder leaves with the next steps
+		if errors.Is(err.(error), logdir.ErrOccupied) { // its folder leaves with the next steps
 			occupied[w.tp] = m.cfg.Now()
 			if since, found := m.occupied[w.tp]; found {
 				occupied[w.tp] = since
@@ -226,17 +227,17 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 		if w.dir == nil {
 			return fmt.Errorf("%w: every log directory has failed", ErrOffline)
 		}
-		if w.dir.absent {
+		if w.dir.Unlisted != nil {
 			m.hosted.Store(w.tp, &replica{
-				folder: folder{dir: w.dir, key: folderKey{w.topic.Name, w.tp.Partition}, meta: partitionMeta{topic: w.tp.Topic}},
+				folder: w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic}),
 				err:    w.dir.offlineErr(), home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{},
 			})
 			return nil
 		}
-		f := folder{dir: w.dir, key: folderKey{w.topic.Name, w.tp.Partition}, meta: partitionMeta{topic: w.tp.Topic, index: img.Index()}}
-		err := w.dir.forgotten()
+		f := w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic, Index: img.Index()})
+		err := w.dir.WriteDropped()
 		if err == nil {
-			err = makeFolder(m.fs, f)
+			err = logdir.MakeFolder(m.fs, f.Folder)
 		}
 		if isDamaged(err) { // since the start
 			m.hostOffline(damagedFolder{f, err})
@@ -244,7 +245,7 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 		}
 		if err != nil {
 			w.dir.replicas.Add(-1)
-			if !errors.Is(err, errOccupied) {
+			if !errors.Is(err, logdir.ErrOccupied) {
 				m.dirTrouble(w.dir, err)
 			}
 			return fmt.Errorf("make the folder: %w", err)
@@ -281,12 +282,12 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	cfg, mark := m.logConfig(settings, f, o)
 	r := &replica{folder: f, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
 	r.home.Store(f.dir)
-	tp := f.tp()
+	tp := f.TopicPartition()
 	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail
 	log, err := openLog(cfg)
 	if err != nil {
 		r.err = err
-		m.cfg.Logger.Error("replica cannot be opened", "partition", f.key.String(), "dir", f.dir.path, "err", err, "remedy", openRemedy(f, err))
+		m.cfg.Logger.Error("replica cannot be opened", "partition", f.Key.String(), "dir", f.dir.Path, "err", err, "remedy", openRemedy(f, err))
 		m.dirTrouble(f.dir, err)
 		if noSpace(err) || disk.NoDescriptor(err) {
 			m.inbox.failed(tp, err)
@@ -299,9 +300,9 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		r.role = &roleState{hole: firstHole(settings, cfg, log), told: partition.Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}}
 		home := r.home
 		r.p = partition.New(partition.Config{
-			TopicPartition: tp, Topic: f.key.topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
+			TopicPartition: tp, Topic: f.Key.Topic, Self: m.self, Settings: settings, Log: log, HighWatermark: mark,
 			Remote: m.cfg.Remote, Keeper: m.cfg.Keeper, Checkpoint: m, ISR: m.cfg.ISR, Broker: m.registration(tp), Counters: &m.counters,
-			Lower:          func(to partition.Checkpoints) error { return m.lower(home.Load(), f.key, to) },
+			Lower:          func(to partition.Checkpoints) error { return m.lower(home.Load(), f.Key, to) },
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
 			DiskFull:       func() bool { return m.diskFull(home.Load()) },
@@ -345,7 +346,7 @@ func openRemedy(f folder, err error) string {
 		return "raise the limit of open files (ulimit -n); the replica is opened again by itself"
 	case isDamaged(err):
 		return "restore the file from a copy and restart (strandline segment dump --deep tells what is damaged); or, where the leader, another replica or the object store has the records, move the folder " +
-			f.path() + " out of the log directory and restart: the replica is then made anew from those, and without them it begins empty"
+			f.Path() + " out of the log directory and restart: the replica is then made anew from those, and without them it begins empty"
 	}
 	return "repair the disk and restart; the folder is kept as it is"
 }
@@ -357,7 +358,7 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 		return
 	}
 	for _, gone := range log.Lost() {
-		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served", "partition", f.key.String(), "dir", f.dir.path, "from", gone.From, "to", gone.To-1)
+		m.cfg.Logger.Error("records are missing: a segment was lost or cut short; the rest is served", "partition", f.Key.String(), "dir", f.dir.Path, "from", gone.From, "to", gone.To-1)
 	}
 }
 
@@ -367,7 +368,7 @@ func (m *Manager) reportMissing(settings config.Topic, f folder, log *locallog.L
 // holds the log start, the partition reports the gap instead.
 func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.Config, log *locallog.Log) {
 	first := log.LocalStartOffset()
-	if !f.dir.startsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.startsByCatalog(f) {
+	if !f.dir.StartsCertain || cfg.LogStart == cluster.NoOffset || cfg.LogStart >= first || m.startsByCatalog(f.TopicPartition()) {
 		return
 	}
 	// A follower that begins again lowers its recovery point first, and stores its start last.
@@ -379,26 +380,26 @@ func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.C
 		return
 	}
 	m.cfg.Logger.Error("records are missing: the first segment was lost; the log starts after them",
-		"partition", f.key.String(), "dir", f.dir.path, "from", cfg.LogStart, "to", first-1)
+		"partition", f.Key.String(), "dir", f.dir.Path, "from", cfg.LogStart, "to", first-1)
 }
 
 // logConfig returns the configuration and the high watermark for opening a
 // replica's log.
 func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallog.Config, cluster.Offset) {
 	cfg := locallog.Config{
-		FS: m.fs, Dir: f.path(), Partition: f.key.String(), Identity: identity(f.meta.topic, f.key), Settings: partition.LogSettings(settings),
-		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.sync(m.fs) },
+		FS: m.fs, Dir: f.Path(), Partition: f.Key.String(), Identity: identity(f.Meta.Topic, f.Key), Settings: partition.LogSettings(settings),
+		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.Sync(m.fs) },
 		Producers: producerstate.Config{Expiration: settings.ProducerIDExpiration},
 		Handles:   m.handles, Recent: m.recent, Now: m.cfg.Now, Logger: m.cfg.Logger, Hook: m.cfg.Hook,
 	}
 	mark := cluster.NoOffset
 	if !o.made {
-		cfg.CleanStop, cfg.Rewrite = f.dir.clean && !o.again, o.again
-		cfg.RecoveryPoint, _ = f.dir.recovery.get(f.key)
-		if start, ok := f.dir.starts.get(f.key); ok {
+		cfg.CleanStop, cfg.Rewrite = f.dir.Clean && !o.again, o.again
+		cfg.RecoveryPoint, _ = f.dir.Recovery.Get(f.Key)
+		if start, ok := f.dir.Starts.Get(f.Key); ok {
 			cfg.LogStart = start
 		}
-		if o, ok := f.dir.marks.get(f.key); ok {
+		if o, ok := f.dir.Marks.Get(f.Key); ok {
 			mark = o
 		}
 	}
@@ -406,10 +407,10 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 		cfg.RecoveryPoint, cfg.LogStart, mark = max(cfg.RecoveryPoint, o.flushed), max(cfg.LogStart, o.start), max(mark, o.mark)
 	}
 	if m.cfg.Remote != nil {
-		if start, known := m.cfg.Remote.LogStartOffset(f.tp()); known {
+		if start, known := m.cfg.Remote.LogStartOffset(f.TopicPartition()); known {
 			cfg.LogStart = start
 		}
-		if end, known := m.cfg.Remote.RemoteEndOffset(f.tp()); known {
+		if end, known := m.cfg.Remote.RemoteEndOffset(f.TopicPartition()); known {
 			cfg.RemoteEnd = end
 		}
 	}
@@ -445,21 +446,21 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 		return
 	}
 	if disk.NoDescriptor(err) {
-		m.cfg.Logger.Error("no file descriptor is left: fewer connections or partitions, or a higher limit (ulimit -n), are needed", "dir", d.path, "err", err)
+		m.cfg.Logger.Error("no file descriptor is left: fewer connections or partitions, or a higher limit (ulimit -n), are needed", "dir", d.Path, "err", err)
 		return
 	}
-	if !d.offline.CompareAndSwap(nil, &offlineReason{err}) {
+	if !d.offline.CompareAndSwap(nil, &err) {
 		return
 	}
 	m.cfg.Logger.Error("log directory offline until the next start: its replicas answer KAFKA_STORAGE_ERROR, the other directories go on",
-		"dir", d.path, "replicas", d.replicas.Load(), "err", err, "remedy", "repair or replace the disk, then restart; to give its data up take it from log.dirs")
+		"dir", d.Path, "replicas", d.replicas.Load(), "err", err, "remedy", "repair or replace the disk, then restart; to give its data up take it from log.dirs")
 	for _, r := range m.replicas() {
 		if r.dir == d && r.p != nil {
 			r.p.TakeOffline(err)
 		}
 	}
 	m.cfg.OnDirOffline()
-	if !slices.ContainsFunc(m.cfg.Dirs.dirs, func(d *dir) bool { return d.offlineErr() == nil }) {
-		m.cfg.Failed(fmt.Errorf("every log directory has failed, the last one %s: %w", d.path, err))
+	if !slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.offlineErr() == nil }) {
+		m.cfg.Failed(fmt.Errorf("every log directory has failed, the last one %s: %w", d.Path, err))
 	}
 }

@@ -33,7 +33,7 @@ func (m *Manager) runBackfill() {
 			}
 			next = min(2*pause, backfillPauseMax)
 			m.cfg.Logger.Warn("a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
-				"partition", r.key.String(), "dir", r.dir.path, "err", err)
+				"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 		}
 		pause = next
 	}
@@ -51,7 +51,7 @@ func (m *Manager) backfill(r *replica) error {
 			need -= segment.Bytes
 		}
 	}
-	usage, err := m.fs.Usage(r.dir.path)
+	usage, err := m.fs.Usage(r.dir.Path)
 	if err != nil {
 		return err
 	}
@@ -61,6 +61,6 @@ func (m *Manager) backfill(r *replica) error {
 	if err := r.p.Backfill(m.ctx); err != nil {
 		return err
 	}
-	m.cfg.Logger.Info("replica copied its oldest records from the tier that was switched off", "partition", r.key.String(), "from", s.LogStartOffset, "to", s.LocalLogStartOffset-1)
+	m.cfg.Logger.Info("replica copied its oldest records from the tier that was switched off", "partition", r.Key.String(), "from", s.LogStartOffset, "to", s.LocalLogStartOffset-1)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
@@ -30,7 +31,7 @@ func checkpointBesideADeletion(t *testing.T, kind checkpointed) {
 	old := ctl.create("t", 1, flushedTopic)
 	synctest.Wait()
 	var topic cluster.TopicID
-	deleteFirst := func(d *dir) *offsetFile {
+	deleteFirst := func(d *dir) *logdir.Checkpoint {
 		if topic == (cluster.TopicID{}) {
 			ctl.apply(command.TopicDeleted{Topic: old})
 			topic = ctl.create("t", 1, flushedTopic)
@@ -41,7 +42,7 @@ func checkpointBesideADeletion(t *testing.T, kind checkpointed) {
 	n.m.raise(checkpointed{deleteFirst, func(partition.Checkpoints) cluster.Offset { return 500 }}, n.m.lookup(cluster.TopicPartition{Topic: old}))
 	n.m.checkpoint(kind)
 	n.produce(topic, 0, 3)
-	noted, _ := kind.file(n.dirs.dirs[0]).get(folderKey{"t", 0})
+	noted, _ := kind.file(n.m.dirs[0]).Get(logdir.Key{Topic: "t", Partition: 0})
 	require.Zero(t, noted)
 	n.kill()
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 )
 
@@ -29,9 +30,9 @@ func (m *Manager) close(ctx context.Context) error {
 	defer m.applying.Unlock()
 	clean := m.closeLogs(ctx)
 	var err error
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		if !clean[d] || !m.started || d.offlineErr() != nil {
-			err = errors.Join(err, fmt.Errorf("log directory %s: stopped unclean", d.path))
+			err = errors.Join(err, fmt.Errorf("log directory %s: stopped unclean", d.Path))
 			continue
 		}
 		err = errors.Join(err, m.attest(d))
@@ -45,7 +46,7 @@ func (m *Manager) close(ctx context.Context) error {
 // closeLogs closes every log and says which directories are clean.
 func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	clean := map[*dir]bool{}
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		clean[d] = true
 	}
 	var all []*replica
@@ -53,7 +54,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 		all = append(all, r)
 	}
 	for _, f := range m.unknown { // never opened: as clean as they were
-		clean[f.dir] = clean[f.dir] && f.dir.clean
+		clean[f.dir] = clean[f.dir] && f.dir.Clean
 	}
 	var mu sync.Mutex
 	parallel(len(all), closersMax, func(i int) {
@@ -64,7 +65,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 			err := r.p.Close(orderly)
 			ok = orderly && err == nil
 			if err != nil {
-				m.cfg.Logger.Warn("log did not close cleanly", "partition", r.key.String(), "err", err)
+				m.cfg.Logger.Warn("log did not close cleanly", "partition", r.Key.String(), "err", err)
 			}
 		}
 		if !ok {
@@ -86,16 +87,16 @@ func (m *Manager) attest(d *dir) error {
 		}
 	}
 	if !m.copiesRenewed {
-		d.starts.touch()
-		d.recovery.touch()
+		d.Starts.Touch()
+		d.Recovery.Touch()
 	}
-	for _, file := range d.checkpoints() {
-		if err := file.writeChanges(); err != nil {
-			return fmt.Errorf("log directory %s: %w", d.path, err)
+	for _, file := range d.Checkpoints() {
+		if err := file.WriteChanges(); err != nil {
+			return fmt.Errorf("log directory %s: %w", d.Path, err)
 		}
 	}
-	if err := writeCleanStop(d.ballast, d.path, cluster.BrokerEpoch(m.epoch.Load())); err != nil {
-		return fmt.Errorf("log directory %s: %w", d.path, err)
+	if err := logdir.WriteCleanStop(d.ballast, d.Path, cluster.BrokerEpoch(m.epoch.Load())); err != nil {
+		return fmt.Errorf("log directory %s: %w", d.Path, err)
 	}
 	return nil
 }

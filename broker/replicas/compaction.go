@@ -233,7 +233,7 @@ func (m *Manager) dirtiest(idleFor time.Duration) *replica {
 	c.maxRatio.Store(math.Float64bits(highest))
 	if chosen != nil {
 		c.mu.Lock()
-		c.mu.busy[chosen.tp()] = struct{}{}
+		c.mu.busy[chosen.TopicPartition()] = struct{}{}
 		c.mu.Unlock()
 	}
 	return chosen
@@ -346,7 +346,7 @@ func (m *Manager) compactor(b budget, r *replica) *cleaner.Compactor {
 			if !compacts(r.p.Settings()) {
 				return errNotCompacted
 			}
-			if m.copying(r.tp()) {
+			if m.copying(r.TopicPartition()) {
 				return cleaner.ErrInterrupted
 			}
 			return m.PaceCompaction(ctx, int64(bytes))
@@ -397,18 +397,18 @@ func (m *Manager) compactOne(r *replica, b budget) {
 		if result.BytesBefore-result.BytesAfter < quietBytes && cluster.InternalTopic(r.p.Topic()) {
 			level = slog.LevelDebug
 		}
-		m.cfg.Logger.Log(context.Background(), level, "log compacted", "partition", r.key.String(), "reason", string(result.Due), "records_removed", result.RecordsRemoved,
+		m.cfg.Logger.Log(context.Background(), level, "log compacted", "partition", r.Key.String(), "reason", string(result.Due), "records_removed", result.RecordsRemoved,
 			"segments_before", result.SegmentsBefore, "segments_after", result.SegmentsAfter, "bytes_before", result.BytesBefore,
 			"bytes_after", result.BytesAfter, "took", m.cfg.Now().Sub(began))
 	}
 	if result.NoRoom > 0 {
-		m.cfg.Logger.Warn("segments wait for room on the disk before they are compacted", "partition", r.key.String(), "dir", r.dir.path, "index_dir", m.cfg.Broker.MetadataLogDir, "waiting", result.NoRoom)
+		m.cfg.Logger.Warn("segments wait for room on the disk before they are compacted", "partition", r.Key.String(), "dir", r.dir.Path, "index_dir", m.cfg.Broker.MetadataLogDir, "waiting", result.NoRoom)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.mu.busy, r.tp())
-	if _, stuck := c.mu.stuck[r.tp()]; !stuck && (result.NoRoom > 0 || err != nil || result.Records == 0 && result.SegmentsBefore == 0) {
-		c.mu.later[r.tp()] = m.cfg.Now().Add(max(compactAgain, b.backoff))
+	delete(c.mu.busy, r.TopicPartition())
+	if _, stuck := c.mu.stuck[r.TopicPartition()]; !stuck && (result.NoRoom > 0 || err != nil || result.Records == 0 && result.SegmentsBefore == 0) {
+		c.mu.later[r.TopicPartition()] = m.cfg.Now().Add(max(compactAgain, b.backoff))
 	}
 }
 
@@ -418,16 +418,16 @@ func (m *Manager) compactOne(r *replica, b budget) {
 func (m *Manager) compactionFailed(r *replica, err error) {
 	switch {
 	case m.ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage), errors.Is(err, locallog.ErrClosed),
-		errors.Is(err, store.ErrClosed), errors.Is(err, errNotCompacted), m.lookup(r.tp()) != r:
+		errors.Is(err, store.ErrClosed), errors.Is(err, errNotCompacted), m.lookup(r.TopicPartition()) != r:
 		return
 	case errors.Is(err, errUnconfirmed):
-		m.cfg.Logger.Info("compaction is tried again", "partition", r.key.String(), "err", err)
+		m.cfg.Logger.Info("compaction is tried again", "partition", r.Key.String(), "err", err)
 		return
 	case errors.Is(err, cleaner.ErrInterrupted):
-		m.cfg.Logger.Debug("compaction was overtaken and begins again", "partition", r.key.String(), "err", err)
+		m.cfg.Logger.Debug("compaction was overtaken and begins again", "partition", r.Key.String(), "err", err)
 		return
 	case errors.Is(err, locallog.ErrNoSpace), errors.Is(err, locallog.ErrNoDescriptor):
-		m.cfg.Logger.Warn("compaction had no room and is tried again", "partition", r.key.String(), "dir", r.dir.path, "err", err)
+		m.cfg.Logger.Warn("compaction had no room and is tried again", "partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 		return
 	case m.cfg.Index.Failed(err):
 		return
@@ -435,10 +435,10 @@ func (m *Manager) compactionFailed(r *replica, err error) {
 	c := &m.compactions
 	c.failures.Add(1)
 	c.mu.Lock()
-	c.mu.stuck[r.tp()] = stuck{r.p.Settings(), err}
+	c.mu.stuck[r.TopicPartition()] = stuck{r.p.Settings(), err}
 	c.mu.Unlock()
 	m.cfg.Logger.Error("partition is not compacted any more until its configuration changes or the broker starts again; the others are",
-		"partition", r.key.String(), "dir", r.dir.path, "err", err)
+		"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 }
 
 // forgetIndexes drops the key indexes of partitions that are not here any more, or
@@ -479,7 +479,7 @@ func (m *Manager) usesIndex(r *replica) bool {
 	if !settings.TierCompacted {
 		return settings.CleanupPolicy.Compact()
 	}
-	index, err := m.cfg.Index.Open(r.tp())
+	index, err := m.cfg.Index.Open(r.TopicPartition())
 	return err != nil || index.OfObjects()
 }
 

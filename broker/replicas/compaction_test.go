@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/keyindex"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
 	"strandline/metadata/cluster"
@@ -36,7 +37,7 @@ func compacting(t *testing.T, fs disk.FS, ctl *controller, props map[string]stri
 	index, err := keyindex.Open(keyindex.Config{FS: fs, Dir: path.Join(metadataDir, "keyindex")})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, index.Close()) })
-	n.dirs, err = OpenDirs(DirsConfig{FS: fs, Dirs: dirs, MetadataDir: metadataDir, NodeID: self})
+	n.dirs, err = logdir.Open(logdir.Config{FS: fs, Dirs: dirs, MetadataDir: metadataDir, NodeID: self})
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
 	n.m = New(Config{

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"strandline/broker/logdir"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
@@ -22,8 +22,8 @@ type damagedFolder struct {
 }
 
 // damagedAs returns the damaged folder of that name, if there is one.
-func (m *Manager) damagedAs(k folderKey) (damagedFolder, bool) {
-	i := slices.IndexFunc(m.damaged, func(f damagedFolder) bool { return f.key == k })
+func (m *Manager) damagedAs(k logdir.Key) (damagedFolder, bool) {
+	i := slices.IndexFunc(m.damaged, func(f damagedFolder) bool { return f.Key == k })
 	if i < 0 {
 		return damagedFolder{}, false
 	}
@@ -35,12 +35,12 @@ func (m *Manager) damagedAs(k folderKey) (damagedFolder, bool) {
 // does not need the damaged one.
 func (m *Manager) hostDamaged(img *image.Image) {
 	for _, f := range m.damaged {
-		topic, ok := m.placedHere(img, f.key)
+		topic, ok := m.placedHere(img, f.Key)
 		if !ok {
 			continue
 		}
-		f.meta = partitionMeta{topic: topic.ID}
-		if m.lookup(f.tp()) == nil {
+		f.Meta = logdir.PartitionMeta{Topic: topic.ID}
+		if m.lookup(f.TopicPartition()) == nil {
 			f.dir.replicas.Add(1)
 			m.hostOffline(f)
 		}
@@ -49,38 +49,38 @@ func (m *Manager) hostDamaged(img *image.Image) {
 
 // placedHere returns the topic of which the image places a partition of that name
 // here.
-func (m *Manager) placedHere(img *image.Image, k folderKey) (*image.Topic, bool) {
-	topic, ok := img.Topic(k.topic)
-	ok = ok && int(k.partition) < len(topic.Partitions) && slices.Contains(topic.Partitions[k.partition].Replicas, m.self)
+func (m *Manager) placedHere(img *image.Image, k logdir.Key) (*image.Topic, bool) {
+	topic, ok := img.Topic(k.Topic)
+	ok = ok && int(k.Partition) < len(topic.Partitions) && slices.Contains(topic.Partitions[k.Partition].Replicas, m.self)
 	return topic, ok
 }
 
 // misnamed is the error about a folder with records whose topic id the cluster
 // does not know, that does not say under which image it was made, as all that
-// makeFolder made do, and has the name of a partition that belongs here.
+// logdir.MakeFolder made do, and has the name of a partition that belongs here.
 func (m *Manager) misnamed(img *image.Image, f folder) error {
-	if f.meta.index != indexUnknown {
+	if f.Meta.Index != logdir.IndexUnknown {
 		return nil
 	}
-	topic, ok := m.placedHere(img, f.key)
-	if _, known := img.TopicByID(f.meta.topic); !ok || known {
+	topic, ok := m.placedHere(img, f.Key)
+	if _, known := img.TopicByID(f.Meta.Topic); !ok || known {
 		return nil
 	}
-	name, err := f.aSegment(m.fs)
+	name, err := f.SegmentWithData(m.fs)
 	if err != nil || name == "" {
 		return err
 	}
-	return f.badPartitionMeta(fmt.Errorf("%w: topic id %s, that of the topic %s is %s; beside %s", errBadPartitionMeta, f.meta.topic, topic.Name, topic.ID, name))
+	return f.BadPartitionMeta(fmt.Errorf("%w: topic id %s, that of the topic %s is %s; beside %s", logdir.ErrBadPartitionMeta, f.Meta.Topic, topic.Name, topic.ID, name))
 }
 
 // hostOffline hosts a damaged folder's partition, which is counted.
 func (m *Manager) hostOffline(f damagedFolder) {
 	r := &replica{folder: f.folder, err: f.err, home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{}}
 	r.home.Store(f.dir)
-	m.cfg.Logger.Error("replica is offline: its folder has records and does not say which topic they are of; it is kept as it is", "partition", f.key.String(), "folder", f.path(), "err", f.err,
-		"remedy", fmt.Sprintf("if the records are of the topic that has the name now, write the two lines \"version: 0\" and \"topic_id: %s\" to %s and restart; else move the folder out of the log directory and restart: the partition then begins anew, from its leader or the object store where they have it", f.meta.topic, path.Join(f.path(), partitionName)))
+	m.cfg.Logger.Error("replica is offline: its folder has records and does not say which topic they are of; it is kept as it is", "partition", f.Key.String(), "folder", f.Path(), "err", f.err,
+		"remedy", fmt.Sprintf("if the records are of the topic that has the name now, write the two lines \"version: 0\" and \"topic_id: %s\" to %s and restart; else move the folder out of the log directory and restart: the partition then begins anew, from its leader or the object store where they have it", f.Meta.Topic, path.Join(f.Path(), logdir.PartitionName)))
 	m.dirTrouble(f.dir, f.err)
-	m.hosted.Store(f.tp(), r)
+	m.hosted.Store(f.TopicPartition(), r)
 	m.misplaced.Store(true)
 }
 
@@ -90,13 +90,13 @@ func (m *Manager) setAsideUnclaimed() {
 	for _, f := range m.damaged {
 		hosted := false
 		for _, r := range m.replicas() {
-			hosted = hosted || r.key == f.key && r.dir == f.dir
+			hosted = hosted || r.Key == f.Key && r.dir == f.dir
 		}
 		if hosted || !isDamaged(f.err) {
 			continue
 		}
 		if aside, ok := m.setStray(f.folder); ok {
-			m.cfg.Logger.Error("folder cannot be told whose it is, and no partition of its name belongs here: kept under another name", "partition", f.key.String(), "folder", aside, "err", f.err,
+			m.cfg.Logger.Error("folder cannot be told whose it is, and no partition of its name belongs here: kept under another name", "partition", f.Key.String(), "folder", aside, "err", f.err,
 				"remedy", "its records are in there: remove it by hand if they are not missed")
 		}
 	}
@@ -106,31 +106,4 @@ func (m *Manager) setAsideUnclaimed() {
 // isDamaged tells an error about a folder's content from one of the disk.
 func isDamaged(err error) bool {
 	return errors.As(err, new(*segment.CorruptError))
-}
-
-// badPartitionMeta is the error about a folder's partition.metadata.
-func (f folder) badPartitionMeta(cause error) error {
-	return &segment.CorruptError{File: path.Join(f.path(), partitionName), Cause: cause}
-}
-
-// neverSynced says that a folder was not synced before the stop, by all that is
-// known: its log has neither a recovery point nor a second segment.
-func (m *Manager) neverSynced(f folder) bool {
-	if _, had := f.dir.hadRecords(f.key); had || f.dir.clean || f.dir.recoveryLost {
-		return false
-	}
-	names, err := m.fs.List(f.path())
-	logs := 0
-	for _, name := range names {
-		if _, suffix, ok := segment.ParseName(name); ok && suffix == segment.LogSuffix {
-			logs++
-		}
-	}
-	return err == nil && logs <= 1
-}
-
-// hadRecords says that a checkpoint shows records of a replica in the directory.
-func (d *dir) hadRecords(k folderKey) (below cluster.Offset, ok bool) {
-	below, ok = d.recovery.get(k)
-	return below, ok && below > 0
 }

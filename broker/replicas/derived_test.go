@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/locallog"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
@@ -122,7 +123,7 @@ func derivedFiles(t *testing.T, fs disk.FS) map[string][]byte {
 	files := map[string][]byte{}
 	for _, dir := range []string{derivedDir, derivedDir + "/t-0", derivedDir + "/other-0"} {
 		for _, name := range list(t, fs, dir) {
-			if _, isFolder := parseFolder(name); isFolder || name == metaName || name == lockName || path.Ext(name) == segment.LogSuffix {
+			if _, isFolder := logdir.ParseKey(name); isFolder || name == logdir.MetaName || name == logdir.LockName || path.Ext(name) == segment.LogSuffix {
 				continue
 			}
 			data, err := disk.ReadFile(fs, path.Join(dir, name))
@@ -186,7 +187,7 @@ func damageEachFile(t *testing.T, stop func(*node), half uint32) {
 	want, text := restart(fs.Kill(), "intact")
 	require.NotRegexp(t, "damaged|recovered|contradict|corrected|ignored|no use", text)
 	files, cases := derivedFiles(t, fs), 0
-	files[path.Join(derivedDir, cleanName)] = append([]byte{}, files[path.Join(derivedDir, cleanName)]...) // a kill leaves none
+	files[path.Join(derivedDir, logdir.CleanName)] = append([]byte{}, files[path.Join(derivedDir, logdir.CleanName)]...) // a kill leaves none
 	for name, data := range files {
 		if strings.Contains(name, "other-0") {
 			continue
@@ -261,7 +262,7 @@ func TestEmptyPartitionMetadataWithoutAStamp(t *testing.T) {
 		owner, err := locallog.OwnedBy(fs, derivedDir+"/t-0", "")
 		require.NoError(t, err)
 		require.Equal(t, locallog.Unstamped, owner)
-		require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(derivedDir, "t-0", partitionName), nil))
+		require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(derivedDir, "t-0", logdir.PartitionName), nil))
 		n = startNode(t, fs, ctl, nil, derivedDir)
 		defer n.kill()
 		n.activate()

@@ -3,9 +3,8 @@
 // image changes, and runs retention, compaction, flush and checkpoint passes over
 // them.
 //
-// Owns: the log directories' lock, meta.properties, clean-shutdown file and
-// checkpoint files; the folders of partitions; the registry from partition to
-// replica.
+// Owns: the registry from partition to replica; when folders are made and removed,
+// and when checkpoints and clean-shutdown files are written.
 //
 // May not touch: what is inside a partition's folder, other than through
 // broker/locallog and broker/partition; the object store; sockets.
@@ -23,19 +22,9 @@
 //
 // # Files
 //
-// In each log directory: .lock, meta.properties, .kafka_cleanshutdown,
-// recovery-point-offset-checkpoint, log-start-offset-checkpoint,
-// replication-offset-checkpoint, ballast (room for these), one folder per replica
-// (`<topic>-<partition>`), folders being deleted
-// (`<topic>-<partition>.<32 hex digits>-delete`), copies on their way into the
-// directory (`...-future`) and strays
-// (`<topic>-<partition>.<32 hex digits>-stray`); in each partition's folder
-// partition.metadata. All in Kafka's formats but for the ballast, which says
-// nothing.
-//
-// The checkpoints of log starts and recovery points each have a checksummed copy
-// (`<name>.copy`), which corrects them at start. identifyFolder repairs a
-// partition.metadata before M2 applies.
+// broker/logdir has the formats. This package adds the ballast to each log directory:
+// room for the checkpoints on a full disk. identifyFolder repairs a partition.metadata
+// before M2 applies.
 //
 // # Invariants
 //
@@ -75,6 +64,6 @@
 //
 // # Errors
 //
-// DirError where a directory is refused at start (the process exits 3);
+// logdir.Error where a directory is refused at start (the process exits 3);
 // ErrUnknownPartition, ErrOffline and ErrClosed from lookups.
 package replicas

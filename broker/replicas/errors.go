@@ -2,7 +2,6 @@ package replicas
 
 import (
 	"errors"
-	"fmt"
 )
 
 var (
@@ -13,24 +12,3 @@ var (
 	// ErrClosed: the manager is closed or not started.
 	ErrClosed = errors.New("replica manager closed")
 )
-
-// DirError refuses a log directory at start. The process exits 3 on it.
-type DirError struct {
-	Dir    string
-	Reason string // a sentence
-	Remedy string // a sentence, may be empty
-	Cause  error  // may be nil
-}
-
-func (e *DirError) Error() string {
-	s := fmt.Sprintf("log directory %s: %s", absolute(e.Dir), e.Reason)
-	if e.Cause != nil {
-		s += ": " + e.Cause.Error()
-	}
-	if e.Remedy != "" {
-		s += " (" + e.Remedy + ")"
-	}
-	return s
-}
-
-func (e *DirError) Unwrap() error { return e.Cause }

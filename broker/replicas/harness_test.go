@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
 	"strandline/metadata/cluster"
@@ -130,7 +131,7 @@ type node struct {
 	t        testing.TB
 	fs       disk.FS
 	ctl      *controller
-	dirs     *Dirs
+	dirs     *logdir.Dirs
 	m        *Manager
 	epoch    cluster.BrokerEpoch
 	log      logText
@@ -184,7 +185,7 @@ func tryNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]string,
 	}
 	n := &node{t: t, fs: fs, ctl: ctl}
 	var err error
-	if n.dirs, err = OpenDirs(DirsConfig{FS: fs, Dirs: dirs, MetadataDir: metadataDir, NodeID: self}); err != nil {
+	if n.dirs, err = logdir.Open(logdir.Config{FS: fs, Dirs: dirs, MetadataDir: metadataDir, NodeID: self}); err != nil {
 		return nil, err
 	}
 	if err := n.dirs.Init(clusterID); err != nil {
@@ -194,7 +195,7 @@ func tryNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]string,
 	return n, n.m.Start(context.Background())
 }
 
-func closing(err error, d *Dirs) error {
+func closing(err error, d *logdir.Dirs) error {
 	_ = d.Close()
 	return err
 }

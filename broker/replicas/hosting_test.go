@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
@@ -87,7 +88,7 @@ func startListened(t *testing.T, fs disk.FS, ctl *controller, listener HostingLi
 	require.NoError(t, disk.EnsureDir(fs, metadataDir))
 	n := &node{t: t, fs: fs, ctl: ctl}
 	var err error
-	n.dirs, err = OpenDirs(DirsConfig{FS: fs, Dirs: []string{"/a"}, MetadataDir: metadataDir, NodeID: self})
+	n.dirs, err = logdir.Open(logdir.Config{FS: fs, Dirs: []string{"/a"}, MetadataDir: metadataDir, NodeID: self})
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
 	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, nil), Watch: ctl, ImageComplete: true, Hosting: listener})

@@ -5,48 +5,50 @@ import (
 	"slices"
 
 	"strandline/broker/locallog"
+	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
 )
 
 // identity names a partition in the stamps of its log. It is part of the format.
-func identity(topic cluster.TopicID, k folderKey) string { return topic.String() + " " + k.String() }
+func identity(topic cluster.TopicID, k logdir.Key) string { return topic.String() + " " + k.String() }
 
-// identifyFolder is readFolder, but it rewrites a partition.metadata that is lost,
+// identifyFolder is logdir.ReadFolder, but it rewrites a partition.metadata that is lost,
 // damaged or another folder's, where the folder belongs to the topic of its name.
 //
 // The stamps of the log decide that. A log without stamps is taken by its name, as
 // Apache Kafka does, but only on a node that cannot have missed a deletion.
-func (m *Manager) identifyFolder(d *dir, k folderKey) (f folder, empty bool, err error) {
-	f, empty, err = readFolder(m.fs, d, k)
+func (m *Manager) identifyFolder(d *dir, k logdir.Key) (f folder, empty bool, err error) {
+	f.dir = d
+	f.Folder, empty, err = logdir.ReadFolder(m.fs, d.Dir, k)
 	img := m.cfg.Watch.Image()
 	topic, placed := m.placedHere(img, k)
-	if !placed || f.meta.topic == topic.ID || err != nil && !isDamaged(err) || m.existsElsewhere(d, k) {
+	if !placed || f.Meta.Topic == topic.ID || err != nil && !isDamaged(err) || m.existsElsewhere(d, k) {
 		return f, empty, err
 	}
-	owner, readErr := locallog.OwnedBy(m.fs, f.path(), identity(topic.ID, k))
+	owner, readErr := locallog.OwnedBy(m.fs, f.Path(), identity(topic.ID, k))
 	if readErr != nil {
 		return f, false, readErr
 	}
 	// An intact file that names no live topic is that of a deleted one.
-	_, swapped := img.TopicByID(f.meta.topic)
-	_, had := d.hadRecords(k)
+	_, swapped := img.TopicByID(f.Meta.Topic)
+	_, had := d.HadRecords(k)
 	unusable := err != nil || swapped || empty && had
 	byName := owner == locallog.Unstamped && unusable && m.cfg.ImageComplete
 	if owner != locallog.Owned && !byName {
 		return f, empty, err
 	}
-	f.meta = partitionMeta{topic: topic.ID, index: img.Index()}
-	name := path.Join(f.path(), partitionName)
-	m.cfg.Logger.Warn(partitionName+" is missing or wrong and is written again", "file", name, "topic_id", topic.ID.String())
-	return f, false, disk.WriteFileAtomic(d.ballast, name, f.meta.encode())
+	f.Meta = logdir.PartitionMeta{Topic: topic.ID, Index: img.Index()}
+	name := path.Join(f.Path(), logdir.PartitionName)
+	m.cfg.Logger.Warn(logdir.PartitionName+" is missing or wrong and is written again", "file", name, "topic_id", topic.ID.String())
+	return f, false, disk.WriteFileAtomic(d.ballast, name, f.Meta.Encode())
 }
 
 // existsElsewhere reports whether another log directory has a folder of that name,
 // as an interrupted move leaves it.
-func (m *Manager) existsElsewhere(d *dir, k folderKey) bool {
-	return slices.ContainsFunc(m.cfg.Dirs.dirs, func(other *dir) bool {
-		_, err := m.fs.Stat(path.Join(other.path, k.String()))
+func (m *Manager) existsElsewhere(d *dir, k logdir.Key) bool {
+	return slices.ContainsFunc(m.dirs, func(other *dir) bool {
+		_, err := m.fs.Stat(path.Join(other.Path, k.String()))
 		return other != d && err == nil
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
@@ -44,7 +45,7 @@ func TestProduceAndCleanRestart(t *testing.T) {
 		require.True(t, leads)
 		n.stop()
 		for _, d := range twoDirs {
-			for _, name := range []string{cleanName, recoveryName, logStartName, replicationName, metaName} {
+			for _, name := range []string{logdir.CleanName, logdir.RecoveryName, logdir.LogStartName, logdir.ReplicationName, logdir.MetaName} {
 				require.True(t, exists(fs, path.Join(d, name)), "%s/%s", d, name)
 			}
 		}
@@ -54,7 +55,7 @@ func TestProduceAndCleanRestart(t *testing.T) {
 		again := startNode(t, fs, ctl.fork(t), nil, twoDirs...)
 		require.Equal(t, n.epoch, again.dirs.PreviousEpoch())
 		require.Equal(t, n.dirs.IDs(), again.dirs.IDs())
-		require.False(t, exists(fs, path.Join(twoDirs[0], cleanName)), "a stop from here on is not clean")
+		require.False(t, exists(fs, path.Join(twoDirs[0], logdir.CleanName)), "a stop from here on is not clean")
 		_, err := produce(again.get(topic, 0), records(1))
 		require.ErrorIs(t, err, partition.ErrNotLeader, "M1: not before the registration")
 		require.False(t, again.m.LeadershipApplied(cluster.TopicPartition{Topic: topic}))
@@ -128,10 +129,10 @@ func TestTopicDeletion(t *testing.T) {
 		read.Release()
 		// OP-09: the new topic begins at 0, whatever the checkpoints held.
 		require.Equal(t, cluster.Offset(0), n.produce(again, 0, 1).BaseOffset)
-		require.Equal(t, 1, countSuffix(list(t, fs, "/data/logs"), deleteSuffix))
+		require.Equal(t, 1, countSuffix(list(t, fs, "/data/logs"), logdir.DeleteSuffix))
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
-		require.Zero(t, countSuffix(list(t, fs, "/data/logs"), deleteSuffix))
+		require.Zero(t, countSuffix(list(t, fs, "/data/logs"), logdir.DeleteSuffix))
 		n.stop()
 		after := startNode(t, fs, ctl.fork(t), nil, "/data/logs")
 		after.activate()
@@ -203,8 +204,8 @@ func TestLeftovers(t *testing.T) {
 		// of a creation.
 		require.NoError(t, fs.MkdirAll("/data/logs/x-0.0123456789abcdef0123456789abcdef-delete"))
 		require.NoError(t, fs.MkdirAll("/data/logs/halfway-0"))
-		stray := folder{dir: &dir{path: "/data/logs"}, key: folderKey{"stray", 3}, meta: partitionMeta{topic: cluster.NewTopicID(), index: indexUnknown}}
-		require.NoError(t, makeFolder(fs, stray))
+		stray := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "stray", Partition: 3}, logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: logdir.IndexUnknown})
+		require.NoError(t, logdir.MakeFolder(fs, stray.Folder))
 		// One that has records and has lost its name.
 		require.NoError(t, fs.MkdirAll("/data/logs/nameless-0"))
 		require.NoError(t, disk.WriteFileUnsynced(fs, "/data/logs/nameless-0/00000000000000000000.log", []byte("records")))
@@ -216,8 +217,8 @@ func TestLeftovers(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		names := list(t, fs, "/data/logs")
-		require.Zero(t, countSuffix(names, deleteSuffix), "%v", names)
-		require.Equal(t, 2, countSuffix(names, straySuffix), "%v", names)
+		require.Zero(t, countSuffix(names, logdir.DeleteSuffix), "%v", names)
+		require.Equal(t, 2, countSuffix(names, logdir.StraySuffix), "%v", names)
 		log := n.log.String()
 		require.Regexp(t, `cluster does not know: kept under another name, remove it by hand" partition=stray-3 `, log)
 		require.Regexp(t, `cannot be told whose it is.*: kept under another name.* partition=nameless-0 .* remedy="its records are in there`, log)
@@ -287,8 +288,8 @@ func TestFailedDirectory(t *testing.T) {
 		n.produce(more, 0, 1)
 		n.produce(more, 1, 1)
 		require.Error(t, n.m.Close(context.Background()))
-		require.False(t, exists(crash, path.Join(twoDirs[0], cleanName)))
-		require.True(t, exists(crash, path.Join(twoDirs[1], cleanName)))
+		require.False(t, exists(crash, path.Join(twoDirs[0], logdir.CleanName)))
+		require.True(t, exists(crash, path.Join(twoDirs[1], logdir.CleanName)))
 	})
 }
 

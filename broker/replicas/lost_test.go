@@ -1,9 +1,9 @@
 package replicas
 
 import (
-	"bytes"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"path"
 	"regexp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
@@ -52,7 +53,7 @@ func TestLostFiles(t *testing.T) {
 		_, err := again.m.Get(cluster.TopicPartition{Topic: topic})
 		require.ErrorIs(t, err, ErrOffline)
 		require.ErrorAs(t, err, new(*segment.CorruptError))
-		require.ErrorContains(t, err, recoveryName, "what to do")
+		require.ErrorContains(t, err, logdir.RecoveryName, "what to do")
 		require.Empty(t, again.m.OfflineDirs(), "the disk is well")
 		require.Equal(t, cluster.Offset(0), again.get(topic, 1).LogEndOffset())
 		require.Contains(t, again.log.String(), "the folder of a partition is gone")
@@ -126,7 +127,7 @@ func TestLostFirstSegment(t *testing.T) {
 			before := fs.Kill()
 			trim(t, n, topic)
 			n.stop()
-			for _, name := range []string{logStartName, logStartName + copySuffix} {
+			for _, name := range []string{logdir.LogStartName, logdir.LogStartName + logdir.CopySuffix} {
 				data, err := disk.ReadFile(before, path.Join(dir, name))
 				require.NoError(t, err)
 				require.NoError(t, disk.WriteFileAtomic(fs, path.Join(dir, name), data))
@@ -146,7 +147,7 @@ func TestLostFirstSegment(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs, n, _ := filled(t, "delete")
 			time.Sleep(2 * housekeepingEvery) // the copies are renewed
-			require.NoError(t, n.m.lower(n.dirs.dirs[0], folderKey{"t", 0}, partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
+			require.NoError(t, n.m.lower(n.m.dirs[0], logdir.Key{Topic: "t", Partition: 0}, partition.Checkpoints{LogStart: 50, HighWatermark: 50}))
 			n.kill()
 			replaceLog(t, fs, 50)
 			require.NotContains(t, nextStart(n, fs), alarm)
@@ -201,7 +202,7 @@ func TestLostMetadata(t *testing.T) {
 					n.kill()
 				}
 				again, err := tryNode(t, fs, before, nil, nil, dir)
-				require.ErrorAs(t, err, new(*DirError))
+				require.ErrorAs(t, err, new(*logdir.Error))
 				require.ErrorContains(t, err, "what was decided in between is lost")
 				again.kill()
 
@@ -225,26 +226,26 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 		back   cluster.Offset // the records that the remedy brings back
 	}{
 		"one wrong digit": {func(t *testing.T, fs disk.FS, folder string) {
-			data, err := disk.ReadFile(fs, path.Join(folder, partitionName))
+			data, err := disk.ReadFile(fs, path.Join(folder, logdir.PartitionName))
 			require.NoError(t, err)
 			at := strings.Index(string(data), "topic_id: ") + len("topic_id: ") + 3
 			data[at] = map[bool]byte{true: 'A', false: 'B'}[data[at] != 'A']
-			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, partitionName), data))
+			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionName), data))
 		}, 10},
 		"the id of no topic": {func(t *testing.T, fs disk.FS, folder string) {
-			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, partitionName), []byte("version: 0\ntopic_id: xxxxxxxxxxxxxxxxxxxxxx\n")))
+			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionName), []byte("version: 0\ntopic_id: xxxxxxxxxxxxxxxxxxxxxx\n")))
 		}, 10},
 		"empty": {func(t *testing.T, fs disk.FS, folder string) {
-			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, partitionName), nil))
+			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionName), nil))
 		}, 10},
 		"missing": {func(t *testing.T, fs disk.FS, folder string) {
-			require.NoError(t, fs.Remove(path.Join(folder, partitionName)))
+			require.NoError(t, fs.Remove(path.Join(folder, logdir.PartitionName)))
 		}, 10},
 		"cut short after an orderly stop": {func(t *testing.T, fs disk.FS, folder string) {
-			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, partitionName), []byte("version: 0\ntopic")))
+			require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionName), []byte("version: 0\ntopic")))
 		}, 10},
 		"missing with the segments": {func(t *testing.T, fs disk.FS, folder string) {
-			require.NoError(t, fs.Remove(path.Join(folder, partitionName)))
+			require.NoError(t, fs.Remove(path.Join(folder, logdir.PartitionName)))
 			require.NoError(t, fs.Remove(path.Join(folder, segment.Name(0, segment.LogSuffix))))
 		}, cluster.NoOffset},
 	} {
@@ -275,7 +276,7 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 					var again *node
 					if late { // a node that has not caught up yet
 						require.NoError(t, disk.EnsureDir(fs, metadataDir))
-						dirs, err := OpenDirs(DirsConfig{FS: fs, Dirs: []string{dir, "/data/other"}, MetadataDir: metadataDir, NodeID: self})
+						dirs, err := logdir.Open(logdir.Config{FS: fs, Dirs: []string{dir, "/data/other"}, MetadataDir: metadataDir, NodeID: self})
 						require.NoError(t, err)
 						require.NoError(t, dirs.Init(clusterID))
 						behind := &lateWatch{controller: ctl, start: before.Image()}
@@ -303,7 +304,7 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 					}
 					id := remedy.FindStringSubmatch(text)
 					require.NotNil(t, id, text)
-					require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, partitionName), []byte("version: 0\ntopic_id: "+id[1]+"\n")))
+					require.NoError(t, disk.WriteFileUnsynced(fs, path.Join(folder, logdir.PartitionName), []byte("version: 0\ntopic_id: "+id[1]+"\n")))
 					well := startNode(t, fs, ctl.fork(t), nil, dir, "/data/other")
 					well.activate()
 					require.Equal(t, c.back, well.get(topic, 0).LogEndOffset())
@@ -333,7 +334,7 @@ func (w *lateWatch) Image() *image.Image {
 func TestLostLogStarts(t *testing.T) {
 	const dir = "/data/logs"
 	const warning = "log start offsets are missing"
-	name := path.Join(dir, logStartName)
+	name := path.Join(dir, logdir.LogStartName)
 	for how, c := range map[string]struct {
 		text string
 		stop func(*node)
@@ -341,8 +342,8 @@ func TestLostLogStarts(t *testing.T) {
 		"missing": {"", (*node).stop},
 		"missing with the other checkpoints": {"", func(n *node) {
 			n.stop()
-			require.NoError(n.t, n.fs.Remove(path.Join(dir, recoveryName)))
-			require.NoError(n.t, n.fs.Remove(path.Join(dir, replicationName)))
+			require.NoError(n.t, n.fs.Remove(path.Join(dir, logdir.RecoveryName)))
+			require.NoError(n.t, n.fs.Remove(path.Join(dir, logdir.ReplicationName)))
 		}},
 		"cut in a line":       {"0\n2\nt 0", (*node).stop},
 		"cut in the offset":   {"0\n1\nt 0 1", (*node).kill},
@@ -361,16 +362,16 @@ func TestLostLogStarts(t *testing.T) {
 				_, err := n.get(topic, 0).DeleteRecords(context.Background(), 17)
 				require.NoError(t, err)
 				c.stop(n)
-				require.NoError(t, fs.Remove(name+copySuffix))
+				require.NoError(t, fs.Remove(name+logdir.CopySuffix))
 				require.NoError(t, fs.Remove(name))
 				if c.text != "" {
 					require.NoError(t, disk.WriteFileUnsynced(fs, name, []byte(c.text)))
 				}
 				for range 2 {
 					_, err = tryNode(t, fs, ctl.fork(t), nil, nil, dir)
-					var refusal *DirError
+					var refusal *logdir.Error
 					require.ErrorAs(t, err, &refusal)
-					require.Contains(t, refusal.Reason, logStartName)
+					require.Contains(t, refusal.Reason, logdir.LogStartName)
 				}
 				for text, start := range map[string]cluster.Offset{"0\n0\n": 0, "0\n1\nt 0 17\n": 17, "0\n1\nt 0 20\n": 20} {
 					mended := fs.Kill()
@@ -404,7 +405,7 @@ func TestLostLogStarts(t *testing.T) {
 // and the next run dies before it renews the copy. The broker must still start.
 func TestLogBelowItsStartWithAStaleCopy(t *testing.T) {
 	const dir = "/data/logs"
-	name := path.Join(dir, logStartName)
+	name := path.Join(dir, logdir.LogStartName)
 	synctest.Test(t, func(t *testing.T) {
 		fs, ctl := disk.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, dir)
@@ -422,10 +423,11 @@ func TestLogBelowItsStartWithAStaleCopy(t *testing.T) {
 		require.EqualValues(t, 32, again.get(topic, 0).LogEndOffset())
 		again.kill()
 
-		older := checkpointCopy{index: 1, offsets: map[folderKey]cluster.Offset{{"t", 0}: 32}}
+		older := "image_index: 1\n0\n1\nt 0 32\n"
+		sum := crc32.Checksum([]byte(n.m.dirs[0].ID.String()+logdir.LogStartName+logdir.CopySuffix+older), crc32.MakeTable(crc32.Castagnoli))
 		for file, text := range map[string][]byte{
-			name:              []byte("0\n1\nt 0 82\n"), // a wrong digit
-			name + copySuffix: older.encode(n.dirs.dirs[0].id.String() + logStartName + copySuffix),
+			name:                     []byte("0\n1\nt 0 82\n"), // a wrong digit
+			name + logdir.CopySuffix: fmt.Appendf(nil, "crc32c: %08x\n%s", sum, older),
 		} {
 			hurt := fs.Kill()
 			require.NoError(t, disk.WriteFileAtomic(hurt, file, text))
@@ -435,17 +437,6 @@ func TestLogBelowItsStartWithAStaleCopy(t *testing.T) {
 	})
 }
 
-func TestTornPartitionMetadata(t *testing.T) {
-	whole := partitionMeta{topic: cluster.NewTopicID(), index: 42, moves: 1}.encode()
-	for n := range whole {
-		require.True(t, isTornMeta(whole[:n]), "%q", whole[:n])
-		require.True(t, isTornMeta(append(bytes.Clone(whole[:n]), make([]byte, len(whole)-n)...)), "%q", whole[:n])
-	}
-	for _, damaged := range []string{string(whole), "garbage", "#"} {
-		require.False(t, isTornMeta([]byte(damaged)), "%q", damaged)
-	}
-}
-
 // TestOccupiedFolder: a former topic's folder in the way of a new one is worth a
 // warning only once it stays.
 func TestOccupiedFolder(t *testing.T) {
@@ -453,8 +444,8 @@ func TestOccupiedFolder(t *testing.T) {
 		fs, ctl := disk.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, "/data/logs")
 		n.activate()
-		former := folder{dir: &dir{path: "/data/logs"}, key: folderKey{"t", 0}, meta: partitionMeta{topic: cluster.NewTopicID(), index: 1}}
-		require.NoError(t, makeFolder(fs, former))
+		former := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "t", Partition: 0}, logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: 1})
+		require.NoError(t, logdir.MakeFolder(fs, former.Folder))
 		topic := ctl.create("t", 1, nil)
 		time.Sleep(occupiedMax - time.Second)
 		synctest.Wait()

@@ -12,6 +12,7 @@ import (
 
 	"strandline/broker/keyindex"
 	"strandline/broker/locallog"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -23,7 +24,7 @@ import (
 // Config configures a Manager.
 type Config struct {
 	FS   disk.FS
-	Dirs *Dirs // after Init; the manager owns it from Start on
+	Dirs *logdir.Dirs // after Init; the manager owns it from Start on
 	// Broker holds the node's id, static topic defaults, intervals and limits.
 	Broker config.Broker
 	Watch  Watch
@@ -114,6 +115,8 @@ const (
 // Manager hosts the replicas of this broker. See the package comment.
 type Manager struct {
 	cfg      Config
+	dirs     []*dir
+	absent   []*dir // known, not listed in log.dirs
 	fs       disk.FS
 	self     cluster.BrokerID
 	handles  *disk.HandleCache
@@ -210,6 +213,7 @@ func New(cfg Config) *Manager {
 	if m.handles == nil {
 		m.handles, m.ownsHand = disk.NewHandleCache(cfg.FS, handlesMax), true
 	}
+	m.dirs, m.absent = useDirs(cfg.Dirs.Listed), useDirs(cfg.Dirs.Absent)
 	m.compactions.init()
 	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, promotionsMax), make(chan struct{}, 1)
 	m.moves.by, m.moves.slots = map[cluster.TopicPartition]*move{}, make(chan struct{}, movesMax)
@@ -263,7 +267,7 @@ func (m *Manager) Get(tp cluster.TopicPartition) (*partition.Partition, error) {
 	}
 	r := v.(*replica)
 	if r.p == nil {
-		return nil, fmt.Errorf("%s: %w: %w", r.key, ErrOffline, r.err)
+		return nil, fmt.Errorf("%s: %w: %w", r.Key, ErrOffline, r.err)
 	}
 	return r.p, nil
 }
@@ -289,7 +293,7 @@ func (m *Manager) replicas() iter.Seq2[cluster.TopicPartition, *replica] {
 // count is the number of replicas hosted.
 func (m *Manager) count() int {
 	n := 0
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		n += int(d.replicas.Load())
 	}
 	return n
@@ -357,7 +361,7 @@ func (m *Manager) notReady() (unopened []string, waiting string) {
 		}
 		if r.p == nil {
 			if len(unopened) < reasonsMax {
-				unopened = append(unopened, fmt.Sprintf("replicas: %s is offline: %v", r.key, r.err))
+				unopened = append(unopened, fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err))
 			}
 		} else if epoch, leads := r.p.Leading(); !leads || epoch != want.LeaderEpoch {
 			toLead++
@@ -374,9 +378,9 @@ const reasonsMax = 5
 // OfflineDirs returns the directories that failed.
 func (m *Manager) OfflineDirs() []cluster.DirectoryID {
 	var ids []cluster.DirectoryID
-	for _, d := range slices.Concat(m.cfg.Dirs.dirs, m.cfg.Dirs.absent) {
+	for _, d := range slices.Concat(m.dirs, m.absent) {
 		if d.offlineErr() != nil {
-			ids = append(ids, d.id)
+			ids = append(ids, d.ID)
 		}
 	}
 	return ids
@@ -395,9 +399,9 @@ type DirStatus struct {
 
 // DirStatuses describes the log directories.
 func (m *Manager) DirStatuses() []DirStatus {
-	out := make([]DirStatus, 0, len(m.cfg.Dirs.dirs))
-	for _, d := range m.cfg.Dirs.dirs {
-		s := DirStatus{Path: d.path, ID: d.id, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
+	out := make([]DirStatus, 0, len(m.dirs))
+	for _, d := range m.dirs {
+		s := DirStatus{Path: d.Path, ID: d.ID, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
 		if s.Offline == nil && d.room.full.Load() {
 			s.Full = d.shortage()
 		}
@@ -412,7 +416,7 @@ func (m *Manager) DirOf(tp cluster.TopicPartition) (string, bool) {
 	if r == nil {
 		return "", false
 	}
-	return r.dir.path, true
+	return r.dir.Path, true
 }
 
 // hook tells Config.Hook of a step.
@@ -433,11 +437,11 @@ func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset c
 	if r = m.lookup(tp); r == nil { // it may have moved
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
-	change, ok := r.dir.starts.raise(r.key, func() (cluster.Offset, bool) { return offset, m.lookup(tp) == r })
+	change, ok := r.dir.Starts.Raise(r.Key, func() (cluster.Offset, bool) { return offset, m.lookup(tp) == r })
 	if !ok {
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
-	return m.checkpointError(r.dir, r.dir.starts.write(change))
+	return m.checkpointError(r.dir, r.dir.Starts.Write(change))
 }
 
 // settings returns a topic's effective configuration here.

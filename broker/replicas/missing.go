@@ -48,7 +48,7 @@ func (m *Manager) undecided() map[cluster.TopicPartition]bool {
 		all[tp] = true
 	}
 	for _, f := range m.unknown {
-		all[f.tp()] = true
+		all[f.TopicPartition()] = true
 	}
 	return all
 }
@@ -89,7 +89,7 @@ func (m *Manager) acceptLoss(r *replica) error {
 	if r.role.hole == cluster.NoOffset {
 		return nil
 	}
-	return m.lower(r.home.Load(), r.key, r.p.Checkpoints())
+	return m.lower(r.home.Load(), r.Key, r.p.Checkpoints())
 }
 
 // mendHole makes a follower fetch its lost segment again; r.role is locked. A replica
@@ -110,5 +110,5 @@ func (r *replica) reportedDir(p *image.Partition) cluster.DirectoryID {
 	if len(p.Replicas) > 1 && r.dir.offlineErr() == nil && (r.p == nil || r.p.LogState().Offline != nil) {
 		return cluster.LostDirectory
 	}
-	return r.dir.id
+	return r.dir.ID
 }

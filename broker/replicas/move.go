@@ -5,14 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"strandline/broker/locallog"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
@@ -28,7 +26,6 @@ const (
 )
 
 const (
-	futureSuffix = "-future"
 	// moveBytes is the size of one copy step.
 	moveBytes = 1 << 20
 	// movesMax bounds the copies that run at once; others wait.
@@ -65,7 +62,7 @@ func (m *Manager) Move(tp cluster.TopicPartition, to string) error {
 	case d == nil:
 		return fmt.Errorf("%w: %s", ErrNoSuchDir, to)
 	case d.offlineErr() != nil:
-		return fmt.Errorf("%w: log directory %s: %w", ErrOffline, d.path, d.offlineErr())
+		return fmt.Errorf("%w: log directory %s: %w", ErrOffline, d.Path, d.offlineErr())
 	}
 	if _, err := m.Get(tp); err != nil {
 		return err
@@ -80,20 +77,12 @@ func (m *Manager) Move(tp cluster.TopicPartition, to string) error {
 }
 
 func (m *Manager) dirAt(name string) *dir {
-	for _, d := range m.cfg.Dirs.dirs {
-		if absolute(d.path) == absolute(name) {
+	for _, d := range m.dirs {
+		if logdir.Absolute(d.Path) == logdir.Absolute(name) {
 			return d
 		}
 	}
 	return nil
-}
-
-// absolute is how clients name a directory.
-func absolute(name string) string {
-	if abs, err := filepath.Abs(name); err == nil {
-		return abs
-	}
-	return path.Clean(name)
 }
 
 // move starts a move; applying is held.
@@ -155,7 +144,7 @@ func (m *Manager) runMove(ctx context.Context, r *replica, mv *move) {
 		return
 	}
 	began := m.cfg.Now()
-	log := m.cfg.Logger.With("partition", r.key.String(), "from", r.dir.path, "to", mv.to.path)
+	log := m.cfg.Logger.With("partition", r.Key.String(), "from", r.dir.Path, "to", mv.to.Path)
 	log.Info("replica is copied to another log directory")
 	err := locallog.ErrOvertaken
 	for n := 0; n < moveAttempts && errors.Is(err, locallog.ErrOvertaken); n++ {
@@ -187,9 +176,9 @@ func (m *Manager) blame(r *replica, mv *move, err error) {
 // tryMove makes one copy, and where it fails removes it, except at a stop: the
 // next start goes on with the move then.
 func (m *Manager) tryMove(ctx context.Context, r *replica, mv *move) (err error) {
-	f := folder{dir: mv.to, key: r.key, meta: r.meta}
-	f.meta.moves++
-	future := path.Join(mv.to.path, asideName(r.key, futureSuffix))
+	f := mv.to.folder(r.Key, r.Meta)
+	f.Meta.Moves++
+	future := path.Join(mv.to.Path, logdir.AsideName(r.Key, logdir.FutureSuffix))
 	defer func() {
 		if err != nil && m.ctx.Err() == nil {
 			_ = m.fs.RemoveAll(future)
@@ -198,10 +187,10 @@ func (m *Manager) tryMove(ctx context.Context, r *replica, mv *move) (err error)
 	if err := m.fs.MkdirAll(future); err != nil {
 		return err
 	}
-	if err := disk.WriteFileAtomic(m.fs, path.Join(future, partitionName), f.meta.encode()); err != nil {
+	if err := disk.WriteFileAtomic(m.fs, path.Join(future, logdir.PartitionName), f.Meta.Encode()); err != nil {
 		return err
 	}
-	if err := m.fs.SyncDir(mv.to.path); err != nil {
+	if err := m.fs.SyncDir(mv.to.Path); err != nil {
 		return err
 	}
 	cfg, _ := m.logConfig(r.p.Settings(), f, openMade)
@@ -262,7 +251,7 @@ func (m *Manager) copyAll(ctx context.Context, r *replica, mv *move, log *locall
 func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, future string, log *locallog.Log, changes int64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	if ctx.Err() != nil || m.lookup(r.tp()) != r {
+	if ctx.Err() != nil || m.lookup(r.TopicPartition()) != r {
 		return errors.Join(ctx.Err(), ErrClosed)
 	}
 	r.keep.Lock() // no log start is persisted in between
@@ -284,7 +273,7 @@ func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, 
 		if err != nil {
 			return nil, err
 		}
-		m.hosted.Store(r.tp(), moved)
+		m.hosted.Store(r.TopicPartition(), moved)
 		r.home.Store(f.dir)
 		return fresh, nil
 	})
@@ -303,19 +292,19 @@ func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, 
 // folder is unchanged.
 func (m *Manager) takePlace(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
 	start := old.StartOffset()
-	if o, ok := r.dir.starts.get(r.key); ok {
+	if o, ok := r.dir.Starts.Get(r.Key); ok {
 		start = max(start, o)
 	}
-	for file, o := range map[*offsetFile]cluster.Offset{&f.dir.starts: start, &f.dir.recovery: old.EndOffset(), &f.dir.marks: r.p.HighWatermark()} {
-		file.set(f.key, o)
-		if err := file.writeChanges(); err != nil {
+	for file, o := range map[*logdir.Checkpoint]cluster.Offset{&f.dir.Starts: start, &f.dir.Recovery: old.EndOffset(), &f.dir.Marks: r.p.HighWatermark()} {
+		file.Set(f.Key, o)
+		if err := file.WriteChanges(); err != nil {
 			return nil, err
 		}
 	}
-	if err := m.fs.Rename(future, f.path()); err != nil {
+	if err := m.fs.Rename(future, f.Path()); err != nil {
 		return nil, err
 	}
-	err := m.fs.SyncDir(f.dir.path)
+	err := m.fs.SyncDir(f.dir.Path)
 	if err == nil {
 		m.hook(StepMoveRenamed)
 		cfg, _ := m.logConfig(r.p.Settings(), f, openFound)
@@ -326,32 +315,26 @@ func (m *Manager) takePlace(r *replica, f folder, future string, old *locallog.L
 		}
 	}
 	// Undo the rename, or the next start would use this copy.
-	undo := m.fs.Rename(f.path(), future)
+	undo := m.fs.Rename(f.Path(), future)
 	if undo == nil {
-		undo = m.fs.SyncDir(f.dir.path)
+		undo = m.fs.SyncDir(f.dir.Path)
 	}
 	if undo != nil {
-		r.p.TakeOffline(&segment.CorruptError{File: f.path(), Cause: fmt.Errorf("a copy that failed has the replica's name and cannot be taken away: %w", undo)})
+		r.p.TakeOffline(&segment.CorruptError{File: f.Path(), Cause: fmt.Errorf("a copy that failed has the replica's name and cannot be taken away: %w", undo)})
 	}
 	return nil, err
 }
 
-var futureName = regexp.MustCompile(`-(\d+)\.[0-9a-f]{32}` + futureSuffix + `$`)
-
 // unfinished notes a copy that an earlier run left: it goes, and the move begins
 // again once the replica is there.
 func (m *Manager) unfinished(d *dir, name string) bool {
-	found := futureName.FindStringSubmatch(name)
-	if found == nil {
+	full := path.Join(d.Path, name)
+	tp, ok := logdir.ReadFuture(m.fs, full)
+	if !ok {
 		return false
 	}
-	full := path.Join(d.path, name)
-	number, err := strconv.ParseInt(found[1], 10, 32)
-	data, err2 := disk.ReadFile(m.fs, path.Join(full, partitionName))
-	if err == nil && err2 == nil {
-		if meta, err := parsePartitionMeta(data); err == nil {
-			m.resume = append(m.resume, resumed{cluster.TopicPartition{Topic: meta.topic, Partition: int32(number)}, d})
-		}
+	if !tp.Topic.IsZero() {
+		m.resume = append(m.resume, resumed{tp, d})
 	}
 	m.removals = append(m.removals, removal{dir: d, path: full, due: m.cfg.Now()})
 	return true

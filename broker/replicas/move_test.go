@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
@@ -97,7 +98,7 @@ func TestMove(t *testing.T) {
 			synctest.Wait()
 			for _, dir := range twoDirs {
 				for _, name := range list(t, fs, dir) {
-					require.False(t, strings.HasSuffix(name, deleteSuffix) || strings.HasSuffix(name, futureSuffix), "%s in %s", name, dir)
+					require.False(t, strings.HasSuffix(name, logdir.DeleteSuffix) || strings.HasSuffix(name, logdir.FutureSuffix), "%s in %s", name, dir)
 				}
 			}
 		}
@@ -141,7 +142,7 @@ func TestMoveToldToTheController(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		mu.Lock()
-		require.Equal(t, n.m.dirAt(to).id, told[tp])
+		require.Equal(t, n.m.dirAt(to).ID, told[tp])
 		mu.Unlock()
 		n.stop()
 	})

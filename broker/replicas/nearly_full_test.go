@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/logdir"
 	"strandline/metadata/disk"
 )
 
@@ -30,7 +31,7 @@ func TestAWriteLooksAtTheFreeSpace(t *testing.T) {
 	m := &Manager{fs: fs}
 	m.cfg.Now = func() time.Time { return now }
 	m.cfg.Broker.DiskReservedBytes = reserve
-	d := &dir{}
+	d := &dir{Dir: &logdir.Dir{}}
 	full := func() bool { return m.diskFull(d) }
 	require.False(t, full(), "nobody has looked yet")
 	_, err := m.measure(d)

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path"
 	"slices"
 
+	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -15,17 +14,24 @@ import (
 // openAll reads the directories and opens the logs of every partition that the
 // image places here. The rest waits for resolveUnknown.
 func (m *Manager) openAll(ctx context.Context) error {
+	loader := logdir.Loader{
+		FS: m.fs, Logger: m.cfg.Logger, LastRun: cluster.NoBrokerEpoch, StartsByCheckpoint: m.startsByCheckpoint,
+		Index: func() uint64 { return m.cfg.Watch.Image().Index() },
+	}
+	if b, ok := m.cfg.Watch.Image().Broker(m.self); ok {
+		loader.LastRun = b.Epoch
+	}
 	var found []folder
-	for _, d := range m.cfg.Dirs.dirs {
-		if err := m.loadCheckpoints(d); err != nil {
+	for _, d := range m.dirs {
+		d.ballast = m.newBallast(d)
+		if err := loader.Load(d.Dir, d.ballast); err != nil {
 			return err
 		}
-		if d.clean && d.epoch >= 0 && uint64(d.epoch) > m.lastIndex() {
-			return m.metadataLost(d.path, "was closed", uint64(d.epoch))
+		if d.Clean && d.Epoch >= 0 && uint64(d.Epoch) > m.lastIndex() {
+			return m.metadataLost(d.Path, "was closed", uint64(d.Epoch))
 		}
 	}
-	for _, d := range m.cfg.Dirs.dirs {
-		d.slots, d.earlySlots = make(chan struct{}, flushesMax), make(chan struct{}, earlySyncsMax)
+	for _, d := range m.dirs {
 		folders, err := m.openDir(d)
 		if err != nil {
 			return err
@@ -37,19 +43,19 @@ func (m *Manager) openAll(ctx context.Context) error {
 		return err
 	}
 	for _, f := range former {
-		m.cfg.Logger.Info("a stop cut off the end of a move: what it left goes", "folder", f.path())
+		m.cfg.Logger.Info("a stop cut off the end of a move: what it left goes", "folder", f.Path())
 		m.discard(f, 0)
 	}
 	img := m.cfg.Watch.Image()
 	for _, f := range found {
-		if f.meta.index != indexUnknown && f.meta.index > m.lastIndex() {
-			return m.metadataLost(f.path(), "was made", f.meta.index)
+		if f.Meta.Index != logdir.IndexUnknown && f.Meta.Index > m.lastIndex() {
+			return m.metadataLost(f.Path(), "was made", f.Meta.Index)
 		}
 	}
 	var hosted []folder
 	for _, f := range found {
-		topic, p, ok := img.Partition(f.tp())
-		if ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.key.topic {
+		topic, p, ok := img.Partition(f.TopicPartition())
+		if ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.Key.Topic {
 			hosted = append(hosted, f)
 		} else if err := m.misnamed(img, f); err != nil {
 			m.damaged = append(m.damaged, damagedFolder{f, err})
@@ -57,11 +63,11 @@ func (m *Manager) openAll(ctx context.Context) error {
 			m.unknown = append(m.unknown, f)
 		}
 	}
-	parallel(len(hosted), int(m.cfg.Broker.RecoveryThreads)*len(m.cfg.Dirs.dirs), func(i int) {
+	parallel(len(hosted), int(m.cfg.Broker.RecoveryThreads)*len(m.dirs), func(i int) {
 		if ctx.Err() != nil || m.ctx.Err() != nil {
 			return
 		}
-		topic, _ := img.TopicByID(hosted[i].meta.topic)
+		topic, _ := img.TopicByID(hosted[i].Meta.Topic)
 		m.openReplica(m.settings(img, topic), hosted[i], openFound)
 		m.hook(StepStartupRecovery)
 	})
@@ -71,7 +77,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 		return fmt.Errorf("start cancelled: %w", err)
 	}
 	m.reportNewerThanDirs(img)
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		m.reportLostFolders(img, d, found)
 		m.dropEntries(d, found)
 	}
@@ -81,87 +87,48 @@ func (m *Manager) openAll(ctx context.Context) error {
 // lastIndex is the index that nothing in a directory can be past (M6).
 func (m *Manager) lastIndex() uint64 {
 	if !m.cfg.ImageComplete {
-		return indexUnknown
+		return logdir.IndexUnknown
 	}
 	return m.cfg.Watch.Image().Index()
 }
 
 func (m *Manager) metadataLost(name, what string, index uint64) error {
-	return &DirError{
+	return &logdir.Error{
 		Dir:    name,
 		Reason: fmt.Sprintf("it %s at metadata index %d, but %s ends at %d: what was decided in between is lost", what, index, m.cfg.Broker.MetadataLogDir, m.lastIndex()),
 		Remedy: "bring back metadata.log.dir as it was with these log directories, or move away what is from elsewhere",
 	}
 }
 
-// loadCheckpoints reads and verifies a directory's checkpoints. It writes nothing.
-func (m *Manager) loadCheckpoints(d *dir) error {
-	d.ballast = m.newBallast(d)
-	var startsLost error
-	d.recoveryLost = false
-	for file, name := range map[*offsetFile]string{&d.starts: logStartName, &d.recovery: recoveryName, &d.marks: replicationName} {
-		malformed, err := file.load(d.ballast, path.Join(d.path, name))
-		if err != nil {
-			return &DirError{Dir: d.path, Reason: name + " cannot be read", Cause: err}
-		}
-		if malformed != nil && file == &d.starts {
-			startsLost = malformed
-		} else if malformed != nil {
-			d.recoveryLost = d.recoveryLost || file == &d.recovery
-			m.cfg.Logger.Error("checkpoint ignored", "dir", d.path, "file", name, "err", malformed)
-		}
-	}
-	if startsLost == nil && d.starts.absent && d.wroteCheckpoints() {
-		startsLost = errMissingCheckpoint
-	}
-	copied, certain, err := m.verifyCheckpoints(d)
-	if err != nil {
-		return err
-	}
-	if d.startsCertain = certain; certain {
-		return nil
-	}
-	return m.checkLogStarts(d, copied, startsLost)
-}
-
 // openDir removes a directory's clean-shutdown file (M3) and lists its folders. It
 // opens no log.
 func (m *Manager) openDir(d *dir) ([]folder, error) {
-	if err := m.fs.Remove(path.Join(d.path, cleanName)); err == nil {
-		err = m.fs.SyncDir(d.path)
-		if err != nil {
-			return nil, &DirError{Dir: d.path, Reason: "it cannot be synced", Cause: err}
-		}
-	} else if !errors.Is(err, os.ErrNotExist) {
-		return nil, &DirError{Dir: d.path, Reason: cleanName + " cannot be removed", Cause: err}
-	}
-	names, err := m.fs.List(d.path)
+	names, err := d.Begin(m.fs)
 	if err != nil {
-		return nil, &DirError{Dir: d.path, Reason: "it cannot be listed", Cause: err}
+		return nil, err
 	}
 	var folders []folder
-	d.names.made.Store(1)
-	if !d.clean && !d.fresh {
-		m.cfg.Logger.Warn("the last stop was not orderly; logs are scanned past their recovery points", "dir", d.path)
+	if !d.Clean && !d.Fresh {
+		m.cfg.Logger.Warn("the last stop was not orderly; logs are scanned past their recovery points", "dir", d.Path)
 	}
 	for _, name := range names {
 		if m.leftover(d, name) {
 			continue
 		}
-		k, ok := parseFolder(name)
+		k, ok := logdir.ParseKey(name)
 		if !ok {
 			continue
 		}
 		f, empty, err := m.identifyFolder(d, k)
-		if below, had := d.hadRecords(k); empty && had {
-			err = f.badPartitionMeta(fmt.Errorf("%w, and %s says that there were records below offset %d", errBadPartitionMeta, recoveryName, below))
+		if below, had := d.HadRecords(k); empty && had {
+			err = f.BadPartitionMeta(fmt.Errorf("%w, and %s says that there were records below offset %d", logdir.ErrBadPartitionMeta, logdir.RecoveryName, below))
 		}
 		switch {
-		case errors.Is(err, errTornMeta) && m.neverSynced(f):
+		case errors.Is(err, logdir.ErrTornMeta) && f.NeverSynced(m.fs):
 			// A power loss left it: nothing in it counted as flushed (M8).
 			if aside, ok := m.setStray(f); ok {
 				m.cfg.Logger.Error("folder of a new partition was not written to its end and cannot be told whose it is: kept under another name, the partition begins anew", "partition", k.String(), "folder", aside, "err", err,
-					"remedy", "it has records that no disk had confirmed: to have them back stop the broker, write its "+partitionName+" again with the id of its topic, and let it take the place of the new folder")
+					"remedy", "it has records that no disk had confirmed: to have them back stop the broker, write its "+logdir.PartitionName+" again with the id of its topic, and let it take the place of the new folder")
 			}
 		case err != nil:
 			m.damaged = append(m.damaged, damagedFolder{f, err})
@@ -174,34 +141,26 @@ func (m *Manager) openDir(d *dir) ([]folder, error) {
 	return folders, nil
 }
 
-// wroteCheckpoints says that an earlier run must have written all checkpoints: an
-// orderly stop with replicas does, and the others are written about when
-// the log starts are.
-func (d *dir) wroteCheckpoints() bool {
-	recovery, marks := len(d.recovery.all()), len(d.marks.all())
-	return d.clean || recovery > 0 && marks > 0
-}
-
 // unique resolves duplicate folders left by a stop at the end of a move. The
 // folder with the higher move count is complete and is kept. Other duplicates are
 // refused.
 func unique(found []folder) (kept, former []folder, err error) {
 	at := map[cluster.TopicPartition]int{}
 	for _, f := range found {
-		i, twice := at[f.tp()]
+		i, twice := at[f.TopicPartition()]
 		if !twice {
-			at[f.tp()] = len(kept)
+			at[f.TopicPartition()] = len(kept)
 			kept = append(kept, f)
 			continue
 		}
 		other := kept[i]
 		switch {
-		case f.meta.moves > other.meta.moves:
+		case f.Meta.Moves > other.Meta.Moves:
 			kept[i], former = f, append(former, other)
-		case f.meta.moves < other.meta.moves:
+		case f.Meta.Moves < other.Meta.Moves:
 			former = append(former, f)
 		default:
-			return nil, nil, &DirError{Dir: f.dir.path, Reason: fmt.Sprintf("%s is here and in %s", f.key, other.dir.path), Remedy: "move the older of the two folders away"}
+			return nil, nil, &logdir.Error{Dir: f.dir.Path, Reason: fmt.Sprintf("%s is here and in %s", f.Key, other.dir.Path), Remedy: "move the older of the two folders away"}
 		}
 	}
 	return kept, former, nil
@@ -211,23 +170,23 @@ func unique(found []folder) (kept, former []folder, err error) {
 // points, and have no folder any more. They begin anew, those of a tier where it
 // ends.
 func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
-	here := map[folderKey]struct{}{}
+	here := map[logdir.Key]struct{}{}
 	for _, f := range found {
-		here[f.key] = struct{}{}
+		here[f.Key] = struct{}{}
 	}
 	for _, f := range m.damaged {
-		here[f.key] = struct{}{}
+		here[f.Key] = struct{}{}
 	}
-	for _, k := range d.strayed {
+	for _, k := range d.Strayed {
 		here[k] = struct{}{}
 	}
-	for k, point := range d.recovery.all() {
-		topic, ok := img.Topic(k.topic)
-		if _, there := here[k]; there || point == 0 || !ok || int(k.partition) >= len(topic.Partitions) ||
-			!slices.Contains(topic.Partitions[k.partition].Replicas, m.self) {
+	for k, point := range d.Recovery.All() {
+		topic, ok := img.Topic(k.Topic)
+		if _, there := here[k]; there || point == 0 || !ok || int(k.Partition) >= len(topic.Partitions) ||
+			!slices.Contains(topic.Partitions[k.Partition].Replicas, m.self) {
 			continue
 		}
-		m.cfg.Logger.Error("the folder of a partition is gone, with its local records; it is made anew", "partition", k.String(), "dir", d.path, "records_below", point)
+		m.cfg.Logger.Error("the folder of a partition is gone, with its local records; it is made anew", "partition", k.String(), "dir", d.Path, "records_below", point)
 	}
 }
 
@@ -235,8 +194,8 @@ func (m *Manager) reportLostFolders(img *image.Image, d *dir, found []folder) {
 // is older than they are. Without that evidence a missing folder proves nothing: a
 // stop may come between a topic's creation and its folder's.
 func (m *Manager) reportNewerThanDirs(img *image.Image) {
-	dirs := m.cfg.Dirs.dirs
-	if !slices.ContainsFunc(dirs, func(d *dir) bool { return d.outdated }) {
+	dirs := m.dirs
+	if !slices.ContainsFunc(dirs, func(d *dir) bool { return d.Outdated }) {
 		return
 	}
 	for t := range img.Topics() {
@@ -245,9 +204,9 @@ func (m *Manager) reportNewerThanDirs(img *image.Image) {
 				continue
 			}
 			placed := p.Dir(m.self)
-			if i := slices.IndexFunc(dirs, func(d *dir) bool { return d.outdated && (d.id == placed || placed.IsZero()) }); i >= 0 {
+			if i := slices.IndexFunc(dirs, func(d *dir) bool { return d.Outdated && (d.ID == placed || placed.IsZero()) }); i >= 0 {
 				m.cfg.Logger.Error("a log directory is older than the metadata and has no folder of a partition; any local records of it are lost, and it is made anew",
-					"partition", folderKey{t.Name, int32(n)}.String(), "dir", dirs[i].path)
+					"partition", logdir.Key{Topic: t.Name, Partition: int32(n)}.String(), "dir", dirs[i].Path)
 			}
 		}
 	}
@@ -256,20 +215,20 @@ func (m *Manager) reportNewerThanDirs(img *image.Image) {
 // dropEntries removes checkpoint entries without a folder, durably, so that none
 // is ever taken for one of a partition made later under the same name.
 func (m *Manager) dropEntries(d *dir, found []folder) {
-	here := map[folderKey]struct{}{}
+	here := map[logdir.Key]struct{}{}
 	for _, f := range found {
 		if f.dir == d {
-			here[f.key] = struct{}{}
+			here[f.Key] = struct{}{}
 		}
 	}
 	for _, f := range m.damaged {
 		if f.dir == d {
-			here[f.key] = struct{}{}
+			here[f.Key] = struct{}{}
 		}
 	}
-	for _, file := range d.checkpoints() {
-		file.keep(func(k folderKey) bool { _, ok := here[k]; return ok })
-		if err := file.writeChanges(); err != nil {
+	for _, file := range d.Checkpoints() {
+		file.Keep(func(k logdir.Key) bool { _, ok := here[k]; return ok })
+		if err := file.WriteChanges(); err != nil {
 			m.dirTrouble(d, err)
 		}
 	}

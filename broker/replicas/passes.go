@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/cleaner"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -142,7 +143,7 @@ func (m *Manager) sweepOne(r *replica) {
 		m.flushing = append(m.flushing, r.p)
 	}
 	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {
-		m.cfg.Logger.Warn("log housekeeping failed", "partition", r.key.String(), "err", err)
+		m.cfg.Logger.Warn("log housekeeping failed", "partition", r.Key.String(), "err", err)
 	}
 }
 
@@ -186,11 +187,11 @@ func (m *Manager) retainOne(r *replica) (future int) {
 	if err == nil || m.ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) {
 		return future
 	}
-	if _, ok := m.cfg.Watch.Image().TopicByID(r.meta.topic); !ok {
+	if _, ok := m.cfg.Watch.Image().TopicByID(r.Meta.Topic); !ok {
 		return future
 	}
 	m.stats.failures.Add(1)
-	m.cfg.Logger.Warn("retention pass failed; the next one tries again", "partition", r.key.String(), "err", err)
+	m.cfg.Logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
 	return future
 }
 
@@ -228,7 +229,7 @@ func (m *Manager) countRemoved(r *replica, removed int, bytes int64, why cleaner
 	m.stats.segments.Add(int64(removed))
 	m.stats.bytes.Add(bytes)
 	if removed > 0 {
-		m.cfg.Logger.Info("local segments removed", "partition", r.key.String(), "segments", removed, "bytes", bytes,
+		m.cfg.Logger.Info("local segments removed", "partition", r.Key.String(), "segments", removed, "bytes", bytes,
 			"reason", string(why), "log_start_offset", r.p.LogStartOffset())
 	}
 }
@@ -300,19 +301,19 @@ func (m *Manager) Outlook(tp cluster.TopicPartition) (Outlook, error) {
 
 // checkpointed says which offset of a replica goes into which file.
 type checkpointed struct {
-	file   func(*dir) *offsetFile
+	file   func(*dir) *logdir.Checkpoint
 	offset func(partition.Checkpoints) cluster.Offset
 }
 
 var (
-	recoveryPoints = checkpointed{func(d *dir) *offsetFile { return &d.recovery }, func(c partition.Checkpoints) cluster.Offset { return c.RecoveryPoint }}
-	logStarts      = checkpointed{func(d *dir) *offsetFile { return &d.starts }, func(c partition.Checkpoints) cluster.Offset { return c.LogStart }}
-	highWatermarks = checkpointed{func(d *dir) *offsetFile { return &d.marks }, func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark }}
+	recoveryPoints = checkpointed{func(d *dir) *logdir.Checkpoint { return &d.Recovery }, func(c partition.Checkpoints) cluster.Offset { return c.RecoveryPoint }}
+	logStarts      = checkpointed{func(d *dir) *logdir.Checkpoint { return &d.Starts }, func(c partition.Checkpoints) cluster.Offset { return c.LogStart }}
+	highWatermarks = checkpointed{func(d *dir) *logdir.Checkpoint { return &d.Marks }, func(c partition.Checkpoints) cluster.Offset { return c.HighWatermark }}
 )
 
 // raise enters a replica's offset into a file while the replica is hosted.
 func (m *Manager) raise(c checkpointed, r *replica) {
-	c.file(r.dir).raise(r.key, func() (cluster.Offset, bool) { return c.offset(r.p.Checkpoints()), m.lookup(r.tp()) == r })
+	c.file(r.dir).Raise(r.Key, func() (cluster.Offset, bool) { return c.offset(r.p.Checkpoints()), m.lookup(r.TopicPartition()) == r })
 }
 
 // checkpoint writes one kind of file in every directory where it changed.
@@ -322,11 +323,11 @@ func (m *Manager) checkpoint(c checkpointed) {
 			m.raise(c, r)
 		}
 	}
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		if d.offlineErr() != nil {
 			continue
 		}
-		if err := c.file(d).writeChanges(); err != nil {
+		if err := c.file(d).WriteChanges(); err != nil {
 			m.dirTrouble(d, err)
 		}
 	}

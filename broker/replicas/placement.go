@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -59,7 +60,7 @@ func (m *Manager) wrongDirs() map[cluster.TopicPartition]cluster.DirectoryID {
 	img := m.cfg.Watch.Image()
 	wrong := map[cluster.TopicPartition]cluster.DirectoryID{}
 	for tp, r := range m.replicas() {
-		if _, p, ok := img.Partition(tp); ok && !r.dir.absent && p.Dir(m.self) != r.reportedDir(p) && slices.Contains(p.Replicas, m.self) {
+		if _, p, ok := img.Partition(tp); ok && r.dir.Unlisted == nil && p.Dir(m.self) != r.reportedDir(p) && slices.Contains(p.Replicas, m.self) {
 			if wrong[tp] = r.reportedDir(p); len(wrong) == assignMax {
 				break
 			}
@@ -74,16 +75,18 @@ func (m *Manager) wrongDirs() map[cluster.TopicPartition]cluster.DirectoryID {
 // is then not made anew. Nil where all have failed.
 func (m *Manager) chooseDir(p *image.Partition) *dir {
 	placed := p.Dir(m.self)
-	if known := m.cfg.Dirs.unlisted(placed); known != nil {
-		known.replicas.Add(1)
-		return known
+	for _, known := range m.absent {
+		if known.ID == placed {
+			known.replicas.Add(1)
+			return known
+		}
 	}
 	var best *dir
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		if d.offlineErr() != nil {
 			continue
 		}
-		if d.id == placed {
+		if d.ID == placed {
 			best = d
 			break
 		}
@@ -123,8 +126,8 @@ func (m *Manager) DirSizes() []DirSizes {
 	}
 	m.moves.mu.Unlock()
 	var out []DirSizes
-	for _, d := range m.cfg.Dirs.dirs {
-		s := DirSizes{Path: absolute(d.path), Offline: d.offlineErr(), TotalBytes: -1, UsableBytes: -1}
+	for _, d := range m.dirs {
+		s := DirSizes{Path: logdir.Absolute(d.Path), Offline: d.offlineErr(), TotalBytes: -1, UsableBytes: -1}
 		if s.Offline == nil {
 			if usage, err := m.measure(d); err != nil {
 				s.Offline = err
@@ -136,11 +139,11 @@ func (m *Manager) DirSizes() []DirSizes {
 			for tp, r := range m.replicas() {
 				if mv := copies[tp]; mv != nil && mv.to == d && r.dir != d && r.p != nil {
 					if log := mv.copy.Load(); log != nil {
-						s.Replicas = append(s.Replicas, ReplicaSize{r.key.topic, r.key.partition, log.Bytes(), max(0, int64(r.p.LogEndOffset()-log.EndOffset())), true})
+						s.Replicas = append(s.Replicas, ReplicaSize{r.Key.Topic, r.Key.Partition, log.Bytes(), max(0, int64(r.p.LogEndOffset()-log.EndOffset())), true})
 					}
 				}
 				if r.dir == d && r.p != nil {
-					s.Replicas = append(s.Replicas, ReplicaSize{Topic: r.key.topic, Partition: r.key.partition, Bytes: r.p.LocalBytes()})
+					s.Replicas = append(s.Replicas, ReplicaSize{Topic: r.Key.Topic, Partition: r.Key.Partition, Bytes: r.p.LocalBytes()})
 				}
 			}
 			slices.SortFunc(s.Replicas, func(a, b ReplicaSize) int {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"strandline/broker/logdir"
 	"strandline/metadata/image"
 )
 
@@ -25,21 +26,21 @@ type removal struct {
 func (m *Manager) removeReplicas(gone []*replica) {
 	dirs := map[*dir]struct{}{}
 	for _, r := range gone {
-		m.stopMove(r.tp())
-		m.hosted.Delete(r.tp())
-		m.damaged = slices.DeleteFunc(m.damaged, func(f damagedFolder) bool { return f.key == r.key && f.dir == r.dir })
+		m.stopMove(r.TopicPartition())
+		m.hosted.Delete(r.TopicPartition())
+		m.damaged = slices.DeleteFunc(m.damaged, func(f damagedFolder) bool { return f.Key == r.Key && f.dir == r.dir })
 		r.dir.replicas.Add(-1)
 		var delay time.Duration
 		if r.p != nil {
 			delay = r.p.Settings().FileDeleteDelay
 			if err := r.p.Close(false); err != nil {
-				m.cfg.Logger.Warn("log of a deleted replica did not close", "partition", r.key.String(), "err", err)
+				m.cfg.Logger.Warn("log of a deleted replica did not close", "partition", r.Key.String(), "err", err)
 			}
 		}
 		if m.cfg.Hosting != nil {
-			m.cfg.Hosting.Unhosted(r.key.topic, r.tp())
+			m.cfg.Hosting.Unhosted(r.Key.Topic, r.TopicPartition())
 		}
-		m.tellRemoved(r.tp())
+		m.tellRemoved(r.TopicPartition())
 		m.discard(r.folder, delay)
 		dirs[r.dir] = struct{}{}
 	}
@@ -50,9 +51,9 @@ func (m *Manager) removeReplicas(gone []*replica) {
 
 // discard renames a folder and plans its removal.
 func (m *Manager) discard(f folder, delay time.Duration) {
-	aside, err := setAside(m.fs, f, deleteSuffix)
+	aside, err := logdir.SetAside(m.fs, f.Folder, logdir.DeleteSuffix)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		m.cfg.Logger.Error("folder of a deleted replica cannot be renamed", "folder", f.path(), "err", err)
+		m.cfg.Logger.Error("folder of a deleted replica cannot be renamed", "folder", f.Path(), "err", err)
 		m.dirTrouble(f.dir, err)
 		return
 	}
@@ -60,47 +61,34 @@ func (m *Manager) discard(f folder, delay time.Duration) {
 	if aside != "" {
 		m.removals = append(m.removals, removal{dir: f.dir, path: aside, due: m.cfg.Now().Add(delay)})
 	}
-	m.cfg.Logger.Info("replica deleted", "partition", f.key.String(), "topic_id", f.meta.topic.String())
+	m.cfg.Logger.Info("replica deleted", "partition", f.Key.String(), "topic_id", f.Meta.Topic.String())
 }
 
 // forget drops a directory's checkpoint entries of replicas that are not hosted.
 func (m *Manager) forget(d *dir) {
-	hosted := map[folderKey]struct{}{}
+	hosted := map[logdir.Key]struct{}{}
 	for _, r := range m.replicas() {
 		if r.dir == d {
-			hosted[r.key] = struct{}{}
+			hosted[r.Key] = struct{}{}
 		}
 	}
 	for _, f := range m.unknown {
 		if f.dir == d {
-			hosted[f.key] = struct{}{}
+			hosted[f.Key] = struct{}{}
 		}
 	}
 	for _, f := range m.damaged {
 		if f.dir == d {
-			hosted[f.key] = struct{}{}
+			hosted[f.Key] = struct{}{}
 		}
 	}
-	for _, file := range d.checkpoints() {
-		file.keep(func(k folderKey) bool { _, ok := hosted[k]; return ok })
-		if err := file.writeChanges(); err != nil {
+	for _, file := range d.Checkpoints() {
+		file.Keep(func(k logdir.Key) bool { _, ok := hosted[k]; return ok })
+		if err := file.WriteChanges(); err != nil {
 			m.dirTrouble(d, err)
 		}
 	}
 }
-
-// forgotten makes sure that no checkpoint speaks of a replica that was deleted,
-// which a full disk may have prevented, before one is made under its name.
-func (d *dir) forgotten() error {
-	for _, file := range d.checkpoints() {
-		if err := file.writeDropped(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (d *dir) checkpoints() []*offsetFile { return []*offsetFile{&d.starts, &d.recovery, &d.marks} }
 
 // removeDue removes the folders whose delay has passed. Failed removals are
 // retried.
@@ -119,7 +107,7 @@ func (m *Manager) removeDue(now time.Time) {
 	for _, r := range due {
 		err := m.fs.RemoveAll(r.path)
 		if err == nil {
-			err = m.fs.SyncDir(r.dir.path)
+			err = m.fs.SyncDir(r.dir.Path)
 		}
 		if err != nil {
 			m.cfg.Logger.Warn("folder of a deleted replica cannot be removed yet", "folder", r.path, "err", err)
@@ -152,17 +140,17 @@ func (m *Manager) resolveUnknown(img *image.Image) bool {
 	m.hostDamaged(img)
 	dirs := map[*dir]struct{}{}
 	for _, f := range unknown {
-		topic, p, ok := img.Partition(f.tp())
+		topic, p, ok := img.Partition(f.TopicPartition())
 		switch {
-		case ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.key.topic:
+		case ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.Key.Topic:
 			m.openReplica(m.settings(img, topic), f, openFound)
 			continue
-		case f.meta.index <= img.Index():
+		case f.Meta.Index <= img.Index():
 			m.discard(f, 0)
 		default:
 			if aside, ok := m.setStray(f); ok {
 				m.cfg.Logger.Error("folder of a partition that the cluster does not know: kept under another name, remove it by hand",
-					"partition", f.key.String(), "topic_id", f.meta.topic.String(), "folder", aside)
+					"partition", f.Key.String(), "topic_id", f.Meta.Topic.String(), "folder", aside)
 			}
 		}
 		dirs[f.dir] = struct{}{}
@@ -176,9 +164,9 @@ func (m *Manager) resolveUnknown(img *image.Image) bool {
 
 // setStray keeps a folder under a name that nothing looks at, and returns it.
 func (m *Manager) setStray(f folder) (aside string, ok bool) {
-	aside, err := setAside(m.fs, f, straySuffix)
+	aside, err := logdir.SetAside(m.fs, f.Folder, logdir.StraySuffix)
 	if err != nil {
-		m.cfg.Logger.Error("stray folder cannot be renamed", "folder", f.path(), "err", err)
+		m.cfg.Logger.Error("stray folder cannot be renamed", "folder", f.Path(), "err", err)
 		m.dirTrouble(f.dir, err)
 		return "", false
 	}
@@ -190,9 +178,9 @@ func (m *Manager) setStray(f folder) (aside string, ok bool) {
 func (m *Manager) leftover(d *dir, name string) bool {
 	switch {
 	case m.unfinished(d, name):
-	case strings.HasSuffix(name, deleteSuffix):
-		m.removals = append(m.removals, removal{dir: d, path: path.Join(d.path, name), due: m.cfg.Now()})
-	case strings.HasSuffix(name, straySuffix):
+	case strings.HasSuffix(name, logdir.DeleteSuffix):
+		m.removals = append(m.removals, removal{dir: d, path: path.Join(d.Path, name), due: m.cfg.Now()})
+	case strings.HasSuffix(name, logdir.StraySuffix):
 	default:
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 )
@@ -94,11 +95,11 @@ func (m *Manager) registration(tp cluster.TopicPartition) func(cluster.BrokerID)
 }
 
 // lower is partition.Config.Lower. The partition's locks keep the replica in d.
-func (m *Manager) lower(d *dir, k folderKey, to partition.Checkpoints) error {
+func (m *Manager) lower(d *dir, k logdir.Key, to partition.Checkpoints) error {
 	for _, c := range []checkpointed{recoveryPoints, highWatermarks, logStarts} {
-		c.file(d).lower(k, c.offset(to))
+		c.file(d).Lower(k, c.offset(to))
 	}
-	return m.checkpointError(d, d.forgotten())
+	return m.checkpointError(d, d.WriteDropped())
 }
 
 // checkpointError reacts to a failed write of a checkpoint and returns the

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
@@ -90,7 +91,7 @@ func TestTruncationLowersTheCheckpoints(t *testing.T) {
 		n.kill()
 		n = n.next(after)
 		require.EqualValues(t, 10, n.get(tp.Topic, 0).LogEndOffset())
-		mark, _ := n.dirs.dirs[0].marks.get(folderKey{"t", 0})
+		mark, _ := n.m.dirs[0].Marks.Get(logdir.Key{Topic: "t", Partition: 0})
 		require.EqualValues(t, 10, mark)
 		require.Empty(t, n.m.Incomplete())
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/cleaner"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
 	"strandline/metadata/cluster"
@@ -224,7 +225,7 @@ func tieredNode(t *testing.T, fs disk.FS, ctl *controller, remote *tier) *node {
 	require.NoError(t, disk.EnsureDir(fs, metadataDir))
 	n := &node{t: t, fs: fs, ctl: ctl}
 	var err error
-	n.dirs, err = OpenDirs(DirsConfig{FS: fs, Dirs: []string{"/data/logs"}, MetadataDir: metadataDir, NodeID: self})
+	n.dirs, err = logdir.Open(logdir.Config{FS: fs, Dirs: []string{"/data/logs"}, MetadataDir: metadataDir, NodeID: self})
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
 	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, nil), Watch: ctl, Remote: remote, Keeper: remote})
@@ -271,7 +272,7 @@ func TestLocalTrim(t *testing.T) {
 				n.kill()
 			}
 			if how == "no checkpoints" {
-				for _, name := range []string{recoveryName, logStartName, replicationName} {
+				for _, name := range []string{logdir.RecoveryName, logdir.LogStartName, logdir.ReplicationName} {
 					_ = fs.Remove(path.Join("/data/logs", name))
 				}
 			}
@@ -367,12 +368,12 @@ func TestCheckpointsAreWritten(t *testing.T) {
 			require.NoError(t, err)
 			return string(data)
 		}
-		require.Equal(t, "0\n1\nt 0 2\n", read(logStartName), "M5: at once")
+		require.Equal(t, "0\n1\nt 0 2\n", read(logdir.LogStartName), "M5: at once")
 		n.produceAt(topic, time.Now())
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
-		require.Equal(t, "0\n1\nt 0 6\n", read(recoveryName))
-		require.Equal(t, "0\n1\nt 0 6\n", read(replicationName))
+		require.Equal(t, "0\n1\nt 0 6\n", read(logdir.RecoveryName))
+		require.Equal(t, "0\n1\nt 0 6\n", read(logdir.ReplicationName))
 		n.stop()
 	})
 }
@@ -396,13 +397,13 @@ func TestShortReplicaIsNotCompactedOnceTheTierIsOff(t *testing.T) {
 		pass()
 		p := n.get(topic, 0)
 		r := n.m.lookup(p.TopicPartition())
-		require.False(t, n.m.compactable(r.tp(), r), "the store has not answered")
+		require.False(t, n.m.compactable(r.TopicPartition(), r), "the store has not answered")
 		plan, _ := n.m.plan(r, true)
 		require.Empty(t, plan.Removals, "disk pressure removes nothing")
 
 		_, err := p.AdvanceLogStart(t.Context(), p.Status().LocalLogStartOffset)
 		require.NoError(t, err)
-		require.True(t, n.m.compactable(r.tp(), r))
+		require.True(t, n.m.compactable(r.TopicPartition(), r))
 		n.stop()
 	})
 }

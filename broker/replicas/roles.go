@@ -73,7 +73,7 @@ func (m *Manager) takeRole(r *replica) error {
 // beginRole does the local part of a role change; r.role is locked.
 func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err error) {
 	img := m.cfg.Watch.Image()
-	_, want, ok := img.Partition(r.tp())
+	_, want, ok := img.Partition(r.TopicPartition())
 	mayLead := m.mayLead(img)
 	switch {
 	case !ok, want == r.role.taken && mayLead == r.role.mayLead:
@@ -136,7 +136,7 @@ func (m *Manager) promote(r *replica) {
 		}
 		if !reported {
 			reported = true
-			m.cfg.Logger.Warn("replica cannot take its role yet", "topic", r.key.topic, "partition", r.key.partition, "err", err)
+			m.cfg.Logger.Warn("replica cannot take its role yet", "topic", r.Key.Topic, "partition", r.Key.Partition, "err", err)
 		}
 		select {
 		case <-time.After(retryEvery):
@@ -155,7 +155,7 @@ func (m *Manager) tellRole(r *replica) {
 	r.role.told = now
 	m.telling.Lock()
 	defer m.telling.Unlock()
-	if hosted := m.lookup(r.tp()); hosted != nil && hosted.p == r.p {
+	if hosted := m.lookup(r.TopicPartition()); hosted != nil && hosted.p == r.p {
 		m.cfg.Replication.RoleChanged(r.p)
 	}
 }

@@ -87,7 +87,7 @@ func (m *Manager) testWrite(d *dir, u disk.Usage) error {
 	if m.cfg.Ballast && !d.ballast.Held() {
 		bytes += ballastMaxBytes // the room that the ballast gave up is not for clients
 	}
-	return disk.Probe(m.fs, d.path, probeFiles, min(bytes, u.TotalBytes/16))
+	return disk.Probe(m.fs, d.Path, probeFiles, min(bytes, u.TotalBytes/16))
 }
 
 // Writable reports whether every working log directory takes produce requests,

@@ -102,7 +102,7 @@ func (m *Manager) diskFull(d *dir) bool {
 	if now-looked < int64(nearEvery) || !d.room.looked.CompareAndSwap(looked, now) {
 		return false
 	}
-	usage, err := m.fs.Usage(d.path)
+	usage, err := m.fs.Usage(d.Path)
 	if err != nil || usage.FreeBytes >= reserve {
 		return false // the housekeeping meets the error too
 	}
@@ -114,7 +114,7 @@ func (m *Manager) diskFull(d *dir) bool {
 // freeing space may first require writing a new log start offset.
 func (m *Manager) newBallast(d *dir) *disk.Ballast {
 	return disk.NewBallast(m.fs, disk.BallastConfig{
-		Name: path.Join(d.path, ballastName), MaxBytes: ballastMaxBytes, Logger: m.cfg.Logger, OnRelease: d.hadNoSpace,
+		Name: path.Join(d.Path, ballastName), MaxBytes: ballastMaxBytes, Logger: m.cfg.Logger, OnRelease: d.hadNoSpace,
 		Of: "a log directory", Effect: "clients are refused until there is room again",
 	})
 }
@@ -134,7 +134,7 @@ func (m *Manager) tend(d *dir, now time.Time) {
 // and frees some where there is too little.
 func (m *Manager) measureSpace(now time.Time) {
 	reserve := m.cfg.Broker.DiskReservedBytes
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		if d.offlineErr() != nil {
 			continue
 		}
@@ -149,7 +149,7 @@ func (m *Manager) measureSpace(now time.Time) {
 			m.sayFull(d, usage, reserve)
 		case !d.room.full.Load() && !d.room.said.IsZero() && now.Sub(d.room.probed) >= relapseWithin:
 			d.room.said = time.Time{}
-			m.cfg.Logger.Info("log directory has room again: clients write", "dir", d.path, "free_bytes", usage.FreeBytes, "reserved_bytes", reserve)
+			m.cfg.Logger.Info("log directory has room again: clients write", "dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", reserve)
 		}
 		if d.room.pressed && (began || now.Sub(d.room.relieve) >= relieveEvery) {
 			d.room.relieve = now
@@ -160,7 +160,7 @@ func (m *Manager) measureSpace(now time.Time) {
 }
 
 func (m *Manager) measure(d *dir) (disk.Usage, error) {
-	usage, err := m.fs.Usage(d.path)
+	usage, err := m.fs.Usage(d.Path)
 	if err != nil {
 		m.dirTrouble(d, err)
 		return usage, err
@@ -175,7 +175,7 @@ func (m *Manager) measure(d *dir) (disk.Usage, error) {
 func (m *Manager) sayFull(d *dir, u disk.Usage, reserve int64) {
 	name, bytes := m.largestTopic(d)
 	attrs := []any{
-		"dir", d.path, "free_bytes", u.FreeBytes, "total_bytes", u.TotalBytes, "disk.reserved.bytes", reserve,
+		"dir", d.Path, "free_bytes", u.FreeBytes, "total_bytes", u.TotalBytes, "disk.reserved.bytes", reserve,
 		"resumes_at_bytes", d.room.resumeAt(u, reserve),
 		"cause", d.shortage().Error(), "remedy", remedyFor(d.shortage()),
 	}
@@ -189,7 +189,7 @@ func (m *Manager) largestTopic(d *dir) (string, int64) {
 	sizes := map[string]int64{}
 	for _, r := range m.replicas() {
 		if r.dir == d && r.p != nil {
-			sizes[r.key.topic] += r.p.LocalBytes()
+			sizes[r.Key.Topic] += r.p.LocalBytes()
 		}
 	}
 	name, most := "", int64(0)
@@ -213,7 +213,7 @@ func (m *Manager) relieve(d *dir) {
 			return
 		}
 		if _, err := m.retain(r); err != nil {
-			m.cfg.Logger.Debug("retention under disk pressure failed", "partition", r.key.String(), "err", err)
+			m.cfg.Logger.Debug("retention under disk pressure failed", "partition", r.Key.String(), "err", err)
 		}
 		_ = r.p.RemoveNow()
 	}
@@ -248,12 +248,12 @@ func (m *Manager) replicasIn(d *dir) (here []*replica) {
 // ever. Only log directories on a file system of the same size give way.
 func (m *Manager) MakeRoom(other string, bytes int64) {
 	theirs, err := m.fs.Usage(other)
-	for _, d := range m.cfg.Dirs.dirs {
+	for _, d := range m.dirs {
 		if err != nil || d.offlineErr() != nil || d.totalBytes.Load() != theirs.TotalBytes {
 			continue
 		}
 		for _, l := range m.leaving(m.replicasIn(d)) {
-			if usage, err := m.fs.Usage(d.path); err != nil || usage.FreeBytes-bytes >= m.cfg.Broker.DiskReservedBytes {
+			if usage, err := m.fs.Usage(d.Path); err != nil || usage.FreeBytes-bytes >= m.cfg.Broker.DiskReservedBytes {
 				break
 			}
 			l.removal.Reason = cleaner.ReasonRoom
@@ -311,7 +311,7 @@ func (m *Manager) leave(l leaver) {
 	}
 	m.countRemoved(l.r, removed, bytes, l.removal.Reason)
 	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {
-		m.cfg.Logger.Warn("a segment that the tier has cannot leave a full directory", "partition", l.r.key.String(), "err", err)
+		m.cfg.Logger.Warn("a segment that the tier has cannot leave a full directory", "partition", l.r.Key.String(), "err", err)
 	}
 }
 
@@ -354,7 +354,7 @@ func (m *Manager) revive() []cluster.TopicPartition {
 			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
 		}
 		if m.openReplica(m.settings(m.cfg.Watch.Image(), topic), r.folder, from).p != nil {
-			m.cfg.Logger.Info("replica is online again", "partition", r.key.String(), "dir", r.dir.path)
+			m.cfg.Logger.Info("replica is online again", "partition", r.Key.String(), "dir", r.dir.Path)
 			back = append(back, tp)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"strandline/broker/replicas"
+	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/node"
@@ -38,7 +38,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	if logs == nil {
 		return nil
 	}
-	n.dirs, err = replicas.OpenDirs(replicas.DirsConfig{FS: n.cfg.FS, Dirs: b.LogDirs, MetadataDir: b.MetadataLogDir, NodeID: cluster.BrokerID(b.NodeID)})
+	n.dirs, err = logdir.Open(logdir.Config{FS: n.cfg.FS, Dirs: b.LogDirs, MetadataDir: b.MetadataLogDir, NodeID: cluster.BrokerID(b.NodeID)})
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: err}
 	}
@@ -97,7 +97,7 @@ func (n *Node) startMetadata(ctx context.Context) error {
 // withExitCode gives errors about a directory or the configuration their exit code.
 func withExitCode(err error) error {
 	switch {
-	case errors.As(err, new(*node.DirError)), errors.As(err, new(*replicas.DirError)):
+	case errors.As(err, new(*node.DirError)), errors.As(err, new(*logdir.Error)):
 		return &ExitError{Code: ExitDirectory, Err: err}
 	case errors.As(err, new(*node.ConfigError)):
 		return &ExitError{Code: ExitConfig, Err: err}

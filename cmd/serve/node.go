@@ -18,6 +18,7 @@ import (
 	"strandline/broker/groups"
 	"strandline/broker/keyindex"
 	"strandline/broker/lifecycle"
+	"strandline/broker/logdir"
 	"strandline/broker/replicas"
 	"strandline/broker/replication"
 	"strandline/broker/server"
@@ -86,7 +87,7 @@ type Node struct {
 	recovery   *recovery.Recovery
 	views      *coordinator.Views
 	keyIndex   *keyindex.Index
-	dirs       *replicas.Dirs
+	dirs       *logdir.Dirs
 	cache      *rangecache.Cache
 	server     *server.Server
 	status     *status.Reporter

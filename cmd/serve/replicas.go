@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"strandline/broker/logdir"
 	"strandline/broker/replicas"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
@@ -27,7 +28,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		},
 	})
 	if err := n.replicas.Start(ctx); err != nil {
-		var dir *replicas.DirError
+		var dir *logdir.Error
 		if errors.As(err, &dir) {
 			return &ExitError{Code: ExitDirectory, Err: err}
 		}

@@ -50,7 +50,8 @@ var table = map[string][]string{
 	"broker/partition":      {"metadata/disk", "metadata/image", "broker/locallog", "broker/segment", "broker/recordbatch", "broker/producerstate", "broker/leaderepoch"},
 	"broker/keyindex":       {"metadata/background", "metadata/disk", "metadata/store", "broker/recordbatch"},
 	"broker/cleaner":        {"metadata/background", "metadata/disk", "broker/locallog", "broker/segment", "broker/recordbatch", "broker/producerstate", "broker/keyindex"},
-	"broker/replicas":       {"metadata/throttle", "metadata/background", "metadata/disk", "metadata/image", "metadata/watch", "broker/locallog", "broker/segment", "broker/producerstate", "broker/partition", "broker/replication", "broker/cleaner", "broker/keyindex", "metadata/store"},
+	"broker/logdir":         {"metadata/disk", "broker/segment"},
+	"broker/replicas":       {"broker/logdir", "metadata/throttle", "metadata/background", "metadata/disk", "metadata/image", "metadata/watch", "broker/locallog", "broker/segment", "broker/producerstate", "broker/partition", "broker/replication", "broker/cleaner", "broker/keyindex", "metadata/store"},
 	"broker/coordinator":    {"metadata/disk", "metadata/store", "broker/partition", "broker/producerstate", "broker/recordbatch"},
 	"broker/fetchsession":   {},
 	"broker/group":          {},
@@ -76,7 +77,7 @@ var table = map[string][]string{
 	"tiering/archive":       append([]string{"metadata/throttle"}, archive...),
 	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
 	"tiering/move":          archive,
-	"tiering/recovery":      append([]string{"broker/replicas"}, archive...),
+	"tiering/recovery":      append([]string{"broker/logdir"}, archive...),
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
 

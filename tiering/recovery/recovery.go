@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/broker/replicas"
+	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
@@ -31,7 +31,7 @@ var ErrIncomplete = errors.New("metadata.log.dir is older than the logs or does 
 type Config struct {
 	FS       disk.FS
 	Broker   config.Broker
-	Dirs     *replicas.Dirs
+	Dirs     *logdir.Dirs
 	Metadata watch.Watch
 	// FoundIndex is the index of the last metadata command before this start.
 	FoundIndex uint64
@@ -49,7 +49,7 @@ type Options struct {
 // Recovery is the comparison of metadata and logs at one start.
 type Recovery struct {
 	cfg    Config
-	survey replicas.Survey
+	survey logdir.Survey
 	saved  checkpoint
 	// behind is set if the log directories have seen later metadata.
 	behind bool
@@ -95,12 +95,12 @@ func Inspect(cfg Config) (*Recovery, error) {
 }
 
 // SeenIndex returns the highest metadata index that the log directories refer to.
-func SeenIndex(fs disk.FS, paths []string, dirs *replicas.Dirs) uint64 {
+func SeenIndex(fs disk.FS, paths []string, dirs *logdir.Dirs) uint64 {
 	saved, _ := readCheckpoint(fs, paths) // Inspect reports damage
 	return seenIndex(saved, dirs.Survey())
 }
 
-func seenIndex(saved checkpoint, survey replicas.Survey) uint64 {
+func seenIndex(saved checkpoint, survey logdir.Survey) uint64 {
 	seen := max(saved.Index, uint64(max(survey.StopEpoch, 0)))
 	for _, f := range survey.Folders {
 		seen = max(seen, f.Index)
@@ -125,7 +125,7 @@ func (r *Recovery) writeNumber(name string, n uint64) error {
 // Run repairs the metadata if necessary, and reports whether it was out of date.
 // An ordinary start takes a short look at the store and goes on without an answer.
 func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (repaired bool, err error) {
-	defer func() { r.survey, r.saved.Topics = replicas.Survey{}, nil }() // the Checkpointer keeps r alive
+	defer func() { r.survey, r.saved.Topics = logdir.Survey{}, nil }() // the Checkpointer keeps r alive
 	if r.cfg.Metadata.Image().Clustered() {
 		return false, nil // V4
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strandline/broker/locallog"
-	"strandline/broker/replicas"
+	"strandline/broker/logdir"
 	"strandline/broker/segment"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
@@ -42,7 +42,7 @@ type partitionPlan struct {
 	summary catalog.Summary
 	// tiered is set if the catalog is responsible for the offsets below the local log.
 	tiered   bool
-	folder   replicas.FoundFolder
+	folder   logdir.FoundFolder
 	bases    []cluster.Offset
 	manifest *manifest.Manifest // nil if there is none
 	// manifestKnown is set once the manifest was read, or is known not to exist.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/lifecycle"
+	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
 	"strandline/broker/replicas"
@@ -65,7 +66,7 @@ func startBroker(t *testing.T, fs disk.FS, store objstore.Store) *broker {
 	b.meta, err = node.Open(node.Config{FS: fs, Dir: "/metadata", Broker: conf, LogDirs: conf.LogDirs, Fatal: func(error) {}})
 	require.NoError(t, err)
 	b.onClose(b.meta.Close)
-	dirs, err := replicas.OpenDirs(replicas.DirsConfig{FS: fs, Dirs: conf.LogDirs, MetadataDir: "/metadata", NodeID: 1})
+	dirs, err := logdir.Open(logdir.Config{FS: fs, Dirs: conf.LogDirs, MetadataDir: "/metadata", NodeID: 1})
 	require.NoError(t, err)
 	b.onClose(dirs.Close)
 	require.NoError(t, b.meta.Start(ctx, dirs.ClusterID()))
@@ -88,7 +89,7 @@ func startBroker(t *testing.T, fs disk.FS, store objstore.Store) *broker {
 
 func (b *broker) onClose(f func() error) { b.closers = append(b.closers, f) }
 
-func (b *broker) register(ctx context.Context, conf config.Broker, dirs *replicas.Dirs) {
+func (b *broker) register(ctx context.Context, conf config.Broker, dirs *logdir.Dirs) {
 	l := lifecycle.Start(lifecycle.Config{
 		Submit: b.meta, HeartbeatEvery: conf.HeartbeatInterval, RequestTimeout: conf.SessionTimeout / 2,
 		Registration: request.RegisterBroker{

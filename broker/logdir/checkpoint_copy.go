@@ -1,4 +1,4 @@
-package replicas
+package logdir
 
 import (
 	"bytes"
@@ -13,9 +13,9 @@ import (
 	"strandline/metadata/disk"
 )
 
-// copySuffix ends the name of a checkpoint's checksummed copy. Kafka's format has
+// CopySuffix ends the name of a checkpoint's checksummed copy. Kafka's format has
 // no room for a checksum, and a wrong digit in it deletes or revives records.
-const copySuffix = ".copy"
+const CopySuffix = ".copy"
 
 // checkpointCopy is the content of such a copy: a line with the checksum, a line
 // with the index, and the checkpoint's text.
@@ -25,7 +25,7 @@ type checkpointCopy struct {
 	// is stale: it was restored, a version that keeps no copies has run since, or the
 	// last run was killed right after its registration.
 	index   uint64
-	offsets map[folderKey]cluster.Offset
+	offsets map[Key]cluster.Offset
 }
 
 // encode writes the copy. salt names directory and checkpoint, so that the copy of
@@ -49,28 +49,28 @@ func parseCopy(data []byte, salt string) (c checkpointCopy, ok bool) {
 
 // confirms reports whether the copy, which may be nil, has this offset for the folder.
 // An entry from before the folder was made is about a deleted topic of the same name.
-func (c *checkpointCopy) confirms(f folder, offset cluster.Offset) bool {
-	return c != nil && f.meta.index <= c.index && c.offsets[f.key] == offset
+func (c *checkpointCopy) confirms(f Folder, offset cluster.Offset) bool {
+	return c != nil && f.Meta.Index <= c.index && c.offsets[f.Key] == offset
 }
 
 // loadCopy reads a checkpoint's copy, nil where there is no intact one. From now
 // on each write of the checkpoint writes the copy first.
-func (m *Manager) loadCopy(d *dir, f *offsetFile) (*checkpointCopy, error) {
-	name := path.Base(f.name) + copySuffix
-	salt := d.id.String() + name
-	f.encodeCopy = func(offsets map[folderKey]cluster.Offset) []byte {
-		return checkpointCopy{m.cfg.Watch.Image().Index(), offsets}.encode(salt)
+func (l Loader) loadCopy(d *Dir, f *Checkpoint) (*checkpointCopy, error) {
+	name := path.Base(f.name) + CopySuffix
+	salt := d.ID.String() + name
+	f.encodeCopy = func(offsets map[Key]cluster.Offset) []byte {
+		return checkpointCopy{l.Index(), offsets}.encode(salt)
 	}
-	data, err := disk.ReadFile(m.fs, f.name+copySuffix)
+	data, err := disk.ReadFile(l.FS, f.name+CopySuffix)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, &DirError{Dir: d.path, Reason: name + " cannot be read", Cause: err}
+		return nil, &Error{Dir: d.Path, Reason: name + " cannot be read", Cause: err}
 	}
 	c, ok := parseCopy(data, salt)
 	if !ok {
-		m.cfg.Logger.Warn("the copy of a checkpoint is damaged and is written again", "dir", d.path, "file", name)
+		l.Logger.Warn("the copy of a checkpoint is damaged and is written again", "dir", d.Path, "file", name)
 		return nil, nil
 	}
 	return &c, nil
@@ -79,81 +79,57 @@ func (m *Manager) loadCopy(d *dir, f *offsetFile) (*checkpointCopy, error) {
 // verifyCheckpoints corrects a directory's loaded checkpoints and its
 // clean-shutdown file by the copies. It returns the copy of the log starts, or nil, and
 // whether that copy is current, which makes the log starts certain.
-func (m *Manager) verifyCheckpoints(d *dir) (starts *checkpointCopy, certain bool, err error) {
-	starts, err = m.loadCopy(d, &d.starts)
+func (l Loader) verifyCheckpoints(d *Dir) (starts *checkpointCopy, certain bool, err error) {
+	starts, err = l.loadCopy(d, &d.Starts)
 	if err != nil {
 		return nil, false, err
 	}
-	points, err := m.loadCopy(d, &d.recovery)
+	points, err := l.loadCopy(d, &d.Recovery)
 	if err != nil {
 		return nil, false, err
 	}
-	lastRun := cluster.NoBrokerEpoch
-	if b, ok := m.cfg.Watch.Image().Broker(m.self); ok {
-		lastRun = b.Epoch
-	}
-	current := func(c *checkpointCopy) bool { return c != nil && int64(c.index) >= int64(lastRun) }
+	current := func(c *checkpointCopy) bool { return c != nil && int64(c.index) >= int64(l.LastRun) }
 	if current(starts) {
-		m.correct(&d.starts, starts.offsets)
+		l.correct(&d.Starts, starts.offsets)
 	} else if starts != nil {
-		m.correct(&d.starts, m.startsAtLeast(d, starts))
+		l.correct(&d.Starts, l.startsAtLeast(d, starts))
 	}
 	if current(points) {
 		// A point that is too low costs only a scan, and operators remove entries on purpose.
-		capped := d.recovery.all()
+		capped := d.Recovery.All()
 		for k, o := range capped {
 			capped[k] = min(o, points.offsets[k])
 		}
-		m.correct(&d.recovery, capped)
+		l.correct(&d.Recovery, capped)
 	}
-	if d.clean && d.epoch >= 0 && (d.epoch < lastRun || current(points) && uint64(d.epoch) > points.index) {
-		m.cfg.Logger.Warn("the clean-shutdown file is not from the last run and is ignored", "dir", d.path, "broker_epoch", d.epoch, "last_broker_epoch", lastRun)
-		d.clean, d.outdated = false, d.epoch < lastRun
+	if d.Clean && d.Epoch >= 0 && (d.Epoch < l.LastRun || current(points) && uint64(d.Epoch) > points.index) {
+		l.Logger.Warn("the clean-shutdown file is not from the last run and is ignored", "dir", d.Path, "broker_epoch", d.Epoch, "last_broker_epoch", l.LastRun)
+		d.Clean, d.Outdated = false, d.Epoch < l.LastRun
 	}
 	return starts, current(starts), nil
 }
 
 // startsAtLeast raises the log starts to those of a stale copy, for the folders
 // that existed when it was written.
-func (m *Manager) startsAtLeast(d *dir, stale *checkpointCopy) map[folderKey]cluster.Offset {
-	starts := d.starts.all()
+func (l Loader) startsAtLeast(d *Dir, stale *checkpointCopy) map[Key]cluster.Offset {
+	starts := d.Starts.All()
 	for k, o := range stale.offsets {
 		if o <= starts[k] {
 			continue
 		}
-		if f, empty, err := readFolder(m.fs, d, k); err == nil && !empty && f.meta.index <= stale.index {
+		if f, empty, err := ReadFolder(l.FS, d, k); err == nil && !empty && f.Meta.Index <= stale.index {
 			starts[k] = o
 		}
 	}
 	return starts
 }
 
-func (m *Manager) correct(f *offsetFile, offsets map[folderKey]cluster.Offset) {
+func (l Loader) correct(f *Checkpoint, offsets map[Key]cluster.Offset) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !maps.Equal(f.offsets, offsets) {
-		m.cfg.Logger.Warn("checkpoint differs from its checksummed copy and is corrected", "file", f.name)
+		l.Logger.Warn("checkpoint differs from its checksummed copy and is corrected", "file", f.name)
 		f.offsets = offsets
 		f.changes++
-	}
-}
-
-// renewCopies rewrites the copies once in a run, as soon as the image has this
-// run's registration. A write that fails is repeated with the next checkpoint.
-func (m *Manager) renewCopies() {
-	if epoch := m.epoch.Load(); m.copiesRenewed || epoch < 0 || m.cfg.Watch.Image().Index() < uint64(epoch) {
-		return
-	}
-	m.copiesRenewed = true
-	for _, d := range m.cfg.Dirs.dirs {
-		for _, f := range []*offsetFile{&d.starts, &d.recovery} {
-			if d.offlineErr() != nil {
-				break
-			}
-			f.touch()
-			if err := f.writeChanges(); err != nil {
-				m.dirTrouble(d, err)
-			}
-		}
 	}
 }

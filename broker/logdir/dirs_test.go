@@ -1,8 +1,10 @@
-package replicas
+package logdir
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path"
 	"strings"
 	"testing"
@@ -13,15 +15,15 @@ import (
 	"strandline/metadata/disk"
 )
 
-func dirsConfig(fs disk.FS, dirs ...string) DirsConfig {
-	return DirsConfig{FS: fs, Dirs: dirs, MetadataDir: metadataDir, NodeID: self}
+func dirsConfig(fs disk.FS, dirs ...string) Config {
+	return Config{FS: fs, Dirs: dirs, MetadataDir: metadataDir, NodeID: self}
 }
 
 // initialised is a disk on which two directories were in use.
 func initialised(t *testing.T) *disk.Crash {
 	fs := disk.NewCrash(1)
 	require.NoError(t, disk.EnsureDir(fs, metadataDir))
-	d, err := OpenDirs(dirsConfig(fs, twoDirs...))
+	d, err := Open(dirsConfig(fs, twoDirs...))
 	require.NoError(t, err)
 	require.Empty(t, d.ClusterID())
 	require.NoError(t, d.Init(clusterID))
@@ -30,19 +32,19 @@ func initialised(t *testing.T) *disk.Crash {
 }
 
 func TestDirectoriesAreRemembered(t *testing.T) {
-	fs := initialised(t).Clone(newRand(1)) // Init is durable
-	d, err := OpenDirs(dirsConfig(fs, twoDirs...))
+	fs := initialised(t).Clone(rand.New(rand.NewPCG(1, 1))) // Init is durable
+	d, err := Open(dirsConfig(fs, twoDirs...))
 	require.NoError(t, err)
 	require.Equal(t, clusterID, d.ClusterID())
 	require.NoError(t, d.Init(clusterID))
 	ids := d.IDs()
 	require.NoError(t, d.Close())
 	// A third one is new; the others keep their ids.
-	d, err = OpenDirs(dirsConfig(fs, append([]string{"/data/logs-c"}, twoDirs...)...))
+	d, err = Open(dirsConfig(fs, append([]string{"/data/logs-c"}, twoDirs...)...))
 	require.NoError(t, err)
 	require.NoError(t, d.Init(clusterID))
 	require.Equal(t, ids, d.IDs()[1:])
-	var other *DirError
+	var other *Error
 	require.ErrorAs(t, d.Init("another-cluster-id"), &other)
 	require.NoError(t, d.Close())
 }
@@ -52,11 +54,11 @@ func TestDamagedListOfDirectories(t *testing.T) {
 	before, err := disk.ReadFile(fs, name)
 	require.NoError(t, err)
 	require.NoError(t, disk.WriteFileAtomic(fs, name, nil))
-	_, err = OpenDirs(dirsConfig(fs, twoDirs...))
+	_, err = Open(dirsConfig(fs, twoDirs...))
 	require.ErrorContains(t, err, "run: rm "+name)
 
 	require.NoError(t, fs.Remove(name))
-	d, err := OpenDirs(dirsConfig(fs, twoDirs...))
+	d, err := Open(dirsConfig(fs, twoDirs...))
 	require.NoError(t, err)
 	require.NoError(t, d.Init(clusterID))
 	require.NoError(t, d.Close())
@@ -107,18 +109,20 @@ func TestRefusedDirectories(t *testing.T) {
 			if c.prepare != nil {
 				c.prepare(t, fs)
 			}
-			_, err := OpenDirs(dirsConfig(fs, c.dirs...))
-			var refused *DirError
+			_, err := Open(dirsConfig(fs, c.dirs...))
+			var refused *Error
 			require.ErrorAs(t, err, &refused)
 			require.ErrorContains(t, err, c.want)
 			if files, err := fs.List("/new"); err == nil {
-				require.NotContains(t, files, lockName, "a foreign directory gets no file of ours")
+				require.NotContains(t, files, LockName, "a foreign directory gets no file of ours")
 			}
 			if c.name == "unmounted" {
-				require.Empty(t, list(t, fs, twoDirs[0]), "an unmounted directory is not written to")
+				files, err := fs.List(twoDirs[0])
+				require.NoError(t, err)
+				require.Empty(t, files, "an unmounted directory is not written to")
 			}
 			// Every lock was given back.
-			d, err := OpenDirs(dirsConfig(initialised(t), twoDirs...))
+			d, err := Open(dirsConfig(initialised(t), twoDirs...))
 			require.NoError(t, err)
 			require.NoError(t, d.Close())
 		})
@@ -139,12 +143,12 @@ func TestLostDirectoryName(t *testing.T) {
 		for i, dir := range twoDirs { // the cluster id is known from the first one, or not
 			t.Run(how+path.Base(dir), func(t *testing.T) {
 				fs := initialised(t)
-				name := path.Join(dir, metaName)
+				name := path.Join(dir, MetaName)
 				before, err := disk.ReadFile(fs, name)
 				require.NoError(t, err)
 				require.NoError(t, disk.EnsureDir(fs, path.Join(dir, "t-0")))
 				require.NoError(t, c.damage(fs, name))
-				_, err = OpenDirs(dirsConfig(fs, twoDirs...))
+				_, err = Open(dirsConfig(fs, twoDirs...))
 				require.ErrorContains(t, err, c.want)
 				require.NotContains(t, err.Error(), "empty or missing")
 				_, lines, found := strings.Cut(err.Error(), "with the lines ")
@@ -161,7 +165,7 @@ func TestLostDirectoryName(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, want, got)
 				require.NoError(t, disk.WriteFileAtomic(fs, name, []byte(text)))
-				d, err := OpenDirs(dirsConfig(fs, twoDirs...))
+				d, err := Open(dirsConfig(fs, twoDirs...))
 				require.NoError(t, err)
 				require.NoError(t, d.Close())
 			})
@@ -171,14 +175,14 @@ func TestLostDirectoryName(t *testing.T) {
 
 func TestSecondProcessIsRefused(t *testing.T) {
 	fs := initialised(t)
-	first, err := OpenDirs(dirsConfig(fs, twoDirs...))
+	first, err := Open(dirsConfig(fs, twoDirs...))
 	require.NoError(t, err)
-	_, err = OpenDirs(dirsConfig(fs, twoDirs...))
+	_, err = Open(dirsConfig(fs, twoDirs...))
 	require.ErrorIs(t, err, disk.ErrLocked)
 	require.ErrorContains(t, err, twoDirs[0])
 	require.NoError(t, first.Close())
 	require.NoError(t, first.Close())
-	again, err := OpenDirs(dirsConfig(fs, twoDirs...))
+	again, err := Open(dirsConfig(fs, twoDirs...))
 	require.NoError(t, err)
 	require.NoError(t, again.Close())
 }
@@ -190,12 +194,12 @@ func TestInitSurvivesAnyStop(t *testing.T) {
 		crash := disk.NewCrash(uint64(i))
 		require.NoError(t, disk.EnsureDir(crash, metadataDir))
 		fs := disk.NewFault(crash, disk.FailFrom(i))
-		d, err := OpenDirs(dirsConfig(fs, twoDirs...))
+		d, err := Open(dirsConfig(fs, twoDirs...))
 		if err == nil {
 			err = d.Init(clusterID)
 		}
-		after := crash.Clone(newRand(uint64(i)))
-		again, err2 := OpenDirs(dirsConfig(after, twoDirs...))
+		after := crash.Clone(rand.New(rand.NewPCG(uint64(i), uint64(i))))
+		again, err2 := Open(dirsConfig(after, twoDirs...))
 		require.NoError(t, err2, "stopped at call %d", i)
 		require.NoError(t, again.Init(clusterID))
 		require.NoError(t, again.Close())
@@ -208,24 +212,24 @@ func TestInitSurvivesAnyStop(t *testing.T) {
 func TestCleanStopNeedsEveryDirectory(t *testing.T) {
 	fs := initialised(t)
 	previous := func() cluster.BrokerEpoch {
-		d, err := OpenDirs(dirsConfig(fs, twoDirs...))
+		d, err := Open(dirsConfig(fs, twoDirs...))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, d.Close()) }()
 		return d.PreviousEpoch()
 	}
 	require.Equal(t, cluster.NoBrokerEpoch, previous())
-	require.NoError(t, writeCleanStop(fs, twoDirs[0], 7))
+	require.NoError(t, WriteCleanStop(fs, twoDirs[0], 7))
 	require.Equal(t, cluster.NoBrokerEpoch, previous())
-	require.NoError(t, writeCleanStop(fs, twoDirs[1], 7))
+	require.NoError(t, WriteCleanStop(fs, twoDirs[1], 7))
 	require.Equal(t, cluster.BrokerEpoch(7), previous())
-	require.NoError(t, writeCleanStop(fs, twoDirs[1], 8))
+	require.NoError(t, WriteCleanStop(fs, twoDirs[1], 8))
 	require.Equal(t, cluster.NoBrokerEpoch, previous())
-	require.NoError(t, disk.WriteFileAtomic(fs, path.Join(twoDirs[1], cleanName), []byte("{")))
+	require.NoError(t, disk.WriteFileAtomic(fs, path.Join(twoDirs[1], CleanName), []byte("{")))
 	require.Equal(t, cluster.NoBrokerEpoch, previous())
 }
 
 func TestCheckpointText(t *testing.T) {
-	offsets := map[folderKey]cluster.Offset{{"b", 1}: 5, {"a-b", 10}: 1 << 40, {"a-b", 2}: 0}
+	offsets := map[Key]cluster.Offset{{"b", 1}: 5, {"a-b", 10}: 1 << 40, {"a-b", 2}: 0}
 	text := encodeOffsets(offsets)
 	require.Equal(t, "0\n3\na-b 2 0\na-b 10 1099511627776\nb 1 5\n", string(text))
 	parsed, err := parseOffsets(text)
@@ -251,32 +255,51 @@ func FuzzCheckpoint(f *testing.F) {
 }
 
 func TestFolderNames(t *testing.T) {
-	for name, want := range map[string]folderKey{"t-0": {"t", 0}, "a-b-12": {"a-b", 12}, "x.y_z-3": {"x.y_z", 3}, "t--1": {"t-", 1}} {
-		k, ok := parseFolder(name)
+	for name, want := range map[string]Key{"t-0": {"t", 0}, "a-b-12": {"a-b", 12}, "x.y_z-3": {"x.y_z", 3}, "t--1": {"t-", 1}} {
+		k, ok := ParseKey(name)
 		require.True(t, ok, name)
 		require.Equal(t, want, k)
 		require.Equal(t, name, k.String())
 	}
 	for _, name := range []string{"t", "-1", "t-", "t-x", "t-+1", "meta.properties", "t-0.0123-delete"} {
-		_, ok := parseFolder(name)
+		_, ok := ParseKey(name)
 		require.False(t, ok, name)
 	}
-	long := folderKey{topic: string(make([]byte, 249)), partition: 12}
-	require.Len(t, asideName(long, deleteSuffix), nameMax)
+	long := Key{Topic: string(make([]byte, 249)), Partition: 12}
+	require.Len(t, AsideName(long, DeleteSuffix), nameMax)
 }
 
 func TestPartitionMetadata(t *testing.T) {
-	m := partitionMeta{topic: cluster.NewTopicID(), index: 42}
-	parsed, err := parsePartitionMeta(m.encode())
+	m := PartitionMeta{Topic: cluster.NewTopicID(), Index: 42}
+	parsed, err := parsePartitionMeta(m.Encode())
 	require.NoError(t, err)
 	require.Equal(t, m, parsed)
 	// Apache Kafka's own: no image index, so that nothing is ever deleted for
 	// lack of a topic.
-	parsed, err = parsePartitionMeta([]byte("version: 0\ntopic_id: " + m.topic.String() + "\n"))
+	parsed, err = parsePartitionMeta([]byte("version: 0\ntopic_id: " + m.Topic.String() + "\n"))
 	require.NoError(t, err)
-	require.Equal(t, uint64(1<<64-1), parsed.index)
+	require.Equal(t, uint64(1<<64-1), parsed.Index)
 	for _, bad := range []string{"", "version: 0\n", "version: 0\ntopic_id: x\n"} {
 		_, err = parsePartitionMeta([]byte(bad))
-		require.True(t, errors.Is(err, errBadPartitionMeta), "%q", bad)
+		require.True(t, errors.Is(err, ErrBadPartitionMeta), "%q", bad)
 	}
 }
+
+func TestTornPartitionMetadata(t *testing.T) {
+	whole := PartitionMeta{Topic: cluster.NewTopicID(), Index: 42, Moves: 1}.Encode()
+	for n := range whole {
+		require.True(t, isTornMeta(whole[:n]), "%q", whole[:n])
+		require.True(t, isTornMeta(append(bytes.Clone(whole[:n]), make([]byte, len(whole)-n)...)), "%q", whole[:n])
+	}
+	for _, damaged := range []string{string(whole), "garbage", "#"} {
+		require.False(t, isTornMeta([]byte(damaged)), "%q", damaged)
+	}
+}
+
+const (
+	self        = cluster.BrokerID(1)
+	clusterID   = "abcdefghijklmnopqrstuv"
+	metadataDir = "/data/metadata"
+)
+
+var twoDirs = []string{"/data/logs-a", "/data/logs-b"}

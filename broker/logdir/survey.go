@@ -1,4 +1,4 @@
-package replicas
+package logdir
 
 import (
 	"path"
@@ -39,23 +39,23 @@ func (f FoundFolder) Bases(fs disk.FS) ([]cluster.Offset, error) {
 }
 
 // Survey reads the directories and changes nothing. It leaves out what it cannot
-// read; Manager.Start reports that.
+// read; the start of the replicas reports that.
 func (d *Dirs) Survey() Survey {
 	s := Survey{StopEpoch: cluster.NoBrokerEpoch, Folders: map[cluster.TopicPartition]FoundFolder{}}
 	moves := map[cluster.TopicPartition]uint64{}
-	for _, one := range d.dirs {
-		s.StopEpoch = max(s.StopEpoch, one.epoch)
+	for _, one := range d.Listed {
+		s.StopEpoch = max(s.StopEpoch, one.Epoch)
 		starts := d.logStarts(one)
-		for _, f := range d.readableFolders(one) {
-			if f.meta.moves < moves[f.tp()] {
-				continue // left behind by a move (M7)
+		for _, f := range one.readableFolders(d.cfg.FS) {
+			if f.Meta.Moves < moves[f.TopicPartition()] {
+				continue // left behind by a move
 			}
-			found := FoundFolder{Topic: f.key.topic, Path: f.path()}
-			if f.meta.index != indexUnknown {
-				found.Index = f.meta.index
+			found := FoundFolder{Topic: f.Key.Topic, Path: f.Path()}
+			if f.Meta.Index != IndexUnknown {
+				found.Index = f.Meta.Index
 			}
-			found.LogStart = starts[f.key]
-			s.Folders[f.tp()], moves[f.tp()] = found, f.meta.moves
+			found.LogStart = starts[f.Key]
+			s.Folders[f.TopicPartition()], moves[f.TopicPartition()] = found, f.Meta.Moves
 		}
 	}
 	return s
@@ -63,11 +63,11 @@ func (d *Dirs) Survey() Survey {
 
 // logStarts returns the checkpointed log start offsets. Where the checkpoint and its
 // checksummed copy disagree, the lower offset counts: a higher one would delete records.
-func (d *Dirs) logStarts(one *dir) map[folderKey]cluster.Offset {
-	data, _ := disk.ReadFile(d.cfg.FS, path.Join(one.path, logStartName))
+func (d *Dirs) logStarts(one *Dir) map[Key]cluster.Offset {
+	data, _ := disk.ReadFile(d.cfg.FS, path.Join(one.Path, LogStartName))
 	starts, err := parseOffsets(data)
-	data, _ = disk.ReadFile(d.cfg.FS, path.Join(one.path, logStartName+copySuffix))
-	if c, ok := parseCopy(data, one.id.String()+logStartName+copySuffix); ok {
+	data, _ = disk.ReadFile(d.cfg.FS, path.Join(one.Path, LogStartName+CopySuffix))
+	if c, ok := parseCopy(data, one.ID.String()+LogStartName+CopySuffix); ok {
 		if err != nil {
 			return c.offsets
 		}
@@ -78,12 +78,12 @@ func (d *Dirs) logStarts(one *dir) map[folderKey]cluster.Offset {
 	return starts
 }
 
-func (d *Dirs) readableFolders(one *dir) []folder {
-	var folders []folder
-	names, _ := d.cfg.FS.List(one.path)
+func (d *Dir) readableFolders(fs disk.FS) []Folder {
+	var folders []Folder
+	names, _ := fs.List(d.Path)
 	for _, name := range names {
-		if k, ok := parseFolder(name); ok {
-			if f, empty, err := readFolder(d.cfg.FS, one, k); err == nil && !empty {
+		if k, ok := ParseKey(name); ok {
+			if f, empty, err := ReadFolder(fs, d, k); err == nil && !empty {
 				folders = append(folders, f)
 			}
 		}
@@ -92,23 +92,23 @@ func (d *Dirs) readableFolders(one *dir) []folder {
 }
 
 // Rebase lowers every metadata index in the directories to at most index, so that
-// M6 holds for repaired metadata. That metadata must list every topic that is to stay.
+// none is past repaired metadata. That metadata must list every topic that is to stay.
 // A clean stop at or after the broker epoch then counts as a clean stop at that epoch.
 func (d *Dirs) Rebase(index uint64, epoch cluster.BrokerEpoch) error {
-	for _, one := range d.dirs {
-		for _, f := range d.readableFolders(one) {
-			if f.meta.index == indexUnknown || f.meta.index <= index {
+	for _, one := range d.Listed {
+		for _, f := range one.readableFolders(d.cfg.FS) {
+			if f.Meta.Index == IndexUnknown || f.Meta.Index <= index {
 				continue
 			}
-			f.meta.index = index
-			if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(f.path(), partitionName), f.meta.encode()); err != nil {
-				return &DirError{Dir: f.path(), Reason: partitionName + " cannot be written", Cause: err}
+			f.Meta.Index = index
+			if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(f.Path(), PartitionName), f.Meta.Encode()); err != nil {
+				return &Error{Dir: f.Path(), Reason: PartitionName + " cannot be written", Cause: err}
 			}
 		}
-		if one.clean {
-			one.epoch = min(one.epoch, epoch)
-			if err := writeCleanStop(d.cfg.FS, one.path, one.epoch); err != nil {
-				return &DirError{Dir: one.path, Reason: cleanName + " cannot be written", Cause: err}
+		if one.Clean {
+			one.Epoch = min(one.Epoch, epoch)
+			if err := WriteCleanStop(d.cfg.FS, one.Path, one.Epoch); err != nil {
+				return &Error{Dir: one.Path, Reason: CleanName + " cannot be written", Cause: err}
 			}
 		}
 	}
@@ -116,17 +116,17 @@ func (d *Dirs) Rebase(index uint64, epoch cluster.BrokerEpoch) error {
 }
 
 // SetAside renames the folders of the chosen partitions to strays, and counts them.
-// Call it before Manager.Start.
+// Call it before the replicas start.
 func (d *Dirs) SetAside(chosen func(cluster.TopicPartition) bool) (count int, err error) {
-	for _, one := range d.dirs {
-		for _, f := range d.readableFolders(one) {
-			if !chosen(f.tp()) {
+	for _, one := range d.Listed {
+		for _, f := range one.readableFolders(d.cfg.FS) {
+			if !chosen(f.TopicPartition()) {
 				continue
 			}
-			if _, err := setAside(d.cfg.FS, f, straySuffix); err != nil {
-				return count, &DirError{Dir: f.path(), Reason: "it cannot be renamed", Cause: err}
+			if _, err := SetAside(d.cfg.FS, f, StraySuffix); err != nil {
+				return count, &Error{Dir: f.Path(), Reason: "it cannot be renamed", Cause: err}
 			}
-			one.strayed = append(one.strayed, f.key)
+			one.Strayed = append(one.Strayed, f.Key)
 			count++
 		}
 	}

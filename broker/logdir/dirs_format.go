@@ -1,4 +1,4 @@
-package replicas
+package logdir
 
 import (
 	"path"
@@ -19,7 +19,7 @@ func (d *Dirs) MarkClustered() error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
 	d.format = clusterFormat
-	for _, one := range d.dirs {
+	for _, one := range d.Listed {
 		if one.format != loneFormat {
 			continue
 		}
@@ -31,10 +31,10 @@ func (d *Dirs) MarkClustered() error {
 }
 
 // name writes a directory's meta.properties. The caller holds formatMu.
-func (d *Dirs) name(one *dir, clusterID string) error {
-	m := meta{nodeID: d.cfg.NodeID, clusterID: clusterID, directoryID: one.id, format: d.format}
-	if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(one.path, metaName), m.encode()); err != nil {
-		return &DirError{Dir: one.path, Reason: metaName + " cannot be written", Cause: err}
+func (d *Dirs) name(one *Dir, clusterID string) error {
+	m := meta{nodeID: d.cfg.NodeID, clusterID: clusterID, directoryID: one.ID, format: d.format}
+	if err := disk.WriteFileAtomic(d.cfg.FS, path.Join(one.Path, MetaName), m.encode()); err != nil {
+		return &Error{Dir: one.Path, Reason: MetaName + " cannot be written", Cause: err}
 	}
 	one.format = d.format
 	return nil

@@ -1,4 +1,4 @@
-package replicas
+package logdir
 
 import (
 	"bufio"
@@ -17,24 +17,24 @@ import (
 	"strandline/metadata/disk"
 )
 
-// folderKey names a replica as its folder does.
-type folderKey struct {
-	topic     string
-	partition int32
+// Key names a replica as its folder does.
+type Key struct {
+	Topic     string
+	Partition int32
 }
 
-func (k folderKey) String() string { return fmt.Sprintf("%s-%d", k.topic, k.partition) }
+func (k Key) String() string { return fmt.Sprintf("%s-%d", k.Topic, k.Partition) }
 
 // encodeOffsets writes Kafka's checkpoint format: a version, a count, and a line
 // a partition.
-func encodeOffsets(offsets map[folderKey]cluster.Offset) []byte {
-	keys := slices.SortedFunc(maps.Keys(offsets), func(a, b folderKey) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+func encodeOffsets(offsets map[Key]cluster.Offset) []byte {
+	keys := slices.SortedFunc(maps.Keys(offsets), func(a, b Key) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "0\n%d\n", len(keys))
 	for _, k := range keys {
-		fmt.Fprintf(&b, "%s %d %d\n", k.topic, k.partition, offsets[k])
+		fmt.Fprintf(&b, "%s %d %d\n", k.Topic, k.Partition, offsets[k])
 	}
 	return b.Bytes()
 }
@@ -44,7 +44,7 @@ var errBadCheckpoint = errors.New("malformed checkpoint")
 
 var errMissingCheckpoint = errors.New("checkpoint is missing")
 
-func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
+func parseOffsets(data []byte) (map[Key]cluster.Offset, error) {
 	lines := bufio.NewScanner(bytes.NewReader(data))
 	number := 0
 	bad := func() error { return fmt.Errorf("%w: line %d", errBadCheckpoint, number) }
@@ -62,7 +62,7 @@ func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
 	if err != nil || count < 0 {
 		return nil, bad()
 	}
-	offsets := map[folderKey]cluster.Offset{}
+	offsets := map[Key]cluster.Offset{}
 	for range count {
 		fields := strings.Fields(line())
 		if len(fields) != 3 {
@@ -73,7 +73,7 @@ func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
 		if err1 != nil || err2 != nil || offset < 0 || partition < 0 {
 			return nil, bad()
 		}
-		offsets[folderKey{fields[0], int32(partition)}] = cluster.Offset(offset)
+		offsets[Key{fields[0], int32(partition)}] = cluster.Offset(offset)
 	}
 	// A cut may have shortened the last offset, and a wrong count hides entries.
 	if !bytes.HasSuffix(data, []byte("\n")) || line() != "" {
@@ -82,15 +82,15 @@ func parseOffsets(data []byte) (map[folderKey]cluster.Offset, error) {
 	return offsets, lines.Err()
 }
 
-// offsetFile is a checkpoint file and its contents. Only a truncation lowers an offset.
-type offsetFile struct {
+// Checkpoint is a checkpoint file and its contents. Only a truncation lowers an offset.
+type Checkpoint struct {
 	fs   disk.FS
 	name string
 	// encodeCopy encodes the checksummed copy. It is nil where the file has none.
-	encodeCopy func(map[folderKey]cluster.Offset) []byte
+	encodeCopy func(map[Key]cluster.Offset) []byte
 
 	mu      sync.Mutex
-	offsets map[folderKey]cluster.Offset
+	offsets map[Key]cluster.Offset
 	absent  bool   // load found no file
 	changes uint64 // of offsets
 	dropped uint64 // the last change that removed or lowered an entry
@@ -100,8 +100,8 @@ type offsetFile struct {
 }
 
 // load reads the file. One that is missing or malformed counts as empty.
-func (f *offsetFile) load(fs disk.FS, name string) (malformed error, err error) {
-	f.fs, f.name, f.offsets = fs, name, map[folderKey]cluster.Offset{}
+func (f *Checkpoint) load(fs disk.FS, name string) (malformed error, err error) {
+	f.fs, f.name, f.offsets = fs, name, map[Key]cluster.Offset{}
 	data, err := disk.ReadFile(fs, name)
 	if errors.Is(err, os.ErrNotExist) {
 		f.absent = true
@@ -118,26 +118,27 @@ func (f *offsetFile) load(fs disk.FS, name string) (malformed error, err error) 
 	return nil, nil
 }
 
-func (f *offsetFile) get(k folderKey) (cluster.Offset, bool) {
+// Get returns the offset of a replica.
+func (f *Checkpoint) Get(k Key) (cluster.Offset, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	o, ok := f.offsets[k]
 	return o, ok
 }
 
-// all returns a copy of the offsets.
-func (f *offsetFile) all() map[folderKey]cluster.Offset {
+// All returns a copy of the offsets.
+func (f *Checkpoint) All() map[Key]cluster.Offset {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.offsets)
 }
 
-// raise records a hosted replica's offset, unless it is lower than the current
+// Raise records a hosted replica's offset, unless it is lower than the current
 // one. It returns the change number that a write must cover. It returns false for
 // a deleted replica, whose entry a later partition of the same name would
-// inherit. Deletion removes a replica from the hosted set before it calls keep.
-// The offset is read under the lock, so a value from before a truncation cannot undo lower.
-func (f *offsetFile) raise(k folderKey, read func() (o cluster.Offset, hosted bool)) (change uint64, ok bool) {
+// inherit. Deletion removes a replica from the hosted set before it calls Keep.
+// The offset is read under the lock, so a value from before a truncation cannot undo Lower.
+func (f *Checkpoint) Raise(k Key, read func() (o cluster.Offset, hosted bool)) (change uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	o, hosted := read()
@@ -151,8 +152,8 @@ func (f *offsetFile) raise(k folderKey, read func() (o cluster.Offset, hosted bo
 	return f.changes, true
 }
 
-// lower caps a replica's offset. writeDropped makes that durable.
-func (f *offsetFile) lower(k folderKey, o cluster.Offset) {
+// Lower caps a replica's offset. Dir.WriteDropped makes that durable.
+func (f *Checkpoint) Lower(k Key, o cluster.Offset) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.offsets[k] > o {
@@ -162,16 +163,16 @@ func (f *offsetFile) lower(k folderKey, o cluster.Offset) {
 	}
 }
 
-// set enters an offset of a replica that is not hosted yet.
-func (f *offsetFile) set(k folderKey, o cluster.Offset) {
+// Set enters an offset of a replica that is not hosted yet.
+func (f *Checkpoint) Set(k Key, o cluster.Offset) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.offsets[k] = o
 	f.changes++
 }
 
-// keep removes every entry that fn does not keep.
-func (f *offsetFile) keep(fn func(folderKey) bool) {
+// Keep removes every entry that fn does not keep.
+func (f *Checkpoint) Keep(fn func(Key) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for k := range f.offsets {
@@ -183,8 +184,8 @@ func (f *offsetFile) keep(fn func(folderKey) bool) {
 	}
 }
 
-// write makes at least the given change durable. Concurrent calls share a write.
-func (f *offsetFile) write(change uint64) error {
+// Write makes at least the given change durable. Concurrent calls share a write.
+func (f *Checkpoint) Write(change uint64) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	if f.written >= change {
@@ -194,7 +195,7 @@ func (f *offsetFile) write(change uint64) error {
 	latest, offsets := f.changes, maps.Clone(f.offsets)
 	f.mu.Unlock()
 	if f.encodeCopy != nil {
-		if err := disk.WriteFileAtomic(f.fs, f.name+copySuffix, f.encodeCopy(offsets)); err != nil {
+		if err := disk.WriteFileAtomic(f.fs, f.name+CopySuffix, f.encodeCopy(offsets)); err != nil {
 			return err
 		}
 	}
@@ -206,23 +207,23 @@ func (f *offsetFile) write(change uint64) error {
 }
 
 // writeDropped makes the removals durable that could not be when they were made.
-func (f *offsetFile) writeDropped() error {
+func (f *Checkpoint) writeDropped() error {
 	f.mu.Lock()
 	change := f.dropped
 	f.mu.Unlock()
-	return f.write(change)
+	return f.Write(change)
 }
 
-// writeChanges makes everything entered so far durable.
-func (f *offsetFile) writeChanges() error {
+// WriteChanges makes everything entered so far durable.
+func (f *Checkpoint) WriteChanges() error {
 	f.mu.Lock()
 	change := f.changes
 	f.mu.Unlock()
-	return f.write(change)
+	return f.Write(change)
 }
 
-// touch makes the next writeChanges write the file.
-func (f *offsetFile) touch() {
+// Touch makes the next WriteChanges write the file.
+func (f *Checkpoint) Touch() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.changes++

@@ -1,4 +1,4 @@
-package replicas
+package logdir
 
 import (
 	"bufio"
@@ -18,13 +18,13 @@ import (
 
 // Names of the files that a log directory has beside its partitions' folders.
 const (
-	metaName         = "meta.properties"
-	lockName         = ".lock"
-	cleanName        = ".kafka_cleanshutdown"
-	recoveryName     = "recovery-point-offset-checkpoint"
-	logStartName     = "log-start-offset-checkpoint"
-	replicationName  = "replication-offset-checkpoint"
-	partitionName    = "partition.metadata"
+	MetaName         = "meta.properties"
+	LockName         = ".lock"
+	CleanName        = ".kafka_cleanshutdown"
+	RecoveryName     = "recovery-point-offset-checkpoint"
+	LogStartName     = "log-start-offset-checkpoint"
+	ReplicationName  = "replication-offset-checkpoint"
+	PartitionName    = "partition.metadata"
 	knownDirsName    = "log-dirs.json"
 	formatKey        = "strandline.format"
 	loneFormat       = 1 // until a second node joins
@@ -59,10 +59,10 @@ func parseMeta(data []byte) (meta, error) {
 		}
 		key, value, found := strings.Cut(line, "=")
 		if !found {
-			return m, fmt.Errorf("%s: not a property: %q", metaName, line)
+			return m, fmt.Errorf("%s: not a property: %q", MetaName, line)
 		}
 		if err := m.set(strings.TrimSpace(key), strings.TrimSpace(value)); err != nil {
-			return m, fmt.Errorf("%s: %s: %w", metaName, key, err)
+			return m, fmt.Errorf("%s: %s: %w", MetaName, key, err)
 		}
 	}
 	return m, lines.Err()
@@ -97,7 +97,7 @@ type cleanStop struct {
 // readCleanStop returns the broker epoch of the stop that the directory's
 // clean-shutdown file attests, and false where there is none that can be read.
 func readCleanStop(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
-	data, err := disk.ReadFile(fs, path.Join(dir, cleanName))
+	data, err := disk.ReadFile(fs, path.Join(dir, CleanName))
 	if errors.Is(err, os.ErrNotExist) {
 		return cluster.NoBrokerEpoch, false, nil
 	}
@@ -111,12 +111,13 @@ func readCleanStop(fs disk.FS, dir string) (cluster.BrokerEpoch, bool, error) {
 	return stop.BrokerEpoch, true, nil
 }
 
-func writeCleanStop(fs disk.FS, dir string, epoch cluster.BrokerEpoch) error {
+// WriteCleanStop durably writes the clean-shutdown file.
+func WriteCleanStop(fs disk.FS, dir string, epoch cluster.BrokerEpoch) error {
 	data, err := json.Marshal(cleanStop{BrokerEpoch: epoch})
 	if err != nil {
 		return err
 	}
-	return disk.WriteFileAtomic(fs, path.Join(dir, cleanName), data)
+	return disk.WriteFileAtomic(fs, path.Join(dir, CleanName), data)
 }
 
 // knownDirs is the list of log directories that metadata.log.dir keeps, so that

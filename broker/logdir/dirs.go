@@ -1,4 +1,4 @@
-package replicas
+package logdir
 
 import (
 	"errors"
@@ -8,14 +8,13 @@ import (
 	"path"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/disk"
 )
 
-// DirsConfig names the log directories of a node.
-type DirsConfig struct {
+// Config names the log directories of a node.
+type Config struct {
 	FS   disk.FS
 	Dirs []string // log.dirs
 	// MetadataDir is metadata.log.dir, where the list of known directories is
@@ -24,13 +23,13 @@ type DirsConfig struct {
 	NodeID      cluster.BrokerID
 }
 
-// Dirs are the locked and checked log directories of a node. OpenDirs has
+// Dirs are the locked and checked log directories of a node. Open has
 // changed nothing in them; Init names the new ones.
 type Dirs struct {
-	cfg       DirsConfig
+	cfg       Config
 	known     knownDirs
-	dirs      []*dir
-	absent    []*dir // known, not listed
+	Listed    []*Dir
+	Absent    []*Dir // known, not listed
 	clusterID string // "" where all are new
 
 	formatMu disk.Mutex // guards format, here and in each dir
@@ -40,57 +39,41 @@ type Dirs struct {
 	closeErr  error
 }
 
-// dir is one log directory.
-type dir struct {
-	path    string
-	id      cluster.DirectoryID
-	fresh   bool // without meta.properties yet
-	format  int  // 0 without meta.properties
-	absent  bool // known and not listed any more: offline
-	lock    io.Closer
-	clean   bool // the clean-shutdown file was there
-	epoch   cluster.BrokerEpoch
-	offline atomic.Pointer[offlineReason]
-	room    headroom
-	ballast *disk.Ballast // file system for the directory's own files
-	// As last measured.
-	freeBytes, totalBytes atomic.Int64
+// Dir is one log directory. Its plain fields do not change once its logs are open.
+type Dir struct {
+	Path string
+	ID   cluster.DirectoryID
+	// Unlisted is the reason why a known directory is offline: log.dirs lacks it.
+	Unlisted error
+	Fresh    bool // without meta.properties yet
+	format   int  // 0 without meta.properties
+	lock     io.Closer
+	Clean    bool                // the clean-shutdown file was there
+	Epoch    cluster.BrokerEpoch // in that file
 
-	starts   offsetFile // log-start-offset-checkpoint
-	recovery offsetFile // recovery-point-offset-checkpoint
-	marks    offsetFile // replication-offset-checkpoint
-	// slots bounds the syncs that run at once, earlySlots the early ones among them.
-	slots, earlySlots chan struct{}
+	Starts   Checkpoint // log-start-offset-checkpoint
+	Recovery Checkpoint // recovery-point-offset-checkpoint
+	Marks    Checkpoint // replication-offset-checkpoint
 	// recoveryLost says that the recovery points could not be understood.
 	recoveryLost bool
-	// startsCertain says that a current copy confirmed the log starts when they were loaded.
-	startsCertain bool
-	// outdated says that it was closed before the broker's last run, as a backup was.
-	outdated bool
-	// strayed are the folders that SetAside has renamed, which are not lost.
-	strayed  []folderKey
-	replicas atomic.Int64
-	names    names
+	// StartsCertain says that a current copy confirmed the log starts when they were loaded.
+	StartsCertain bool
+	// Outdated says that it was closed before the broker's last run, as a backup was.
+	Outdated bool
+	// Strayed are the folders that SetAside has renamed, which are not lost.
+	Strayed []Key
+	names   names
 }
 
-type offlineReason struct{ err error }
-
-func (d *dir) offlineErr() error {
-	if r := d.offline.Load(); r != nil {
-		return r.err
-	}
-	return nil
-}
-
-// OpenDirs locks every directory and checks it against the node, the others and
+// Open locks every directory and checks it against the node, the others and
 // the list of known directories. Missing directories that were never known are
-// made; nothing else changes on disk. It fails with a *DirError, every lock
+// made; nothing else changes on disk. It fails with an *Error, every lock
 // released.
-func OpenDirs(cfg DirsConfig) (*Dirs, error) {
+func Open(cfg Config) (*Dirs, error) {
 	d := &Dirs{cfg: cfg, format: loneFormat}
 	known, err := readKnownDirs(cfg.FS, cfg.MetadataDir)
 	if err != nil {
-		refusal := &DirError{Dir: cfg.MetadataDir, Reason: "the list of known log directories cannot be read", Cause: err}
+		refusal := &Error{Dir: cfg.MetadataDir, Reason: "the list of known log directories cannot be read", Cause: err}
 		if errors.Is(err, errBadKnownDirs) {
 			refusal.Remedy = "the next start writes it again: make sure that every log directory is mounted and in log.dirs, and run: rm " +
 				path.Join(cfg.MetadataDir, knownDirsName)
@@ -104,51 +87,40 @@ func OpenDirs(cfg DirsConfig) (*Dirs, error) {
 			_ = d.Close()
 			return nil, err
 		}
-		d.dirs = append(d.dirs, one)
+		d.Listed = append(d.Listed, one)
 	}
 	for _, k := range known.Dirs {
 		id, err := cluster.ParseUUID(k.ID)
-		if err != nil || slices.ContainsFunc(d.dirs, func(one *dir) bool { return one.path == k.Path || one.id == cluster.DirectoryID(id) }) {
+		if err != nil || slices.ContainsFunc(d.Listed, func(one *Dir) bool { return one.Path == k.Path || one.ID == cluster.DirectoryID(id) }) {
 			continue
 		}
-		one := &dir{path: k.Path, id: cluster.DirectoryID(id), absent: true}
-		one.offline.Store(&offlineReason{&DirError{
+		one := &Dir{Path: k.Path, ID: cluster.DirectoryID(id), Unlisted: &Error{
 			Dir: k.Path, Reason: "it holds replicas of this node and is not in log.dirs any more",
 			Remedy: "list it again; to give its data up, remove its entry from " + knownDirsName + " in metadata.log.dir",
-		}})
-		d.absent = append(d.absent, one)
+		}}
+		d.Absent = append(d.Absent, one)
 	}
 	return d, nil
 }
 
-// unlisted returns the directory with that id if it is known and not listed.
-func (d *Dirs) unlisted(id cluster.DirectoryID) *dir {
-	for _, one := range d.absent {
-		if one.id == id {
-			return one
-		}
-	}
-	return nil
-}
-
-func (d *Dirs) open(name string) (*dir, error) {
+func (d *Dirs) open(name string) (*Dir, error) {
 	fs := d.cfg.FS
-	if slices.ContainsFunc(d.dirs, func(other *dir) bool { return other.path == name }) {
-		return nil, &DirError{Dir: name, Reason: "it is listed twice in log.dirs"}
+	if slices.ContainsFunc(d.Listed, func(other *Dir) bool { return other.Path == name }) {
+		return nil, &Error{Dir: name, Reason: "it is listed twice in log.dirs"}
 	}
 	id, known := d.known.id(name)
 	if _, err := fs.Stat(name); err != nil {
 		switch {
 		case !errors.Is(err, os.ErrNotExist):
-			return nil, &DirError{Dir: name, Reason: "it cannot be read", Cause: err}
+			return nil, &Error{Dir: name, Reason: "it cannot be read", Cause: err}
 		case known:
 			return nil, d.missing(name)
 		}
 		if err := disk.EnsureDir(fs, name); err != nil {
-			return nil, &DirError{Dir: name, Reason: "it cannot be made", Cause: err}
+			return nil, &Error{Dir: name, Reason: "it cannot be made", Cause: err}
 		}
 	}
-	one := &dir{path: name, epoch: cluster.NoBrokerEpoch}
+	one := &Dir{Path: name, Epoch: cluster.NoBrokerEpoch}
 	// Before the lock, so that a foreign or unmounted directory gets no file of
 	// ours, and again under it.
 	if err := d.check(one, id, known); err != nil {
@@ -166,18 +138,18 @@ func (d *Dirs) open(name string) (*dir, error) {
 }
 
 func (d *Dirs) lock(name string) (io.Closer, error) {
-	lock, err := d.cfg.FS.Lock(path.Join(name, lockName))
+	lock, err := d.cfg.FS.Lock(path.Join(name, LockName))
 	switch {
 	case errors.Is(err, disk.ErrLocked):
-		return nil, &DirError{Dir: name, Reason: "another process uses it", Cause: err, Remedy: "stop that process, or give this one other directories"}
+		return nil, &Error{Dir: name, Reason: "another process uses it", Cause: err, Remedy: "stop that process, or give this one other directories"}
 	case err != nil:
-		return nil, &DirError{Dir: name, Reason: "it cannot be locked", Cause: err}
+		return nil, &Error{Dir: name, Reason: "it cannot be locked", Cause: err}
 	}
 	return lock, nil
 }
 
 func (d *Dirs) missing(name string) error {
-	return &DirError{
+	return &Error{
 		Dir: name, Reason: "it held data of this node and is now empty or missing",
 		Remedy: "mount its disk; to give its data up, as after replacing the disk, remove its entry from " + knownDirsName +
 			" in metadata.log.dir, or run: rm " + path.Join(d.cfg.MetadataDir, knownDirsName),
@@ -185,44 +157,44 @@ func (d *Dirs) missing(name string) error {
 }
 
 // check reads and validates the directory's meta.properties.
-func (d *Dirs) check(one *dir, id string, known bool) error {
-	data, err := disk.ReadFile(d.cfg.FS, path.Join(one.path, metaName))
+func (d *Dirs) check(one *Dir, id string, known bool) error {
+	data, err := disk.ReadFile(d.cfg.FS, path.Join(one.Path, MetaName))
 	switch {
 	case errors.Is(err, os.ErrNotExist) && known:
-		if name := d.someFolder(one.path); name != "" {
-			return &DirError{
-				Dir: one.path, Reason: fmt.Sprintf("its %s is missing, though it holds replicas (%s)", metaName, name),
+		if name := d.someFolder(one.Path); name != "" {
+			return &Error{
+				Dir: one.Path, Reason: fmt.Sprintf("its %s is missing, though it holds replicas (%s)", MetaName, name),
 				Remedy: d.writeMeta(id),
 			}
 		}
-		return d.missing(one.path)
+		return d.missing(one.Path)
 	case errors.Is(err, os.ErrNotExist):
-		one.fresh = true
+		one.Fresh = true
 		return d.checkFresh(one)
 	case err != nil:
-		return &DirError{Dir: one.path, Reason: metaName + " cannot be read", Cause: err}
+		return &Error{Dir: one.Path, Reason: MetaName + " cannot be read", Cause: err}
 	}
-	one.fresh = false
+	one.Fresh = false
 	m, err := parseMeta(data)
 	if err != nil {
-		return &DirError{Dir: one.path, Reason: metaName + " cannot be understood", Cause: err, Remedy: d.writeMeta(id)}
+		return &Error{Dir: one.Path, Reason: MetaName + " cannot be understood", Cause: err, Remedy: d.writeMeta(id)}
 	}
 	refuse := func(format string, args ...any) error {
-		return &DirError{Dir: one.path, Reason: fmt.Sprintf(format, args...)}
+		return &Error{Dir: one.Path, Reason: fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case m.format == 0 && m.nodeID == cluster.NoBroker && m.clusterID == "":
-		return &DirError{
-			Dir: one.path, Reason: metaName + " is empty or damaged: it names no node and no cluster",
+		return &Error{
+			Dir: one.Path, Reason: MetaName + " is empty or damaged: it names no node and no cluster",
 			Remedy: d.writeMeta(id),
 		}
 	case m.format == 0:
-		return &DirError{Dir: one.path, Reason: "it is a data directory of Apache Kafka", Remedy: "choose an empty directory for log.dirs"}
+		return &Error{Dir: one.Path, Reason: "it is a data directory of Apache Kafka", Remedy: "choose an empty directory for log.dirs"}
 	case m.format > formatVersion:
 		return refuse("its format %d is newer than the %d of this program", m.format, formatVersion)
 	case m.nodeID != d.cfg.NodeID:
-		return &DirError{
-			Dir: one.path, Reason: fmt.Sprintf("it belongs to node.id %d, this is %d", m.nodeID, d.cfg.NodeID),
+		return &Error{
+			Dir: one.Path, Reason: fmt.Sprintf("it belongs to node.id %d, this is %d", m.nodeID, d.cfg.NodeID),
 			Remedy: fmt.Sprintf("set log.dirs to directories of this node's own, or set node.id=%d if this is that node", m.nodeID),
 		}
 	case d.clusterID != "" && m.clusterID != d.clusterID:
@@ -230,10 +202,10 @@ func (d *Dirs) check(one *dir, id string, known bool) error {
 	case known && id != m.directoryID.String():
 		return refuse("its directory.id is %s, but %s was known there: the disks may be mixed up", m.directoryID, id)
 	}
-	d.clusterID, one.id = m.clusterID, m.directoryID
+	d.clusterID, one.ID = m.clusterID, m.directoryID
 	d.format, one.format = max(d.format, m.format), m.format
-	if one.epoch, one.clean, err = readCleanStop(d.cfg.FS, one.path); err != nil {
-		return &DirError{Dir: one.path, Reason: cleanName + " cannot be read", Cause: err}
+	if one.Epoch, one.Clean, err = readCleanStop(d.cfg.FS, one.Path); err != nil {
+		return &Error{Dir: one.Path, Reason: CleanName + " cannot be read", Cause: err}
 	}
 	return nil
 }
@@ -244,7 +216,7 @@ func (d *Dirs) someFolder(dir string) string {
 	if err != nil {
 		return ""
 	}
-	i := slices.IndexFunc(names, func(name string) bool { _, ok := parseFolder(name); return ok })
+	i := slices.IndexFunc(names, func(name string) bool { _, ok := ParseKey(name); return ok })
 	if i < 0 {
 		return ""
 	}
@@ -255,28 +227,28 @@ func (d *Dirs) someFolder(dir string) string {
 // was known under that id, "" where it was not.
 func (d *Dirs) writeMeta(id string) string {
 	if id == "" {
-		return "restore " + metaName + " from a copy, or choose another directory for log.dirs"
+		return "restore " + MetaName + " from a copy, or choose another directory for log.dirs"
 	}
 	clusterID := d.clusterID
 	if clusterID == "" {
-		clusterID = "<cluster.id in " + path.Join(d.cfg.MetadataDir, metaName) + ">"
+		clusterID = "<cluster.id in " + path.Join(d.cfg.MetadataDir, MetaName) + ">"
 	}
 	return fmt.Sprintf("restore %s from a copy, or write it again with the lines version=%s, node.id=%d, cluster.id=%s, directory.id=%s, %s=%d",
-		metaName, kafkaMetaVersion, d.cfg.NodeID, clusterID, id, formatKey, d.format)
+		MetaName, kafkaMetaVersion, d.cfg.NodeID, clusterID, id, formatKey, d.format)
 }
 
 // checkFresh refuses to begin in a directory that holds anything.
-func (d *Dirs) checkFresh(one *dir) error {
-	names, err := d.cfg.FS.List(one.path)
+func (d *Dirs) checkFresh(one *Dir) error {
+	names, err := d.cfg.FS.List(one.Path)
 	if err != nil {
-		return &DirError{Dir: one.path, Reason: "it cannot be listed", Cause: err}
+		return &Error{Dir: one.Path, Reason: "it cannot be listed", Cause: err}
 	}
 	for _, name := range names {
 		switch name {
-		case lockName, "lost+found", metaName + ".tmp":
+		case LockName, "lost+found", MetaName + ".tmp":
 			continue
 		}
-		return &DirError{Dir: one.path, Reason: fmt.Sprintf("it has no %s but is not empty (%s)", metaName, name), Remedy: "choose an empty directory for log.dirs"}
+		return &Error{Dir: one.Path, Reason: fmt.Sprintf("it has no %s but is not empty (%s)", MetaName, name), Remedy: "choose an empty directory for log.dirs"}
 	}
 	return nil
 }
@@ -287,9 +259,9 @@ func (d *Dirs) ClusterID() string { return d.clusterID }
 
 // IDs returns the directories' ids; call it after Init.
 func (d *Dirs) IDs() []cluster.DirectoryID {
-	ids := make([]cluster.DirectoryID, len(d.dirs))
-	for i, one := range d.dirs {
-		ids[i] = one.id
+	ids := make([]cluster.DirectoryID, len(d.Listed))
+	for i, one := range d.Listed {
+		ids[i] = one.ID
 	}
 	return ids
 }
@@ -298,14 +270,14 @@ func (d *Dirs) IDs() []cluster.DirectoryID {
 // every directory that was in use, else NoBrokerEpoch.
 func (d *Dirs) PreviousEpoch() cluster.BrokerEpoch {
 	epoch := cluster.NoBrokerEpoch
-	for _, one := range d.dirs {
-		if one.fresh {
+	for _, one := range d.Listed {
+		if one.Fresh {
 			continue
 		}
-		if !one.clean || epoch != cluster.NoBrokerEpoch && one.epoch != epoch {
+		if !one.Clean || epoch != cluster.NoBrokerEpoch && one.Epoch != epoch {
 			return cluster.NoBrokerEpoch
 		}
-		epoch = one.epoch
+		epoch = one.Epoch
 	}
 	return epoch
 }
@@ -317,19 +289,19 @@ func (d *Dirs) Init(clusterID string) error {
 	d.formatMu.Lock()
 	defer d.formatMu.Unlock()
 	if d.clusterID != "" && d.clusterID != clusterID {
-		return &DirError{Dir: d.dirs[0].path, Reason: fmt.Sprintf("it belongs to cluster.id %s, this node to %s", d.clusterID, clusterID)}
+		return &Error{Dir: d.Listed[0].Path, Reason: fmt.Sprintf("it belongs to cluster.id %s, this node to %s", d.clusterID, clusterID)}
 	}
-	for _, one := range d.dirs {
-		if one.id.IsZero() {
-			one.id = cluster.NewDirectoryID()
+	for _, one := range d.Listed {
+		if one.ID.IsZero() {
+			one.ID = cluster.NewDirectoryID()
 		}
-		if !one.fresh {
+		if !one.Fresh {
 			continue
 		}
 		// The directory names itself before it is known: a stop in between
 		// leaves one that is taken up, never one that is refused.
-		if err := d.cfg.FS.SyncDir(path.Dir(one.path)); err != nil && !errors.Is(err, os.ErrPermission) {
-			return &DirError{Dir: one.path, Reason: "its entry cannot be synced", Cause: err}
+		if err := d.cfg.FS.SyncDir(path.Dir(one.Path)); err != nil && !errors.Is(err, os.ErrPermission) {
+			return &Error{Dir: one.Path, Reason: "its entry cannot be synced", Cause: err}
 		}
 		if err := d.name(one, clusterID); err != nil {
 			return err
@@ -341,23 +313,23 @@ func (d *Dirs) Init(clusterID string) error {
 
 func (d *Dirs) remember() error {
 	list := knownDirs{Version: 1}
-	for _, one := range slices.Concat(d.dirs, d.absent) {
-		list.Dirs = append(list.Dirs, knownDir{Path: one.path, ID: one.id.String()})
+	for _, one := range slices.Concat(d.Listed, d.Absent) {
+		list.Dirs = append(list.Dirs, knownDir{Path: one.Path, ID: one.ID.String()})
 	}
 	if slices.Equal(list.Dirs, d.known.Dirs) {
 		return nil
 	}
 	if err := list.write(d.cfg.FS, d.cfg.MetadataDir); err != nil {
-		return &DirError{Dir: d.cfg.MetadataDir, Reason: "the list of known log directories cannot be written", Cause: err}
+		return &Error{Dir: d.cfg.MetadataDir, Reason: "the list of known log directories cannot be written", Cause: err}
 	}
 	d.known = list
 	return nil
 }
 
-// Close releases the locks. Idempotent; Manager.Close calls it too.
+// Close releases the locks. Idempotent.
 func (d *Dirs) Close() error {
 	d.closeOnce.Do(func() {
-		for _, one := range d.dirs {
+		for _, one := range d.Listed {
 			d.closeErr = errors.Join(d.closeErr, one.lock.Close())
 		}
 	})

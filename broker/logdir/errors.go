@@ -1,0 +1,36 @@
+package logdir
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+)
+
+// Error refuses a log directory at start. The process exits 3 on it.
+type Error struct {
+	Dir    string
+	Reason string // a sentence
+	Remedy string // a sentence, may be empty
+	Cause  error  // may be nil
+}
+
+func (e *Error) Error() string {
+	s := fmt.Sprintf("log directory %s: %s", Absolute(e.Dir), e.Reason)
+	if e.Cause != nil {
+		s += ": " + e.Cause.Error()
+	}
+	if e.Remedy != "" {
+		s += " (" + e.Remedy + ")"
+	}
+	return s
+}
+
+func (e *Error) Unwrap() error { return e.Cause }
+
+// Absolute is how clients name a directory.
+func Absolute(name string) string {
+	if abs, err := filepath.Abs(name); err == nil {
+		return abs
+	}
+	return path.Clean(name)
+}

@@ -1,0 +1,101 @@
+package logdir
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+)
+
+// Loader reads the checkpoints of log directories at start, and judges them by
+// what the cluster's metadata says.
+type Loader struct {
+	FS     disk.FS
+	Logger *slog.Logger
+	// Index returns the index of the metadata image. Each later write of a copy calls it too.
+	Index func() uint64
+	// LastRun is the epoch of the broker's last registration, or NoBrokerEpoch.
+	LastRun cluster.BrokerEpoch
+	// StartsByCheckpoint reports whether only the checkpoint records a log's start.
+	StartsByCheckpoint func(cluster.TopicPartition) bool
+}
+
+// Load reads and verifies a directory's checkpoints. It writes nothing. Later writes of
+// the checkpoints go through own.
+func (l Loader) Load(d *Dir, own disk.FS) error {
+	var startsLost error
+	d.recoveryLost = false
+	for file, name := range map[*Checkpoint]string{&d.Starts: LogStartName, &d.Recovery: RecoveryName, &d.Marks: ReplicationName} {
+		malformed, err := file.load(own, path.Join(d.Path, name))
+		if err != nil {
+			return &Error{Dir: d.Path, Reason: name + " cannot be read", Cause: err}
+		}
+		if malformed != nil && file == &d.Starts {
+			startsLost = malformed
+		} else if malformed != nil {
+			d.recoveryLost = d.recoveryLost || file == &d.Recovery
+			l.Logger.Error("checkpoint ignored", "dir", d.Path, "file", name, "err", malformed)
+		}
+	}
+	if startsLost == nil && d.Starts.absent && d.wroteCheckpoints() {
+		startsLost = errMissingCheckpoint
+	}
+	copied, certain, err := l.verifyCheckpoints(d)
+	if err != nil {
+		return err
+	}
+	if d.StartsCertain = certain; certain {
+		return nil
+	}
+	return l.checkLogStarts(d, copied, startsLost)
+}
+
+// wroteCheckpoints says that an earlier run must have written all checkpoints: an
+// orderly stop with replicas does, and the others are written about when
+// the log starts are.
+func (d *Dir) wroteCheckpoints() bool {
+	recovery, marks := len(d.Recovery.All()), len(d.Marks.All())
+	return d.Clean || recovery > 0 && marks > 0
+}
+
+// HadRecords says that a checkpoint shows records of a replica in the directory.
+func (d *Dir) HadRecords(k Key) (below cluster.Offset, ok bool) {
+	below, ok = d.Recovery.Get(k)
+	return below, ok && below > 0
+}
+
+// WriteDropped makes sure that no checkpoint speaks of a replica that was deleted,
+// which a full disk may have prevented, before one is made under its name.
+func (d *Dir) WriteDropped() error {
+	for _, file := range d.Checkpoints() {
+		if err := file.writeDropped(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Checkpoints returns the three checkpoints.
+func (d *Dir) Checkpoints() []*Checkpoint { return []*Checkpoint{&d.Starts, &d.Recovery, &d.Marks} }
+
+// Begin durably removes the clean-shutdown file, which must precede any change in the
+// directory, and returns the names in the directory.
+func (d *Dir) Begin(fs disk.FS) ([]string, error) {
+	if err := fs.Remove(path.Join(d.Path, CleanName)); err == nil {
+		err = fs.SyncDir(d.Path)
+		if err != nil {
+			return nil, &Error{Dir: d.Path, Reason: "it cannot be synced", Cause: err}
+		}
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return nil, &Error{Dir: d.Path, Reason: CleanName + " cannot be removed", Cause: err}
+	}
+	names, err := fs.List(d.Path)
+	if err != nil {
+		return nil, &Error{Dir: d.Path, Reason: "it cannot be listed", Cause: err}
+	}
+	d.names.made.Store(1)
+	return names, nil
+}

@@ -1,0 +1,89 @@
+package replicas
+
+import (
+	"sync/atomic"
+
+	"strandline/broker/logdir"
+	"strandline/metadata/cluster"
+	"strandline/metadata/disk"
+)
+
+// dir is a log directory in use.
+type dir struct {
+	*logdir.Dir
+	offline atomic.Pointer[error]
+	room    headroom
+	ballast *disk.Ballast // file system for the directory's own files
+	// As last measured.
+	freeBytes, totalBytes atomic.Int64
+	// slots bounds the syncs that run at once, earlySlots the early ones among them.
+	slots, earlySlots chan struct{}
+	replicas          atomic.Int64
+}
+
+func useDirs(all []*logdir.Dir) (dirs []*dir) {
+	for _, one := range all {
+		d := &dir{Dir: one, slots: make(chan struct{}, flushesMax), earlySlots: make(chan struct{}, earlySyncsMax)}
+		if one.Unlisted != nil {
+			d.offline.Store(&one.Unlisted)
+		}
+		dirs = append(dirs, d)
+	}
+	return dirs
+}
+
+func (d *dir) offlineErr() error {
+	if r := d.offline.Load(); r != nil {
+		return *r
+	}
+	return nil
+}
+
+// folder is a replica's folder in a directory in use.
+type folder struct {
+	logdir.Folder
+	dir *dir
+}
+
+func (d *dir) folder(k logdir.Key, meta logdir.PartitionMeta) folder {
+	return folder{d.NewFolder(k, meta), d}
+}
+
+// renewCopies rewrites the copies once in a run, as soon as the image has this
+// run's registration. A write that fails is repeated with the next checkpoint.
+func (m *Manager) renewCopies() {
+	if epoch := m.epoch.Load(); m.copiesRenewed || epoch < 0 || m.cfg.Watch.Image().Index() < uint64(epoch) {
+		return
+	}
+	m.copiesRenewed = true
+	for _, d := range m.dirs {
+		for _, f := range []*logdir.Checkpoint{&d.Starts, &d.Recovery} {
+			if d.offlineErr() != nil {
+				break
+			}
+			f.Touch()
+			if err := f.WriteChanges(); err != nil {
+				m.dirTrouble(d, err)
+			}
+		}
+	}
+}
+
+// startsByCheckpoint reports whether only the checkpoint records a log's start. The
+// catalog has those of tiered logs, and internal topics refuse DeleteRecords.
+func (m *Manager) startsByCheckpoint(tp cluster.TopicPartition) bool {
+	topic, _, exists := m.cfg.Watch.Image().Partition(tp)
+	if !exists || cluster.InternalTopic(topic.Name) {
+		return false
+	}
+	return !m.startsByCatalog(tp)
+}
+
+// startsByCatalog reports whether the catalog has a log's start.
+func (m *Manager) startsByCatalog(tp cluster.TopicPartition) bool {
+	if m.cfg.Remote == nil {
+		return false
+	}
+	_, known := m.cfg.Remote.LogStartOffset(tp)
+	return known
+}
