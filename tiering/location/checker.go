@@ -30,8 +30,8 @@ type Broker struct {
 	Unfenced bool
 }
 
-// CheckerConfig configures a Checker. Its functions are called only once the caller uses a
-// method, so NewChecker may come before the metadata is open.
+// CheckerConfig configures a Checker. Its functions are called only once the caller
+// uses a method, so NewChecker may come before the metadata is open.
 type CheckerConfig struct {
 	Mesh  *peer.Mesh
 	Store objstore.Store

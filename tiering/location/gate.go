@@ -126,9 +126,10 @@ func (g *Gate) ConfirmSweep(ctx context.Context) error {
 func (g *Gate) SweepsDeletedTopics() bool {
 	if g.TierIsOff() {
 		own, _ := g.ownership.Location()
-		for tp := range g.cfg.Metadata().Catalog().Partitions() {
-			sum, _ := g.cfg.Metadata().Catalog().Summary(tp)
-			if _, exists := g.cfg.Metadata().Image().TopicByID(tp.Topic); !exists && sum.Location != "" {
+		meta := g.cfg.Metadata()
+		for tp := range meta.Catalog().Partitions() {
+			sum, _ := meta.Catalog().Summary(tp)
+			if _, exists := meta.Image().TopicByID(tp.Topic); !exists && sum.Location != "" {
 				return sum.Location == own
 			}
 		}

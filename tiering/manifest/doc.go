@@ -10,8 +10,8 @@
 //   - M1 Objects of this package are immutable and put only if absent. The manifest
 //     with the highest (leader epoch, sequence) of a partition is the one that counts.
 //   - M2 A run is durable before a manifest names it.
-//   - M4 Every byte of a manifest and of a run is under a CRC32C.
-//   - M6 A compacted manifest names a run only if every segment in it is live.
+//   - M3 Every byte of a manifest and of a run is under a CRC32C.
+//   - M4 A compacted manifest names a run only if every segment in it is live.
 //
 // Goroutines: none.
 //
