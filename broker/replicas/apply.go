@@ -82,6 +82,7 @@ func (m *Manager) apply(w work) {
 		applied = max(applied, img.Index())
 	}
 	m.applied.Store(applied)
+	m.announceRoles()
 }
 
 // latest returns the newest available image. An older one could lack the topic of

@@ -169,6 +169,8 @@ type Manager struct {
 	counters       partition.Counters
 	telling        sync.Mutex    // held over calls of Config.Replication
 	promotions     chan struct{} // slots, see promotionsMax
+	// roleChange is closed and replaced when LeadershipApplied may have changed.
+	roleChange atomic.Pointer[chan struct{}]
 
 	stats       stats
 	compactions compactions
@@ -217,6 +219,7 @@ func New(cfg Config) *Manager {
 	m.compactions.init()
 	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, promotionsMax), make(chan struct{}, 1)
 	m.moves.by, m.moves.slots = map[cluster.TopicPartition]*move{}, make(chan struct{}, movesMax)
+	m.roleChange.Store(new(make(chan struct{})))
 	m.misplaced.Store(true)
 	m.epoch.Store(int64(cluster.NoBrokerEpoch))
 	m.ctx, m.cancel = context.WithCancel(context.Background())

@@ -215,3 +215,18 @@ func TestRolesWaitNeitherForTheStoreNorForOtherLogs(t *testing.T) {
 		require.True(t, n.m.LeadershipApplied(tp))
 	})
 }
+
+func TestAwaitLeadershipWakesOnceTheReplicaLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, _ := withPeer(t, disk.NewFault(disk.NewCrash(1), nil))
+		began := time.Now()
+		n.m.applying.Lock()
+		tp := cluster.TopicPartition{Topic: n.ctl.create("new", 1, nil)}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.False(t, n.m.AwaitLeadership(ended, tp))
+		n.m.applying.Unlock()
+		require.True(t, n.m.AwaitLeadership(t.Context(), tp))
+		require.Zero(t, time.Since(began))
+	})
+}

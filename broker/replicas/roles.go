@@ -60,6 +60,7 @@ func (m *Manager) runRoles() {
 // takeRole gives an open replica its role in the newest image. A leader that needs
 // the store gets there in the background. Errors are retriable.
 func (m *Manager) takeRole(r *replica) error {
+	defer m.announceRoles()
 	r.role.Lock()
 	defer r.role.Unlock()
 	finish, err := m.beginRole(r)
@@ -69,6 +70,24 @@ func (m *Manager) takeRole(r *replica) error {
 	}
 	return err
 }
+
+// AwaitLeadership waits until LeadershipApplied holds. It returns false if ctx ends first.
+func (m *Manager) AwaitLeadership(ctx context.Context, tp cluster.TopicPartition) bool {
+	for {
+		changed := *m.roleChange.Load()
+		if m.LeadershipApplied(tp) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// announceRoles wakes the callers of AwaitLeadership.
+func (m *Manager) announceRoles() { close(*m.roleChange.Swap(new(make(chan struct{})))) }
 
 // beginRole does the local part of a role change; r.role is locked.
 func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err error) {
@@ -128,6 +147,7 @@ func (m *Manager) promote(r *replica) {
 			err = finish(m.ctx)
 		}
 		<-m.promotions
+		m.announceRoles()
 		if done || m.ctx.Err() != nil {
 			return
 		}

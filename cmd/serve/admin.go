@@ -76,7 +76,7 @@ func (n *Node) readiness() admin.Readiness {
 		r.Reasons = append(r.Reasons, reasons...)
 	}
 	if r.Ready && n.leadership != nil {
-		ok, reasons := n.leadership.ready()
+		ok, reasons := n.leadership.Ready()
 		r.Ready, r.Reasons = ok, append(r.Reasons, reasons...)
 	}
 	return r

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"strandline/broker/keyindex"
+	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 	tiercompaction "strandline/tiering/compaction"
@@ -46,13 +47,7 @@ func (n *Node) startCompactor(context.Context) error {
 }
 
 func (n *Node) compactable() iter.Seq[tiercompaction.Replica] {
-	return func(yield func(tiercompaction.Replica) bool) {
-		for p := range n.replicas.All() {
-			if !yield(p) {
-				return
-			}
-		}
-	}
+	return replicasAs(n, func(p *partition.Partition) tiercompaction.Replica { return p })
 }
 
 func (n *Node) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {

@@ -17,7 +17,6 @@ import (
 // changes.
 func (n *Node) openDirectories(context.Context) (err error) {
 	b := n.cfg.Broker
-	n.ballasted.Store(n.ballast.Held())
 	var logs node.Logs
 	if b.HasRole(config.RoleBroker) {
 		logs = ownLogs{n}

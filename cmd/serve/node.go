@@ -16,6 +16,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/coordinator"
 	"strandline/broker/groups"
+	"strandline/broker/handover"
 	"strandline/broker/keyindex"
 	"strandline/broker/lifecycle"
 	"strandline/broker/logdir"
@@ -74,11 +75,9 @@ type Node struct {
 	// any longer.
 	coordinates atomic.Bool
 	line        readyLine
-	// ballast is the disk of metadata.log.dir; ballasted says that it was Held
-	// since the start.
-	ballast   *disk.Ballast
-	ballasted atomic.Bool
-	onDisk    bool // not in memory
+	// ballast is the disk of metadata.log.dir.
+	ballast *disk.Ballast
+	onDisk  bool // not in memory
 
 	// In the order in which they start; they stop in the opposite one.
 	disks      *disk.Watchdog
@@ -112,8 +111,8 @@ type Node struct {
 	router      *txnroute.Router
 	coordinated coordinated
 	groups      *groups.Groups
-	leadership  *leadership // nil for a lone broker
-	turnstile   turnstile
+	leadership  *handover.Leadership // nil for a lone broker
+	turnstile   handover.Turnstile
 
 	transactions *transactions.Coordinator
 

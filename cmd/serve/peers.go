@@ -107,3 +107,8 @@ func (n *Node) localHost(ctx context.Context) string {
 	}
 	return ""
 }
+
+// mayCluster reports whether this node can join others, or they can join it.
+func (n *Node) mayCluster() bool {
+	return len(n.cfg.Broker.ControllerListeners)+len(n.cfg.Broker.Peers()) > 0
+}

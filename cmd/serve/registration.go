@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/broker/handover"
 	"strandline/broker/lifecycle"
+	"strandline/broker/partition"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -35,7 +37,7 @@ func (n *Node) register(ctx context.Context) error {
 	n.registered.Store(n.lifecycle)
 	unfollow := func() {}
 	if n.mayCluster() {
-		unfollow = n.meta.Subscribe(n.leadership.follow)
+		unfollow = n.leadership.Follow(n.lifecycle)
 	}
 	n.onClose("registration", func(ctx context.Context) error {
 		defer n.meta.Detach()
@@ -44,7 +46,7 @@ func (n *Node) register(ctx context.Context) error {
 		switch {
 		case !b.ControlledShutdown, n.lifecycle.Err() != nil:
 		case n.meta.Image().Clustered():
-			n.handOver(ctx)
+			handover.Run(ctx, n.handoverConfig(), &n.turnstile, n.lifecycle)
 		default:
 			err = n.lifecycle.Shutdown(ctx)
 		}
@@ -54,4 +56,11 @@ func (n *Node) register(ctx context.Context) error {
 		return fmt.Errorf("registering the broker: %w", err)
 	}
 	return nil
+}
+
+func (n *Node) handoverConfig() handover.Config {
+	return handover.Config{
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Roles: n.replicas, Disks: n.disks, Logger: n.cfg.Logger,
+		Replicas: replicasAs(n, func(p *partition.Partition) handover.Replica { return p }),
+	}
 }

@@ -3,8 +3,10 @@ package serve
 import (
 	"context"
 	"errors"
+	"iter"
 
 	"strandline/broker/logdir"
+	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
@@ -38,4 +40,11 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	n.status.Replicas = n.replicas
 	n.registry.MustRegister(metrics.Replicas(n.status, n.keyIndex)...)
 	return nil
+}
+
+// replicasAs yields the open replicas as the port that a part declares for them.
+func replicasAs[R any](n *Node, as func(*partition.Partition) R) iter.Seq[R] {
+	return func(yield func(R) bool) {
+		n.replicas.All()(func(p *partition.Partition) bool { return yield(as(p)) })
+	}
 }

@@ -6,13 +6,14 @@ import (
 	"fmt"
 
 	"strandline/broker/api"
+	"strandline/broker/creation"
+	"strandline/broker/handover"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/broker/wire"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
-	"strandline/metadata/request"
 	"strandline/metadata/watch"
 )
 
@@ -20,13 +21,16 @@ import (
 // its partitions have no leader, so produce and fetch answer a retriable code.
 func (n *Node) serve(context.Context) error {
 	var leads api.Leadership
+	submits := creation.Config{
+		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierLimited{n}, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
+		AwaitLeadership: n.replicas.AwaitLeadership, DiskFull: n.ballast.Spent,
+	}
 	if n.mayCluster() {
-		n.leadership = &leadership{n: n}
-		leads = n.leadership
-		n.offerSettling()
+		n.leadership = handover.NewLeadership(n.handoverConfig())
+		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.Hung, n.cfg.Broker.RequestTimeout
 	}
 	n.handler = api.New(api.Config{
-		Cluster: servingCluster{n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
+		Cluster: servingCluster{creation.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.status.PageForClient,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
@@ -48,45 +52,16 @@ func (n *Node) serve(context.Context) error {
 	return nil
 }
 
-// servingCluster is the cluster as the handlers see it: a creation is answered once
-// the new partitions can be written, so that a client's first produce need
-// not be repeated.
-type servingCluster struct{ n *Node }
+// servingCluster is the cluster as the handlers see it.
+type servingCluster struct {
+	*creation.Submitter
+	n *Node
+}
 
 func (s servingCluster) Image() *image.Image { return s.n.meta.Image() }
 
 func (s servingCluster) Quorum() (watch.Quorum, error) {
 	return s.n.meta.LeadersQuorum(context.Background())
-}
-
-func (s servingCluster) Submit(ctx context.Context, req request.Request) (request.Result, error) {
-	switch req.(type) {
-	case request.CreateTopics, request.CreatePartitions:
-		if err := s.n.roomToGrow(); err != nil {
-			return nil, err
-		}
-	}
-	if s.n.leadership != nil && s.n.leadership.Hung() { // its image might never show the outcome
-		return nil, request.Refuse(request.ErrNotController, "a disk of broker %d hangs; ask another broker", s.n.cfg.Broker.NodeID)
-	}
-	if _, bounded := ctx.Deadline(); !bounded && s.n.mayCluster() {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.n.cfg.Broker.RequestTimeout)
-		defer cancel()
-	}
-	result, err := tierLimited(s).Submit(ctx, req)
-	if errors.Is(err, request.ErrNotController) && ctx.Err() != nil {
-		return nil, request.Refuse(request.ErrOutcomeUnknown, "%v", err) // REQUEST_TIMED_OUT, as in Kafka
-	}
-	if err != nil {
-		return result, err
-	}
-	if create, ok := req.(request.CreateTopics); ok {
-		created, _ := result.(request.CreateTopicsResult)
-		awaitBrokers(ctx, tierLimited(s), create, created.Topics)
-	}
-	s.n.settle(ctx, grownTopics(req, result))
-	return result, nil
 }
 
 // hosted is how the handlers find replicas.
@@ -109,8 +84,8 @@ type handlerOf struct{ n *Node }
 
 // Serve hands a request to the handler.
 func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
-	if h.n.leadership != nil && h.n.turnstile.enter(q) {
-		defer h.n.turnstile.leave()
+	if h.n.leadership != nil && h.n.turnstile.Enter(q) {
+		defer h.n.turnstile.Leave()
 	}
 	if h.n.leadership != nil && (q.Key == wire.KeyMetadata || q.Key == wire.KeyFindCoordinator) {
 		h.n.meta.AwaitFailover(ctx)

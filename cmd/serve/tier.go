@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 
+	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
@@ -42,23 +43,11 @@ func (n *Node) startArchive(context.Context) error {
 }
 
 func (n *Node) sweepable() iter.Seq[sweep.Replica] {
-	return func(yield func(sweep.Replica) bool) {
-		for p := range n.replicas.All() {
-			if !yield(p) {
-				return
-			}
-		}
-	}
+	return replicasAs(n, func(p *partition.Partition) sweep.Replica { return p })
 }
 
 func (n *Node) archivable() iter.Seq[archive.Replica] {
-	return func(yield func(archive.Replica) bool) {
-		for p := range n.replicas.All() {
-			if !yield(p) {
-				return
-			}
-		}
-	}
+	return replicasAs(n, func(p *partition.Partition) archive.Replica { return p })
 }
 
 func (n *Node) archivableOne(tp cluster.TopicPartition) (archive.Replica, bool) {

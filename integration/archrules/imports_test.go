@@ -60,6 +60,8 @@ var table = map[string][]string{
 	"broker/txn":            {},
 	"broker/transactions":   {"metadata/image", "broker/coordinator", "broker/partition", "broker/txn", "broker/txnroute"},
 	"broker/lifecycle":      {"metadata/watch", "metadata/image", "metadata/request", "metadata/peer"},
+	"broker/handover":       {"metadata/image", "broker/partition", "broker/wire"},
+	"broker/creation":       {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition"},
 	"broker/replication":    {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition", "broker/wire"},
 	"broker/txnroute":       {"metadata/image", "metadata/peer", "metadata/varint", "broker/partition", "broker/txn"},
 	"broker/wire":           {"metadata/disk"},

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"path"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // NoSpace says that an error means a full disk.
@@ -67,6 +69,28 @@ func NewBallast(fs FS, cfg BallastConfig) *Ballast {
 // Held says that there is room left for when the disk is full.
 func (b *Ballast) Held() bool { return b.held.Load() }
 
+// Spent reports whether the room was reserved once and is now in use.
+func (b *Ballast) Spent() bool { return b.made.Load() > 0 && !b.Held() }
+
+// Keep calls Tend every second while wanted returns true, until ctx ends.
+func (b *Ballast) Keep(ctx context.Context, othersBytes int64, wanted func() bool) {
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		if !wanted() || b.Held() {
+			continue
+		}
+		if err := b.Tend(othersBytes); err != nil && !NoSpace(err) {
+			b.cfg.Logger.Warn("the reserve of "+b.cfg.Of+" cannot be made yet", "dir", path.Dir(b.cfg.Name), "err", err)
+		} else if b.Held() {
+			b.cfg.Logger.Info(b.cfg.Of+" has a reserve for when the disk is full", "file", b.cfg.Name)
+		}
+	}
+}
+
 // Tend creates the ballast file if it is missing and othersBytes would stay free.
 // Call it periodically.
 func (b *Ballast) Tend(othersBytes int64) error {
@@ -86,8 +110,8 @@ func (b *Ballast) Tend(othersBytes int64) error {
 	if err := b.fill(size); err != nil {
 		return errors.Join(err, b.remove())
 	}
+	b.held.Store(true) // first, so that Spent stays false
 	b.made.Add(1)
-	b.held.Store(true)
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package serve
+package creation
 
 import (
 	"context"
@@ -42,53 +42,43 @@ func grownTopics(req request.Request, result request.Result) (names []string) {
 }
 
 // settle waits until every active broker knows the topics and leads its partitions of them.
-func (n *Node) settle(ctx context.Context, topics []string) {
+func (s *Submitter) settle(ctx context.Context, topics []string) {
 	if len(topics) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()
 	var asking sync.WaitGroup
-	for _, b := range n.meta.Image().Brokers() {
-		if to, ok := n.brokerEndpoint(b.ID); ok && b.Active() && int32(b.ID) != n.cfg.Broker.NodeID {
+	for _, b := range s.cfg.Metadata.Image().Brokers() {
+		if to, ok := s.cfg.Endpoint(b.ID); ok && b.Active() && b.ID != s.cfg.Self {
 			// The creation is committed, so a failed call only costs a client a retry.
-			asking.Go(func() { _, _ = peer.Call[struct{}](ctx, n.mesh, to, settleMethod, settleRequest{topics}) })
+			asking.Go(func() { _, _ = peer.Call[struct{}](ctx, s.cfg.Mesh, to, settleMethod, settleRequest{topics}) })
 		}
 	}
-	for _, name := range topics {
-		n.awaitLeadership(ctx, name)
-	}
+	s.awaitLeadership(ctx, topics)
 	asking.Wait()
 }
 
-// offerSettling answers the calls that settle makes on other brokers.
-func (n *Node) offerSettling() {
-	peer.Handle(n.mesh, settleMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, req settleRequest) (struct{}, error) {
-		ctx, cancel := context.WithTimeout(ctx, settleMax)
-		defer cancel()
-		if err := n.meta.CatchUp(ctx); err != nil {
-			return struct{}{}, err
-		}
-		for _, name := range req.Topics {
-			n.awaitLeadership(ctx, name)
-		}
-		return struct{}{}, nil
-	})
+// answerSettle answers the call that settle makes on another broker.
+func (s *Submitter) answerSettle(ctx context.Context, _ peer.Identity, req settleRequest) (struct{}, error) {
+	ctx, cancel := context.WithTimeout(ctx, settleMax)
+	defer cancel()
+	err := s.cfg.Metadata.CatchUp(ctx)
+	if err == nil {
+		s.awaitLeadership(ctx, req.Topics)
+	}
+	return struct{}{}, err
 }
 
-// awaitLeadership waits until this broker leads its partitions of a topic.
-func (n *Node) awaitLeadership(ctx context.Context, name string) {
-	topic, ok := n.meta.Image().Topic(name)
-	if !ok {
-		return // deleted meanwhile
-	}
-	tick := time.NewTicker(200 * time.Microsecond)
-	defer tick.Stop()
-	for p := range topic.Partitions {
-		for !n.replicas.LeadershipApplied(cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
+// awaitLeadership waits until this broker leads its partitions of the topics.
+func (s *Submitter) awaitLeadership(ctx context.Context, topics []string) {
+	for _, name := range topics {
+		topic, ok := s.cfg.Metadata.Image().Topic(name)
+		if !ok {
+			continue // deleted meanwhile
+		}
+		for p := range topic.Partitions {
+			if !s.cfg.AwaitLeadership(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(p)}) {
 				return
 			}
 		}
