@@ -10,26 +10,32 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/consume"
+	"strandline/cmd/strandline/produce"
+	"strandline/cmd/strandline/topic"
+	"strandline/integration/saved"
 )
 
 // resolved is a command whose settings are merged. It has not connected.
 type resolved struct {
-	*clientFlags
+	*client.Flags
 	cmd      *cobra.Command
 	warnings string
 	err      error
 }
 
-func resolveWith(t *testing.T, command func(*clientFlags) *cobra.Command, file string, args ...string) resolved {
+func resolveWith(t *testing.T, command func(*client.Flags) *cobra.Command, file string, args ...string) resolved {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "client.properties")
 	require.NoError(t, os.WriteFile(name, []byte(file), 0o600))
 	var stderr strings.Builder
-	c := &clientFlags{}
+	c := &client.Flags{}
 	cmd := command(c)
 	cmd.SetErr(&stderr)
 	require.NoError(t, cmd.ParseFlags(append(args, "--command-config", name)))
-	err := c.resolve(cmd)
+	err := cmd.PersistentPreRunE(cmd, nil)
 	return resolved{c, cmd, stderr.String(), err}
 }
 
@@ -42,18 +48,18 @@ func unsetenv(t *testing.T, variables ...string) {
 }
 
 func TestEmptyVariableDoesNotDeleteOnTheDefaultCluster(t *testing.T) {
-	newDelete := func(c *clientFlags) *cobra.Command {
-		cmd := newTopic(c)
+	newDelete := func(c *client.Flags) *cobra.Command {
+		cmd := topic.Command(c)
 		cmd.Use = "delete"
 		return cmd
 	}
-	for _, variable := range []string{bootstrapEnv, adminEnv} {
-		unsetenv(t, bootstrapEnv, adminEnv)
+	for _, variable := range []string{client.BootstrapEnv, client.AdminEnv} {
+		unsetenv(t, client.BootstrapEnv, client.AdminEnv)
 		t.Setenv(variable, "")
 		require.ErrorContains(t, resolveWith(t, newDelete, "").err, variable+" is set but empty")
 		require.NoError(t, resolveWith(t, newDelete, "bootstrap.servers=a:1").err)
 		require.NoError(t, resolveWith(t, newDelete, "", "-b", "a:1").err)
-		require.Equal(t, []string{defaultBootstrap}, resolveWith(t, newTopic, "").seeds, "other commands take it as unset")
+		require.Equal(t, []string{client.DefaultBootstrap}, resolveWith(t, topic.Command, "").Seeds, "other commands take it as unset")
 	}
 }
 
@@ -62,7 +68,7 @@ func TestCommandsThatDiscardData(t *testing.T) {
 	var got []string
 	for _, parent := range newRoot().Commands() {
 		for _, cmd := range parent.Commands() {
-			if discards(cmd) {
+			if client.Discards(cmd) {
 				got = append(got, parent.Name()+" "+cmd.Name())
 			}
 		}
@@ -88,31 +94,31 @@ func TestAddressFlagsTakeOneValue(t *testing.T) {
 func TestCommandConfigsAreMerged(t *testing.T) {
 	first := filepath.Join(t.TempDir(), "first.properties")
 	require.NoError(t, os.WriteFile(first, []byte("bootstrap.servers=a:1\ndefault.api.timeout.ms=1000\nretries=3"), 0o600))
-	r := resolveWith(t, newTopic, "default.api.timeout.ms=2000", "--command-config", first)
+	r := resolveWith(t, topic.Command, "default.api.timeout.ms=2000", "--command-config", first)
 	require.NoError(t, r.err)
-	require.Equal(t, []string{"a:1"}, r.seeds)
-	require.Equal(t, 2*time.Second, r.timeout)
+	require.Equal(t, []string{"a:1"}, r.Seeds)
+	require.Equal(t, 2*time.Second, r.Timeout)
 	require.Contains(t, r.warnings, first+": no effect on this command: retries")
 
-	r = resolveWith(t, newTopic, "bootstrap.servers=b:2", "--command-config", first)
-	require.Equal(t, []string{"b:2"}, r.seeds)
+	r = resolveWith(t, topic.Command, "bootstrap.servers=b:2", "--command-config", first)
+	require.Equal(t, []string{"b:2"}, r.Seeds)
 	require.Contains(t, r.warnings, "overrides that of "+first)
 }
 
 func TestBootstrapPrecedence(t *testing.T) {
-	unsetenv(t, bootstrapEnv, adminEnv)
-	require.Equal(t, []string{defaultBootstrap}, resolveWith(t, newTopic, "").seeds)
-	t.Setenv(bootstrapEnv, "env:1")
-	require.Equal(t, []string{"env:1"}, resolveWith(t, newTopic, "client.id=x").seeds)
-	require.Equal(t, []string{"flag:1"}, resolveWith(t, newTopic, "bootstrap.servers=a:1", "-b", "flag:1").seeds)
+	unsetenv(t, client.BootstrapEnv, client.AdminEnv)
+	require.Equal(t, []string{client.DefaultBootstrap}, resolveWith(t, topic.Command, "").Seeds)
+	t.Setenv(client.BootstrapEnv, "env:1")
+	require.Equal(t, []string{"env:1"}, resolveWith(t, topic.Command, "client.id=x").Seeds)
+	require.Equal(t, []string{"flag:1"}, resolveWith(t, topic.Command, "bootstrap.servers=a:1", "-b", "flag:1").Seeds)
 	for _, text := range []string{
 		"bootstrap.servers=a:1,b:2", "# prod\nbootstrap.servers : a:1, b:2 \n", "bootstrap.servers a:1,\\\n  b:2\n",
 		`bootstrap.servers="a:1,b:2"`, `bootstrap.servers=PLAINTEXT\://a\:1,b\:2`, "metadata.broker.list=a:1,b:2\nsecurity.protocol=plaintext",
 	} {
-		for _, file := range savedForms(text) {
-			r := resolveWith(t, newTopic, file)
+		for _, file := range saved.Forms(text) {
+			r := resolveWith(t, topic.Command, file)
 			require.NoError(t, r.err, "%q", file)
-			require.Equal(t, []string{"a:1", "b:2"}, r.seeds, "%q", file)
+			require.Equal(t, []string{"a:1", "b:2"}, r.Seeds, "%q", file)
 			require.Empty(t, r.warnings)
 		}
 	}
@@ -137,7 +143,7 @@ func TestCommandConfigRefusals(t *testing.T) {
 		"request.timeout.ms=5s":                 "whole number",
 		"sasl.jaas.config=hunter2":              "only PLAINTEXT",
 	} {
-		r := resolveWith(t, newConsume, file)
+		r := resolveWith(t, consume.Command, file)
 		require.ErrorContains(t, r.err, want, file)
 		require.NotContains(t, r.err.Error()+r.warnings, "hunter2")
 	}
@@ -152,7 +158,7 @@ func TestCommandConfigWarnsOfUnusedKeys(t *testing.T) {
 		"ssl.endpoint.identification.algorithm=":                "ssl.endpoint",
 		"security.protocol=PLAINTEXT\nsasl.jaas.config=hunter2": "sasl.jaas.config",
 	} {
-		r := resolveWith(t, newConsume, file)
+		r := resolveWith(t, consume.Command, file)
 		require.NoError(t, r.err, file)
 		require.Contains(t, r.warnings, key)
 		require.NotContains(t, r.warnings, "hunter2")
@@ -162,49 +168,22 @@ func TestCommandConfigWarnsOfUnusedKeys(t *testing.T) {
 
 func TestCommandConfigTakesEffect(t *testing.T) {
 	const file = "client.id=me\nlinger.ms=7\nacks=1\ncompression.type=zstd\ngroup.id=g\nauto.offset.reset=latest\ndefault.api.timeout.ms=4000\nlingr.ms=1\nretries=3"
-	r := resolveWith(t, newProduce, file, "--acks", "0")
+	r := resolveWith(t, produce.Command, file, "--acks", "0")
 	require.NoError(t, r.err)
 	require.Equal(t, "0", r.cmd.Flag("acks").Value.String())
 	require.Equal(t, "zstd", r.cmd.Flag("compression").Value.String())
-	require.Equal(t, 4*time.Second, r.timeout)
+	require.Equal(t, 4*time.Second, r.Timeout)
 	require.Contains(t, r.warnings, "unknown key lingr.ms (did you mean linger.ms?)")
 	require.Contains(t, r.warnings, "no effect on this command: retries")
-	_, conn, err := r.connect(t.Context()) // dials only for a request
+	_, conn, err := r.Connect(t.Context()) // dials only for a request
 	require.NoError(t, err)
-	defer conn.close()
+	defer conn.Shutdown()
 	require.Equal(t, "me", conn.OptValue(kgo.ClientID))
 	require.Equal(t, 7*time.Millisecond, conn.OptValue(kgo.ProducerLinger))
 
-	r = resolveWith(t, newConsume, file, "--timeout", "1s")
+	r = resolveWith(t, consume.Command, file, "--timeout", "1s")
 	require.Equal(t, "g", r.cmd.Flag("group").Value.String())
 	require.Contains(t, r.warnings, "joining group g")
 	require.Equal(t, "latest", r.cmd.Flag("offset").Value.String())
-	require.Equal(t, time.Second, r.timeout)
-}
-
-func TestAdminAddressOfARemoteBroker(t *testing.T) {
-	for listeners, want := range map[string]string{
-		"http://0.0.0.0:7": "http://far:7", "http://[::]:7": "http://far:7", "http://:7": "http://far:7", "http://localhost:7,http://other:8/": "http://other:8",
-	} {
-		got, err := chooseAdmin(listeners, "far", false)
-		require.NoError(t, err)
-		require.Equal(t, want, got)
-	}
-	for listeners, want := range map[string]string{
-		"": "no admin listener", "http://localhost:7": "loopback only", "http://[::1]:7": "loopback only", "http://far:0": "does not report the port",
-	} {
-		_, err := chooseAdmin(listeners, "far", false)
-		require.ErrorContains(t, err, want)
-	}
-}
-
-func TestATimeInSecondsGetsAWarning(t *testing.T) {
-	var stderr strings.Builder
-	c := &clientFlags{stderr: &stderr}
-	for _, value := range []string{"@1900000000000", "@0", "1900000000", "@1900000000"} {
-		require.Empty(t, stderr.String())
-		_, err := c.parsePosition("--to", value)
-		require.NoError(t, err)
-	}
-	require.Contains(t, stderr.String(), "give @1900000000000")
+	require.Equal(t, time.Second, r.Timeout)
 }

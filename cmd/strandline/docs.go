@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/cmd/status/metrics"
+	"strandline/cmd/strandline/usage"
 	"strandline/metadata/config"
 )
 
@@ -29,7 +30,7 @@ func docsPages() []docsPage {
 func newDocs() *cobra.Command {
 	cmd := &cobra.Command{Use: "docs", Short: "Print generated reference pages", Hidden: true}
 	for _, p := range docsPages() {
-		cmd.AddCommand(&cobra.Command{Use: p.name, Short: p.file, Args: exactArgs(0, "no argument"), RunE: func(*cobra.Command, []string) error {
+		cmd.AddCommand(&cobra.Command{Use: p.name, Short: p.file, Args: usage.ExactArgs(0, "no argument"), RunE: func(*cobra.Command, []string) error {
 			text, err := p.text()
 			if err == nil {
 				_, err = fmt.Print(text)

@@ -15,6 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"strandline/broker/admin"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
 )
 
 const (
@@ -27,35 +30,35 @@ func newHealth() *cobra.Command {
 	var wait bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use: "health", Short: "Check that the node on this machine is ready", Args: exactArgs(0, "no argument"),
+		Use: "health", Short: "Check that the node on this machine is ready", Args: usage.ExactArgs(0, "no argument"),
 		Long: "Ask one node's /readyz, and exit with 0 if it is ready or with 1 and the reasons.\n" +
 			"A restarted broker is ready once its replicas are in sync again.\n" +
 			"For partitions without a leader, use `strandline cluster status --check`.",
 		Example: "  systemctl restart strandline && strandline health --wait --timeout 10m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if flagOrEnv(cmd, "admin", adminEnv, &address) == fromDefault && os.Getenv(bootstrapEnv) != "" {
-				cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, bootstrapEnv)
+			if client.FlagOrEnv(cmd, "admin", client.AdminEnv, &address) == client.FromDefault && os.Getenv(client.BootstrapEnv) != "" {
+				cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, client.BootstrapEnv)
 			}
 			if u, err := url.Parse(address); err != nil || u.Scheme != "http" || u.Host == "" {
-				return usagef("admin listener %s: want http://host:port", shellWord(address))
+				return usage.Errorf("admin listener %s: want http://host:port", output.ShellWord(address))
 			}
 			address = strings.TrimSuffix(address, "/readyz")
 			if timeout <= 0 {
-				return usagef("--timeout %s: want a time above zero, as in 30s", timeout)
+				return usage.Errorf("--timeout %s: want a time above zero, as in 30s", timeout)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			state, err := awaitReady(ctx, address, wait)
 			if err != nil {
-				return &serverError{err}
+				return &client.ExplainedError{Err: err}
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "ready (tier %s)\n", state.Tier)
 			return err
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&address, "admin", defaultAdmin, "URL of the node's admin listener; overrides "+adminEnv)
-	oneValue(f, "admin")
+	f.StringVar(&address, "admin", defaultAdmin, "URL of the node's admin listener; overrides "+client.AdminEnv)
+	usage.OneValue(f, "admin")
 	f.BoolVar(&wait, "wait", false, "keep asking until the node is ready")
 	f.DurationVar(&timeout, "timeout", 30*time.Second, "fail after this long")
 	return cmd
@@ -85,14 +88,14 @@ func askReady(ctx context.Context, address string) (state admin.Readiness, err e
 	if err != nil {
 		return state, err
 	}
-	resp, err := adminHTTP.Do(req)
+	resp, err := client.AdminHTTP.Do(req)
 	if err != nil {
-		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", address, adminRemedy, err)
+		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", address, client.AdminRemedy, err)
 	}
 	defer resp.Body.Close()
 	switch {
 	case json.NewDecoder(io.LimitReader(resp.Body, 16<<20)).Decode(&state) != nil || state.Tier == "":
-		return state, fmt.Errorf("%s is not a node's admin listener (%s); %s", address, resp.Status, adminRemedy)
+		return state, fmt.Errorf("%s is not a node's admin listener (%s); %s", address, resp.Status, client.AdminRemedy)
 	case !state.Ready:
 		return state, fmt.Errorf("not ready: %s", strings.Join(state.Reasons, "; "))
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/strandline/client"
 )
 
 func TestHealth(t *testing.T) {
@@ -25,7 +27,7 @@ func TestHealth(t *testing.T) {
 		}
 	}))
 	defer node.Close()
-	t.Setenv(adminEnv, node.URL)
+	t.Setenv(client.AdminEnv, node.URL)
 	health := func(args ...string) error {
 		root := newRoot()
 		root.SetOut(io.Discard)
@@ -50,8 +52,8 @@ func TestHealthNamesTheDefaultNode(t *testing.T) {
 		root.SetArgs([]string{"health"})
 		return root.ExecuteContext(ctx)
 	}
-	t.Setenv(adminEnv, "")
-	t.Setenv(bootstrapEnv, "far:9092")
+	t.Setenv(client.AdminEnv, "")
+	t.Setenv(client.BootstrapEnv, "far:9092")
 	require.ErrorIs(t, health(), context.Canceled)
 	require.Contains(t, stderr.String(), "asking the node at "+defaultAdmin)
 }

@@ -1,8 +1,9 @@
 // Command strandline is the server and its client commands in one binary. Most
 // client commands work with any Kafka-protocol broker.
 //
-// This package holds the subcommands, their flags and the exit codes. Package
-// cmd/serve assembles the server.
+// This package builds the tree of commands and holds the small ones. Each family of
+// commands is a package below it, and so is what they share: client, output, progress
+// and usage. Package cmd/serve assembles the server.
 package main
 
 import (
@@ -12,7 +13,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"strconv"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -20,31 +20,21 @@ import (
 
 	"strandline/cmd/crash"
 	"strandline/cmd/serve"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/cluster"
+	"strandline/cmd/strandline/consume"
+	"strandline/cmd/strandline/group"
+	"strandline/cmd/strandline/produce"
+	"strandline/cmd/strandline/server"
+	"strandline/cmd/strandline/tier"
+	"strandline/cmd/strandline/topic"
+	"strandline/cmd/strandline/txn"
+	"strandline/cmd/strandline/usage"
 )
 
 // init keeps the main goroutine on the first thread. Tools such as top show that
 // thread's priority, so metadata/background must never lower it.
 func init() { runtime.LockOSThread() }
-
-// Exit codes of every command (the server adds 3 and 4, and a crash ends by SIGABRT).
-const (
-	exitFailed = 1
-	exitUsage  = 2
-)
-
-// exitError carries the exit code of a failure.
-type exitError struct {
-	code int
-	err  error
-}
-
-func (e *exitError) Error() string { return e.err.Error() }
-func (e *exitError) Unwrap() error { return e.err }
-
-// usagef reports a command line that cannot be understood.
-func usagef(format string, args ...any) error {
-	return &exitError{code: exitUsage, err: fmt.Errorf(format, args...)}
-}
 
 func main() {
 	crash.SetExit()
@@ -53,13 +43,13 @@ func main() {
 	if err == nil {
 		return
 	}
-	code := exitFailed
-	var e *exitError
+	code := usage.ExitFailed
+	var e *usage.ExitError
 	if errors.As(err, &e) {
-		code = e.code
+		code = e.Code
 	}
 	if err.Error() != "" {
-		fmt.Fprintln(os.Stderr, "strandline:", explain(err))
+		fmt.Fprintln(os.Stderr, "strandline:", client.Explain(err))
 	}
 	os.Exit(code)
 }
@@ -86,7 +76,7 @@ const rootExample = `  strandline server
   source <(strandline completion bash)`
 
 func newRoot() *cobra.Command {
-	root := parentOf(&cobra.Command{
+	root := usage.ParentOf(&cobra.Command{
 		Use:           "strandline",
 		Short:         "A Kafka-protocol log service with a tier on object storage",
 		Example:       rootExample,
@@ -98,56 +88,16 @@ func newRoot() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		hint := ""
 		if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
-			hint = unknownFlag(cmd, unknown.GetSpecifiedName())
+			hint = usage.UnknownFlag(cmd, unknown.GetSpecifiedName())
 		}
-		return usagef("%w%s; `%s --help` lists the flags", sentence(err), hint, cmd.CommandPath())
+		return usage.Errorf("%w%s; `%s --help` lists the flags", usage.FlagError(err), hint, cmd.CommandPath())
 	})
-	c := &clientFlags{}
-	root.AddCommand(newServer(), newVersion(), newTopic(c), newProduce(c), newConsume(c), newGroup(c), newTxn(c), newTier(c), newCluster(c), newHealth(), newSegment(), newDocs())
-	useDecimals(root)
+	c := &client.Flags{Version: version}
+	root.AddCommand(server.Command(version, commit), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
+	usage.UseDecimals(root)
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {
-		parentOf(completion).Short = "Print the completion script for bash, zsh, fish or powershell"
+		usage.ParentOf(completion).Short = "Print the completion script for bash, zsh, fish or powershell"
 	}
 	return root
-}
-
-// sentence replaces a flag's parse error with the form that the flag expects.
-func sentence(err error) error {
-	var bad *pflag.InvalidValueError
-	if !errors.As(err, &bad) {
-		return err
-	}
-	flag := bad.GetFlag()
-	want := ""
-	switch kind := flag.Value.Type(); kind {
-	case "duration":
-		want = "a time with its unit, as in 30s"
-	case "int64Slice":
-		want = "whole numbers separated by commas"
-	case "bool":
-		want = "true or false"
-	case "int16", "int32", "int64", "int":
-		want = "a whole number"
-		if errors.Is(err, strconv.ErrRange) {
-			bits := map[string]int{"int16": 16, "int32": 32}[kind]
-			if bits == 0 {
-				bits = 64
-			}
-			want = fmt.Sprintf("%s of at most %d", want, int64(1)<<(bits-1)-1)
-		}
-	default:
-		return err
-	}
-	return fmt.Errorf("--%s %s: want %s", flag.Name, bad.GetValue(), want)
-}
-
-// exactArgs is cobra.ExactArgs with our exit code and a sentence.
-func exactArgs(n int, what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != n {
-			return usagef("want %s, as in `%s`; got %s", what, cmd.UseLine(), counted(int64(len(args)), "argument"))
-		}
-		return nil
-	}
 }

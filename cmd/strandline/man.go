@@ -8,11 +8,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
+
+	"strandline/cmd/strandline/usage"
 )
 
 func newMan() *cobra.Command {
 	return &cobra.Command{
-		Use: "man DIR", Short: "Write a man page for each command", Args: exactArgs(1, "a folder"),
+		Use: "man DIR", Short: "Write a man page for each command", Args: usage.ExactArgs(1, "a folder"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

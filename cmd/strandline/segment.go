@@ -11,11 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"strandline/broker/segment"
+	"strandline/cmd/strandline/usage"
 	"strandline/metadata/disk"
 )
 
 func newSegment() *cobra.Command {
-	cmd := parentOf(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory"})
+	cmd := usage.ParentOf(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory"})
 	var deep bool
 	var output string
 	dump := &cobra.Command{
@@ -23,13 +24,13 @@ func newSegment() *cobra.Command {
 		Short: "Print log, index, snapshot and checkpoint files of Strandline or Apache Kafka",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("want at least one file, as in `%s`", cmd.UseLine())
+				return usage.Errorf("want at least one file, as in `%s`", cmd.UseLine())
 			}
 			return nil
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
 			if output != "text" && output != "json" {
-				return usagef("-o %s: want text or json", output)
+				return usage.Errorf("-o %s: want text or json", output)
 			}
 			var errs []error
 			for _, name := range args {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strandline/cmd/serve"
+	"strandline/cmd/strandline/usage"
 )
 
 // devVersion is the version of a build that has no release tag.
@@ -53,7 +54,7 @@ func newVersion() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version and the formats that this binary reads and writes",
-		Args:  exactArgs(0, "no argument"),
+		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(*cobra.Command, []string) error {
 			switch output {
 			case "text":
@@ -64,7 +65,7 @@ func newVersion() *cobra.Command {
 					"version": version, "commit": commit, "go": runtime.Version(), "formats": serve.Formats(),
 				})
 			}
-			return usagef("-o %s: want text or json", output)
+			return usage.Errorf("-o %s: want text or json", output)
 		},
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")

@@ -98,6 +98,25 @@ var table = map[string][]string{
 		"metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
 		"tiering/remotelog", "tiering/sweep",
 	},
+
+	"cmd/strandline/output":   {"cmd/report", "cmd/units", "tiering/compaction"},
+	"cmd/strandline/progress": {"cmd/strandline/output"},
+	"cmd/strandline/usage":    {"cmd/strandline/output"},
+	"cmd/strandline/client":   {"cmd/strandline/output", "cmd/strandline/usage", "cmd/configfile", "cmd/report", "broker/api", "metadata/peer"},
+	"cmd/strandline/server":   append([]string{"cmd/serve", "metadata/background"}, family...),
+	"cmd/strandline/topic":    append([]string{"metadata/placement"}, family...),
+	"cmd/strandline/group":    family,
+	"cmd/strandline/txn":      family,
+	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/billing", "tiering/move", "tiering/objstore"}, family...),
+	"cmd/strandline/cluster":  append([]string{"broker/api"}, family...),
+	"cmd/strandline/produce":  family,
+	"cmd/strandline/consume":  family,
+}
+
+// family is what every family of commands may import.
+var family = []string{
+	"cmd/strandline/client", "cmd/strandline/output", "cmd/strandline/progress", "cmd/strandline/usage",
+	"cmd/configfile", "cmd/report", "cmd/units",
 }
 
 var archive = []string{
@@ -177,6 +196,9 @@ func row(pkg string) string {
 }
 
 func free(pkg string) bool {
+	if strings.HasPrefix(pkg, "cmd/strandline/") {
+		return false
+	}
 	return pkg == "cmd" || strings.HasPrefix(pkg, "cmd/") || strings.HasPrefix(pkg, "integration/")
 }
 

@@ -1,0 +1,85 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ExplainedError marks an error whose text already names the remedy. Explain leaves
+// it unchanged.
+type ExplainedError struct{ Err error }
+
+func (e *ExplainedError) Error() string { return e.Err.Error() }
+
+func (e *ExplainedError) Unwrap() error { return e.Err }
+
+// Explain returns the message for an error: the Kafka error name and a sentence.
+func Explain(err error) string {
+	if said := (*ExplainedError)(nil); errors.As(err, &said) {
+		return err.Error()
+	}
+	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
+		return fmt.Sprintf("no address is known for host %q: -b wants host:port", dns.Name)
+	}
+	var k *kerr.Error
+	if errors.As(err, &k) {
+		// The text names the error once, however it was wrapped.
+		text := err.Error()
+		if text == k.Error() || text == "" {
+			return fmt.Sprintf("%s: %s", k.Message, strings.TrimSuffix(k.Description, ".")+".")
+		}
+		if !strings.Contains(text, k.Message) {
+			return fmt.Sprintf("%s: %s", k.Message, text)
+		}
+		return text
+	}
+	var op *net.OpError
+	if errors.As(err, &op) && op.Op == "dial" {
+		return fmt.Sprintf("no broker answers at %v: %v; is it running? `strandline server` starts one, -b names another", op.Addr, op.Err)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "timed out (--timeout raises the limit): " + err.Error()
+	}
+	if errors.Is(err, context.Canceled) {
+		return "interrupted"
+	}
+	return err.Error()
+}
+
+// Answered returns the error for a code and message of a response, or nil.
+func Answered(code int16, message *string) error {
+	if code == 0 || message == nil || *message == "" {
+		return kerr.ErrorForCode(code)
+	}
+	return &KafkaError{Kafka: kerr.TypedErrorForCode(code), Sentence: *message}
+}
+
+// KafkaError is a Kafka error with a more specific description.
+type KafkaError struct {
+	Kafka    *kerr.Error
+	Sentence string
+	// OtherType is set if the group exists but is a share or streams group.
+	OtherType bool
+}
+
+func (e *KafkaError) Error() string { return e.Kafka.Message + ": " + e.Sentence }
+
+func (e *KafkaError) Unwrap() error { return e.Kafka }
+
+func KafkaErrorf(kafka *kerr.Error, format string, args ...any) error {
+	return &KafkaError{Kafka: kafka, Sentence: fmt.Sprintf(format, args...)}
+}
+
+// OfOneBroker returns the first error of a request that went to several brokers.
+func OfOneBroker(err error) error {
+	if several := (*kadm.ShardErrors)(nil); errors.As(err, &several) && len(several.Errs) > 0 {
+		return several.Errs[0].Err
+	}
+	return err
+}

@@ -1,0 +1,194 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// failoverMax is how long a command waits for a cluster to replace a broker.
+	failoverMax = 15 * time.Second
+	RetryPause  = 200 * time.Millisecond
+	// firstDialMax is how long one of several brokers may take at first. Each miss
+	// adds a third, up to dialMax, so a slow link works too.
+	firstDialMax = 1500 * time.Millisecond
+)
+
+// brokerBook remembers across a command's connections which brokers exist and which
+// of them have not answered.
+type brokerBook struct {
+	mu     sync.Mutex
+	listed []string
+	misses map[string]int
+	latest map[string]error // the result of the latest attempt to connect
+}
+
+func (b *brokerBook) learn(brokers []kmsg.MetadataResponseBroker) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, broker := range brokers {
+		if address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port))); !slices.Contains(b.listed, address) {
+			b.listed = append(b.listed, address)
+		}
+	}
+}
+
+// several reports whether the cluster has listed more than one broker.
+func (b *brokerBook) several() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.listed) > 1
+}
+
+func (b *brokerBook) missed(address string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.misses == nil {
+		b.misses = map[string]int{}
+	}
+	b.misses[address]++
+}
+
+func (b *brokerBook) dialed(address string, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.latest == nil {
+		b.latest = map[string]error{}
+	}
+	b.latest[address] = err
+}
+
+// stillDown returns the error of a listed broker that did not answer when last tried.
+// A timeout is blamed on that broker rather than on the bootstrap servers.
+func (b *brokerBook) stillDown() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, address := range b.listed {
+		if err := b.latest[address]; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *brokerBook) dialLimit(address string) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.listed) == 0 {
+		return dialMax // firstContact does not wait for it
+	}
+	return min(firstDialMax+time.Duration(b.misses[address])*firstDialMax/3, dialMax)
+}
+
+// seeds returns the given addresses and those of a cluster, the most reliable first.
+func (b *brokerBook) seeds(given []string) []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	seeds := slices.Clone(given)
+	for _, address := range b.listed {
+		if len(b.listed) > 1 && !slices.Contains(seeds, address) {
+			seeds = append(seeds, address)
+		}
+	}
+	slices.SortStableFunc(seeds, func(x, y string) int { return b.misses[withPort(x)] - b.misses[withPort(y)] })
+	return seeds
+}
+
+// HasAlternatives reports whether a broker has answered and is not the only one known.
+func (c *Flags) HasAlternatives() bool {
+	return c.brokers.several() || len(c.Seeds) > 1 && c.cluster.id() != ""
+}
+
+// FailingOver reports whether err may pass once another broker has taken over.
+func (c *Flags) FailingOver(err error) bool {
+	if err == nil || !c.HasAlternatives() || errors.As(err, new(*ExplainedError)) {
+		return false
+	}
+	err = OfOneBroker(err)
+	// The client library does not export its error for a broker that has left the list.
+	return ConnectionLost(err) || strings.HasSuffix(err.Error(), "unknown broker") || slices.ContainsFunc([]error{
+		kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.OffsetNotAvailable, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch,
+		kerr.NotController, kerr.BrokerNotAvailable, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator,
+	}, func(passing error) bool { return errors.Is(err, passing) })
+}
+
+func ConnectionLost(err error) bool {
+	return errors.As(err, new(*net.OpError)) || errors.As(err, new(*kgo.ErrFirstReadEOF)) || kgo.IsRetryableBrokerErr(err)
+}
+
+// WithConn runs do within --timeout. During a failover it runs do again, with a new
+// client that has no stale leaders or coordinators.
+func (c *Flags) WithConn(ctx context.Context, do func(context.Context, *Connection) error) error {
+	defer c.NoteIfSlow("an answer from " + c.Bootstrap)()
+	for began := time.Now(); ; {
+		last := time.Since(began) > failoverMax
+		err := c.attempt(ctx, began.Add(c.Timeout), do)
+		if !c.FailingOver(err) {
+			return err
+		}
+		if last || time.Since(began)+RetryPause > c.Timeout || !Pause(ctx, RetryPause) {
+			if dial, ok := errors.AsType[*net.OpError](OfOneBroker(err)); ok {
+				return &ExplainedError{Err: fmt.Errorf("%s: the broker at %v does not answer (%w), and no other has taken over; see `strandline cluster status`",
+					kerr.BrokerNotAvailable.Message, dial.Addr, dial.Err)}
+			}
+			return err
+		}
+	}
+}
+
+// firstContact finds one of several bootstrap servers that answers, and puts it
+// first. For some requests, the client library tries only the first.
+func (conn *Connection) firstContact(ctx context.Context) error {
+	c := conn.Flags
+	if len(c.Seeds) == 1 || c.cluster.id() != "" {
+		return nil
+	}
+	ctx, found := context.WithCancel(ctx)
+	defer found()
+	var dialing sync.WaitGroup
+	for _, address := range c.Seeds {
+		if ctx.Err() != nil {
+			break
+		}
+		turn, next := context.WithTimeout(ctx, hedgeDelay)
+		dialing.Go(func() {
+			defer next()
+			if socket, err := conn.dial(ctx, "tcp", withPort(address)); err == nil {
+				_ = socket.Close()
+				found()
+			}
+		})
+		<-turn.Done()
+	}
+	dialing.Wait()
+	return conn.UpdateSeedBrokers(c.brokers.seeds(c.Seeds)...)
+}
+
+// withPort adds Kafka's default port to an address that has none.
+func withPort(address string) string {
+	if _, _, err := net.SplitHostPort(address); err != nil {
+		return net.JoinHostPort(strings.Trim(address, "[]"), "9092")
+	}
+	return address
+}
+
+// Pause waits for d, and returns false if ctx ends first.
+func Pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

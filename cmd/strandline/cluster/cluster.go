@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+func Command(c *client.Flags) *cobra.Command {
+	cmd := usage.ParentOf(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders and change its members"})
+	c.AddTo(cmd)
+	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newAddVoter(c), newRemoveVoter(c), newForget(c))
+	return cmd
+}
+
+func newClusterStatus(c *client.Flags) *cobra.Command {
+	var check bool
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show the nodes, the controller and the partitions that need attention", Args: usage.ExactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			status, err := clusterStatus(cmd.Context(), c)
+			switch {
+			case err != nil:
+			case c.JSON():
+				err = output.PrintJSON([]*report.Cluster{status})
+			default:
+				err = printCluster(c, os.Stdout, status)
+			}
+			if err == nil && check {
+				err = unhealthy(status)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full and every replica is in sync")
+	return cmd
+}
+
+// unhealthy returns the first reason not to stop a node now, or nil. The note of an
+// active node is no reason: it may be momentary, as after a topic is created.
+func unhealthy(s *report.Cluster) error {
+	if !s.Quorum {
+		return errors.New("not healthy: there is no quorum")
+	}
+	for _, n := range s.Nodes {
+		if n.State != report.Active {
+			return fmt.Errorf("not healthy: node %d is %s", n.ID, n.State)
+		}
+		if n.VoteLost {
+			return fmt.Errorf("not healthy: node %d cannot vote yet", n.ID)
+		}
+		if len(n.Unreached) > 0 {
+			return fmt.Errorf("not healthy: node %d: %s", n.ID, report.BrokenLinks(n.Unreached))
+		}
+	}
+	if len(s.MissingVoters) > 0 {
+		return errors.New("not healthy: " + missingVoters(s))
+	}
+	if len(s.Partitions) > 0 {
+		return fmt.Errorf("not healthy: %s not in sync or moving", output.Counted(int64(len(s.Partitions)), "partition"))
+	}
+	if note := output.FullDisk(s); note != "" {
+		return errors.New("not healthy: " + note)
+	}
+	return nil
+}
+
+func clusterStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error) {
+	get := c.GetPage
+	if c.Admin != "" {
+		get = c.GetFromAdmin
+	}
+	return statusFrom(ctx, c, get)
+}
+
+func statusFrom(ctx context.Context, c *client.Flags, get func(context.Context, string, any) error) (*report.Cluster, error) {
+	var status report.Cluster
+	switch err := get(ctx, report.ClusterPath, &status); {
+	case errors.Is(err, client.ErrNoPage):
+		return nil, fmt.Errorf("%s has no cluster status: it is an older Strandline or another kind of broker", c.Bootstrap)
+	case err != nil:
+		return nil, err
+	}
+	return &status, nil
+}
+
+// confirmedStatus is clusterStatus for commands that change the cluster.
+func confirmedStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error) {
+	// The change goes to the bootstrap server, so the status has to come from there.
+	s, err := statusFrom(ctx, c, c.GetPage)
+	if err == nil && !s.Quorum {
+		err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "nothing was changed: " + noQuorum(s)}
+	}
+	return s, err
+}

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/report"
+	"strandline/metadata/cluster"
+)
+
+func TestTheLongestCopyIsChosen(t *testing.T) {
+	for name, c := range map[string]struct {
+		logs [][2]int // last epoch and end offset, on brokers 0, 1 and so on
+		want cluster.BrokerID
+	}{
+		"epoch before offset":  {[][2]int{{3, 90}, {4, 50}}, 1},
+		"offset within epoch":  {[][2]int{{4, 50}, {4, 51}, {4, 49}}, 1},
+		"a tie":                {[][2]int{{4, 50}, {4, 50}}, 0},
+		"a replaced disk":      {[][2]int{{-1, 0}, {0, 1}}, 1},
+		"emptied by retention": {[][2]int{{2, 40}, {-1, 70}}, 1},
+	} {
+		var p report.Partition
+		for id, log := range c.logs {
+			p.Copies = append(p.Copies, report.Copy{Broker: cluster.BrokerID(id), LastEpoch: cluster.LeaderEpoch(log[0]), EndOffset: cluster.Offset(log[1])})
+		}
+		e, err := chooseLeader(p, nil)
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, e.Leader, name)
+	}
+}
+
+func TestEverySilentReplicaHasToBeGivenUp(t *testing.T) {
+	p := report.Partition{Topic: "t", RemoteEndOffset: 9, Copies: []report.Copy{{Broker: 1, Error: "down"}, {Broker: 2, Error: "down"}, {Broker: 3, EndOffset: 5}}}
+	_, err := chooseLeader(p, []int32{1})
+	require.ErrorContains(t, err, "--without 2")
+	require.Equal(t, "cluster elect --all --without 1,2", electArgs([]report.Partition{p, p}))
+	e, err := chooseLeader(p, []int32{1, 2})
+	require.NoError(t, err)
+	require.EqualValues(t, 9, e.LostFrom, "the tier keeps its part")
+
+	p.Copies = p.Copies[:2]
+	_, err = chooseLeader(p, []int32{1, 2})
+	require.ErrorContains(t, err, "no replica can lead")
+	require.Empty(t, electArgs([]report.Partition{p}))
+}

@@ -1,0 +1,147 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/cluster"
+)
+
+func newAddVoter(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "add-voter ID@HOST:PORT", Short: "Make a running observer a voter of the metadata quorum", Args: usage.ExactArgs(1, "a node and its controller listener"),
+		RunE: func(cmd *cobra.Command, args []string) error { return addVoter(cmd.Context(), c, args[0]) },
+	}
+}
+
+func newRemoveVoter(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "remove-voter ID", Short: "Make a voter an observer; its broker is not affected", Args: usage.ExactArgs(1, "one node id"),
+		RunE: func(cmd *cobra.Command, args []string) error { return removeVoter(cmd.Context(), c, args[0]) },
+	}
+}
+
+func newForget(c *client.Flags) *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use: "forget ID", Short: "Remove a node that will not return", Args: usage.ExactArgs(1, "one node id"),
+		RunE: func(cmd *cobra.Command, args []string) error { return forget(cmd.Context(), c, args[0], force) },
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "forget it although partitions still have replicas on it")
+	return cmd
+}
+
+// member is a node that a command is about.
+type member struct {
+	report.Node
+	status    *report.Cluster
+	directory cluster.UUID
+}
+
+// findMember looks a node up. missing is the error's name if there is none.
+func findMember(ctx context.Context, c *client.Flags, number string, missing *kerr.Error) (m member, err error) {
+	id, err := strconv.ParseUint(number, 10, 31)
+	if err != nil {
+		return m, usage.Errorf("%s: want a node id, as in 3", output.ShellWord(number))
+	}
+	if m.status, err = confirmedStatus(ctx, c); err != nil {
+		return m, err
+	}
+	i := slices.IndexFunc(m.status.Nodes, func(n report.Node) bool { return n.ID == cluster.BrokerID(id) })
+	if i < 0 {
+		return m, &client.KafkaError{Kafka: missing, Sentence: fmt.Sprintf("the cluster has no node %d; a node joins when it is started, and `strandline cluster status` lists those that have", id)}
+	}
+	if m.Node = m.status.Nodes[i]; m.Directory != "" {
+		m.directory, err = cluster.ParseUUID(m.Directory)
+	}
+	return m, err
+}
+
+func addVoter(ctx context.Context, c *client.Flags, voter string) error {
+	number, address, _ := strings.Cut(voter, "@")
+	host, portText, splitErr := net.SplitHostPort(address)
+	port, portErr := strconv.ParseUint(portText, 10, 16)
+	if cmp.Or(splitErr, portErr) != nil || host == "" || port == 0 {
+		return usage.Errorf("%s: want ID@HOST:PORT with the node's controller listener, as in 4@10.0.0.4:9093", output.ShellWord(voter))
+	}
+	m, err := findMember(ctx, c, number, kerr.BrokerIDNotRegistered)
+	if err != nil {
+		return err
+	}
+	if !m.Answers && !m.Voter {
+		return &client.KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: fmt.Sprintf("node %d does not answer (%s); start it first", m.ID, m.Note)}
+	}
+	req := kmsg.NewPtrAddRaftVoterRequest()
+	req.ClusterID, req.TimeoutMillis, req.VoterID, req.VoterDirectoryID = &m.status.ClusterID, c.TimeoutMillis(), int32(m.ID), m.directory
+	req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: host, Port: uint16(port)}}
+	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		resp, err := req.RequestWith(ctx, conn)
+		if err == nil {
+			err = client.Answered(resp.ErrorCode, resp.ErrorMessage)
+		}
+		if err != nil {
+			return err
+		}
+		return c.Print(map[string]any{"node": m.ID, "voter": true}, fmt.Sprintf("node %d is a voter", m.ID))
+	})
+}
+
+func removeVoter(ctx context.Context, c *client.Flags, number string) error {
+	m, err := findMember(ctx, c, number, kerr.VoterNotFound)
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrRemoveRaftVoterRequest()
+	req.ClusterID, req.VoterID, req.VoterDirectoryID = &m.status.ClusterID, int32(m.ID), m.directory
+	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		resp, err := req.RequestWith(ctx, conn)
+		if err == nil {
+			err = client.Answered(resp.ErrorCode, resp.ErrorMessage)
+		}
+		if err != nil {
+			return err
+		}
+		return c.Print(map[string]any{"node": m.ID, "voter": false}, fmt.Sprintf("node %d is no longer a voter", m.ID))
+	})
+}
+
+func forget(ctx context.Context, c *client.Flags, number string, force bool) error {
+	m, err := findMember(ctx, c, number, kerr.BrokerIDNotRegistered)
+	refuse := func(format string, args ...any) error {
+		return &client.KafkaError{Kafka: kerr.InvalidRequest, Sentence: fmt.Sprintf(format, args...)}
+	}
+	switch {
+	case err != nil:
+		return err
+	case m.Answers:
+		return refuse("node %d is running; stop it first", m.ID)
+	case m.Voter:
+		return refuse("node %d is a voter; run `%s` first", m.ID, c.Command("cluster remove-voter "+number))
+	case m.Replicas > 0 && !force:
+		return refuse("node %d still has %s; start a new machine under its node.id, or move them with kafka-reassign-partitions. With --force their partitions stay a replica short",
+			m.ID, output.Counted(int64(m.Replicas), "replica"))
+	}
+	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		resp, err := (&kmsg.UnregisterBrokerRequest{BrokerID: int32(m.ID)}).RequestWith(ctx, conn)
+		if err == nil {
+			err = client.Answered(resp.ErrorCode, resp.ErrorMessage)
+		}
+		if err != nil {
+			return err
+		}
+		return c.Print(map[string]any{"node": m.ID, "forgotten": true}, fmt.Sprintf("forgot node %d", m.ID))
+	})
+}

@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/metadata/cluster"
+)
+
+// listedMax bounds the partitions with a leader that the text lists.
+const listedMax = 20
+
+// listedInternalMax bounds the listed partitions of internal topics that still accept
+// writes. One stopped broker affects dozens of them alike.
+const listedInternalMax = 3
+
+func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	fmt.Fprintf(w, "cluster\t%s\n", s.ClusterID)
+	if s.Quorum {
+		fmt.Fprintf(w, "controller\t%d\nquorum\t%s\n", s.Controller, votersText(s))
+	} else {
+		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n", noQuorum(s), s.ReportedBy)
+	}
+	if len(s.MissingVoters) > 0 {
+		fmt.Fprintf(w, "\t%s\n", missingVoters(s))
+	}
+	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n", s.UnderReplicated, s.UnderMinISR, s.Offline, s.Moving)
+	printNodes(w, s)
+	var offline, led []report.Partition
+	for _, p := range s.Partitions {
+		if p.Offline() {
+			offline = append(offline, p)
+		} else {
+			led = append(led, p)
+		}
+	}
+	printDegraded(w, led)
+	if len(offline) > 0 {
+		printCopies(w, offline)
+		fmt.Fprintln(w, "\nAn offline partition recovers by itself when a replica that was in sync returns with its disk.")
+		if args := electArgs(offline); args != "" {
+			fmt.Fprintf(w, "If none will, elect the longest survivor. Records beyond its end offset are then lost:\n  %s\n", c.Command(args))
+		}
+	}
+	return w.Flush()
+}
+
+func votersText(s *report.Cluster) string {
+	voters, answering := 0, 0
+	for _, n := range s.Nodes {
+		if n.Voter {
+			voters++
+		}
+		if n.Voter && n.Answers && !n.VoteLost {
+			answering++
+		}
+	}
+	return fmt.Sprintf("%d of %s reachable, %d needed", answering, output.Counted(int64(voters), "voter"), voters/2+1)
+}
+
+func missingVoters(s *report.Cluster) string {
+	return fmt.Sprintf("voters that have not joined the quorum: %s; start them and read their logs, or correct controller.quorum.voters on node %d",
+		output.IDList(s.MissingVoters), s.ReportedBy)
+}
+
+func noQuorum(s *report.Cluster) string {
+	for _, n := range s.Nodes {
+		if n.Voter && n.State == report.Hung {
+			return fmt.Sprintf("no quorum: node %d reaches no controller (%s), and a disk of voter %d hangs; check the volumes", s.ReportedBy, votersText(s), n.ID)
+		}
+	}
+	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.Voter && (!n.Answers || n.VoteLost) }) {
+		return fmt.Sprintf("no quorum: node %d reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", s.ReportedBy, votersText(s))
+	}
+	return fmt.Sprintf("no quorum: node %d reaches no controller (%s); start the missing voters or mend the network", s.ReportedBy, votersText(s))
+}
+
+func printNodes(w io.Writer, s *report.Cluster) {
+	notes := ""
+	fmt.Fprintln(w, "\nnode\troles\tquorum\tstate\track\thost\treplicas\tleaders\tadmin\tversion")
+	for _, n := range s.Nodes {
+		seat := "observer"
+		if n.Voter {
+			seat = "voter"
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")), seat, n.State,
+			output.OrDash(output.Shown(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
+		if n.Note != "" {
+			notes += fmt.Sprintf("node %d: %s\n", n.ID, output.Shown(n.Note))
+		}
+	}
+	if notes != "" {
+		fmt.Fprint(w, "\n", notes)
+	}
+}
+
+// printDegraded lists partitions that have a leader, the most urgent first.
+func printDegraded(w io.Writer, partitions []report.Partition) {
+	if len(partitions) == 0 {
+		return
+	}
+	rank := func(p report.Partition) (n int) {
+		if !p.UnderMinISR {
+			n += 2
+		}
+		if cluster.InternalTopic(p.Topic) {
+			n++
+		}
+		return n
+	}
+	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return rank(a) - rank(b) })
+	listed := min(len(partitions), listedMax)
+	if i := slices.IndexFunc(partitions, func(p report.Partition) bool { return cluster.InternalTopic(p.Topic) && !p.UnderMinISR }); i >= 0 {
+		listed = min(listed, i+listedInternalMax)
+	}
+	fmt.Fprintln(w, "\ntopic\tpartition\tleader\treplicas\tin sync\tstate")
+	for _, p := range partitions[:listed] {
+		var states []string
+		switch {
+		case p.UnderMinISR:
+			states = append(states, fmt.Sprintf("below min ISR of %d, refuses acks=all", p.MinISR))
+		case p.UnderReplicated:
+			states = append(states, "under-replicated")
+		}
+		if p.Moving() {
+			states = append(states, fmt.Sprintf("moving (adding %s, removing %s)", output.IDList(p.Adding), output.IDList(p.Removing)))
+		}
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, output.IDList(p.Replicas), output.IDList(p.ISR), strings.Join(states, "; "))
+	}
+	if more := len(partitions) - listed; more > 0 {
+		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
+	}
+}
+
+// printCopies shows what each broker has of offline partitions.
+func printCopies(w io.Writer, offline []report.Partition) {
+	fmt.Fprintln(w, "\noffline partition\tbroker\tlast epoch\tend offset\tnote")
+	for _, p := range offline {
+		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+		best, _ := p.Longest()
+		for _, c := range p.Copies {
+			note := output.Shown(c.Error)
+			if best != nil && best.Broker == c.Broker {
+				note = "longest"
+			}
+			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.UnlessNegative(int64(c.LastEpoch)), output.UnlessNegative(int64(c.EndOffset)), note)
+		}
+		if len(p.Copies) == 0 {
+			fmt.Fprintf(w, "%s\t%s\t-\t-\tnot registered; start a node under this id\n", name, output.IDList(p.Replicas))
+		}
+		if p.RemoteEndOffset > 0 {
+			fmt.Fprintf(w, "%s\ttier\t-\t%d\tkept in any case\n", name, p.RemoteEndOffset)
+		}
+	}
+}

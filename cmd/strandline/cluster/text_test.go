@@ -1,0 +1,43 @@
+package cluster
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/report"
+)
+
+func TestStatusListsFewInternalPartitions(t *testing.T) {
+	var out strings.Builder
+	printDegraded(&out, slices.Concat(
+		slices.Repeat([]report.Partition{{Topic: "__consumer_offsets", UnderReplicated: true}}, 45),
+		slices.Repeat([]report.Partition{{Topic: "__consumer_offsets", UnderMinISR: true}}, 5),
+		slices.Repeat([]report.Partition{{Topic: "orders", UnderReplicated: true}}, 6),
+	))
+	require.Equal(t, 5, strings.Count(out.String(), "below min ISR"))
+	require.Equal(t, 6, strings.Count(out.String(), "orders"))
+	require.Equal(t, 5+listedInternalMax, strings.Count(out.String(), "__consumer_offsets"))
+	require.Contains(t, out.String(), "and 42 more")
+}
+
+func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
+	const phrase = "log directory /a is full, writes are refused: no space"
+	for fields, want := range map[string]string{
+		`"full":["any words","more"],"note":"other"`: "not healthy: node 2: any words; more",
+		`"full":[],"note":"` + phrase + `"`:          "",
+		`"note":"` + phrase + `"`:                    "not healthy: node 2: " + phrase, // a release without the field
+		`"note":"a replica is being opened"`:         "",
+	} {
+		var status report.Cluster
+		require.NoError(t, json.Unmarshal([]byte(`{"quorum":true,"nodes":[{"id":2,"state":"active",`+fields+`}]}`), &status))
+		if err := unhealthy(&status); want == "" {
+			require.NoError(t, err, fields)
+		} else {
+			require.EqualError(t, err, want)
+		}
+	}
+}

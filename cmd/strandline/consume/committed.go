@@ -1,0 +1,86 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+)
+
+// trimAborted moves each span's end before any aborted records that it ends with. Their
+// marker can lie behind an open transaction. The client library skips them silently, so
+// a bounded read would never see its end.
+func (f *consumeFlags) trimAborted(ctx context.Context, topic string, spans map[int32]span) error {
+	if f.isolation != client.ReadCommitted || !f.exitAtEnd && f.last == 0 {
+		return nil
+	}
+	return f.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		topics, topicErr := conn.Admin().ListTopicsWithInternal(ctx, topic)
+		watermarks, err := conn.Admin().ListEndOffsets(ctx, topic)
+		if err := cmp.Or(topicErr, err); err != nil {
+			return err
+		}
+		var held []int32
+		for p, s := range spans {
+			if s.end == watermarks[topic][p].Offset {
+				continue // no transaction is open
+			}
+			held = append(held, p)
+			if s.end, err = visibleEnd(ctx, conn, topics[topic], p, s); err != nil {
+				return client.TopicError(topic, err)
+			}
+			spans[p] = s
+		}
+		if len(held) > 0 && f.exitAtEnd {
+			f.Notef("note: an open transaction holds back later records in %s of %s; see `strandline topic describe %[2]s`", output.Counted(int64(len(held)), "partition"), topic)
+		}
+		return nil
+	})
+}
+
+// visibleEnd returns the offset after the span's last marker or committed record. It
+// reads growing windows backwards.
+func visibleEnd(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, s span) (int64, error) {
+	for size := int64(1); s.from < s.end; size *= 4 {
+		from := max(s.from, s.end-size)
+		end := from
+		for at := from; at < s.end; {
+			fetched, next := fetchOnce(ctx, conn, t, partition, at, client.ReadCommitted)
+			if at = next; fetched.Err != nil {
+				return 0, fetched.Err
+			}
+			for _, r := range fetched.Records {
+				if r.Offset < s.end {
+					end = r.Offset + 1
+				}
+			}
+		}
+		if s.end = end; end > from {
+			break
+		}
+	}
+	return s.end, nil
+}
+
+// fetchOnce sends one Fetch, and also returns the offset for the next one.
+func fetchOnce(ctx context.Context, conn *client.Connection, t kadm.TopicDetail, partition int32, offset int64, isolation string) (kgo.FetchPartition, int64) {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
+	req := kmsg.NewFetchRequest()
+	req.MinBytes, req.MaxWaitMillis = 1, 500
+	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: offset, Topic: t.Topic, Partition: partition}
+	if isolation == client.ReadCommitted {
+		req.IsolationLevel, opts.IsolationLevel = 1, kgo.ReadCommitted()
+	}
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	resp, err := req.RequestWith(ctx, conn.Broker(int(t.Partitions[partition].Leader)))
+	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return kgo.FetchPartition{Err: cmp.Or(err, client.ErrNoAnswer)}, offset
+	}
+	return kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+}

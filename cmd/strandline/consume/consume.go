@@ -1,0 +1,325 @@
+package consume
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/usage"
+)
+
+const consumeHelp = `Print the value of each record of a topic on its own line, then wait for more.
+The command fails if the broker does not answer for --timeout.
+
+  strandline consume orders --exit-at-end
+  strandline consume orders --last 10 --headers --key-separator '\t'
+  strandline consume orders --offset end --format '%p:%o %k=%v\n'
+
+--format takes \n, \t and these fields:
+  %v  value     %t  topic       %d               timestamp in milliseconds
+  %k  key       %p  partition   %d{go#RFC3339#}  timestamp as a date, in UTC
+  %h  headers   %o  offset      %h{%k:%v }       headers in your own layout
+  %V  value size                %v{hex}          value in hex; also base64
+
+With --group, the command joins a consumer group (classic protocol,
+cooperative-sticky). It starts at the group's committed offsets, or at --offset
+if there are none. It commits records after printing them, so each record is
+printed at least once. --exit-at-end then waits until the whole group has read
+the records that existed at the start.`
+
+type consumeFlags struct {
+	*client.Flags
+	partition         int32
+	offset            string
+	count, last       int64
+	exitAtEnd, follow bool
+	group, isolation  string
+
+	keySeparator, nullMarker, format string
+	headers                          bool
+
+	from      client.Position      // parsed from offset
+	formatter *kgo.RecordFormatter // parsed from format
+}
+
+func Command(c *client.Flags) *cobra.Command {
+	f := &consumeFlags{Flags: c}
+	cmd := &cobra.Command{
+		Use:   "consume TOPIC",
+		Short: "Print the records of a topic",
+		Long:  consumeHelp,
+		Args:  usage.ExactArgs(1, "one topic name"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.parse(cmd.Flags().Changed); err != nil {
+				return err
+			}
+			if f.group != "" {
+				return f.runGroup(cmd.Context(), args[0])
+			}
+			return f.run(cmd.Context(), args[0])
+		},
+	}
+	c.AddTo(cmd)
+	fl := cmd.Flags()
+	fl.Int32Var(&f.partition, "partition", -1, "read only this partition (-1: all)")
+	fl.StringVar(&f.offset, "offset", "earliest", "start at "+client.PositionHelp)
+	fl.Int64Var(&f.count, "count", 0, "stop after this many records (0: no limit)")
+	fl.Int64Var(&f.last, "last", 0, "print the newest `N` records of the topic, or of --partition, and stop")
+	fl.BoolVar(&f.follow, "follow", false, "with --last, keep waiting for new records")
+	fl.BoolVar(&f.exitAtEnd, "exit-at-end", false, "stop after the records that existed at the start")
+	fl.StringVar(&f.group, "group", "", "read as a member of this consumer group and commit the printed records")
+	fl.StringVar(&f.keySeparator, "key-separator", "", `print the key and this text before the value ('\t' is a tab)`)
+	fl.StringVar(&f.nullMarker, "null-marker", "", "print this text for a null key or value")
+	fl.BoolVar(&f.headers, "headers", false, "start each line with the headers, as k=v,k=v and a tab")
+	fl.StringVarP(&f.format, "format", "f", "", `print each record in this format, such as '%o %k=%v\n'`)
+	fl.StringVar(&f.isolation, "isolation-level", client.ReadUncommitted, "read_committed skips aborted records and stops at an open transaction")
+	usage.CompleteWith(cmd, "isolation-level", client.ReadUncommitted, client.ReadCommitted)
+	usage.CompleteWith(cmd, "offset", "earliest", "beginning", "latest", "end")
+	return cmd
+}
+
+// parse validates the flags. given reports whether a flag is on the command line.
+func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
+	switch f.isolation = strings.ToLower(f.isolation); {
+	case f.isolation != client.ReadUncommitted && f.isolation != client.ReadCommitted:
+		return usage.Errorf("--isolation-level %s: want %s or %s", f.isolation, client.ReadUncommitted, client.ReadCommitted)
+	case f.count < 0:
+		return usage.Errorf("--count %d: want 1 or more, or 0 for no limit", f.count)
+	case given("last") && f.last <= 0:
+		return usage.Errorf("--last %d: want 1 or more", f.last)
+	case f.last > 0 && (given("offset") || f.group != ""):
+		return usage.Errorf("--last sets where reading starts; leave out --offset and --group")
+	case f.follow && f.exitAtEnd:
+		return usage.Errorf("give --follow or --exit-at-end, not both")
+	case f.group != "" && f.partition >= 0:
+		return usage.Errorf("--partition %d: a group assigns the partitions itself; leave out --partition or --group", f.partition)
+	case f.last > 0:
+		f.offset, f.exitAtEnd = "earliest", !f.follow
+	}
+	f.from, err = f.ParsePosition("--offset", f.offset)
+	return cmp.Or(err, usage.CheckPartition(f.partition), f.parseFormat())
+}
+
+// span is a range of offsets in a partition. end is exclusive.
+type span struct{ from, end int64 }
+
+// errEnough stops reading after --count records.
+var errEnough = errors.New("enough records")
+
+func (f *consumeFlags) run(ctx context.Context, topic string) error {
+	var spans map[int32]span
+	err := f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
+		spans, err = f.spans(ctx, adm, topic)
+		return err
+	})
+	if err == nil {
+		err = f.trimAborted(ctx, topic, spans)
+	}
+	if err == nil && f.last > 0 {
+		spans, err = lastSpans(spans, f.last, func(windows map[int32]span, take func([]*kgo.Record) error) error {
+			return cmp.Or(f.readSpans(ctx, topic, windows, true, take), ctx.Err())
+		})
+	}
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriterSize(os.Stdout, 64<<10)
+	printed := int64(0)
+	err = f.readSpans(ctx, topic, spans, f.exitAtEnd, func(records []*kgo.Record) error {
+		for _, r := range records {
+			if err := f.printRecord(out, r); err != nil {
+				return err
+			}
+			if printed++; printed == f.count {
+				return errEnough
+			}
+		}
+		return out.Flush()
+	})
+	if errors.Is(err, errEnough) {
+		return out.Flush()
+	}
+	return err
+}
+
+// readSpans passes records to take until ctx ends or, if bounded, the spans do.
+func (f *consumeFlags) readSpans(ctx context.Context, topic string, spans map[int32]span, bounded bool, take func([]*kgo.Record) error) error {
+	from, next, open := map[int32]kgo.Offset{}, map[int32]int64{}, map[int32]int64{}
+	for p, s := range spans {
+		if s.from < s.end {
+			next[p], open[p] = s.from, s.end
+		}
+		if s.from < s.end || !bounded {
+			from[p] = kgo.NewOffset().At(s.from)
+		}
+	}
+	if len(from) == 0 {
+		return nil
+	}
+	ctx, c, err := f.newConsumer(ctx, topic, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	if err != nil {
+		return err
+	}
+	defer c.Shutdown()
+	for !bounded || len(open) > 0 {
+		fetches, err := f.fetch(ctx, c, next, open, bounded)
+		if err != nil || ctx.Err() != nil {
+			return c.outcome(err)
+		}
+		fetches.EachRecord(func(r *kgo.Record) { next[r.Partition] = r.Offset + 1 })
+		records := slices.DeleteFunc(fetches.Records(), func(r *kgo.Record) bool {
+			return r.Attrs.IsControl() || bounded && r.Offset >= spans[r.Partition].end
+		})
+		if err := c.deliver(fetches, func() error { return take(records) }); err != nil {
+			return err
+		}
+		dropFinished(fetches, open)
+	}
+	return nil
+}
+
+// await waits for records. It removes the partitions that have none left from open, and
+// returns nothing once that was the last.
+func (f *consumeFlags) await(ctx context.Context, c *consumer, next, open map[int32]int64) kgo.Fetches {
+	if len(open) == 0 {
+		return c.PollFetches(ctx)
+	}
+	for len(open) > 0 {
+		quiet, cancel := context.WithTimeout(ctx, quietMax)
+		fetches := c.PollFetches(quiet)
+		cancel()
+		if ctx.Err() != nil || fetches.NumRecords() > 0 || !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+			return fetches
+		}
+		for _, p := range f.exhausted(ctx, c.topic, next, open) {
+			delete(open, p)
+		}
+	}
+	return nil
+}
+
+// fetch waits for records. open holds the ends of the partitions that may have some
+// from next on. A bounded read waits no longer than --timeout.
+func (f *consumeFlags) fetch(ctx context.Context, c *consumer, next, open map[int32]int64, bounded bool) (kgo.Fetches, error) {
+	if len(open) > 0 {
+		defer f.NoteIfSlow(f.Bootstrap + " to send the stored records of " + c.topic)()
+	}
+	waiting := ctx
+	if bounded {
+		var cancel context.CancelFunc
+		waiting, cancel = context.WithTimeout(ctx, f.Timeout)
+		defer cancel()
+	}
+	fetches := f.await(waiting, c, next, open)
+	errs := slices.DeleteFunc(fetches.Errors(), func(e kgo.FetchError) bool { return f.FailingOver(e.Err) })
+	switch {
+	case ctx.Err() != nil:
+		return nil, nil
+	case waiting.Err() != nil && fetches.NumRecords() == 0 && len(open) > 0:
+		return nil, f.stuck(open)
+	case len(errs) == 0:
+		return fetches, nil
+	case errors.Is(errs[0].Err, kerr.OffsetOutOfRange):
+		return nil, outOfRange(c.topic, errs[0].Partition)
+	default:
+		return nil, fmt.Errorf("reading %s partition %d: %w", c.topic, errs[0].Partition, errs[0].Err)
+	}
+}
+
+func outOfRange(topic string, partition int32) error {
+	return client.KafkaErrorf(kerr.OffsetOutOfRange, "%s partition %d does not have the requested offset; `--offset earliest` and `--offset latest` read from its ends", topic, partition)
+}
+
+// stuck is the error for records that exist but do not arrive. The client library
+// retries failed reads without reporting them.
+func (f *consumeFlags) stuck(open map[int32]int64) error {
+	first := slices.Min(slices.Collect(maps.Keys(open)))
+	return client.KafkaErrorf(kerr.RequestTimedOut, "partition %d has records below offset %d, but none came within %s; check `strandline tier status` and the broker's log, or raise --timeout", first, open[first], f.Timeout)
+}
+
+// dropFinished removes the partitions that have reached their end from open.
+// Control records count, because a log may end with a transaction marker.
+func dropFinished(fetches kgo.Fetches, open map[int32]int64) {
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if n := len(p.Records); n > 0 && p.Records[n-1].Offset+1 >= open[p.Partition] {
+			delete(open, p.Partition)
+		}
+	})
+}
+
+// ends returns the end offset of each selected partition.
+func (f *consumeFlags) ends(ctx context.Context, adm *kadm.Client, topic string) (map[int32]int64, error) {
+	list := adm.ListEndOffsets
+	if f.isolation == client.ReadCommitted {
+		list = adm.ListCommittedOffsets
+	}
+	listed, err := list(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	ends := map[int32]int64{}
+	for p, l := range listed[topic] {
+		switch {
+		case p >= 0 && f.partition >= 0 && p != f.partition: // -1 carries the topic's error
+		case l.Err != nil:
+			return nil, client.TopicError(topic, l.Err)
+		default:
+			ends[p] = l.Offset
+		}
+	}
+	switch {
+	case len(listed[topic]) == 0:
+		return nil, client.TopicError(topic, kerr.UnknownTopicOrPartition)
+	case len(ends) == 0:
+		return nil, client.UnknownPartition(topic, f.partition, len(listed[topic]))
+	}
+	return ends, nil
+}
+
+// spans returns the range from --offset to the end of each selected partition.
+func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string) (map[int32]span, error) {
+	var listed kadm.ListedOffsets
+	ends, err := f.ends(ctx, adm, topic)
+	switch {
+	case err != nil:
+	case f.from.Kind == client.AtEarliest:
+		listed, err = adm.ListStartOffsets(ctx, topic)
+	case f.from.Kind == client.AtTime:
+		listed, err = adm.ListOffsetsAfterMilli(ctx, f.from.N, topic)
+	}
+	if err != nil {
+		return nil, err
+	}
+	spans := map[int32]span{}
+	for p, end := range ends {
+		s := span{end, end}
+		if f.from.Kind == client.AtOffset {
+			s.from = f.from.N
+		} else if f.from.Kind != client.AtLatest {
+			l, err := client.ListedOffset(listed, topic, p)
+			if err != nil {
+				return nil, err
+			}
+			if l.Offset >= 0 { // negative if no record is that new
+				s.from = min(l.Offset, end)
+			}
+		}
+		spans[p] = s
+	}
+	if last := slices.Max(slices.Collect(maps.Values(ends))); f.exitAtEnd && f.from.Kind == client.AtOffset && f.from.N > last {
+		f.Notef("warning: --offset %d is past the end of %s, which is at %d", f.from.N, topic, last)
+	}
+	return spans, nil
+}

@@ -1,0 +1,92 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+)
+
+// consumer is a connection that reads one topic under a watchdog. To the client
+// library an idle topic and a dead broker look the same, so the consumer asks for
+// the end offsets whenever no records arrive.
+type consumer struct {
+	*client.Connection
+	topic    string
+	watchdog *client.Watchdog
+	printing atomic.Bool
+	received atomic.Bool // records have arrived since the last probe
+	probeErr atomic.Pointer[error]
+}
+
+// newConsumer connects. Closing the consumer ends the goroutines started here.
+func (f *consumeFlags) newConsumer(ctx context.Context, topic string, opts ...kgo.Opt) (context.Context, *consumer, error) {
+	if f.isolation == client.ReadCommitted {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	ctx, conn, err := f.Connect(ctx, append(opts, kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords())...)
+	if err != nil {
+		return nil, nil, err
+	}
+	c := &consumer{Connection: conn, topic: topic}
+	c.watchdog = &client.Watchdog{
+		Flags: f.Flags, What: fmt.Sprintf("%s to serve topic %s", f.Bootstrap, topic),
+		Waiting: func() bool { return !c.printing.Load() }, Cause: c.cause,
+	}
+	go c.watchdog.Run(conn.Life, conn.Abort)
+	go c.probe(f)
+	return ctx, c, nil
+}
+
+func (c *consumer) probe(f *consumeFlags) {
+	adm := kadm.NewClient(c.Client)
+	for {
+		select {
+		case <-c.Life.Done():
+			return
+		case <-time.After(f.Patience() / 4):
+		}
+		if c.received.Swap(false) {
+			continue
+		}
+		_, err := f.ends(c.Life, adm, c.topic)
+		if c.probeErr.Store(&err); err == nil {
+			c.watchdog.Moved.Store(true)
+		}
+	}
+}
+
+func (c *consumer) cause() string {
+	if err := cmp.Or(c.Unreachable(), *cmp.Or(c.probeErr.Load(), new(error))); err != nil {
+		return client.Explain(client.OfOneBroker(err))
+	}
+	return "the broker does not answer; check its log and the network"
+}
+
+// deliver calls write if there are records, and pauses the watchdog meanwhile.
+func (c *consumer) deliver(fetches kgo.Fetches, write func() error) error {
+	if fetches.NumRecords() == 0 {
+		return nil
+	}
+	c.received.Store(true)
+	c.watchdog.Moved.Store(true)
+	c.printing.Store(true)
+	defer c.printing.Store(false)
+	return write()
+}
+
+// outcome combines the error that ended reading with the state of the connection.
+func (c *consumer) outcome(err error) error {
+	if c.Failure() == nil && errors.Is(err, kerr.RequestTimedOut) && c.watchdog.Stalled.Load() {
+		return fmt.Errorf("%w (%s)", err, c.cause())
+	}
+	return cmp.Or(c.Failure(), err)
+}

@@ -1,0 +1,375 @@
+package consume
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+)
+
+// groupPollInterval is how often --exit-at-end asks what the other members of
+// the group have committed.
+const groupPollInterval = 500 * time.Millisecond
+
+// joinPatience is how long joining may take without a message. It exceeds the
+// default of group.initial.rebalance.delay.ms.
+const joinPatience = 5 * time.Second
+
+// leaveTimeout limits the wait for the answer to LeaveGroup.
+const leaveTimeout = 5 * time.Second
+
+// groupReader is one run of consume --group. It blocks rebalances between a poll and
+// its commit, so only the member that printed a record commits it.
+type groupReader struct {
+	*consumeFlags
+	topic   string
+	cl      *consumer
+	out     *bufio.Writer
+	printed int64
+	// open holds the end offsets that the group has yet to reach, for --exit-at-end.
+	open map[int32]int64
+	// from holds where the group was last seen in those partitions.
+	from map[int32]int64
+	// mu guards owned and since, which the client's callbacks also write. owned holds
+	// this member's partitions. since is the time of the last rebalance or record.
+	mu    sync.Mutex
+	owned map[int32]bool
+	since time.Time
+	// next holds the offsets to commit.
+	next map[int32]kgo.EpochOffset
+}
+
+// runGroup reads as a member of --group.
+func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
+	from, open, err := f.groupEnds(ctx, topic)
+	if err != nil || f.exitAtEnd && len(open) == 0 {
+		return err
+	}
+	begin := f.from.ClientOffset()
+	g := &groupReader{
+		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(os.Stdout, 64<<10), open: open, from: from,
+		next: map[int32]kgo.EpochOffset{}, owned: map[int32]bool{}, since: time.Now(),
+	}
+	var joined atomic.Bool
+	assigned := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
+		joined.Store(true)
+		g.assign(topics, true)
+	}
+	taken := func(_ context.Context, _ *kgo.Client, topics map[string][]int32) { g.assign(topics, false) }
+	ctx, g.cl, err = f.newConsumer(ctx, topic,
+		kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topic), kgo.Balancers(kgo.CooperativeStickyBalancer()),
+		kgo.ConsumeStartOffset(begin), kgo.ConsumeResetOffset(begin),
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.OnPartitionsAssigned(assigned), kgo.OnPartitionsRevoked(taken), kgo.OnPartitionsLost(taken))
+	if err != nil {
+		return err
+	}
+	joining := time.AfterFunc(joinPatience, func() {
+		// If the broker is gone, the watchdog names that cause.
+		if !joined.Load() && !g.cl.watchdog.Stalled.Load() && g.cl.Unreachable() == nil {
+			f.Notef("waiting for group %s to rebalance; a member that was killed delays that until its session expires", output.Shown(f.group))
+		}
+	})
+	defer joining.Stop()
+	// While SIGPIPE is caught, a write to a closed pipe fails instead of ending the
+	// process, so the member can leave its group first.
+	pipe := make(chan os.Signal, 1)
+	signal.Notify(pipe, syscall.SIGPIPE)
+	err = g.cl.outcome(g.read(ctx))
+	g.leave(ctx)
+	signal.Stop(pipe)
+	if errors.Is(err, syscall.EPIPE) {
+		_, _ = os.Stdout.WriteString("\n") // ends the process by SIGPIPE, like any other command
+	}
+	return err
+}
+
+// groupEnds returns the next offset and the end offset of each partition that has unread records.
+func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open map[int32]int64, err error) {
+	unread := map[int32]span{}
+	err = f.WithGroups(ctx, f.group, func(ctx context.Context, adm *kadm.Client) error {
+		begins, err := f.spans(ctx, adm, topic)
+		if err != nil {
+			return err
+		}
+		logStarts, err := adm.ListStartOffsets(ctx, topic)
+		if err != nil {
+			return err
+		}
+		committed, err := adm.FetchOffsets(ctx, f.group)
+		if err != nil {
+			return client.GroupError(f.group, err, "")
+		}
+		for p, s := range begins {
+			logStart, err := client.ListedOffset(logStarts, topic, p)
+			if err != nil {
+				return err
+			}
+			c, ok := committed.Lookup(topic, p)
+			if ok && c.Err != nil {
+				return client.GroupError(f.group, c.Err, "")
+			}
+			switch {
+			case ok && c.At >= logStart.Offset && (c.At <= s.end || f.isolation == client.ReadCommitted):
+				s.from = c.At
+			case s.from < logStart.Offset || s.from > s.end:
+				return outOfRange(topic, p)
+			}
+			unread[p] = s
+		}
+		return nil
+	})
+	if err == nil {
+		err = f.trimAborted(ctx, topic, unread)
+	}
+	from, open = map[int32]int64{}, map[int32]int64{}
+	for p, s := range unread {
+		if s.from < s.end {
+			from[p], open[p] = s.from, s.end
+		}
+	}
+	return from, open, err
+}
+
+func (g *groupReader) read(ctx context.Context) error {
+	for {
+		fetches := g.poll(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err := g.check(fetches); err != nil {
+			return err
+		}
+		if err := g.cl.deliver(fetches, func() error { return g.print(fetches) }); err != nil {
+			return err
+		}
+		committed, err := g.commit(ctx)
+		if err != nil || g.allPrinted() {
+			return err
+		}
+		if g.exitAtEnd && committed {
+			if done, err := g.atEnd(ctx, fetches); err != nil || done {
+				return err
+			}
+			if waiting := g.waiting(fetches); len(waiting) > 0 {
+				return g.stuck(waiting)
+			}
+		}
+		g.cl.AllowRebalance()
+	}
+}
+
+// assign records that this member gained or lost partitions.
+func (g *groupReader) assign(topics map[string][]int32, here bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range topics[g.topic] {
+		g.owned[p] = here
+	}
+	g.since = time.Now()
+}
+
+// waiting returns this member's unfinished partitions if no record has arrived for
+// --timeout.
+func (g *groupReader) waiting(fetches kgo.Fetches) map[int32]int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if fetches.NumRecords() > 0 {
+		g.since = time.Now()
+	}
+	if time.Since(g.since) < g.Timeout {
+		return nil
+	}
+	return g.ownOpenLocked()
+}
+
+// ownOpenLocked returns this member's part of open.
+func (g *groupReader) ownOpenLocked() map[int32]int64 {
+	open := maps.Clone(g.open)
+	maps.DeleteFunc(open, func(p int32, _ int64) bool { return !g.owned[p] })
+	return open
+}
+
+// allPrinted reports whether --count records are printed.
+func (g *groupReader) allPrinted() bool { return g.count > 0 && g.printed >= g.count }
+
+// leave leaves the group. If the request fails, the session timeout removes the
+// member.
+func (g *groupReader) leave(ctx context.Context) {
+	g.cl.AllowRebalance()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(g.Timeout, leaveTimeout))
+	defer cancel()
+	_ = g.cl.LeaveGroupContext(ctx)
+	g.cl.Shutdown()
+}
+
+// poll waits for records. With --exit-at-end it returns early, because other members
+// may read the last ones.
+func (g *groupReader) poll(ctx context.Context) kgo.Fetches {
+	if g.exitAtEnd {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, groupPollInterval)
+		defer cancel()
+	}
+	return g.cl.PollFetches(ctx)
+}
+
+// check returns a fatal fetch error. The client library recovers from the others by
+// joining again.
+func (g *groupReader) check(fetches kgo.Fetches) error {
+	for _, e := range fetches.Errors() {
+		var k *kerr.Error
+		isKafka := errors.As(e.Err, &k)
+		switch session := (*kgo.ErrGroupSession)(nil); {
+		case errors.Is(e.Err, context.DeadlineExceeded) && !isKafka: // nothing to read for now
+		case g.FailingOver(e.Err):
+		case errors.As(e.Err, new(*kgo.ErrDataLoss)):
+			fmt.Fprintf(os.Stderr, "strandline: %s partition %d: %v\n", e.Topic, e.Partition, e.Err)
+		case !errors.As(e.Err, &session):
+			return fmt.Errorf("reading %s partition %d: %w", e.Topic, e.Partition, e.Err)
+		case isKafka && !k.Retriable && !movedOn(k):
+			return client.GroupError(g.group, e.Err, "")
+		}
+	}
+	return nil
+}
+
+// movedOn reports whether the group has rebalanced without this member.
+func movedOn(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.RebalanceInProgress)
+}
+
+// print prints the polled records, up to --count and the end offsets, and updates
+// next.
+func (g *groupReader) print(fetches kgo.Fetches) error {
+	for it := fetches.RecordIter(); !it.Done() && !g.allPrinted(); {
+		r := it.Next()
+		if end, isOpen := g.open[r.Partition]; g.exitAtEnd && (!isOpen || r.Offset >= end) {
+			if isOpen && g.next[r.Partition].Offset != end { // compaction has left nothing before the end
+				g.next[r.Partition] = kgo.EpochOffset{Epoch: -1, Offset: end}
+			}
+			continue
+		}
+		if !r.Attrs.IsControl() {
+			if err := g.printRecord(g.out, r); err != nil {
+				return fmt.Errorf("writing standard output: %w", err)
+			}
+			g.printed++
+		}
+		g.next[r.Partition] = kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}
+	}
+	if err := g.out.Flush(); err != nil {
+		return fmt.Errorf("writing standard output: %w", err)
+	}
+	return nil
+}
+
+// commit commits the printed records, even after a signal. It returns false if the
+// group has dropped this member. Another member may then print them again.
+func (g *groupReader) commit(ctx context.Context) (bool, error) {
+	if len(g.next) == 0 {
+		return true, nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), g.Timeout)
+	defer cancel()
+	defer context.AfterFunc(g.cl.Life, cancel)()
+	failed := g.commitOnce(ctx)
+	for transient(failed) && ctx.Err() == nil {
+		select {
+		case <-time.After(groupPollInterval):
+			failed = g.commitOnce(ctx)
+		case <-ctx.Done():
+		}
+	}
+	// Retrying after a rebalance could undo newer commits of other members.
+	clear(g.next)
+	switch {
+	case failed == nil:
+		return true, nil
+	case ctx.Err() != nil:
+		return false, &client.ExplainedError{Err: fmt.Errorf("%s: the last printed records are not committed: the coordinator of group %s did not accept them within %s (--timeout): %w",
+			kerr.RequestTimedOut.Message, output.Shown(g.group), g.Timeout, failed)}
+	case !movedOn(failed):
+		return false, fmt.Errorf("the last printed records are not committed: %w", client.GroupError(g.group, failed, ""))
+	case g.allPrinted():
+		return false, fmt.Errorf("the last printed records are not committed, since group %s has dropped this member: %w", output.Shown(g.group), failed)
+	}
+	fmt.Fprintf(os.Stderr, "strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n", output.Shown(g.group))
+	return false, nil
+}
+
+func (g *groupReader) commitOnce(ctx context.Context) (failed error) {
+	offsets := map[string]map[int32]kgo.EpochOffset{g.topic: maps.Clone(g.next)}
+	g.cl.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+		if failed = err; err != nil {
+			return
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				failed = errors.Join(failed, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	})
+	return failed
+}
+
+// transient reports whether a request may succeed once the broker is back.
+func transient(err error) bool {
+	return kerr.IsRetriable(err) || err != nil && !errors.As(err, new(*kerr.Error))
+}
+
+// atEnd reports whether the group has read each partition up to the end that it
+// had at the start.
+func (g *groupReader) atEnd(ctx context.Context, fetches kgo.Fetches) (bool, error) {
+	if dropFinished(fetches, g.open); len(g.open) == 0 {
+		return true, nil
+	}
+	if len(fetches.Records()) > 0 {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
+	defer cancel()
+	committed, err := kadm.NewClient(g.cl.Client).FetchOffsets(ctx, g.group)
+	if err != nil { // unless it is final, the next poll asks again
+		if k := (*kerr.Error)(nil); errors.As(err, &k) && !k.Retriable {
+			return false, client.GroupError(g.group, err, "")
+		}
+		return false, nil
+	}
+	for p, end := range g.open {
+		if c, ok := committed.Lookup(g.topic, p); ok && c.Err == nil {
+			g.from[p] = max(g.from[p], c.At)
+		}
+		if g.from[p] >= end {
+			delete(g.open, p)
+		}
+	}
+	g.mu.Lock()
+	own := g.ownOpenLocked()
+	g.mu.Unlock()
+	for _, p := range g.exhausted(ctx, g.topic, g.from, own) {
+		g.next[p] = kgo.EpochOffset{Epoch: -1, Offset: own[p]}
+	}
+	passed := slices.Collect(maps.Keys(g.next))
+	if ok, err := g.commit(ctx); !ok {
+		return false, err
+	}
+	maps.DeleteFunc(g.open, func(p int32, _ int64) bool { return slices.Contains(passed, p) })
+	return len(g.open) == 0, nil
+}

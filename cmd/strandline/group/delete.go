@@ -1,0 +1,179 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+func newGroupDelete(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete GROUP...", Short: "Delete groups that have no members, with their offsets", Args: someGroups,
+		RunE: func(cmd *cobra.Command, args []string) error { return deleteGroups(cmd.Context(), c, args) },
+	}
+}
+
+// deletedGroup is one line of group delete.
+type deletedGroup struct {
+	Group   string `json:"group"`
+	Deleted bool   `json:"deleted"`
+}
+
+func deleteGroups(ctx context.Context, c *client.Flags, names []string) error {
+	slices.Sort(names)
+	names = slices.Compact(names)
+	var failed error
+	var deleted []deletedGroup
+	err := c.WithGroups(ctx, names[0], func(ctx context.Context, adm *kadm.Client) error {
+		resp, err := adm.DeleteGroups(ctx, names...)
+		if err != nil && len(resp) == 0 {
+			return client.GroupError(strings.Join(names, ", "), err, "")
+		}
+		var again []string
+		var moved error
+		for _, name := range names {
+			r, ok := resp[name]
+			switch {
+			case !ok && c.FailingOver(err), c.FailingOver(r.Err):
+				again, moved = append(again, name), client.GroupError(name, cmp.Or(r.Err, err), "")
+			case !ok:
+				failed = errors.Join(failed, client.GroupError(name, errors.Join(err, kerr.CoordinatorNotAvailable), ""))
+			case r.Err != nil:
+				failed = errors.Join(failed, client.GroupError(name, r.Err, r.ErrMessage))
+			default:
+				deleted = append(deleted, deletedGroup{name, true})
+			}
+		}
+		names = again
+		return moved
+	})
+	failed = errors.Join(failed, err)
+	if c.JSON() {
+		return errors.Join(output.PrintJSON(deleted), failed)
+	}
+	for _, d := range deleted {
+		if _, err := fmt.Println("deleted group " + output.Shown(d.Group)); err != nil {
+			return err
+		}
+	}
+	return failed
+}
+
+type groupDeleteOffsetsFlags struct {
+	*client.Flags
+	topics []string
+}
+
+func newGroupDeleteOffsets(c *client.Flags) *cobra.Command {
+	f := &groupDeleteOffsetsFlags{Flags: c}
+	cmd := &cobra.Command{
+		Use: "delete-offsets GROUP", Short: "Delete a group's offsets for topics that it no longer reads", Args: oneGroup,
+		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args[0]) },
+	}
+	cmd.Flags().StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
+	return cmd
+}
+
+// deletedOffset is one line of group delete-offsets.
+type deletedOffset struct {
+	Group     string       `json:"group"`
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	Old       output.Known `json:"oldOffset"`
+	Deleted   bool         `json:"deleted"`
+}
+
+func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
+	set, err := topicPartitions(f.topics)
+	if err != nil {
+		return err
+	}
+	if len(set) == 0 {
+		return usage.Errorf("give --topic TOPIC, or --topic TOPIC:0,1 for some partitions")
+	}
+	var failed output.Failures
+	var deleted []deletedOffset
+	err = f.WithGroups(ctx, group, func(ctx context.Context, adm *kadm.Client) error {
+		if err := allPartitions(ctx, adm, set); err != nil {
+			return err
+		}
+		committed, err := adm.FetchOffsets(ctx, group)
+		if err != nil {
+			return client.GroupError(group, err, "")
+		}
+		answers, err := adm.DeleteOffsets(ctx, group, set)
+		if err != nil {
+			return client.GroupError(group, err, "")
+		}
+		for _, t := range set.Sorted() {
+			for _, p := range t.Partitions {
+				perr, ok := answers.Lookup(t.Topic, p)
+				switch {
+				case !ok:
+					failed.Add(t.Topic, p, errors.New("missing from the broker's answer"))
+				case perr != nil:
+					failed.Add(t.Topic, p, client.GroupError(group, perr, ""))
+				default:
+					d := deletedOffset{Group: group, Topic: t.Topic, Partition: p, Deleted: true}
+					if c, ok := committed.Lookup(t.Topic, p); ok && c.Err == nil && c.At >= 0 {
+						d.Old = output.KnownTo(c.At)
+					}
+					deleted = append(deleted, d)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if f.JSON() {
+		return errors.Join(output.PrintJSON(deleted), failed.Err())
+	}
+	if len(deleted) == 0 {
+		return failed.Err()
+	}
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "topic\tpartition\tdeleted offset")
+	for _, d := range deleted {
+		fmt.Fprintf(w, "%s\t%d\t%s\n", d.Topic, d.Partition, d.Old)
+	}
+	return errors.Join(w.Flush(), failed.Err())
+}
+
+// allPartitions expands bare topics to all their partitions and checks that the
+// named partitions exist.
+func allPartitions(ctx context.Context, adm *kadm.Client, set kadm.TopicsSet) error {
+	topics, err := adm.ListTopicsWithInternal(ctx, set.Topics()...)
+	if err != nil {
+		return err
+	}
+	for topic, partitions := range set {
+		t, err := client.OneTopic(topics, topic)
+		if err != nil {
+			return err
+		}
+		if len(partitions) == 0 {
+			set.Add(topic, t.Partitions.Numbers()...)
+		}
+		for p := range set[topic] {
+			if _, ok := t.Partitions[p]; !ok {
+				return client.UnknownPartition(topic, p, len(t.Partitions))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,88 @@
+package group
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/usage"
+)
+
+const groupHelp = `Inspect consumer groups and change their offsets.
+
+A group is a set of consumers that share the partitions of their topics. Its
+committed offset in a partition is the offset of the next record to read. Lag is
+the distance from there to the end of the log.
+
+Stop a group's consumers before you change its offsets. reset-offsets only shows
+its plan unless you give --execute.
+
+  strandline group list --state stable
+  strandline group describe billing --members
+  strandline group reset-offsets billing --topic orders:0,1 --to earliest
+  strandline group reset-offsets billing --all-topics --by-duration 2h --execute
+  strandline group delete-offsets billing --topic orders`
+
+func Command(c *client.Flags) *cobra.Command {
+	cmd := usage.ParentOf(&cobra.Command{Use: "group", Short: "List, describe, reset and delete consumer groups", Long: groupHelp})
+	c.AddTo(cmd)
+	cmd.AddCommand(newGroupList(c), newGroupDescribe(c), newGroupReset(c), newGroupDelete(c), newGroupDeleteOffsets(c))
+	return cmd
+}
+
+// someGroups requires at least one group name.
+func someGroups(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return usage.Errorf("want the name of a group, or several, as in `%s`", cmd.UseLine())
+	}
+	return checkGroups(args)
+}
+
+// oneGroup requires exactly one group name.
+func oneGroup(cmd *cobra.Command, args []string) error {
+	if err := usage.ExactArgs(1, "one group name")(cmd, args); err != nil {
+		return err
+	}
+	return checkGroups(args)
+}
+
+func checkGroups(args []string) error {
+	if slices.Contains(args, "") {
+		return usage.Errorf("want a group name that is not empty")
+	}
+	return nil
+}
+
+// topicPartitions parses --topic values of the form T or T:0,1. A bare topic gets an
+// empty set of partitions.
+func topicPartitions(values []string) (kadm.TopicsSet, error) {
+	set := kadm.TopicsSet{}
+	for _, v := range values {
+		topic, list, some := strings.Cut(v, ":")
+		if topic == "" {
+			return nil, usage.Errorf("--topic %s: want TOPIC, or TOPIC:0,1", v)
+		}
+		if !some {
+			if len(set[topic]) > 0 {
+				return nil, usage.Errorf("--topic %s: named before with some of its partitions", v)
+			}
+			set.Add(topic)
+			continue
+		}
+		if partitions, before := set[topic]; before && len(partitions) == 0 {
+			return nil, usage.Errorf("--topic %s: named before with all of its partitions", v)
+		}
+		for _, p := range strings.Split(list, ",") {
+			n, err := strconv.ParseInt(strings.TrimSpace(p), 10, 32)
+			if err != nil || n < 0 {
+				return nil, usage.Errorf("--topic %s: want TOPIC, or TOPIC:0,1", v)
+			}
+			set.Add(topic, int32(n))
+		}
+	}
+	return set, nil
+}

@@ -1,0 +1,270 @@
+package group
+
+import (
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"strandline/cmd/configfile"
+	"strandline/cmd/strandline/output"
+)
+
+const maxPlanBytes = 64 << 20
+
+// resetPlan maps topic and partition to the new offset.
+type resetPlan map[string]map[int32]int64
+
+// planEntry is one offset of a --from-file file.
+type planEntry struct {
+	place     string // such as "line 3", for messages
+	group     string // empty if the file names no group
+	topic     string
+	partition int32
+	offset    int64
+}
+
+// slashComment matches a line that holds only a // comment.
+var slashComment = regexp.MustCompile(`(?m)^[ \t]*//.*`)
+
+var jsonStart = regexp.MustCompile(`^\s*(\{|\[\s*[{\]])`)
+
+// readPlan reads the offsets of a group from a table or from JSON. others counts
+// the entries of other groups.
+func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error) {
+	data, err := io.ReadAll(io.LimitReader(in, maxPlanBytes+1))
+	if err != nil {
+		return nil, 0, err
+	}
+	if len(data) > maxPlanBytes {
+		return nil, 0, fmt.Errorf("the file is larger than %s", output.SizeText(maxPlanBytes))
+	}
+	var entries []planEntry
+	text, err := configfile.Text(data)
+	text = slashComment.ReplaceAllString(text, "")
+	switch {
+	case err != nil:
+	case strings.ContainsRune(text, 0):
+		err = errors.New("this is not a text file; save it as CSV or JSON in UTF-8")
+	case jsonStart.MatchString(text):
+		entries, err = jsonEntries(text)
+	default:
+		entries, err = tableEntries(text, group)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	plan = resetPlan{}
+	groupless := slices.IndexFunc(entries, func(e planEntry) bool { return e.group == "" })
+	for _, e := range entries {
+		if e.group != "" && e.group != group && e.group != strings.TrimSpace(group) {
+			if groupless >= 0 { // a stray separator, or merged cells
+				return nil, 0, fmt.Errorf("%s names the group %s, but %s names none; check the columns of both", e.place, output.Shown(e.group), entries[groupless].place)
+			}
+			others++
+			continue
+		}
+		if plan[e.topic] == nil {
+			plan[e.topic] = map[int32]int64{}
+		}
+		if _, twice := plan[e.topic][e.partition]; twice {
+			return nil, 0, fmt.Errorf("%s: topic %s partition %d is there twice", e.place, output.Shown(e.topic), e.partition)
+		}
+		plan[e.topic][e.partition] = e.offset
+	}
+	return plan, others, nil
+}
+
+// zeroDecimals matches the end of 42.0 and 42,00. It does not match 42.000, which
+// means 42000 in many countries.
+var zeroDecimals = regexp.MustCompile(`[.,]00?$`)
+
+func newPlanEntry(group, topic, partition, offset string) (planEntry, error) {
+	p, perr := strconv.ParseInt(zeroDecimals.ReplaceAllString(cmp.Or(partition, "-1"), ""), 10, 32)
+	o, oerr := strconv.ParseInt(zeroDecimals.ReplaceAllString(cmp.Or(offset, "-1"), ""), 10, 64)
+	switch {
+	case perr != nil || oerr != nil:
+		return planEntry{}, fmt.Errorf("%q, %q: want a partition and an offset in plain digits, without thousands separators or exponents", partition, offset)
+	case topic == "" || p < 0 || o < 0:
+		return planEntry{}, errors.New("want a topic, a partition of 0 or more and an offset of 0 or more")
+	}
+	return planEntry{group: group, topic: topic, partition: int32(p), offset: o}, nil
+}
+
+// jsonEntry is one offset, or a list of them as in the files of Kafka's tools.
+type jsonEntry struct {
+	Group, Topic                 string
+	Partition, Offset, NewOffset json.Number
+	Partitions                   []jsonEntry
+	// These two are from the JSON of group describe.
+	CommittedOffset json.Number
+	Offsets         []jsonEntry
+}
+
+// jsonEntries reads a sequence of objects or of arrays of objects.
+func jsonEntries(text string) (entries []planEntry, err error) {
+	for in := json.NewDecoder(strings.NewReader(text)); ; {
+		var value jsonEntry
+		rest := strings.TrimLeftFunc(text[in.InputOffset():], unicode.IsSpace)
+		switch {
+		case rest == "":
+			return entries, nil
+		case rest[0] == '[':
+			err = in.Decode(&value.Partitions)
+		default:
+			err = in.Decode(&value)
+		}
+		if err != nil {
+			at := len(text) - len(rest)
+			if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(rest), new(any))); ok && errors.As(err, new(*json.SyntaxError)) {
+				at += max(int(syntax.Offset)-1, 0)
+			}
+			return nil, fmt.Errorf(`line %d: not a JSON object such as {"topic":"orders","partition":0,"offset":42}: %w`, 1+strings.Count(text[:at], "\n"), err)
+		}
+		if value.Partitions == nil {
+			value.Partitions = value.Offsets
+		}
+		if value.Partitions == nil {
+			value.Partitions = []jsonEntry{value}
+		}
+		for _, j := range value.Partitions {
+			e, err := newPlanEntry(cmp.Or(j.Group, value.Group), cmp.Or(j.Topic, value.Topic), j.Partition.String(), cmp.Or(j.NewOffset, j.Offset, j.CommittedOffset).String())
+			if e.place = fmt.Sprint("entry ", len(entries)+1); err != nil {
+				return nil, fmt.Errorf("%s: %w", e.place, err)
+			}
+			entries = append(entries, e)
+		}
+	}
+}
+
+// separators are the column separators of a table, in the order they are tried.
+const separators = ",;\t|: "
+
+// tableEntries reads rows with or without a header row. It skips empty rows,
+// comments, Excel's sep= line, and titles above the header.
+func tableEntries(text, group string) (entries []planEntry, title error) {
+	var head *tableHeader
+	for i, line := range strings.Split(text, "\n") {
+		if h := parseHeader(line); h != nil && (head != nil || len(entries) == 0) {
+			head, title = h, nil
+			continue
+		}
+		content := strings.TrimSpace(strings.Trim(line, separators+`"-`))
+		if content == "" || strings.EqualFold(content, "sep=") || content[0] == '#' && !strings.HasPrefix(content, group) {
+			continue
+		}
+		parse := parseRow
+		if head != nil {
+			parse = head.parseRow
+		}
+		e, err := parse(line)
+		e.place = fmt.Sprint("line ", i+1)
+		switch {
+		case err == nil:
+			entries = append(entries, e)
+		case head != nil:
+			return nil, fmt.Errorf("%s: %w", e.place, err)
+		case title == nil: // an error unless a header follows
+			title = fmt.Errorf("%s: %w", e.place, err)
+		}
+	}
+	return entries, title
+}
+
+// splitCells returns the trimmed cells of a row, without the empty ones at its end.
+func splitCells(line string, separator rune) []string {
+	in := csv.NewReader(strings.NewReader(strings.TrimRight(line, " ")))
+	in.Comma, in.TrimLeadingSpace = separator, separator != '\t'
+	cells, err := in.Read()
+	if err != nil {
+		return nil
+	}
+	for i := range cells {
+		cells[i] = strings.TrimSpace(cells[i])
+	}
+	for len(cells) > 0 && cells[len(cells)-1] == "" {
+		cells = cells[:len(cells)-1]
+	}
+	return cells
+}
+
+// parseRow reads a row of a table without a header.
+func parseRow(line string) (planEntry, error) {
+	var failed error
+	for _, separator := range separators {
+		if !strings.ContainsAny(line, "0123456789") || separator == ':' && strings.ContainsAny(line, ", ") || separator == ' ' && strings.ContainsAny(line, ",;\t|:") {
+			continue // a title, perhaps with a time of day
+		}
+		cells := splitCells(line, separator)
+		if len(cells) == 3 {
+			cells = slices.Insert(cells, 0, "")
+		}
+		if len(cells) == 4 {
+			e, err := newPlanEntry(cells[0], cells[1], cells[2], cells[3])
+			if err == nil {
+				return e, nil
+			}
+			failed = cmp.Or(failed, err)
+		}
+	}
+	return planEntry{}, cmp.Or(failed, errors.New("want TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET, or a header row with these names at the top"))
+}
+
+// tableHeader holds the index of each column. group is -1 if there is none.
+type tableHeader struct {
+	separator                              rune
+	width, group, topic, partition, offset int
+}
+
+var notLetters = regexp.MustCompile(`[^a-z]`)
+
+// parseHeader returns nil if the line is not a header row.
+func parseHeader(line string) *tableHeader {
+	if line = strings.ToLower(line); !strings.Contains(line, "partition") {
+		return nil
+	}
+	// Joining the two-word names keeps the columns of a table with blanks aligned.
+	line = strings.NewReplacer("old offset", "oldoffset", "new offset", "newoffset", "log end", "logend").Replace(strings.TrimPrefix(line, "# "))
+	for _, separator := range separators {
+		cells := splitCells(line, separator)
+		column := func(names ...string) int {
+			for _, name := range names {
+				if i := slices.IndexFunc(cells, func(c string) bool { return notLetters.ReplaceAllString(c, "") == name }); i >= 0 {
+					return i
+				}
+			}
+			return -1
+		}
+		h := &tableHeader{
+			separator: separator, width: len(cells), group: column("group", "groupid", "groupname", "consumergroup", "consumergroupid"),
+			topic: column("topic", "topicname"), partition: column("partition", "partitionid"),
+			offset: column("newoffset", "targetoffset", "offset", "currentoffset", "committedoffset", "committed"),
+		}
+		if min(h.topic, h.partition, h.offset) >= 0 {
+			return h
+		}
+	}
+	return nil
+}
+
+func (h *tableHeader) parseRow(line string) (planEntry, error) {
+	cells := splitCells(line, h.separator)
+	if cells == nil {
+		return planEntry{}, errors.New("the row has a stray quote, or a cell with a line break; remove it")
+	}
+	if len(cells) > h.width || len(cells) <= max(h.topic, h.partition, h.offset) {
+		return planEntry{}, fmt.Errorf("the row has %s, but the header has %d; check its separators and quotes", output.Counted(int64(len(cells)), "column"), h.width)
+	}
+	group := ""
+	if h.group >= 0 && h.group < len(cells) {
+		group = cells[h.group]
+	}
+	return newPlanEntry(group, cells[h.topic], cells[h.partition], cells[h.offset])
+}

@@ -1,0 +1,50 @@
+package group
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/saved"
+)
+
+func TestOffsetFilesAsPeopleSaveThem(t *testing.T) {
+	for _, text := range []string{
+		"a,0,50\na,1,6",
+		"a;0;50,0;\n;;;\na;1;6,0;\n",
+		"a\t0\t50\n# a comment\na\t1\t6\n",
+		"a:0:50\na:1:6\n",
+		"sep=;\nTopic;Partition;Offset\na;0;50\na;1;6\n",
+		"Saved at 12:30:45\n\nOffset,Note,Topic name,Partition\n50,\"x, y\",a,0\n6,,a,1\n",
+		"#TYPE Object\n\"group\",\"topic\",\"partition\",\"offset\"\n\"g\",\"a\",\"0\",\"50\"\n\"g\", \"a\", \"1\", \"6\"\nh,a,1,7\n",
+		"GROUP  TOPIC  PARTITION  CURRENT-OFFSET  LOG-END-OFFSET\ng      a      0          50   90\ng      a      1   6   90\n",
+		"topic  partition  old offset  new offset\na  0  -  50\na  1  3  6\n",
+		`{"version":1,"partitions":[{"topic":"a","partition":0,"offset":50},` + "\n" + `{"topic":"a","partition":1,"offset":6}]}`,
+		`{"group":"g","offsets":[{"topic":"a","partition":0,"committedOffset":50},{"topic":"a","partition":1,"committedOffset":6}]}`,
+		"// saved by hand\n[\n" + `{"Topic":"a","Partition":"0","Offset":"50"}, {"topic":"a","partition":1,"newOffset":6.0}` + "\n]\n",
+	} {
+		for _, file := range saved.Forms(text) {
+			got, _, err := readPlan(strings.NewReader(file), "g")
+			require.NoError(t, err, "%q", file)
+			require.Equal(t, resetPlan{"a": {0: 50, 1: 6}}, got, "%q", file)
+		}
+	}
+}
+
+func TestAmbiguousOffsetFiles(t *testing.T) {
+	for text, want := range map[string]string{
+		"topic,partition,offset\n\"a,0,1":               "stray quote",
+		"a,0,42\na,1,1,042":                             "line 2 names the group a, but line 1",
+		"group,topic,partition,offset\nh,a,0,1\n,a,1,2": "line 3 names none",
+		"a;0;1.000":                         "thousands separators",
+		"a,0,1.23E+11":                      "exponents",
+		"topic,partition,offset\na,0,1,234": "line 2: the row has 4 columns",
+		"a,o,5\na,1,6":                      "line 1",
+		"PK\x03\x04\x14\x00":                "save it as CSV",
+		"[\n{\"topic\":\"a\"},\n]":          "line 3",
+	} {
+		_, _, err := readPlan(strings.NewReader(text), "g")
+		require.ErrorContains(t, err, want, text)
+	}
+}

@@ -1,0 +1,406 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+const resetHelp = `Set a group's committed offsets. Without --execute, the command only shows the
+old and the new offsets.
+
+Choose the partitions with --topic, --all-topics or --from-file. Choose the new
+offsets with one of:
+  --to POSITION    earliest (or beginning), latest (or end), an offset, or
+                   @unix-ms for the first record at or after that time
+  --shift-by N     N offsets forward, or back if N is negative
+  --by-duration D  the first record of at most that age: 90m, 36h, 7d or P1DT12H
+  --to-current     the committed offset, or the end of the log if there is none
+  --from-file F    the offsets in a file; - is standard input
+
+The file has rows of TOPIC,PARTITION,OFFSET or GROUP,TOPIC,PARTITION,OFFSET,
+separated by commas, semicolons or tabs. A header row allows any column order.
+JSON works too: the output of -o json, or
+  {"partitions":[{"topic":"orders","partition":0,"offset":42}]}
+
+An offset outside the log is moved to the nearest end, with a note. The group
+must have no members. A group that does not exist is created.`
+
+type groupResetFlags struct {
+	*client.Flags
+	topics     []string
+	allTopics  bool
+	to         string
+	shiftBy    int64
+	byDuration string
+	toCurrent  bool
+	fromFile   string
+	execute    bool
+	dryRun     bool
+}
+
+func newGroupReset(c *client.Flags) *cobra.Command {
+	f := &groupResetFlags{Flags: c}
+	cmd := &cobra.Command{
+		Use: "reset-offsets GROUP", Short: "Set a group's offsets (a dry run without --execute)",
+		Long: resetHelp, Args: oneGroup,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			given := 0
+			for _, name := range []string{"to", "shift-by", "by-duration", "to-current", "from-file"} {
+				if cmd.Flags().Changed(name) {
+					given++
+				}
+			}
+			if given != 1 {
+				return usage.Errorf("give one of --to, --shift-by, --by-duration, --to-current and --from-file")
+			}
+			return f.run(cmd.Context(), args[0], cmd.Flags().Changed("shift-by"))
+		},
+	}
+	fl := cmd.Flags()
+	fl.StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
+	fl.BoolVar(&f.allTopics, "all-topics", false, "all partitions that the group has committed")
+	fl.StringVar(&f.to, "to", "", client.PositionHelp)
+	fl.Int64Var(&f.shiftBy, "shift-by", 0, "move by this many offsets, back if negative")
+	fl.StringVar(&f.byDuration, "by-duration", "", "the first record of that age or younger, as in 90m, 7d or PT36H")
+	fl.BoolVar(&f.toCurrent, "to-current", false, "the committed offset, or the end of the log if there is none")
+	fl.StringVar(&f.fromFile, "from-file", "", "read the offsets from this file (-: standard input)")
+	fl.BoolVar(&f.execute, "execute", false, "commit the new offsets")
+	fl.BoolVar(&f.dryRun, "dry-run", false, "only show the new offsets (the default)")
+	usage.CompleteWith(cmd, "to", "earliest", "beginning", "latest", "end")
+	return cmd
+}
+
+// partitionBounds describes a partition to reset. end is exclusive. byTime is the
+// first offset at or after the requested time, if there is one.
+type partitionBounds struct {
+	topic      string
+	partition  int32
+	start, end int64
+	committed  output.Known
+	byTime     output.Known
+}
+
+// resetRule computes the new offsets. partitions is set only by --from-file.
+type resetRule struct {
+	partitions kadm.TopicsSet
+	millis     output.Known // records of this time or later are asked for
+	offset     func(b partitionBounds) (offset int64, note string, err error)
+}
+
+// rule builds the reset rule from the flags.
+func (f *groupResetFlags) rule(group string, shift bool) (r resetRule, err error) {
+	switch {
+	case f.fromFile != "":
+		return f.fileRule(group)
+	case f.toCurrent:
+		r.offset = func(b partitionBounds) (int64, string, error) {
+			if !b.committed.OK {
+				return b.end, "nothing is committed: the end of the log", nil
+			}
+			return b.committed.N, "", nil
+		}
+	case shift:
+		r.offset = func(b partitionBounds) (int64, string, error) {
+			if !b.committed.OK {
+				return 0, "", fmt.Errorf("group %s has committed nothing of topic %s partition %d that could be shifted; --to sets an offset", group, b.topic, b.partition)
+			}
+			return b.clamp(addOffset(b.committed.N, f.shiftBy))
+		}
+	case f.byDuration != "":
+		age, err := usage.ParseAge(f.byDuration)
+		if err != nil {
+			return r, usage.Errorf("--by-duration %s: %w", f.byDuration, err)
+		}
+		r.toTime(max(time.Now().Add(-age).UnixMilli(), 0))
+	default:
+		to, err := f.ParsePosition("--to", f.to)
+		if err != nil {
+			return r, err
+		}
+		r.toPosition(to)
+	}
+	return r, nil
+}
+
+func (r *resetRule) toPosition(to client.Position) {
+	switch to.Kind {
+	case client.AtEarliest:
+		r.offset = func(b partitionBounds) (int64, string, error) { return b.start, "", nil }
+	case client.AtLatest:
+		r.offset = func(b partitionBounds) (int64, string, error) { return b.end, "", nil }
+	case client.AtTime:
+		r.toTime(to.N)
+	case client.AtOffset:
+		r.offset = func(b partitionBounds) (int64, string, error) { return b.clamp(to.N) }
+	}
+}
+
+func (r *resetRule) toTime(ms int64) {
+	r.millis = output.KnownTo(ms)
+	r.offset = func(b partitionBounds) (int64, string, error) {
+		if !b.byTime.OK {
+			return b.end, "no record is that new: the end of the log", nil
+		}
+		return b.byTime.N, "", nil
+	}
+}
+
+// clamp keeps an offset within the log.
+func (b partitionBounds) clamp(n int64) (int64, string, error) {
+	switch {
+	case n < b.start:
+		return b.start, fmt.Sprintf("%d is below the start of the log", n), nil
+	case n > b.end:
+		return b.end, fmt.Sprintf("%d is above the end of the log", n), nil
+	}
+	return n, "", nil
+}
+
+// addOffset returns n+by without overflowing.
+func addOffset(n, by int64) int64 {
+	if by > 0 && n > math.MaxInt64-by {
+		return math.MaxInt64
+	}
+	return n + by
+}
+
+// fileRule reads --from-file.
+func (f *groupResetFlags) fileRule(group string) (r resetRule, err error) {
+	in := os.Stdin
+	if f.fromFile != "-" {
+		if in, err = os.Open(f.fromFile); err != nil {
+			return r, usage.Errorf("--from-file: %w", err)
+		}
+		defer in.Close()
+	}
+	plan, others, err := readPlan(in, group)
+	switch {
+	case err != nil:
+		return r, usage.Errorf("--from-file %s: %w", f.fromFile, err)
+	case len(plan) == 0 && others > 0:
+		return r, usage.Errorf("--from-file %s: it has other groups' offsets, and none of group %s", f.fromFile, group)
+	case len(plan) == 0:
+		return r, usage.Errorf("--from-file %s: it has no offsets", f.fromFile)
+	case others > 0:
+		f.Notef("%s: skipped %s of other groups", f.fromFile, output.Counted(int64(others), "offset"))
+	}
+	for topic, partitions := range plan {
+		for p := range partitions {
+			r.partitions.Add(topic, p)
+		}
+	}
+	r.offset = func(b partitionBounds) (int64, string, error) { return b.clamp(plan[b.topic][b.partition]) }
+	return r, nil
+}
+
+// resetOffset is one line of group reset-offsets.
+type resetOffset struct {
+	Group     string       `json:"group"`
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	Old       output.Known `json:"oldOffset"`
+	New       int64        `json:"newOffset"`
+	Executed  bool         `json:"executed"`
+	Note      string       `json:"note,omitempty"`
+}
+
+func (f *groupResetFlags) run(ctx context.Context, group string, shift bool) error {
+	if f.execute && f.dryRun {
+		return usage.Errorf("give --execute or --dry-run, not both")
+	}
+	rule, err := f.rule(group, shift)
+	if err != nil {
+		return err
+	}
+	set, err := topicPartitions(f.topics)
+	switch {
+	case err != nil:
+		return err
+	case len(set) > 0 && f.allTopics:
+		return usage.Errorf("give --topic or --all-topics, not both")
+	case rule.partitions != nil && (len(set) > 0 || f.allTopics):
+		return usage.Errorf("--from-file says which partitions; leave --topic and --all-topics out")
+	case rule.partitions != nil:
+		set = rule.partitions
+	case len(set) == 0 && !f.allTopics:
+		return usage.Errorf("give --topic or --all-topics")
+	}
+	var planned, resets []resetOffset
+	var failed error
+	var isNew bool
+	err = f.WithGroups(ctx, group, func(ctx context.Context, adm *kadm.Client) error {
+		var err error
+		if isNew, err = resettable(ctx, adm, group); err != nil {
+			return err
+		}
+		committed, err := adm.FetchOffsets(ctx, group)
+		if err != nil {
+			return client.GroupError(group, err, "")
+		}
+		if f.allTopics {
+			committed.Each(func(o kadm.OffsetResponse) {
+				if o.Err == nil && o.At >= 0 {
+					set.Add(o.Topic, o.Partition)
+				}
+			})
+			if len(set) == 0 {
+				return fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.Shown(group))
+			}
+		}
+		// A retry keeps the plan, or --shift-by could apply twice.
+		if planned == nil {
+			plan, err := rule.plan(ctx, adm, group, set, committed)
+			if err != nil {
+				return err
+			}
+			planned = plan
+		}
+		if resets = slices.Clone(planned); f.execute {
+			resets, failed, err = execute(ctx, adm, group, resets)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.print(group, isNew, resets), failed)
+}
+
+// resettable rejects a group that has members or is not a consumer group. isNew
+// reports that the group does not exist.
+func resettable(ctx context.Context, adm *kadm.Client, group string) (isNew bool, err error) {
+	described, failed, err := describeGroups(ctx, adm, []string{group})
+	own := (*client.KafkaError)(nil)
+	switch {
+	case err != nil:
+		return false, err
+	case len(described) == 0 && errors.Is(failed, kerr.GroupIDNotFound) && errors.As(failed, &own) && !own.OtherType:
+		return true, nil
+	case len(described) == 0:
+		return false, failed
+	}
+	if g := described[0]; g.State != "Empty" {
+		return false, &client.KafkaError{Kafka: kerr.NonEmptyGroup, Sentence: fmt.Sprintf(
+			"group %s is %s with %s, and its offsets can be reset only while it has none; stop its consumers first, %s names them",
+			output.Shown(group), g.State, output.Counted(int64(len(g.Members)), "member"), client.DescribeMembers(group))}
+	}
+	return false, nil
+}
+
+// plan finds the new offset of each partition.
+func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string, set kadm.TopicsSet, committed kadm.OffsetResponses) (resets []resetOffset, err error) {
+	if err := allPartitions(ctx, adm, set); err != nil {
+		return nil, err
+	}
+	topics := set.Topics()
+	starts, err := adm.ListStartOffsets(ctx, topics...)
+	if err != nil {
+		return nil, fmt.Errorf("listing the starts of logs: %w", err)
+	}
+	ends, err := adm.ListEndOffsets(ctx, topics...)
+	if err != nil {
+		return nil, fmt.Errorf("listing the ends of logs: %w", err)
+	}
+	byTime := kadm.ListedOffsets{}
+	if r.millis.OK {
+		if byTime, err = adm.ListOffsetsAfterMilli(ctx, r.millis.N, topics...); err != nil {
+			return nil, fmt.Errorf("listing offsets by time: %w", err)
+		}
+	}
+	for _, t := range set.Sorted() {
+		for _, p := range t.Partitions {
+			b := partitionBounds{topic: t.Topic, partition: p}
+			start, err1 := client.ListedOffset(starts, t.Topic, p)
+			end, err2 := client.ListedOffset(ends, t.Topic, p)
+			if err := errors.Join(err1, err2); err != nil {
+				return nil, err
+			}
+			b.start, b.end = start.Offset, end.Offset
+			if c, ok := committed.Lookup(t.Topic, p); ok && c.Err == nil && c.At >= 0 {
+				b.committed = output.KnownTo(c.At)
+			}
+			if r.millis.OK {
+				at, err := client.ListedOffset(byTime, t.Topic, p)
+				if err != nil {
+					return nil, err
+				}
+				if at.Timestamp >= 0 { // else it is the end of the log
+					b.byTime = output.KnownTo(at.Offset)
+				}
+			}
+			offset, note, err := r.offset(b)
+			if err != nil {
+				return nil, err
+			}
+			resets = append(resets, resetOffset{Group: group, Topic: t.Topic, Partition: p, Old: b.committed, New: offset, Note: note})
+		}
+	}
+	return resets, nil
+}
+
+// execute commits the offsets. It returns those that succeeded, and the errors of
+// the rest in failed.
+func execute(ctx context.Context, adm *kadm.Client, group string, resets []resetOffset) (done []resetOffset, failed, err error) {
+	offsets := kadm.Offsets{}
+	for _, r := range resets {
+		offsets.AddOffset(r.Topic, r.Partition, r.New, -1)
+	}
+	answers, err := adm.CommitOffsets(ctx, group, offsets)
+	if err != nil {
+		return nil, nil, client.GroupError(group, err, "")
+	}
+	var why output.Failures
+	for _, r := range resets {
+		a, ok := answers.Lookup(r.Topic, r.Partition)
+		switch {
+		case !ok:
+			why.Add(r.Topic, r.Partition, errors.New("missing from the broker's answer"))
+		case a.Err != nil:
+			why.Add(r.Topic, r.Partition, client.GroupError(group, a.Err, ""))
+		default:
+			r.Executed = true
+			done = append(done, r)
+		}
+	}
+	return done, why.Err(), nil
+}
+
+func (f *groupResetFlags) print(group string, isNew bool, resets []resetOffset) error {
+	if f.JSON() {
+		return output.PrintJSON(resets)
+	}
+	if len(resets) == 0 {
+		return nil
+	}
+	switch {
+	case f.execute:
+		fmt.Printf("group %s is reset:\n\n", output.Shown(group))
+	case isNew:
+		fmt.Printf("there is no group %s yet; --execute creates it with these offsets:\n\n", output.Shown(group))
+	default:
+		fmt.Printf("group %s; nothing is changed until --execute is given:\n\n", output.Shown(group))
+	}
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "topic\tpartition\told offset\tnew offset")
+	var notes output.Footnotes
+	for _, r := range resets {
+		fmt.Fprintf(w, "%s\t%d\t%s\t%d\n", r.Topic, r.Partition, r.Old, r.New)
+		notes.Note(r.Topic, r.Partition, r.Note)
+	}
+	notes.Print(w)
+	return w.Flush()
+}

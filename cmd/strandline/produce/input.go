@@ -1,0 +1,153 @@
+package produce
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/configfile"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
+)
+
+const (
+	byteOrderMark = "\uFEFF"
+	// ctrlZ ends the files of some DOS and Windows programs.
+	ctrlZ = "\x1a"
+)
+
+// binaryBytes reports whether a line has control characters that text lacks, NUL aside.
+func binaryBytes(line []byte) bool {
+	return slices.ContainsFunc(line, func(b byte) bool { return b < ' ' && b != 0 && b != '\t' && b != '\r' && b != ctrlZ[0] })
+}
+
+// wideText reports whether a line is mostly ASCII text in undecoded UTF-16 or UTF-32.
+func wideText(line []byte) bool {
+	zeros := bytes.Count(line, []byte{0})
+	return 5*zeros >= 2*len(line) && len(line)-zeros >= 2 && !binaryBytes(line) && !bytes.Contains(line, []byte{0, 0, 0, 0})
+}
+
+// notedLines counts the lines of one kind for a closing warning.
+type notedLines struct {
+	count atomic.Int64
+	first atomic.Pointer[string]
+}
+
+func (u *notedLines) add(number int, line []byte) {
+	if u.first.Load() == nil {
+		u.first.Store(new(fmt.Sprintf("line %d: %.40q", number, line)))
+	}
+	u.count.Add(1)
+}
+
+// lines calls send with a record for each line, until the input or ctx ends.
+func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
+	if !p.raw {
+		in = configfile.NewReader(in)
+	}
+	reader := bufio.NewReaderSize(in, 64<<10)
+	for n := 1; ctx.Err() == nil; n++ {
+		line, err := readLine(reader)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, bufio.ErrTooLong):
+			return fmt.Errorf("line %d of standard input is longer than the limit of %s", n, output.SizeText(client.MaxLineBytes))
+		case err != nil:
+			return fmt.Errorf("reading standard input: %w", err)
+		}
+		line, ended := bytes.CutSuffix(line, []byte("\n"))
+		switch {
+		case p.raw:
+		case wideText(line):
+			return fmt.Errorf("line %d of standard input looks like UTF-32, or UTF-16 without a byte order mark; save it as UTF-8, or give --raw to send the bytes unchanged", n)
+		case !ended && string(line) == ctrlZ:
+			return nil
+		case n == 1 && !ended && bytes.ContainsRune(line, '\r') && !bytes.ContainsRune(line, 0) && !binaryBytes(line):
+			// The whole input has no \n: its lines end in \r, as in Excel's CSV for Macintosh.
+			return p.lines(ctx, topic, bytes.NewReader(bytes.ReplaceAll(line, []byte("\r"), []byte("\n"))), send)
+		default:
+			// Joined files have a byte order mark at the start of each.
+			line = bytes.TrimRight(bytes.TrimPrefix(line, []byte(byteOrderMark)), "\r")
+			if bytes.IndexByte(line, 0) >= 0 || bytes.IndexByte(line, '\r') >= 0 {
+				p.doubtful.add(n, line)
+			}
+		}
+		send(p.record(ctx, topic, n, line))
+	}
+	return nil
+}
+
+func (p *produceFlags) record(ctx context.Context, topic string, number int, line []byte) *kgo.Record {
+	numbered := &inputLine{Context: ctx, number: number}
+	r := &numbered.record
+	*r = kgo.Record{Topic: topic, Value: line, Partition: p.partition, Headers: p.headers, Context: numbered}
+	if p.keySeparator != "" {
+		if key, value, ok := bytes.Cut(line, []byte(p.keySeparator)); ok {
+			r.Key, r.Value = p.unlessNull(key), value
+		} else {
+			p.unsplit.add(number, line)
+		}
+	}
+	r.Value = p.unlessNull(r.Value)
+	return r
+}
+
+// unlessNull returns nil if text equals --null-marker.
+func (p *produceFlags) unlessNull(text []byte) []byte {
+	if p.nullMarker != "" && string(text) == p.nullMarker {
+		return nil
+	}
+	return text
+}
+
+// readLine returns a copy of the next line, including its \n if it has one.
+func readLine(in *bufio.Reader) ([]byte, error) {
+	var line []byte
+	for {
+		part, err := in.ReadSlice('\n')
+		if len(line)+len(part) > client.MaxLineBytes {
+			return nil, bufio.ErrTooLong
+		}
+		line = append(line, part...)
+		if errors.Is(err, io.EOF) && len(line) > 0 {
+			return line, nil
+		}
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return line, err
+		}
+	}
+}
+
+// inputProgress starts a bar for reading in. It shows none while the user types.
+func inputProgress(in *os.File) *progress.Bar {
+	if progress.TerminalColumns(in) > 0 {
+		return progress.New(os.Stderr, 0, "record", 0)
+	}
+	total := int64(0)
+	if info, err := in.Stat(); err == nil && info.Mode().IsRegular() {
+		total = info.Size()
+	}
+	return progress.Start(os.Stderr, "record", total)
+}
+
+// meteredReader adds the bytes that it reads to a progress bar.
+type meteredReader struct {
+	in  io.Reader
+	bar *progress.Bar
+}
+
+func (m meteredReader) Read(p []byte) (int, error) {
+	n, err := m.in.Read(p)
+	m.bar.Add(0, int64(n))
+	return n, err
+}

@@ -1,0 +1,151 @@
+package produce
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+)
+
+const (
+	// brokerBatchBytes is the default of max.message.bytes.
+	brokerBatchBytes = 1_048_588
+	// clientBatchBytes is the client library's default limit for a batch.
+	clientBatchBytes = 1_000_012
+	// cautiousBatchBytes limits batches if the broker does not tell the topic's limit.
+	cautiousBatchBytes = 64 << 10
+
+	// These bound what the batch format adds to keys, values and headers.
+	batchOverhead  = 61
+	recordOverhead = 32
+	headerOverhead = 10
+)
+
+// topicLimits says which batches a topic takes. A size of 0 is unknown.
+type topicLimits struct {
+	exists, compacted          bool
+	messageBytes, segmentBytes int
+}
+
+// askLimits reads the topic's settings. For a topic that the first record will
+// create, it reads a broker's defaults.
+func (p *produceFlags) askLimits(ctx context.Context, topic string) (limits topicLimits, err error) {
+	err = p.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		described, err := adm.DescribeTopicConfigs(ctx, topic)
+		if err != nil {
+			return err
+		}
+		r, _ := described.On(topic, nil)
+		exists := !errors.Is(r.Err, kerr.UnknownTopicOrPartition)
+		if !exists {
+			meta, err := adm.BrokerMetadata(ctx)
+			if err != nil || len(meta.Brokers) == 0 {
+				return err
+			}
+			described = brokerDefaults(ctx, adm, meta.Brokers)
+		}
+		limits = limitsOf(described)
+		limits.exists = exists
+		return nil
+	})
+	if errors.As(err, new(*kerr.Error)) {
+		err = nil // the broker may still take records
+	}
+	return limits, err
+}
+
+// brokerDefaults returns the settings of the first broker that tells them.
+func brokerDefaults(ctx context.Context, adm *kadm.Client, brokers kadm.BrokerDetails) kadm.ResourceConfigs {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	// All are asked at once, so one that hangs delays nothing.
+	answers := make(chan kadm.ResourceConfigs, len(brokers))
+	for _, b := range brokers {
+		go func() {
+			described, _ := adm.DescribeBrokerConfigs(ctx, b.NodeID)
+			answers <- described
+		}()
+	}
+	for range brokers {
+		if described := <-answers; len(described) > 0 {
+			return described
+		}
+	}
+	return nil
+}
+
+// limitsOf reads the settings of a topic, or their counterparts of a broker.
+func limitsOf(described kadm.ResourceConfigs) topicLimits {
+	values := map[string]string{}
+	for _, r := range described {
+		for _, c := range r.Configs {
+			values[c.Key] = c.MaybeValue()
+		}
+	}
+	size := func(key string) int {
+		n, _ := strconv.Atoi(strings.TrimSpace(values[key]))
+		return max(n, 0)
+	}
+	return topicLimits{
+		messageBytes: cmp.Or(size("max.message.bytes"), size("message.max.bytes")),
+		compacted:    strings.Contains(cmp.Or(values["cleanup.policy"], values["log.cleanup.policy"]), "compact"),
+		segmentBytes: cmp.Or(size("internal.segment.bytes"), size("segment.bytes"), size("log.segment.bytes")),
+	}
+}
+
+// clientBytes is the limit to give the client library. It is never lowered to the
+// topic's: the library applies it before compression, and so would refuse lines that
+// the topic takes.
+func (l topicLimits) clientBytes() int {
+	if l.messageBytes <= brokerBatchBytes {
+		return clientBatchBytes
+	}
+	return min(l.messageBytes, client.MaxLineBytes)
+}
+
+// batchBytes is the size up to which a batch is sure to be taken.
+func (l topicLimits) batchBytes() int {
+	return min(l.clientBytes(), cmp.Or(l.messageBytes, cautiousBatchBytes), cmp.Or(l.segmentBytes, client.MaxLineBytes))
+}
+
+func recordBytes(r *kgo.Record) int {
+	n := recordOverhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+// mayRefuse reports whether the topic may refuse r even in a batch of its own.
+func (l topicLimits) mayRefuse(r *kgo.Record) bool {
+	return l.compacted && r.Key == nil || batchOverhead+recordBytes(r) > l.batchBytes()
+}
+
+// pacer keeps batches within a topic's limit where the client library's is higher.
+// No batch can be larger than what is sent between two flushes.
+//
+// A record that may be refused is sent alone, so a failure is exactly at its line.
+type pacer struct {
+	topicLimits
+	unflushed int  // bytes
+	alone     bool // the previous record is sent alone
+}
+
+// flushBefore counts r, and reports whether the earlier records must be flushed first.
+func (p *pacer) flushBefore(r *kgo.Record) bool {
+	size, limit := recordBytes(r), p.batchBytes()
+	alone := p.mayRefuse(r)
+	flush := alone || p.alone || limit < p.clientBytes() && batchOverhead+p.unflushed+size > limit
+	if p.alone = alone; flush {
+		p.unflushed = 0
+	}
+	p.unflushed += size
+	return flush
+}

@@ -1,0 +1,283 @@
+package produce
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+const produceHelp = `Write each line of standard input as a record. Byte order marks and Windows line
+ends are removed, and UTF-16 is converted to UTF-8; --raw turns that off. The
+command fails if the broker acknowledges no record for --timeout. After a failure
+it says up to which line the input is stored.
+
+  strandline produce orders --key-separator '\t' < orders.tsv
+
+A compacted topic accepts only records with a key. A record with a null value (a
+tombstone) deletes its key:
+
+  echo 'user-7=on'   | strandline produce settings --key-separator =
+  echo 'user-7=NULL' | strandline produce settings --key-separator = --null-marker NULL`
+
+type produceFlags struct {
+	*client.Flags
+	partition    int32
+	keySeparator string
+	nullMarker   string
+	acks         string
+	compression  string
+	headerPairs  []string
+	raw          bool
+
+	headers     []kgo.RecordHeader // parsed from headerPairs
+	unsplit     notedLines         // lines that lack --key-separator
+	doubtful    notedLines         // lines with a NUL or a carriage return
+	sent, acked atomic.Int64
+	keyless     atomic.Int64 // the first line that was sent without a key, or 0
+	ledger      ledger
+}
+
+func Command(c *client.Flags) *cobra.Command {
+	p := &produceFlags{Flags: c}
+	cmd := &cobra.Command{
+		Use:   "produce TOPIC",
+		Short: "Write each line of standard input as a record",
+		Long:  produceHelp,
+		Args:  usage.ExactArgs(1, "one topic name"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return p.run(cmd.Context(), args[0], os.Stdin)
+		},
+	}
+	c.AddTo(cmd)
+	f := cmd.Flags()
+	f.Int32Var(&p.partition, "partition", -1, "write to this partition (-1: choose by key)")
+	f.StringVar(&p.keySeparator, "key-separator", "", `split each line into key and value at the first occurrence of this text ('\t' is a tab)`)
+	f.StringVar(&p.nullMarker, "null-marker", "", "send a key or value that equals this text as null")
+	f.StringVar(&p.acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
+	f.StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
+	f.StringArrayVarP(&p.headerPairs, "header", "H", nil, "add the header `KEY=VALUE` to every record; repeatable")
+	f.BoolVar(&p.raw, "raw", false, `send the bytes before each \n unchanged`)
+	usage.CompleteWith(cmd, "acks", "all", "1", "0")
+	usage.CompleteWith(cmd, "compression", client.CodecNames...)
+	return cmd
+}
+
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
+// options turns the flags into client options. The partitioner calls refuse if
+// --partition does not exist.
+func (p *produceFlags) options(refuse func(error)) ([]kgo.Opt, error) {
+	if err := usage.CheckPartition(p.partition); err != nil {
+		return nil, err
+	}
+	codec, ok := codecs[strings.ToLower(p.compression)]
+	if !ok {
+		return nil, usage.Errorf("--compression %s: want none, gzip, snappy, lz4 or zstd", p.compression)
+	}
+	opts := []kgo.Opt{
+		kgo.ProducerBatchCompression(codec),
+		kgo.UnknownTopicRetries(10), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedBytes(2 * client.MaxLineBytes),
+		// The watchdog fires first, unless one partition is stuck while others advance.
+		kgo.RecordDeliveryTimeout(p.Timeout + time.Second),
+	}
+	switch strings.ToLower(p.acks) {
+	case "all", "-1":
+		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()))
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	default:
+		return nil, usage.Errorf("--acks %s: want all, 1 or 0", p.acks)
+	}
+	if p.partition >= 0 {
+		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(topic string) func(*kgo.Record, int) int {
+			return func(r *kgo.Record, n int) int {
+				if int(r.Partition) >= n {
+					refuse(client.KafkaErrorf(kerr.UnknownTopicOrPartition, "topic %s has %s, and so no partition %d", topic, output.Counted(int64(n), "partition"), r.Partition))
+				}
+				return int(r.Partition)
+			}
+		})))
+	}
+	return opts, nil
+}
+
+// parseRecordFlags validates --key-separator and --header.
+func (p *produceFlags) parseRecordFlags() error {
+	if p.keySeparator = usage.Unescape(p.keySeparator); strings.Contains(p.keySeparator, "\n") {
+		return usage.Errorf("--key-separator cannot contain a line end, because each line is one record")
+	}
+	for _, pair := range p.headerPairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return usage.Errorf("--header %s: want KEY=VALUE", output.ShellWord(pair))
+		}
+		p.headers = append(p.headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
+	}
+	return nil
+}
+
+func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	opts, err := p.options(fail)
+	if err := cmp.Or(err, p.parseRecordFlags()); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil && p.sent.Load() > 0 {
+			p.Notef("%s", p.resumePoint())
+		}
+		p.summarize()
+	}()
+	limits, err := p.askLimits(ctx, topic)
+	if err != nil {
+		return err
+	}
+	opts = append(opts, kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))
+	ctx, conn, err := p.Connect(ctx, opts...)
+	if err != nil {
+		return err
+	}
+	defer conn.Shutdown()
+	bar := inputProgress(in)
+	defer bar.Stop()
+	p.Stderr = bar
+	dog := p.newWatchdog(conn, topic, limits.exists)
+	go dog.Run(ctx, conn.Abort)
+	acknowledged := func(r *kgo.Record, err error) {
+		if err != nil {
+			fail(&lineError{err, lineOf(r)})
+			return
+		}
+		p.ledger.remove(lineOf(r))
+		dog.Moved.Store(true)
+		p.acked.Add(1)
+		bar.Add(1, 0)
+	}
+	// A read of standard input cannot be interrupted, so it runs in a goroutine that
+	// a failure or a signal leaves behind.
+	finished := make(chan error, 1)
+	go func() {
+		pace := pacer{topicLimits: limits}
+		err := p.lines(ctx, topic, meteredReader{in, bar}, func(r *kgo.Record) {
+			if pace.flushBefore(r) && (conn.Flush(ctx) != nil || ctx.Err() != nil) {
+				return
+			}
+			line := lineOf(r)
+			if r.Key == nil && p.keyless.Load() == 0 {
+				p.keyless.Store(int64(line.number))
+			}
+			p.ledger.add(line)
+			p.sent.Add(1)
+			conn.Produce(ctx, r, acknowledged)
+		})
+		finished <- errors.Join(err, conn.Flush(ctx))
+	}()
+	select {
+	case err = <-finished:
+	case <-ctx.Done():
+	}
+	if errors.Is(context.Cause(ctx), kgo.ErrRecordTimeout) {
+		return dog.TimedOut()
+	}
+	return cmp.Or(conn.Failure(), p.withRemedy(topic, limits, context.Cause(ctx)), err)
+}
+
+func (p *produceFlags) newWatchdog(conn *client.Connection, topic string, exists bool) *client.Watchdog {
+	return &client.Watchdog{
+		Flags: p.Flags, What: fmt.Sprintf("%s to acknowledge records of %s", p.Bootstrap, topic),
+		Waiting: func() bool { return p.sent.Load() > p.acked.Load() },
+		Inquire: func(ctx context.Context) { p.noteFullDisk(ctx, conn) },
+		Cause: func() string {
+			switch err := conn.Unreachable(); {
+			case err != nil:
+				return client.Explain(err)
+			case exists && p.HasAlternatives():
+				return "a leader hangs, or too few replicas are in sync; see `strandline cluster status`"
+			case !exists && p.acked.Load() == 0:
+				return "the topic did not exist at the start; try `strandline topic create " + topic + "`"
+			}
+			return "the broker hangs or cannot write; check its log and its free disk space"
+		},
+	}
+}
+
+// noteFullDisk names a full log directory, if the cluster's status shows one. The
+// client library retries a refused write without passing on the broker's reason.
+func (p *produceFlags) noteFullDisk(ctx context.Context, conn *client.Connection) {
+	var status report.Cluster
+	if page, err := conn.FirstPage(ctx, report.ClusterPath); err == nil && json.Unmarshal(page.Body, &status) == nil {
+		if note := output.FullDisk(&status); note != "" && ctx.Err() == nil {
+			p.Notef("%s", note)
+		}
+	}
+}
+
+// resumePoint says how much of the input a failed run has stored.
+func (p *produceFlags) resumePoint() string {
+	switch n := p.ledger.firstMissing(); {
+	case n == 1:
+		return "line 1 was not acknowledged; later lines may be stored"
+	case p.acks == "0":
+		return fmt.Sprintf("all lines before line %d were sent; with --acks 0, none is sure to be stored", n)
+	default:
+		return fmt.Sprintf("all lines before line %d are stored; later ones may be too", n)
+	}
+}
+
+// summarize prints the closing lines. Scripts rely on the wording of the last one.
+func (p *produceFlags) summarize() {
+	if n := p.unsplit.count.Load(); n > 0 {
+		p.Notef("warning: %s without the separator %q got no key; the first is %s", output.Counted(n, "line"), p.keySeparator, *p.unsplit.first.Load())
+	}
+	if n := p.doubtful.count.Load(); n > 0 {
+		p.Notef("warning: %s had a NUL or a carriage return inside; check the input's encoding and line ends, or give --raw; the first is %s", output.Counted(n, "line"), *p.doubtful.first.Load())
+	}
+	fmt.Fprintln(p.Stderr, "produced", output.Counted(p.acked.Load(), "record"))
+}
+
+// withRemedy adds advice to the error of a record.
+func (p *produceFlags) withRemedy(topic string, limits topicLimits, cause error) error {
+	large := "a batch"
+	if failed, ok := errors.AsType[*lineError](cause); ok {
+		large = fmt.Sprintf("line %d", failed.line.number)
+		if !limits.mayRefuse(&failed.line.record) {
+			large = "the batch that begins with " + large
+		}
+	}
+	switch {
+	case errors.Is(cause, kerr.MessageTooLarge):
+		return client.KafkaErrorf(kerr.MessageTooLarge, "%s is larger than the topic takes; `strandline topic alter %s --config max.message.bytes=N` raises that", large, topic)
+	case errors.Is(cause, kerr.RecordListTooLarge):
+		return client.KafkaErrorf(kerr.RecordListTooLarge, "%s is larger than a segment of the topic; `strandline topic alter %s --config segment.bytes=N` raises that", large, topic)
+	case errors.Is(cause, kerr.InvalidRecord) && p.keyless.Load() > 0:
+		return client.KafkaErrorf(kerr.InvalidRecord, "line %d has no key, and a compacted topic takes no record without one; --key-separator splits each line into key and value", p.keyless.Load())
+	case errors.Is(cause, kerr.UnknownTopicOrPartition) && p.partition < 0:
+		return client.TopicError(topic, cause)
+	case cause != nil && errors.As(cause, new(*kerr.Error)):
+		return cause
+	case cause != nil:
+		return fmt.Errorf("producing to %s: %w", topic, cause)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package produce
+
+import (
+	"bufio"
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+	"strandline/integration/saved"
+)
+
+func TestLines(t *testing.T) {
+	long := strings.Repeat("x", 200<<10)
+	for in, want := range map[string][]string{
+		"":                         nil,
+		"\n":                       {""},
+		"\uFEFFa\r\n\uFEFFb\r":     {"a", "b"},
+		"a\rb\r":                   {"a", "b"},
+		"a\rb\n\xff\xfe\n":         {"a\rb", "\xff\xfe"},
+		saved.UTF16("ü\r\nb\r\n"):  {"ü", "b"},
+		"M\x9fller\rb\r":           {"M\x9fller", "b"},
+		"a\r\r\nb\r\n\x1a":         {"a", "b"},
+		"\x00\x00\x00\x00\x07ab\r": {"\x00\x00\x00\x00\x07ab"},
+		"a":                        {"a"},
+		"a\r\n\nb\n":               {"a", "", "b"},
+		long + "\n" + "tail":       {long, "tail"},
+	} {
+		var got []string
+		p := &produceFlags{}
+		require.NoError(t, p.lines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, string(r.Value)) }))
+		require.Equal(t, want, got)
+	}
+}
+
+func TestLineThatIsTooLong(t *testing.T) {
+	in := bufio.NewReader(strings.NewReader(strings.Repeat("x", client.MaxLineBytes+1)))
+	_, err := readLine(in)
+	require.ErrorIs(t, err, bufio.ErrTooLong)
+}
+
+func TestNullKeysAndValues(t *testing.T) {
+	type pair struct{ key, value []byte }
+	records := func(p *produceFlags, in string) (got []pair) {
+		require.NoError(t, p.lines(context.Background(), "t", strings.NewReader(in), func(r *kgo.Record) { got = append(got, pair{r.Key, r.Value}) }))
+		return got
+	}
+	in := "k=v\nk=\nk=-\n-=v\n-\n"
+	require.Equal(t, []pair{
+		{[]byte("k"), []byte("v")}, {[]byte("k"), []byte{}}, {[]byte("k"), nil}, {nil, []byte("v")}, {nil, nil},
+	}, records(&produceFlags{keySeparator: "=", nullMarker: "-"}, in))
+	require.Equal(t, []pair{
+		{[]byte("k"), []byte("v")}, {[]byte("k"), []byte{}}, {[]byte("k"), []byte("-")}, {[]byte("-"), []byte("v")}, {nil, []byte("-")},
+	}, records(&produceFlags{keySeparator: "="}, in))
+}
+
+func TestUndecodableInputNeedsRaw(t *testing.T) {
+	var got []string
+	send := func(r *kgo.Record) { got = append(got, string(r.Value)) }
+	for in, want := range map[string]string{
+		saved.UTF16("a=1\r\n")[2:]: "line 1", saved.UTF16("Müller\n")[2:]: "line 1", saved.UTF16("1\n22\n")[2:]: "line 2",
+		"a\n" + saved.UTF16("bcde\r\n"): "line 2", "\xff\xfe\x00\x00\x31\x04\x00\x00": "UTF-32",
+	} {
+		require.ErrorContains(t, new(produceFlags).lines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}), want, "%q", in)
+	}
+	require.NoError(t, (&produceFlags{raw: true}).lines(t.Context(), "t", strings.NewReader("\xff\xfea\r\n"), send))
+	require.Equal(t, []string{"\xff\xfea\r"}, got)
+}
+
+func TestLinesWithoutTheSeparator(t *testing.T) {
+	var stderr strings.Builder
+	p := &produceFlags{Flags: &client.Flags{Stderr: &stderr}, keySeparator: `\t`}
+	require.NoError(t, p.parseRecordFlags())
+	require.NoError(t, p.lines(t.Context(), "t", strings.NewReader("a\t1\nb 2\nc\t3\nd\n"), func(*kgo.Record) { p.acked.Add(1) }))
+	p.summarize()
+	require.Equal(t, `strandline: warning: 2 lines without the separator "\t" got no key; the first is line 2: "b 2"`+"\nproduced 4 records\n", stderr.String())
+}
+
+func TestLinesThatMayBeUndecodedGetAWarning(t *testing.T) {
+	for in, want := range map[string]string{saved.UTF16("1\n2\n")[2:]: "3 lines had a NUL", "a\rb\r\n": `line 1: "a\rb"`} {
+		var stderr strings.Builder
+		p := &produceFlags{Flags: &client.Flags{Stderr: &stderr}}
+		require.NoError(t, p.lines(t.Context(), "t", strings.NewReader(in), func(*kgo.Record) {}))
+		p.summarize()
+		require.Contains(t, stderr.String(), want)
+	}
+}
+
+func TestPacerFlushesOnlyForALowOrUnknownLimit(t *testing.T) {
+	r := &kgo.Record{Value: make([]byte, 30_000)}
+	for limits, want := range map[topicLimits]int{
+		{}:                               49,
+		{messageBytes: 100_000}:          33,
+		{messageBytes: brokerBatchBytes}: 0,
+		{messageBytes: 8 << 20, segmentBytes: 1 << 20}: 2,
+	} {
+		pace, flushes := pacer{topicLimits: limits}, 0
+		for range 100 {
+			if pace.flushBefore(r) {
+				flushes++
+			}
+		}
+		require.Equal(t, want, flushes, "%+v", limits)
+	}
+}
+
+func TestLedgerFindsTheFirstMissingLine(t *testing.T) {
+	var p produceFlags
+	var sent []*inputLine
+	require.NoError(t, p.lines(t.Context(), "t", strings.NewReader("a\nb\nc\nd\ne\n"), func(r *kgo.Record) {
+		sent = append(sent, lineOf(r))
+		p.ledger.add(lineOf(r))
+	}))
+	for _, step := range []struct{ acknowledged, missing int }{{3, 1}, {1, 2}, {5, 2}, {2, 4}, {4, 6}} {
+		p.ledger.remove(sent[step.acknowledged-1])
+		require.Equal(t, step.missing, p.ledger.firstMissing())
+	}
+	line := []byte("a")
+	require.EqualValues(t, 1, testing.AllocsPerRun(100, func() { p.ledger.add(lineOf(p.record(t.Context(), "t", 1, line))) }))
+}

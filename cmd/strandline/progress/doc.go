@@ -1,0 +1,2 @@
+// Package progress draws the progress bar of a long command on a terminal.
+package progress

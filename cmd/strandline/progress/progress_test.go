@@ -1,0 +1,40 @@
+package progress
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestProgressBar(t *testing.T) {
+	for name, c := range map[string]struct {
+		columns int
+		total   int64
+		lasts   time.Duration
+		want    string
+	}{
+		"known total":   {80, 4 << 20, 1100 * time.Millisecond, "[=====               ]  25% 3 records, 1.0 MiB, 1.0 MiB/s, 3s left"},
+		"unknown total": {80, 0, 1100 * time.Millisecond, "3 records, 1.0 MiB, 1.0 MiB/s"},
+		"narrow":        {10, 0, 1100 * time.Millisecond, "3 records"},
+		"short job":     {80, 0, 900 * time.Millisecond, ""},
+		"no terminal":   {0, 0, time.Minute, ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			bar := New(&out, c.columns, "record", c.total)
+			bar.Add(3, 1<<20)
+			<-time.After(c.lasts)
+			fmt.Fprintln(bar, "a note")
+			bar.Stop()
+			bar.Stop()
+			if c.want != "" {
+				c.want = eraseLine + c.want + eraseLine
+			}
+			require.Equal(t, c.want+"a note\n", out.String(), name)
+		})
+	}
+}

@@ -1,0 +1,30 @@
+package tier
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/output"
+)
+
+// printTierCompaction lists the partitions that are compacted in the tier, if any.
+func printTierCompaction(w io.Writer, partitions []report.TierPartition) {
+	if !slices.ContainsFunc(partitions, func(p report.TierPartition) bool { return p.TierCompaction != nil }) {
+		return
+	}
+	var notes output.Footnotes
+	fmt.Fprintln(w, "\ntopic\tpartition\tlive\tdead\tnot indexed\tcompaction")
+	for _, p := range partitions {
+		c := p.TierCompaction
+		if c == nil {
+			continue
+		}
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", p.Topic, p.Partition, output.SizeText(c.LiveBytes), output.SizeText(c.DeadBytes), output.SizeText(c.UnindexedBytes), output.NextStepText(c))
+		for _, trouble := range output.CompactionTroubles(c) {
+			notes.Note(p.Topic, p.Partition, trouble)
+		}
+	}
+	notes.Print(w)
+}

@@ -1,0 +1,116 @@
+package tier
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/units"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/tiering/billing"
+)
+
+func tierStatusHelp() string {
+	var help strings.Builder
+	help.WriteString("Show local and remote sizes, and when the next segment is uploaded.\n" +
+		"For a compacted topic, show live and dead bytes and what compaction does next.\n\n" +
+		"For a bucket, it also estimates the whole cluster's requests and cost a month.\n" +
+		"The prices are keys of the brokers, and a file given to --prices overrides them.\n" +
+		"The defaults are the dollar prices of S3 Standard in us-east-1:\n")
+	for _, k := range config.PriceKeys() {
+		fmt.Fprintf(&help, "\n  %s=%s", k.Name, k.Default)
+	}
+	return help.String()
+}
+
+// withCost replaces the estimate in a status page and keeps all other fields.
+func withCost(page json.RawMessage, e *billing.Estimate) (_ json.RawMessage, err error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(page, &fields); err != nil {
+		return nil, err
+	}
+	if fields["cost"], err = json.Marshal(e); err != nil {
+		return nil, err
+	}
+	return json.Marshal(fields)
+}
+
+// whyNoCost explains a status page without an estimate.
+func whyNoCost(storeURL string) string {
+	if strings.HasPrefix(storeURL, "s3:") {
+		return "no cost estimate: the broker runs a release without one"
+	}
+	return "no cost estimate: the store is not a bucket"
+}
+
+var costLabels = map[string]string{
+	billing.Storage: "storage", billing.Put: "PUT, POST requests", billing.List: "LIST requests",
+	billing.Get: "GET, HEAD requests", billing.Delete: "DELETE requests", billing.Download: "downloads",
+}
+
+func printCost(w io.Writer, e *billing.Estimate) {
+	total := "about"
+	if len(e.Starting)+len(e.Missing) > 0 {
+		total = "at least"
+	}
+	fmt.Fprintf(w, "\nestimated cost of the whole store: %s $%.2f a month\n", total, e.DollarsPerMonth)
+	fmt.Fprintln(w, "item\tsince start\ta month\tprice\tcost a month")
+	for _, l := range e.Items {
+		amount, per := humanize.Comma, "1,000"
+		if billing.InBytes(l.Item) {
+			amount, per = output.SizeText, "GiB"
+		}
+		counted, projected, cost := amount(int64(l.SinceStart)), amount(threeDigits(l.PerMonth)), dollars(l.DollarsPerMonth)
+		if l.Item == billing.Storage {
+			counted, projected = "-", amount(int64(l.PerMonth))
+		} else if e.ObservedSeconds == 0 {
+			projected, cost = "-", "-"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t$%s per %s\t%s\n", costLabels[l.Item], counted, projected, strconv.FormatFloat(l.Price, 'f', -1, 64), per, cost)
+	}
+	fmt.Fprintf(w, "\n%s\n", strings.Join(costNotes(e), "\n"))
+}
+
+// costNotes say what an estimate rests on and what it lacks.
+func costNotes(e *billing.Estimate) []string {
+	notes := []string{"Storage is priced at its present size."}
+	if e.ObservedSeconds > 0 {
+		notes[0] += fmt.Sprintf(" Requests are projected from the last %s, without those of the start.", units.Millis(1000*int64(e.ObservedSeconds)))
+		if e.Rough {
+			notes = append(notes, "This is rough until every broker has run for a day: a burst or a pause counts as if it went on all month.")
+		}
+	}
+	lacks := func(ids []cluster.BrokerID, why string) {
+		for _, id := range ids {
+			notes = append(notes, fmt.Sprintf("The month lacks the requests of broker %d: %s.", id, why))
+		}
+	}
+	lacks(e.Starting, "it has just started; ask again in 15 s")
+	lacks(e.Missing, "it did not answer, or runs an older release")
+	defaults := config.DefaultPrices()
+	if !slices.ContainsFunc(e.Items, func(l billing.Line) bool { return l.Price != defaults[l.Item] }) {
+		notes = append(notes, "Prices are those of S3 Standard in us-east-1. For your own, see --prices in `strandline tier status --help`.")
+	}
+	return notes
+}
+
+// threeDigits rounds a projection, so that it does not look exact.
+func threeDigits(v float64) int64 {
+	step := max(1, math.Pow(10, math.Floor(math.Log10(max(v, 1)))-2))
+	return int64(math.Round(v/step) * step)
+}
+
+func dollars(v float64) string {
+	if v > 0 && v < 0.005 {
+		return "<$0.01"
+	}
+	return fmt.Sprintf("$%.2f", v)
+}

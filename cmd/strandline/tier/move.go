@@ -1,0 +1,120 @@
+package tier
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/configfile"
+	"strandline/cmd/serve"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
+	"strandline/cmd/strandline/server"
+	"strandline/cmd/strandline/usage"
+	"strandline/tiering/move"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/drivers"
+)
+
+func newTierMove(c *client.Flags) *cobra.Command {
+	var files, sets, toSets []string
+	cmd := &cobra.Command{
+		Use:   "move [FROM-URL] TO-URL",
+		Short: "Copy the tier to another bucket or directory",
+		Long: "Copy the tier to another bucket or directory, and verify every object.\n\n" +
+			"The command reads the server's configuration (--config, environment, --set) and talks to the two\n" +
+			"stores, not to a broker. FROM-URL defaults to remote.store.url. The source is never changed.\n" +
+			"A second run copies only what is missing: run it once while the broker serves, stop the broker,\n" +
+			"run it again, and start the broker with the new remote.store.url. In a cluster, stop all brokers.",
+		Example: "  strandline tier move s3://events/prod --set remote.store.endpoint=http://localhost:9000\n" +
+			"  strandline tier move s3://new/prod --config server.properties --to-set remote.store.region=eu-west-1",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) < 1 || len(args) > 2 {
+				return usage.Errorf("want the new store's URL, as in `strandline tier move s3://BUCKET/PREFIX`; got %s", output.Counted(int64(len(args)), "argument"))
+			}
+			if slices.ContainsFunc([]string{"bootstrap-server", "admin", "command-config"}, cmd.Flags().Changed) {
+				return usage.Errorf("tier move does not talk to a broker; name the source with FROM-URL or with the server's --config file")
+			}
+			from := configfile.Sources{Files: files, Environ: os.Environ(), Sets: sets}
+			to, toURL := from, args[len(args)-1]
+			to.Sets = slices.Concat(sets, toSets, []string{"remote.store.url=" + toURL})
+			if len(args) == 2 {
+				from.Sets = slices.Concat(sets, []string{"remote.store.url=" + args[0]})
+			}
+			return server.AsExit(tierMove(cmd.Context(), c, from, to, toURL))
+		},
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&files, "config", nil, "the server's properties or YAML file; may be given several times")
+	f.StringArrayVar(&sets, "set", nil, "key=value for both stores; may be given several times")
+	f.StringArrayVar(&toSets, "to-set", nil, "key=value for the target alone, such as its endpoint or credentials")
+	return cmd
+}
+
+// openMoveStore opens the store that a server with this configuration would use.
+func openMoveStore(ctx context.Context, src configfile.Sources, mustExist bool) (objstore.Store, error) {
+	b, _, _, err := configfile.Parse(src)
+	if err != nil {
+		return nil, &serve.ExitError{Code: serve.ExitConfig, Err: err}
+	}
+	where, err := objstore.ParseURL(b.Store.URL)
+	if err == nil && where.Scheme == objstore.SchemeMem {
+		err = errors.New("mem: ends with its process; name a directory or a bucket")
+	}
+	if err != nil {
+		return nil, &serve.ExitError{Code: serve.ExitConfig, Err: err}
+	}
+	if mustExist && where.Scheme == objstore.SchemeFile {
+		if _, err := os.Stat(where.Bucket); err != nil {
+			return nil, fmt.Errorf("the source cannot be read: %w; name it with FROM-URL or --config", err)
+		}
+	}
+	return drivers.OpenGuarded(ctx, serve.DriverConfig(b.Store, nil, nil), objstore.DefaultGuard())
+}
+
+func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configfile.Sources, toURL string) error {
+	from, err := openMoveStore(ctx, fromConfig, true)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = from.Close() }()
+	to, err := openMoveStore(ctx, toConfig, false)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = to.Close() }()
+	plan, err := move.Prepare(ctx, from, to, c.Timeout)
+	if err != nil {
+		return err
+	}
+	bar := progress.Start(os.Stderr, "object", plan.Bytes)
+	report, err := plan.Copy(ctx, func(bytes int64) { bar.Add(1, bytes) })
+	bar.Stop()
+	if err != nil {
+		return fmt.Errorf("the copy is incomplete; run the command again to continue: %w", err)
+	}
+	for _, key := range report.Missing {
+		fmt.Fprintf(os.Stderr, "warning: a manifest lists %s as live, but neither store has it; restore it from a backup and run this command again\n", key)
+	}
+	if c.Output == "json" {
+		return json.NewEncoder(os.Stdout).Encode(struct {
+			move.Report
+			SourceInUse bool `json:"sourceInUse"`
+		}{report, plan.InUse})
+	}
+	fmt.Printf("Copied and verified %s (%s) from %s to %s; %d already there.\n",
+		output.Counted(report.Copied, "object"), output.SizeText(report.CopiedBytes), from.Location(), to.Location(), report.Present)
+	if plan.InUse {
+		fmt.Println("The broker is running or did not stop cleanly. If it is running, stop it and run this command again.")
+		fmt.Printf("Keep the source. Only after a run with the broker stopped, start it with remote.store.url=%s and the target's other remote.store settings.\n", toURL)
+		return nil
+	}
+	fmt.Printf("Next, start the broker with remote.store.url=%s and the target's other remote.store settings.\nThe source is unchanged. Delete it only after the broker is ready on the new store.\n", toURL)
+	return nil
+}

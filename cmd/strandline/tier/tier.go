@@ -1,0 +1,166 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/configfile"
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/cmd/units"
+	"strandline/metadata/config"
+)
+
+func Command(c *client.Flags) *cobra.Command {
+	cmd := usage.ParentOf(&cobra.Command{Use: "tier", Short: "Inspect and move the object-storage tier"})
+	c.AddTo(cmd)
+	cmd.AddCommand(
+		newTierStatus(c),
+		&cobra.Command{
+			Use: "ls [TOPIC]", Short: "List the segments in the object store", Args: atMostOneTopic,
+			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
+		})
+	cmd.AddCommand(newTierMove(c))
+	return cmd
+}
+
+func newTierStatus(c *client.Flags) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use: "status [TOPIC]", Short: "Show local and remote sizes, the next uploads and the cost a month", Long: tierStatusHelp(), Args: atMostOneTopic,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var prices config.Prices
+			if cmd.Flags().Changed("prices") {
+				if prices, err = configfile.ReadPrices(file); err != nil {
+					return usage.Errorf("--prices %s: %w", output.ShellWord(file), err)
+				}
+			}
+			return tierStatus(cmd.Context(), c, args, prices)
+		},
+	}
+	cmd.Flags().StringVar(&file, "prices", "", "properties, YAML or JSON `file` with remote.price keys that replace the brokers' in the estimate")
+	return cmd
+}
+
+func atMostOneTopic(cmd *cobra.Command, args []string) error {
+	if len(args) > 1 {
+		return usage.Errorf("want one topic name or none, as in `%s`; got %s", cmd.UseLine(), output.Counted(int64(len(args)), "argument"))
+	}
+	return nil
+}
+
+func topicQuery(args []string) string {
+	if len(args) == 0 {
+		return ""
+	}
+	return "?topic=" + url.QueryEscape(args[0])
+}
+
+func tierStatus(ctx context.Context, c *client.Flags, args []string, prices config.Prices) (err error) {
+	var raw json.RawMessage
+	if err := c.GetJSON(ctx, report.TierPath+topicQuery(args), &raw); err != nil {
+		return err
+	}
+	var status report.Tier
+	if err := json.Unmarshal(raw, &status); err != nil {
+		return fmt.Errorf("tier status: %w", err)
+	}
+	defer c.WarnOfGaps(status.Unanswered)
+	if prices != nil && status.Cost != nil {
+		status.Cost.Reprice(prices)
+		if raw, err = withCost(raw, status.Cost); err != nil {
+			return fmt.Errorf("tier status: %w", err)
+		}
+	}
+	if c.JSON() {
+		_, err := fmt.Println(string(raw))
+		return err
+	}
+	state := "ok"
+	if !status.Store.OK {
+		state = "NOT OK: " + cmp.Or(status.Store.LastError, "it has not answered yet")
+	}
+	for _, warning := range status.Store.Warnings {
+		state += "\nwarning: " + warning
+	}
+	fmt.Printf("store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	if len(status.Partitions) == 0 && len(status.Store.Warnings) > 0 {
+		fmt.Fprintln(w, "no tiered partitions; see the warnings above before you turn tiering on")
+	} else {
+		printTierPartitions(w, status.Partitions)
+	}
+	if len(status.Deleting) > 0 {
+		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", output.Counted(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
+	}
+	for _, e := range status.DeletionErrors {
+		fmt.Fprintln(w, "cannot be deleted yet:", e)
+	}
+	if status.Cost != nil {
+		printCost(w, status.Cost)
+	} else {
+		fmt.Fprintf(w, "\n%s\n", whyNoCost(status.Store.URL))
+	}
+	return w.Flush()
+}
+
+func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
+	if len(partitions) == 0 {
+		fmt.Fprintln(w, "no tiered partitions; `strandline topic alter TOPIC --config remote.storage.enable=true` turns tiering on")
+		return
+	}
+	var notes output.Footnotes
+	sealed := false
+	fmt.Fprintln(w, "topic\tpartition\tlog start\tlocal start\tremote end\tlog end\tlocal size\tremote size\tremote segments\tpending\tnext upload")
+	for _, p := range partitions {
+		pending := "0"
+		if p.PendingSegments > 0 {
+			pending = fmt.Sprintf("%d (%s, %s old)", p.PendingSegments, output.SizeText(p.PendingBytes), units.Millis(1000*int64(p.OldestPendingSeconds)))
+		}
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%s\t%s\n", p.Topic, p.Partition, p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset,
+			p.LogEndOffset, output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes), p.RemoteSegments, pending, output.OrDash(p.NextUpload))
+		notes.Note(p.Topic, p.Partition, p.LastError)
+		notes.Note(p.Topic, p.Partition, output.HeldText(p.OpenTransaction))
+		sealed = sealed || p.RemoteSegments > 0 || p.PendingSegments > 0
+	}
+	notes.Print(w)
+	printTierCompaction(w, partitions)
+	if !sealed {
+		fmt.Fprintf(w, "\nThe next segment leaves for the store when it reaches segment.bytes or segment.ms. To upload sooner:\n"+
+			"  strandline topic alter %s --config segment.ms=60000\n", partitions[0].Topic)
+	}
+}
+
+func tierList(ctx context.Context, c *client.Flags, args []string) error {
+	var segments []report.TierSegment
+	if err := c.GetJSON(ctx, report.SegmentsPath+topicQuery(args), &segments); err != nil {
+		return err
+	}
+	defer c.WarnOfGaps(nil)
+	if c.JSON() {
+		out := json.NewEncoder(os.Stdout)
+		for _, s := range segments {
+			if err := out.Encode(s); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "topic\tpartition\tfirst\tlast\tbytes\tstate\tkey")
+	for _, s := range segments {
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", s.Topic, s.Partition, s.BaseOffset, s.LastOffset, s.Bytes, s.State, s.Key)
+	}
+	return w.Flush()
+}

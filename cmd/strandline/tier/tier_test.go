@@ -1,0 +1,20 @@
+package tier
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/report"
+)
+
+func TestErrorsComeBelowTheTable(t *testing.T) {
+	var out strings.Builder
+	printTierPartitions(&out, []report.TierPartition{
+		{Topic: "a", PendingSegments: 1, LastError: "access\n\tdenied"}, {Topic: "a", Partition: 1, LastError: "access denied"}, {Topic: "b"},
+	})
+	table, below, _ := strings.Cut(out.String(), "\n\n")
+	require.NotContains(t, table, "denied")
+	require.Equal(t, "topic a partition 0, 1: access denied\n", below)
+}

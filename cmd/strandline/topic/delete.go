@@ -1,0 +1,78 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+)
+
+func (f *topicFlags) remove(ctx context.Context, name string) error {
+	if err := f.guardInternal(name); err != nil {
+		return err
+	}
+	if f.wait { // check that the wait is possible before deleting anything
+		if _, err := f.status(ctx, name); err != nil {
+			return err
+		}
+	}
+	var id kadm.TopicID
+	err := f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		resp, err := adm.DeleteTopics(ctx, name)
+		if err != nil {
+			return err
+		}
+		r, err := resp.On(name, nil)
+		if err == nil {
+			err = r.Err
+		}
+		id = r.ID
+		return withMessage(name, err, r.ErrMessage)
+	})
+	result := map[string]any{"topic": name, "deleted": true}
+	var unanswered []report.Unanswered
+	if err == nil && f.wait {
+		unanswered, err = f.awaitGone(ctx, idText(id))
+	}
+	if err != nil {
+		return err
+	}
+	for _, u := range unanswered {
+		result["unanswered"] = unanswered
+		f.Notef("warning: broker %d did not answer (%s); it deletes its replicas when it returns", u.Broker, u.Error)
+	}
+	return f.Print(result, "deleted topic "+name)
+}
+
+// awaitGone polls until the tier holds no object of a deleted topic and no broker
+// hosts it. It returns the brokers that could not be asked.
+func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswered, error) {
+	defer f.NoteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms")()
+	ctx, cancel := f.waitLimit(ctx)
+	defer cancel()
+	for lone := false; ; {
+		var sizes report.Sizes
+		var err error
+		if !lone {
+			err = f.GetPage(ctx, report.SizesPath, &sizes)
+			lone = errors.Is(err, client.ErrNoPage)
+		}
+		if lone {
+			err = f.GetFromAdmin(ctx, report.TierPath, &sizes) // it has "deleting" too
+		}
+		switch _, hosted := sizes.Local[id]; {
+		case err == nil && !f.Stale && !hosted && !slices.Contains(sizes.Deleting, id):
+			return sizes.Unanswered, nil
+		case err != nil && ctx.Err() == nil:
+			return nil, fmt.Errorf("the topic is deleted, but the state of its objects is unknown: %w", err)
+		}
+		if !client.Pause(ctx, client.RetryPause) {
+			return nil, &client.ExplainedError{Err: errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms, and `strandline tier status` names any other cause")}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package topic
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"slices"
+	"sort"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+)
+
+func (f *topicFlags) describe(ctx context.Context, name string) error {
+	status, err := f.status(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer f.WarnOfGaps(status.Unanswered)
+	if f.JSON() {
+		return json.NewEncoder(os.Stdout).Encode(status)
+	}
+	return printTopic(status)
+}
+
+// status reads a topic's status page. With the admin listener, comparing topic ids
+// detects the wrong cluster even if an older broker sends no cluster id.
+func (f *topicFlags) status(ctx context.Context, name string) (s report.Topic, err error) {
+	path := report.TopicPath + "?topic=" + url.QueryEscape(name)
+	if f.Admin == "" {
+		if err = f.GetPage(ctx, path, &s); !errors.Is(err, client.ErrNoPage) {
+			return s, err
+		}
+	}
+	t, err := f.FindTopic(ctx, name)
+	if err != nil {
+		return s, err
+	}
+	err = f.GetFromAdmin(ctx, path, &s)
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return s, err
+	}
+	if err != nil || s.ID != idText(t.ID) {
+		return s, &client.ExplainedError{Err: fmt.Errorf("the admin listener %s does not know the topic %s of %s: --admin must name a broker of the same cluster", f.Admin, name, f.Bootstrap)}
+	}
+	return s, nil
+}
+
+func printTopic(s report.Topic) error {
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
+	for _, r := range s.Retention {
+		value, meaning := output.SettingText(r.Key, r.Value)
+		fmt.Fprintf(w, "%s\t%s\t(%s)\t%s\n", r.Key, value, r.Source, meaning)
+	}
+	fmt.Fprintln(w, "\npartition\tleader\tlog start\tlocal start\tremote end\thigh watermark\tlocal size\tremote size")
+	sort.Slice(s.Partitions, func(i, j int) bool { return s.Partitions[i].Partition < s.Partitions[j].Partition })
+	for _, p := range s.Partitions {
+		fmt.Fprintf(w, "%d\t%d\t%d\t%s\t%d\t%s\t%s\t%s\n", p.Partition, p.Leader, p.LogStartOffset, output.UnlessNegative(int64(p.LocalStartOffset)), p.RemoteEndOffset,
+			output.UnlessNegative(int64(p.HighWatermark)), output.SizeText(p.LocalBytes), output.SizeText(p.RemoteBytes))
+	}
+	printReplicas(w, s.Partitions)
+	fmt.Fprintln(w)
+	for _, p := range s.Partitions {
+		if p.Offline != "" {
+			fmt.Fprintf(w, "partition %d\toffline: %s\n", p.Partition, p.Offline)
+			continue
+		}
+		fmt.Fprintf(w, "partition %d\tactive segment seals: %s\n\tnext retention pass: %s\n", p.Partition, p.Seals, p.NextRetention)
+		if p.OpenTransaction != nil {
+			fmt.Fprintf(w, "\t%s\n", output.HeldText(p.OpenTransaction))
+		}
+		if p.TierCompaction != nil {
+			output.DescribeTierCompaction(w, p.TierCompaction)
+		} else if p.Compaction != "" {
+			fmt.Fprintf(w, "\tcompaction: %s\n", p.Compaction)
+		}
+	}
+	return w.Flush()
+}
+
+// printReplicas lists the copies of a replicated topic.
+func printReplicas(w io.Writer, partitions []report.PartitionState) {
+	if !slices.ContainsFunc(partitions, func(p report.PartitionState) bool { return len(p.Replicas) > 1 }) {
+		return
+	}
+	fmt.Fprintln(w, "\npartition\treplicas\tin sync\tlog end and local size on each broker")
+	for _, p := range partitions {
+		var copies []string
+		for _, id := range p.Replicas {
+			switch i := slices.IndexFunc(p.Copies, func(c report.ReplicaState) bool { return c.Broker == id }); {
+			case i < 0:
+				copies = append(copies, fmt.Sprintf("%d: no answer", id))
+			case p.Copies[i].Offline != "":
+				copies = append(copies, fmt.Sprintf("%d: offline", id))
+			default:
+				copies = append(copies, fmt.Sprintf("%d: %d (%s)", id, p.Copies[i].LogEndOffset, output.SizeText(p.Copies[i].LocalBytes)))
+			}
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", p.Partition, output.IDList(p.Replicas), output.IDList(p.ISR), strings.Join(copies, ", "))
+	}
+}

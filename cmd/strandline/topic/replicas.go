@@ -1,0 +1,314 @@
+package topic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/metadata/cluster"
+	"strandline/metadata/placement"
+)
+
+// placed is where one partition is, or is going.
+type placed struct {
+	topic     string
+	partition int32
+	leader    int32   // -1: none
+	replicas  []int32 // the target, if a move is running; the preferred leader first
+	isr       []int32
+	moving    bool
+}
+
+// lagging returns the replicas that are not in sync.
+func (p *placed) lagging() []int32 {
+	return slices.DeleteFunc(slices.Clone(p.replicas), func(id int32) bool { return slices.Contains(p.isr, id) })
+}
+
+// complete reports whether every replica is in its place and in sync with a leader.
+func (p *placed) complete() bool { return !p.moving && p.leader >= 0 && len(p.lagging()) == 0 }
+
+// layout is where all partitions of a cluster are.
+type layout struct {
+	racks      map[int32]string // of the running brokers
+	partitions []*placed        // by topic and number
+}
+
+type partitionName struct {
+	topic     string
+	partition int32
+}
+
+// readLayout asks one broker for the running moves and then for the metadata, so
+// that the metadata is at least as new.
+func readLayout(ctx context.Context, conn *client.Connection) (layout, error) {
+	l := layout{racks: map[int32]string{}}
+	list := kmsg.NewPtrListPartitionReassignmentsRequest()
+	list.TimeoutMillis = conn.Flags.TimeoutMillis()
+	shard := conn.RequestSharded(ctx, list)[0]
+	moves, ok := shard.Resp.(*kmsg.ListPartitionReassignmentsResponse)
+	if !ok || shard.Err != nil {
+		return l, shard.Err
+	}
+	if err := client.Answered(moves.ErrorCode, moves.ErrorMessage); err != nil {
+		return l, err
+	}
+	targets := map[partitionName][]int32{}
+	for _, t := range moves.Topics {
+		for _, p := range t.Partitions {
+			targets[partitionName{t.Topic, p.Partition}] = slices.DeleteFunc(p.Replicas, func(id int32) bool { return slices.Contains(p.RemovingReplicas, id) })
+		}
+	}
+	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, conn.Broker(int(shard.Meta.NodeID)))
+	if err != nil {
+		return l, err
+	}
+	for _, b := range meta.Brokers {
+		l.racks[b.NodeID] = *cmp.Or(b.Rack, new(string))
+	}
+	for _, t := range meta.Topics {
+		for _, p := range t.Partitions {
+			one := &placed{topic: *t.Topic, partition: p.Partition, leader: p.Leader, replicas: p.Replicas, isr: p.ISR}
+			if target, ok := targets[partitionName{one.topic, one.partition}]; ok {
+				one.replicas, one.moving = target, true
+			}
+			l.partitions = append(l.partitions, one)
+		}
+	}
+	slices.SortFunc(l.partitions, func(a, b *placed) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
+	})
+	return l, nil
+}
+
+// resize gives factor replicas to some of the layout's partitions. The seed is fixed, so
+// the same layout gives the same plan.
+func (l layout) resize(change []*placed, factor int) {
+	var brokers []placement.Broker
+	for _, id := range slices.Sorted(maps.Keys(l.racks)) {
+		brokers = append(brokers, placement.Broker{ID: cluster.BrokerID(id), Rack: l.racks[id], Running: true})
+	}
+	planner := placement.New(brokers, rand.New(rand.NewPCG(0, 0)))
+	for _, p := range l.partitions {
+		planner.Count(p.topic, convertIDs[cluster.BrokerID](p.replicas))
+	}
+	plan := make([]*placement.Partition, len(change))
+	for i, p := range change {
+		plan[i] = &placement.Partition{Topic: p.topic, Replicas: convertIDs[cluster.BrokerID](p.replicas), ISR: convertIDs[cluster.BrokerID](p.isr)}
+	}
+	planner.Resize(plan, factor)
+	for i, p := range change {
+		p.replicas = convertIDs[int32](plan[i].Replicas)
+	}
+}
+
+func convertIDs[To, From ~int32](ids []From) []To {
+	out := make([]To, len(ids))
+	for i, id := range ids {
+		out[i] = To(id)
+	}
+	return out
+}
+
+// resize is one run of topic alter --replication-factor.
+type resize struct {
+	*topicFlags
+	name string // "" with --all
+	// moved holds the partitions that this run has changed or found moving.
+	moved  map[partitionName]bool
+	failed output.Failures
+	last   layout
+}
+
+func (r *resize) covers(p *placed) bool { return r.all || p.topic == r.name }
+
+// fits reports whether p needs no change. --all never shrinks an internal topic.
+func (r *resize) fits(p *placed) bool {
+	return len(p.replicas) == int(r.replication) || r.all && cluster.InternalTopic(p.topic) && len(p.replicas) > int(r.replication)
+}
+
+func (f *topicFlags) alterReplication(ctx context.Context, name string) error {
+	r := &resize{topicFlags: f, name: name, moved: map[partitionName]bool{}}
+	err := f.WithConn(ctx, r.start)
+	if err != nil {
+		return errors.Join(err, r.failed.Err())
+	}
+	if !f.noWait {
+		if err = r.await(ctx); err == nil {
+			r.moveLeaders(ctx)
+		}
+	}
+	topics, printing := r.report()
+	if err == nil && len(topics) > 0 {
+		r.adviseMinISR(ctx, topics)
+	}
+	return errors.Join(err, printing, r.failed.Err())
+}
+
+// start plans the moves and sends them. A repeat sends only those still missing.
+func (r *resize) start(ctx context.Context, conn *client.Connection) (err error) {
+	if r.last, err = readLayout(ctx, conn); err != nil {
+		return err
+	}
+	change, err := r.plan()
+	if err != nil || len(change) == 0 {
+		return err
+	}
+	var req kadm.AlterPartitionAssignmentsReq
+	for _, p := range change {
+		req.Assign(p.topic, p.partition, p.replicas)
+		r.moved[partitionName{p.topic, p.partition}] = true
+	}
+	results, err := conn.Admin().AlterPartitionAssignments(ctx, req)
+	if errors.Is(err, kerr.RequestTimedOut) {
+		// The controller has changed, and the outcome is unknown.
+		return client.KafkaErrorf(kerr.NotController, "run the command again")
+	}
+	if err != nil {
+		return err
+	}
+	for _, p := range results.Sorted() {
+		if p.Err != nil {
+			r.failed.Add(p.Topic, p.Partition, errors.New(client.Explain(withMessage(p.Topic, p.Err, p.ErrMessage))))
+			delete(r.moved, partitionName{p.Topic, p.Partition})
+		}
+	}
+	r.last, err = readLayout(ctx, conn)
+	return err
+}
+
+// plan returns the partitions to change, with their new replicas.
+func (r *resize) plan() (change []*placed, err error) {
+	if !r.all && !slices.ContainsFunc(r.last.partitions, r.covers) {
+		return nil, client.TopicError(r.name, kerr.UnknownTopicOrPartition)
+	}
+	r.failed = output.Failures{}
+	factor := int(r.replication)
+	for _, p := range r.last.partitions {
+		switch {
+		case !r.covers(p):
+		case r.fits(p):
+			if p.moving {
+				r.moved[partitionName{p.topic, p.partition}] = true
+			}
+		case factor > len(p.replicas) && factor > len(r.last.racks):
+			return nil, &client.KafkaError{Kafka: kerr.InvalidReplicationFactor, Sentence: fmt.Sprintf(
+				"%d replicas need as many brokers, and the cluster has %d running; see `strandline cluster status`", factor, len(r.last.racks))}
+		case p.leader < 0: // any replica may be the last complete one
+			r.failed.Add(p.topic, p.partition, &client.KafkaError{Kafka: kerr.LeaderNotAvailable, Sentence: "offline, and left as it is; see `strandline cluster status`"})
+		default:
+			change = append(change, p)
+		}
+	}
+	r.last.resize(change, factor)
+	return change, nil
+}
+
+// moveLeaders hands the changed partitions to their preferred leaders.
+func (r *resize) moveLeaders(ctx context.Context) {
+	set := kadm.TopicsSet{}
+	for _, p := range r.last.partitions {
+		if r.moved[partitionName{p.topic, p.partition}] && p.leader != p.replicas[0] {
+			set.Add(p.topic, p.partition)
+		}
+	}
+	if len(set) == 0 {
+		return
+	}
+	err := r.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		// A partition whose preferred leader is not in sync keeps the leader it has.
+		_, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+		return err
+	})
+	if err != nil {
+		r.Notef("warning: the leaders have not been spread: %s", client.Explain(err))
+	}
+}
+
+// resized is one line of topic alter --replication-factor.
+type resized struct {
+	Topic             string `json:"topic"`
+	ReplicationFactor int    `json:"replicationFactor"`
+	Partitions        int    `json:"partitions"`
+	Pending           int    `json:"pending"` // partitions whose copies are not complete
+	Complete          bool   `json:"complete"`
+}
+
+// report prints the state of each topic, and returns their names.
+func (r *resize) report() ([]string, error) {
+	topics := map[string]resized{}
+	for _, p := range r.last.partitions {
+		if !r.covers(p) {
+			continue
+		}
+		t := topics[p.topic]
+		t.Topic, t.Partitions, t.ReplicationFactor = p.topic, t.Partitions+1, min(cmp.Or(t.ReplicationFactor, len(p.replicas)), len(p.replicas))
+		if !r.fits(p) || !p.complete() {
+			t.Pending++
+		}
+		t.Complete = t.Pending == 0
+		topics[p.topic] = t
+	}
+	if len(topics) == 0 && r.all {
+		r.Notef("there are no topics")
+	}
+	names := slices.Sorted(maps.Keys(topics))
+	for _, name := range names {
+		t, state := topics[name], "all copies are complete"
+		if !t.Complete {
+			state = fmt.Sprintf("copies of %d of %s are NOT complete yet; see `strandline cluster status`", t.Pending, output.Counted(int64(t.Partitions), "partition"))
+		}
+		if err := r.Print(t, fmt.Sprintf("topic %s has replication factor %d: %s", name, t.ReplicationFactor, state)); err != nil {
+			return nil, err
+		}
+	}
+	return names, nil
+}
+
+// adviseMinISR names the topics whose min.insync.replicas does not suit the factor.
+func (r *resize) adviseMinISR(ctx context.Context, topics []string) {
+	var configs kadm.ResourceConfigs
+	_ = r.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // the advice is optional
+		configs, err = adm.DescribeTopicConfigs(ctx, topics...)
+		return err
+	})
+	var low, high []string
+	for _, t := range configs {
+		i := slices.IndexFunc(t.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
+		if i < 0 || cluster.InternalTopic(t.Name) {
+			continue
+		}
+		switch n, _ := strconv.Atoi(t.Configs[i].MaybeValue()); {
+		case n == 1 && r.replication >= 3:
+			low = append(low, t.Name)
+		case n >= int(r.replication) && r.replication > 1:
+			high = append(high, t.Name)
+		}
+	}
+	if len(low) > 0 {
+		r.Notef("min.insync.replicas is 1 for %s, so acks=all accepts a single copy while the others are down. To require two: `%s`",
+			someOf(low), r.Command("topic alter "+low[0]+" --config min.insync.replicas=2"))
+	}
+	if len(high) > 0 {
+		r.Notef("min.insync.replicas of %s requires every replica, so acks=all fails while one is down", someOf(high))
+	}
+}
+
+func someOf(names []string) string {
+	const most = 5
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,270 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+)
+
+type topicFlags struct {
+	*client.Flags
+	partitions  int32
+	replication int16
+	configs     []string
+	delete      []string
+	wait        bool
+	noWait      bool
+	all         bool
+	force       bool
+	forever     bool // --timeout was not given, so a wait has no limit
+	namesOnly   bool
+	long        bool
+}
+
+func Command(c *client.Flags) *cobra.Command {
+	f := &topicFlags{Flags: c}
+	cmd := usage.ParentOf(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter and delete topics"})
+	c.AddTo(cmd)
+	create := &cobra.Command{
+		Use: "create NAME", Short: "Create a topic", Args: usage.ExactArgs(1, "one topic name"),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.create(cmd.Context(), args[0]) },
+	}
+	create.Flags().Int32Var(&f.partitions, "partitions", -1, "number of partitions (-1: the broker's default)")
+	create.Flags().Int16Var(&f.replication, "replication-factor", -1, "number of replicas (-1: the cluster's default)")
+	create.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
+	list := &cobra.Command{
+		Use: "list", Short: "List the topics with their partitions and sizes", Args: usage.ExactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.list(cmd.Context()) },
+	}
+	list.Flags().BoolVarP(&f.namesOnly, "names", "q", false, "print only the names, one per line (the default in a pipe)")
+	list.Flags().BoolVarP(&f.long, "long", "l", false, "print partitions and sizes too (the default on a terminal)")
+	describe := &cobra.Command{
+		Use: "describe NAME", Short: "Show a topic's retention settings, offsets and sizes", Args: usage.ExactArgs(1, "one topic name"),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.describe(cmd.Context(), args[0]) },
+	}
+	alter := &cobra.Command{
+		Use: "alter NAME|--all", Short: "Change the partition count, the replication factor or configs", Args: usage.TopicOrAll(&f.all),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.forever = !cmd.Flags().Changed("timeout")
+			return f.alter(cmd.Context(), strings.Join(args, ""), cmd.Flags().Changed("replication-factor"))
+		},
+	}
+	alter.Flags().Int16Var(&f.replication, "replication-factor", -1, "new number of replicas; the command waits while the copies make progress, or for an explicit --timeout at most")
+	alter.Flags().BoolVar(&f.all, "all", false, "change the replication factor of every topic")
+	alter.Flags().BoolVar(&f.noWait, "no-wait", false, "return once the copying of replicas has started")
+	alter.Flags().Int32Var(&f.partitions, "partitions", -1, "new number of partitions; it can only grow")
+	alter.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
+	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "reset this `KEY` to its default; repeatable")
+	del := &cobra.Command{
+		Use: "delete NAME", Short: "Delete a topic and its objects in the tier", Args: usage.ExactArgs(1, "one topic name"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.forever = !cmd.Flags().Changed("timeout")
+			return f.remove(cmd.Context(), args[0])
+		},
+	}
+	del.Flags().BoolVar(&f.wait, "wait", false, "wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
+	alter.Flags().BoolVar(&f.force, "force", false, "add partitions even to "+cluster.TransactionsTopic)
+	del.Flags().BoolVar(&f.force, "force", false, "delete even "+cluster.TransactionsTopic)
+	cmd.AddCommand(create, list, describe, alter, del)
+	return cmd
+}
+
+// keyValues reads k=v pairs.
+func keyValues(pairs []string) (map[string]*string, error) {
+	m := map[string]*string{}
+	for _, p := range pairs {
+		k, v, ok := strings.Cut(p, "=")
+		if !ok || k == "" {
+			return nil, usage.Errorf("--config %s: want k=v", p)
+		}
+		m[k] = &v
+	}
+	return m, nil
+}
+
+// withMessage adds the broker's sentence to a Kafka error of a topic.
+func withMessage(name string, err error, message string) error {
+	switch k, ok := errors.AsType[*kerr.Error](err); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return client.TopicError(name, err)
+	case ok && message != "":
+		return &client.KafkaError{Kafka: k, Sentence: message}
+	}
+	return err
+}
+
+// refusedConfig is withMessage for a rejected configuration. It adds advice to two
+// of Apache Kafka's messages. The protocol has one code, INVALID_CONFIG, for every cause.
+func refusedConfig(topic string, err error, message string) error {
+	const unknown = "Unknown topic config name: "
+	if name, ok := strings.CutPrefix(message, unknown); ok {
+		if near := config.Nearest(name, config.TopicScope); near != "" {
+			message += " (did you mean " + near + "?)"
+		}
+	}
+	if strings.HasPrefix(message, "Remote log storage only supports topics with cleanup.policy=delete") {
+		message += " The controller runs a release without compaction in the tier: upgrade every node."
+	}
+	return withMessage(topic, err, message)
+}
+
+func (f *topicFlags) create(ctx context.Context, name string) error {
+	configs, err := keyValues(f.configs)
+	if err != nil {
+		return err
+	}
+	return f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		resp, err := adm.CreateTopics(ctx, f.partitions, f.replication, configs, name)
+		if err != nil {
+			return err
+		}
+		r, err := resp.On(name, nil)
+		if err == nil {
+			err = r.Err
+		}
+		if err != nil {
+			return refusedConfig(name, err, r.ErrMessage)
+		}
+		line := fmt.Sprintf("created topic %s with %s", name, output.Counted(int64(r.NumPartitions), "partition"))
+		if r.ReplicationFactor > 1 {
+			line += fmt.Sprintf(" and replication factor %d", r.ReplicationFactor)
+		}
+		return f.Print(map[string]any{"topic": name, "id": idText(r.ID), "partitions": r.NumPartitions, "replicationFactor": r.ReplicationFactor}, line)
+	})
+}
+
+// idText is a topic id as Kafka writes it.
+func idText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
+
+func (f *topicFlags) alter(ctx context.Context, name string, replicas bool) error {
+	settings := f.partitions >= 0 || len(f.configs)+len(f.delete) > 0
+	switch {
+	case !settings && !replicas:
+		return usage.Errorf("nothing to change: give --partitions, --replication-factor, --config or --delete-config")
+	case replicas && f.replication < 1:
+		return usage.Errorf("--replication-factor %d: want 1 or more", f.replication)
+	case settings && f.all:
+		return usage.Errorf("--all goes with --replication-factor alone; name a topic for other changes")
+	case settings:
+		if err := f.alterSettings(ctx, name); err != nil {
+			return err
+		}
+	}
+	if replicas {
+		return f.alterReplication(ctx, name)
+	}
+	return f.Print(map[string]any{"topic": name}, "altered topic "+name)
+}
+
+// waitLimit bounds a wait for the cluster's background work by an explicit --timeout.
+func (f *topicFlags) waitLimit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if f.forever {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, f.Timeout)
+}
+
+// guardInternal runs before a topic is deleted or gets partitions. Coordinators find an
+// id by its hash over the partitions of their topic, so either change loses their state.
+// The broker allows both, as Apache Kafka does.
+func (f *topicFlags) guardInternal(name string) error {
+	switch {
+	case name == cluster.TransactionsTopic && !f.force:
+		return usage.Errorf("after this change of %s, the coordinators lose track of transactional ids and open transactions hang; add --force to do it anyway", name)
+	case name == "__consumer_offsets":
+		f.Notef("warning: after this change of %s, groups lose their committed offsets", name)
+	}
+	return nil
+}
+
+func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
+	if f.partitions >= 0 {
+		if err := f.guardInternal(name); err != nil {
+			return err
+		}
+	}
+	set, err := keyValues(f.configs)
+	if err != nil {
+		return err
+	}
+	var ops []kadm.AlterConfig
+	for k, v := range set {
+		ops = append(ops, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
+	}
+	for _, k := range f.delete {
+		ops = append(ops, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
+	}
+	return f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		if err := f.checkDeleted(ctx, adm, name); err != nil {
+			return err
+		}
+		if len(ops) > 0 {
+			resp, err := adm.AlterTopicConfigs(ctx, ops, name)
+			if err != nil {
+				return err
+			}
+			r, err := resp.On(name, nil)
+			if err == nil {
+				err = r.Err
+			}
+			if err != nil {
+				return refusedConfig(name, err, r.ErrMessage)
+			}
+		}
+		if f.partitions >= 0 {
+			resp, err := adm.UpdatePartitions(ctx, int(f.partitions), name)
+			if err != nil {
+				return err
+			}
+			r, err := resp.On(name, nil)
+			if err == nil {
+				err = r.Err
+			}
+			if err != nil {
+				return withMessage(name, err, r.ErrMessage)
+			}
+		}
+		return nil
+	})
+}
+
+// checkDeleted rejects --delete-config with an unknown key. Brokers accept such a
+// key, so a typo would leave the intended setting in place.
+func (f *topicFlags) checkDeleted(ctx context.Context, adm *kadm.Client, name string) error {
+	if len(f.delete) == 0 {
+		return nil
+	}
+	described, err := adm.DescribeTopicConfigs(ctx, name)
+	if err != nil {
+		return err
+	}
+	r, err := described.On(name, nil)
+	if err == nil {
+		err = r.Err
+	}
+	if err != nil {
+		return withMessage(name, err, r.ErrMessage)
+	}
+	for _, key := range f.delete {
+		if !slices.ContainsFunc(r.Configs, func(c kadm.Config) bool { return c.Key == key }) {
+			hint := ""
+			if near := config.Nearest(key, config.TopicScope); near != "" {
+				hint = " (did you mean " + near + "?)"
+			}
+			return client.KafkaErrorf(kerr.InvalidConfig, "--delete-config %s: topics have no such key%s", key, hint)
+		}
+	}
+	return nil
+}

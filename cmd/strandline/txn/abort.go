@@ -1,0 +1,196 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+const txnAbortHelp = `Abort an open transaction. Name it by its transactional id, or by its first
+offset on a partition, which find-hanging and topic describe show.
+
+If a coordinator knows the transaction, it aborts it on all its partitions and
+fences the producer. Only a hanging transaction is aborted on the one partition.
+A transaction that has begun to commit is never aborted.
+
+  strandline txn abort billing-1
+  strandline txn abort --topic orders --partition 0 --start-offset 4711`
+
+// txnAbort is one run of txn abort. Its steps are repeated until the transaction has ended.
+type txnAbort struct {
+	*client.Flags
+	partitionChoice
+	id          string
+	startOffset int64
+	dryRun      bool
+
+	target *kadm.DescribedTransaction // the coordinator's transaction, once chosen
+	marker *markerPlace
+	fenced bool
+	result abortResult
+}
+
+type abortResult struct {
+	// Outcome is "aborted", "planned" with --dry-run, or "ended" if the transaction is
+	// over but its marker was not found.
+	Outcome    string         `json:"outcome"`
+	Hanging    bool           `json:"hanging"`
+	ID         string         `json:"transactionalId"`
+	ProducerID int64          `json:"producerId"`
+	Partitions []txnPartition `json:"partitions"`
+}
+
+var errAborting = &client.KafkaError{Kafka: kerr.ConcurrentTransactions, Sentence: "the abort is not complete yet; `strandline cluster status` shows partitions that refuse writes"}
+
+func newTxnAbort(c *client.Flags) *cobra.Command {
+	a := &txnAbort{Flags: c, partitionChoice: partitionChoice{leader: -1}}
+	cmd := &cobra.Command{
+		Use: "abort [ID]", Short: "Abort an open or hanging transaction", Long: txnAbortHelp, Args: a.parse,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := withTxns(cmd.Context(), a.Flags, a.step); err != nil {
+				return err
+			}
+			return a.print()
+		},
+	}
+	fl := cmd.Flags()
+	fl.StringVar(&a.topic, "topic", "", "topic on which the transaction is open")
+	fl.Int32Var(&a.partition, "partition", -1, "partition of --topic")
+	fl.Int64Var(&a.startOffset, "start-offset", -1, "first offset of the transaction on that partition")
+	fl.BoolVar(&a.dryRun, "dry-run", false, "show what would be aborted, and change nothing")
+	return cmd
+}
+
+func (a *txnAbort) parse(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) > 0 && !slices.ContainsFunc([]string{"topic", "partition", "start-offset"}, cmd.Flags().Changed):
+		a.id = args[0]
+		return oneTxnID(cmd, args)
+	case len(args) > 0 || a.topic == "" || a.partition < 0 || a.startOffset < 0:
+		return usage.Errorf("want either a transactional id, or all of --topic, --partition and --start-offset; `strandline txn list` and `strandline txn find-hanging` show them")
+	}
+	return nil
+}
+
+func (a *txnAbort) step(ctx context.Context, conn *client.Connection) error {
+	if a.id != "" {
+		d, err := describeTxn(ctx, conn, a.id)
+		if err != nil {
+			return err
+		}
+		return a.throughCoordinator(ctx, conn, d)
+	}
+	open, err := a.openTxns(ctx, conn)
+	i := slices.IndexFunc(open, func(t openTxn) bool { return t.CurrentTxnStartOffset == a.startOffset })
+	switch {
+	case err != nil:
+		return err
+	case i < 0 && a.result.Hanging: // an earlier step lost its response
+		a.result.Outcome = "ended"
+		return nil
+	case i < 0:
+		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf(
+			"no open transaction starts at offset %d of topic %s partition %d; `strandline topic describe %[2]s` shows the oldest", a.startOffset, a.topic, a.partition)}
+	case open[i].hanging():
+		return a.onPartition(ctx, conn, open[i])
+	}
+	return a.throughCoordinator(ctx, conn, open[i].owner)
+}
+
+// throughCoordinator moves the abort on, given the id's present state. It never touches
+// a later transaction that it sees.
+func (a *txnAbort) throughCoordinator(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
+	if a.target == nil {
+		if !slices.Contains(txnOpenStates, d.State) {
+			return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("%s has no open transaction; its state is %s", output.Shown(d.TxnID), d.State)}
+		}
+		a.id, a.target = d.TxnID, &d
+		a.result = abortResult{ID: d.TxnID, ProducerID: d.ProducerID, Partitions: txnRowOf(d).Partitions}
+		if !a.dryRun && d.State == txnOngoing {
+			a.marker = markerPlaceOf(ctx, conn, d)
+			return a.step(ctx, conn) // the state may have changed meanwhile
+		}
+	}
+	if d.StartTimestamp != a.target.StartTimestamp || d.State == txnEmpty {
+		if !a.fenced {
+			a.marker = nil // it may be that of a later transaction
+		}
+		d.State = a.marker.outcome(ctx, a.Flags)
+	}
+	switch {
+	case d.State == "":
+		a.result.Outcome = "ended"
+	case d.State == txnPrepareCommit || d.State == txnCompleteCommit:
+		return &client.KafkaError{Kafka: kerr.InvalidTxnState, Sentence: fmt.Sprintf("the producer of %s has committed, so the transaction cannot be aborted", output.Shown(d.TxnID))}
+	case a.dryRun:
+		a.result.Outcome = "planned"
+	case d.State == txnCompleteAbort:
+		a.result.Outcome = "aborted"
+	case d.State == txnOngoing:
+		a.fenced = true
+		return cmp.Or(fenceProducer(ctx, conn, d), error(errAborting))
+	default:
+		return errAborting
+	}
+	return nil
+}
+
+// fenceProducer raises the id's epoch, which aborts its open transaction. EndTxn would
+// let the producer go on and commit the rest of the transaction.
+func fenceProducer(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) error {
+	req := kmsg.NewInitProducerIDRequest()
+	// The id's own timeout may exceed a limit that was lowered since.
+	req.TransactionalID, req.TransactionTimeoutMillis = &d.TxnID, min(d.TimeoutMillis, 1000)
+	resp, err := req.RequestWith(ctx, conn.Broker(int(d.Coordinator)))
+	if err == nil && resp.ErrorCode != kerr.ConcurrentTransactions.Code {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	return txnError(d.TxnID, err)
+}
+
+// onPartition writes the abort marker of a hanging transaction.
+func (a *txnAbort) onPartition(ctx context.Context, conn *client.Connection, t openTxn) error {
+	a.result = abortResult{Outcome: "planned", Hanging: true, ID: t.owner.TxnID, ProducerID: t.ProducerID, Partitions: []txnPartition{{t.Topic, t.Partition}}}
+	if a.dryRun {
+		return nil
+	}
+	if t.owner.TxnID != "" && t.owner.ProducerEpoch == t.ProducerEpoch {
+		// The marker could cut a new transaction of this epoch in two. After records of a
+		// later epoch, the partition refuses the marker instead.
+		return cmp.Or(fenceProducer(ctx, conn, t.owner), error(errAborting))
+	}
+	written, err := conn.Admin().WriteTxnMarkers(ctx, kadm.TxnMarkers{
+		ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: max(t.CoordinatorEpoch, 0),
+		Topics: kadm.TopicsSet{t.Topic: {t.Partition: {}}},
+	})
+	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
+	a.result.Outcome = "aborted"
+	return client.TopicError(t.Topic, client.OfOneBroker(err))
+}
+
+func (a *txnAbort) print() error {
+	r := a.result
+	if a.JSON() {
+		return output.PrintJSON([]abortResult{r})
+	}
+	what := fmt.Sprintf("the transaction of %s on %s", output.Shown(r.ID), output.Counted(int64(len(r.Partitions)), "partition"))
+	if r.Hanging {
+		what = fmt.Sprintf("the hanging transaction of producer %d on topic %s partition %d", r.ProducerID, a.topic, a.partition)
+	}
+	_, err := fmt.Println(map[string]string{
+		"planned": "would abort " + what,
+		"aborted": "aborted " + what,
+		"ended":   what + " is no longer open; it was aborted unless its producer committed it first",
+	}[r.Outcome])
+	return err
+}

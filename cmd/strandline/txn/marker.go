@@ -1,0 +1,65 @@
+package txn
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+)
+
+// markerSearchMax bounds each part of the search for a marker. An abort works without it.
+const markerSearchMax = 5 * time.Second
+
+// markerPlace is a position in a log after which an open transaction's marker will appear.
+// The coordinator forgets how a transaction ended when it fences the producer, so only
+// the marker shows whether a commit came first.
+type markerPlace struct {
+	txnPartition
+	producer, offset int64
+}
+
+// markerPlaceOf returns nil if no partition that answers has records of the transaction.
+func markerPlaceOf(ctx context.Context, conn *client.Connection, d kadm.DescribedTransaction) *markerPlace {
+	ctx, cancel := context.WithTimeout(ctx, min(markerSearchMax, conn.Flags.Timeout/4))
+	defer cancel()
+	// One partition is enough, so errors of the others do not matter.
+	ends, _ := conn.Admin().ListEndOffsets(ctx, d.Topics.Topics()...)
+	open, _ := openProducers(ctx, conn, d.Topics)
+	for _, p := range open {
+		if end, ok := ends.Lookup(p.Topic, p.Partition); ok && end.Err == nil && p.ProducerID == d.ProducerID {
+			return &markerPlace{txnPartition{p.Topic, p.Partition}, d.ProducerID, end.Offset}
+		}
+	}
+	return nil
+}
+
+// outcome returns txnCompleteAbort, txnCompleteCommit, or "" if it finds no marker.
+func (m *markerPlace) outcome(ctx context.Context, c *client.Flags) string {
+	if m == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, markerSearchMax)
+	defer cancel()
+	from := map[string]map[int32]kgo.Offset{m.Topic: {m.Partition: kgo.NewOffset().At(m.offset)}}
+	ctx, conn, err := c.Connect(ctx, kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(), kgo.DisableFetchSessions())
+	if err != nil {
+		return ""
+	}
+	defer conn.Shutdown()
+	for ctx.Err() == nil {
+		for r := range conn.PollFetches(ctx).RecordsAll() {
+			switch {
+			case !r.Attrs.IsControl() || r.ProducerID != m.producer:
+			case slices.Equal(r.Key, []byte{0, 0, 0, 0}): // version 0, type abort
+				return txnCompleteAbort
+			default:
+				return txnCompleteCommit
+			}
+		}
+	}
+	return ""
+}

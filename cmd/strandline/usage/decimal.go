@@ -1,0 +1,31 @@
+package usage
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// leadingZeros matches the zeros before a number, in a list of numbers too.
+var leadingZeros = regexp.MustCompile(`(^|[,+-])0+(\d)`)
+
+// decimal is an integer flag that reads 010 as ten. The flag library reads it as octal.
+type decimal struct{ pflag.Value }
+
+func (d decimal) Set(text string) error {
+	return d.Value.Set(leadingZeros.ReplaceAllString(text, "$1$2"))
+}
+
+// UseDecimals applies decimal to the integer flags of a command and its subcommands.
+func UseDecimals(cmd *cobra.Command) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if strings.HasPrefix(f.Value.Type(), "int") {
+			f.Value = decimal{f.Value}
+		}
+	})
+	for _, sub := range cmd.Commands() {
+		UseDecimals(sub)
+	}
+}

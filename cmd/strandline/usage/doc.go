@@ -1,0 +1,3 @@
+// Package usage checks a command line. It holds the argument checks and flag types that
+// commands share, the hints for mistyped words, and the error that carries an exit code.
+package usage

@@ -1,0 +1,105 @@
+package usage
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"strandline/metadata/config"
+)
+
+// FlagError replaces a flag's parse error with the form that the flag expects.
+func FlagError(err error) error {
+	var bad *pflag.InvalidValueError
+	if !errors.As(err, &bad) {
+		return err
+	}
+	flag := bad.GetFlag()
+	want := ""
+	switch kind := flag.Value.Type(); kind {
+	case "duration":
+		want = "a time with its unit, as in 30s"
+	case "int64Slice":
+		want = "whole numbers separated by commas"
+	case "bool":
+		want = "true or false"
+	case "int16", "int32", "int64", "int":
+		want = "a whole number"
+		if errors.Is(err, strconv.ErrRange) {
+			bits := map[string]int{"int16": 16, "int32": 32}[kind]
+			if bits == 0 {
+				bits = 64
+			}
+			want = fmt.Sprintf("%s of at most %d", want, int64(1)<<(bits-1)-1)
+		}
+	default:
+		return err
+	}
+	return fmt.Errorf("--%s %s: want %s", flag.Name, bad.GetValue(), want)
+}
+
+// closest returns the candidate that a mistyped or shortened word probably means, or
+// "" if there is none.
+func closest(word string, candidates []string) string {
+	if i := slices.IndexFunc(candidates, func(c string) bool { return len(word) > 2 && strings.HasPrefix(c, word) }); i >= 0 {
+		return candidates[i]
+	}
+	return config.NearestOf(word, candidates)
+}
+
+// ParentOf sets up a command that only groups subcommands. Run alone, it prints its
+// help.
+func ParentOf(cmd *cobra.Command) *cobra.Command {
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return unknownCommand(cmd, args[0])
+		}
+		return cmd.Help()
+	}
+	return cmd
+}
+
+func unknownCommand(parent *cobra.Command, name string) error {
+	var names []string
+	for _, c := range parent.Commands() {
+		if c.IsAvailableCommand() {
+			names = append(names, c.Name())
+		}
+	}
+	hint := ""
+	if near := closest(name, names); near != "" {
+		hint = " (did you mean `" + parent.CommandPath() + " " + near + "`?)"
+	}
+	return Errorf("unknown command %q for `%s`%s; `%s --help` lists them", name, parent.CommandPath(), hint, parent.CommandPath())
+}
+
+// kafkaFlags maps flags of Apache Kafka's tools to their equivalents here.
+var kafkaFlags = map[string]string{
+	"from-beginning": "offset beginning", "max-messages": "count", "broker-list": "bootstrap-server",
+	"consumer.config": "command-config", "producer.config": "command-config",
+	"to-earliest": "to earliest", "to-latest": "to latest", "to-offset": "to",
+	"duration-filter": "older-than", "max-transaction-timeout": "older-than", "transactional-id-pattern": "pattern", "json": "output json",
+}
+
+// UnknownFlag returns a hint with the closest flag, or "" if none is close.
+func UnknownFlag(cmd *cobra.Command, name string) string {
+	if flag, _, _ := strings.Cut(kafkaFlags[name], " "); cmd.Flag(flag) != nil {
+		return " (did you mean --" + kafkaFlags[name] + "?)"
+	}
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			names = append(names, f.Name)
+		}
+	})
+	if near := closest(name, names); near != "" {
+		return " (did you mean --" + near + "?)"
+	}
+	return ""
+}
