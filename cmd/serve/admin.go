@@ -16,7 +16,7 @@ import (
 func (n *Node) listenAdmin() error {
 	n.status = n.newReporter()
 	n.admin = admin.New(admin.Config{
-		Ready: n.readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
+		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
 		Handlers: n.status.Handlers(),
 	})
 	n.onClose("admin listener", n.admin.Close)
@@ -50,36 +50,6 @@ func (n *Node) listenAdmin() error {
 		n.cfg.Listening()
 	}
 	return nil
-}
-
-func (n *Node) readiness() admin.Readiness {
-	if reason := n.meta.Waiting(); reason != "" {
-		return admin.Readiness{Reasons: []string{reason}, Tier: "starting"}
-	}
-	if !n.ready.Load() {
-		return admin.Readiness{Reasons: []string{"the broker is starting or stopping"}, Tier: "starting"}
-	}
-	if hung := n.disks.Hung(); len(hung) > 0 { // the checks below might wait for that disk
-		r := admin.Readiness{Reasons: []string{"disk: calls to " + strings.Join(hung, " and ") + " do not return; check the volume and the kernel's log"}, Tier: tierOff}
-		if n.replicas != nil {
-			r.Tier = n.tierWord()
-		}
-		return r
-	}
-	if n.replicas == nil {
-		return n.controllerReadiness()
-	}
-	r := admin.Readiness{Ready: true, Reasons: []string{}, Tier: n.tierWord()}
-	for _, ready := range []func() (bool, []string){n.lifecycle.Ready, n.replicas.Ready, n.replicas.Writable, n.coordinatorsReady} {
-		ok, reasons := ready()
-		r.Ready = r.Ready && ok
-		r.Reasons = append(r.Reasons, reasons...)
-	}
-	if r.Ready && n.leadership != nil {
-		ok, reasons := n.leadership.Ready()
-		r.Ready, r.Reasons = ok, append(r.Reasons, reasons...)
-	}
-	return r
 }
 
 // peersPatience bounds how long a broker of a cluster waits for its partitions and

@@ -3,9 +3,6 @@ package serve
 import (
 	"context"
 	"time"
-
-	"strandline/broker/admin"
-	"strandline/metadata/cluster"
 )
 
 // startController starts a node without the broker role: the metadata plane and the
@@ -26,11 +23,4 @@ func (n *Node) startController(ctx context.Context, began time.Time) error {
 	n.cfg.Logger.Info("controller ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", n.line.Listeners[0],
 		"admin", n.line.Admin, "data", n.line.Data, "start_ms", n.line.StartMS)
 	return nil
-}
-
-func (n *Node) controllerReadiness() admin.Readiness {
-	if leader, _ := n.meta.Controller(); leader == cluster.NoBroker {
-		return admin.Readiness{Reasons: []string{"the metadata quorum has no leader"}, Tier: tierOff}
-	}
-	return admin.Readiness{Ready: true, Reasons: []string{}, Tier: tierOff}
 }

@@ -264,24 +264,6 @@ func (n *Node) Listeners() []string { return n.line.Listeners }
 // Admin is the URL of the admin listener.
 func (n *Node) Admin() string { return n.line.Admin }
 
-// tierWord says in one word how the tier is.
-func (n *Node) tierWord() string {
-	switch {
-	case n.archiver == nil:
-		return "starting"
-	case n.location.TierIsOff():
-		return tierOff
-	case n.location.Problem() != nil, n.ownership.RenewalFailure() != nil:
-		return "degraded"
-	case n.archiver.Store().OK:
-		return "ok"
-	case n.archiver.Store().LastError != "":
-		return "degraded"
-	default:
-		return "starting"
-	}
-}
-
 // Image is the cluster as this node sees it.
 func (n *Node) Image() *image.Image { return n.meta.Image() }
 

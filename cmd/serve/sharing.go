@@ -10,7 +10,6 @@ import (
 	"strandline/metadata/node"
 	"strandline/metadata/peer"
 	"strandline/metadata/request"
-	"strandline/tiering/archive"
 	"strandline/tiering/location"
 )
 
@@ -43,17 +42,4 @@ type tierLimited struct{ n *Node }
 
 func (t tierLimited) Submit(ctx context.Context, req request.Request) (request.Result, error) {
 	return t.n.meta.Submit(ctx, t.n.status.WithLocalStarts(ctx, t.n.location.LimitTier(ctx, req)))
-}
-
-// storeStatus adds the comparison with the other brokers to the store's health.
-func (n *Node) storeStatus() archive.StoreStatus {
-	s := n.archiver.Store()
-	switch problem := n.location.Problem(); {
-	case problem == nil:
-	case n.location.InUse():
-		s.OK, s.LastError = false, problem.Error()
-	default:
-		s.Warnings = append(slices.Clone(s.Warnings), problem.Error())
-	}
-	return s
 }

@@ -13,7 +13,7 @@ import (
 func (n *Node) newReporter() *status.Reporter {
 	return &status.Reporter{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Broker: &n.cfg.Broker, Version: n.cfg.Version, Now: n.cfg.Now,
-		Meta: n.meta, Mesh: n.mesh, Disks: n.disks, Endpoint: n.brokerEndpoint, Serving: n.ready.Load, Readiness: n.readiness,
+		Meta: n.meta, Mesh: n.mesh, Disks: n.disks, Endpoint: n.brokerEndpoint, Serving: n.ready.Load,
 	}
 }
 
@@ -21,7 +21,10 @@ func (n *Node) reportBroker(context.Context) error {
 	n.status.Parts = &status.Parts{
 		Lifecycle: n.lifecycle, Store: n.store.Location(), Meter: &n.meter, Cache: n.cache, Remote: n.remote,
 		Archiver: n.archiver, Sweeper: n.sweeper, Compactor: n.compactor, CopyLimit: &n.tierLimits.copy,
-		StoreHealth: n.storeStatus, RenewalFailure: n.ownership.RenewalFailure,
+		Gate: n.location, Ownership: n.ownership, CoordinatorsReady: n.coordinatorsReady,
+	}
+	if n.leadership != nil {
+		n.status.Parts.LeadershipReady = n.leadership.Ready
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"strandline/broker/admin"
 	"strandline/broker/lifecycle"
 	"strandline/broker/replicas"
 	"strandline/metadata/cluster"
@@ -18,6 +17,7 @@ import (
 	"strandline/tiering/archive"
 	"strandline/tiering/billing"
 	tiercompaction "strandline/tiering/compaction"
+	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/remotelog"
@@ -27,6 +27,8 @@ import (
 // Metadata is the part of the metadata plane that reports read.
 type Metadata interface {
 	ClusterID() string
+	Waiting() string
+	Controller() (cluster.BrokerID, <-chan struct{})
 	Image() *image.Image
 	Catalog() watch.Catalog
 	Quorum() (watch.Quorum, error)
@@ -46,9 +48,8 @@ type Reporter struct {
 	Mesh    *peer.Mesh
 	Disks   *disk.Watchdog
 	// Endpoint returns the inter-broker listener that a broker registered.
-	Endpoint  func(cluster.BrokerID) (peer.Endpoint, bool)
-	Serving   func() bool // false while the node starts or stops
-	Readiness func() admin.Readiness
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	Serving  func() bool // false while the node starts or stops
 
 	// These two are set later, and stay nil without the broker role.
 	Replicas *replicas.Manager
@@ -61,6 +62,8 @@ type Reporter struct {
 type Parts struct {
 	Lifecycle *lifecycle.Lifecycle
 	Store     objstore.Location
+	Gate      *location.Gate
+	Ownership *location.Ownership
 	Meter     *billing.Meter
 	Cache     *rangecache.Cache
 	Remote    *remotelog.Log
@@ -68,8 +71,7 @@ type Parts struct {
 	Sweeper   *sweep.Sweeper
 	Compactor *tiercompaction.Compactor
 	CopyLimit *throttle.Limiter
-	// StoreHealth includes the comparison with the other brokers' stores.
-	StoreHealth func() archive.StoreStatus
-	// RenewalFailure says why the claim to the store is not renewed, or is nil.
-	RenewalFailure func() error
+
+	CoordinatorsReady Check
+	LeadershipReady   Check // nil for a lone broker
 }

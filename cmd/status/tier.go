@@ -17,10 +17,10 @@ import (
 // localTier is this broker's view of the tier, with a row for each of its replicas.
 func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: []string{}, Usage: r.StoreUsage()}
-	store := r.Parts.StoreHealth()
+	store := r.storeStatus()
 	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, r.Parts.Sweeper.Warnings()...)
-	if err := r.Parts.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
+	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
 		status.Store.OK, status.Store.LastError = false, err.Error()
 		if !store.OK && !strings.Contains(err.Error(), store.LastError) {
 			status.Store.LastError = join(store.LastError, err.Error())
