@@ -14,7 +14,8 @@
 //     magic is not 2, or that is shorter than its header; so every accessor of
 //     a Batch that came from First is within bounds.
 //   - B2 Verify allocates nothing. Neither does Examine for a valid batch of up
-//     to 16 MiB of records, once its pooled buffers have grown.
+//     to 16 MiB of records, once its pooled buffers have grown, except for the
+//     code tables of gzip.
 //   - B3 SetBaseOffset and SetPartitionLeaderEpoch leave the checksum valid
 //     because the checksum does not cover them. SetLogAppendTime and
 //     SetCreateTime compute it again.

@@ -2,9 +2,11 @@ package recordbatch
 
 import (
 	"bytes"
+	"compress/flate"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"io"
 )
 
 // The layout of a gzip member (RFC 1952).
@@ -22,11 +24,13 @@ const (
 
 var (
 	errGzipHeader  = errors.New("invalid header")
+	errGzipStream  = errors.New("invalid or truncated deflate stream")
 	errGzipTrailer = errors.New("wrong or missing checksum or size")
 )
 
 // gunzip decompresses gzip members into w.buf. Like Java, it stops at bytes
-// that start no further member.
+// that start no further member. The library's gzip reader does not serve here:
+// it refuses a name or comment of 512 bytes or more, which Java reads.
 func (w *workspace) gunzip(src []byte) (size int, irregular bool, err error) {
 	body, ok := gzipBody(src)
 	if !ok {
@@ -35,17 +39,42 @@ func (w *workspace) gunzip(src []byte) (size int, irregular bool, err error) {
 	for ; ok; body, ok = gzipBody(src) {
 		// Some clients read only the first member, or refuse reserved flags.
 		irregular = irregular || size > 0 || src[3]&gzipFlagsReserved != 0
-		n, read, err := w.inflater.Decode(w.buf[size:], body)
+		n, rest, err := w.inflate(w.buf[size:], body)
 		if err != nil {
 			return 0, false, err
 		}
 		trailer := uint64(n)<<32 | uint64(crc32.ChecksumIEEE(w.buf[size:size+n]))
-		if len(body)-read < gzipTrailerBytes || binary.LittleEndian.Uint64(body[read:]) != trailer {
+		if len(rest) < gzipTrailerBytes || binary.LittleEndian.Uint64(rest) != trailer {
 			return 0, false, errGzipTrailer
 		}
-		size, src = size+n, body[read+gzipTrailerBytes:]
+		size, src = size+n, rest[gzipTrailerBytes:]
 	}
 	return size, irregular || len(src) > 0, nil
+}
+
+// inflate decompresses the DEFLATE stream at the start of src into dst, and
+// returns what follows it. It returns io.ErrShortBuffer if the output does not fit.
+//
+// The decoder is the standard library's. That of klauspost/compress accepts a match in
+// a block without distance codes, by the codes of an earlier block. Java refuses it.
+func (w *workspace) inflate(dst, src []byte) (size int, rest []byte, err error) {
+	w.deflated.Reset(src)
+	if w.inflater == nil {
+		w.inflater = flate.NewReader(&w.deflated)
+	}
+	err = w.inflater.(flate.Resetter).Reset(&w.deflated, nil)
+	for err == nil {
+		var n int
+		n, err = w.inflater.Read(dst[size:])
+		// The reader yields nothing, without an error, only if output waits for room.
+		if size += n; n == 0 && err == nil {
+			return 0, nil, io.ErrShortBuffer
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		return 0, nil, errGzipStream
+	}
+	return size, src[len(src)-w.deflated.Len():], nil
 }
 
 // gzipBody returns what follows the header of a member.

@@ -7,8 +7,6 @@ import (
 	"io"
 
 	"github.com/pierrec/lz4/v4"
-
-	"strandline/broker/recordbatch/unpack"
 )
 
 // The layout of an LZ4 frame.
@@ -96,7 +94,7 @@ func (f *lz4Blocks) decode(dst, block []byte, stored bool) (int, error) {
 	if len(dst) == 0 {
 		return 0, io.ErrShortBuffer // the library's assembly faults on a nil buffer
 	}
-	n, err := decodeLZ4Block(dst, block)
+	n, err := lz4.UncompressBlock(block, dst)
 	switch {
 	case err != nil && len(dst) < f.blockBytes: // the library has one error for both causes
 		return 0, io.ErrShortBuffer
@@ -105,15 +103,6 @@ func (f *lz4Blocks) decode(dst, block []byte, stored bool) (int, error) {
 		return 0, errLZ4Block
 	}
 	return n, nil
-}
-
-func decodeLZ4Block(dst, block []byte) (int, error) {
-	if len(block) >= unpack.WorthwhileBytes {
-		if n, ok := unpack.LZ4(dst, block); ok {
-			return n, nil
-		}
-	}
-	return lz4.UncompressBlock(block, dst)
 }
 
 func (f *lz4Blocks) irregular() bool {

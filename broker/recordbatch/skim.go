@@ -6,13 +6,13 @@ import "math"
 // replaces the bounds checks.
 const skimBytes = 16
 
-// skimPortable accepts the records from p[pos] on while they are ordinary: valid, numbered in
+// skim accepts the records from p[pos] on while they are ordinary: valid, numbered in
 // order, within the topic's rules, and with numbers of at most two bytes. It returns the
 // position and index of the first other record. It refuses nothing; that is left to cursor.
 //
-// Nearly every produced record passes through skim, which is this loop or its assembly.
-// Unlike cursor, it does not store a record's fields.
-func (e *examination) skimPortable(p []byte, pos int, index, count int32) (int, int32) {
+// Nearly every produced record passes through skim. Unlike cursor, it does not store a
+// record's fields.
+func (e *examination) skim(p []byte, pos int, index, count int32) (int, int32) {
 	if e.times.logAppendTime || e.bounds.brokerOnly {
 		return pos, index
 	}
@@ -46,7 +46,7 @@ func (e *examination) skimPortable(p []byte, pos int, index, count int32) (int, 
 }
 
 // notSkimmed stands for a number of more than two bytes. It is lower than any length
-// or offset delta that skimPortable accepts.
+// or offset delta that skim accepts.
 const notSkimmed = math.MinInt32
 
 // skimVarint reads the zigzag number at head[at], and returns the position behind it.

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"strandline/broker/recordbatch/fence"
 )
 
 // skimSample has null, empty, short and long fields, and headers. A last record follows
@@ -33,14 +31,11 @@ var skimRules = []examination{
 	{bounds: timestampBounds{low: math.MinInt64, high: math.MaxInt64}, times: recordTimes{first: math.MinInt64 + 10}},
 }
 
-var skims = []func(*examination, []byte, int, int32, int32) (int, int32){(*examination).skim, (*examination).skimPortable}
-
 // requireCursorAgrees: cursor accepts each record that skim accepts, with the same findings.
 func requireCursorAgrees(t *testing.T, p []byte, count int32) {
-	for i := range len(skimRules) * len(skims) {
-		rules, skim := skimRules[i/len(skims)], skims[i%len(skims)]
+	for _, rules := range skimRules {
 		got, want, c := rules, rules, cursor{p: p}
-		pos, skimmed := skim(&got, p, 0, 0, count)
+		pos, skimmed := got.skim(p, 0, 0, count)
 		for index := range skimmed {
 			if !c.next() {
 				t.Fatalf("skim accepts the invalid record %d of %x", index, p)
@@ -55,14 +50,11 @@ func requireCursorAgrees(t *testing.T, p []byte, count int32) {
 
 func TestSkimAgreesWithCursorOnEveryChangedByteAndCut(t *testing.T) {
 	p, count := skimSample()
-	for _, skim := range skims {
-		plain := skimRules[0]
-		_, skimmed := skim(&plain, p, 0, 0, count)
-		require.Equal(t, count, skimmed, "ordinary records take the fast way")
-	}
-	area := fence.New(t, len(p))
+	plain := skimRules[0]
+	_, skimmed := plain.skim(p, 0, 0, count)
+	require.Equal(t, count, skimmed, "ordinary records take the fast way")
 	for at, old := range p {
-		requireCursorAgrees(t, append(area.Slice(at, true)[:0], p[:at]...), count+1)
+		requireCursorAgrees(t, p[:at:at], count+1)
 		for b := range 256 {
 			p[at] = byte(b)
 			requireCursorAgrees(t, p, count)
@@ -105,11 +97,7 @@ func FuzzSkim(f *testing.F) {
 	f.Add(append([]byte{16, 0, 0x80, 0x80, 0x80, 0, 1, 1, 0}, p...))
 	// This key ends behind the buffer.
 	f.Add(append([]byte{14, 0, 0, 0, 0xfe, 0x1f, 1, 0}, p...))
-	const bytesMax = 1 << 20
-	area := fence.New(f, bytesMax)
 	f.Fuzz(func(t *testing.T, p []byte) {
-		fenced := area.Slice(min(len(p), bytesMax), true)
-		copy(fenced, p)
-		requireCursorAgrees(t, fenced, math.MaxInt32)
+		requireCursorAgrees(t, p, math.MaxInt32)
 	})
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
-
-	"strandline/broker/recordbatch/unpack"
 )
 
 // Java's snappy library frames its blocks: a magic, two versions, then blocks,
@@ -134,21 +132,11 @@ func (f *snappyBlocks) next(dst []byte) (int, error) {
 	if n > len(dst) {
 		return 0, io.ErrShortBuffer
 	}
-	if err := decodeStrictSnappy(dst, block); err != nil {
+	if _, err := snappy.Decode(dst, block); err != nil {
 		return 0, err
 	}
 	f.rest = rest
 	return n, nil
-}
-
-func decodeStrictSnappy(dst, block []byte) error {
-	if len(block) >= unpack.WorthwhileBytes {
-		if _, ok := unpack.Snappy(dst, block); ok {
-			return nil
-		}
-	}
-	_, err := snappy.Decode(dst, block)
-	return err
 }
 
 func (f *snappyBlocks) irregular() bool { return len(f.rest) > 0 || f.headers > 1 }

@@ -1,15 +1,13 @@
 package recordbatch
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"runtime"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
-
-	"strandline/broker/recordbatch/inflate"
-	"strandline/broker/recordbatch/unpack"
 )
 
 const (
@@ -20,6 +18,8 @@ const (
 
 	// zstdWindowBytesMax is the largest window that Java's library accepts.
 	zstdWindowBytesMax = 128 << 20
+	// zstdBlockBytes is the most that one block decompresses to.
+	zstdBlockBytes = 128 << 10
 )
 
 // The slots bound the memory for produced batches, however many connections
@@ -36,8 +36,8 @@ var (
 // that Kafka's Java client reads, which are fewer than Codec.Decompress accepts.
 type workspace struct {
 	buf      []byte
-	inflater inflate.Decoder
-	unpacker unpack.Zstd
+	deflated bytes.Reader
+	inflater io.Reader // reads deflated
 	zstd     *zstd.Decoder
 	lz4      lz4Blocks
 	snappy   snappyBlocks
@@ -52,6 +52,7 @@ func (w *workspace) release(slots chan struct{}) {
 	if len(w.buf) > workspaceBytesMax {
 		w.buf = nil
 	}
+	w.deflated.Reset(nil)
 	w.lz4.rest, w.snappy.rest = nil, nil
 	workspaces.Put(w)
 	<-slots
@@ -124,9 +125,6 @@ func (w *workspace) decompress(codec Codec, src []byte) (size int, irregular boo
 }
 
 func (w *workspace) unzstd(src []byte) (size int, err error) {
-	if size, ok := w.unpacker.Decode(w.buf, src, zstdWindowBytesMax); ok {
-		return size, nil
-	}
 	if w.zstd == nil {
 		w.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false),
 			zstd.WithDecoderMaxWindow(zstdWindowBytesMax), zstd.WithDecodeAllCapLimit(true))
@@ -138,7 +136,7 @@ func (w *workspace) unzstd(src []byte) (size int, err error) {
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded), len(out) > len(w.buf):
 		return 0, io.ErrShortBuffer
-	case err != nil && len(w.buf)-len(out) < unpack.ZstdBlockBytes:
+	case err != nil && len(w.buf)-len(out) < zstdBlockBytes:
 		// A block that does not fit can fail with other errors too.
 		return 0, io.ErrShortBuffer
 	case err == nil && len(out) > 0 && &out[0] != &w.buf[0]:

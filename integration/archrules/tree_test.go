@@ -61,6 +61,17 @@ func TestNoSleepInTests(t *testing.T) {
 	}
 }
 
+// Assembly has no bounds checks, and runs on only one kind of processor.
+func TestNoAssembly(t *testing.T) {
+	for _, f := range sources(t) {
+		for _, pattern := range []string{"*.[sS]", "*.sx", "*.syso"} {
+			found, err := filepath.Glob(filepath.Join("../..", f.pkg, pattern))
+			require.NoError(t, err)
+			require.Empty(t, found, "write it in Go, or use a library")
+		}
+	}
+}
+
 func TestFilesStayShort(t *testing.T) {
 	for _, f := range sources(t) {
 		limit := 800
