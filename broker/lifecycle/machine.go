@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"strandline/metadata/backoff"
 	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 )
@@ -50,7 +51,7 @@ type machine struct {
 	began    time.Time // of the registration
 	epoch    cluster.BrokerEpoch
 	stopping bool
-	retry    time.Duration // of the last wait after a failure; 0: none
+	failures int // in a row
 	fatal    error
 }
 
@@ -83,7 +84,7 @@ func (m *machine) answered(result request.Result, err error, now time.Time) time
 	if err != nil {
 		return m.refused(err, now)
 	}
-	m.retry = 0
+	m.failures = 0
 	switch r := result.(type) {
 	case request.BrokerRegistered:
 		m.epoch = r.Epoch
@@ -127,8 +128,8 @@ func (m *machine) refused(err error, now time.Time) time.Duration {
 		m.phase, m.fatal = Stopped, fmt.Errorf("%w within %v: %w", ErrNotRegistered, m.registerWithin, err)
 		return 0
 	}
-	m.retry = min(max(m.retry*2, retryFirst), retryMost)
-	return m.retry
+	m.failures++
+	return backoff.Pause(m.failures-1, retryFirst, retryMost)
 }
 
 // stop asks for a controlled shutdown.

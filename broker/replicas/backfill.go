@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strandline/broker/locallog"
+	"strandline/metadata/backoff"
 )
 
 // The pause between two searches for replicas to backfill doubles while copies fail.
@@ -16,13 +17,13 @@ const (
 
 // runBackfill completes the local logs of topics whose tier is off, one at a time.
 func (m *Manager) runBackfill() {
-	for pause := backfillPauseMin; m.cfg.Remote != nil; {
+	for failures := 0; m.cfg.Remote != nil; {
 		select {
 		case <-m.ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(backoff.Pause(failures, backfillPauseMin, backfillPauseMax)):
 		}
-		next := backfillPauseMin
+		next := 0
 		for tp, r := range m.replicas() {
 			if r.p == nil || !r.p.NeedsBackfill() || m.copying(tp) {
 				continue
@@ -31,11 +32,11 @@ func (m *Manager) runBackfill() {
 			if err == nil || m.ctx.Err() != nil || errors.Is(err, locallog.ErrOvertaken) || m.lookup(tp) != r || r.p.LogState().Offline != nil {
 				continue
 			}
-			next = min(2*pause, backfillPauseMax)
+			next = failures + 1
 			m.cfg.Logger.Warn("a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
 				"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 		}
-		pause = next
+		failures = next
 	}
 }
 

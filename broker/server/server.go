@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"strandline/broker/wire"
+	"strandline/metadata/backoff"
 	"strandline/metadata/config"
 )
 
@@ -166,23 +167,24 @@ func (s *Server) start(name string, fn func()) {
 
 func (s *Server) accept(l *listener) {
 	const firstPause, longestPause = 5 * time.Millisecond, time.Second
-	pause := firstPause
+	failures := 0
 	for {
 		nc, err := l.Accept()
 		if err != nil {
 			if errors.Is(err, net.ErrClosed) || s.isClosed() {
 				return
 			}
+			pause := backoff.Pause(failures, firstPause, longestPause)
 			s.cfg.Logger.Warn("accept failed", "listener", l.name, "error", err, "retry_in", pause)
 			select {
 			case <-time.After(pause):
 			case <-s.draining:
 				return
 			}
-			pause = min(2*pause, longestPause)
+			failures++
 			continue
 		}
-		pause = firstPause
+		failures = 0
 		s.cfg.Metrics.accepted.Inc()
 		s.throttle(l.name)
 		if !s.open(l.name, nc) {

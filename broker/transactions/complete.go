@@ -6,6 +6,7 @@ import (
 	"strandline/broker/coordinator"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
+	"strandline/metadata/backoff"
 )
 
 // retryPauseMax is the longest pause between two attempts to complete a transaction.
@@ -37,7 +38,8 @@ func (s *shard) complete(id string, m txn.Metadata) {
 
 // retry repeats try until it succeeds. It returns false if the shard unloads first.
 func (s *shard) retry(id string, try func() error) bool {
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, retryPauseMax) {
+	for failures := 0; ; failures++ {
+		pause := backoff.Pause(failures, 5*time.Millisecond, retryPauseMax)
 		err := try()
 		if err == nil {
 			return true

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/txn"
+	"strandline/metadata/backoff"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/planted"
@@ -35,7 +36,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 	slow := time.NewTimer(slowAfter)
 	defer slow.Stop()
 	var retry <-chan time.Time
-	for pause, due := pauseMin, true; ; {
+	for refusals, due := 0, true; ; {
 		img, changed := r.image()
 		if due {
 			d.send(ctx, img)
@@ -49,7 +50,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 		case p.unknown && due && d.catchUp(ctx):
 			continue
 		case p.refused && retry == nil:
-			retry, pause = time.After(pause), min(2*pause, pauseMax)
+			retry, refusals = time.After(backoff.Pause(refusals, pauseMin, pauseMax)), refusals+1
 		}
 		if due {
 			d.outdated, due = changed, false
@@ -59,7 +60,7 @@ func (r *Router) WriteMarkers(ctx context.Context, m Marker, partitions []txn.Pa
 		case <-retry:
 			retry, due = nil, true
 		case <-d.outdated:
-			retry, due, pause = nil, true, pauseMin
+			retry, due, refusals = nil, true, 0
 		case <-slow.C:
 			slow.Reset(warnEvery)
 			r.warn("a transaction cannot end until its marker is committed; bring the partition's replicas back, or delete the topic",

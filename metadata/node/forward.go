@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"strandline/metadata/backoff"
 	"strandline/metadata/cluster"
 	"strandline/metadata/peer"
 	"strandline/metadata/request"
@@ -52,7 +53,7 @@ type forwardedReply struct {
 // ends, and returns once the local image shows the outcome (D3).
 func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result, error) {
 	var unknown error // of an earlier attempt
-	for pause := forwardRetryFirst; ; pause = min(2*pause, forwardRetryMost) {
+	for failures := 0; ; failures++ {
 		leader, changed := n.Controller()
 		result, err := n.attempt(ctx, leader, req)
 		switch {
@@ -65,8 +66,8 @@ func (n *Node) Submit(ctx context.Context, req request.Request) (request.Result,
 		}
 		select {
 		case <-changed:
-			pause = forwardRetryFirst
-		case <-time.After(pause):
+			failures = 0
+		case <-time.After(backoff.Pause(failures, forwardRetryFirst, forwardRetryMost)):
 		case <-ctx.Done():
 		case <-n.detached:
 			return nil, cmp.Or(unknown, errNodeStopped)

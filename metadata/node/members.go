@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strandline/metadata/backoff"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/peer"
@@ -142,7 +143,7 @@ func final(err error) bool {
 func (n *Node) persist(ctx context.Context, step func(context.Context) error) error {
 	m := &n.members
 	defer m.waiting.Store(nil)
-	for pause := retryEvery / 16; ; pause = min(2*pause, retryEvery) {
+	for failures := 0; ; failures++ {
 		err := step(ctx)
 		if err == nil || final(err) {
 			return err
@@ -153,9 +154,9 @@ func (n *Node) persist(ctx context.Context, step func(context.Context) error) er
 			n.log.Info("waiting for the cluster", "reason", text)
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff.Pause(failures, retryEvery/16, retryEvery)):
 		case <-m.news:
-			pause = retryEvery / 16
+			failures = 0
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
 		case <-n.gone:

@@ -12,6 +12,7 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
+	"strandline/metadata/backoff"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
@@ -391,11 +392,9 @@ const (
 )
 
 func pause(failures int, err error) time.Duration {
-	p := pauseMax
+	p := backoff.Pause(failures, pauseMin, pauseMax)
 	if errors.Is(err, segmentobject.ErrCorrupt) {
 		p = pauseCorrupt
-	} else if failures < 7 {
-		p = min(p, pauseMin<<failures)
 	}
 	return p/2 + rand.N(p/2)
 }

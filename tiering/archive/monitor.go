@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"strandline/metadata/backoff"
 )
 
 // watchEvery is how often the guard's findings are read. No request is sent.
@@ -27,16 +29,16 @@ func (h *health) inspect(ctx context.Context) {
 		return
 	case <-h.usable:
 	}
-	for wait := time.Second; ; wait = min(2*wait, time.Hour) {
+	for failures := 0; ; failures++ {
 		err := h.guard.InspectWith(ctx, h.ownership.OwnerKey())
 		h.logTraits()
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if wait == time.Second {
+		if failures == 0 {
 			h.logger.Warn("the check for conditional writes and versioning in the object store failed and will be repeated", "error", err)
 		}
-		if !sleep(ctx, wait) {
+		if !sleep(ctx, backoff.Pause(failures, time.Second, time.Hour)) {
 			return
 		}
 	}

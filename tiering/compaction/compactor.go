@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/metadata/background"
+	"strandline/metadata/backoff"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -182,7 +183,7 @@ func (c *Compactor) publish(t *task, out outlook) {
 // much is repeated less often.
 func retryPause(failures int, downloaded int64) time.Duration {
 	most := min(10*time.Second+time.Duration(downloaded>>20)*time.Second, 10*time.Minute)
-	return min(100*time.Millisecond<<min(failures, 16), most)
+	return backoff.Pause(failures, 100*time.Millisecond, most)
 }
 
 // overtaken reports whether a turn ended because its partition has moved on.

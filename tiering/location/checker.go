@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"strandline/metadata/backoff"
 	"strandline/metadata/cluster"
 	"strandline/metadata/peer"
 	"strandline/tiering/objstore"
@@ -49,9 +50,9 @@ type CheckerConfig struct {
 // finding is the last verdict on a broker, and when to compare again.
 type finding struct {
 	comparison
-	broker Broker // as it was at the last comparison
-	pause  time.Duration
-	due    time.Time // zero: not before the broker changes
+	broker   Broker // as it was at the last comparison
+	failures int
+	due      time.Time // zero: not before the broker changes
 }
 
 // Checker compares this broker's store with those of the others. All methods may be
@@ -170,8 +171,8 @@ func (c *Checker) record(b Broker, v comparison) {
 	case v.different():
 		f.due = time.Now().Add(differentFor)
 	case v.err != nil:
-		f.pause = min(max(2*old.pause, pauseMin), pauseMax)
-		f.due = time.Now().Add(f.pause)
+		f.failures = old.failures + 1
+		f.due = time.Now().Add(backoff.Pause(old.failures, pauseMin, pauseMax))
 		if known && (old.err == nil || old.different()) {
 			f.comparison = old.comparison // S5
 		}

@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"strandline/metadata/backoff"
 )
 
 // Guard is a Store that adds limits, deadlines and retries to another one (O4,
@@ -208,11 +210,7 @@ func (g *Guard) pause(ctx context.Context, verb Verb, key string, i int, err err
 
 // backoff is the wait after the i-th failure: doubling, half of it at random.
 func (g *Guard) backoff(i int) time.Duration {
-	d := g.cfg.BackoffMin
-	for ; i > 1 && d < g.cfg.BackoffMax; i-- {
-		d *= 2
-	}
-	d = min(d, g.cfg.BackoffMax)
+	d := backoff.Pause(i-1, g.cfg.BackoffMin, g.cfg.BackoffMax)
 	return d/2 + time.Duration(g.cfg.Rand()*float64(d/2))
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"strandline/metadata/backoff"
 	"strandline/metadata/disk"
 )
 
@@ -59,7 +60,7 @@ func (c *Cache) readAll(ctx context.Context, run []*entry, src Source) {
 			c.fail(run, err, len(run))
 			return
 		}
-		pause := c.cfg.RetryBackoff << (failures - 1)
+		pause := backoff.Pause(failures-1, c.cfg.RetryBackoff, 2*c.cfg.FillTimeout)
 		select {
 		case <-time.After(pause/2 + rand.N(pause)):
 		case <-ctx.Done():

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/metadata/backoff"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/tiering/objstore"
@@ -36,7 +37,7 @@ type reached struct {
 	generation int64
 
 	busy      bool
-	pause     time.Duration
+	failures  int
 	notBefore time.Time
 	missing   cluster.SegmentID // the last one that was logged
 }
@@ -129,14 +130,14 @@ func (l *Log) checkQueued() {
 		l.reach.mu.Lock()
 		switch r.busy = found && err == nil; {
 		case r.busy:
-			if r.pause = 0; r.end == at {
+			if r.failures = 0; r.end == at {
 				// The object may have been replaced during the lookup.
 				r.end, r.objects, r.generation = seg.End, append(r.objects, foundObject{seg.ID, seg.End}), generation
 			}
 			l.reach.queue = append(l.reach.queue, tp)
 		case err != nil:
-			r.pause = min(max(2*r.pause, reachPauseMin), reachPauseMax)
-			r.notBefore = time.Now().Add(r.pause)
+			r.notBefore = time.Now().Add(backoff.Pause(r.failures, reachPauseMin, reachPauseMax))
+			r.failures++
 		}
 		if errors.Is(err, ErrMissingObject) && r.missing != seg.ID {
 			r.missing = seg.ID

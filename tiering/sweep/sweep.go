@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/metadata/backoff"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -285,7 +286,7 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 	if p.lastErr == nil || p.lastErr.Error() != err.Error() {
 		s.cfg.Logger.Warn("sweeping failed and is tried again", "topic", topic, "topic_id", tp.Topic, "partition", tp.Partition, "error", err)
 	}
-	wait := min(pauseMax, pauseMin<<min(p.failures, 10))
+	wait := backoff.Pause(p.failures, pauseMin, pauseMax)
 	p.failures++
 	p.notUntil = time.Now().Add(wait/2 + rand.N(wait/2))
 	p.lastErr = err
