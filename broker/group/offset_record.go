@@ -20,21 +20,15 @@ func OffsetKey(group, topic string, partition int32) RecordKey {
 	return RecordKey{Type: OffsetCommitRecord, Group: group, Topic: topic, Partition: partition}
 }
 
-// OffsetRecord is the record of a committed offset: version 4 of Apache Kafka's
-// schema, or version 1, which has neither leader epoch nor topic id, where
-// ExpireTime is set. Times are kept to the millisecond.
-func OffsetRecord(group, topic string, partition int32, o CommittedOffset) Record {
-	r, _ := appendOffsetRecord(make([]byte, 0, offsetRecordBytes(group, topic, o.Metadata)), group, topic, partition, o)
-	return r
-}
-
 // offsetRecordBytes is an upper bound on the size of an offset record.
 func offsetRecordBytes(group, topic, metadata string) int {
 	return 64 + len(group) + len(topic) + len(metadata)
 }
 
-// appendOffsetRecord writes an OffsetRecord behind buf, and returns it with the
-// longer buf.
+// appendOffsetRecord writes the record of a committed offset behind buf, and returns
+// it with the longer buf. The record has version 4 of Apache Kafka's schema, or
+// version 1, which has neither leader epoch nor topic id, where ExpireTime is set.
+// Times are kept to the millisecond.
 func appendOffsetRecord(buf []byte, group, topic string, partition int32, o CommittedOffset) (Record, []byte) {
 	v := kmsg.OffsetCommitValue{
 		Version:         newestOffsetCommit,

@@ -167,18 +167,3 @@ func ExpireOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Rules,
 	}
 	return records, none, nil
 }
-
-// DropOffsets drops the offsets of a group for which drop is true, such as those
-// of a topic that was deleted (see CommittedOffset.Of), or all of a group that is
-// deleted. It stops at the first error of offsets.
-func DropOffsets(groupID string, offsets iter.Seq2[StoredOffset, error], drop func(StoredOffset) bool) (records []Record, err error) {
-	for o, err := range offsets {
-		if err != nil {
-			return nil, err
-		}
-		if drop(o) {
-			records = append(records, OffsetTombstone(groupID, o.Topic, o.Partition))
-		}
-	}
-	return records, nil
-}

@@ -59,16 +59,16 @@ func TestCommits(t *testing.T) {
 	want := CommittedOffset{Offset: 5, LeaderEpoch: 6, Metadata: "abc", CommitTime: noon, TopicID: cluster.TopicID{1}}
 	fx := CommitOffsets(noon, cfg, "g", aGroup{}, req)
 	require.Len(t, fx.Records, 3)
-	require.Equal(t, OffsetRecord("g", "t", 4, want), fx.Records[0])
+	require.Equal(t, offsetRecord("g", "t", 4, want), fx.Records[0])
 	long := ErrOffsetMetadataTooLarge
 	require.Equal(t, []Reply{{Token: 9, Commit: &CommitResponse{Partitions: []error{nil, long, nil, long, nil}}}}, fx.Replies)
 
 	// A time to live that the client gives is kept, but not one of a transaction.
 	req.Partitions, req.Retention = req.Partitions[:1], time.Minute
 	want.ExpireTime = noon.Add(time.Minute)
-	require.Equal(t, OffsetRecord("g", "t", 4, want), CommitOffsets(noon, cfg, "g", aGroup{}, req).Records[0])
+	require.Equal(t, offsetRecord("g", "t", 4, want), CommitOffsets(noon, cfg, "g", aGroup{}, req).Records[0])
 	req.Transactional, want.ExpireTime = true, time.Time{}
-	require.Equal(t, OffsetRecord("g", "t", 4, want), CommitOffsets(noon, cfg, "g", aGroup{}, req).Records[0])
+	require.Equal(t, offsetRecord("g", "t", 4, want), CommitOffsets(noon, cfg, "g", aGroup{}, req).Records[0])
 
 	// Whatever is allowed, a record has 16 bits for the length.
 	cfg.MetadataMax, req.Transactional = 1<<20, false
@@ -147,14 +147,10 @@ func TestExpiry(t *testing.T) {
 
 func TestOffsetsOfADeletedTopic(t *testing.T) {
 	old, gone := cluster.TopicID{1}, cluster.TopicID{2}
-	unsaid, before, of, other := offset("t", 0), offset("t", 0), offset("t", 0), offset("u", 0)
-	unsaid.Partition, before.Partition, of.Partition = 1, 2, 3
-	before.TopicID, of.TopicID = old, gone
-	records, err := DropOffsets("g", stored(unsaid, before, of, other), func(o StoredOffset) bool { return o.Topic == "t" && o.Of(gone) })
-	require.NoError(t, err)
-	require.Equal(t, []Record{OffsetTombstone("g", "t", 1), OffsetTombstone("g", "t", 3)}, records)
-	_, err = DropOffsets("g", failing, func(StoredOffset) bool { return true })
-	require.ErrorIs(t, err, errRead)
+	unsaid, before, of := CommittedOffset{}, CommittedOffset{TopicID: old}, CommittedOffset{TopicID: gone}
+	require.True(t, unsaid.Of(gone))
+	require.True(t, of.Of(gone))
+	require.False(t, before.Of(gone))
 	require.True(t, before.Of(cluster.TopicID{}), "who asks without an id")
 }
 

@@ -85,9 +85,9 @@ func TestOffsetsAreApacheKafkas(t *testing.T) {
 	require.Equal(t, CommittedOffset{LeaderEpoch: cluster.NoLeaderEpoch, CommitTime: time.UnixMilli(0)}, none)
 
 	key := written["offset-key"]
-	require.Equal(t, Record{Key: key, Value: written["offset v4"]}, OffsetRecord("grüße", "t", 258, want(4)))
-	require.Equal(t, Record{Key: key, Value: written["offset v1"]}, OffsetRecord("grüße", "t", 258, want(1)))
-	require.Equal(t, written["offset-without v4"], OffsetRecord("grüße", "t", 258, none).Value)
+	require.Equal(t, Record{Key: key, Value: written["offset v4"]}, offsetRecord("grüße", "t", 258, want(4)))
+	require.Equal(t, Record{Key: key, Value: written["offset v1"]}, offsetRecord("grüße", "t", 258, want(1)))
+	require.Equal(t, written["offset-without v4"], offsetRecord("grüße", "t", 258, none).Value)
 	require.Equal(t, Record{Key: key}, OffsetTombstone("grüße", "t", 258))
 }
 
@@ -192,7 +192,7 @@ func FuzzParseValues(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		// Values round-trip, except for fields that the written version lacks.
 		if o, err := ParseOffset(b); err == nil {
-			again, err := ParseOffset(OffsetRecord("g", "t", 0, o).Value)
+			again, err := ParseOffset(offsetRecord("g", "t", 0, o).Value)
 			require.NoError(t, err)
 			require.Equal(t, o, again)
 		}
@@ -223,4 +223,9 @@ func FuzzSubscribedTopics(f *testing.F) {
 		prefix := v.AppendTo(nil)
 		require.Equal(t, prefix[2:len(prefix)-4], b[2:len(prefix)-4])
 	})
+}
+
+func offsetRecord(group, topic string, partition int32, o CommittedOffset) Record {
+	r, _ := appendOffsetRecord(nil, group, topic, partition, o)
+	return r
 }

@@ -29,12 +29,10 @@ const (
 // ErrNoKey: a record without a key cannot be in a compacted topic.
 var ErrNoKey = errors.New("a group record without a key")
 
-// ViewKey is where the view keeps the record of that key: the same for keys that
-// mean the same, different for all others, and in the order of their parts.
-// A key that is not understood is kept as it is. The only error is ErrNoKey.
-func ViewKey(recordKey []byte) ([]byte, error) { return AppendViewKey(nil, recordKey) }
-
-// AppendViewKey appends ViewKey to dst, and dst as it was with an error.
+// AppendViewKey appends the key under which the view keeps a record: the same for
+// keys that mean the same, different for all others, and in the order of their parts.
+// A key that is not understood is kept as it is. The only error is ErrNoKey, with dst
+// as it was.
 func AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 	if len(recordKey) == 0 {
 		return dst, ErrNoKey
@@ -102,11 +100,6 @@ func appendViewKey[T text](dst []byte, typ RecordType, group, topic T, partition
 // ViewPrefix is the view key prefix of one kind of record in a group.
 func ViewPrefix(kind ViewKind, group string) []byte {
 	return appendPrefix(make([]byte, 0, len(group)+3), kind, group)
-}
-
-// OffsetsViewPrefix is the view key prefix of a group's offsets for one topic.
-func OffsetsViewPrefix(group, topic string) []byte {
-	return appendEscaped(ViewPrefix(OffsetKind, group), topic)
 }
 
 func appendPrefix[T text](dst []byte, kind ViewKind, group T) []byte {

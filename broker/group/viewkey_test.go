@@ -12,7 +12,7 @@ import (
 )
 
 func viewKey(t testing.TB, recordKey []byte) []byte {
-	key, err := ViewKey(recordKey)
+	key, err := AppendViewKey(nil, recordKey)
 	require.NoError(t, err)
 	return key
 }
@@ -41,7 +41,6 @@ func TestOldKeysOfAnOffsetAreTheSame(t *testing.T) {
 	old := k
 	old.Type = LegacyOffsetCommitRecord
 	require.Equal(t, viewKey(t, k.Append(nil)), viewKey(t, old.Append(nil)))
-	require.True(t, bytes.HasPrefix(k.ViewKey(), OffsetsViewPrefix("g", "t")))
 	require.True(t, bytes.HasPrefix(k.ViewKey(), ViewPrefix(OffsetKind, "g")))
 	require.False(t, bytes.HasPrefix(OffsetKey("gg", "t", 1).ViewKey(), ViewPrefix(OffsetKind, "g")))
 }
@@ -50,7 +49,7 @@ func TestWhatIsNotUnderstoodIsKept(t *testing.T) {
 	for _, key := range []string{"\x00\x0b\x00\x01g", "\x00", "\x00\x01\x00\x01g", "\x00\x02\x00\x01g+"} {
 		require.Equal(t, "x"+key, string(viewKey(t, []byte(key))))
 	}
-	_, err := ViewKey(nil)
+	_, err := AppendViewKey(nil, nil)
 	require.ErrorIs(t, err, ErrNoKey)
 }
 

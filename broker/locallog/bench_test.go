@@ -2,6 +2,7 @@ package locallog
 
 import (
 	"testing"
+	"time"
 
 	"strandline/broker/recordbatch"
 	"strandline/metadata/disk"
@@ -10,7 +11,7 @@ import (
 func benchLog(b *testing.B) *Log {
 	cfg := config(disk.OS())
 	cfg.Dir = b.TempDir() + "/topic-0"
-	cfg.Settings = DefaultSettings()
+	cfg.Settings = defaultSettings()
 	l, err := Open(cfg)
 	if err != nil {
 		b.Fatal(err)
@@ -82,5 +83,16 @@ func BenchmarkRead(b *testing.B) {
 				s.Release()
 			}
 		})
+	}
+}
+
+// defaultSettings are Kafka's defaults.
+func defaultSettings() Settings {
+	return Settings{
+		SegmentBytes:       1 << 30,
+		SegmentAge:         7 * 24 * time.Hour,
+		IndexBytes:         10 << 20,
+		IndexIntervalBytes: 4096,
+		FileDeleteDelay:    time.Minute,
 	}
 }

@@ -101,14 +101,3 @@ type Settings struct {
 	// a name that ends in .deleted.
 	FileDeleteDelay time.Duration
 }
-
-// DefaultSettings are Kafka's defaults.
-func DefaultSettings() Settings {
-	return Settings{
-		SegmentBytes:       1 << 30,
-		SegmentAge:         7 * 24 * time.Hour,
-		IndexBytes:         10 << 20,
-		IndexIntervalBytes: 4096,
-		FileDeleteDelay:    time.Minute,
-	}
-}

@@ -36,16 +36,6 @@ func (c Codec) String() string {
 	return codecNames[c]
 }
 
-// ParseCodec reads the name of a codec as in compression.type.
-func ParseCodec(name string) (Codec, error) {
-	for i, n := range codecNames {
-		if n == name {
-			return Codec(i), nil
-		}
-	}
-	return None, fmt.Errorf("%w %q", ErrUnknownCodec, name)
-}
-
 var (
 	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}

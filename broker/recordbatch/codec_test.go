@@ -2,6 +2,7 @@ package recordbatch_test
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"runtime"
 	"testing"
@@ -90,14 +91,8 @@ func TestSnappyOfEveryKindOfClient(t *testing.T) {
 }
 
 func TestCodecNames(t *testing.T) {
-	for _, codec := range codecs {
-		got, err := recordbatch.ParseCodec(codec.String())
-		require.NoError(t, err)
-		require.Equal(t, codec, got)
-	}
-	_, err := recordbatch.ParseCodec("brotli")
-	require.ErrorIs(t, err, recordbatch.ErrUnknownCodec)
-	_, err = recordbatch.Codec(5).Decompress(nil, nil, 1)
+	require.Equal(t, "[none gzip snappy lz4 zstd]", fmt.Sprint(codecs))
+	_, err := recordbatch.Codec(5).Decompress(nil, nil, 1)
 	require.ErrorIs(t, err, recordbatch.ErrUnknownCodec)
 	require.False(t, recordbatch.Codec(-1).Valid())
 }

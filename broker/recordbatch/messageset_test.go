@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,8 +35,8 @@ func clientSets(t testing.TB) map[string][]byte {
 func formatOf(t testing.TB, name string) (magic int8, codec recordbatch.Codec) {
 	t.Helper()
 	parts := strings.Split(name, "-")
-	codec, err := recordbatch.ParseCodec(parts[len(parts)-1])
-	require.NoError(t, err)
+	codec = recordbatch.Codec(slices.Index([]string{"none", "gzip", "snappy", "lz4"}, parts[len(parts)-1]))
+	require.True(t, codec.Valid(), name)
 	return int8(parts[len(parts)-2][1] - '0'), codec
 }
 

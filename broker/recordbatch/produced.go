@@ -225,19 +225,3 @@ func (t timestampBounds) message(ts int64) string {
 	}
 	return fmt.Sprintf("Timestamp %d is out of range. The timestamp should be within [%d, %d]", ts, t.low, t.high)
 }
-
-// NullKeys is the indexes of the records without a key, at most max of them.
-func NullKeys(b Batch, d *Decoder, max int) ([]int32, error) {
-	p, err := d.Payload(b)
-	if err != nil {
-		return nil, err
-	}
-	var indexes []int32
-	w := newWalk(b, p)
-	for w.next() {
-		if w.c.keyBytes < 0 && len(indexes) < max {
-			indexes = append(indexes, w.index)
-		}
-	}
-	return indexes, w.err
-}

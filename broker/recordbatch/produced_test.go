@@ -122,13 +122,6 @@ func TestCompactedTopicNamesTheRecordsWithoutAKey(t *testing.T) {
 		require.EqualValues(t, 1, rejected.Records[0].Index)
 		require.Contains(t, rejected.Records[0].Message, "Compacted topic cannot accept message without key")
 		require.EqualValues(t, 4, rejected.Records[1].Index)
-
-		indexes, err := recordbatch.NullKeys(b, &recordbatch.Decoder{}, 10)
-		require.NoError(t, err)
-		require.Equal(t, []int32{1, 4}, indexes)
-		indexes, err = recordbatch.NullKeys(b, &recordbatch.Decoder{}, 1)
-		require.NoError(t, err)
-		require.Equal(t, []int32{1}, indexes)
 	}
 }
 
@@ -171,11 +164,6 @@ func TestHiddenTimestampOfACompressedBatchIsFound(t *testing.T) {
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 1)
 	_, err = build(recordbatch.Options{Codec: recordbatch.Gzip}, records...).Examine(rules)
 	requireIndexes(t, err, recordbatch.ErrInvalidTimestamp, 1)
-
-	low, high, err := recordbatch.TimestampRange(build(recordbatch.Options{Codec: recordbatch.Gzip}, records...), &recordbatch.Decoder{})
-	require.NoError(t, err)
-	require.EqualValues(t, 5, low)
-	require.EqualValues(t, 1_000_000, high)
 }
 
 func TestClientsMayNotSetLogAppendTime(t *testing.T) {

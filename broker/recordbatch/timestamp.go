@@ -23,25 +23,6 @@ func (t recordTimes) at(delta int64) int64 {
 	return addTimestamp(t.first, delta)
 }
 
-// TimestampRange is the lowest and highest timestamp of the records of a batch,
-// both NoTimestamp where it has none.
-func TimestampRange(b Batch, d *Decoder) (low, high int64, err error) {
-	low, high = NoTimestamp, NoTimestamp
-	p, err := d.Payload(b)
-	if err != nil {
-		return low, high, err
-	}
-	w := newWalk(b, p)
-	for w.next() {
-		ts := w.timestamp()
-		if w.index == 0 {
-			low, high = ts, ts
-		}
-		low, high = min(low, ts), max(high, ts)
-	}
-	return low, high, w.err
-}
-
 // OffsetForTimestamp is the first record of the batch whose timestamp is ts or
 // later; ok is false where there is none. With LogAppendTime that is the first
 // record, at the batch's timestamp.

@@ -107,10 +107,6 @@ func TestAppendTimeLookupInACompactedBatch(t *testing.T) {
 	_, _, ok, err := recordbatch.OffsetForTimestampFrom(b.Build(), 9, 4, d)
 	require.NoError(t, err)
 	require.False(t, ok)
-
-	low, high, err := recordbatch.TimestampRange(recordbatch.NewBuilder(recordbatch.Options{}).Build(), d)
-	require.NoError(t, err)
-	require.Equal(t, []int64{recordbatch.NoTimestamp, recordbatch.NoTimestamp}, []int64{low, high})
 }
 
 func TestTimestampLookupAllocatesNothing(t *testing.T) {

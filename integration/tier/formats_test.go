@@ -2,6 +2,7 @@ package tier
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -245,8 +246,7 @@ func (b *broker) storedWith(topic, compression string) {
 		require.Len(b.t, codecs, 1)
 		require.Positive(b.t, codecs[recordbatch.None])
 	default:
-		codec, err := recordbatch.ParseCodec(compression)
-		require.NoError(b.t, err)
+		codec := recordbatch.Codec(slices.Index([]string{"none", "gzip", "snappy", "lz4", "zstd"}, compression))
 		require.Len(b.t, codecs, 1)
 		require.Positive(b.t, codecs[codec])
 	}

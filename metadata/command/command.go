@@ -275,9 +275,6 @@ func (s SegmentChanged) kind() Kind {
 	return 0
 }
 
-// KindOf tells the kind of a record.
-func KindOf(r Record) Kind { return r.kind() }
-
 // ErrTooLarge is returned by Encode for a command over MaxBytes.
 var ErrTooLarge = errors.New("command is larger than 256 KiB")
 

@@ -120,7 +120,7 @@ func wrap(r Record) Command {
 func TestGolden(t *testing.T) {
 	kinds := map[Kind]bool{}
 	for name, r := range samples {
-		kinds[KindOf(r)] = true
+		kinds[r.kind()] = true
 		b, err := Encode(wrap(r))
 		require.NoError(t, err)
 		file := fmt.Sprintf("testdata/%s.v%d.hex", name, versionOf(r))

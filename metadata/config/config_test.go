@@ -308,7 +308,7 @@ func TestGroupKeys(t *testing.T) {
 	require.NoError(t, ValidateGroup(own, b.Groups))
 
 	values := DescribeGroup(own, Layers{Static: b.Static})
-	require.Len(t, values, len(GroupKeys()))
+	require.Len(t, values, len(groupTable.sorted))
 	v := find(t, values, "consumer.session.timeout.ms")
 	require.Equal(t, "46000", v.Value)
 	require.Equal(t, SourceGroup, v.Source)

@@ -92,9 +92,6 @@ func groups(b *Broker, v values) error {
 	return nil
 }
 
-// GroupKeys are all keys of one group by name. Read only.
-func GroupKeys() []Key { return groupTable.sorted }
-
 // GroupKey finds a key of one group.
 func GroupKey(name string) (Key, bool) {
 	k, ok := groupTable.byName[name]

@@ -60,9 +60,6 @@ func AppendKeyIndexEntryKey(dst []byte, id uint32, hash []byte) []byte {
 // KeyIndexEntries is the keys of all entries of an index.
 func KeyIndexEntries(id uint32) Range { return prefixRange(keyIndexKey(prefixKeyIndexEntry, id, 0)) }
 
-// KeyIndexEntryHash returns the hash in a key of KeyIndexEntries.
-func KeyIndexEntryHash(key []byte) []byte { return key[5:] }
-
 // KeyIndexSegmentKey is the key of a segment's counts in an index.
 func KeyIndexSegmentKey(id uint32, base cluster.Offset) []byte {
 	return binary.BigEndian.AppendUint64(keyIndexKey(prefixKeyIndexSegment, id, 8), uint64(base))

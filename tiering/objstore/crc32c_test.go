@@ -26,7 +26,7 @@ func TestCombine(t *testing.T) {
 			c.Add(objstore.CRC32C(p), int64(len(p)))
 			whole = append(whole, p...)
 		}
-		if want := objstore.CRC32C(whole); combined != want || c.Sum() != want || c.Bytes() != int64(len(whole)) {
+		if want := objstore.CRC32C(whole); combined != want || c.Sum() != want {
 			t.Fatalf("want %08x, combined %08x, combiner %08x", want, combined, c.Sum())
 		}
 	})

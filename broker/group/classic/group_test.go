@@ -79,7 +79,7 @@ func TestRecordsThatCannotBeLoaded(t *testing.T) {
 		group.MetadataRecord("g", group.Metadata{Generation: 3}),
 		group.MetadataRecord("g", group.Metadata{Generation: 4}),
 		group.MetadataRecord("h", group.Metadata{Generation: 5}),
-		group.OffsetRecord("g", "t", 0, group.CommittedOffset{}),
+		{Key: group.OffsetKey("g", "t", 0).Append(nil), Value: []byte{0, 4}},
 		{Key: []byte("x")},
 	}
 	g, err := Load(generous, "g", start, records)

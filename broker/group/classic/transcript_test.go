@@ -214,15 +214,13 @@ func (s *script) command(d *datadriven.TestData) group.Effects {
 		}
 		return fx
 	case "topic-deleted":
-		records, err := group.DropOffsets("g", s.offsets(), func(o group.StoredOffset) bool { return o.Topic == d.CmdArgs[0].Key })
-		require.NoError(s.t, err)
+		records := dropOffsets(s.t, s.offsets(), func(o group.StoredOffset) bool { return o.Topic == d.CmdArgs[0].Key })
 		return group.Effects{Records: records}
 	case "delete":
 		token := s.token(d)
 		fx := group.Effects{Replies: []group.Reply{{Token: token, Err: s.g.CheckDelete()}}}
 		if fx.Replies[0].Err == nil {
-			records, err := group.DropOffsets("g", s.offsets(), func(group.StoredOffset) bool { return true })
-			require.NoError(s.t, err)
+			records := dropOffsets(s.t, s.offsets(), func(group.StoredOffset) bool { return true })
 			fx.Records = records
 			more, err := s.g.Delete(s.now)
 			require.NoError(s.t, err)
@@ -332,7 +330,7 @@ func (s *script) say(fx group.Effects) string {
 
 func (s *script) apply(r group.Record) {
 	s.records = append(s.records, r)
-	key, err := group.ViewKey(r.Key)
+	key, err := group.AppendViewKey(nil, r.Key)
 	require.NoError(s.t, err)
 	if s.view[string(key)] = r; r.Value == nil {
 		delete(s.view, string(key))
@@ -458,4 +456,14 @@ func partition(name string) group.PartitionName {
 	topic, number, _ := strings.Cut(name, "-")
 	n, _ := strconv.Atoi(number)
 	return group.PartitionName{Topic: topic, Partition: int32(n)}
+}
+
+func dropOffsets(t testing.TB, offsets iter.Seq2[group.StoredOffset, error], drop func(group.StoredOffset) bool) (records []group.Record) {
+	for o, err := range offsets {
+		require.NoError(t, err)
+		if drop(o) {
+			records = append(records, group.OffsetTombstone("g", o.Topic, o.Partition))
+		}
+	}
+	return records
 }

@@ -16,9 +16,6 @@ const (
 	Range = "range"
 )
 
-// Assignors are the names of the server-side assignors, the default first.
-func Assignors() []string { return []string{Uniform, Range} }
-
 // subscriber is a member as an assignor sees it.
 type subscriber struct {
 	id, instance string

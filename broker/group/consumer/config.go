@@ -3,7 +3,6 @@ package consumer
 import (
 	"time"
 
-	"strandline/broker/group"
 	"strandline/broker/group/classic"
 )
 
@@ -38,26 +37,12 @@ type Config struct {
 	// where no topic was created.
 	RegexRefreshInterval time.Duration
 	// Assignors are the assignors that members may ask for, the default first;
-	// at least one of Assignors().
+	// at least one of Uniform and Range.
 	Assignors []string
 	Migration MigrationPolicy
 	// Classic holds for members that speak the classic protocol, and for the
 	// group that they may become.
 	Classic classic.Config
-}
-
-// DefaultConfig has Apache Kafka's defaults.
-func DefaultConfig() Config {
-	return Config{
-		MaxSize:        1<<31 - 1,
-		SessionTimeout: 45 * time.Second, HeartbeatInterval: 5 * time.Second,
-		AssignmentInterval: time.Second, RegexRefreshInterval: 10 * time.Minute,
-		Assignors: Assignors(), Migration: Bidirectional,
-		Classic: classic.Config{
-			InitialRebalanceDelay: 3 * time.Second, MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute,
-			MaxSize: 1<<31 - 1, Offsets: group.OffsetConfig{MetadataMax: 4096, Retention: 7 * 24 * time.Hour},
-		},
-	}
 }
 
 // Env holds the settings and topic metadata for an event.

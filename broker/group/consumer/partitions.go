@@ -15,14 +15,6 @@ type assignment map[cluster.TopicID][]int32
 
 func (a assignment) topics() []cluster.TopicID { return sortedTopics(a) }
 
-func (a assignment) count() int {
-	n := 0
-	for _, partitions := range a {
-		n += len(partitions)
-	}
-	return n
-}
-
 func (a assignment) has(topic cluster.TopicID, partition int32) bool {
 	_, ok := slices.BinarySearch(a[topic], partition)
 	return ok

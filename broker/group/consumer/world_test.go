@@ -7,10 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/group"
+	"strandline/broker/group/classic"
 	"strandline/metadata/cluster"
 )
 
@@ -82,7 +84,7 @@ type view map[string]group.Record
 
 func (v view) add(t require.TestingT, records []group.Record) {
 	for _, r := range records {
-		k, err := group.ViewKey(r.Key)
+		k, err := group.AppendViewKey(nil, r.Key)
 		require.NoError(t, err)
 		if r.Value == nil {
 			delete(v, string(k))
@@ -192,4 +194,29 @@ func showHolding(h holding) string {
 		}
 	}
 	return "[" + strings.Join(words, " ") + "]"
+}
+
+// Assignors are the names of the server-side assignors, the default first.
+func Assignors() []string { return []string{Uniform, Range} }
+
+// DefaultConfig has Apache Kafka's defaults.
+func DefaultConfig() Config {
+	return Config{
+		MaxSize:        1<<31 - 1,
+		SessionTimeout: 45 * time.Second, HeartbeatInterval: 5 * time.Second,
+		AssignmentInterval: time.Second, RegexRefreshInterval: 10 * time.Minute,
+		Assignors: Assignors(), Migration: Bidirectional,
+		Classic: classic.Config{
+			InitialRebalanceDelay: 3 * time.Second, MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute,
+			MaxSize: 1<<31 - 1, Offsets: group.OffsetConfig{MetadataMax: 4096, Retention: 7 * 24 * time.Hour},
+		},
+	}
+}
+
+func (a assignment) count() int {
+	n := 0
+	for _, partitions := range a {
+		n += len(partitions)
+	}
+	return n
 }
