@@ -3,7 +3,8 @@
 // listener and the Kafka listeners serve the same pages. cmd/report declares their types.
 //
 // Owns: the calls between nodes that read state (status.* and tier.local_starts), the
-// rules of merging, and the sentences about sealing, uploads, retention and compaction.
+// rules of merging, the answer of /readyz, and the sentences about sealing, uploads,
+// retention and compaction.
 // May not touch: the state of any part. It only reads.
 //
 // Goroutines: one for each node that a page asks, ended before the page is returned.

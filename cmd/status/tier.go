@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 
 // localTier is this broker's view of the tier, with a row for each of its replicas.
 func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
-	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: []string{}, Usage: r.StoreUsage()}
+	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage()}
 	store := r.storeStatus()
 	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, r.Parts.Sweeper.Warnings()...)
@@ -62,13 +63,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 		status.Partitions = append(status.Partitions, t)
 	}
 	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
-		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
-			return c
-		}
-		return int(a.Partition - b.Partition)
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	for _, d := range r.Meta.Catalog().DeletedTopics() {
-		status.Deleting = append(status.Deleting, d.Topic.String())
 		deletion := cluster.TopicPartition{Topic: d.Topic, Partition: -1}
 		if why := sweeping[deletion]; why != "" {
 			status.DeletionErrors = append(status.DeletionErrors, d.Name+": "+why)
