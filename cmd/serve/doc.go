@@ -1,11 +1,11 @@
-// Package serve puts one node together from its configuration: metadata plane,
-// data plane and tier, joined through the ports that each declares, with the
-// order of start and stop.
+// Package serve puts one node together from its configuration. It joins the metadata
+// plane, the data plane and the tier through the ports that each declares.
 //
-// Owns: reading configuration from files, environment and flags; the wiring;
-// the order in which parts start and stop; the ready line, the ready file and
-// the banner; what the admin listener answers. May not touch: rules of any
-// kind, which belong to the parts.
+// Owns: the wiring; the order in which parts start and stop; what belongs to the
+// process as a whole, which is the logger, exit codes, addresses and resource limits;
+// the ready line, the ready file and the banner. May not touch: the rules of
+// replication, coordination and the tier, which belong to the parts. cmd/configfile
+// reads the configuration, and cmd/status answers the admin listener.
 //
 // Goroutines: one for each part that needs one started, all ended by Close.
 //

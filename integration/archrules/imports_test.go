@@ -85,6 +85,18 @@ var table = map[string][]string{
 	"tiering/sweep":         archive,
 
 	"cmd/configfile": {},
+	"cmd/crash":      {},
+	"cmd/units":      {},
+	"cmd/serve": {
+		"cmd/configfile", "cmd/status",
+		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
+		"metadata/request", "metadata/throttle", "metadata/watch",
+		"broker/admin", "broker/api", "broker/coordinator", "broker/creation", "broker/groups", "broker/handover",
+		"broker/keyindex", "broker/lifecycle", "broker/logdir", "broker/partition", "broker/recordbatch", "broker/replicas",
+		"broker/replication", "broker/server", "broker/transactions", "broker/txn", "broker/txnroute", "broker/wire",
+		"tiering/archive", "tiering/billing", "tiering/compaction", "tiering/location", "tiering/objstore",
+		"tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/segmentobject", "tiering/sweep",
+	},
 
 	"cmd/report": {"metadata/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
@@ -100,6 +112,7 @@ var table = map[string][]string{
 		"tiering/remotelog", "tiering/sweep",
 	},
 
+	"cmd/strandline":          {"cmd/crash", "cmd/serve", "cmd/status/metrics", "broker/admin", "broker/api", "broker/segment", "metadata/disk"},
 	"cmd/strandline/output":   {"cmd/report", "cmd/units", "tiering/compaction"},
 	"cmd/strandline/progress": {"cmd/strandline/output"},
 	"cmd/strandline/usage":    {"cmd/strandline/output"},
@@ -196,16 +209,9 @@ func row(pkg string) string {
 	return ""
 }
 
-func free(pkg string) bool {
-	if strings.HasPrefix(pkg, "cmd/strandline/") {
-		return false
-	}
-	return pkg == "cmd" || strings.HasPrefix(pkg, "cmd/") || strings.HasPrefix(pkg, "integration/")
-}
-
 func TestImportsFollowTheTable(t *testing.T) {
 	for _, f := range sources(t) {
-		if strings.HasSuffix(f.name, "_test.go") || free(f.pkg) {
+		if strings.HasSuffix(f.name, "_test.go") || strings.HasPrefix(f.pkg, "integration/") {
 			continue
 		}
 		if row(f.pkg) == "" {
@@ -247,7 +253,7 @@ func TestPlanesImportOneWay(t *testing.T) {
 
 func TestEnginesStayBehindTheirPort(t *testing.T) {
 	for _, f := range sources(t) {
-		if strings.HasSuffix(f.name, "_test.go") || free(f.pkg) {
+		if strings.HasSuffix(f.name, "_test.go") || strings.HasPrefix(f.pkg, "integration/") {
 			continue
 		}
 		for _, i := range f.imports {
