@@ -147,3 +147,13 @@ func hostOf(a net.Addr) string {
 	}
 	return a.String()
 }
+
+// ProtectedListener returns the listener that is exempt from the broker-wide
+// connection limits. As in Kafka, that is the inter-broker listener, unless it is
+// the only one for clients.
+func ProtectedListener(b config.Broker) string {
+	if len(b.AdvertisedListeners) > 1 {
+		return b.InterBrokerListener
+	}
+	return ""
+}

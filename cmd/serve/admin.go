@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/broker/admin"
+	"strandline/cmd/ready"
 	"strandline/cmd/status/metrics"
 )
 
@@ -79,7 +80,7 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 			}
 		}
 		if servable && !n.coordinates.Load() {
-			n.coordinates.Store(n.awaitCoordinators(time.Since(served)))
+			n.coordinates.Store(n.coordinated.Settled(time.Since(served), n.cfg.Logger))
 		}
 		if servable && len(unopened) == 0 && n.coordinates.Load() {
 			break
@@ -101,4 +102,21 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	n.cfg.Logger.Info("broker ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", strings.Join(n.line.Listeners, ","),
 		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "start_ms", n.line.StartMS)
 	return nil
+}
+
+// tierInUse returns the URL of the store, or ready.TierOff.
+func (n *Node) tierInUse() string {
+	b := &n.cfg.Broker
+	if n.location.TierIsOff() {
+		return ready.TierOff
+	}
+	if b.Store.Explicit || b.TierByDefault || b.TierCompactedByDefault {
+		return b.Store.URL
+	}
+	for topic := range n.meta.Image().Topics() {
+		if topic.Tiered {
+			return b.Store.URL
+		}
+	}
+	return ready.TierOff
 }

@@ -3,12 +3,12 @@ package serve
 import (
 	"context"
 	"iter"
-	"math"
 	"path"
 
 	"strandline/broker/keyindex"
 	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
+	"strandline/metadata/background"
 	"strandline/metadata/cluster"
 	tiercompaction "strandline/tiering/compaction"
 )
@@ -35,10 +35,10 @@ func (n *Node) startCompactor(context.Context) error {
 	b := n.cfg.Broker
 	n.compactor = tiercompaction.New(tiercompaction.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
-		Scratch: n.scratch, ScratchRoom: n.scratchRoom, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
+		Scratch: n.scratch.Create, ScratchRoom: n.scratch.Room, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
 		MakeRoom: func(bytes int64) { n.replicas.MakeRoom(b.Cache.Dir, bytes) },
 		Replicas: n.compactable, Cleaner: n.replicas.CleanerConfig, MayRewrite: n.mayRewrite, Pace: n.replicas.PaceCompaction,
-		IndexRoom: n.replicas.IndexRoom, OnBusy: scheduler.compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		IndexRoom: n.replicas.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
 	n.compactor.Start()
@@ -55,13 +55,4 @@ func (n *Node) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch 
 		return err
 	}
 	return n.sweeper.CheckCatalog(ctx, tp, epoch)
-}
-
-// scratchRoom is how many bytes scratch would grant now.
-func (n *Node) scratchRoom() int64 {
-	usage, err := n.cfg.FS.Usage(n.cfg.Broker.Cache.Dir)
-	if err != nil {
-		return math.MaxInt64 // scratch names the cause
-	}
-	return usage.FreeBytes - n.cfg.Broker.DiskReservedBytes
 }

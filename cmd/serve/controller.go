@@ -3,6 +3,8 @@ package serve
 import (
 	"context"
 	"time"
+
+	"strandline/cmd/ready"
 )
 
 // startController starts a node without the broker role: the metadata plane and the
@@ -18,7 +20,7 @@ func (n *Node) startController(ctx context.Context, began time.Time) error {
 	}
 	own := n.cfg.Broker.ControllerEndpoint()
 	n.line.Listeners = []string{own.Name + "://" + own.Address()}
-	n.line.Data, n.line.Tier, n.line.StartMS = n.cfg.Broker.MetadataLogDir, tierOff, time.Since(began).Milliseconds()
+	n.line.Data, n.line.Tier, n.line.StartMS = n.cfg.Broker.MetadataLogDir, ready.TierOff, time.Since(began).Milliseconds()
 	n.ready.Store(true)
 	n.cfg.Logger.Info("controller ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", n.line.Listeners[0],
 		"admin", n.line.Admin, "data", n.line.Data, "start_ms", n.line.StartMS)

@@ -2,14 +2,12 @@
 // plane, the data plane and the tier through the ports that each declares.
 //
 // Owns: the wiring; the order in which parts start and stop; what belongs to the
-// process as a whole, which is the logger, exit codes, addresses and resource limits;
-// the ready line, the ready file and the banner. May not touch: the rules of
-// replication, coordination and the tier, which belong to the parts. cmd/configfile
-// reads the configuration, and cmd/status answers the admin listener.
+// process as a whole, which is the logger, exit codes and addresses. May not touch:
+// the rules of replication, coordination and the tier, which belong to the parts.
+// cmd/configfile reads the configuration, cmd/ready announces the start, and cmd/status
+// answers the admin listener.
 //
 // Goroutines: one for each part that needs one started, all ended by Close.
-//
-// Files: the ready file. Everything else belongs to the parts.
 //
 // Errors: ExitError carries an exit code listed in docs/operations.md.
 package serve

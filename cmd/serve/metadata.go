@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 
+	"strandline/broker/dynamic"
 	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -53,6 +55,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	if err != nil {
 		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("remote.cache.dir: %w", err)}
 	}
+	n.scratch = rangecache.Scratch{FS: n.cfg.FS, Dir: b.Cache.Dir, ReservedBytes: b.DiskReservedBytes}
 	n.onClose("remote cache", func(context.Context) error { return n.cache.Close() })
 	n.registry.MustRegister(n.cache.Collectors()...)
 	return nil
@@ -111,4 +114,16 @@ func withDivergedCode(err error) error {
 		return withExitCode(err)
 	}
 	return err
+}
+
+func (n *Node) followConfig(ctx context.Context) error {
+	stop := dynamic.Follow(ctx, dynamic.Config{
+		Broker: &n.cfg.Broker, Watch: n.meta, LookupIP: net.DefaultResolver.LookupIP, SetConnections: n.server.SetLimits,
+		Fetch: &n.tierLimits.fetch, Copy: &n.tierLimits.copy, Warn: func(w config.Warning) { logWarning(n.cfg.Logger, w) }, Logger: n.cfg.Logger,
+	})
+	n.onClose("dynamic configuration", func(context.Context) error {
+		stop()
+		return nil
+	})
+	return nil
 }

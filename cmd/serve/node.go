@@ -25,6 +25,7 @@ import (
 	"strandline/broker/server"
 	"strandline/broker/transactions"
 	"strandline/broker/txnroute"
+	"strandline/cmd/ready"
 	"strandline/cmd/status"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/config"
@@ -33,6 +34,7 @@ import (
 	"strandline/metadata/node"
 	"strandline/metadata/peer"
 	"strandline/metadata/quorum"
+	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
 	"strandline/tiering/billing"
@@ -74,7 +76,7 @@ type Node struct {
 	// coordinates: the coordinators of the start are loaded, or not waited for
 	// any longer.
 	coordinates atomic.Bool
-	line        readyLine
+	line        ready.Line
 	// ballast is the disk of metadata.log.dir.
 	ballast *disk.Ballast
 	onDisk  bool // not in memory
@@ -88,6 +90,7 @@ type Node struct {
 	keyIndex   *keyindex.Index
 	dirs       *logdir.Dirs
 	cache      *rangecache.Cache
+	scratch    rangecache.Scratch
 	server     *server.Server
 	status     *status.Reporter
 	admin      *admin.Server
@@ -101,15 +104,15 @@ type Node struct {
 	lifecycle  *lifecycle.Lifecycle
 	registered atomic.Pointer[lifecycle.Lifecycle] // the same, once it is there
 	archiver   *archive.Archiver
-	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
-	tierLimits tierLimits
+	offers     atomic.Pointer[archive.Archiver]       // the same, once it runs: replicas start before it
+	tierLimits struct{ fetch, copy throttle.Limiter } // in bytes per second
 	sweeper    *sweep.Sweeper
 	compactor  *tiercompaction.Compactor
 	metrics    *server.Metrics
 
 	replication *replication.Manager
 	router      *txnroute.Router
-	coordinated coordinated
+	coordinated coordinator.Runtimes
 	groups      *groups.Groups
 	leadership  *handover.Leadership // nil for a lone broker
 	turnstile   handover.Turnstile
@@ -142,7 +145,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{cfg: cfg, registry: metrics.NewRegistry(cfg.Version, cfg.Commit), coordinated: coordinated{}}
+	n := &Node{cfg: cfg, registry: metrics.NewRegistry(cfg.Version, cfg.Commit), coordinated: coordinator.Runtimes{}}
 	defer func() {
 		if err != nil {
 			stop, cancel := context.WithTimeout(context.Background(), closeMax)
@@ -200,14 +203,10 @@ func (n *Node) onClose(name string, f func(ctx context.Context) error) {
 func (n *Node) listen(context.Context) error {
 	b := n.cfg.Broker
 	n.metrics = server.NewMetrics(n.registry)
-	most := connections(descriptors())
-	if limit := descriptors(); limit < fewDescriptors {
-		n.cfg.Logger.Warn("few file descriptors (ulimit -n): half of them are for connections", "limit", limit, "connections", most)
-	}
 	n.server = server.New(server.Config{
 		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
 		Bind: n.cfg.Network.Listen, Share: n.shareListener,
-		MaxSockets: most, ProtectedListener: protectedListener(b), IdleMax: b.ConnectionsMaxIdle,
+		MaxSockets: server.SocketsMax(n.cfg.Logger), ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})
 	n.onClose("listeners", n.server.Close)

@@ -2,12 +2,10 @@ package serve
 
 import (
 	"context"
-	"errors"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -18,7 +16,7 @@ import (
 // so the node stays reachable until its metadata plane has stopped.
 func (n *Node) openMesh(context.Context) error {
 	n.mesh = peer.New(n.cfg.Network, peer.Identity{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Version: n.cfg.Version})
-	peer.Handle(n.mesh, pingMethod, peer.InterBroker, func(context.Context, peer.Identity, struct{}) (struct{}, error) { return struct{}{}, nil })
+	n.mesh.AnswerPings()
 	n.onClose("connections to other nodes", func(context.Context) error { return n.mesh.Close() })
 	return nil
 }
@@ -52,13 +50,9 @@ func (n *Node) brokerEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 	return peer.Endpoint{Node: id, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))}, ok
 }
 
-const pingMethod = "broker.ping"
-
-// pingBroker counts any answer. An earlier release answers that it lacks the method.
 func (n *Node) pingBroker(ctx context.Context, id cluster.BrokerID) bool {
 	to, _ := n.brokerEndpoint(id)
-	_, err := peer.Call[struct{}](ctx, n.mesh, to, pingMethod, struct{}{})
-	return err == nil || errors.As(err, new(*peer.RemoteError))
+	return n.mesh.Ping(ctx, to)
 }
 
 // findOwnHost fills in the hosts that an observer's configuration leaves empty, with
@@ -69,17 +63,11 @@ func (n *Node) findOwnHost(ctx context.Context) error {
 	if len(b.Peers()) == 0 || !unnamed(b.ControllerEndpoint()) && !slices.ContainsFunc(b.AdvertisedListeners, unnamed) {
 		return nil
 	}
-	host := n.localHost(ctx)
-	for attempt := 0; host == ""; attempt++ {
-		if attempt%240 == 0 {
-			n.cfg.Logger.Info("waiting for the cluster", "reason", "no controller answers at "+strings.Join(b.Peers(), ", "))
-		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-			host = n.localHost(ctx)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	host, err := peer.OwnHost(ctx, n.cfg.Network, b.Peers(), func() {
+		n.cfg.Logger.Info("waiting for the cluster", "reason", "no controller answers at "+strings.Join(b.Peers(), ", "))
+	})
+	if err != nil {
+		return err
 	}
 	if unnamed(b.ControllerEndpoint()) {
 		b.AdvertisedController.Host = host
@@ -91,21 +79,6 @@ func (n *Node) findOwnHost(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// localHost returns this end's address in a connection to another node, or "".
-func (n *Node) localHost(ctx context.Context) string {
-	for _, address := range n.cfg.Broker.Peers() {
-		bounded, cancel := context.WithTimeout(ctx, time.Second)
-		c, err := n.cfg.Network.Dial(bounded, address)
-		cancel()
-		if err == nil {
-			host, _, _ := net.SplitHostPort(c.LocalAddr().String())
-			_ = c.Close()
-			return host
-		}
-	}
-	return ""
 }
 
 // mayCluster reports whether this node can join others, or they can join it.

@@ -9,6 +9,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/cmd/status/metrics"
+	"strandline/metadata/background"
 	"strandline/metadata/cluster"
 )
 
@@ -22,7 +23,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 			}
 		},
 		Replication: replicated{n.replication}, ISR: n.replication,
-		Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: scheduler.compacting,
+		Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.Compacting,
 		OnOffer: func(tp cluster.TopicPartition) {
 			if a := n.offers.Load(); a != nil {
 				a.Wake(tp)

@@ -10,6 +10,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"strandline/cmd/configfile"
+	"strandline/cmd/ready"
 	"strandline/metadata/config"
 )
 
@@ -34,8 +35,8 @@ func Run(src configfile.Sources, p Process) error {
 	}
 	if broker.ReadyFile != "" {
 		made := append([]string{broker.MetadataLogDir, broker.Cache.Dir}, broker.LogDirs...)
-		if err := checkReadyFile(broker.ReadyFile, made); err != nil {
-			return err
+		if err := ready.CheckFile(broker.ReadyFile, made); err != nil {
+			return &ExitError{Code: ExitConfig, Err: err}
 		}
 	}
 	logger := newLogger(broker, p.Stderr)
@@ -65,7 +66,7 @@ func Run(src configfile.Sources, p Process) error {
 			return withDivergedCode(cause) // err only reports that the start was interrupted
 		}
 	}
-	if err := announce(p, broker, n.line); err != nil {
+	if err := ready.Announce(p.Stdout, p.Command, p.Version, broker, n.line); err != nil {
 		cancel(err)
 	}
 	<-ctx.Done()
@@ -111,18 +112,6 @@ func closeFailed(logger *slog.Logger, n *Node) {
 	case <-time.After(failedCloseMax):
 		logger.Warn("some parts have not ended; the process does")
 	}
-}
-
-// announce writes the ready file and then prints the banner, so the file exists
-// once the banner appears.
-func announce(p Process, b config.Broker, line readyLine) error {
-	if b.ReadyFile != "" {
-		if err := writeReadyFile(b.ReadyFile, line); err != nil {
-			return err
-		}
-	}
-	banner(p.Stdout, p.Command, p.Version, b, line)
-	return nil
 }
 
 // tellSystemd ends `systemctl start`, and does nothing without systemd. It comes before

@@ -63,6 +63,7 @@ var table = map[string][]string{
 	"broker/lifecycle":      {"metadata/watch", "metadata/image", "metadata/request", "metadata/peer"},
 	"broker/handover":       {"metadata/image", "broker/partition", "broker/wire"},
 	"broker/creation":       {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition"},
+	"broker/dynamic":        {"metadata/image", "metadata/throttle"},
 	"broker/replication":    {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition", "broker/wire"},
 	"broker/txnroute":       {"metadata/image", "metadata/peer", "metadata/varint", "broker/partition", "broker/txn"},
 	"broker/wire":           {"metadata/disk"},
@@ -85,10 +86,11 @@ var table = map[string][]string{
 	"tiering/sweep":         archive,
 
 	"cmd/configfile": {},
+	"cmd/ready":      {},
 	"cmd/crash":      {},
 	"cmd/units":      {},
 	"cmd/serve": {
-		"cmd/configfile", "cmd/status",
+		"cmd/configfile", "cmd/ready", "broker/dynamic", "metadata/background", "cmd/status",
 		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
 		"metadata/request", "metadata/throttle", "metadata/watch",
 		"broker/admin", "broker/api", "broker/coordinator", "broker/creation", "broker/groups", "broker/handover",

@@ -1,12 +1,22 @@
-package serve
+package server
 
 import (
+	"log/slog"
 	"math"
 	"syscall"
 )
 
 // fewDescriptors is the limit below which the broker warns at startup.
 const fewDescriptors = 4096
+
+// SocketsMax returns Config.MaxSockets for this process. It warns if that is low.
+func SocketsMax(logger *slog.Logger) int {
+	limit := descriptors()
+	if limit < fewDescriptors {
+		logger.Warn("few file descriptors (ulimit -n): half of them are for connections", "limit", limit, "connections", connections(limit))
+	}
+	return connections(limit)
+}
 
 // connections caps client connections at half of the file descriptors, regardless
 // of max.connections. The other half stays available for segments, metadata and

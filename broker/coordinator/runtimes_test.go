@@ -1,4 +1,4 @@
-package serve
+package coordinator_test
 
 import (
 	"bytes"
@@ -68,38 +68,33 @@ func TestAStartWaitsForCoordinatorsAndNotForEver(t *testing.T) {
 		views, err := coordinator.OpenViews(coordinator.ViewsConfig{FS: disk.NewCrash(1), Dir: "/views"})
 		require.NoError(t, err)
 		var logged bytes.Buffer
-		n := &Node{cfg: Config{Logger: slog.New(slog.NewTextHandler(&logged, nil))}, coordinated: coordinated{}}
+		logger := slog.New(slog.NewTextHandler(&logged, nil))
 		r := coordinator.New(coordinator.Config{
 			Topic: groups.Topic, Views: views, Schema: groups.Schema{},
 			NewMachine: func(int32, cluster.LeaderEpoch) coordinator.Machine { return quiet{} },
 		})
-		n.coordinated[groups.Topic] = r
+		all := coordinator.Runtimes{groups.Topic: r}
 		defer func() {
 			require.NoError(t, r.Close())
 			require.NoError(t, views.Close())
 		}()
-		require.True(t, n.awaitCoordinators(0), "nothing is led")
+		require.True(t, all.Settled(0, logger), "nothing is led")
 		require.Empty(t, logged.String())
 
 		p := &undecided{}
 		r.Host(p)
 		synctest.Wait()
-		require.False(t, n.awaitCoordinators(coordinatorsPatience-1))
-		ready, reasons := n.coordinatorsReady()
-		require.False(t, ready)
-		require.Equal(t, []string{"coordinators: 1 partitions of __consumer_offsets are loading"}, reasons)
-		require.True(t, n.awaitCoordinators(coordinatorsPatience), "not for ever")
+		require.False(t, all.Settled(30*time.Second-1, logger))
+		require.Equal(t, []string{"coordinators: 1 partitions of __consumer_offsets are loading"}, all.Loading())
+		require.True(t, all.Settled(30*time.Second, logger), "not for ever")
 		require.Contains(t, logged.String(), "still loading")
 		logged.Reset()
 
 		p.later.Store(true)
 		p.woken.Load().C <- struct{}{}
 		time.Sleep(2 * time.Second)
-		require.True(t, n.awaitCoordinators(0))
+		require.True(t, all.Settled(0, logger))
 		require.Contains(t, logged.String(), `msg="coordinators loaded" topic=__consumer_offsets partitions=1 failed=0`)
-		n.coordinates.Store(true)
-		ready, reasons = n.coordinatorsReady()
-		require.True(t, ready)
-		require.Empty(t, reasons)
+		require.Empty(t, all.Loading())
 	})
 }

@@ -1,4 +1,4 @@
-package serve
+package ready
 
 import (
 	"encoding/json"
@@ -12,8 +12,8 @@ import (
 	"strandline/metadata/config"
 )
 
-// readyLine is the content of the ready log line and the ready file.
-type readyLine struct {
+// Line is the content of the ready log line and the ready file.
+type Line struct {
 	NodeID    int32    `json:"node.id"`
 	ClusterID string   `json:"cluster.id"`
 	Listeners []string `json:"listeners"`
@@ -23,29 +23,24 @@ type readyLine struct {
 	StartMS   int64    `json:"start_ms"`
 }
 
-// tierOff is the ready line's tier if no store is configured and no topic is tiered.
-const tierOff = "off"
+// TierOff is the ready line's tier if no store is configured and no topic is tiered.
+const TierOff = "off"
 
-// tierInUse returns the URL of the store, or tierOff.
-func (n *Node) tierInUse() string {
-	b := &n.cfg.Broker
-	if n.location.TierIsOff() {
-		return tierOff
-	}
-	if b.Store.Explicit || b.TierByDefault || b.TierCompactedByDefault {
-		return b.Store.URL
-	}
-	for topic := range n.meta.Image().Topics() {
-		if topic.Tiered {
-			return b.Store.URL
+// Announce writes the ready file and then prints the banner, so the file exists
+// once the banner appears.
+func Announce(out io.Writer, command, version string, b config.Broker, line Line) error {
+	if b.ReadyFile != "" {
+		if err := writeFile(b.ReadyFile, line); err != nil {
+			return err
 		}
 	}
-	return tierOff
+	banner(out, command, version, b, line)
+	return nil
 }
 
-// writeReadyFile renames the line into place, so that a reader sees all or
+// writeFile renames the line into place, so that a reader sees all or
 // nothing.
-func writeReadyFile(name string, line readyLine) error {
+func writeFile(name string, line Line) error {
 	data, err := json.Marshal(line)
 	if err != nil {
 		return err
@@ -68,12 +63,12 @@ func writeReadyFile(name string, line readyLine) error {
 	return nil
 }
 
-// checkReadyFile refuses a ready.file that could not be written, and leaves
+// CheckFile refuses a ready.file that could not be written, and leaves
 // nothing on the disk. A folder that is missing is fine where the start makes it:
 // one of made, or above one of them.
-func checkReadyFile(name string, made []string) error {
+func CheckFile(name string, made []string) error {
 	refuse := func(reason string) error {
-		return &ExitError{Code: ExitConfig, Err: fmt.Errorf("ready.file %s: %s", name, reason)}
+		return fmt.Errorf("ready.file %s: %s", name, reason)
 	}
 	if info, err := os.Stat(name); err == nil && info.IsDir() {
 		return refuse("it is a directory: name a file in it")
@@ -105,8 +100,8 @@ func checkReadyFile(name string, made []string) error {
 
 // banner is the one thing that goes to standard output. command is how the
 // program was called, so that the lines can be pasted.
-func banner(out io.Writer, command, version string, b config.Broker, line readyLine) {
-	if line.Tier == tierOff {
+func banner(out io.Writer, command, version string, b config.Broker, line Line) {
+	if line.Tier == TierOff {
 		line.Tier += " (topics stay on the local disk; set remote.store.url to tier them)"
 	}
 	bootstrap := ""

@@ -1,4 +1,4 @@
-package serve
+package background
 
 import (
 	"os"
@@ -17,6 +17,9 @@ const spareProcessors = 2
 
 // scheduler is the process's.
 var scheduler processors
+
+// Compacting is called with true when a part begins to compact, and with false when it ends.
+func Compacting(busy bool) { scheduler.compacting(busy) }
 
 // processors counts the servers of this process that compact.
 type processors struct {

@@ -1,7 +1,6 @@
-package serve
+package ready
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -22,19 +21,16 @@ func TestReadyFileThatCannotBeWrittenIsRefused(t *testing.T) {
 		filepath.Join(file, "ready"):        "not a",
 		"/proc/ready":                       "no file can be made in /proc",
 	} {
-		err := checkReadyFile(name, made)
-		var exit *ExitError
-		require.True(t, errors.As(err, &exit), "%s: %v", name, err)
-		require.Equal(t, ExitConfig, exit.Code)
+		err := CheckFile(name, made)
 		require.ErrorContains(t, err, reason)
 		require.ErrorContains(t, err, "ready.file "+name)
 	}
 	for _, name := range []string{filepath.Join(dir, "ready"), file, filepath.Join(data, "ready"), filepath.Join(data, "logs", "ready")} {
-		require.NoError(t, checkReadyFile(name, made))
+		require.NoError(t, CheckFile(name, made))
 	}
 	require.NoDirExists(t, data, "nothing was made")
 	t.Chdir(dir)
-	require.NoError(t, checkReadyFile("ready", nil))
-	require.NoError(t, checkReadyFile("data/ready", []string{"./data/logs"}))
-	require.Error(t, checkReadyFile("data/logs/0/ready", []string{"./data/logs"}))
+	require.NoError(t, CheckFile("ready", nil))
+	require.NoError(t, CheckFile("data/ready", []string{"./data/logs"}))
+	require.Error(t, CheckFile("data/logs/0/ready", []string{"./data/logs"}))
 }

@@ -1,8 +1,11 @@
-package serve
+package dynamic
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"maps"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -11,6 +14,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/metadata/throttle"
 )
 
 const (
@@ -20,25 +24,37 @@ const (
 	warnedMax = 10_000
 )
 
-// dynamicConfig applies the limits on connections and on the tier set through
-// AlterConfigs, and logs the overrides that have no effect. Other parts read their
-// own keys from the image.
-type dynamicConfig struct {
-	n       *Node
+// Config configures Follow. All fields are required.
+type Config struct {
+	Broker *config.Broker // Follow sizes its pools before it returns
+	Watch  interface {
+		Image() *image.Image
+		Subscribe(fn func(*image.Image, *image.Delta)) (cancel func())
+	}
+	LookupIP       func(ctx context.Context, network, host string) ([]net.IP, error)
+	SetConnections func(config.Connections)
+	// Fetch and Copy limit the bytes per second from and to the tier.
+	Fetch, Copy *throttle.Limiter
+	Warn        func(config.Warning)
+	Logger      *slog.Logger
+}
+
+type follower struct {
+	Config
 	atStart config.Layers
 	warned  map[config.Warning]bool
 }
 
-// followConfig applies the stored broker overrides and then follows their changes.
-func (n *Node) followConfig(ctx context.Context) error {
-	d := &dynamicConfig{n: n, warned: map[config.Warning]bool{}}
+// Follow applies the stored broker overrides, and then their changes until stop is called.
+func Follow(ctx context.Context, cfg Config) (stop func()) {
+	d := &follower{Config: cfg, warned: map[config.Warning]bool{}}
 	d.atStart = d.layers()
-	n.cfg.Broker.SizePools(d.atStart)
+	d.Broker.SizePools(d.atStart)
 	d.apply(ctx)
 
 	// A host lookup may block, which a subscriber must not, so a goroutine does the work.
 	changed := make(chan struct{}, 1)
-	unsubscribe := n.meta.Subscribe(func(_ *image.Image, delta *image.Delta) {
+	unsubscribe := d.Watch.Subscribe(func(_ *image.Image, delta *image.Delta) {
 		if len(delta.Configs) > 0 {
 			select {
 			case changed <- struct{}{}:
@@ -47,8 +63,8 @@ func (n *Node) followConfig(ctx context.Context) error {
 		}
 	})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var follower sync.WaitGroup
-	follower.Go(func() {
+	var running sync.WaitGroup
+	running.Go(func() {
 		for {
 			select {
 			case <-changed:
@@ -58,26 +74,26 @@ func (n *Node) followConfig(ctx context.Context) error {
 			}
 		}
 	})
-	n.onClose("dynamic configuration", func(context.Context) error {
+	return func() {
 		unsubscribe()
 		cancel()
-		follower.Wait()
-		return nil
-	})
-	return nil
+		running.Wait()
+	}
 }
 
-func (d *dynamicConfig) layers() config.Layers {
-	img, b := d.n.meta.Image(), &d.n.cfg.Broker
+func (d *follower) layers() config.Layers {
+	img, b := d.Watch.Image(), d.Broker
 	return config.Layers{Broker: img.BrokerConfig(cluster.BrokerID(b.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: b.Static}
 }
 
-func (d *dynamicConfig) apply(ctx context.Context) {
-	layers, listeners := d.layers(), d.n.cfg.Broker.Listeners
-	d.n.tierLimits.set(config.EffectiveTierRates(layers), d.n.cfg.Logger)
+func (d *follower) apply(ctx context.Context) {
+	layers, listeners := d.layers(), d.Broker.Listeners
+	rates := config.EffectiveTierRates(layers)
+	d.setRate(d.Fetch, "remote.log.manager.fetch.max.bytes.per.second", rates.Fetch)
+	d.setRate(d.Copy, "remote.log.manager.copy.max.bytes.per.second", rates.Copy)
 	limits := config.EffectiveConnections(layers, listeners)
 	limits.Overrides = d.resolve(ctx, limits.Overrides)
-	d.n.server.SetLimits(limits)
+	d.SetConnections(limits)
 
 	if len(d.warned) > warnedMax {
 		clear(d.warned)
@@ -92,9 +108,16 @@ func (d *dynamicConfig) apply(ctx context.Context) {
 	}
 }
 
+func (d *follower) setRate(limiter *throttle.Limiter, key string, rate int64) {
+	if before, _ := limiter.State(); cmp.Or(before, math.MaxInt64) != float64(rate) {
+		d.Logger.Info("the tier's rate limit is set", key, rate)
+	}
+	limiter.SetRate(float64(rate))
+}
+
 // resolve turns limits by host into limits by IP address. An entry for an address
 // wins over an entry for a name that resolves to it.
-func (d *dynamicConfig) resolve(ctx context.Context, byHost map[string]int) map[string]int {
+func (d *follower) resolve(ctx context.Context, byHost map[string]int) map[string]int {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	byIP := map[string]int{}
@@ -103,7 +126,7 @@ func (d *dynamicConfig) resolve(ctx context.Context, byHost map[string]int) map[
 			byIP[ip.String()] = byHost[host]
 			continue
 		}
-		ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
+		ips, err := d.LookupIP(ctx, "ip", host)
 		if err != nil {
 			d.warnOnce(config.Warning{
 				Key: "max.connections.per.ip.overrides", Text: "the limit for " + host + " has no effect: the name does not resolve; use an IP address",
@@ -119,19 +142,9 @@ func (d *dynamicConfig) resolve(ctx context.Context, byHost map[string]int) map[
 	return byIP
 }
 
-func (d *dynamicConfig) warnOnce(w config.Warning) {
+func (d *follower) warnOnce(w config.Warning) {
 	if !d.warned[w] {
 		d.warned[w] = true
-		logWarning(d.n.cfg.Logger, w)
+		d.Warn(w)
 	}
-}
-
-// protectedListener returns the listener that is exempt from the broker-wide
-// connection limits. As in Kafka, that is the inter-broker listener, unless it is
-// the only one for clients.
-func protectedListener(b config.Broker) string {
-	if len(b.AdvertisedListeners) > 1 {
-		return b.InterBrokerListener
-	}
-	return ""
 }

@@ -1,0 +1,47 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+)
+
+const pingMethod = "broker.ping"
+
+// AnswerPings makes this node answer Ping.
+func (m *Mesh) AnswerPings() {
+	Handle(m, pingMethod, InterBroker, func(context.Context, Identity, struct{}) (struct{}, error) { return struct{}{}, nil })
+}
+
+// Ping reports whether a broker answers. Any answer counts, since an earlier release
+// answers that it lacks the method.
+func (m *Mesh) Ping(ctx context.Context, to Endpoint) bool {
+	_, err := Call[struct{}](ctx, m, to, pingMethod, struct{}{})
+	return err == nil || errors.As(err, new(*RemoteError))
+}
+
+// OwnHost returns this end's host in a connection to one of the addresses. It tries
+// until ctx ends, and calls waiting about once a minute meanwhile.
+func OwnHost(ctx context.Context, network Network, addresses []string, waiting func()) (string, error) {
+	for attempt := 0; ; attempt++ {
+		for _, address := range addresses {
+			bounded, cancel := context.WithTimeout(ctx, time.Second)
+			c, err := network.Dial(bounded, address)
+			cancel()
+			if err == nil {
+				host, _, err := net.SplitHostPort(c.LocalAddr().String())
+				_ = c.Close()
+				return host, err
+			}
+		}
+		if attempt%240 == 0 {
+			waiting()
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package rangecache
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path"
+
+	"strandline/metadata/disk"
+)
+
+// Scratch makes temporary files in the cache's directory.
+type Scratch struct {
+	FS            disk.FS
+	Dir           string
+	ReservedBytes int64 // of the disk stay free
+}
+
+// Room is how many bytes Create would grant now.
+func (s Scratch) Room() int64 {
+	usage, err := s.FS.Usage(s.Dir)
+	if err != nil {
+		return math.MaxInt64 // Create names the cause
+	}
+	return usage.FreeBytes - s.ReservedBytes
+}
+
+// Create returns an empty file for at most so many bytes. The file
+// has no name, so it goes when it is closed. If a crash leaves it, the next start removes
+// it.
+func (s Scratch) Create(bytes int64) (disk.File, error) {
+	usage, err := s.FS.Usage(s.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if room := usage.FreeBytes - s.ReservedBytes; bytes > room {
+		return nil, fmt.Errorf("a temporary file needs %d bytes, and remote.cache.dir can spare %d", bytes, max(room, 0))
+	}
+	name := path.Join(s.Dir, ScratchName())
+	file, err := s.FS.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.FS.Remove(name); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
