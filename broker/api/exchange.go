@@ -13,6 +13,9 @@ type Conn struct {
 	Listener string
 	// Remote is the address of the client.
 	Remote string
+	// Principal is the caller, such as User:alice. It is fixed before the first request
+	// that needs a right.
+	Principal string
 	// Draining is closed when the server stops. Waiting fetches then return the
 	// data that they have.
 	Draining <-chan struct{}
@@ -25,6 +28,9 @@ type Conn struct {
 
 	remoteTurn remoteTurn
 }
+
+// Anonymous is the principal of a connection without a login or a certificate.
+const Anonymous = "User:ANONYMOUS"
 
 // call is a request with its connection. Every handler gets one. It is passed by
 // value, so that it costs no allocation.

@@ -57,7 +57,7 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 	c := &conn{server: s, nc: nc, ip: ip}
 	c.lastUsed.Store(time.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	c.info = api.Conn{Listener: listener, Remote: nc.RemoteAddr().String(), Draining: s.draining}
+	c.info = api.Conn{Listener: listener, Remote: nc.RemoteAddr().String(), Principal: api.Anonymous, Draining: s.draining}
 	c.reader = wire.NewReader(source{c}, s.cfg.MaxRequestBytes)
 	c.sender = wire.NewSender(nc, s.gate, s.cfg.Metrics.Stats(), &c.activity)
 	c.queue.init(s.cfg.MaxInFlight, s.cfg.MaxInFlightBytes, s.cfg.Metrics.LimitHit)
