@@ -86,6 +86,7 @@ var table = map[string][]string{
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
 
+	"cmd/authority":  {},
 	"cmd/configfile": {},
 	"cmd/ready":      {},
 	"cmd/crash":      {},

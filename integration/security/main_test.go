@@ -1,0 +1,9 @@
+package security
+
+import (
+	"testing"
+
+	"strandline/integration/kit"
+)
+
+func TestMain(m *testing.M) { kit.Main(m) }
