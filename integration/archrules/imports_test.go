@@ -16,7 +16,7 @@ import (
 const module = "strandline/"
 
 // universal lists the value-only packages that every package may import.
-var universal = []string{"metadata/backoff", "metadata/cluster", "metadata/config", "metadata/jaas", "metadata/planted"}
+var universal = []string{"metadata/access", "metadata/backoff", "metadata/cluster", "metadata/config", "metadata/jaas", "metadata/planted"}
 
 // table says which of our packages each package may import, besides universal and
 // the packages in its own folder's subfolders. A package that is not listed fails
@@ -26,6 +26,7 @@ var table = map[string][]string{
 	"metadata/background": {},
 	"metadata/backoff":    {},
 	"metadata/throttle":   {},
+	"metadata/access":     {"metadata/varint"},
 	"metadata/cluster":    {},
 	"metadata/config":     {},
 	"metadata/request":    {},

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"math"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 	"strandline/metadata/varint"
@@ -174,6 +175,8 @@ func appendPayload(b []byte, rec Record) []byte {
 		return appendConfigsChanged(b, v)
 	case GroupConfigsChanged:
 		return appendChanges(varint.String(b, v.Group), v.Changes)
+	case AccessChanged:
+		return access.AppendRows(b, v.Rows)
 	case ProducerIDsAllocated:
 		return varint.Int(b, int64(v.Next))
 	case DeletedTopicForgotten:
@@ -216,6 +219,7 @@ var readers = map[Kind]func(*varint.Reader) Record{
 	KindGroupConfigsChanged: func(r *varint.Reader) Record {
 		return GroupConfigsChanged{Group: r.String(), Changes: readChanges(r)}
 	},
+	KindAccessChanged: func(r *varint.Reader) Record { return AccessChanged{Rows: access.ReadRows(r)} },
 	KindProducerIDsAllocated: func(r *varint.Reader) Record {
 		return ProducerIDsAllocated{Next: cluster.ProducerID(r.Int())}
 	},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/metadata/access"
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/request"
@@ -56,6 +57,7 @@ const (
 	KindImportBegun           Kind = 27
 	KindCatalogReset          Kind = 28
 	KindSegmentRestored       Kind = 29
+	KindAccessChanged         Kind = 30
 )
 
 // ControllerStarted begins a tenure. Apply checks the envelope's controller
@@ -218,6 +220,9 @@ type GroupConfigsChanged struct {
 	Changes []ConfigChange
 }
 
+// AccessChanged stores and deletes ACLs, SCRAM credentials and client quotas. It needs level 4.
+type AccessChanged struct{ Rows []access.Row }
+
 // ProducerIDsAllocated moves the next free producer id.
 type ProducerIDsAllocated struct{ Next cluster.ProducerID }
 
@@ -246,6 +251,7 @@ func (DirsAssigned) kind() Kind          { return KindDirsAssigned }
 func (TopicDeleted) kind() Kind          { return KindTopicDeleted }
 func (ConfigsChanged) kind() Kind        { return KindConfigsChanged }
 func (GroupConfigsChanged) kind() Kind   { return KindGroupConfigsChanged }
+func (AccessChanged) kind() Kind         { return KindAccessChanged }
 func (ProducerIDsAllocated) kind() Kind  { return KindProducerIDsAllocated }
 func (DeletedTopicForgotten) kind() Kind { return KindDeletedTopicForgotten }
 

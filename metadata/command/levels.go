@@ -37,6 +37,7 @@ var levels = map[form]cluster.FeatureLevel{
 	{KindImportBegun, 1}:        4,
 	{KindCatalogReset, 1}:       4,
 	{KindSegmentRestored, 1}:    4,
+	{KindAccessChanged, 1}:      4,
 }
 
 // LevelOf returns the lowest level that can hold a record.

@@ -227,6 +227,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(c.createPartitions(r))
 	case request.AlterConfigs:
 		return c.answer(c.alterConfigs(r))
+	case request.ChangeAccess:
+		return c.answer(c.changeAccess(r))
 	case request.ChangeISR:
 		return c.answer(c.changeISR(r))
 	case request.ChangeISRs:

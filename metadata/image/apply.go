@@ -166,6 +166,8 @@ func (b *builder) record(r command.Record) error {
 		return b.configsChanged(r)
 	case command.GroupConfigsChanged:
 		b.groupConfigsChanged(r)
+	case command.AccessChanged:
+		return b.accessChanged(r)
 	case command.ProducerIDsAllocated:
 		if r.Next < b.to.meta.NextProducerID {
 			return refuse("next producer id %d is below %d", r.Next, b.to.meta.NextProducerID)

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 )
 
@@ -18,6 +19,8 @@ type Delta struct {
 	Configs []cluster.BrokerID
 	// Groups lists the consumer groups whose overrides changed, by id.
 	Groups []string
+	// Access lists the changed ACLs, SCRAM credentials and client quotas.
+	Access []access.Row
 	// Meta says that features, nodes or the controller changed.
 	Meta bool
 
@@ -51,7 +54,7 @@ type BrokerChange struct{ Old, New *Broker }
 
 // Empty tells whether nothing differs but the index.
 func (d *Delta) Empty() bool {
-	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && len(d.Groups) == 0 && !d.Meta
+	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && len(d.Groups) == 0 && len(d.Access) == 0 && !d.Meta
 }
 
 // Diff compares two images, of which to is the later one or any other. It costs
@@ -81,6 +84,7 @@ func Diff(from, to *Image) *Delta {
 	}
 	slices.Sort(d.Configs)
 	d.Groups = diffGroups(from, to)
+	d.Access = access.Diff(from.access, to.access)
 	a, b := from.meta, to.meta
 	d.Meta = a.ClusterID != b.ClusterID || a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch ||
 		!maps.Equal(a.Features, b.Features) || !reflect.DeepEqual(from.nodes, to.nodes)

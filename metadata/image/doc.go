@@ -1,5 +1,5 @@
 // Package image is the immutable snapshot of the cluster: nodes, brokers, topics,
-// partitions, configs, feature levels. A change builds a new image that shares
+// partitions, configs, feature levels, users, ACLs and quotas. A change builds a new image that shares
 // the unchanged parts, so callers may hold an image indefinitely.
 //
 // Owns: Image, Delta, how records change an image, and how an image is kept as

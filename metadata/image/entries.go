@@ -10,6 +10,7 @@ import (
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/varint"
@@ -21,6 +22,7 @@ import (
 //	a                    index, cluster id, controller, sequence, features ...
 //	b + broker           one broker
 //	c + broker           overrides of one broker, or of all (broker -1)
+//	e + row key          one ACL, SCRAM credential or client quota
 //	g + group            overrides of one consumer group
 //	n + node             one member of the quorum
 //	p + topic + number   one partition
@@ -43,6 +45,7 @@ const (
 	metaKey      = 'a'
 	brokerKey    = 'b'
 	configKey    = 'c'
+	accessKey    = 'e'
 	groupKey     = 'g'
 	nodeKey      = 'n'
 	partitionKey = 'p'
@@ -80,6 +83,11 @@ func (i *Image) Entries() iter.Seq[Entry] {
 		})
 		for _, id := range ids {
 			if !yield(i.configEntry(id)) {
+				return
+			}
+		}
+		for r := range i.access.Rows() {
+			if !yield(accessEntry(r)) {
 				return
 			}
 		}
@@ -150,7 +158,7 @@ func (i *Image) configEntry(id cluster.BrokerID) Entry {
 // those of To.
 func (d *Delta) Entries() (put []Entry, del [][]byte) {
 	put = append(put, d.To.MetaEntry())
-	put, del = d.nodeEntries(put, del)
+	put, del = d.accessEntries(d.nodeEntries(put, del))
 	for _, c := range d.Brokers {
 		if c.New == nil {
 			del = append(del, numberKey(brokerKey, nil, int32(c.Old.ID)))
@@ -278,6 +286,7 @@ type loading struct {
 type loader struct {
 	img             *Image
 	topics, pending map[cluster.TopicID]*loading
+	rows            []access.Row
 }
 
 func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
@@ -285,6 +294,10 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 		return false
 	}
 	kind, rest := key[0], key[1:]
+	if kind == accessKey {
+		l.rows = append(l.rows, access.Row{Key: string(rest), Value: string(r.Bytes(r.Rest()))})
+		return true
+	}
 	if kind == groupKey {
 		l.img.groups, _, _ = l.img.groups.Insert(bytes.Clone(rest), command.ReadStrings(r))
 		return true
@@ -347,6 +360,10 @@ func at(m map[cluster.TopicID]*loading, id cluster.TopicID) *loading {
 
 func (l *loader) finish() (*Image, error) {
 	i := l.img
+	var err error
+	if i.access, err = i.access.Apply(l.rows); err != nil {
+		return nil, &CorruptError{Key: []byte{accessKey}, Cause: err.Error()}
+	}
 	slices.SortFunc(i.brokers, func(a, b *Broker) int { return int(a.ID) - int(b.ID) })
 	name, byID := iradix.New[*Topic]().Txn(), i.byID.Txn()
 	for id, t := range l.topics {

@@ -6,6 +6,7 @@ import (
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
@@ -32,6 +33,7 @@ type Image struct {
 	nodes   []request.Node // by id
 	configs map[cluster.BrokerID]map[string]string
 	groups  *iradix.Tree[map[string]string] // overrides by group id
+	access  access.Tables
 	parts   int
 }
 

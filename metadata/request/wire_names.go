@@ -13,6 +13,7 @@ var requestTypes = byName(
 	AlterConfigs{},
 	AssignDirs{},
 	BeginImport{},
+	ChangeAccess{},
 	ChangeISR{},
 	ChangeISRs{},
 	CreatePartitions{},
@@ -39,6 +40,7 @@ var requestTypes = byName(
 )
 
 var resultTypes = byName(
+	AccessChanged{},
 	BrokerRegistered{},
 	CreateTopicsResult{},
 	HeartbeatResult{},

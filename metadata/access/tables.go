@@ -1,0 +1,194 @@
+package access
+
+import (
+	"fmt"
+	"iter"
+
+	iradix "github.com/hashicorp/go-immutable-radix/v2"
+
+	"strandline/metadata/varint"
+)
+
+// Tables is one state of all three tables. The zero value is empty.
+type Tables struct {
+	ACLs        Table[ACL]
+	Credentials Table[Credential]
+	Quotas      Table[Quota]
+	// Seeded says that the cluster has had its initial users.
+	Seeded bool
+}
+
+// Apply returns the tables after some rows, in their order.
+func (t Tables) Apply(rows []Row) (Tables, error) {
+	acls, credentials, quotas := edit(t.ACLs, readACL), edit(t.Credentials, readCredential), edit(t.Quotas, readQuota)
+	for _, r := range rows {
+		var ok bool
+		switch r.table() {
+		case aclRow:
+			ok = acls.apply(r)
+		case credentialRow:
+			ok = credentials.apply(r)
+		case quotaRow:
+			ok = quotas.apply(r)
+		case seededRow:
+			t.Seeded, ok = r.Value != "", r == SeededRow() || r == SeededRow().Deletion()
+		}
+		if !ok {
+			return Tables{}, fmt.Errorf("%w: %s cannot be read", ErrCorrupt, r)
+		}
+	}
+	t.ACLs, t.Credentials, t.Quotas = acls.finish(), credentials.finish(), quotas.finish()
+	return t, nil
+}
+
+// Stored returns the row that the tables hold under r's key, or else r's deletion.
+func (t Tables) Stored(r Row) Row {
+	switch {
+	case r.table() == aclRow:
+		return t.ACLs.stored(r)
+	case r.table() == credentialRow:
+		return t.Credentials.stored(r)
+	case r.table() == quotaRow:
+		return t.Quotas.stored(r)
+	case r.Key == SeededRow().Key && t.Seeded:
+		return SeededRow()
+	}
+	return r.Deletion()
+}
+
+// Rows yields all rows, sorted by key.
+func (t Tables) Rows() iter.Seq[Row] {
+	return func(yield func(Row) bool) {
+		if t.ACLs.rows(yield) && t.Credentials.rows(yield) && t.Quotas.rows(yield) && t.Seeded {
+			yield(SeededRow())
+		}
+	}
+}
+
+// Diff returns the rows that turn one state into another. It reads only changed tables.
+func Diff(from, to Tables) []Row {
+	rows := diff(diff(diff(nil, from.ACLs, to.ACLs), from.Credentials, to.Credentials), from.Quotas, to.Quotas)
+	if from.Seeded != to.Seeded {
+		rows = append(rows, to.Stored(SeededRow()))
+	}
+	return rows
+}
+
+type entry interface{ Row() Row }
+
+// Table is an immutable set of entries. Two tables that are equal by == have the same
+// entries, so one comparison tells a reader that nothing has changed.
+type Table[T entry] struct {
+	tree *iradix.Tree[*T] // nil while empty
+}
+
+// Len returns the number of entries.
+func (t Table[T]) Len() int {
+	if t.tree == nil {
+		return 0
+	}
+	return t.tree.Len()
+}
+
+// All yields the entries in the order of their rows.
+func (t Table[T]) All() iter.Seq[T] { return func(yield func(T) bool) { t.walk(nil, yield) } }
+
+// walk yields the entries under a prefix. It returns false once yield has.
+func (t Table[T]) walk(prefix []byte, yield func(T) bool) bool {
+	more := true
+	if t.tree != nil {
+		t.tree.Root().WalkPrefix(prefix, func(_ []byte, e *T) bool {
+			more = yield(*e)
+			return !more
+		})
+	}
+	return more
+}
+
+func (t Table[T]) rows(yield func(Row) bool) bool {
+	return t.walk(nil, func(e T) bool { return yield(e.Row()) })
+}
+
+func (t Table[T]) find(key []byte) (e *T) {
+	if t.tree != nil {
+		e, _ = t.tree.Get(key)
+	}
+	return e
+}
+
+func (t Table[T]) get(key []byte) (e T, ok bool) {
+	if found := t.find(key); found != nil {
+		return *found, true
+	}
+	return e, false
+}
+
+func (t Table[T]) stored(r Row) Row {
+	if e, ok := t.get([]byte(r.Key)); ok {
+		return e.Row()
+	}
+	return r.Deletion()
+}
+
+func diff[T entry](rows []Row, from, to Table[T]) []Row {
+	if from == to {
+		return rows
+	}
+	if to.tree != nil {
+		to.tree.Root().Walk(func(key []byte, e *T) bool {
+			if old := from.find(key); old != e && (old == nil || (*old).Row() != (*e).Row()) {
+				rows = append(rows, (*e).Row())
+			}
+			return false
+		})
+	}
+	if from.tree != nil {
+		from.tree.Root().Walk(func(key []byte, _ *T) bool {
+			if to.find(key) == nil {
+				rows = append(rows, Row{Key: string(key)})
+			}
+			return false
+		})
+	}
+	return rows
+}
+
+// editor collects the changes to one table.
+type editor[T entry] struct {
+	from Table[T]
+	read func(key, value *varint.Reader) T
+	txn  *iradix.Txn[*T] // nil before the first change
+}
+
+func edit[T entry](t Table[T], read func(key, value *varint.Reader) T) *editor[T] {
+	return &editor[T]{from: t, read: read}
+}
+
+// apply returns false for a row that cannot be read.
+func (e *editor[T]) apply(r Row) bool {
+	if e.txn == nil {
+		tree := e.from.tree
+		if tree == nil {
+			tree = iradix.New[*T]()
+		}
+		e.txn = tree.Txn()
+	}
+	key := []byte(r.Key)
+	if r.Value == "" {
+		e.txn.Delete(key)
+		return true
+	}
+	v := e.read(varint.NewReader(key[1:]), varint.NewReader([]byte(r.Value[1:])))
+	e.txn.Insert(key, &v)
+	return v.Row() == r
+}
+
+func (e *editor[T]) finish() Table[T] {
+	if e.txn == nil {
+		return e.from
+	}
+	if tree := e.txn.Commit(); tree.Len() > 0 {
+		return Table[T]{tree}
+	}
+	return Table[T]{}
+}

@@ -1,0 +1,95 @@
+package controller
+
+import (
+	"slices"
+
+	"strandline/metadata/access"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// changeAccess proposes the rows that change something. The first such row raises the level.
+func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error) {
+	tables := c.img.Access()
+	result := request.AccessChanged{Changed: make([]bool, len(r.Rows))}
+	if r.Seed && tables.Seeded {
+		return result, nil
+	}
+	if r.Seed && tables.Credentials.Len() > 0 {
+		r.Rows = nil
+	}
+	wanted := slices.Clone(r.Rows)
+	for n, row := range r.Rows {
+		result.Changed[n] = tables.Stored(row) != row
+	}
+	for _, f := range r.DeleteACLs {
+		found := tables.Find(f)
+		result.Deleted = append(result.Deleted, found)
+		for _, a := range found {
+			wanted = append(wanted, a.Row().Deletion())
+		}
+	}
+	if r.Seed {
+		wanted = append(wanted, access.SeededRow())
+	}
+	rows := effectiveRows(tables, wanted)
+	if len(rows) == 0 {
+		return result, nil
+	}
+	records, err := c.accessRecords(rows)
+	if err != nil {
+		return nil, err
+	}
+	if why := c.img.AccessObstacle(); why != "" {
+		return nil, request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
+	}
+	version, _ := c.img.Transactions()
+	if err := c.raiseLevel(image.AccessLevel, version); err != nil {
+		return nil, err
+	}
+	if r.Restore {
+		c.log.Warn(access.RestoreWarning, "entries", len(rows))
+	}
+	return result, c.propose(records)
+}
+
+// effectiveRows keeps the last row of each key, if it changes the tables. Rows that take
+// rights away come first, so that a request that ends half way grants nothing unintended.
+func effectiveRows(tables access.Tables, wanted []access.Row) []access.Row {
+	last := make(map[string]int, len(wanted))
+	for n, row := range wanted {
+		last[row.Key] = n
+	}
+	var first, rest []access.Row
+	for n, row := range wanted {
+		switch {
+		case last[row.Key] != n || tables.Stored(row) == row:
+		case row.Restricts():
+			first = append(first, row)
+		default:
+			rest = append(rest, row)
+		}
+	}
+	return append(first, rest...)
+}
+
+// accessRecords checks all rows and packs them into records that each fit a command.
+func (c *Controller) accessRecords(rows []access.Row) ([]command.Record, error) {
+	if _, err := (access.Tables{}).Apply(rows); err != nil {
+		return nil, request.Refuse(request.ErrInvalidRequest, "%v", err)
+	}
+	var records []command.Record
+	start, filled := 0, 0
+	for n := range rows {
+		size := command.Size(command.AccessChanged{Rows: rows[n : n+1]})
+		if size > command.RecordsMaxBytes {
+			return nil, request.Refuse(request.ErrInvalidRequest, "An entry of %d bytes is too large.", size)
+		}
+		if n > start && filled+size > c.limits.recordsBytes {
+			records, start, filled = append(records, command.AccessChanged{Rows: rows[start:n]}), n, 0
+		}
+		filled += size
+	}
+	return append(records, command.AccessChanged{Rows: rows[start:]}), nil
+}

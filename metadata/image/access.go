@@ -1,0 +1,43 @@
+package image
+
+import (
+	"strandline/metadata/access"
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+)
+
+// AccessLevel is the level of VersionFeature that holds ACLs, SCRAM credentials and client
+// quotas. The first such entry raises the level.
+const AccessLevel cluster.FeatureLevel = 4
+
+// Access returns the ACLs, SCRAM credentials and client quotas.
+func (i *Image) Access() access.Tables { return i.access }
+
+// AccessObstacle says why no ACL, credential or quota can be stored yet, or "".
+func (i *Image) AccessObstacle() string {
+	return i.obstacle("Users, ACLs and quotas need", AccessLevel)
+}
+
+func (b *builder) accessChanged(r command.AccessChanged) (err error) {
+	if b.to.access, err = b.to.access.Apply(r.Rows); err != nil {
+		return refuse("%v", err)
+	}
+	b.delta.Access = append(b.delta.Access, r.Rows...)
+	return nil
+}
+
+func accessEntry(r access.Row) Entry {
+	return Entry{Key: append([]byte{accessKey}, r.Key...), Value: append([]byte{entryVersion}, r.Value...)}
+}
+
+// accessEntries gives each key its last state only, because puts and deletes have no order.
+func (d *Delta) accessEntries(put []Entry, del [][]byte) ([]Entry, [][]byte) {
+	for _, r := range d.Access {
+		if r = d.To.access.Stored(r); r.Value != "" {
+			put = append(put, accessEntry(r))
+		} else {
+			del = append(del, accessEntry(r).Key)
+		}
+	}
+	return put, del
+}

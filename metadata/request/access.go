@@ -1,0 +1,28 @@
+package request
+
+import "strandline/metadata/access"
+
+// ChangeAccess changes ACLs, SCRAM credentials and client quotas. The answer is an
+// AccessChanged. A large request takes several commands, and after ErrOutcomeUnknown only
+// some of them may have been applied. The changes that take rights away come first.
+type ChangeAccess struct {
+	// Rows are stored or deleted. Of several with one key, the last counts.
+	Rows []access.Row
+	// DeleteACLs deletes the ACLs that match before the request.
+	DeleteACLs []access.Filter
+	// Seed marks Rows as the initial users. They are ignored if the cluster has had initial
+	// users, or has any credential.
+	Seed bool
+	// Restore marks Rows as coming from an export, which may be out of date.
+	Restore bool
+}
+
+// AccessChanged answers ChangeAccess.
+type AccessChanged struct {
+	// Changed says for each row whether it differed from the stored one.
+	Changed []bool
+	// Deleted holds the ACLs that each filter matched.
+	Deleted [][]access.ACL
+}
+
+func (ChangeAccess) isRequest() {}
