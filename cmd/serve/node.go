@@ -14,6 +14,7 @@ import (
 
 	"strandline/broker/admin"
 	"strandline/broker/api"
+	"strandline/broker/audit"
 	"strandline/broker/coordinator"
 	"strandline/broker/groups"
 	"strandline/broker/handover"
@@ -72,6 +73,7 @@ type Config struct {
 type Node struct {
 	cfg      Config
 	registry *prometheus.Registry
+	audit    *audit.Log
 	ready    atomic.Bool
 	// coordinates: the coordinators of the start are loaded, or not waited for
 	// any longer.
@@ -153,6 +155,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.Close(stop))
 		}
 	}()
+	if cfg.Broker.Authorizer {
+		return nil, &ExitError{Code: ExitConfig, Err: errors.New("authorizer.class.name: ACLs are not enforced yet")}
+	}
+	n.audit = audit.New(cfg.Logger, n.registry)
 	n.watchDisks()
 	n.keepBallast(onDisk)
 	if !cfg.Broker.HasRole(config.RoleBroker) {

@@ -27,6 +27,11 @@ type Broker struct {
 	// AdvertisedController is the controller listener's entry in advertised.listeners, if any.
 	AdvertisedController Endpoint
 
+	Authorizer           bool // authorizer.class.name is set
+	AuthorizerReportOnly bool
+	AllowIfNoACL         bool // allow.everyone.if.no.acl.found
+	SuperUsers           []string
+
 	LogFormat string // text or json
 	LogLevel  string // debug, info, warn, error
 	ReadyFile string

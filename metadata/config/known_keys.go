@@ -275,11 +275,6 @@ sasl.server.max.receive.size INT 524288
 security.inter.broker.protocol STRING PLAINTEXT
 security.providers STRING -
 `},
-	{"authorization is not implemented yet", `
-authorizer.class.name STRING ""
-super.users LIST ""
-allow.everyone.if.no.acl.found BOOLEAN -
-`},
 	{"policies are Java classes, which cannot run here", `
 alter.config.policy.class.name CLASS -
 create.topic.policy.class.name CLASS -

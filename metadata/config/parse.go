@@ -74,7 +74,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := node(&b, set); err != nil {
 		return Broker{}, warnings, err // later errors would only follow from this one
 	}
-	for _, step := range []func(*Broker, values) error{directories, voters, listeners, connections, store, apart, cleaner, groups, offsetsTopic, transactions, defaultsAgree} {
+	for _, step := range []func(*Broker, values) error{directories, voters, listeners, connections, store, apart, cleaner, groups, offsetsTopic, transactions, defaultsAgree, authorizer} {
 		if err := step(&b, set); err != nil {
 			errs = append(errs, err)
 		}
@@ -85,7 +85,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := clusterAgrees(&b); err != nil {
 		return Broker{}, warnings, err
 	}
-	return b, append(warnings, connectionWarnings(b)...), nil
+	return b, slices.Concat(warnings, connectionWarnings(b), authorizerWarnings(b)), nil
 }
 
 // connectionWarnings lists the connection limits that are valid but probably unintended.

@@ -75,7 +75,7 @@ func TestParseRefuses(t *testing.T) {
 		{m("zookeeper.connect", "x"), "zookeeper.connect", "there is no ZooKeeper"},
 		{m("qqqqqqqqqqqqqqqqqqqqq", "5"), "qqqqqqqqqqqqqqqqqqqqq", "is not a known key"},
 		{m("ssl.keystore.location", "x"), "ssl.keystore.location", "TLS is not implemented yet"},
-		{m("authorizer.class.name", "x"), "authorizer.class.name", "authorization is not implemented"},
+		{m("authorizer.class.name", "x"), "authorizer.class.name", "is a Java class"},
 		{m("listener.name.x.ssl.key.password", "x"), "listener.name.x.ssl.key.password", "TLS is not implemented"},
 		{m("num.partitions", "0"), "num.partitions", "Value must be at least 1"},
 		{m("listeners", "PLAINTEXT://0.0.0.0:9092"), "advertised.listeners", "add the line advertised.listeners=PLAINTEXT://HOST:9092"},

@@ -16,8 +16,6 @@ func unusedSecurityKey(k Key, value string, props map[string]string) string {
 	switch {
 	case props["listeners"] == "", name == "ssl.client.auth" && strings.EqualFold(value, "required"):
 		return ""
-	case name == "super.users", name == "allow.everyone.if.no.acl.found" && value == "true":
-		return "there is no authorizer, so every client may do everything"
 	case strings.HasPrefix(name, "ssl."), strings.HasPrefix(name, "sasl."):
 		return "only PLAINTEXT listeners are served, without encryption or authentication"
 	}

@@ -9,8 +9,8 @@ import (
 func TestSecurityKeysBesidePlaintextListeners(t *testing.T) {
 	const plain = "PLAINTEXT://h:1"
 	for key, value := range m(
-		"sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256", "ssl.keystore.password", "hunter2", "super.users", "User:a",
-		"listener.name.x.plain.sasl.jaas.config", "hunter2", "allow.everyone.if.no.acl.found", "true",
+		"sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256", "ssl.keystore.password", "hunter2",
+		"listener.name.x.plain.sasl.jaas.config", "hunter2",
 	) {
 		b, warnings, err := ParseBroker(m("listeners", plain, key, value))
 		require.NoError(t, err)
@@ -25,7 +25,7 @@ func TestSecurityKeysBesidePlaintextListeners(t *testing.T) {
 	}
 	for key, value := range m(
 		"ssl.client.auth", "REQUIRED", "listener.name.plaintext.ssl.client.auth", "required", "authorizer.class.name", "x",
-		"security.inter.broker.protocol", "SSL", "allow.everyone.if.no.acl.found", "false",
+		"security.inter.broker.protocol", "SSL",
 	) {
 		_, _, err := ParseBroker(m("listeners", plain, key, value))
 		require.ErrorContains(t, err, key)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/api"
+	"strandline/broker/audit"
 	"strandline/broker/replication"
 	"strandline/broker/server"
 	"strandline/tiering/archive"
@@ -47,6 +48,7 @@ func describeMetrics() ([]metricDesc, error) {
 	api.NewConversions(r)
 	api.NewErrorCounts(r)
 	api.NewRefusals(r)
+	audit.New(nil, r)
 	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
 	r.MustRegister(slices.Concat(
 		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(),

@@ -1,0 +1,161 @@
+package audit
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Caller is the client behind an event.
+type Caller struct {
+	Principal string // may be empty for a failed login
+	Remote    string // host:port
+	Listener  string
+}
+
+// Each event has its own budget of lines in a window, so that a flood of one event
+// cannot hide another.
+const (
+	window    = time.Minute
+	linesMax  = 600
+	changeMax = 60_000
+	// textMax bounds a text that a client chose.
+	textMax = 512
+)
+
+// Log is the audit log. Nil logs nothing.
+type Log struct {
+	logger                                        *slog.Logger
+	login, loginFailed, change, denied, wouldDeny event
+}
+
+// event is one kind of line with its budget.
+type event struct {
+	name, message string
+	level         slog.Level
+	budget        int
+	count         prometheus.Counter
+
+	mu         sync.Mutex
+	began      time.Time // of the window
+	lines      int
+	seen       map[repeat]struct{}
+	suppressed int // since the last line
+}
+
+// repeat identifies events that are logged once in a window. The zero value is never a repeat.
+type repeat struct{ principal, host, what, name string }
+
+// New returns a log, and registers its counter.
+func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
+	total := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "strandline_audit_events_total",
+		Help: "Audited events, including those that the rate limit kept out of the log: login, login_failed, change, denied and would_deny.",
+	}, []string{"event"})
+	reg.MustRegister(total)
+	of := func(name, message string, level slog.Level, budget int) event {
+		return event{name: name, message: message, level: level, budget: budget, count: total.WithLabelValues(name), seen: map[repeat]struct{}{}}
+	}
+	return &Log{
+		logger:      logger,
+		login:       of("login", "client logged in", slog.LevelInfo, linesMax),
+		loginFailed: of("login_failed", "login failed", slog.LevelWarn, linesMax),
+		change:      of("change", "client requested a change", slog.LevelInfo, changeMax),
+		denied:      of("denied", "request denied", slog.LevelWarn, linesMax),
+		wouldDeny:   of("would_deny", "request allowed only because of authorizer.report.only", slog.LevelWarn, linesMax),
+	}
+}
+
+// Login records a login. It failed unless err is nil.
+func (l *Log) Login(c Caller, mechanism string, err error) {
+	switch {
+	case l == nil:
+	case err == nil:
+		l.write(&l.login, c, c.repeat(mechanism, c.Listener), "mechanism", mechanism)
+	default:
+		l.write(&l.loginFailed, c, c.repeat(mechanism, err.Error()), "mechanism", mechanism, "error", err.Error())
+	}
+}
+
+// Change records one item of a request that changes the cluster. result is Kafka's
+// name for the outcome.
+func (l *Log) Change(c Caller, api, item, result string) {
+	if l != nil {
+		l.write(&l.change, c, repeat{}, "api", api, "item", item, "result", result)
+	}
+}
+
+// Denial is a right that a request lacked.
+type Denial struct {
+	API, Operation, Resource, Name string
+	// Reason names the deciding rule.
+	Reason string
+	// ReportOnly says that the request was served all the same.
+	ReportOnly bool
+}
+
+// Denied records a denial.
+func (l *Log) Denied(c Caller, d Denial) {
+	if l == nil {
+		return
+	}
+	e := &l.denied
+	if d.ReportOnly {
+		e = &l.wouldDeny
+	}
+	l.write(e, c, c.repeat(d.Operation+d.Resource, d.Name), "api", d.API, "operation", d.Operation, "resource", d.Resource, "name", d.Name, "reason", d.Reason)
+}
+
+func (c Caller) repeat(what, name string) repeat {
+	host, _, _ := net.SplitHostPort(c.Remote)
+	return repeat{short(c.Principal), host, short(what), short(name)}
+}
+
+// short returns a bounded copy, because s may be a view of a request's frame.
+func short(s string) string {
+	if len(s) > textMax {
+		return s[:textMax] + "..."
+	}
+	return strings.Clone(s)
+}
+
+func (l *Log) write(e *event, c Caller, r repeat, pairs ...string) {
+	e.count.Inc()
+	suppressed, ok := e.admit(time.Now(), r)
+	if !ok {
+		return
+	}
+	pairs = append([]string{"audit", e.name, "principal", c.Principal, "remote", c.Remote, "listener", c.Listener}, pairs...)
+	var attrs []slog.Attr
+	for i := 0; i < len(pairs); i += 2 {
+		attrs = append(attrs, slog.String(pairs[i], short(pairs[i+1])))
+	}
+	if suppressed > 0 {
+		attrs = append(attrs, slog.Int("suppressed", suppressed))
+	}
+	l.logger.LogAttrs(context.Background(), e.level, e.message, attrs...)
+}
+
+// admit reports whether an event gets a line, and how many got none since the last line.
+func (e *event) admit(now time.Time, r repeat) (suppressed int, ok bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if now.Sub(e.began) >= window {
+		e.began, e.lines = now, 0
+		clear(e.seen)
+	}
+	if _, again := e.seen[r]; again || e.lines >= e.budget {
+		e.suppressed++
+		return 0, false
+	}
+	if e.lines++; r != (repeat{}) {
+		e.seen[r] = struct{}{}
+	}
+	suppressed, e.suppressed = e.suppressed, 0
+	return suppressed, true
+}

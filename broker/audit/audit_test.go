@@ -1,0 +1,41 @@
+package audit
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+)
+
+func TestAFloodOfDenialsHidesNoOtherEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		log := New(slog.New(slog.NewTextHandler(&out, nil)), prometheus.NewRegistry())
+		for i := range 2 * linesMax {
+			for port := range 2 { // a new connection is no new event
+				log.Denied(Caller{Principal: "User:a", Remote: "10.0.0.1:" + strconv.Itoa(port)}, Denial{Name: strconv.Itoa(i)})
+			}
+		}
+		require.Equal(t, linesMax, strings.Count(out.String(), "audit=denied"))
+		require.Equal(t, 1, strings.Count(out.String(), " name=0 "))
+
+		out.Reset()
+		log.Login(Caller{Principal: strings.Repeat("x", 1<<20)}, "PLAIN", errors.New("wrong password"))
+		log.Change(Caller{}, "DeleteTopics", "t", "NONE")
+		log.Change(Caller{}, "DeleteTopics", "t", "NONE")
+		require.Contains(t, out.String(), "audit=login_failed")
+		require.Equal(t, 2, strings.Count(out.String(), "audit=change"))
+		require.Less(t, out.Len(), 4*textMax)
+
+		time.Sleep(window)
+		log.Denied(Caller{}, Denial{})
+		require.Contains(t, out.String(), "suppressed="+strconv.Itoa(2*linesMax+1))
+	})
+}
