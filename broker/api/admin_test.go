@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/api"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
-	"strandline/broker/api"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"

@@ -1,4 +1,4 @@
-// Package ready announces a node that has started: it writes the ready file and prints
+// Package ready decides when a starting broker is ready, writes the ready file, and prints
 // the banner.
 //
 // May not touch: the node. Files: the one that ready.file names.

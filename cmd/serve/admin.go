@@ -53,47 +53,21 @@ func (n *Node) listenAdmin() error {
 	return nil
 }
 
-// peersPatience bounds how long a broker of a cluster waits for its partitions and
-// coordinators before it announces itself. They may depend on other brokers.
-const peersPatience = 2 * time.Second
-
-// becomeReady waits until every replica that this broker leads can be written
-// and read and their coordinators are loaded, and says so once. One whose log does
-// not open may never be: clients are served without it, and the others do not wait.
-// Clients are served while coordinators load, too: they answer that they do.
+// becomeReady serves clients as soon as it may, and returns once the broker is ready.
 func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
-	var served time.Time
-	for unfenced := time.Now(); ; {
-		clustered := n.meta.Image().Clustered()
-		servable, unopened := n.replicas.Servable()
-		// In a cluster, the other brokers already send clients here.
-		if (servable || clustered) && !n.ready.Load() {
-			if err := n.server.Serve(); err != nil {
-				return err
-			}
-			n.ready.Store(true)
+	err := ready.Await(ctx, ready.Broker{
+		Clustered: func() bool { return n.meta.Image().Clustered() }, Servable: n.replicas.Servable, Logger: n.cfg.Logger,
+		Serve: func() error {
+			err := n.server.Serve()
+			n.ready.Store(err == nil)
 			n.meter.Started()
-			served = time.Now()
-			if len(unopened) > 0 {
-				n.cfg.Logger.Error("clients are served, but partitions cannot be opened: the broker is ready once they are gone or can be read",
-					"partitions", strings.Join(unopened, "; "), "remedy", "bring their folders back from a copy and restart, or delete the topics")
-			}
-		}
-		if servable && !n.coordinates.Load() {
-			n.coordinates.Store(n.coordinated.Settled(time.Since(served), n.cfg.Logger))
-		}
-		if servable && len(unopened) == 0 && n.coordinates.Load() {
-			break
-		}
-		if clustered && time.Since(unfenced) >= peersPatience {
-			n.coordinates.Store(true)
-			break
-		}
-		select {
-		case <-time.After(min(max(time.Since(unfenced)/50, time.Millisecond), 100*time.Millisecond)):
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+			return err
+		},
+		Settled:     func(waited time.Duration) bool { return n.coordinated.Settled(waited, n.cfg.Logger) },
+		Coordinates: &n.coordinates,
+	})
+	if err != nil {
+		return err
 	}
 	b := n.cfg.Broker
 	n.line.Data = strings.Join(b.LogDirs, ", ")

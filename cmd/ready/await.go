@@ -1,0 +1,61 @@
+package ready
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// peersPatience bounds how long a broker of a cluster waits for its partitions and
+// coordinators before it announces itself. They may depend on other brokers.
+const peersPatience = 2 * time.Second
+
+// Broker is a broker that the controller has just unfenced.
+type Broker struct {
+	Clustered func() bool
+	// Servable reports whether the replicas that it leads serve, apart from the unopened ones.
+	Servable func() (ok bool, unopened []string)
+	// Serve starts to accept clients. It is called once.
+	Serve func() error
+	// Settled reports whether the coordinators are loaded, or have been waited for long enough.
+	Settled func(waited time.Duration) bool
+	// Coordinates is set once the coordinators no longer delay readiness.
+	Coordinates *atomic.Bool
+	Logger      *slog.Logger
+}
+
+// Await waits until every replica that the broker leads can be written and read, and its
+// coordinators are loaded. A log that does not open may never do so, and clients are
+// served without it. Clients are served while coordinators load, too.
+func Await(ctx context.Context, b Broker) error {
+	var served time.Time
+	for unfenced := time.Now(); ; {
+		clustered := b.Clustered()
+		servable, unopened := b.Servable()
+		// In a cluster, the other brokers already send clients here.
+		if (servable || clustered) && served.IsZero() {
+			if err := b.Serve(); err != nil {
+				return err
+			}
+			served = time.Now()
+			if len(unopened) > 0 {
+				b.Logger.Error("clients are served, but partitions cannot be opened: the broker is ready once they are gone or can be read",
+					"partitions", strings.Join(unopened, "; "), "remedy", "bring their folders back from a copy and restart, or delete the topics")
+			}
+		}
+		if servable && !b.Coordinates.Load() {
+			b.Coordinates.Store(b.Settled(time.Since(served)))
+		}
+		if servable && len(unopened) == 0 && b.Coordinates.Load() || clustered && time.Since(unfenced) >= peersPatience {
+			b.Coordinates.Store(true)
+			return nil
+		}
+		select {
+		case <-time.After(min(max(time.Since(unfenced)/50, time.Millisecond), 100*time.Millisecond)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
