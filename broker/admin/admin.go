@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,16 +18,22 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/net/netutil"
+
+	"strandline/metadata/keystore"
 )
 
 // Errors of Listen.
 var (
 	ErrListen  = errors.New("cannot listen")
-	ErrAddress = errors.New("not an admin listener: want http://HOST:PORT")
+	ErrAddress = errors.New("not an admin listener: want http://HOST:PORT or https://HOST:PORT")
 )
 
 // MaxConnections bounds the requests that are answered at once.
 const MaxConnections = 64
+
+// socketsMax bounds the connections to an https address, and so its handshakes.
+const socketsMax = 1024
 
 // Readiness is the response of /readyz.
 type Readiness struct {
@@ -44,6 +51,12 @@ type Config struct {
 	// Handlers are further paths, e.g. "/tier/status".
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger
+
+	// Keys serves https addresses. With Keys or a Token, only health probes are open.
+	Keys  *keystore.Store
+	Token string
+	// Principals limits the client certificates that are admitted. Empty admits every trusted one.
+	Principals []string
 }
 
 // Server serves the admin paths.
@@ -51,6 +64,7 @@ type Server struct {
 	http  *http.Server
 	log   *slog.Logger
 	slots chan struct{}
+	keys  *keystore.Store
 
 	mu        sync.Mutex
 	listeners []net.Listener
@@ -63,9 +77,9 @@ func New(cfg Config) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{log: cfg.Logger, slots: make(chan struct{}, MaxConnections)}
+	s := &Server{log: cfg.Logger, keys: cfg.Keys, slots: make(chan struct{}, MaxConnections)}
 	s.http = &http.Server{
-		Handler:           s.limit(routes(cfg)),
+		Handler:           guard(cfg, s.limit(routes(cfg))),
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,
@@ -129,7 +143,7 @@ func WriteJSON(w http.ResponseWriter, status int, v any) {
 // probes are exempt, because they are cheap.
 func (s *Server) limit(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/livez" || r.URL.Path == "/readyz" {
+		if isProbe(r) {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -150,7 +164,7 @@ func (s *Server) limit(next http.Handler) http.Handler {
 func (s *Server) Listen(address string) (string, error) {
 	const tries = 16
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" || u.Port() == "" || u.Path != "" && u.Path != "/" {
+	if err != nil || u.Scheme != "http" && (u.Scheme != "https" || s.keys == nil) || u.Port() == "" || u.Path != "" && u.Path != "/" {
 		return "", fmt.Errorf("%w: %q", ErrAddress, address)
 	}
 	port, err := strconv.Atoi(u.Port())
@@ -164,10 +178,15 @@ func (s *Server) Listen(address string) (string, error) {
 	for try := 1; ; try++ {
 		bound, got, err := bind(hosts, port)
 		if err == nil {
+			for i, l := range bound {
+				if u.Scheme == "https" {
+					bound[i] = tls.NewListener(netutil.LimitListener(l, socketsMax), s.keys.Server())
+				}
+			}
 			s.mu.Lock()
 			s.listeners = append(s.listeners, bound...)
 			s.mu.Unlock()
-			return "http://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(got)), nil
+			return u.Scheme + "://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(got)), nil
 		}
 		if port != 0 || try == tries {
 			return "", fmt.Errorf("%w on %s: %w", ErrListen, address, err)

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/wire"
+	"strandline/metadata/keystore"
 )
 
 // Handler answers requests. api.Handler is the one of the product.
@@ -29,6 +30,9 @@ type Config struct {
 	// Share, if set, takes each socket that Listen binds and returns the listener of
 	// its Kafka connections.
 	Share func(name string, l net.Listener) net.Listener
+
+	// Keys holds the stores of the listeners that have TLS. Nil: none has.
+	Keys *keystore.Set
 
 	// Dirs are the directories of the files that responses are sent from; each
 	// has its own bound on reads that wait for the disk.

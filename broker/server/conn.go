@@ -12,6 +12,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/wire"
+	"strandline/metadata/keystore"
 )
 
 // coalesceBytes is the size at which buffered responses are written even if more
@@ -28,17 +29,19 @@ const (
 // conn is one accepted connection. The reading goroutine owns its fields, unless a
 // comment says otherwise.
 type conn struct {
-	server *Server
-	nc     net.Conn
-	ip     string
-	ctx    context.Context
-	cancel context.CancelFunc
-	info   api.Conn
-	reader *wire.Reader
-	q      wire.Request // the request that is being started
-	sender *wire.Sender // used by one goroutine at a time (S3)
-	out    *wire.Out    // answered at once and not yet written
-	queue  queue
+	server  *Server
+	nc      net.Conn // as accepted; any goroutine may close it
+	stream  net.Conn // nc, or TLS over it
+	greeted bool     // bytes have arrived
+	ip      string
+	ctx     context.Context
+	cancel  context.CancelFunc
+	info    api.Conn
+	reader  *wire.Reader
+	q       wire.Request // the request that is being started
+	sender  *wire.Sender // used by one goroutine at a time (S3)
+	out     *wire.Out    // answered at once and not yet written
+	queue   queue
 
 	// activity increases whenever the socket receives or sends bytes. executing counts
 	// the requests in progress.
@@ -54,14 +57,14 @@ type conn struct {
 }
 
 func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
-	c := &conn{server: s, nc: nc, ip: ip}
+	c := &conn{server: s, nc: nc, stream: nc, ip: ip}
 	c.lastUsed.Store(time.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.info = api.Conn{Listener: listener, Remote: nc.RemoteAddr().String(), Principal: api.Anonymous, Draining: s.draining}
 	c.reader = wire.NewReader(source{c}, s.cfg.MaxRequestBytes)
 	c.sender = wire.NewSender(nc, s.gate, s.cfg.Metrics.Stats(), &c.activity)
 	c.queue.init(s.cfg.MaxInFlight, s.cfg.MaxInFlightBytes, s.cfg.Metrics.LimitHit)
-	if tcp, ok := nc.(*net.TCPConn); ok {
+	if tcp, ok := socketOf(nc).(*net.TCPConn); ok {
 		if n := s.cfg.SendBufferBytes; n > 0 {
 			_ = tcp.SetWriteBuffer(n)
 		}
@@ -76,9 +79,13 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 type source struct{ c *conn }
 
 func (s source) Read(b []byte) (int, error) {
-	n, err := s.c.nc.Read(b)
+	n, err := s.c.stream.Read(b)
 	if n > 0 {
 		s.c.activity.Add(1)
+		if !s.c.greeted && keystore.LooksLikeTLS(b[:n]) {
+			return 0, errWantsTLS
+		}
+		s.c.greeted = true
 	}
 	return n, err
 }
@@ -86,8 +93,11 @@ func (s source) Read(b []byte) (int, error) {
 // serve reads the connection until it ends.
 func (c *conn) serve() {
 	stop := context.AfterFunc(c.ctx, func() { _ = c.nc.Close() })
+	err := c.handshake()
 	c.out = c.sender.NewOut()
-	err := c.read()
+	if err == nil {
+		err = c.read()
+	}
 	if err == nil || isDeadline(err) {
 		// The client closed its side or the server is stopping. Requests in flight are still
 		// answered. A long poll is dropped if the client has probably gone.
@@ -97,9 +107,9 @@ func (c *conn) serve() {
 		err = nil
 	}
 	c.report(err)
-	c.cancel()
 	stop()
-	_ = c.nc.Close()
+	c.cancel()
+	_ = c.stream.Close()
 	c.queue.close()
 	c.out.Free()
 	c.reader.Close()
@@ -303,8 +313,13 @@ func (c *conn) isIdle() bool {
 func (c *conn) report(err error) {
 	const quiet, loud = slog.LevelDebug, slog.LevelWarn
 	reason, level := "client", quiet
-	switch {
+	switch failure, isTLS := errors.AsType[*keystore.Failure](err); {
 	case err == nil:
+	case isTLS:
+		reason = "tls_" + string(failure.Cause)
+		if failure.Cause != keystore.Closed && !c.isDraining() { // a port check closes at once
+			level = loud
+		}
 	case errors.Is(err, wire.ErrFrameSize):
 		c.server.cfg.Metrics.LimitHit(LimitRequestBytes)
 		reason, level = "request_bytes", loud

@@ -149,7 +149,7 @@ func (s *Server) Disconnect() {
 	for c := range s.conns {
 		c.close(reasonDisk)
 		// Close waits for a sendfile that hangs, and tells the client nothing before that.
-		if tcp, ok := c.nc.(*net.TCPConn); ok {
+		if tcp, ok := socketOf(c.nc).(*net.TCPConn); ok {
 			_ = tcp.CloseWrite()
 		}
 	}

@@ -84,6 +84,9 @@ func Parse(s Sources) (config.Broker, []config.Warning, map[string]Property, err
 	for k, p := range l.set {
 		flat[k] = p.Value
 	}
+	if err := Expand(flat, s.Environ); err != nil {
+		return config.Broker{}, nil, l.set, located(err, l.set)
+	}
 	b, warnings, err := config.ParseBroker(flat)
 	warnings = append(warnings, l.warnings...)
 	if err != nil {

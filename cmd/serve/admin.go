@@ -12,6 +12,7 @@ import (
 	"strandline/broker/admin"
 	"strandline/cmd/ready"
 	"strandline/cmd/status/metrics"
+	"strandline/metadata/config"
 )
 
 func (n *Node) listenAdmin() error {
@@ -19,6 +20,7 @@ func (n *Node) listenAdmin() error {
 	n.admin = admin.New(admin.Config{
 		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
 		Handlers: n.status.Handlers(),
+		Keys:     n.keys.Of(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
 	})
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string

@@ -32,6 +32,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
+	"strandline/metadata/keystore"
 	"strandline/metadata/node"
 	"strandline/metadata/peer"
 	"strandline/metadata/quorum"
@@ -85,6 +86,7 @@ type Node struct {
 
 	// In the order in which they start; they stop in the opposite one.
 	disks      *disk.Watchdog
+	keys       *keystore.Set
 	mesh       *peer.Mesh
 	meta       *node.Node
 	recovery   *recovery.Recovery
@@ -168,6 +170,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return n, nil
 	}
 	for _, part := range []func(context.Context) error{
+		n.openKeys,
 		n.openMesh,
 		n.openDirectories,
 		n.listen,
@@ -211,7 +214,7 @@ func (n *Node) listen(context.Context) error {
 	n.metrics = server.NewMetrics(n.registry)
 	n.server = server.New(server.Config{
 		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
-		Bind: n.cfg.Network.Listen, Share: n.shareListener,
+		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys,
 		MaxSockets: server.SocketsMax(n.cfg.Logger), ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})

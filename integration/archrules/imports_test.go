@@ -31,6 +31,7 @@ var table = map[string][]string{
 	"metadata/config":     {},
 	"metadata/request":    {},
 	"metadata/jaas":       {},
+	"metadata/keystore":   {},
 	"metadata/peer":       {},
 	"metadata/planted":    {},
 	"metadata/varint":     {},
@@ -72,8 +73,8 @@ var table = map[string][]string{
 	"broker/wire":           {"metadata/disk"},
 	"broker/security":       {"metadata/image"},
 	"broker/api":            {"metadata/throttle", "metadata/disk", "metadata/image", "metadata/request", "broker/wire", "broker/recordbatch", "broker/security", "broker/partition", "broker/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
-	"broker/server":         {"metadata/disk", "broker/wire", "broker/api", "broker/security"},
-	"broker/admin":          {},
+	"broker/server":         {"metadata/keystore", "metadata/disk", "broker/wire", "broker/api", "broker/security"},
+	"broker/admin":          {"metadata/keystore"},
 
 	"tiering/objstore":      {"metadata/disk"},
 	"tiering/segmentobject": {"metadata/request", "metadata/disk", "tiering/objstore", "broker/recordbatch", "broker/leaderepoch", "broker/producerstate", "broker/segment"},
@@ -96,7 +97,7 @@ var table = map[string][]string{
 	"cmd/serve": {
 		"cmd/configfile", "cmd/ready", "broker/dynamic", "metadata/background", "cmd/status",
 		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
-		"metadata/request", "metadata/throttle", "metadata/watch",
+		"metadata/keystore", "metadata/request", "metadata/throttle", "metadata/watch",
 		"broker/admin", "broker/api", "broker/audit", "broker/coordinator", "broker/creation", "broker/groups", "broker/handover",
 		"broker/keyindex", "broker/lifecycle", "broker/logdir", "broker/partition", "broker/recordbatch", "broker/replicas",
 		"broker/replication", "broker/server", "broker/transactions", "broker/txn", "broker/txnroute", "broker/wire",

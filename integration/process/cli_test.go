@@ -262,7 +262,7 @@ func mistakes(s shell) {
 		{2, "", []string{"server", "--set", "remote.store.url=s3:/bucket"}, []string{"s3://BUCKET/PREFIX"}},
 		{2, "", []string{"server", "--set", "listeners=localhost:9092"}, []string{"NAME://host:port"}},
 		{2, "", []string{"server", "--config", typo}, []string{"log.dirz", "log.dir?", "file " + typo}},
-		{2, "", []string{"server", "--set", "listeners=SSL://localhost:0"}, []string{"only PLAINTEXT"}},
+		{2, "", []string{"server", "--set", "listeners=SSL://localhost:0"}, []string{"has TLS but no key"}},
 	} {
 		s.fails(m.code, m.stdin, m.args, m.words...)
 	}

@@ -21,6 +21,10 @@ type Broker struct {
 	ControllerListeners []string // controller.listener.names
 	AdminListeners      []string // URLs
 	Voters              []Voter  // controller.quorum.voters; may be empty
+	// TLS holds the settings of each listener that has TLS, by name. See AdminListener.
+	TLS             map[string]TLS
+	AdminToken      string
+	AdminPrincipals []string // with super.users
 	// BootstrapServers is controller.quorum.bootstrap.servers, as host:port. It is
 	// empty unless it names another node.
 	BootstrapServers []string

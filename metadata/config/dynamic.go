@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -26,7 +27,9 @@ func findBrokerKey(name string) (Key, bool) {
 		}
 	}
 	k.Name, k.Synonyms = name, []string{name, base}
-	if base != maxConnections && base != connectionRate && base != "num.network.threads" {
+	if strings.HasPrefix(base, "ssl.") {
+		k.Dynamic = PerBroker
+	} else if base != maxConnections && base != connectionRate && base != "num.network.threads" {
 		k.Dynamic = PerBroker
 		if k.Effect == Effective {
 			k = k.ignored(base + " cannot be set for a single listener")
@@ -179,7 +182,16 @@ func checkSameListeners(static values, name, text string) error {
 	if !slices.Equal(have, want) {
 		return keyErr(name, "listeners cannot change while the broker runs: edit the server configuration and restart")
 	}
-	return protocols(&Broker{Listeners: want}, changed)
+	before, after := Broker{Listeners: have}, Broker{Listeners: want}
+	if err := errors.Join(protocols(&before, static), protocols(&after, changed)); err != nil {
+		return err
+	}
+	for _, l := range want {
+		if p := after.SecurityProtocols[l.Name]; p != before.SecurityProtocols[l.Name] {
+			return keyErr(name, "listener %s wants %s, but a protocol cannot change while the broker runs: edit the server configuration and restart", l.Name, p)
+		}
+	}
+	return nil
 }
 
 // DynamicWarnings lists the dynamic broker overrides that have no effect. The
@@ -192,6 +204,8 @@ func DynamicWarnings(l Layers, listeners []Endpoint) []Warning {
 			warnings = append(warnings, noEffect(name, unknownKey(name).Error()))
 		case k.Effect != Effective:
 			warnings = append(warnings, noEffect(name, k.Reason))
+		case strings.HasPrefix(baseName(k), "ssl."):
+			warnings = append(warnings, noEffect(name, "only the key and trust stores of a TLS listener change at run time, and only if they were set while it had TLS"))
 		case namesMissingListener(name, listeners):
 			warnings = append(warnings, noEffect(name, missingListener))
 		}

@@ -59,7 +59,7 @@ func TestDynamicBroker(t *testing.T) {
 		{"follower.replication.throttled.rate", "-1", "at least 0"},
 		{"group.consumer.assignment.interval.ms", "15001", "no more than 15000"},
 		{"listeners", "PLAINTEXT://localhost:1", "restart"},
-		{"listener.security.protocol.map", "PLAINTEXT:SSL", "not implemented"},
+		{"listener.security.protocol.map", "PLAINTEXT:SSL", "cannot change while"},
 	} {
 		require.ErrorContains(t, alter(false, c[0], c[1]), c[2])
 	}

@@ -173,7 +173,6 @@ num.io.threads INT 8 cluster 1
 num.network.threads INT 3 cluster 1
 producer.purgatory.purge.interval.requests INT 1000
 `},
-	{"placeholders in values are not expanded; use the environment for secrets", `config.providers LIST "" cluster`},
 	{"the metadata quorum is not Kafka's and has no such setting", `controller.socket.timeout.ms INT 30000`},
 	{"listeners open once the broker is ready", `early.start.listeners LIST -`},
 	{"a failed directory goes offline without shutting the broker down", `log.dir.failure.timeout.ms LONG 30000`},
@@ -188,31 +187,6 @@ producer.purgatory.purge.interval.requests INT 1000
 // unsafeGroups are the keys of Kafka that would weaken safety if they were
 // ignored, by reason.
 var unsafeGroups = []struct{ reason, keys string }{
-	{"TLS is not implemented yet", `
-ssl.allow.dn.changes BOOLEAN false
-ssl.allow.san.changes BOOLEAN false
-ssl.cipher.suites LIST "" broker
-ssl.client.auth STRING none broker
-ssl.enabled.protocols LIST TLSv1.2,TLSv1.3 broker
-ssl.endpoint.identification.algorithm STRING https broker
-ssl.engine.factory.class CLASS - broker
-ssl.key.password PASSWORD - listener
-ssl.keymanager.algorithm STRING SunX509 broker
-ssl.keystore.certificate.chain PASSWORD - listener
-ssl.keystore.key PASSWORD - listener
-ssl.keystore.location STRING - listener
-ssl.keystore.password PASSWORD - listener
-ssl.keystore.type STRING JKS listener
-ssl.principal.mapping.rules STRING DEFAULT
-ssl.protocol STRING TLSv1.3 broker
-ssl.provider STRING - broker
-ssl.secure.random.implementation STRING - broker
-ssl.trustmanager.algorithm STRING PKIX broker
-ssl.truststore.certificates PASSWORD - listener
-ssl.truststore.location STRING - listener
-ssl.truststore.password PASSWORD - listener
-ssl.truststore.type STRING JKS listener
-`},
 	{"authentication is not implemented yet", `
 connection.failed.authentication.delay.ms INT 100
 connections.max.reauth.ms LONG 0
@@ -272,7 +246,6 @@ sasl.oauthbearer.sub.claim.name STRING sub
 sasl.oauthbearer.token.endpoint.url STRING -
 sasl.server.callback.handler.class CLASS -
 sasl.server.max.receive.size INT 524288
-security.inter.broker.protocol STRING PLAINTEXT
 security.providers STRING -
 `},
 	{"policies are Java classes, which cannot run here", `
@@ -298,7 +271,7 @@ controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms auto.includ
 	{"there is no JVM", "jmx. log4j. heap.opts"},
 	{"the cluster ID is generated at the first start", "cluster.id"},
 	{"it is a client setting", "max.request.size max.partition.fetch.bytes"},
-	{"placeholders in values are not expanded", "config.providers."},
+	{"config.providers does not list this provider", "config.providers."},
 }
 
 // foreignReason returns why a key of foreignKeys has no effect, or "" for any other key.

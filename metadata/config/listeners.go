@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/url"
@@ -86,11 +87,14 @@ func listeners(b *Broker, v values) error {
 	b.AdminListeners = v.list("admin.listeners")
 	for _, a := range b.AdminListeners {
 		u, err := url.Parse(a)
-		if err != nil || u.Scheme != "http" || u.Host == "" || u.Port() == "" || strings.Trim(u.Path, "/") != "" {
-			return keyErr("admin.listeners", "admin.listeners: %q is not of the form http://host:port", a)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.Port() == "" || strings.Trim(u.Path, "/") != "" {
+			return keyErr("admin.listeners", "admin.listeners: %q is not of the form http://host:port or https://host:port", a)
 		}
 	}
-	return nil
+	if err := unserved(b); err != nil {
+		return err
+	}
+	return tlsListeners(b, v)
 }
 
 func protocols(b *Broker, v values) error {
@@ -101,20 +105,19 @@ func protocols(b *Broker, v values) error {
 	for _, pair := range v.list("listener.security.protocol.map") {
 		name, protocol, ok := strings.Cut(pair, ":")
 		name, protocol = strings.ToUpper(strings.TrimSpace(name)), strings.ToUpper(strings.TrimSpace(protocol))
-		if !ok || !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
+		if !ok || !slices.Contains([]string{Plaintext, SSL, SASLPlaintext, SASLSSL}, protocol) {
 			return keyErr("listener.security.protocol.map", "listener.security.protocol.map: %q is not of the form NAME:PROTOCOL", pair)
 		}
 		b.SecurityProtocols[name] = protocol
 	}
-	for _, l := range b.Listeners {
-		switch p, ok := b.SecurityProtocols[l.Name]; {
-		case !ok && (l.Name == "CONTROLLER" || slices.Contains(b.ControllerListeners, l.Name)):
-			b.SecurityProtocols[l.Name] = "PLAINTEXT"
-		case !ok:
+	for _, name := range b.listenerNames() {
+		switch _, ok := b.SecurityProtocols[name]; {
+		case ok:
+		case name == "CONTROLLER" || slices.Contains(b.ControllerListeners, name):
+			b.SecurityProtocols[name] = Plaintext
+		default:
 			return keyErr("listener.security.protocol.map",
-				"no security protocol is defined for listener %s: add %s:PLAINTEXT to listener.security.protocol.map", l.Name, l.Name)
-		case p != "PLAINTEXT":
-			return keyErr("listeners", "listener %s wants %s, which is not implemented yet: only PLAINTEXT is", l.Name, p)
+				"no security protocol is defined for listener %s: add %s:PLAINTEXT to listener.security.protocol.map", name, name)
 		}
 	}
 	return nil
@@ -170,6 +173,13 @@ func advertised(b *Broker, v values) error {
 
 func interBroker(b *Broker, v values) error {
 	b.InterBrokerListener = strings.ToUpper(v.text("inter.broker.listener.name"))
+	if protocol := v.text("security.inter.broker.protocol"); protocol != Plaintext && b.HasRole(RoleBroker) {
+		b.InterBrokerListener = cmp.Or(b.InterBrokerListener, protocol)
+		if _, ok := named(b.AdvertisedListeners, b.InterBrokerListener); !ok || b.SecurityProtocols[b.InterBrokerListener] != protocol {
+			return keyErr("security.inter.broker.protocol", "security.inter.broker.protocol=%s, but listeners has no listener %s with that protocol: "+
+				"add one, or set only inter.broker.listener.name", protocol, b.InterBrokerListener)
+		}
+	}
 	if b.InterBrokerListener == "" {
 		for i, e := range b.AdvertisedListeners {
 			if i == 0 || e.Name == "PLAINTEXT" {

@@ -85,7 +85,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := clusterAgrees(&b); err != nil {
 		return Broker{}, warnings, err
 	}
-	return b, slices.Concat(warnings, connectionWarnings(b), authorizerWarnings(b)), nil
+	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), authorizerWarnings(b)), nil
 }
 
 // connectionWarnings lists the connection limits that are valid but probably unintended.
@@ -94,7 +94,8 @@ func connectionWarnings(b Broker) []Warning {
 	for _, name := range slices.Sorted(maps.Keys(b.Static)) {
 		switch {
 		case anyBrokerKey(name).Effect != Effective:
-		case namesMissingListener(name, b.Listeners):
+		case strings.HasPrefix(name, prefixOf(AdminListener)+"ssl."):
+		case namesMissingListener(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, prefixOf(l)) }):
 			warnings = append(warnings, noEffect(name, missingListener))
 		case strings.HasSuffix(name, maxConnections) && b.Static[name] == "0":
 			warnings = append(warnings, Warning{Key: name, Text: name + "=0 admits no client; remove the key to allow any number"})
@@ -125,7 +126,11 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 				warnings = append(warnings, noEffect(name, reason))
 				continue
 			}
-			errs = append(errs, keyErr(name, "%s: %s, and ignoring this setting would be unsafe; remove the line", name, k.Reason))
+			setting := name
+			if k.Type == Class {
+				setting += "=" + text
+			}
+			errs = append(errs, keyErr(name, "%s: %s, and ignoring this setting would be unsafe; remove the line", setting, k.Reason))
 		case k.Effect == Ignored:
 			set[name] = text
 			warnings = append(warnings, noEffect(name, k.Reason))

@@ -1,23 +1,76 @@
 package config
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
+
+// Security protocols of a listener.
+const (
+	Plaintext     = "PLAINTEXT"
+	SSL           = "SSL"
+	SASLPlaintext = "SASL_PLAINTEXT"
+	SASLSSL       = "SASL_SSL"
+)
+
+// UsesTLS reports whether a listener's protocol is SSL or SASL_SSL.
+func (b *Broker) UsesTLS(listener string) bool {
+	return b.SecurityProtocols[listener] == SSL || b.SecurityProtocols[listener] == SASLSSL
+}
+
+// UsesSASL reports whether a listener's protocol is SASL_PLAINTEXT or SASL_SSL.
+func (b *Broker) UsesSASL(listener string) bool {
+	return b.SecurityProtocols[listener] == SASLPlaintext || b.SecurityProtocols[listener] == SASLSSL
+}
+
+// Secured reports whether any listener has TLS or SASL.
+func (b *Broker) Secured() bool {
+	return slices.ContainsFunc(b.listenerNames(), func(name string) bool { return b.UsesTLS(name) || b.UsesSASL(name) })
+}
+
+// listenerNames lists the listeners that this node binds, and the controller listeners.
+func (b *Broker) listenerNames() []string {
+	names := slices.Clone(b.ControllerListeners)
+	for _, l := range b.Listeners {
+		if !slices.Contains(names, l.Name) {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// unserved refuses a listener whose protocol would not be enforced.
+func unserved(b *Broker) error {
+	for _, name := range b.listenerNames() {
+		protocol := b.SecurityProtocols[name]
+		if b.UsesSASL(name) {
+			return keyErr("listeners", "listener %s wants %s, which is not implemented yet", name, protocol)
+		}
+
+		forNodes := slices.Contains(b.ControllerListeners, name) || name == b.InterBrokerListener && len(b.ControllerListeners)+len(b.Peers()) > 0
+		if forNodes && protocol != Plaintext {
+			return keyErr("listeners", "listener %s wants %s, which is not implemented yet between nodes", name, protocol)
+		}
+	}
+	return nil
+}
 
 // unusedSecurityKey returns why Kafka would not use a security key either, or ""
 // if ignoring the key could be unsafe. Container images and templates set such keys
 // whether or not security is on.
 //
 // A key counts as unused only if listeners is set, because otherwise the secure
-// listener may have been forgotten. The caller refuses listeners that are not PLAINTEXT.
-func unusedSecurityKey(k Key, value string, props map[string]string) string {
+// listener may have been forgotten. The caller refuses listeners with SASL.
+func unusedSecurityKey(k Key, _ string, props map[string]string) string {
 	name := k.Name
 	if strings.HasPrefix(name, listenerPrefix) {
 		name = k.Synonyms[len(k.Synonyms)-1]
 	}
 	switch {
-	case props["listeners"] == "", name == "ssl.client.auth" && strings.EqualFold(value, "required"):
+	case props["listeners"] == "":
 		return ""
-	case strings.HasPrefix(name, "ssl."), strings.HasPrefix(name, "sasl."):
-		return "only PLAINTEXT listeners are served, without encryption or authentication"
+	case strings.HasPrefix(name, "sasl."):
+		return "no listener has SASL"
 	}
 	return ""
 }

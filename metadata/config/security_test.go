@@ -16,12 +16,12 @@ func TestSecurityKeysBesidePlaintextListeners(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, warnings, 1)
 		require.Equal(t, key, warnings[0].Key)
-		require.NotContains(t, b.Static, key)
+		require.Empty(t, b.TLS)
 
 		_, _, err = ParseBroker(m("listeners", plain+",SASL_SSL://h:2", key, value))
 		require.ErrorContains(t, err, "wants SASL_SSL")
 		_, _, err = ParseBroker(m("listeners", plain, "listener.security.protocol.map", "PLAINTEXT:SSL", key, value))
-		require.ErrorContains(t, err, "wants SSL")
+		require.ErrorContains(t, err, "has TLS but no key")
 	}
 	for key, value := range m(
 		"ssl.client.auth", "REQUIRED", "listener.name.plaintext.ssl.client.auth", "required", "authorizer.class.name", "x",

@@ -1,0 +1,45 @@
+package admin
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+func isProbe(r *http.Request) bool { return r.URL.Path == "/livez" || r.URL.Path == "/readyz" }
+
+// guard admits only callers with the token or a permitted certificate, once either is
+// configured. That holds on every address. Health probes are exempt.
+func guard(cfg Config, next http.Handler) http.Handler {
+	if cfg.Token == "" && cfg.Keys == nil {
+		return next
+	}
+	want := sha256.Sum256([]byte(cfg.Token))
+	hasToken := func(r *http.Request) bool {
+		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		got := sha256.Sum256([]byte(token))
+		return cfg.Token != "" && strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case isProbe(r) || hasToken(r):
+		case r.TLS == nil || len(r.TLS.VerifiedChains) == 0:
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			http.Error(w, "this path needs admin.token as a bearer token, or a client certificate", http.StatusUnauthorized)
+			return
+		default:
+			principal, err := cfg.Keys.Principal(*r.TLS)
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusForbidden)
+				return
+			}
+			if len(cfg.Principals) > 0 && !slices.Contains(cfg.Principals, principal) {
+				http.Error(w, principal+" is not in admin.principals or super.users", http.StatusForbidden)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,49 @@
+package server
+
+import (
+	"net"
+
+	"strandline/broker/wire"
+	"strandline/metadata/keystore"
+)
+
+// secured is a connection whose TLS handshake is complete. A listener that is shared
+// with other nodes delivers such connections.
+type secured interface {
+	net.Conn
+	Principal() string
+	NetConn() net.Conn
+}
+
+// socketOf returns the connection below TLS.
+func socketOf(nc net.Conn) net.Conn {
+	if s, ok := nc.(secured); ok {
+		return s.NetConn()
+	}
+	return nc
+}
+
+// handshake starts TLS if the listener has it, and takes the certificate's principal.
+func (c *conn) handshake() error {
+	if s, ok := c.nc.(secured); ok {
+		c.info.Principal = s.Principal()
+		return nil
+	}
+	store := c.server.cfg.Keys.Of(c.info.Listener)
+	if store == nil {
+		return nil
+	}
+	s, err := store.Accept(c.ctx, c.nc)
+	if err != nil {
+		return err
+	}
+	c.stream, c.info.Principal = s, s.Principal()
+	c.sender = wire.NewSender(s, c.server.gate, c.server.cfg.Metrics.Stats(), &c.activity)
+	return nil
+}
+
+// errWantsTLS ends a connection that starts TLS on a listener without it.
+var errWantsTLS = &keystore.Failure{
+	Cause:    keystore.WrongProtocol,
+	Sentence: "the client speaks TLS, but this listener does not: both sides need the same security protocol",
+}

@@ -1,0 +1,125 @@
+package configfile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/magiconair/properties"
+
+	"strandline/metadata/config"
+)
+
+const (
+	providersKey    = "config.providers"
+	providerPackage = "org.apache.kafka.common.config.provider."
+)
+
+// placeholder is ${provider:key} or ${provider:path:key}.
+var placeholder = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
+
+// Expand replaces the placeholders of Kafka's config providers, and removes the
+// providers' own settings. A placeholder that cannot be filled in is an error, since it
+// would otherwise become the password. environ is as os.Environ.
+func Expand(props map[string]string, environ []string) error {
+	providers := map[string]provider{}
+	for name := range strings.SplitSeq(props[providersKey], ",") {
+		name = strings.TrimSpace(name)
+		p := provider{environ: environ, settings: map[string]string{}}
+		for key, value := range props {
+			if setting, ok := strings.CutPrefix(key, providersKey+"."+strings.ToLower(name)+"."); ok {
+				p.settings[setting] = strings.TrimSpace(value)
+				delete(props, key)
+			}
+		}
+		providers[name] = p
+	}
+	var errs []error
+	for _, key := range slices.Sorted(maps.Keys(props)) {
+		props[key] = placeholder.ReplaceAllStringFunc(props[key], func(text string) string {
+			m := placeholder.FindStringSubmatch(text)
+			var err error
+			if p, listed := providers[m[1]]; listed && m[1] != "" {
+				text, err = p.get(m[2], m[3])
+			} else if slices.Contains([]string{"file", "env", "dir", "directory"}, m[1]) {
+				err = errors.New("config.providers does not list it")
+			}
+			if err != nil {
+				errs = append(errs, &config.KeyError{Key: key, Message: fmt.Sprintf("%s: the provider %s cannot fill in the value: %v", key, m[1], err)})
+			}
+			return text
+		})
+	}
+	return errors.Join(errs...)
+}
+
+type provider struct {
+	settings map[string]string // class and param.*
+	environ  []string
+}
+
+func (p provider) get(path, key string) (string, error) {
+	switch class := p.settings["class"]; class {
+	case providerPackage + "EnvVarConfigProvider":
+		return p.variable(key)
+	case providerPackage + "DirectoryConfigProvider":
+		if !p.allows(path) || filepath.Base(key) != key {
+			return "", fmt.Errorf("%s is not within param.allowed.paths, or %s is not a file's name", path, key)
+		}
+		data, err := os.ReadFile(filepath.Join(path, key))
+		return string(data), err
+	case providerPackage + "FileConfigProvider":
+		if !p.allows(path) {
+			return "", fmt.Errorf("%s is not within param.allowed.paths", path)
+		}
+		return property(path, key)
+	case "":
+		return "", errors.New("its class is not set")
+	default:
+		return "", fmt.Errorf("%s is a Java class, which cannot run here: use Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider", class)
+	}
+}
+
+func (p provider) variable(name string) (string, error) {
+	if pattern := p.settings["param.allowlist.pattern"]; pattern != "" {
+		if ok, _ := regexp.MatchString("^(?:"+pattern+")$", name); !ok {
+			return "", fmt.Errorf("%s does not match param.allowlist.pattern", name)
+		}
+	}
+	for _, entry := range p.environ {
+		if value, ok := strings.CutPrefix(entry, name+"="); ok {
+			return value, nil
+		}
+	}
+	return "", fmt.Errorf("the environment variable %s is not set", name)
+}
+
+func (p provider) allows(path string) bool {
+	allowed := p.settings["param.allowed.paths"]
+	return allowed == "" || slices.ContainsFunc(strings.Split(allowed, ","), func(dir string) bool {
+		rel, err := filepath.Rel(strings.TrimSpace(dir), path)
+		return err == nil && filepath.IsLocal(rel)
+	})
+}
+
+// property reads one key of a properties file. Its errors never quote the file.
+func property(path, key string) (string, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	file, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(data)
+	if err != nil {
+		return "", fmt.Errorf("%s is not a properties file", path)
+	}
+	value, ok := file.Get(key)
+	if !ok {
+		return "", fmt.Errorf("%s has no key %s", path, key)
+	}
+	return value, nil
+}

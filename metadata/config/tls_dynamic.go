@@ -1,0 +1,51 @@
+package config
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// StoreListener returns the TLS listener whose key or trust store a prefixed key sets.
+// These are the only ssl.* keys that take effect at run time.
+func (b *Broker) StoreListener(key string) (listener string, ok bool) {
+	for _, l := range b.Listeners {
+		base, prefixed := strings.CutPrefix(key, prefixOf(l.Name))
+		if prefixed && b.UsesTLS(l.Name) && strings.HasPrefix(base, "ssl.") && brokerTable.byName[base].Dynamic == PerListener {
+			return l.Name, true
+		}
+	}
+	return "", false
+}
+
+// OverriddenTLS returns a listener's settings with dynamic overrides of its stores. A
+// file must lie in or below the directory of a store that the static settings name, so
+// that a client cannot make the broker open any file.
+func (b *Broker) OverriddenTLS(listener string, overrides map[string]string) (TLS, error) {
+	v := values{}
+	maps.Copy(v, b.Static)
+	for _, key := range slices.Sorted(maps.Keys(overrides)) {
+		if of, _ := b.StoreListener(key); of != listener {
+			continue
+		}
+		v[key] = strings.TrimSpace(overrides[key])
+		if strings.HasSuffix(key, ".location") && v[key] != "" && !b.besideStores(v[key]) {
+			return TLS{}, keyErr(key, "%s must name a file in the directory of a key or trust store of the server configuration, or below it", key)
+		}
+	}
+	return listenerTLS(b, v, listener)
+}
+
+func (b *Broker) besideStores(file string) bool {
+	for _, t := range b.TLS {
+		for _, static := range []string{t.KeyStore.Location, t.TrustStore.Location} {
+			dir, _ := filepath.Abs(filepath.Dir(static))
+			path, _ := filepath.Abs(file)
+			if rel, err := filepath.Rel(dir, path); static != "" && err == nil && filepath.IsLocal(rel) && !strings.Contains(file, "..") {
+				return true
+			}
+		}
+	}
+	return false
+}

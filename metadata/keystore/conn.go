@@ -1,0 +1,165 @@
+package keystore
+
+import (
+	"crypto/tls"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// gatherBytes is the most plaintext that goes into one write to the socket.
+const gatherBytes = 256 << 10
+
+// buffers hold gatherBytes with the overhead of their records. An idle connection has none.
+var buffers = sync.Pool{New: func() any { return new([gatherBytes + gatherBytes/64]byte) }}
+
+type buffer = *[gatherBytes + gatherBytes/64]byte
+
+// Conn is a TLS connection whose handshake is complete. crypto/tls makes a system call
+// for each record of 16 KiB; Conn makes one for many.
+type Conn struct {
+	*tls.Conn
+	socket    *socket
+	principal string
+	writing   sync.Mutex
+}
+
+// Principal is the client's principal, on the server's side.
+func (c *Conn) Principal() string { return c.principal }
+
+// NetConn returns the socket.
+func (c *Conn) NetConn() net.Conn { return c.socket.Conn }
+
+// Read explains an alert from the peer.
+func (c *Conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil {
+		err = Explain(err)
+	}
+	return n, err
+}
+
+func (c *Conn) Write(b []byte) (written int, err error) {
+	const recordBytes = 16 << 10
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if len(b) <= recordBytes {
+		return c.Conn.Write(b)
+	}
+	space := buffers.Get().(buffer)
+	defer buffers.Put(space)
+	for chunk := range slices.Chunk(b, gatherBytes) {
+		c.socket.gather(space[:0])
+		_, err := c.Conn.Write(chunk)
+		if failed := c.socket.flush(); failed != nil {
+			err = failed
+		}
+		if err != nil {
+			return written, err
+		}
+		written += len(chunk)
+	}
+	return written, nil
+}
+
+// Close sends the closing alert only if the socket takes it at once (K4).
+func (c *Conn) Close() error {
+	c.socket.closing.Store(true)
+	_ = c.socket.Conn.SetWriteDeadline(time.Unix(1, 0))
+	_ = c.Conn.CloseWrite()
+	return c.socket.Close()
+}
+
+// socket lies between crypto/tls and the network.
+type socket struct {
+	net.Conn
+	closing atomic.Bool
+
+	// mu orders writes, since a Read may write too.
+	mu       sync.Mutex
+	gathered []byte // nil: write at once
+	failed   error  // part of a record may have been sent, so nothing may follow
+
+	// The read side, which crypto/tls locks.
+	streaming bool // the last read filled its buffer
+	space     buffer
+	ahead     []byte
+}
+
+// Read reads ahead while the peer sends faster than records are taken.
+func (s *socket) Read(b []byte) (int, error) {
+	if s.space == nil {
+		if !s.streaming || len(b) < 4<<10 {
+			n, err := s.Conn.Read(b)
+			s.streaming = n == len(b)
+			return n, err
+		}
+		space := buffers.Get().(buffer)
+		n, err := s.Conn.Read(space[:])
+		if s.streaming = n == len(space); n == 0 {
+			buffers.Put(space)
+			return 0, err
+		}
+		s.space, s.ahead = space, space[:n]
+	}
+	n := copy(b, s.ahead)
+	if s.ahead = s.ahead[n:]; len(s.ahead) == 0 {
+		buffers.Put(s.space)
+		s.space, s.ahead = nil, nil
+	}
+	return n, nil
+}
+
+func (s *socket) Write(b []byte) (n int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.failed != nil:
+		return 0, s.failed
+	case s.gathered != nil:
+		s.gathered = append(s.gathered, b...)
+		return len(b), nil
+	case s.closing.Load():
+		s.offer(b)
+		s.failed = net.ErrClosed
+		return 0, s.failed
+	}
+	n, s.failed = s.Conn.Write(b)
+	return n, s.failed
+}
+
+// offer writes what the socket takes without waiting.
+func (s *socket) offer(b []byte) {
+	if tcp, ok := s.Conn.(syscall.Conn); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { _, _ = syscall.Write(int(fd), b) })
+		}
+	}
+}
+
+// SetWriteDeadline keeps crypto/tls from extending the deadline that Close has set.
+func (s *socket) SetWriteDeadline(t time.Time) error {
+	if s.closing.Load() {
+		return nil
+	}
+	return s.Conn.SetWriteDeadline(t)
+}
+
+func (s *socket) gather(space []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gathered = space
+}
+
+func (s *socket) flush() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failed == nil {
+		_, s.failed = s.Conn.Write(s.gathered)
+	}
+	s.gathered = nil
+	return s.failed
+}

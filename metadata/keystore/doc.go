@@ -1,0 +1,17 @@
+// Package keystore turns Kafka's ssl.* settings into TLS connections. Listeners,
+// connections between nodes and the command line all use it.
+//
+// Owns: the formats of key and trust stores, reloading, handshakes, the principal
+// of a certificate, and the sentence that explains a failure. Goroutines: one per
+// Set, which polls the files. Files: it reads the stores that the settings name.
+//
+// # Invariants
+//
+//   - K1 A Store always holds a pair that has loaded. A bad renewal leaves the old pair in use.
+//   - K2 No error holds a password or key.
+//   - K3 A server's unfinished handshakes are bounded in time and number.
+//   - K4 Closing a Conn does not wait for the peer.
+//
+// Errors: a failed handshake is a *Failure. It does not wrap io.EOF or a reset,
+// because callers take those as the death of the peer.
+package keystore

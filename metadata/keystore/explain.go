@@ -1,0 +1,123 @@
+package keystore
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"reflect"
+	"strings"
+	"time"
+)
+
+// Cause classifies a Failure. It is a metric's label.
+type Cause string
+
+// Causes.
+const (
+	WrongProtocol Cause = "protocol"
+	Expired       Cause = "expired"
+	WrongName     Cause = "name"
+	WrongUsage    Cause = "usage"
+	Untrusted     Cause = "untrusted"
+	Refused       Cause = "refused" // by the peer
+	Unmapped      Cause = "unmapped"
+	Closed        Cause = "closed"
+	TimedOut      Cause = "timeout"
+	Busy          Cause = "busy"
+	Other         Cause = "other"
+)
+
+// Failure says in one sentence why TLS failed.
+type Failure struct {
+	Cause    Cause
+	Sentence string
+}
+
+func (f *Failure) Error() string { return f.Sentence }
+
+func fail(cause Cause, format string, args ...any) *Failure {
+	return &Failure{Cause: cause, Sentence: fmt.Sprintf(format, args...)}
+}
+
+// LooksLikeTLS reports whether the first bytes from a peer are a TLS handshake or alert.
+func LooksLikeTLS(first []byte) bool {
+	return len(first) >= 2 && (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3
+}
+
+// Explain turns an error of TLS into a *Failure, and returns any other error as it is.
+// With TLS 1.3, a client learns that its certificate was refused only when it reads.
+func Explain(err error) error {
+	if f := explain(err); f != nil {
+		return f
+	}
+	return err
+}
+
+func explain(err error) *Failure {
+	if f, ok := errors.AsType[*Failure](err); ok {
+		return f
+	}
+	if e, ok := errors.AsType[tls.RecordHeaderError](err); ok && e.Conn != nil {
+		return fail(WrongProtocol, "the peer does not speak TLS: both sides need the same security protocol, SSL or SASL_SSL")
+	}
+	if e, ok := errors.AsType[x509.HostnameError](err); ok {
+		return fail(WrongName, "the certificate %q lacks the name %s; its subject alternative names are [%s]: "+
+			"connect by one of them, or issue a certificate with this name", Subject(e.Certificate), e.Host, strings.Join(names(e.Certificate), ", "))
+	}
+	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && e.Cert != nil {
+		return fail(Untrusted, "the certificate %q is signed by an unknown authority, %q: add that CA to the trust store", Subject(e.Cert), e.Cert.Issuer)
+	}
+	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Cert != nil {
+		if f := outOfDate(e.Cert, time.Now()); f != nil && e.Reason == x509.Expired {
+			return f
+		}
+		if e.Reason == x509.IncompatibleUsage {
+			return fail(WrongUsage, "the certificate %q has the wrong extended key usage: a server needs serverAuth, a client clientAuth, and a node both", Subject(e.Cert))
+		}
+	}
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fail(Untrusted, "the peer's certificate is not valid: %v", e.Err)
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok && e.Op == "remote error" {
+		if code := reflect.ValueOf(e.Err); code.CanUint() { // crypto/tls does not export the type of a received alert
+			return explainAlert(code.Uint(), e.Err)
+		}
+	}
+	return nil
+}
+
+// explainAlert explains an alert of RFC 8446, section 6.
+func explainAlert(code uint64, alert error) *Failure {
+	switch code {
+	case 40, 70, 71:
+		return fail(Refused, "the peer ended the handshake (%v): it needs a client certificate, or shares no TLS version or cipher suite with this side", alert)
+	case 45:
+		return fail(Expired, "the peer refused this side's certificate because it has expired or is not valid yet: renew it")
+	case 48:
+		return fail(Untrusted, "the peer does not trust the CA of this side's certificate: add that CA to the peer's trust store")
+	case 116:
+		return fail(Refused, "the listener requires a client certificate, and none was sent: configure a key store")
+	}
+	return fail(Refused, "the peer refused the handshake (%v): check the CA, the dates, the names and the key usage of this side's certificate", alert)
+}
+
+func outOfDate(cert *x509.Certificate, now time.Time) *Failure {
+	switch {
+	case now.After(cert.NotAfter):
+		return fail(Expired, "the certificate %q expired at %s: renew it", Subject(cert), cert.NotAfter.UTC().Format(time.RFC3339))
+	case now.Before(cert.NotBefore):
+		return fail(Expired, "the certificate %q is not valid before %s: check the clocks", Subject(cert), cert.NotBefore.UTC().Format(time.RFC3339))
+	}
+	return nil
+}
+
+// names returns the hosts that a certificate is valid for.
+func names(cert *x509.Certificate) []string {
+	all := append([]string(nil), cert.DNSNames...)
+	for _, ip := range cert.IPAddresses {
+		all = append(all, ip.String())
+	}
+	return all
+}

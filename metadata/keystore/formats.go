@@ -1,0 +1,144 @@
+package keystore
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
+	"software.sslmate.com/src/go-pkcs12"
+
+	"strandline/metadata/config"
+)
+
+// contents is what a store holds, in any format.
+type contents struct {
+	key   crypto.PrivateKey // nil in a trust store
+	certs []*x509.Certificate
+}
+
+const jksMagic = "\xfe\xed\xfe\xed"
+
+// decode detects the format of a store by its content. It decrypts a private key
+// only if withKey is true.
+func decode(data []byte, s config.KeyStore, withKey bool) (c contents, err error) {
+	defer func() {
+		if recover() != nil { // the decrypting libraries panic on some damaged input
+			err = errors.New("it is damaged, or the password is wrong")
+		}
+	}()
+	switch {
+	case bytes.HasPrefix(data, []byte(jksMagic)):
+		return decodeJKS(data, s, withKey)
+	case bytes.Contains(data, []byte("-----BEGIN ")):
+		return decodePEM(data, s.KeyPassword, withKey)
+	case bytes.HasPrefix(data, []byte{0x30}): // an ASN.1 sequence
+		return decodePKCS12(data, s.Password, withKey)
+	}
+	return c, errors.New("it is not in PEM, PKCS12 or JKS format")
+}
+
+func decodePKCS12(data []byte, password string, withKey bool) (contents, error) {
+	if !withKey {
+		if certs, err := pkcs12.DecodeTrustStore(data, password); err == nil {
+			return contents{certs: certs}, nil
+		}
+	}
+	key, first, rest, err := pkcs12.DecodeChain(data, password) // a key store may serve as a trust store
+	switch {
+	case errors.Is(err, pkcs12.ErrIncorrectPassword):
+		return contents{}, errors.New("the store's password is wrong or missing")
+	case err != nil && !withKey:
+		return contents{}, errors.New("it is not a PKCS12 trust store: write it with keytool -importcert, or use the certificates in PEM format")
+	case err != nil:
+		return contents{}, fmt.Errorf("a PKCS12 key store must hold one private key and its certificate: %w", err)
+	}
+	return contents{key, append([]*x509.Certificate{first}, rest...)}, nil
+}
+
+func decodeJKS(data []byte, s config.KeyStore, withKey bool) (c contents, err error) {
+	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
+	if err := store.Load(bytes.NewReader(data), latin1(s.Password)); err != nil {
+		// As in Java, a trust store opens without a password. Its checksum is then not verified.
+		complete := len(data) >= 12 && int(binary.BigEndian.Uint32(data[8:])) == len(store.Aliases())
+		if withKey || s.Password != "" || !complete {
+			return c, fmt.Errorf("the store's password is wrong, or the file is damaged: %w", err)
+		}
+	}
+	for _, alias := range store.Aliases() {
+		var chain []jks.Certificate
+		switch trusted, err := store.GetTrustedCertificateEntry(alias); {
+		case err == nil:
+			chain = append(chain, trusted.Certificate)
+		case !withKey:
+			chain, _ = store.GetPrivateKeyEntryCertificateChain(alias)
+			chain = chain[:min(1, len(chain))] // Java trusts only the key's own certificate
+		case c.key != nil:
+			return c, errors.New("it holds several private keys: keep one")
+		default:
+			password := s.KeyPassword
+			if password == "" {
+				password = s.Password
+			}
+			entry, err := store.GetPrivateKeyEntry(alias, latin1(password))
+			if err != nil {
+				return c, errKeyPassword
+			}
+			if c.key, err = parseKey(entry.PrivateKey); err != nil {
+				return c, err
+			}
+			chain = entry.CertificateChain
+		}
+		for _, each := range chain {
+			cert, err := x509.ParseCertificate(each.Content)
+			if err != nil {
+				return c, err
+			}
+			c.certs = append(c.certs, cert)
+		}
+	}
+	return c, nil
+}
+
+// latin1 encodes a password for the JKS library, which takes each byte as one character.
+func latin1(password string) []byte {
+	var b []byte
+	for _, r := range password {
+		b = append(b, byte(r))
+	}
+	return b
+}
+
+// pair finds the key's certificate and puts its issuers behind it. A store may list
+// them in any order, beside unrelated certificates.
+func (c contents) pair() (*tls.Certificate, error) {
+	signer, ok := c.key.(crypto.Signer)
+	if !ok {
+		return nil, errors.New("it holds no RSA, EC or Ed25519 private key")
+	}
+	at := slices.IndexFunc(c.certs, func(cert *x509.Certificate) bool {
+		public, ok := cert.PublicKey.(interface{ Equal(crypto.PublicKey) bool })
+		return ok && public.Equal(signer.Public())
+	})
+	if at < 0 {
+		return nil, errors.New("none of its certificates belongs to its private key")
+	}
+	chain := []*x509.Certificate{c.certs[at]}
+	for i := 0; i < len(chain); i++ {
+		for _, cert := range c.certs {
+			if bytes.Equal(cert.RawSubject, chain[i].RawIssuer) && !slices.ContainsFunc(chain, cert.Equal) {
+				chain = append(chain, cert)
+			}
+		}
+	}
+	pair := &tls.Certificate{PrivateKey: c.key, Leaf: chain[0]}
+	for _, cert := range chain {
+		pair.Certificate = append(pair.Certificate, cert.Raw)
+	}
+	return pair, nil
+}

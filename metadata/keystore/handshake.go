@@ -1,0 +1,123 @@
+package keystore
+
+import (
+	"container/list"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+)
+
+// The bounds of K3.
+const (
+	handshakeTimeout = 10 * time.Second
+	handshakesMax    = 1024 // unfinished, per Store
+	// handshakeGrace is how long a handshake is safe from being closed for a newer one.
+	handshakeGrace = time.Second
+)
+
+// wrongProtocolAlert tells a plaintext client that this port speaks TLS.
+const wrongProtocolAlert = "\x15\x03\x03\x00\x02\x02\x0a"
+
+// Accept runs the server's side of a handshake. It closes nc if that fails.
+func (s *Store) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
+	c, err := s.accept(ctx, nc)
+	if err != nil {
+		_ = nc.Close()
+		if f, ok := errors.AsType[*Failure](err); ok && s.failed != nil {
+			s.failed(f.Cause)
+		}
+		return nil, err
+	}
+	return c, nil
+}
+
+func (s *Store) accept(ctx context.Context, nc net.Conn) (*Conn, error) {
+	busy := fail(Busy, "more than %d TLS handshakes are unfinished on this listener", handshakesMax)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	leave, ok := s.unfinished.enter(func() { cancel(busy) })
+	if !ok {
+		return nil, busy
+	}
+	defer leave()
+	c := &Conn{socket: &socket{Conn: nc}}
+	c.Conn = tls.Server(c.socket, s.current.Load().server)
+	err := c.shake(ctx, "the client closed the connection during the TLS handshake: it may not trust this listener's certificate")
+	if err == nil {
+		c.principal, err = s.Principal(c.ConnectionState())
+	} else if f := explain(err); f != nil && f.Cause == WrongProtocol {
+		c.socket.offer([]byte(wrongProtocolAlert))
+	}
+	return c, err
+}
+
+// Connect runs the client's side of a handshake with host. It closes nc if that fails.
+func (s *Store) Connect(ctx context.Context, nc net.Conn, host string) (*Conn, error) {
+	c := &Conn{socket: &socket{Conn: nc}}
+	c.Conn = tls.Client(c.socket, s.Client(host))
+	if err := c.shake(ctx, "the server closed the connection during the TLS handshake: its listener may not speak TLS, "+
+		"so check that the security protocol is the listener's"); err != nil {
+		_ = nc.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// shake returns the cause of ctx if that ends first, and otherwise a *Failure or nil.
+func (c *Conn) shake(ctx context.Context, ifClosed string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, handshakeTimeout, fail(TimedOut, "the TLS handshake did not finish within %v", handshakeTimeout))
+	defer cancel()
+	err := c.HandshakeContext(ctx)
+	if err == nil {
+		return nil
+	}
+	if f := explain(err); f != nil {
+		return f
+	}
+	op, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case op != nil && op.Timeout():
+		return fail(TimedOut, "the TLS handshake did not finish in time")
+	case op != nil && op.Op != "local error", errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.ErrClosedPipe):
+		return fail(Closed, "%s", ifClosed)
+	}
+	return fail(Other, "the TLS handshake failed: %v", err)
+}
+
+// handshakes lists the unfinished handshakes, oldest first.
+type handshakes struct {
+	mu   sync.Mutex
+	list list.List
+}
+
+type handshake struct {
+	began time.Time
+	abort func()
+}
+
+// enter admits a handshake. At the limit it aborts the oldest one, so that silent
+// connections cannot lock clients out.
+func (h *handshakes) enter(abort func()) (leave func(), ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.list.Len() >= handshakesMax {
+		oldest := h.list.Front().Value.(handshake)
+		if time.Since(oldest.began) < handshakeGrace {
+			return nil, false
+		}
+		h.list.Remove(h.list.Front())
+		oldest.abort()
+	}
+	entry := h.list.PushBack(handshake{time.Now(), abort})
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.list.Remove(entry)
+	}, true
+}

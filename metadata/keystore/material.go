@@ -1,0 +1,157 @@
+package keystore
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"strandline/metadata/config"
+)
+
+// storeBytesMax bounds what is read of a store's file.
+const storeBytesMax = 16 << 20
+
+// material is one loaded version of a key store and a trust store. It is immutable.
+type material struct {
+	settings config.TLS
+	digest   [2][sha256.Size]byte // of both stores' bytes
+	pair     *tls.Certificate     // nil without a key store
+	trusted  []*x509.Certificate
+	roots    *x509.CertPool // nil: the system's
+	rules    []rule
+	base     *tls.Config
+	server   *tls.Config
+}
+
+// read returns the bytes of a store, or nil if none is configured.
+func read(s config.KeyStore) ([]byte, error) {
+	if s.Location == "" {
+		if s.Key+s.Certificates == "" {
+			return nil, nil
+		}
+		return []byte(s.Key + "\n" + s.Certificates), nil
+	}
+	f, err := os.Open(s.Location)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return io.ReadAll(io.LimitReader(f, storeBytesMax))
+}
+
+// load reads the stores. It returns old, which may be nil, if nothing has changed.
+func load(settings config.TLS, old *material) (*material, error) {
+	keyErr := func(err error) error {
+		return fmt.Errorf("the key store %s cannot be used: %w", cmp.Or(settings.KeyStore.Location, "in ssl.keystore.key"), err)
+	}
+	trustErr := func(err error) error {
+		return fmt.Errorf("the trust store %s cannot be used: %w", cmp.Or(settings.TrustStore.Location, "in ssl.truststore.certificates"), err)
+	}
+	keys, err := read(settings.KeyStore)
+	if err != nil {
+		return nil, keyErr(err)
+	}
+	trust, err := read(settings.TrustStore)
+	if err != nil {
+		return nil, trustErr(err)
+	}
+	m := &material{settings: settings, digest: [2][sha256.Size]byte{sha256.Sum256(keys), sha256.Sum256(trust)}}
+	if old != nil && old.digest == m.digest {
+		return old, nil
+	}
+	if keys != nil {
+		c, err := decode(keys, settings.KeyStore, true)
+		if err == nil {
+			m.pair, err = c.pair()
+		}
+		if err != nil {
+			return nil, keyErr(err)
+		}
+	}
+	if trust != nil {
+		c, err := decode(trust, settings.TrustStore, false)
+		if err == nil && len(c.certs) == 0 {
+			err = errors.New("it holds no certificate")
+		}
+		if err != nil {
+			return nil, trustErr(err)
+		}
+		m.trusted, m.roots = c.certs, x509.NewCertPool()
+		for _, cert := range c.certs {
+			m.roots.AddCert(cert)
+		}
+	}
+	if m.rules, err = parseRules(settings.PrincipalRules); err != nil {
+		return nil, err
+	}
+	if m.base, err = baseConfig(settings); err != nil {
+		return nil, err
+	}
+	m.server = m.base.Clone()
+	m.server.ClientCAs = m.roots
+	if m.pair != nil {
+		m.server.Certificates = []tls.Certificate{*m.pair}
+	}
+	switch settings.ClientAuth {
+	case config.ClientAuthRequired:
+		m.server.ClientAuth = tls.RequireAndVerifyClientCert
+	case config.ClientAuthRequested:
+		m.server.ClientAuth = tls.VerifyClientCertIfGiven
+	}
+	return m, nil
+}
+
+// chain returns the own certificate and its issuers.
+func (m *material) chain() []*x509.Certificate {
+	var chain []*x509.Certificate
+	for _, der := range m.pair.Certificate {
+		cert, _ := x509.ParseCertificate(der) // it was parsed before
+		chain = append(chain, cert)
+	}
+	return chain
+}
+
+func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) error {
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
+	for _, cert := range chain[1:] {
+		options.Intermediates.AddCert(cert)
+	}
+	_, err := chain[0].Verify(options)
+	return err
+}
+
+// usable checks the dates and the key usage of the own certificate, whatever its CA is.
+func (m *material) usable(now time.Time) error {
+	itself := x509.NewCertPool()
+	itself.AddCert(m.pair.Leaf)
+	return Explain(verify([]*x509.Certificate{m.pair.Leaf}, itself, x509.ExtKeyUsageServerAuth, now))
+}
+
+// mayReplace refuses a renewal that peers would refuse. Nodes check each other with like
+// trust stores, so a store that dials must go on trusting its own certificate.
+func (m *material) mayReplace(old *material, dials bool, now time.Time) error {
+	if m.pair == nil || old.pair == nil {
+		return nil
+	}
+	if err := m.usable(now); err != nil && !m.pair.Leaf.Equal(old.pair.Leaf) {
+		return err
+	}
+	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	if m.server.ClientAuth != tls.NoClientCert {
+		usages = append(usages, x509.ExtKeyUsageClientAuth)
+	}
+	for _, usage := range usages {
+		if dials && verify(old.chain(), old.roots, usage, now) == nil {
+			if err := verify(m.chain(), m.roots, usage, now); err != nil {
+				return fmt.Errorf("other nodes would refuse this node: %w", Explain(err))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package keystore
+
+import (
+	"crypto/x509"
+	"encoding/asn1"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Anonymous is the principal of a peer without a certificate.
+const Anonymous = "User:ANONYMOUS"
+
+// keywords are the attributes that Java's RFC 2253 form writes by name.
+var keywords = map[string]string{
+	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
+	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
+}
+
+// attributeSET is one part of a name. encoding/asn1 reads the suffix as its type.
+type attributeSET []struct {
+	Type  asn1.ObjectIdentifier
+	Value asn1.RawValue
+}
+
+// Subject returns a certificate's subject as Java writes it in RFC 2253 form. Go's
+// own form reorders the attributes and names other ones.
+func Subject(cert *x509.Certificate) string {
+	var name []attributeSET
+	if _, err := asn1.Unmarshal(cert.RawSubject, &name); err != nil {
+		return fmt.Sprintf("#%x", cert.RawSubject)
+	}
+	var parts []string
+	for _, set := range slices.Backward(name) {
+		var attributes []string
+		for _, a := range set {
+			var text string
+			keyword, named := keywords[a.Type.String()]
+			if !named {
+				keyword = a.Type.String()
+			}
+			if _, err := asn1.Unmarshal(a.Value.FullBytes, &text); named && err == nil {
+				attributes = append(attributes, keyword+"="+escape(text))
+			} else {
+				attributes = append(attributes, fmt.Sprintf("%s=#%x", keyword, a.Value.FullBytes))
+			}
+		}
+		parts = append(parts, strings.Join(attributes, "+"))
+	}
+	return strings.Join(parts, ",")
+}
+
+func escape(value string) string {
+	const blank = " \r"
+	from, to := len(value)-len(strings.TrimLeft(value, blank)), len(strings.TrimRight(value, blank))
+	var b strings.Builder
+	for i, r := range value {
+		switch {
+		case r == 0:
+			b.WriteString(`\00`)
+		case i < from || i >= to || strings.ContainsRune(`,=+<>#;"\`, r):
+			b.WriteString(`\` + string(r))
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+// rule is one entry of ssl.principal.mapping.rules. DEFAULT has no pattern.
+type rule struct {
+	whole, pattern *regexp.Regexp
+	template       string
+	letterCase     string // L, U or empty
+}
+
+var (
+	ruleSyntax = regexp.MustCompile(`^\s*(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)[^,]*)\s*(?:,|$)`)
+	reference  = regexp.MustCompile(`\\.|\$\{\w+\}|\$[0-9]*`)
+)
+
+func parseRules(text string) ([]rule, error) {
+	if strings.TrimSpace(text) == "" {
+		return []rule{{}}, nil
+	}
+	var rules []rule
+	for strings.TrimSpace(text) != "" {
+		m := ruleSyntax.FindStringSubmatch(text)
+		if m == nil {
+			return nil, fmt.Errorf("ssl.principal.mapping.rules: %q is neither DEFAULT nor RULE:pattern/replacement/ with an optional L or U", text)
+		}
+		text = text[len(m[0]):]
+		r := rule{letterCase: m[3]}
+		if strings.HasPrefix(strings.TrimSpace(m[0]), "RULE:") {
+			var err error
+			if r.pattern, err = regexp.Compile(m[1]); err == nil {
+				r.whole, err = regexp.Compile(`^(?:` + m[1] + `)$`)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("ssl.principal.mapping.rules: patterns have RE2's syntax, without lookarounds and backreferences: %w", err)
+			}
+			r.template = template(m[2], r.pattern.NumSubexp())
+		}
+		rules = append(rules, r)
+	}
+	return rules, nil
+}
+
+// template translates Java's replacement syntax to Go's. A reference takes as many
+// digits as still name a group. One that names no group is literal text.
+func template(replacement string, groups int) string {
+	return reference.ReplaceAllStringFunc(replacement, func(ref string) string {
+		switch {
+		case ref[0] == '\\':
+			return strings.ReplaceAll(ref[1:], "$", "$$")
+		case strings.HasPrefix(ref, "${"):
+			return ref
+		}
+		for end := len(ref); end > 1; end-- {
+			if n, err := strconv.Atoi(ref[1:end]); err == nil && n <= groups {
+				return "${" + strconv.Itoa(n) + "}" + ref[end:]
+			}
+		}
+		return "$" + ref
+	})
+}
+
+// mapSubject applies the first rule that matches the whole subject.
+func mapSubject(rules []rule, subject string) (name string, ok bool) {
+	for _, r := range rules {
+		if r.pattern == nil {
+			return subject, true
+		}
+		if !r.whole.MatchString(subject) {
+			continue
+		}
+		name = r.pattern.ReplaceAllString(subject, r.template)
+		switch r.letterCase {
+		case "L":
+			name = strings.ToLower(name)
+		case "U":
+			name = strings.ToUpper(name)
+		}
+		return name, true
+	}
+	return "", false
+}

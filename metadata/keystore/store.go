@@ -1,0 +1,88 @@
+package keystore
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/metadata/config"
+)
+
+// Store holds the key store and the trust store of one listener or client. It is safe
+// for concurrent use.
+type Store struct {
+	current    atomic.Pointer[material]
+	replacing  sync.Mutex
+	dials      atomic.Bool
+	unfinished handshakes
+	failed     func(Cause) // counts a failed Accept; may be nil
+}
+
+// Open loads the stores that the settings name. A client may lack either. Without a
+// trust store, the system's CAs are trusted.
+func Open(settings config.TLS) (*Store, error) {
+	m, err := load(settings, nil)
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{}
+	s.current.Store(m)
+	return s, nil
+}
+
+// Reload reads the files again. After an error the old contents stay in use (K1).
+func (s *Store) Reload() (changed bool, err error) {
+	s.replacing.Lock()
+	defer s.replacing.Unlock()
+	old := s.current.Load()
+	m, err := load(old.settings, old)
+	if err != nil || m == old {
+		return false, err
+	}
+	if err := m.mayReplace(old, s.dials.Load(), time.Now()); err != nil {
+		return false, err
+	}
+	s.current.Store(m)
+	return true, nil
+}
+
+// Server returns a server's configuration, which follows reloads.
+func (s *Store) Server() *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		return s.current.Load().server, nil
+	}}
+}
+
+// Client returns the configuration for one connection to host.
+func (s *Store) Client(host string) *tls.Config {
+	s.dials.Store(true)
+	m := s.current.Load()
+	c := m.base.Clone()
+	c.ServerName, c.RootCAs = host, m.roots
+	if m.pair != nil {
+		// Send it even if the server lists other CAs, so that the refusal names the cause.
+		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return m.pair, nil }
+	}
+	if !m.settings.VerifyHost {
+		c.InsecureSkipVerify = true // only the name goes unchecked
+		c.VerifyConnection = func(state tls.ConnectionState) error {
+			return verify(state.PeerCertificates, m.roots, x509.ExtKeyUsageServerAuth, time.Now())
+		}
+	}
+	return c
+}
+
+// Principal returns the principal of the client of a finished handshake.
+func (s *Store) Principal(state tls.ConnectionState) (string, error) {
+	if len(state.VerifiedChains) == 0 {
+		return Anonymous, nil
+	}
+	subject := Subject(state.PeerCertificates[0])
+	name, ok := mapSubject(s.current.Load().rules, subject)
+	if !ok {
+		return "", fail(Unmapped, "no rule of ssl.principal.mapping.rules matches the certificate %q: add a rule, or end the list with DEFAULT", subject)
+	}
+	return "User:" + name, nil
+}
