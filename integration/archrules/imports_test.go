@@ -84,8 +84,9 @@ var table = map[string][]string{
 	"tiering/remotelog":     archive,
 	"tiering/archive":       append([]string{"metadata/throttle"}, archive...),
 	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
+	"tiering/backup":        archive,
 	"tiering/move":          archive,
-	"tiering/recovery":      append([]string{"broker/logdir"}, archive...),
+	"tiering/recovery":      append([]string{"broker/logdir", "tiering/backup"}, archive...),
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
 

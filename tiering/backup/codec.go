@@ -1,0 +1,54 @@
+package backup
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+const (
+	magic         = "SLBK"
+	formatVersion = 1
+	headerBytes   = len(magic) + 1
+	sumBytes      = 4
+)
+
+// Encode returns the object that holds a Snapshot or an Offsets.
+func Encode[T Snapshot | Offsets](content *T) ([]byte, error) {
+	out := bytes.NewBuffer(append([]byte(magic), formatVersion))
+	packed := gzip.NewWriter(out)
+	if err := json.NewEncoder(packed).Encode(content); err != nil {
+		return nil, err
+	}
+	if err := packed.Close(); err != nil {
+		return nil, err
+	}
+	return binary.BigEndian.AppendUint32(out.Bytes(), objstore.CRC32C(out.Bytes())), nil
+}
+
+// Decode reads an object. The key only names it in errors.
+func Decode[T Snapshot | Offsets](key string, b []byte) (*T, error) {
+	end := len(b) - sumBytes
+	switch {
+	case end < headerBytes || string(b[:len(magic)]) != magic:
+		return nil, &manifest.CorruptError{Key: key, Reason: "not a backup object"}
+	case objstore.CRC32C(b[:end]) != binary.BigEndian.Uint32(b[end:]):
+		return nil, &manifest.CorruptError{Key: key, Position: end, Reason: "the checksum does not match"}
+	case b[len(magic)] != formatVersion:
+		return nil, fmt.Errorf("%q has format %d, this release knows %d: %w", key, b[len(magic)], formatVersion, manifest.ErrVersion)
+	}
+	content := new(T)
+	packed, err := gzip.NewReader(bytes.NewReader(b[headerBytes:end]))
+	if err == nil {
+		err = json.NewDecoder(packed).Decode(content)
+	}
+	if err != nil {
+		return nil, &manifest.CorruptError{Key: key, Position: headerBytes, Reason: err.Error()}
+	}
+	return content, nil
+}

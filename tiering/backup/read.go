@@ -1,0 +1,101 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+const (
+	objectBytesMax = 256 << 20
+	readsMax       = 16
+)
+
+// Backup is what the cluster of one owner generation left in the store.
+type Backup struct {
+	Generation uint64
+	// Snapshot is nil if none is intact.
+	Snapshot *Snapshot
+	// Offsets has the last intact object of each series.
+	Offsets []*Offsets
+	// Damaged lists the objects that were passed over.
+	Damaged []Damage
+}
+
+// Damage is an object that cannot be read.
+type Damage struct {
+	Name
+	Key string
+	Err error
+	// Replaced says that an earlier object of the series stands in for it.
+	Replaced bool
+}
+
+// Read returns the backup of each owner generation, the latest first.
+func Read(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backup, error) {
+	names := map[uint64]map[Series][]Name{}
+	for info, err := range store.List(ctx, Prefix(l), "") {
+		if err != nil {
+			return nil, err
+		}
+		if n, ok := ParseKey(l, info.Key); ok {
+			if names[n.Generation] == nil {
+				names[n.Generation] = map[Series][]Name{}
+			}
+			names[n.Generation][n.Series] = append(names[n.Generation][n.Series], n)
+		}
+	}
+	var all []Backup
+	for _, generation := range slices.Backward(slices.Sorted(maps.Keys(names))) {
+		b, err := readGeneration(ctx, store, l, names[generation])
+		if err != nil {
+			return nil, err
+		}
+		b.Generation = generation
+		all = append(all, b)
+	}
+	return all, nil
+}
+
+func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout, names map[Series][]Name) (b Backup, _ error) {
+	offsets, damaged := make([]*Offsets, len(names)), make([][]Damage, len(names))
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(readsMax)
+	for i, series := range slices.Sorted(maps.Keys(names)) {
+		reads.Go(func() (err error) {
+			if series == Cluster {
+				b.Snapshot, damaged[i], err = lastIntact[Snapshot](ctx, store, l, names[series])
+			} else {
+				offsets[i], damaged[i], err = lastIntact[Offsets](ctx, store, l, names[series])
+			}
+			return err
+		})
+	}
+	err := reads.Wait()
+	b.Offsets, b.Damaged = slices.DeleteFunc(offsets, func(o *Offsets) bool { return o == nil }), slices.Concat(damaged...)
+	return b, err
+}
+
+// lastIntact reads a series from its end (B1).
+func lastIntact[T Snapshot | Offsets](ctx context.Context, store objstore.Store, l manifest.Layout, series []Name) (content *T, damaged []Damage, _ error) {
+	for _, n := range slices.Backward(series) {
+		data, err := objstore.ReadAll(ctx, store, n.Key(l), objectBytesMax)
+		if err == nil {
+			content, err = Decode[T](n.Key(l), data)
+		}
+		if !errors.Is(err, manifest.ErrCorrupt) && !errors.Is(err, objstore.ErrNotFound) {
+			for i := range damaged {
+				damaged[i].Replaced = true
+			}
+			return content, damaged, err
+		}
+		damaged = append(damaged, Damage{Name: n, Key: n.Key(l), Err: err})
+	}
+	return nil, damaged, nil
+}

@@ -1,0 +1,74 @@
+package backup
+
+import "strandline/metadata/cluster"
+
+// Snapshot is the part of a cluster's metadata that outlives its brokers.
+type Snapshot struct {
+	ClusterID      string                          `json:"clusterId"`
+	CreatedMs      int64                           `json:"createdMs"`
+	Features       map[string]cluster.FeatureLevel `json:"features"`
+	NextProducerID cluster.ProducerID              `json:"nextProducerId"`
+	// Topics leaves out the internal ones.
+	Topics []Topic `json:"topics"`
+	// BrokerConfigs are the dynamic configs of all brokers, without secrets.
+	BrokerConfigs map[string]string            `json:"brokerConfigs,omitempty"`
+	GroupConfigs  map[string]map[string]string `json:"groupConfigs,omitempty"`
+	// Access is what access.Tables.Export returns, or empty.
+	Access []byte `json:"access,omitempty"`
+	// UsersLeftOut counts the SCRAM credentials that Access lacks.
+	UsersLeftOut int `json:"usersLeftOut,omitempty"`
+}
+
+// TopicID is a topic's id, in Kafka's text form in JSON.
+type TopicID cluster.TopicID
+
+// MarshalText implements encoding.TextMarshaler.
+func (id TopicID) MarshalText() ([]byte, error) { return []byte(cluster.UUID(id).String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (id *TopicID) UnmarshalText(text []byte) error {
+	parsed, err := cluster.ParseUUID(string(text))
+	*id = TopicID(parsed)
+	return err
+}
+
+// Topic is one topic of a Snapshot.
+type Topic struct {
+	ID              TopicID           `json:"id"`
+	Name            string            `json:"name"`
+	Partitions      int32             `json:"partitions"`
+	Replication     int               `json:"replication"`
+	Configs         map[string]string `json:"configs,omitempty"`
+	TieredByDefault bool              `json:"tieredByDefault"`
+	// Inherited holds the values of InheritedKeys that the topic took from the brokers.
+	Inherited map[string]string `json:"inherited,omitempty"`
+	// LeaderEpoch is the highest of the topic's partitions.
+	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch"`
+}
+
+// InheritedKeys returns the topic configs whose defaults decide which records are deleted.
+// A new cluster may have other defaults.
+func InheritedKeys() []string {
+	return []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"}
+}
+
+// Offsets holds all committed offsets of one partition of __consumer_offsets. Those of
+// open transactions are left out.
+type Offsets struct {
+	CreatedMs int64   `json:"createdMs"`
+	Groups    []Group `json:"groups"`
+}
+
+// Group is a consumer group's committed offsets.
+type Group struct {
+	ID      string   `json:"id"`
+	Offsets []Offset `json:"offsets"`
+}
+
+// Offset is a group's position in one partition.
+type Offset struct {
+	Topic     TopicID        `json:"topicId"`
+	Partition int32          `json:"partition"`
+	Offset    cluster.Offset `json:"offset"`
+	Metadata  string         `json:"metadata,omitempty"`
+}
