@@ -44,6 +44,7 @@ const (
 	codeTopicAuthorizationFailed   int16 = 29
 	codeClusterAuthorizationFailed int16 = 31
 	codeInvalidTimestamp           int16 = 32
+	codeUnsupportedMechanism       int16 = 33
 	codeUnsupportedVersion         int16 = 35
 	codeTopicAlreadyExists         int16 = 36
 	codeInvalidPartitions          int16 = 37
@@ -62,6 +63,7 @@ const (
 	codeConcurrentTransactions     int16 = 51
 	codeCoordinatorFenced          int16 = 52
 	codeTxnIDAuthorizationFailed   int16 = 53
+	codeSecurityDisabled           int16 = 54
 	codeOperationNotAttempted      int16 = 55
 	codeKafkaStorageError          int16 = 56
 	codeLogDirNotFound             int16 = 57
@@ -87,6 +89,9 @@ const (
 	codeInvalidRecord              int16 = 87
 	codeUnstableOffsetCommit       int16 = 88
 	codeProducerFenced             int16 = 90
+	codeResourceNotFound           int16 = 91
+	codeDuplicateResource          int16 = 92
+	codeUnacceptableCredential     int16 = 93
 	codeInvalidUpdateVersion       int16 = 95
 	codeUnknownTopicID             int16 = 100
 	codeBrokerIDNotRegistered      int16 = 102

@@ -154,6 +154,21 @@ var table = []row{
 		serve: answer((*Handler).txnOffsetCommit),
 	},
 	{
+		API:   wire.API{Key: 29, Name: "DescribeAcls", Min: 1, Max: 3, AdvertisedMin: 1, Flexible: 2},
+		shape: "i8 str? i8 str? str? i8 i8",
+		serve: answer((*Handler).describeACLs),
+	},
+	{
+		API:   wire.API{Key: 30, Name: "CreateAcls", Min: 1, Max: 3, AdvertisedMin: 1, Flexible: 2},
+		shape: "[ i8 str i8 str str i8 i8 ]",
+		serve: answer((*Handler).createACLs),
+	},
+	{
+		API:   wire.API{Key: 31, Name: "DeleteAcls", Min: 1, Max: 3, AdvertisedMin: 1, Flexible: 2},
+		shape: "[ i8 str? i8 str? str? i8 i8 ]",
+		serve: answer((*Handler).deleteACLs),
+	},
+	{
 		API:   wire.API{Key: 32, Name: "DescribeConfigs", Min: 1, Max: 4, AdvertisedMin: 1, Flexible: 4},
 		shape: "[ i8 str ( str ) ] i8 i8@3-",
 		serve: answer((*Handler).describeConfigs),
@@ -207,6 +222,26 @@ var table = []row{
 		API:   wire.API{Key: 47, Name: "OffsetDelete", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 1},
 		shape: "str [ str [ i32 ] ]",
 		serve: answer((*Handler).offsetDelete),
+	},
+	{
+		API:   wire.API{Key: 48, Name: "DescribeClientQuotas", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1},
+		shape: "[ str i8 str? ] i8",
+		serve: answer((*Handler).describeClientQuotas),
+	},
+	{
+		API:   wire.API{Key: 49, Name: "AlterClientQuotas", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 1},
+		shape: "[ [ str str? ] [ str i64 i8 ] ] i8",
+		serve: answer((*Handler).alterClientQuotas),
+	},
+	{
+		API:   wire.API{Key: 50, Name: "DescribeUserScramCredentials", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "[ str ]",
+		serve: answer((*Handler).describeCredentials),
+	},
+	{
+		API:   wire.API{Key: 51, Name: "AlterUserScramCredentials", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "[ str i8 ] [ str i8 i32 bytes bytes ]",
+		serve: answer((*Handler).alterCredentials),
 	},
 	{
 		API:   wire.API{Key: 55, Name: "DescribeQuorum", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 0},

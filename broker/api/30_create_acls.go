@@ -1,0 +1,62 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/access"
+	"strandline/metadata/request"
+)
+
+// createACLs stores the valid ACLs of a request. One that exists already is a success.
+//
+// Versions: 3 knows the resource type User.
+func (h *Handler) createACLs(ctx context.Context, _ call, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
+	var change request.ChangeAccess
+	checked := make([]outcome, len(req.Creations))
+	for i, c := range req.Creations {
+		a := access.ACL{
+			Resource: access.ResourceType(c.ResourceType), Pattern: access.PatternType(c.ResourcePatternType), Name: c.ResourceName,
+			Principal: c.Principal, Host: c.Host, Operation: access.Operation(c.Operation), Permission: access.Permission(c.PermissionType),
+		}
+		if checked[i] = h.checkACL(a); checked[i].code == codeNone {
+			change.Rows = append(change.Rows, a.Row())
+		}
+	}
+	_, stored := h.changeAccess(ctx, change)
+	resp := kmsg.NewPtrCreateACLsResponse()
+	for _, o := range checked {
+		o = cmp.Or(o, stored)
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: o.code, ErrorMessage: o.text})
+	}
+	return resp
+}
+
+func (h *Handler) checkACL(a access.ACL) outcome {
+	switch {
+	case !h.cfg.Broker.Authorizer:
+		return noAuthorizer
+	case !access.Filter{ACL: a}.Known(), a.Resource == access.AnyResource, a.Pattern < access.Literal,
+		a.Operation == access.AnyOperation, a.Permission == access.AnyPermission:
+		return invalidRequest("An ACL needs one resource type, pattern type, operation and permission, not %s, %s, %s and %s.",
+			a.Resource, a.Pattern, a.Operation, a.Permission)
+	case max(len(a.Name), len(a.Principal), len(a.Host)) > accessNameMax:
+		return invalidRequest("A name, principal or host may have %d bytes at most.", accessNameMax)
+	case a.Resource == access.Cluster && a.Name != access.ClusterName:
+		return invalidRequest("The cluster's resource name is %s.", access.ClusterName)
+	case a.Name == "":
+		return invalidRequest("The resource name is empty.")
+	case !strings.Contains(a.Principal, ":"):
+		return invalidRequest("The principal %q lacks a type: write it as User:NAME.", a.Principal)
+	case a.Host == "":
+		return invalidRequest("The host is empty: give *, an address or a CIDR range.")
+	}
+	if _, err := netip.ParsePrefix(a.Host); err != nil && strings.Contains(a.Host, "/") {
+		return invalidRequest("The host %q is not a CIDR range such as 10.0.0.0/8.", a.Host)
+	}
+	return outcome{}
+}

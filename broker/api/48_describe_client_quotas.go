@@ -1,0 +1,113 @@
+package api
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/access"
+)
+
+// entityTypes are the protocol's names for the parts of an entity, in the order of entityParts.
+var entityTypes = []string{"user", "client-id", "ip"}
+
+func entityParts(e *access.Entity) [3]*access.Name {
+	return [3]*access.Name{&e.User, &e.ClientID, &e.IP}
+}
+
+// entityName converts a name of the protocol, where null is the default. An address gets
+// its stored form.
+func entityName(entityType string, name *string) access.Name {
+	if name == nil {
+		return access.DefaultName
+	}
+	if address, err := netip.ParseAddr(*name); err == nil && entityType == "ip" {
+		return access.NameOf(address.Unmap().WithZone("").String())
+	}
+	return access.NameOf(*name)
+}
+
+// mixesAddress reports whether an entity has an address beside a user or a client id.
+func mixesAddress(e access.Entity) bool {
+	return e.IP.Kind != access.Absent && e != access.Entity{IP: e.IP}
+}
+
+// describeClientQuotas lists the quotas of the entities that match a filter.
+func (h *Handler) describeClientQuotas(ctx context.Context, _ call, req *kmsg.DescribeClientQuotasRequest) *kmsg.DescribeClientQuotasResponse {
+	resp := kmsg.NewPtrDescribeClientQuotasResponse()
+	filter, o := quotaFilterOf(req)
+	if resp.ErrorCode, resp.ErrorMessage = o.code, o.text; o.code != codeNone {
+		return resp
+	}
+	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null goes with an error only
+	var last access.Entity
+	for q := range h.latestAccess(ctx).Quotas.All() {
+		if !filter.matches(q.Entity) {
+			continue
+		}
+		if len(resp.Entries) == 0 || q.Entity != last {
+			resp.Entries, last = append(resp.Entries, kmsg.DescribeClientQuotasResponseEntry{Entity: describeEntity(q.Entity)}), q.Entity
+		}
+		e := &resp.Entries[len(resp.Entries)-1]
+		e.Values = append(e.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: q.Key, Value: q.Value})
+	}
+	return resp
+}
+
+func describeEntity(e access.Entity) (parts []kmsg.DescribeClientQuotasResponseEntryEntity) {
+	for i, n := range entityParts(&e) {
+		switch n.Kind {
+		case access.Default:
+			parts = append(parts, kmsg.DescribeClientQuotasResponseEntryEntity{Type: entityTypes[i]})
+		case access.Named:
+			parts = append(parts, kmsg.DescribeClientQuotasResponseEntryEntity{Type: entityTypes[i], Name: &n.Name})
+		case access.Absent:
+		}
+	}
+	return parts
+}
+
+// quotaFilter selects entities.
+type quotaFilter struct {
+	want    access.Entity
+	anyName [3]bool // the part must be present, with any name or as the default
+	strict  bool    // the parts that want lacks must be absent
+}
+
+func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (quotaFilter, outcome) {
+	f := quotaFilter{strict: req.Strict}
+	parts := entityParts(&f.want)
+	for _, c := range req.Components {
+		i := slices.Index(entityTypes, c.EntityType)
+		switch {
+		case c.EntityType == "":
+			return f, invalidRequest("The entity type is empty.")
+		case i < 0:
+			return f, refused(codeUnsupportedVersion, "The entity types are user, client-id and ip.")
+		case parts[i].Kind != access.Absent:
+			return f, invalidRequest("The filter names the entity type %s twice.", c.EntityType)
+		case c.MatchType < kmsg.QuotasMatchTypeExact || c.MatchType > kmsg.QuotasMatchTypeAny:
+			return f, invalidRequest("The match type %d is unknown.", c.MatchType)
+		case (c.MatchType == kmsg.QuotasMatchTypeExact) != (c.Match != nil):
+			return f, invalidRequest("An exact match needs a name, and the other match types take none.")
+		}
+		*parts[i], f.anyName[i] = entityName(c.EntityType, c.Match), c.MatchType == kmsg.QuotasMatchTypeAny
+	}
+	if mixesAddress(f.want) {
+		return f, invalidRequest("A filter cannot combine ip with user or client-id.")
+	}
+	return f, outcome{}
+}
+
+func (f quotaFilter) matches(e access.Entity) bool {
+	have := entityParts(&e)
+	for i, want := range entityParts(&f.want) {
+		open := want.Kind == access.Absent && !f.strict || f.anyName[i] && have[i].Kind != access.Absent
+		if !open && *want != *have[i] {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"strandline/metadata/access"
+	"strandline/metadata/request"
+)
+
+// This file holds what the APIs for ACLs, SCRAM credentials and client quotas share.
+
+const (
+	// accessCatchUpMax bounds the wait for the controller before a listing.
+	accessCatchUpMax = time.Second
+	// accessNameMax is the longest string that every version and client can read back.
+	accessNameMax = math.MaxInt16
+)
+
+// latestAccess returns the tables with the changes made through other brokers. Without a
+// controller, it returns this broker's.
+func (h *Handler) latestAccess(ctx context.Context) access.Tables {
+	ctx, cancel := context.WithTimeout(ctx, accessCatchUpMax)
+	defer cancel()
+	_ = h.cfg.CatchUp(ctx)
+	return h.cfg.Cluster.Image().Access()
+}
+
+// accessObstacle refuses changes while a node lacks the level. An old controller would
+// answer only that it does not know the request.
+func (h *Handler) accessObstacle() error {
+	if why := h.cfg.Cluster.Image().AccessObstacle(); why != "" {
+		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
+	}
+	return nil
+}
+
+// changeAccess returns once this broker's image shows the change.
+func (h *Handler) changeAccess(ctx context.Context, change request.ChangeAccess) (done request.AccessChanged, _ outcome) {
+	if len(change.Rows)+len(change.DeleteACLs) == 0 {
+		return done, outcome{}
+	}
+	if err := h.accessObstacle(); err != nil {
+		return done, outcomeOf(err)
+	}
+	ctx, cancel := h.withTimeout(ctx, 0)
+	defer cancel()
+	done, err := submit[request.AccessChanged](ctx, h, change)
+	if err == nil && (len(done.Changed) != len(change.Rows) || len(done.Deleted) != len(change.DeleteACLs)) {
+		err = fmt.Errorf("controller answered %d rows and %d filters", len(done.Changed), len(done.Deleted))
+	}
+	return done, outcomeOf(err)
+}
+
+// invalidRequest is INVALID_REQUEST with a sentence.
+func invalidRequest(format string, args ...any) outcome {
+	return refused(codeInvalidRequest, fmt.Sprintf(format, args...))
+}
