@@ -20,6 +20,7 @@ import (
 
 	"strandline/cmd/crash"
 	"strandline/cmd/serve"
+	"strandline/cmd/strandline/acl"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/cluster"
 	"strandline/cmd/strandline/consume"
@@ -30,6 +31,7 @@ import (
 	"strandline/cmd/strandline/topic"
 	"strandline/cmd/strandline/txn"
 	"strandline/cmd/strandline/usage"
+	"strandline/cmd/strandline/user"
 )
 
 // init keeps the main goroutine on the first thread. Tools such as top show that
@@ -93,6 +95,7 @@ func newRoot() *cobra.Command {
 		return usage.Errorf("%w%s; `%s --help` lists the flags", usage.FlagError(err), hint, cmd.CommandPath())
 	})
 	c := &client.Flags{Version: version}
+	root.AddCommand(user.Command(c), acl.Command(c))
 	root.AddCommand(server.Command(version, commit), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
 	usage.UseDecimals(root)
 	root.InitDefaultCompletionCmd()

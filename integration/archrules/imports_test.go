@@ -127,6 +127,8 @@ var table = map[string][]string{
 	"cmd/strandline/client":   {"cmd/strandline/output", "cmd/strandline/usage", "cmd/configfile", "cmd/report", "broker/api", "metadata/peer"},
 	"cmd/strandline/server":   append([]string{"cmd/serve", "metadata/background"}, family...),
 	"cmd/strandline/topic":    append([]string{"metadata/placement"}, family...),
+	"cmd/strandline/acl":      family,
+	"cmd/strandline/user":     family,
 	"cmd/strandline/group":    family,
 	"cmd/strandline/txn":      family,
 	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/billing", "tiering/move", "tiering/objstore"}, family...),

@@ -1,0 +1,151 @@
+package acl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"reflect"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/access"
+)
+
+const grantHelp = `Grant rights, by operation or by preset. Granting a right again changes nothing.
+
+  strandline acl grant --principal alice --producer --topic orders
+  strandline acl grant --principal alice --producer --topic orders --transactional-id pay-1
+  strandline acl grant --principal bob --consumer --topic orders --group billing
+  strandline acl grant --principal app --streams totals --input orders --output-topic sums
+  strandline acl grant --principal connect --connect workers --storage-topic configs \
+    --storage-topic offsets --storage-topic status --connector archive --input orders
+  strandline acl grant --principal ops --operation Describe --cluster
+  strandline acl grant --principal '*' --deny --operation All --topic secret. --prefixed`
+
+const revokeHelp = `Delete the ACLs that "acl grant" with the same flags creates, or with --all every
+ACL of a principal. The command fails if it finds none of them.
+
+Other ACLs may still give the same right, such as those with a prefix or for User:*.
+
+  strandline acl revoke --principal alice --producer --topic orders
+  strandline acl revoke --principal bob --all`
+
+func newGrant(c *client.Flags) *cobra.Command {
+	var (
+		r      rights
+		dryRun bool
+	)
+	cmd := &cobra.Command{
+		Use: "grant", Short: "Grant rights, by operation or by preset", Long: grantHelp, Args: usage.ExactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			acls, err := r.acls()
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				return printACLs(c, "would grant", acls)
+			}
+			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error { return create(ctx, conn, acls) }); err != nil {
+				return err
+			}
+			return printACLs(c, "granted", acls)
+		},
+	}
+	r.addTo(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the ACLs and change nothing")
+	return cmd
+}
+
+// create stores ACLs, and returns the first refusal.
+func create(ctx context.Context, conn *client.Connection, acls []access.ACL) error {
+	var req kmsg.CreateACLsRequest
+	for _, a := range acls {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
+			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+		})
+	}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Results {
+		err = cmp.Or(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+	}
+	return err
+}
+
+func newRevoke(c *client.Flags) *cobra.Command {
+	var (
+		r   rights
+		all bool
+	)
+	cmd := &cobra.Command{
+		Use: "revoke", Short: "Delete ACLs", Long: revokeHelp, Args: usage.ExactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			filters, err := r.revokeFilters(all)
+			if err != nil {
+				return err
+			}
+			var deleted []access.ACL
+			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
+				some, err := remove(ctx, conn, filters)
+				deleted = append(deleted, some...)
+				return err
+			}); err != nil {
+				return err
+			}
+			if len(deleted) == 0 {
+				return errors.New("there is no such ACL; `strandline acl list` lists them")
+			}
+			return printACLs(c, "revoked", deleted)
+		},
+	}
+	r.addTo(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "every ACL of the principal, also those that deny")
+	return cmd
+}
+
+func (r *rights) revokeFilters(all bool) (filters []access.Filter, _ error) {
+	if !all {
+		acls, err := r.acls()
+		for _, a := range acls {
+			filters = append(filters, access.Filter{ACL: a})
+		}
+		return filters, err
+	}
+	if r.principals == nil || !reflect.DeepEqual(*r, rights{selection: selection{principals: r.principals}}) {
+		return nil, usage.Errorf("--all needs --principal, and takes no other flag that selects ACLs")
+	}
+	for _, p := range r.principals {
+		f := everything
+		f.Principal, f.AnyPrincipal = principalOf(p), false
+		filters = append(filters, f)
+	}
+	return filters, nil
+}
+
+func remove(ctx context.Context, conn *client.Connection, filters []access.Filter) (deleted []access.ACL, _ error) {
+	var req kmsg.DeleteACLsRequest
+	for _, f := range filters {
+		req.Filters = append(req.Filters, wireFilter(f))
+	}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Results {
+		err = cmp.Or(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+		for _, a := range r.MatchingACLs {
+			err = cmp.Or(err, client.Answered(a.ErrorCode, a.ErrorMessage))
+			deleted = append(deleted, access.ACL{
+				Resource: access.ResourceType(a.ResourceType), Pattern: access.PatternType(a.ResourcePatternType), Name: a.ResourceName,
+				Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+			})
+		}
+	}
+	return deleted, err
+}

@@ -1,0 +1,73 @@
+package acl
+
+import (
+	"slices"
+
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/access"
+)
+
+// clientPreset gives the ACLs of --producer and --consumer in Kafka's kafka-acls, and
+// those of --transactions.
+func (r *rights) clientPreset() (acls []access.ACL, _ error) {
+	switch {
+	case (r.producer || r.consumer) != (r.topics != nil):
+		return nil, usage.Errorf("--topic goes with --producer or --consumer, and both need it")
+	case r.consumer && r.groups == nil:
+		return nil, usage.Errorf("--consumer needs --group")
+	case r.transactions && r.txnIDs == nil:
+		return nil, usage.Errorf("--transactions needs --transactional-id")
+	case r.groups != nil && !r.consumer && !r.transactions:
+		return nil, usage.Errorf("--group needs --consumer or --transactions")
+	case r.txnIDs != nil && !r.producer && !r.transactions:
+		return nil, usage.Errorf("--transactional-id needs --producer or --transactions")
+	}
+	if r.producer {
+		acls = on(access.Topic, r.pattern(), r.topics, access.Write, access.Describe, access.Create)
+	}
+	if r.consumer {
+		acls = append(acls, on(access.Topic, r.pattern(), r.topics, access.Read, access.Describe)...)
+	}
+	return slices.Concat(acls, on(access.Group, r.pattern(), r.groups, access.Read),
+		on(access.TransactionalID, r.pattern(), r.txnIDs, access.Write, access.Describe)), nil
+}
+
+// streamsPreset covers the internal topics and the transactional ids by prefix. The prefix
+// ends in a hyphen, so that the application "pay" gets no rights on the topic "payroll".
+func (r *rights) streamsPreset() []access.ACL {
+	own := []string{r.streams + "-"}
+	return slices.Concat(
+		on(access.Topic, access.Prefixed, own, access.Read, access.Write, access.Create, access.Delete, access.DescribeConfigs),
+		on(access.Group, access.Literal, []string{r.streams}, access.Read),
+		on(access.TransactionalID, access.Prefixed, own, access.Write),
+		on(access.Topic, r.pattern(), r.inputs, access.Read),
+		on(access.Topic, r.pattern(), r.outputs, access.Write),
+	)
+}
+
+// connectPreset covers the workers and their connectors, with exactly-once sources.
+func (r *rights) connectPreset() ([]access.ACL, error) {
+	switch {
+	case len(r.storage) < 3:
+		return nil, usage.Errorf("--connect needs --storage-topic three times: for config.storage.topic, offset.storage.topic and status.storage.topic")
+	case r.inputs != nil && r.connectors == nil:
+		return nil, usage.Errorf("--input needs --connector, because each sink connector has its own group")
+	}
+	acls := slices.Concat(
+		on(access.Topic, access.Literal, r.storage, access.Read, access.Write, access.Create, access.DescribeConfigs),
+		on(access.Group, access.Literal, []string{r.connect}, access.Read),
+		on(access.TransactionalID, access.Literal, []string{"connect-cluster-" + r.connect}, access.Write),
+		on(access.Topic, r.pattern(), r.inputs, access.Read),
+		on(access.Topic, r.pattern(), r.outputs, access.Write, access.Create),
+	)
+	for _, name := range r.connectors {
+		// Resetting a sink's offsets deletes its group. A source's tasks add their number to
+		// its transactional id, and a change of its offsets uses the id without one.
+		id := r.connect + "-" + name
+		acls = slices.Concat(acls,
+			on(access.Group, access.Literal, []string{"connect-" + name}, access.Read, access.Delete),
+			on(access.TransactionalID, access.Literal, []string{id}, access.Write),
+			on(access.TransactionalID, access.Prefixed, []string{id + "-"}, access.Write))
+	}
+	return acls, nil
+}

@@ -1,0 +1,196 @@
+package user
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/access"
+)
+
+const userHelp = `Manage the users that log in with SCRAM.
+
+The user alice has the principal User:alice. "strandline acl" gives it rights.
+
+  strandline user set alice
+  strandline user set alice --password-file alice.txt
+  strandline user list
+  strandline user delete alice`
+
+const setHelp = `Create a user, or replace its password, for SCRAM-SHA-256 and SCRAM-SHA-512.
+
+The password comes from --password-file, else from a prompt or standard input.
+A line break at its end is dropped.`
+
+// Command returns the family's root.
+func Command(c *client.Flags) *cobra.Command {
+	cmd := usage.ParentOf(&cobra.Command{Use: "user", Short: "Create, list and delete SCRAM users", Long: userHelp})
+	c.AddTo(cmd)
+	cmd.AddCommand(newSet(c), newList(c), newDelete(c))
+	return cmd
+}
+
+// oneName never repeats its arguments, because a second one may be a password.
+func oneName(_ *cobra.Command, args []string) error {
+	if len(args) != 1 || args[0] == "" {
+		return usage.Errorf("want one user name; a password is never an argument")
+	}
+	if strings.HasPrefix(args[0], "User:") {
+		return usage.Errorf("want the user's name without User:")
+	}
+	return nil
+}
+
+type userRow struct {
+	User        string          `json:"user"`
+	Credentials []credentialRow `json:"credentials,omitempty"`
+}
+
+type credentialRow struct {
+	Mechanism  string `json:"mechanism"`
+	Iterations int32  `json:"iterations"`
+}
+
+func newSet(c *client.Flags) *cobra.Command {
+	var (
+		file       string
+		iterations int32
+	)
+	cmd := &cobra.Command{
+		Use: "set NAME", Aliases: []string{"create"}, Short: "Create a user or replace its password", Long: setHelp, Args: oneName,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if iterations < access.MinIterations || iterations > access.MaxIterations {
+				return usage.Errorf("--iterations: want %d to %d", access.MinIterations, access.MaxIterations)
+			}
+			password, err := readPassword(cmd.Context(), file)
+			if err != nil {
+				return err
+			}
+			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
+				return setPassword(ctx, conn, args[0], password, iterations)
+			}); err != nil {
+				return err
+			}
+			return c.Print(userRow{User: args[0]}, "set the password of user "+output.Shown(args[0]))
+		},
+	}
+	cmd.Flags().StringVar(&file, "password-file", "", "read the password from this `file`; - is standard input")
+	cmd.Flags().Int32Var(&iterations, "iterations", access.MinIterations, "rounds of hashing, from 4096 to 16384")
+	return cmd
+}
+
+// setPassword takes a request for each mechanism, because Kafka allows one change per user.
+func setPassword(ctx context.Context, conn *client.Connection, name, password string, iterations int32) error {
+	for i, m := range access.Mechanisms() {
+		salt := access.NewSalt()
+		salted, err := m.SaltedPassword(password, salt, iterations)
+		if err == nil {
+			err = alter(ctx, conn, kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+				{Name: name, Mechanism: int8(m), Iterations: iterations, Salt: salt, SaltedPassword: salted},
+			}})
+		}
+		if err != nil {
+			return partly(i > 0, m, err)
+		}
+	}
+	return nil
+}
+
+// partly says which credential a failed command has left as it was.
+func partly(begun bool, m access.Mechanism, err error) error {
+	if begun {
+		return fmt.Errorf("an old %s password may still be valid, so run the command again: %w", m, err)
+	}
+	return err
+}
+
+func alter(ctx context.Context, conn *client.Connection, req kmsg.AlterUserSCRAMCredentialsRequest) error {
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Results {
+		err = cmp.Or(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+	}
+	return err
+}
+
+func newDelete(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete NAME", Short: "Delete a user; its ACLs and quotas stay", Args: oneName,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			found := false
+			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
+				for _, m := range access.Mechanisms() {
+					err := alter(ctx, conn, kmsg.AlterUserSCRAMCredentialsRequest{
+						Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: args[0], Mechanism: int8(m)}},
+					})
+					if err != nil && !errors.Is(err, kerr.ResourceNotFound) {
+						return partly(found, m, err)
+					}
+					found = found || err == nil
+				}
+				return nil
+			}); err != nil {
+				return err
+			}
+			if !found {
+				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", output.Shown(args[0]))
+			}
+			return c.Print(userRow{User: args[0]}, "deleted user "+output.Shown(args[0]))
+		},
+	}
+}
+
+func newList(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the users with their mechanisms", Args: usage.ExactArgs(0, "no argument"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
+				resp, err := new(kmsg.DescribeUserSCRAMCredentialsRequest).RequestWith(ctx, conn)
+				if err != nil {
+					return err
+				}
+				if err := client.Answered(resp.ErrorCode, resp.ErrorMessage); err != nil {
+					return err
+				}
+				return printUsers(c, resp.Results)
+			})
+		},
+	}
+}
+
+func printUsers(c *client.Flags, users []kmsg.DescribeUserSCRAMCredentialsResponseResult) error {
+	var rows []userRow
+	for _, u := range users {
+		row := userRow{User: u.User}
+		for _, info := range u.CredentialInfos {
+			row.Credentials = append(row.Credentials, credentialRow{access.Mechanism(info.Mechanism).String(), info.Iterations})
+		}
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, func(a, b userRow) int { return cmp.Compare(a.User, b.User) })
+	if c.JSON() {
+		return output.PrintJSON(rows)
+	}
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "user\tmechanism\titerations")
+	for _, r := range rows {
+		for _, credential := range r.Credentials {
+			fmt.Fprintf(w, "%s\t%s\t%d\n", output.Shown(r.User), credential.Mechanism, credential.Iterations)
+		}
+	}
+	return w.Flush()
+}
