@@ -99,6 +99,11 @@ var table = []row{
 		serve: answer((*Handler).listGroups),
 	},
 	{
+		API:   wire.API{Key: 17, Name: "SaslHandshake", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 2},
+		shape: "str",
+		serve: answer((*Handler).saslHandshake),
+	},
+	{
 		API:   wire.API{Key: 18, Name: "ApiVersions", Min: 0, Max: 5, AdvertisedMin: 0, Flexible: 3},
 		shape: "str@3- str@3- str?@5- i32@5-",
 		serve: answer((*Handler).apiVersions),
@@ -187,6 +192,11 @@ var table = []row{
 		API:   wire.API{Key: 35, Name: "DescribeLogDirs", Min: 1, Max: 5, AdvertisedMin: 1, Flexible: 2},
 		shape: "[ str ( i32 ) ]",
 		serve: answer((*Handler).describeLogDirs),
+	},
+	{
+		API:   wire.API{Key: 36, Name: "SaslAuthenticate", Min: 0, Max: 2, AdvertisedMin: 0, Flexible: 2},
+		shape: "bytes",
+		serve: answer((*Handler).saslAuthenticate),
 	},
 	{
 		API:   wire.API{Key: 37, Name: "CreatePartitions", Min: 0, Max: 3, AdvertisedMin: 0, Flexible: 2},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/api"
+	"strandline/broker/sasl"
 	"strandline/broker/wire"
 	"strandline/metadata/keystore"
 )
@@ -24,6 +25,8 @@ type Config struct {
 	Handler Handler
 	Logger  *slog.Logger
 	Metrics *Metrics
+	// SASL checks the logins of the listeners that ask for one. It may be nil.
+	SASL *sasl.Service
 
 	// Bind opens a listening socket at host:port. Nil: TCP.
 	Bind func(address string) (net.Listener, error)

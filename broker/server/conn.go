@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,10 @@ const (
 	reasonDisk   = "hung_disk"
 )
 
+var ownReasons = []string{
+	reasonIdle, reasonExcess, reasonDisk, reasonLoginFailed, reasonLoginTimeout, reasonLoginCrowded, reasonExpired, reasonUserDeleted,
+}
+
 // conn is one accepted connection. The reading goroutine owns its fields, unless a
 // comment says otherwise.
 type conn struct {
@@ -42,6 +47,7 @@ type conn struct {
 	sender  *wire.Sender // used by one goroutine at a time (S3)
 	out     *wire.Out    // answered at once and not yet written
 	queue   queue
+	login   *login // nil on a listener without SASL
 
 	// activity increases whenever the socket receives or sends bytes. executing counts
 	// the requests in progress.
@@ -117,6 +123,13 @@ func (c *conn) serve() {
 }
 
 func (c *conn) read() error {
+	if c.login != nil {
+		if err := c.logIn(); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
 	for {
 		if c.out.Bytes() > 0 && (!c.reader.Buffered() || c.out.HasRegions() || c.out.Bytes() > coalesceBytes) {
 			if err := c.flush(); err != nil {
@@ -149,6 +162,11 @@ func (c *conn) handle(frame []byte) error {
 	q := &c.q
 	if err != nil && (q.Key != wire.KeyAPIVersions || !errors.Is(err, wire.ErrUnsupported)) {
 		return err
+	}
+	if c.login != nil {
+		if taken, err := c.guard(q, started); taken {
+			return err
+		}
 	}
 	if err := c.admit(q); err != nil {
 		return err
@@ -334,7 +352,7 @@ func (c *conn) report(err error) {
 	}
 	if !c.reason.CompareAndSwap(nil, &reason) {
 		r := *c.reason.Load()
-		if r != reasonIdle && r != reasonExcess && r != reasonDisk {
+		if !slices.Contains(ownReasons, r) {
 			return
 		}
 		reason, level = r, quiet

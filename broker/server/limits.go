@@ -71,7 +71,7 @@ func (s *Server) open(listener string, nc net.Conn) bool {
 		s.cfg.Metrics.LimitHit(LimitConnections)
 	}
 	for !s.closed && !s.hasRoomLocked(listener) {
-		s.room.Wait()
+		s.awaitRoomLocked(listener)
 	}
 	if s.closed {
 		return false
@@ -87,6 +87,7 @@ func (s *Server) open(listener string, nc net.Conn) bool {
 	}
 	c := newConn(s, listener, ip, nc)
 	s.conns[c] = struct{}{}
+	s.enterLocked(c)
 	s.perIP[ip]++
 	s.perListener[listener]++
 	s.cfg.Metrics.connections.Inc()
@@ -95,8 +96,14 @@ func (s *Server) open(listener string, nc net.Conn) bool {
 	return true
 }
 
+// listenerHasRoomLocked checks the limits of one listener alone.
+func (s *Server) listenerHasRoomLocked(listener string) bool {
+	own, limited := s.limits.Listeners[listener]
+	return (!limited || s.perListener[listener] < own.Open) && len(s.lobby.waiting[listener]) < lobbyMax
+}
+
 func (s *Server) hasRoomLocked(listener string) bool {
-	if own, ok := s.limits.Listeners[listener]; ok && s.perListener[listener] >= own.Open {
+	if !s.listenerHasRoomLocked(listener) {
 		return false
 	}
 	return len(s.conns) < s.cfg.MaxSockets && (listener == s.cfg.ProtectedListener || len(s.conns) < s.limits.Total.Open)
@@ -130,9 +137,13 @@ func (s *Server) closeExcessLocked() {
 
 // forget removes a closed connection and wakes the listeners that wait for room.
 func (s *Server) forget(c *conn) {
+	if c.login != nil {
+		c.login.Close()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
+	s.leaveLocked(c)
 	s.perListener[c.info.Listener]--
 	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
 		delete(s.perIP, c.ip)

@@ -39,6 +39,7 @@ type Server struct {
 	listeners []*listener
 	conns     map[*conn]struct{}
 	perIP     map[string]int
+	lobby     lobby
 	serving   bool
 	closed    bool
 
@@ -62,6 +63,7 @@ func New(cfg Config) *Server {
 		draining: make(chan struct{}),
 		conns:    map[*conn]struct{}{},
 		perIP:    map[string]int{},
+		lobby:    lobby{waiting: map[string]map[*conn]visit{}, large: make(chan struct{}, largeFramesMax)},
 
 		perListener: map[string]int{},
 		limits:      config.EffectiveConnections(config.Layers{}, nil),

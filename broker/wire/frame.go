@@ -23,6 +23,9 @@ const (
 	trustBytes = 2<<20 + 64<<10
 )
 
+// RequestBytesMin is the size of the smallest frame that can hold a request.
+const RequestBytesMin = headerBytes
+
 // Reader cuts a stream into frames. Small frames are views of one buffer that is
 // filled with as few reads as possible; a large frame is read straight into a
 // pooled buffer of its own. The memory of a very large one grows with the bytes
@@ -31,6 +34,7 @@ const (
 // A Reader is used by one goroutine.
 type Reader struct {
 	src      io.Reader
+	minBytes int
 	maxBytes int
 
 	buf   *Buffer // read-ahead; buf.B has full length
@@ -41,21 +45,34 @@ type Reader struct {
 
 // NewReader returns a Reader that refuses frames of more than maxBytes.
 func NewReader(src io.Reader, maxBytes int) *Reader {
-	return &Reader{src: src, maxBytes: maxBytes, ahead: startAhead}
+	return &Reader{src: src, minBytes: RequestBytesMin, maxBytes: maxBytes, ahead: startAhead}
+}
+
+// SetBounds replaces the smallest and the largest size of a frame.
+func (f *Reader) SetBounds(minBytes, maxBytes int) { f.minBytes, f.maxBytes = minBytes, maxBytes }
+
+// NextSize waits for the size of the next frame, and leaves the frame to Next. It
+// ends the validity of the last frame.
+func (f *Reader) NextSize() (int, error) {
+	f.freeLarge()
+	if f.buf == nil {
+		f.setBuffer(startAhead)
+	}
+	if err := f.fill(sizeBytes); err != nil {
+		return 0, err
+	}
+	size := int(int32(binary.BigEndian.Uint32(f.buf.B[f.r:])))
+	if size < f.minBytes || size > f.maxBytes {
+		return 0, fmt.Errorf("%w: %d bytes, bounds are %d and %d", ErrFrameSize, size, f.minBytes, f.maxBytes)
+	}
+	return size, nil
 }
 
 // Next returns the next frame without its length. io.EOF means that the stream
 // ended between two frames. The frame is valid until the next call of Next or
 // Close.
 func (f *Reader) Next() ([]byte, error) {
-	f.freeLarge()
-	if f.buf == nil {
-		f.setBuffer(startAhead)
-	}
-	if err := f.fill(sizeBytes); err != nil {
-		return nil, err
-	}
-	size, err := f.frameSize()
+	size, err := f.NextSize()
 	if err != nil {
 		return nil, err
 	}
@@ -99,14 +116,6 @@ func (f *Reader) freeLarge() {
 		f.large.Free()
 		f.large = nil
 	}
-}
-
-func (f *Reader) frameSize() (int, error) {
-	size := int32(binary.BigEndian.Uint32(f.buf.B[f.r:]))
-	if size < headerBytes || int64(size) > int64(f.maxBytes) {
-		return 0, fmt.Errorf("%w: %d bytes, bounds are %d and %d", ErrFrameSize, size, headerBytes, f.maxBytes)
-	}
-	return int(size), nil
 }
 
 // fill makes at least n unread bytes available in buf.

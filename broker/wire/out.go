@@ -102,6 +102,11 @@ func (o *Out) End() {
 	o.frame = -1
 }
 
+// Bare adds a frame without a response header, as tokens have after SaslHandshake v0.
+func (o *Out) Bare(body []byte) {
+	o.Buf = append(binary.BigEndian.AppendUint32(o.Buf, uint32(len(body))), body...)
+}
+
 // Abort drops the open frame, if there is one, and releases its regions.
 func (o *Out) Abort() {
 	if o.frame < 0 {

@@ -24,14 +24,24 @@ var otherVariable = regexp.MustCompile(`^(` + strings.Join([]string{
 // linkAddress matches the value of a service link's NAME_PORT variable.
 var linkAddress = regexp.MustCompile(`^(tcp|udp|sctp)://`)
 
+// keyOfVariable turns a lower-case name into a key. As in Kafka's container image, two
+// underscores stand for one and three for a dash. The SCRAM mechanisms need only one.
+var keyOfVariable = strings.NewReplacer("scram_sha_", "scram-sha-", "___", "-", "__", "_", "_", ".").Replace
+
+// jaasOption finds the JAAS file in the options that Kafka's scripts pass to Java.
+var jaasOption = regexp.MustCompile(`(?:^|\s)-Djava\.security\.auth\.login\.config==?(\S+)`)
+
 // readEnvironment adds the keys that environment variables set. Other programs use
 // the same prefix, so a variable that resembles no key only causes a warning. A
 // likely typo is kept, and validation then rejects it with the nearest key.
 func (l *loaded) readEnvironment(environ []string) {
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
+		if m := jaasOption.FindStringSubmatch(value); name == "KAFKA_OPTS" && m != nil && l.set["sasl.jaas.file"].Value == "" {
+			l.set["sasl.jaas.file"] = Property{Value: m[1], Source: "environment " + name, where: "the environment variable " + name}
+		}
 		rest, ours := strings.CutPrefix(name, envPrefix)
-		key := strings.ReplaceAll(strings.ToLower(rest), "_", ".")
+		key := keyOfVariable(strings.ToLower(rest))
 		_, known := config.BrokerKey(key)
 		switch {
 		case !ours:

@@ -10,7 +10,7 @@ import (
 // startController starts a node without the broker role: the metadata plane and the
 // admin listener. Its listeners serve other nodes, but no Kafka client.
 func (n *Node) startController(ctx context.Context, began time.Time) error {
-	for _, part := range []func(context.Context) error{n.openKeys, n.openMesh, n.openDirectories, n.listen, n.startMetadata} {
+	for _, part := range []func(context.Context) error{n.openKeys, n.openLogins, n.openMesh, n.openDirectories, n.listen, n.startMetadata, n.followUsers} {
 		if err := part(ctx); err != nil {
 			return err
 		}

@@ -23,6 +23,7 @@ import (
 	"strandline/broker/logdir"
 	"strandline/broker/replicas"
 	"strandline/broker/replication"
+	"strandline/broker/sasl"
 	"strandline/broker/server"
 	"strandline/broker/transactions"
 	"strandline/broker/txnroute"
@@ -87,6 +88,7 @@ type Node struct {
 	// In the order in which they start; they stop in the opposite one.
 	disks      *disk.Watchdog
 	keys       *keystore.Set
+	sasl       *sasl.Service
 	mesh       *peer.Mesh
 	meta       *node.Node
 	recovery   *recovery.Recovery
@@ -171,6 +173,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	for _, part := range []func(context.Context) error{
 		n.openKeys,
+		n.openLogins,
 		n.openMesh,
 		n.openDirectories,
 		n.listen,
@@ -178,6 +181,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startMetadata,
 		n.inspectMetadata,
 		n.followConfig,
+		n.followUsers,
 		n.openViews,
 		n.openKeyIndex,
 		n.startTier,
@@ -214,7 +218,7 @@ func (n *Node) listen(context.Context) error {
 	n.metrics = server.NewMetrics(n.registry)
 	n.server = server.New(server.Config{
 		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
-		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys,
+		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys, SASL: n.sasl,
 		MaxSockets: server.SocketsMax(n.cfg.Logger), ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})

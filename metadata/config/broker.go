@@ -17,6 +17,7 @@ type Broker struct {
 	Listeners           []Endpoint
 	AdvertisedListeners []Endpoint        // port 0 is the bound one; an observer finds an empty host at start
 	SecurityProtocols   map[string]string // listener name to protocol
+	SASL                SASL
 	InterBrokerListener string
 	ControllerListeners []string // controller.listener.names
 	AdminListeners      []string // URLs

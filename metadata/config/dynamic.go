@@ -22,7 +22,7 @@ func findBrokerKey(name string) (Key, bool) {
 	if !ok {
 		// SASL keys also name a mechanism: listener.name.NAME.MECHANISM.KEY.
 		_, base, _ = strings.Cut(base, ".")
-		if k, ok = BrokerKey(base); !ok || k.Effect != Unsafe {
+		if k, ok = BrokerKey(base); !ok || k.Effect != Unsafe && !perMechanism(base) {
 			return Key{}, false
 		}
 	}
@@ -31,7 +31,7 @@ func findBrokerKey(name string) (Key, bool) {
 		k.Dynamic = PerBroker
 	} else if base != maxConnections && base != connectionRate && base != "num.network.threads" {
 		k.Dynamic = PerBroker
-		if k.Effect == Effective {
+		if k.Effect == Effective && !perMechanism(base) {
 			k = k.ignored(base + " cannot be set for a single listener")
 		}
 	}
@@ -208,6 +208,8 @@ func DynamicWarnings(l Layers, listeners []Endpoint) []Warning {
 			warnings = append(warnings, noEffect(name, "only the key and trust stores of a TLS listener change at run time, and only if they were set while it had TLS"))
 		case namesMissingListener(name, listeners):
 			warnings = append(warnings, noEffect(name, missingListener))
+		case isLoginKey(name):
+			warnings = append(warnings, noEffect(name, "SASL is set in the server configuration"))
 		}
 	}
 	return warnings

@@ -94,6 +94,44 @@ group.streams.topology.description.plugin.class CLASS -
 add.partitions.to.txn.retry.backoff.max.ms INT 100
 add.partitions.to.txn.retry.backoff.ms INT 20
 `},
+	{"Kerberos is not supported", `
+sasl.kerberos.kinit.cmd STRING /usr/bin/kinit broker
+sasl.kerberos.min.time.before.relogin LONG 60000 broker
+sasl.kerberos.principal.to.local.rules LIST DEFAULT broker
+sasl.kerberos.service.name STRING - broker
+sasl.kerberos.ticket.renew.jitter DOUBLE 0.05 broker
+sasl.kerberos.ticket.renew.window.factor DOUBLE 0.8 broker
+`},
+	{"a node asks for a new token when it connects and the old one is about to expire", `
+sasl.login.connect.timeout.ms INT -
+sasl.login.read.timeout.ms INT -
+sasl.login.refresh.buffer.seconds SHORT 300 broker
+sasl.login.refresh.min.period.seconds SHORT 60 broker
+sasl.login.refresh.window.factor DOUBLE 0.8 broker
+sasl.login.refresh.window.jitter DOUBLE 0.05 broker
+sasl.login.retry.backoff.max.ms LONG 10000
+sasl.login.retry.backoff.ms LONG 100
+`},
+	{"audience and issuer are always checked", `
+sasl.oauthbearer.allow.unverified.audience BOOLEAN false
+sasl.oauthbearer.allow.unverified.issuer BOOLEAN false
+`},
+	{"a node gets its token with a client secret, not with an assertion", `
+sasl.oauthbearer.assertion.algorithm STRING RS256
+sasl.oauthbearer.assertion.claim.aud STRING -
+sasl.oauthbearer.assertion.claim.exp.seconds INT 300
+sasl.oauthbearer.assertion.claim.iss STRING -
+sasl.oauthbearer.assertion.claim.jti.include BOOLEAN false
+sasl.oauthbearer.assertion.claim.nbf.seconds INT 60
+sasl.oauthbearer.assertion.claim.sub STRING -
+sasl.oauthbearer.assertion.file STRING -
+sasl.oauthbearer.assertion.private.key.file STRING -
+sasl.oauthbearer.assertion.private.key.passphrase PASSWORD -
+sasl.oauthbearer.assertion.template.file STRING -
+`},
+	{"scopes grant no rights", `
+sasl.oauthbearer.scope.claim.name STRING scope
+`},
 	{"coordinators load from their views, not from the log", `transaction.state.log.load.buffer.size INT 5242880`},
 	{"two-phase commit is not supported", `transaction.two.phase.commit.enable BOOLEAN false`},
 	{"an empty replica always starts after the tiered records", `follower.fetch.last.tiered.offset.enable BOOLEAN false cluster`},
@@ -187,65 +225,12 @@ producer.purgatory.purge.interval.requests INT 1000
 // unsafeGroups are the keys of Kafka that would weaken safety if they were
 // ignored, by reason.
 var unsafeGroups = []struct{ reason, keys string }{
-	{"authentication is not implemented yet", `
-connection.failed.authentication.delay.ms INT 100
-connections.max.reauth.ms LONG 0
+	{"delegation tokens and Java classes for security are not supported", `
 delegation.token.expiry.check.interval.ms LONG 3600000
 delegation.token.expiry.time.ms LONG 86400000
 delegation.token.max.lifetime.ms LONG 604800000
 delegation.token.secret.key PASSWORD -
 principal.builder.class CLASS org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder broker
-sasl.client.callback.handler.class CLASS -
-sasl.enabled.mechanisms LIST GSSAPI broker
-sasl.jaas.config PASSWORD - broker
-sasl.kerberos.kinit.cmd STRING /usr/bin/kinit broker
-sasl.kerberos.min.time.before.relogin LONG 60000 broker
-sasl.kerberos.principal.to.local.rules LIST DEFAULT broker
-sasl.kerberos.service.name STRING - broker
-sasl.kerberos.ticket.renew.jitter DOUBLE 0.05 broker
-sasl.kerberos.ticket.renew.window.factor DOUBLE 0.8 broker
-sasl.login.callback.handler.class CLASS -
-sasl.login.class CLASS -
-sasl.login.connect.timeout.ms INT -
-sasl.login.read.timeout.ms INT -
-sasl.login.refresh.buffer.seconds SHORT 300 broker
-sasl.login.refresh.min.period.seconds SHORT 60 broker
-sasl.login.refresh.window.factor DOUBLE 0.8 broker
-sasl.login.refresh.window.jitter DOUBLE 0.05 broker
-sasl.login.retry.backoff.max.ms LONG 10000
-sasl.login.retry.backoff.ms LONG 100
-sasl.mechanism.controller.protocol STRING GSSAPI
-sasl.mechanism.inter.broker.protocol STRING GSSAPI broker
-sasl.oauthbearer.allow.unverified.audience BOOLEAN false
-sasl.oauthbearer.allow.unverified.issuer BOOLEAN false
-sasl.oauthbearer.assertion.algorithm STRING RS256
-sasl.oauthbearer.assertion.claim.aud STRING -
-sasl.oauthbearer.assertion.claim.exp.seconds INT 300
-sasl.oauthbearer.assertion.claim.iss STRING -
-sasl.oauthbearer.assertion.claim.jti.include BOOLEAN false
-sasl.oauthbearer.assertion.claim.nbf.seconds INT 60
-sasl.oauthbearer.assertion.claim.sub STRING -
-sasl.oauthbearer.assertion.file STRING -
-sasl.oauthbearer.assertion.private.key.file STRING -
-sasl.oauthbearer.assertion.private.key.passphrase PASSWORD -
-sasl.oauthbearer.assertion.template.file STRING -
-sasl.oauthbearer.client.credentials.client.id STRING -
-sasl.oauthbearer.client.credentials.client.secret PASSWORD -
-sasl.oauthbearer.clock.skew.seconds INT 30
-sasl.oauthbearer.expected.audience LIST ""
-sasl.oauthbearer.expected.issuer STRING -
-sasl.oauthbearer.jwks.endpoint.refresh.ms LONG 3600000
-sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms LONG 10000
-sasl.oauthbearer.jwks.endpoint.retry.backoff.ms LONG 100
-sasl.oauthbearer.jwks.endpoint.url STRING -
-sasl.oauthbearer.jwt.retriever.class CLASS org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever
-sasl.oauthbearer.jwt.validator.class CLASS org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator
-sasl.oauthbearer.scope STRING -
-sasl.oauthbearer.scope.claim.name STRING scope
-sasl.oauthbearer.sub.claim.name STRING sub
-sasl.oauthbearer.token.endpoint.url STRING -
-sasl.server.callback.handler.class CLASS -
-sasl.server.max.receive.size INT 524288
 security.providers STRING -
 `},
 	{"policies are Java classes, which cannot run here", `

@@ -74,7 +74,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := node(&b, set); err != nil {
 		return Broker{}, warnings, err // later errors would only follow from this one
 	}
-	for _, step := range []func(*Broker, values) error{directories, voters, listeners, connections, store, apart, cleaner, groups, offsetsTopic, transactions, defaultsAgree, authorizer} {
+	for _, step := range []func(*Broker, values) error{directories, voters, listeners, logins, connections, store, apart, cleaner, groups, offsetsTopic, transactions, defaultsAgree, authorizer} {
 		if err := step(&b, set); err != nil {
 			errs = append(errs, err)
 		}
@@ -85,7 +85,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := clusterAgrees(&b); err != nil {
 		return Broker{}, warnings, err
 	}
-	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), authorizerWarnings(b)), nil
+	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b)), nil
 }
 
 // connectionWarnings lists the connection limits that are valid but probably unintended.
@@ -94,6 +94,7 @@ func connectionWarnings(b Broker) []Warning {
 	for _, name := range slices.Sorted(maps.Keys(b.Static)) {
 		switch {
 		case anyBrokerKey(name).Effect != Effective:
+		case isLoginKey(name) && len(b.SASL.Listeners) == 0: // see loginWarnings
 		case strings.HasPrefix(name, prefixOf(AdminListener)+"ssl."):
 		case namesMissingListener(name, b.Listeners) && !slices.ContainsFunc(b.ControllerListeners, func(l string) bool { return strings.HasPrefix(name, prefixOf(l)) }):
 			warnings = append(warnings, noEffect(name, missingListener))
@@ -122,10 +123,6 @@ func checkKeys(props map[string]string) (values, []Warning, []error) {
 		case err != nil:
 			errs = append(errs, err)
 		case k.Effect == Unsafe && text != k.Default && text != "":
-			if reason := unusedSecurityKey(k, text, props); reason != "" {
-				warnings = append(warnings, noEffect(name, reason))
-				continue
-			}
 			setting := name
 			if k.Type == Class {
 				setting += "=" + text

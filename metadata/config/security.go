@@ -2,7 +2,6 @@ package config
 
 import (
 	"slices"
-	"strings"
 )
 
 // Security protocols of a listener.
@@ -43,34 +42,10 @@ func (b *Broker) listenerNames() []string {
 func unserved(b *Broker) error {
 	for _, name := range b.listenerNames() {
 		protocol := b.SecurityProtocols[name]
-		if b.UsesSASL(name) {
-			return keyErr("listeners", "listener %s wants %s, which is not implemented yet", name, protocol)
-		}
-
 		forNodes := slices.Contains(b.ControllerListeners, name) || name == b.InterBrokerListener && len(b.ControllerListeners)+len(b.Peers()) > 0
 		if forNodes && protocol != Plaintext {
 			return keyErr("listeners", "listener %s wants %s, which is not implemented yet between nodes", name, protocol)
 		}
 	}
 	return nil
-}
-
-// unusedSecurityKey returns why Kafka would not use a security key either, or ""
-// if ignoring the key could be unsafe. Container images and templates set such keys
-// whether or not security is on.
-//
-// A key counts as unused only if listeners is set, because otherwise the secure
-// listener may have been forgotten. The caller refuses listeners with SASL.
-func unusedSecurityKey(k Key, _ string, props map[string]string) string {
-	name := k.Name
-	if strings.HasPrefix(name, listenerPrefix) {
-		name = k.Synonyms[len(k.Synonyms)-1]
-	}
-	switch {
-	case props["listeners"] == "":
-		return ""
-	case strings.HasPrefix(name, "sasl."):
-		return "no listener has SASL"
-	}
-	return ""
 }

@@ -17,9 +17,8 @@ func TestSecurityKeysBesidePlaintextListeners(t *testing.T) {
 		require.Len(t, warnings, 1)
 		require.Equal(t, key, warnings[0].Key)
 		require.Empty(t, b.TLS)
+		require.Empty(t, b.SASL.Listeners)
 
-		_, _, err = ParseBroker(m("listeners", plain+",SASL_SSL://h:2", key, value))
-		require.ErrorContains(t, err, "wants SASL_SSL")
 		_, _, err = ParseBroker(m("listeners", plain, "listener.security.protocol.map", "PLAINTEXT:SSL", key, value))
 		require.ErrorContains(t, err, "has TLS but no key")
 	}

@@ -127,7 +127,7 @@ variable "settings" {
   nullable    = false
 
   validation {
-    condition     = alltrue([for key, value in var.settings : can(regex("^[a-z][a-z0-9._]*$", key)) && can(regex("^[^[:cntrl:]]*$", value))])
+    condition     = alltrue([for key, value in var.settings : can(regex("^[a-z][a-z0-9._-]*$", key)) && can(regex("^[^[:cntrl:]]*$", value))])
     error_message = "A setting has a lower-case key such as log.retention.hours, and a value of one line."
   }
   validation {

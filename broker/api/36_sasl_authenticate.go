@@ -1,0 +1,16 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// saslAuthenticate answers a token that belongs to no login; see saslHandshake.
+func (*Handler) saslAuthenticate(context.Context, call, *kmsg.SASLAuthenticateRequest) *kmsg.SASLAuthenticateResponse {
+	resp := kmsg.NewPtrSASLAuthenticateResponse()
+	resp.ErrorCode = kerr.IllegalSaslState.Code
+	resp.ErrorMessage = new("No login is in progress: the listener does not use SASL, or the connection has logged in already.")
+	return resp
+}

@@ -1,0 +1,87 @@
+package sasl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	franz "github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	franzscram "github.com/twmb/franz-go/pkg/sasl/scram"
+	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
+
+	"strandline/metadata/config"
+	"strandline/metadata/jaas"
+	"strandline/metadata/keystore"
+)
+
+// Client returns the client's side of a mechanism. PLAIN and SCRAM take the options
+// username and password. OAUTHBEARER takes clientId, clientSecret and scope, and gets
+// its tokens from tokenURL.
+func Client(mechanism string, m jaas.Module, tokenURL string) (franz.Mechanism, error) {
+	user, password := m.Options["username"], m.Options["password"]
+	switch {
+	case moduleOf[mechanism] == "":
+		return nil, fmt.Errorf("the SASL mechanism %s is not supported: use one of %s", mechanism, strings.Join(config.SASLMechanisms, ", "))
+	case mechanism == config.OAuthBearer:
+		return oauthClient(m, tokenURL)
+	case user == "" || password == "":
+		return nil, fmt.Errorf("%s needs the JAAS options username and password", mechanism)
+	case mechanism == config.Plain:
+		return plain.Auth{User: user, Pass: password}.AsMechanism(), nil
+	case mechanism == config.SCRAM256:
+		return franzscram.Auth{User: user, Pass: password}.AsSha256Mechanism(), nil
+	}
+	return franzscram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
+}
+
+func oauthClient(m jaas.Module, tokenURL string) (franz.Mechanism, error) {
+	grant := clientcredentials.Config{
+		ClientID: m.Options["clientId"], ClientSecret: m.Options["clientSecret"], Scopes: strings.Fields(m.Options["scope"]), TokenURL: tokenURL,
+	}
+	if grant.ClientID == "" || grant.ClientSecret == "" || tokenURL == "" {
+		return nil, errors.New("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url, a client id and a client secret")
+	}
+	client, err := providerClient(m, tokenURL)
+	if err != nil {
+		return nil, err
+	}
+	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, client))
+	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		token, err := tokens.Token()
+		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text quotes the answer
+			return oauth.Auth{}, fmt.Errorf("the token endpoint answered with status %d", refused.Response.StatusCode)
+		}
+		if err != nil {
+			return oauth.Auth{}, fmt.Errorf("asking the token endpoint: %w", withoutURL(err))
+		}
+		return oauth.Auth{Token: token.AccessToken}, nil
+	}), nil
+}
+
+// providerClient returns the client for an OAuth provider. As in Kafka, the JAAS options
+// ssl.* configure its TLS. It follows no redirect, which could lead from HTTPS to HTTP.
+func providerClient(m jaas.Module, address string) (*http.Client, error) {
+	u, err := url.Parse(address)
+	if err != nil {
+		return nil, withoutURL(err)
+	}
+	settings, err := config.ClientTLS(m.Options)
+	if err != nil {
+		return nil, err
+	}
+	store, err := keystore.Open(settings)
+	if err != nil {
+		return nil, err
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: store.Client(u.Hostname())}
+	return &http.Client{
+		Transport: transport, Timeout: providerTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}, nil
+}

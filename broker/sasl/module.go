@@ -1,0 +1,64 @@
+package sasl
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"strandline/metadata/config"
+	"strandline/metadata/jaas"
+)
+
+const (
+	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
+	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
+	oauthModule = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+)
+
+// moduleOf names the login module of each mechanism.
+var moduleOf = map[string]string{config.Plain: plainModule, config.SCRAM256: scramModule, config.SCRAM512: scramModule, config.OAuthBearer: oauthModule}
+
+// loginModule finds a mechanism's JAAS options: in its key, or else in the file. The
+// options are empty if neither has any.
+func loginModule(file, listener, name string, m config.SASLMechanism) (jaas.Module, error) {
+	var modules []jaas.Module
+	var err error
+	source := m.JAASKey
+	if m.JAAS != "" {
+		modules, err = jaas.Parse(m.JAAS)
+	} else if file != "" {
+		source = file
+		modules, err = serverSection(file, listener)
+	}
+	if err != nil {
+		return jaas.Module{}, fmt.Errorf("%s: %w", source, err)
+	}
+	found := jaas.Module{Class: moduleOf[name], Options: map[string]string{}}
+	for _, each := range slices.Backward(modules) { // the first value of an option wins
+		switch {
+		case each.Class == found.Class || m.JAAS != "" && isStock(each.Class):
+			maps.Copy(found.Options, each.Options)
+		case !isStock(each.Class):
+			return jaas.Module{}, fmt.Errorf("%s: the login module %s cannot run here, and Kerberos is not supported: use %s", source, each.Class, found.Class)
+		}
+	}
+	return found, nil
+}
+
+func isStock(class string) bool {
+	return class == plainModule || class == scramModule || class == oauthModule
+}
+
+func serverSection(file, listener string) ([]jaas.Module, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	sections, err := jaas.ParseFile(string(text))
+	if own, ok := sections[strings.ToLower(listener)+".KafkaServer"]; ok {
+		return own, nil
+	}
+	return sections["KafkaServer"], err
+}

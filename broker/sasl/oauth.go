@@ -1,0 +1,90 @@
+package sasl
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/lestrrat-go/jwx/v3/jws"
+	"github.com/lestrrat-go/jwx/v3/jwt"
+
+	"strandline/metadata/config"
+)
+
+// bearerMessage is the client's message of RFC 7628. Extensions are allowed and ignored.
+var bearerMessage = regexp.MustCompile(`^[ny],(?:a=(` + saslName + `))?,\x01(?:[A-Za-z]+=[^\x01]*\x01)*?` +
+	`auth=(?i:bearer) +(([\w-]+)\.[\w-]+\.([\w-]*))\x01(?:[A-Za-z]+=[^\x01]*\x01)*\x01$`)
+
+func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) step, error) {
+	client, err := providerClient(m.module, m.OAuth.KeysURL)
+	if err != nil {
+		return nil, err
+	}
+	keys := newKeySet(m.OAuth, client)
+	s.wg.Go(func() {
+		keys.follow(ctx, func(err error) {
+			s.keyReads.WithLabelValues(resultOf(err)).Inc()
+			if err != nil {
+				s.cfg.Logger.Warn("cannot read the signing keys at sasl.oauthbearer.jwks.endpoint.url; the keys read before stay in use", "error", err)
+			}
+		})
+	})
+	check := func(ctx context.Context, message []byte) ([]byte, identity, error) {
+		id, err := checkBearer(ctx, m.OAuth, keys, message)
+		return nil, id, err
+	}
+	return func(bool) step { return check }, nil
+}
+
+func checkBearer(ctx context.Context, cfg config.OAuth, keys *keySet, message []byte) (identity, error) {
+	m := bearerMessage.FindSubmatch(message)
+	if m == nil {
+		return identity{}, openError("the message holds no JWT")
+	}
+	actsAs, compact, signature := unescape(string(m[1])), m[2], m[4]
+	var header struct {
+		KeyID string `json:"kid"`
+	}
+	text, err := base64.RawURLEncoding.DecodeString(string(m[3]))
+	if err != nil || json.Unmarshal(text, &header) != nil || len(signature) == 0 {
+		return identity{}, openError("the token is not a signed JWT")
+	}
+	set := keys.with(ctx, header.KeyID)
+	if set.Len() == 0 {
+		return identity{}, openError("the broker has no signing key of the provider")
+	}
+	token, err := jwt.Parse(compact, jwt.WithValidate(false),
+		jwt.WithKeySet(set, jws.WithInferAlgorithmFromKey(true), jws.WithRequireKid(header.KeyID != ""), jws.WithMultipleKeysPerKeyID(true)))
+	if err != nil { // its text may quote the token
+		return identity{}, openError("the token is not signed by a key of the provider")
+	}
+	id, err := checkClaims(cfg, token, time.Now())
+	if err == nil && actsAs != "" && actsAs != id.user {
+		err = errActsAs
+	}
+	id.proven = err == nil
+	return id, err
+}
+
+func checkClaims(cfg config.OAuth, token jwt.Token, now time.Time) (id identity, err error) {
+	id.expires, _ = token.Expiration()
+	notBefore, _ := token.NotBefore()
+	issuer, _ := token.Issuer()
+	audiences, _ := token.Audience()
+	switch {
+	case token.Get(cfg.SubjectClaim, &id.user) != nil || id.user == "":
+		err = openError("the token lacks the claim " + cfg.SubjectClaim)
+	case !now.Before(id.expires): // no skew applies: the session would be over at once
+		err = openError("the token has expired, or has no expiry")
+	case now.Add(cfg.Skew).Before(notBefore):
+		err = openError("the token is not valid yet")
+	case issuer != cfg.Issuer:
+		err = openError("the token's issuer is not sasl.oauthbearer.expected.issuer")
+	case !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(cfg.Audiences, a) }):
+		err = openError("the token's audience is not in sasl.oauthbearer.expected.audience")
+	}
+	return id, err
+}

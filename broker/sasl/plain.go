@@ -1,0 +1,41 @@
+package sasl
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"strings"
+)
+
+// plainServer checks RFC 4616 logins against the JAAS options user_NAME.
+func plainServer(m *mechanism) (func(bool) step, error) {
+	digests := map[string][sha256.Size]byte{} // of equal length, unlike passwords
+	for option, password := range m.module.Options {
+		if user, ok := strings.CutPrefix(option, "user_"); ok {
+			digests[user] = sha256.Sum256([]byte(password))
+		}
+	}
+	if len(digests) == 0 {
+		return nil, fmt.Errorf(`there is no user: set %s=%s required user_NAME="PASSWORD";`, m.JAASKey, plainModule)
+	}
+	check := func(_ context.Context, token []byte) ([]byte, identity, error) {
+		fields := strings.SplitN(string(token), "\x00", 4)
+		if len(fields) != 3 || fields[1] == "" || fields[2] == "" {
+			return nil, identity{}, errMalformed
+		}
+		actsAs, user, got := fields[0], fields[1], sha256.Sum256([]byte(fields[2]))
+		want, known := digests[user]
+		same := subtle.ConstantTimeCompare(got[:], want[:]) == 1
+		switch {
+		case !known:
+			return nil, identity{}, errUnknown
+		case !same:
+			return nil, identity{user: user}, errPassword
+		case actsAs != "" && actsAs != user:
+			return nil, identity{user: user}, errActsAs
+		}
+		return nil, identity{user: user, proven: true}, nil
+	}
+	return func(bool) step { return check }, nil
+}

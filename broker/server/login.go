@@ -1,0 +1,195 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/api"
+	"strandline/broker/sasl"
+	"strandline/broker/wire"
+)
+
+// Reasons for which a connection of a SASL listener ends.
+const (
+	reasonLoginFailed  = "login_failed"
+	reasonLoginTimeout = "login_timeout"
+	reasonLoginCrowded = "login_crowded"
+	reasonExpired      = "session_expired"
+	reasonUserDeleted  = "user_deleted"
+)
+
+// earlyRequestsMax bounds the requests before a login. A client needs five at most.
+const earlyRequestsMax = 16
+
+var errNoLogin = errors.New("the client sent a request before its login: this listener needs SASL, so check the client's security.protocol")
+
+// login is the SASL state of a connection. The reading goroutine owns it.
+type login struct {
+	*sasl.Session
+	bare  bool // after SaslHandshake v0, tokens are frames without a header
+	large bool // holds one of lobby.large
+	early int  // requests before the login
+}
+
+// logIn serves a connection until its first login has succeeded. Only ApiVersions
+// reaches the handler before that.
+func (c *conn) logIn() error {
+	l := c.login
+	defer c.releaseLarge()
+	for l.Principal() == "" {
+		if l.early++; l.early > earlyRequestsMax {
+			return c.refuse(l.Fail(c.ctx, sasl.ErrOutOfTurn))
+		}
+		frame, err := c.earlyFrame()
+		if err != nil {
+			return err
+		}
+		c.server.cfg.Metrics.received.Add(float64(len(frame)))
+		if l.bare {
+			err = c.bareToken(frame)
+		} else {
+			err = c.handle(frame)
+		}
+		if err = errors.Join(err, c.flush()); err != nil {
+			return err
+		}
+	}
+	c.info.Principal = l.Principal()
+	c.reader.SetBounds(wire.RequestBytesMin, c.server.cfg.MaxRequestBytes)
+	c.server.admitted(c)
+	return nil
+}
+
+// earlyFrame reads a frame within the memory that connections share before a login.
+func (c *conn) earlyFrame() ([]byte, error) {
+	c.reader.SetBounds(0, min(c.login.Settings().ReceiveBytes, c.server.cfg.MaxRequestBytes))
+	size, err := c.reader.NextSize()
+	if err != nil {
+		return nil, err
+	}
+	if size > smallFrameBytes && !c.login.large {
+		select {
+		case c.server.lobby.large <- struct{}{}:
+			c.login.large = true
+		case <-c.ctx.Done():
+			return nil, c.ctx.Err()
+		}
+	}
+	return c.reader.Next()
+}
+
+func (c *conn) releaseLarge() {
+	if c.login.large {
+		<-c.server.lobby.large
+	}
+}
+
+func (c *conn) bareToken(token []byte) error {
+	reply, _, err := c.login.Token(c.ctx, token)
+	if err != nil {
+		return c.refuse(err)
+	}
+	c.out.Bare(reply)
+	return nil
+}
+
+// guard answers the requests of a login, and fails for a request that the state of
+// the login forbids. It returns false for a request that the handler should serve.
+func (c *conn) guard(q *wire.Request, now time.Time) (taken bool, err error) {
+	l := c.login
+	state := l.State(now)
+	switch {
+	case c.ctx.Err() != nil: // requests of a deleted user may still be buffered
+		return true, c.ctx.Err()
+	case q.Key == kmsg.SASLHandshake.Int16() && (state != sasl.LoggedIn || l.Expires()):
+		return true, c.saslHandshake(q)
+	case state == sasl.LoggedIn, state == sasl.AwaitsHandshake && q.Key == wire.KeyAPIVersions:
+		return false, nil
+	case state == sasl.Expired:
+		_ = c.flush() // the answers to earlier requests
+		c.close(reasonExpired)
+		return true, c.ctx.Err()
+	case q.Key == kmsg.SASLAuthenticate.Int16():
+		return true, c.saslAuthenticate(q)
+	}
+	return true, c.refuse(l.Fail(c.ctx, errNoLogin))
+}
+
+func (c *conn) saslHandshake(q *wire.Request) error {
+	req, resp := kmsg.NewPtrSASLHandshakeRequest(), kmsg.NewPtrSASLHandshakeResponse()
+	if err := c.decodeInTurn(q, req); err != nil {
+		return err
+	}
+	var err error
+	if c.login.bare = q.Version == 0; c.login.bare && c.login.Principal() != "" {
+		err = c.login.Fail(c.ctx, sasl.ErrOutOfTurn) // KIP-368 needs version 1
+	} else {
+		err = c.login.Handshake(c.ctx, req.Mechanism)
+	}
+	resp.ErrorCode, resp.SupportedMechanisms = loginCode(err), c.login.Settings().Enabled
+	return c.answerLogin(q, resp, err)
+}
+
+func (c *conn) saslAuthenticate(q *wire.Request) error {
+	req, resp := kmsg.NewPtrSASLAuthenticateRequest(), kmsg.NewPtrSASLAuthenticateResponse()
+	if err := c.decodeInTurn(q, req); err != nil {
+		return err
+	}
+	reply, lifetime, err := c.login.Token(c.ctx, req.SASLAuthBytes)
+	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = loginCode(err), reply, lifetime.Milliseconds()
+	if err != nil {
+		resp.ErrorMessage = new(err.Error())
+	}
+	return c.answerLogin(q, resp, err)
+}
+
+// decodeInTurn waits for the answers to earlier requests, and decodes the body.
+func (c *conn) decodeInTurn(q *wire.Request, req kmsg.Request) error {
+	if err := c.admit(q); err != nil {
+		return err
+	}
+	served, _ := api.Lookup(q.Key)
+	if err := served.CheckShape(q); err != nil {
+		return err
+	}
+	req.SetVersion(q.Version)
+	if err := req.ReadFrom(q.Body); err != nil {
+		return fmt.Errorf("%w: key %d: %w", wire.ErrMalformed, q.Key, err)
+	}
+	return nil
+}
+
+func (c *conn) answerLogin(q *wire.Request, resp kmsg.Response, failure error) error {
+	resp.SetVersion(q.Version)
+	c.out.Begin(q.CorrelationID, resp.IsFlexible())
+	c.out.Buf = resp.AppendTo(c.out.Buf)
+	c.out.End()
+	c.server.cfg.Metrics.observe(q.Key, time.Since(time.Unix(0, c.lastUsed.Load())))
+	if failure != nil {
+		return c.refuse(failure)
+	}
+	return nil
+}
+
+// refuse sends what was answered and ends the connection. The audit log has the cause.
+func (c *conn) refuse(cause error) error {
+	_ = c.flush()
+	c.close(reasonLoginFailed)
+	return cause
+}
+
+func loginCode(err error) int16 {
+	switch {
+	case err == nil:
+		return 0
+	case errors.Is(err, sasl.ErrMechanism):
+		return kerr.UnsupportedSaslMechanism.Code
+	case errors.Is(err, sasl.ErrOutOfTurn):
+		return kerr.IllegalSaslState.Code
+	}
+	return kerr.SaslAuthenticationFailed.Code
+}

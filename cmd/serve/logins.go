@@ -1,0 +1,37 @@
+package serve
+
+import (
+	"context"
+
+	"strandline/broker/sasl"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+// openLogins reads the SASL settings. It precedes the mesh, because nodes log in too.
+func (n *Node) openLogins(context.Context) (err error) {
+	n.sasl, err = sasl.New(sasl.Config{Broker: n.cfg.Broker, Logger: n.cfg.Logger, Registry: n.registry, Audit: n.audit})
+	if err != nil {
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
+	n.onClose("logins", func(context.Context) error {
+		n.sasl.Close()
+		return nil
+	})
+	return nil
+}
+
+// followUsers lets the SCRAM users of the metadata log in, for as long as they exist.
+func (n *Node) followUsers(context.Context) error {
+	n.sasl.SetUsers(func() access.Tables { return n.meta.Image().Access() })
+	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
+		if len(d.Access) > 0 {
+			n.sasl.UsersChanged()
+		}
+	})
+	n.onClose("users", func(context.Context) error {
+		unsubscribe()
+		return nil
+	})
+	return nil
+}
