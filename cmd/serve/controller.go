@@ -18,6 +18,7 @@ func (n *Node) startController(ctx context.Context, began time.Time) error {
 	if err := n.meta.Assemble(ctx); err != nil {
 		return err
 	}
+	n.seedUsersLater()
 	own := n.cfg.Broker.ControllerEndpoint()
 	n.line.Listeners = []string{own.Name + "://" + own.Address()}
 	n.line.Data, n.line.Tier, n.line.StartMS = n.cfg.Broker.MetadataLogDir, ready.TierOff, time.Since(began).Milliseconds()

@@ -193,6 +193,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.followLogs,
 		n.serve,
 		n.register,
+		n.seedUsers,
 		n.startArchive,
 		n.startCompactor,
 		n.reportBroker,

@@ -31,6 +31,7 @@ var usedWhileParsing = map[string]string{
 	"security.inter.broker.protocol":            "it only matters with several listeners",
 	"admin.principals":                          "it needs an https admin listener",
 	"config.providers":                          "cmd/configfile reads it before the other keys",
+	"sasl.scram.initial.users.file":             "config.Broker.InitialUsersFile reads it",
 	"remote.store.driver":                       "only one is built in",
 	"remote.log.delete.on.disable":              "whether remote.storage.enable may be turned off",
 	"group.consumer.session.timeout.ms":         "config.EffectiveGroup gives it to groups without a value of their own",

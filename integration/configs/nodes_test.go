@@ -27,6 +27,12 @@ import (
 // nodeRows show the effect of every broker key that gives no topic key its
 // default while the broker runs; those are in TestTopicKeys.
 var nodeRows = map[string]func(t *testing.T){
+	"sasl.scram.initial.users.file": func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "users")
+		require.NoError(t, os.WriteFile(file, []byte("admin=secret"), 0o600))
+		n := start(t, map[string]string{"sasl.scram.initial.users.file": file})
+		require.Len(t, ask[*kmsg.DescribeUserSCRAMCredentialsResponse](n, new(kmsg.DescribeUserSCRAMCredentialsRequest)).Results, 1)
+	},
 	"admin.listeners": func(t *testing.T) {
 		n := kit.New(t, t.TempDir(), map[string]string{"admin.listeners": ""})
 		n.MustStart()

@@ -2,7 +2,6 @@ package access
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 
@@ -145,17 +144,6 @@ func readACL(key, _ *varint.Reader) ACL {
 	return ACL{
 		Resource: ResourceType(key.Byte()), Pattern: PatternType(key.Byte()), Name: key.String(), Principal: key.String(),
 		Host: key.String(), Operation: Operation(key.Byte()), Permission: Permission(key.Byte()),
-	}
-}
-
-// ACLsOn yields every literal, wildcard and prefixed ACL that applies to a resource.
-func (t Tables) ACLsOn(resource ResourceType, name string) iter.Seq[ACL] {
-	return func(yield func(ACL) bool) {
-		more := t.ACLs.walk(patternKey(resource, Literal, Wildcard), yield)
-		more = more && (name == Wildcard || t.ACLs.walk(patternKey(resource, Literal, name), yield))
-		for n := 1; more && n <= len(name); n++ {
-			more = t.ACLs.walk(patternKey(resource, Prefixed, name[:n]), yield)
-		}
 	}
 }
 

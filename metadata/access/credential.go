@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
+	"errors"
 	"hash"
 	"slices"
 
@@ -106,4 +107,26 @@ func readCredential(key, value *varint.Reader) Credential {
 // Credential finds a user's credential. Its slices are read only.
 func (t Tables) Credential(user string, m Mechanism) (Credential, bool) {
 	return t.Credentials.get(credentialKey(user, m))
+}
+
+// PasswordRows returns each user's credentials for all mechanisms, with new salts. An
+// error names no user, because a line with only a password looks like a name.
+func PasswordRows(passwords map[string]string) (rows []Row, _ error) {
+	if len(passwords) == 0 {
+		return nil, errors.New("there is no name=password line")
+	}
+	for user, password := range passwords {
+		if user == "" || password == "" {
+			return nil, errors.New("a line lacks the name or the password")
+		}
+		for _, m := range Mechanisms() {
+			salt := NewSalt()
+			salted, err := m.SaltedPassword(password, salt, MinIterations)
+			if err != nil {
+				return nil, err
+			}
+			rows = append(rows, NewCredential(user, m, MinIterations, salt, salted).Row())
+		}
+	}
+	return rows, nil
 }

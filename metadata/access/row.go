@@ -95,5 +95,5 @@ func Import(b []byte) ([]Row, error) {
 }
 
 // RestoreWarning is for the operator after any return to an earlier state of the tables.
-const RestoreWarning = "users, ACLs and quotas were restored from an earlier state: passwords and rights " +
+const RestoreWarning = "users, ACLs and quotas may be those of an earlier state: passwords and rights " +
 	"that were revoked since then are valid again; check `strandline user list` and `strandline acl list`"

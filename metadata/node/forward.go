@@ -96,7 +96,9 @@ func (n *Node) Controller() (cluster.BrokerID, <-chan struct{}) {
 
 // repeatable reports whether carrying req out twice is as good as once.
 func repeatable(req request.Request) bool {
-	switch req.(type) {
+	switch req := req.(type) {
+	case request.ChangeAccess:
+		return req.Seed
 	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs, request.AdvanceLogStart:
 		return true
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"strandline/broker/logdir"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
@@ -135,6 +136,9 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	}
 	r.cfg.Logger.Warn("metadata.log.dir may be older than the logs or the object store; comparing it with both",
 		"dir", r.cfg.Broker.MetadataLogDir, "index", r.cfg.FoundIndex)
+	if r.cfg.Broker.Authorizer || r.cfg.Metadata.Image().Access() != (access.Tables{}) {
+		r.cfg.Logger.Warn(access.RestoreWarning)
+	}
 	r.rescan = o.Rescan
 	p := r.planTopics()
 	storeErr := r.planTier(ctx, store, p)

@@ -1,0 +1,64 @@
+package controller
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/access"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+func readACL(topic string, p access.Permission) access.ACL {
+	return access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: topic, Principal: "User:a", Host: "*", Operation: access.Read, Permission: p}
+}
+
+func TestTheFirstEntryRaisesTheLevel(t *testing.T) {
+	f := newFleet(t, 2)
+	row := readACL("t", access.Allow).Row()
+	f.must(request.ChangeAccess{Rows: []access.Row{row.Deletion()}})
+	require.ErrorIs(t, f.ask(request.ChangeAccess{Rows: []access.Row{row, {Key: "Z", Value: "z"}}}), request.ErrInvalidRequest)
+	require.ErrorIs(t, f.ask(request.ChangeAccess{Rows: []access.Row{readACL(strings.Repeat("t", command.MaxBytes), access.Allow).Row()}}), request.ErrInvalidRequest)
+	f.must(request.RegisterNode{Node: request.Node{ID: 7, Version: "0.3", MaxLevel: image.TransactionsLevel}})
+	require.ErrorContains(t, f.ask(request.ChangeAccess{Rows: []access.Row{row}}), "upgrade node 7 (version 0.3)")
+	require.Less(t, f.img.Level(), image.AccessLevel)
+	f.must(request.UnregisterBroker{Broker: 7})
+	f.must(request.ChangeAccess{Rows: []access.Row{row}})
+	require.Equal(t, image.AccessLevel, f.img.Level())
+	require.Equal(t, 1, f.img.Access().ACLs.Len())
+}
+
+func TestALargeChangeTakesRightsAwayFirst(t *testing.T) {
+	f := newFleet(t, 1)
+	var rows []access.Row
+	for n := range 2000 {
+		rows = append(rows, readACL(fmt.Sprintf("%0200d", n), access.Allow).Row())
+	}
+	deny := readACL("secret", access.Deny).Row()
+	out := f.c.Handle(request.ChangeAccess{Rows: append(rows, deny)}, f.now)
+	require.Len(t, out.Commands, 3, "the level, and two of rows")
+	require.Equal(t, deny, out.Commands[1].Records[0].(command.AccessChanged).Rows[0])
+	f.play(out)
+	require.Equal(t, 2001, f.img.Access().ACLs.Len())
+	f.must(request.ChangeAccess{DeleteACLs: []access.Filter{{ACL: readACL("", access.Allow), AnyName: true}}})
+	require.Equal(t, 1, f.img.Access().ACLs.Len())
+}
+
+func TestInitialUsersAreTakenOnce(t *testing.T) {
+	user := func(name string) []access.Row {
+		return []access.Row{access.Credential{User: name, Mechanism: access.SCRAMSHA256}.Row()}
+	}
+	for _, seeded := range []bool{true, false} {
+		f := newFleet(t, 1)
+		f.must(request.ChangeAccess{Rows: user("first"), Seed: seeded})
+		f.must(request.ChangeAccess{Rows: user("second"), Seed: true})
+		require.Equal(t, 1, f.img.Access().Credentials.Len())
+		f.must(request.ChangeAccess{Rows: []access.Row{user("first")[0].Deletion()}})
+		f.must(request.ChangeAccess{Rows: user("first"), Seed: true})
+		require.Zero(t, f.img.Access().Credentials.Len())
+	}
+}

@@ -1,0 +1,40 @@
+package image
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/access"
+	"strandline/metadata/command"
+)
+
+func TestAccessEntries(t *testing.T) {
+	l := newLog(t)
+	acl := access.ACL{Resource: access.Topic, Pattern: access.Literal, Name: "t", Principal: "User:a", Host: "*", Operation: access.Read, Permission: access.Allow}.Row()
+	user := access.Credential{User: "a", Mechanism: access.SCRAMSHA256, Iterations: 4096, Salt: []byte{1}}.Row()
+	quota := access.Quota{Entity: access.Entity{IP: access.DefaultName}, Key: access.ConnectionCreationRate, Value: 2}.Row()
+	all := command.AccessChanged{Rows: []access.Row{acl, user, quota, access.SeededRow()}}
+	l.refused("needs level 4", all)
+	l.do(RaiseLevel(AccessLevel, 2)...)
+	before := l.img
+	require.False(t, l.do(all).Empty())
+	require.Equal(t, all.Rows, Diff(before, l.img).Access)
+	golden(t, l.img, "testdata/level4_access.hex")
+	l.refused("cannot be read", command.AccessChanged{Rows: []access.Row{acl.Deletion(), {Key: "Z", Value: "z"}}})
+
+	put, del := l.do(command.AccessChanged{Rows: []access.Row{acl.Deletion(), acl, user, user.Deletion()}}).Entries()
+	require.Contains(t, put, accessEntry(acl))
+	require.NotContains(t, put, accessEntry(user))
+	require.NotContains(t, del, accessEntry(acl).Key)
+	require.Contains(t, del, accessEntry(user).Key)
+	loaded, err := Load(func(yield func(Entry, error) bool) {
+		for e := range l.img.Entries() {
+			if !yield(e, nil) {
+				return
+			}
+		}
+	})
+	require.NoError(t, err)
+	require.Empty(t, access.Diff(l.img.Access(), loaded.Access()))
+}
