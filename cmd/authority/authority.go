@@ -94,3 +94,19 @@ func sign(c, parent *x509.Certificate, parentKey any) (Pair, error) {
 
 // KeyStore returns the key followed by the certificate: Kafka's key store of type PEM.
 func (p Pair) KeyStore() []byte { return append(append([]byte{}, p.Key...), p.Certificate...) }
+
+// ParseKeyStore is the inverse of KeyStore.
+func ParseKeyStore(store []byte) (Pair, error) {
+	if _, err := tls.X509KeyPair(store, store); err != nil {
+		return Pair{}, err
+	}
+	var p Pair
+	for block, rest := pem.Decode(store); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			p.Certificate = append(p.Certificate, pem.EncodeToMemory(block)...)
+		} else {
+			p.Key = append(p.Key, pem.EncodeToMemory(block)...)
+		}
+	}
+	return p, nil
+}

@@ -1,0 +1,168 @@
+package security
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+const initHelp = `Write a certificate authority, and the files of each node, of the administrator and of
+clients, to DIR (default: security). No file is ever overwritten. Run it again to add a
+node or a client, or to replace a certificate whose file you have removed.
+
+  ca/        the authority's key and the administrator's password; keep it off the nodes
+  node-ID/   server.properties and certificates; copy it to that node
+  admin/     client.properties of the super user, for --command-config and Kafka's tools
+  NAME/      the same for --client NAME, which is User:CN=NAME and has no rights yet
+
+A node listens on three ports, from 9092 on: for logins with a password, for the
+controller, and for nodes and clients with a certificate. The first three nodes of the
+first run are the voters. Without --node, that run sets up one node on localhost.`
+
+const initExample = `  strandline security init --node 1=kafka1.example.com --node 2=kafka2.example.com --node 3=kafka3.example.com,10.0.0.3
+  strandline security init --client billing`
+
+func Command() *cobra.Command {
+	cmd := usage.ParentOf(&cobra.Command{Use: "security", Short: "Write the certificates and settings of a secure cluster"})
+	cmd.AddCommand(newInit())
+	return cmd
+}
+
+func newInit() *cobra.Command {
+	var o options
+	var nodes []string
+	cmd := &cobra.Command{
+		Use: "init [DIR]", Short: "Write a CA, certificates, node files and client files", Long: initHelp, Example: initExample,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.complete(args, nodes); err != nil {
+				return err
+			}
+			files, err := plan(o, time.Now())
+			if err != nil {
+				return err
+			}
+			written, err := create(o.dir, files)
+			for _, name := range written {
+				fmt.Fprintln(cmd.OutOrStdout(), "wrote", name)
+			}
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprint(cmd.OutOrStdout(), o.nextSteps(len(written)))
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&nodes, "node", nil, "`ID=HOST[:PORT][,NAME...]`: a node, the host that it advertises, its first port, and further names or addresses for its certificate; repeatable")
+	f.StringArrayVar(&o.clients, "client", nil, "`NAME` of a client that logs in with a certificate; repeatable")
+	f.StringVar(&o.nodeDir, "node-dir", "", "the `PATH` that each node's folder will have on its machine (default: where it is written)")
+	f.IntVar(&o.days, "days", 730, "how long the certificates of nodes and clients last")
+	return cmd
+}
+
+// options are the checked arguments of a run.
+type options struct {
+	dir, nodeDir string // absolute
+	nodes        []node
+	clients      []string
+	days         int
+}
+
+// node is one --node flag.
+type node struct {
+	id    int
+	hosts []string // the first is advertised
+	port  int
+}
+
+// The listeners of a node, by their distance from its first port.
+const (
+	loginPort = iota
+	controllerPort
+	certificatePort
+)
+
+const defaultPort, defaultAdminPort = 9092, 9644
+
+func (n node) address(listener int) string {
+	return net.JoinHostPort(n.hosts[0], strconv.Itoa(n.port+listener))
+}
+
+func (n node) folder() string { return "node-" + strconv.Itoa(n.id) }
+
+var (
+	hostName   = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
+	clientName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
+	// takenName ignores case, as some file systems do.
+	takenName = regexp.MustCompile(`(?i)^(ca|node-\d+|` + adminName + `|` + nodeName + `)$`)
+)
+
+func (o *options) complete(args, nodes []string) (err error) {
+	if len(args) > 1 || slices.Contains(args, "") {
+		return usage.Errorf("want at most one folder; give each node with --node ID=HOST")
+	}
+	if o.dir, err = filepath.Abs(append(args, "security")[0]); err != nil {
+		return err
+	}
+	if o.nodeDir != "" && !filepath.IsAbs(o.nodeDir) {
+		return usage.Errorf("--node-dir %s: want an absolute path", output.ShellWord(o.nodeDir))
+	}
+	if o.days < 1 || o.days > authorityDays {
+		return usage.Errorf("--days %d: want 1 to %d", o.days, authorityDays)
+	}
+	for _, name := range o.clients {
+		if !clientName.MatchString(name) || takenName.MatchString(name) {
+			return usage.Errorf("--client %s: want up to 64 letters, digits and . _ @ -, other than ca, %s, %s and node-ID", output.ShellWord(name), adminName, nodeName)
+		}
+	}
+	for _, text := range nodes {
+		n, ok := parseNode(text)
+		if !ok {
+			return usage.Errorf("--node %s: want ID=HOST[:PORT][,NAME...], as in 1=kafka1.example.com,10.0.0.1", output.ShellWord(text))
+		}
+		for _, other := range o.nodes {
+			if other.id == n.id || other.hosts[0] == n.hosts[0] && max(other.port-n.port, n.port-other.port) <= certificatePort {
+				return usage.Errorf("--node %s: node %d has the same id or ports; each node needs three ports, as in 1=localhost:9092 and 2=localhost:9095", text, other.id)
+			}
+		}
+		o.nodes = append(o.nodes, n)
+	}
+	return nil
+}
+
+func parseNode(text string) (node, bool) {
+	number, hosts, _ := strings.Cut(text, "=")
+	id, err := strconv.ParseUint(number, 10, 31)
+	n := node{id: int(id), hosts: strings.Split(hosts, ","), port: defaultPort}
+	if host, port, err := net.SplitHostPort(n.hosts[0]); err == nil {
+		n.hosts[0] = host
+		n.port, _ = strconv.Atoi(port) // no number gives 0, which is refused
+	}
+	invalid := func(host string) bool {
+		ip := net.ParseIP(host)
+		return ip.IsUnspecified() || ip == nil && !hostName.MatchString(host)
+	}
+	return n, err == nil && n.port > 0 && n.port+defaultAdminPort-defaultPort <= 65535 && !slices.ContainsFunc(n.hosts, invalid) && n.hosts[0][0] != '*'
+}
+
+func (o options) nextSteps(written int) string {
+	if written == 0 {
+		return "every file exists already; nothing was changed\n"
+	}
+	server := filepath.Join(o.dir, "node-ID")
+	if o.nodeDir != "" {
+		server = o.nodeDir
+	}
+	return fmt.Sprintf("\nPut each node's folder at %s on its machine, and start it there:\n  strandline server --config %s\nThen, as the administrator:\n  strandline cluster status --command-config %s\n",
+		server, output.ShellWord(filepath.Join(server, serverFile)), output.ShellWord(filepath.Join(o.dir, adminName, clientFile)))
+}

@@ -1,0 +1,7 @@
+// Package security is `strandline security`. Its init command fills a folder with what a
+// secure cluster needs: an authority, and a folder for each node and each client.
+//
+// A run first plans every file in memory, so a refusal writes nothing. It creates only the
+// files that are missing. That one rule adds a node, renews a certificate whose file was
+// removed, and finishes a run that was interrupted.
+package security

@@ -1,0 +1,177 @@
+package security
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"strandline/cmd/authority"
+	"strandline/cmd/configfile"
+)
+
+const (
+	adminName = "admin"
+	// nodeName is the subject of every node, so a new node needs no change on the others.
+	nodeName = "strandline-node"
+
+	authorityDays = 3650
+	maxVoters     = 3
+
+	authorityFile = "ca/authority.pem" // key and certificate
+	clusterFile   = "ca/cluster.properties"
+	trustFile     = "ca.pem"
+	nodeKeyFile   = "node.pem"
+	clientKeyFile = "client.pem"
+	usersFile     = "users.properties"
+	serverFile    = "server.properties"
+	clientFile    = "client.properties"
+)
+
+// file is a file that the folder should have. Its name is relative to the folder.
+type file struct {
+	name    string
+	content []byte
+}
+
+// site is what the first run decides and later runs read back.
+type site struct {
+	options
+	now      time.Time
+	ca       authority.Pair
+	voters   []node
+	password string // the administrator's
+}
+
+// plan returns every file for the options, in the order in which to write them.
+func plan(o options, now time.Time) ([]file, error) {
+	s := &site{options: o, now: now}
+	if err := s.loadAuthority(); err != nil {
+		return nil, err
+	}
+	if err := s.loadCluster(); err != nil {
+		return nil, err
+	}
+	files := []file{{authorityFile, s.ca.KeyStore()}, {clusterFile, s.clusterProperties()}, {"ca/" + trustFile, s.ca.Certificate}}
+	for _, n := range s.nodes {
+		more, err := s.nodeFiles(n)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, more...)
+	}
+	for _, name := range append([]string{adminName}, s.clients...) {
+		more, err := s.identity(name, clientKeyFile, name, nil)
+		if err != nil {
+			return nil, err
+		}
+		files = append(append(files, more...), file{name + "/" + clientFile, s.javaProperties(name)}, file{name + "/librdkafka.properties", s.librdkafkaProperties(name)})
+	}
+	return files, nil
+}
+
+// loadAuthority reads the authority. It makes one only for a folder without certificates,
+// which the new authority would not match.
+func (s *site) loadAuthority() (err error) {
+	name := filepath.Join(s.dir, authorityFile)
+	store, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		if others, _ := fs.Glob(os.DirFS(s.dir), "*/"+trustFile); len(others) > 0 {
+			return fmt.Errorf("%s is missing, but %s exists; put the authority back, or name a new folder", name, others[0])
+		}
+		s.ca, err = authority.New(authority.Request{Name: "Strandline CA " + rand.Text()[:8], Now: s.now, Lifetime: authorityDays * 24 * time.Hour})
+		return err
+	}
+	if err == nil {
+		if s.ca, err = authority.ParseKeyStore(store); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return err
+}
+
+func (s *site) loadCluster() error {
+	name := filepath.Join(s.dir, clusterFile)
+	values, _, err := configfile.ReadClient(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(s.dir, adminName)); err == nil {
+			return fmt.Errorf("%s is missing; put it back, or name a new folder", name)
+		}
+		if len(s.nodes) == 0 {
+			s.nodes = []node{{id: 1, hosts: []string{"localhost"}, port: defaultPort}}
+		}
+		s.voters, s.password = s.nodes[:min(len(s.nodes), maxVoters)], rand.Text()
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	s.password = values["admin.password"]
+	for text := range strings.SplitSeq(values["voters"], ",") {
+		n, ok := parseNode(text)
+		if !ok || s.password == "" {
+			return fmt.Errorf("%s: want the lines voters=ID=HOST:PORT,... and admin.password=PASSWORD", name)
+		}
+		s.voters = append(s.voters, n)
+	}
+	return nil
+}
+
+func (s *site) nodeFiles(n node) ([]file, error) {
+	voter := slices.IndexFunc(s.voters, func(v node) bool { return v.id == n.id })
+	if voter >= 0 && s.voters[voter].address(loginPort) != n.address(loginPort) {
+		return nil, fmt.Errorf("%s has node %d at %s, not at %s; give that address, or name a new folder",
+			filepath.Join(s.dir, clusterFile), n.id, s.voters[voter].address(loginPort), n.address(loginPort))
+	}
+	// The admin listener is on loopback.
+	hosts := slices.Compact(slices.Sorted(slices.Values(slices.Concat(n.hosts, []string{"localhost", "127.0.0.1"}))))
+	files, err := s.identity(n.folder(), nodeKeyFile, nodeName, hosts)
+	return append(files,
+		file{n.folder() + "/" + usersFile, []byte(adminName + "=" + s.password + "\n")},
+		file{n.folder() + "/" + serverFile, s.serverProperties(n, voter >= 0, cmp.Or(s.nodeDir, filepath.Join(s.dir, n.folder())))},
+	), err
+}
+
+// identity returns a folder's trust store and key store. It refuses to keep a key store
+// that does not fit.
+func (s *site) identity(folder, keyFile, name string, hosts []string) ([]file, error) {
+	path := filepath.Join(s.dir, folder, keyFile)
+	if store, err := os.ReadFile(path); err == nil {
+		kept, err := tls.X509KeyPair(store, store)
+		if err == nil && s.now.After(kept.Leaf.NotAfter) {
+			err = errors.New("the certificate has expired")
+		}
+		for _, host := range hosts {
+			if err == nil && !slices.Contains(kept.Leaf.DNSNames, host) && kept.Leaf.VerifyHostname(host) != nil {
+				err = errors.New("the certificate lacks the name " + host)
+			}
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w; remove the file to get a new one", path, err)
+		}
+	}
+	pair, err := s.ca.Issue(authority.Request{Name: name, Hosts: hosts, Now: s.now, Lifetime: time.Duration(s.days) * 24 * time.Hour})
+	return []file{{folder + "/" + trustFile, s.ca.Certificate}, {folder + "/" + keyFile, pair.KeyStore()}}, err
+}
+
+// voterList lists the addresses of one listener of the voters. With a sign, each follows
+// its node's id and that sign.
+func (s *site) voterList(listener int, sign string) string {
+	var list []string
+	for _, n := range s.voters {
+		address := n.address(listener)
+		if sign != "" {
+			address = strconv.Itoa(n.id) + sign + address
+		}
+		list = append(list, address)
+	}
+	return strings.Join(list, ",")
+}

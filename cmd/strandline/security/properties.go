@@ -1,0 +1,103 @@
+package security
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+)
+
+func (s *site) clusterProperties() []byte {
+	return fmt.Appendf(nil, "# Later runs of `strandline security init` read this file.\nvoters=%s\nadmin.password=%s\n", s.voterList(loginPort, "="), s.password)
+}
+
+const serverTemplate = `# Put your own settings, such as log.dirs, here or in a second --config file.
+node.id=%[1]d
+process.roles=%[2]s
+controller.quorum.voters=%[3]s
+
+# CLIENT takes passwords. INTERNAL takes certificates, of nodes and of clients.
+listeners=%[4]s
+advertised.listeners=CLIENT://%[5]s,INTERNAL://%[6]s
+listener.security.protocol.map=CLIENT:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL
+inter.broker.listener.name=INTERNAL
+controller.listener.names=CONTROLLER
+
+ssl.keystore.type=PEM
+ssl.keystore.location=%[7]s
+ssl.truststore.type=PEM
+ssl.truststore.location=%[8]s
+listener.name.internal.ssl.client.auth=required
+listener.name.controller.ssl.client.auth=required
+
+sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
+listener.name.client.scram-sha-256.sasl.jaas.config=` + scramModule + ` required;
+listener.name.client.scram-sha-512.sasl.jaas.config=` + scramModule + ` required;
+sasl.scram.initial.users.file=%[9]s
+
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:` + adminName + `;User:CN=` + adminName + `
+node.principals=User:CN=` + nodeName + `
+
+# Metrics and status pages need a listed certificate. /livez and /readyz need none.
+admin.listeners=https://127.0.0.1:%[10]d
+listener.name.admin.ssl.client.auth=requested
+admin.principals=User:CN=` + adminName + `;User:CN=prometheus
+`
+
+const scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
+
+func (s *site) serverProperties(n node, voter bool, dir string) []byte {
+	bound := "" // every interface
+	if n.hosts[0] == "localhost" || net.ParseIP(n.hosts[0]).IsLoopback() {
+		bound = n.hosts[0]
+	}
+	at := func(listener int) string { return net.JoinHostPort(bound, strconv.Itoa(n.port+listener)) }
+	roles, listeners := "broker", "CLIENT://"+at(loginPort)+",INTERNAL://"+at(certificatePort)
+	if voter {
+		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+at(controllerPort)
+	}
+	// Nodes that share a machine differ in their first port, and so in their admin port.
+	adminPort := n.port + defaultAdminPort - defaultPort
+	return fmt.Appendf(nil, serverTemplate, n.id, roles, s.voterList(controllerPort, "@"), listeners, n.address(loginPort), n.address(certificatePort),
+		escapedPath(dir, nodeKeyFile), escapedPath(dir, trustFile), escapedPath(dir, usersFile), adminPort)
+}
+
+// javaProperties are for the client commands, Kafka's tools and the Java client. The
+// administrator logs in with a password, and needs its certificate for admin listeners.
+func (s *site) javaProperties(name string) []byte {
+	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
+	if name == adminName {
+		login = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=%s required username=%q password=%q;\n",
+			s.voterList(loginPort, ""), scramModule, adminName, s.password)
+	}
+	dir := filepath.Join(s.dir, name)
+	return fmt.Appendf(nil, "%sssl.truststore.type=PEM\nssl.truststore.location=%s\nssl.keystore.type=PEM\nssl.keystore.location=%s\n",
+		login, escapedPath(dir, trustFile), escapedPath(dir, clientKeyFile))
+}
+
+// librdkafkaProperties are for `kcat -F`, which knows no escapes.
+func (s *site) librdkafkaProperties(name string) []byte {
+	login := fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SSL\n", s.voterList(certificatePort, ""))
+	if name == adminName {
+		login = fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=%s\nsasl.password=%s\n",
+			s.voterList(loginPort, ""), adminName, s.password)
+	}
+	return fmt.Appendf(nil, "%sssl.ca.location=%s\nssl.certificate.location=%[3]s\nssl.key.location=%[3]s\n",
+		login, filepath.Join(s.dir, name, trustFile), filepath.Join(s.dir, name, clientKeyFile))
+}
+
+// escapedPath writes a path in ASCII, because Java reads properties as Latin-1.
+func escapedPath(dir, name string) string {
+	var text strings.Builder
+	for _, unit := range utf16.Encode([]rune(filepath.Join(dir, name))) {
+		if unit < ' ' || unit > '~' || unit == '\\' {
+			fmt.Fprintf(&text, `\u%04x`, unit)
+		} else {
+			text.WriteRune(rune(unit))
+		}
+	}
+	return text.String()
+}
