@@ -14,7 +14,7 @@ const envPrefix = "STRANDLINE_"
 // another purpose than setting a key.
 var otherVariable = regexp.MustCompile(`^(` + strings.Join([]string{
 	// The client commands and the tests.
-	`BOOTSTRAP|ADMIN|STEP|STEP_FILE|PLANT|REQUIRE_TOOLS|LONG|SEEDS?|RECORD|REFERENCE|TEST_.+`,
+	`BOOTSTRAP|ADMIN|COMMAND_CONFIG|STEP|STEP_FILE|PLANT|REQUIRE_TOOLS|LONG|SEEDS?|RECORD|REFERENCE|TEST_.+`,
 	// Container images and pod templates.
 	`(.+_)?(VERSION|HOME|USER|UID|GID|OPTS|IMAGE|TAG|COMMIT|SHA256|IP)|NAME|GROUP|ENV_.+`,
 	// Kubernetes and Docker links to a service named strandline or strandline-anything.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -27,6 +27,7 @@ const (
 
 func newHealth() *cobra.Command {
 	var address string
+	var c client.Flags
 	var wait bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -36,11 +37,19 @@ func newHealth() *cobra.Command {
 			"For partitions without a leader, use `strandline cluster status --check`.",
 		Example: "  systemctl restart strandline && strandline health --wait --timeout 10m",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if client.FlagOrEnv(cmd, "admin", client.AdminEnv, &address) == client.FromDefault && os.Getenv(client.BootstrapEnv) != "" {
+			tls, err := c.LoadSecurity(cmd)
+			if err != nil {
+				return err
+			}
+			byDefault := client.FlagOrEnv(cmd, "admin", client.AdminEnv, &address) == client.FromDefault
+			if byDefault && tls {
+				address = strings.Replace(address, "http:", "https:", 1)
+			}
+			if byDefault && os.Getenv(client.BootstrapEnv) != "" {
 				cmd.PrintErrf("strandline: asking the node at %s; health ignores %s, and --admin names another node\n", address, client.BootstrapEnv)
 			}
-			if u, err := url.Parse(address); err != nil || u.Scheme != "http" || u.Host == "" {
-				return usage.Errorf("admin listener %s: want http://host:port", output.ShellWord(address))
+			if !client.IsAdminURL(address) {
+				return usage.Errorf("admin listener %s: want http://host:port or https://host:port", output.ShellWord(address))
 			}
 			address = strings.TrimSuffix(address, "/readyz")
 			if timeout <= 0 {
@@ -48,7 +57,7 @@ func newHealth() *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			state, err := awaitReady(ctx, address, wait)
+			state, err := awaitReady(ctx, &c, address, wait)
 			if err != nil {
 				return &client.ExplainedError{Err: err}
 			}
@@ -58,6 +67,7 @@ func newHealth() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&address, "admin", defaultAdmin, "URL of the node's admin listener; overrides "+client.AdminEnv)
+	c.AddCommandConfig(cmd)
 	usage.OneValue(f, "admin")
 	f.BoolVar(&wait, "wait", false, "keep asking until the node is ready")
 	f.DurationVar(&timeout, "timeout", 30*time.Second, "fail after this long")
@@ -65,12 +75,12 @@ func newHealth() *cobra.Command {
 }
 
 // awaitReady asks once, or with wait until ctx ends. Its error has the last reason.
-func awaitReady(ctx context.Context, address string, wait bool) (admin.Readiness, error) {
+func awaitReady(ctx context.Context, c *client.Flags, address string, wait bool) (admin.Readiness, error) {
 	var last error
 	for {
-		state, err := askReady(ctx, address)
+		state, err := askReady(ctx, c, address)
 		switch {
-		case err == nil || !wait:
+		case err == nil || !wait || errors.As(err, new(*client.ExplainedError)):
 			return state, err
 		case ctx.Err() != nil:
 			return state, cmp.Or(last, err)
@@ -83,12 +93,15 @@ func awaitReady(ctx context.Context, address string, wait bool) (admin.Readiness
 	}
 }
 
-func askReady(ctx context.Context, address string) (state admin.Readiness, err error) {
+func askReady(ctx context.Context, c *client.Flags, address string) (state admin.Readiness, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(address, "/")+"/readyz", nil)
 	if err != nil {
 		return state, err
 	}
-	resp, err := client.AdminHTTP.Do(req)
+	resp, err := c.AskAdmin(req)
+	if errors.As(err, new(*client.ExplainedError)) {
+		return state, err
+	}
 	if err != nil {
 		return state, fmt.Errorf("no admin listener answers at %s; if it has another address, %s: %w", address, client.AdminRemedy, err)
 	}

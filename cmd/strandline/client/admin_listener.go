@@ -25,6 +25,12 @@ const AdminRemedy = "give its URL with --admin or " + AdminEnv
 
 var ErrNoAdminListener = errors.New("has no admin listener")
 
+// IsAdminURL reports whether address has the form of an admin listener's.
+func IsAdminURL(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+}
+
 // FindAdmin sets c.admin to the address that the broker reports, unless the user
 // gave one.
 func (c *Flags) FindAdmin(ctx context.Context, adm *kadm.Client) error {
@@ -71,11 +77,11 @@ func chooseAdmin(listeners, brokerHost string, local bool) (string, error) {
 		case u.Port() == "0":
 			why = errors.New("does not report the port of its admin listener; " + AdminRemedy)
 		case u.Hostname() == "" || ip.IsUnspecified():
-			return "http://" + net.JoinHostPort(brokerHost, u.Port()), nil
+			return u.Scheme + "://" + net.JoinHostPort(brokerHost, u.Port()), nil
 		case !local && (ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost")):
 			why = fmt.Errorf("has its admin listener on loopback only (%s); run this command on that machine, add a reachable address to admin.listeners, or open a tunnel and %s", u, AdminRemedy)
 		default:
-			return "http://" + u.Host, nil
+			return u.Scheme + "://" + u.Host, nil
 		}
 	}
 	return "", why
@@ -144,12 +150,14 @@ func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
 		return usage.Errorf("--admin %s: %w", c.Admin, err)
 	}
 	var body []byte
-	resp, err := AdminHTTP.Do(req)
+	resp, err := c.AskAdmin(req)
 	if err == nil {
 		defer resp.Body.Close()
 		body, err = io.ReadAll(io.LimitReader(resp.Body, 256<<20))
 	}
 	switch {
+	case errors.As(err, new(*ExplainedError)):
+		return err
 	case errors.Is(err, context.DeadlineExceeded):
 		return &ExplainedError{Err: fmt.Errorf("%s: the admin listener %s did not answer in time; raise --timeout, or if it has another address, %s", kerr.RequestTimedOut.Message, c.Admin, AdminRemedy)}
 	case err != nil:

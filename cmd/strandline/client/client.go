@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -22,6 +21,7 @@ const (
 	DefaultBootstrap = "localhost:9092"
 	BootstrapEnv     = "STRANDLINE_BOOTSTRAP"
 	AdminEnv         = "STRANDLINE_ADMIN"
+	CommandConfigEnv = "STRANDLINE_COMMAND_CONFIG"
 )
 
 // Discards reports whether a command can destroy records, offsets or a node's membership.
@@ -57,6 +57,7 @@ type Flags struct {
 	Seeds                    []string
 	bootstrapFrom, adminFrom source
 	fileOptions              []kgo.Opt
+	security                 security
 	fileOf                   map[string]string // the --command-config file that each key came from
 	Stderr                   io.Writer
 
@@ -71,12 +72,18 @@ func (c *Flags) AddTo(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringVarP(&c.Bootstrap, "bootstrap-server", "b", DefaultBootstrap, "host:port of a broker, or a comma-separated list; overrides --command-config and "+BootstrapEnv)
 	f.StringVar(&c.Admin, "admin", "", "URL of the admin listener (default: "+AdminEnv+", else the address that the broker reports)")
-	f.StringArrayVar(&c.commandConfigs, "command-config", nil, "properties `FILE` with Kafka client settings, such as bootstrap.servers; repeatable, a later file overrides an earlier one")
+	c.AddCommandConfig(cmd)
 	f.StringVarP(&c.Output, "output", "o", "text", "output format: text or json")
 	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "fail after waiting this long for the broker")
 	usage.OneValue(f, "bootstrap-server", "admin")
 	usage.CompleteWith(cmd, "output", "text", "json")
 	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return c.resolve(cmd) }
+}
+
+// AddCommandConfig gives cmd the flag --command-config. AddTo includes it.
+func (c *Flags) AddCommandConfig(cmd *cobra.Command) {
+	cmd.PersistentFlags().StringArrayVar(&c.commandConfigs, "command-config", nil,
+		"properties `FILE` with Kafka client settings, such as bootstrap.servers and security.protocol; repeatable, a later file overrides an earlier one (default: "+CommandConfigEnv+")")
 }
 
 // resolve merges the flags, the --command-config files and the environment, in that
@@ -94,8 +101,8 @@ func (c *Flags) resolve(cmd *cobra.Command) error {
 	if c.Timeout <= 0 {
 		return usage.Errorf("--timeout %s: want a time above zero, as in 30s", c.Timeout)
 	}
-	if u, err := url.Parse(c.Admin); c.adminFrom != FromDefault && (err != nil || u.Scheme != "http" || u.Host == "") {
-		return usage.Errorf("%s %s: want http://host:port", map[source]string{fromEnv: AdminEnv, fromFlag: "--admin"}[c.adminFrom], c.Admin)
+	if c.adminFrom != FromDefault && !IsAdminURL(c.Admin) {
+		return usage.Errorf("%s %s: want http://host:port or https://host:port", map[source]string{fromEnv: AdminEnv, fromFlag: "--admin"}[c.adminFrom], c.Admin)
 	}
 	for _, misspelled := range []string{BootstrapEnv + "_SERVER", BootstrapEnv + "_SERVERS"} {
 		if c.bootstrapFrom == FromDefault && os.Getenv(misspelled) != "" {
@@ -103,14 +110,14 @@ func (c *Flags) resolve(cmd *cobra.Command) error {
 		}
 	}
 	if c.bootstrapFrom == FromDefault && c.adminFrom == FromDefault && Discards(cmd) {
-		if err := cmp.Or(refuseEmpty(BootstrapEnv), refuseEmpty(AdminEnv)); err != nil {
+		if err := cmp.Or(refuseEmpty(BootstrapEnv), refuseEmpty(AdminEnv), refuseEmpty(CommandConfigEnv)); err != nil {
 			return err
 		}
 	}
-	if c.Seeds = parseSeeds(c.Bootstrap); c.Seeds == nil {
+	if c.Seeds = parseSeeds(c.Bootstrap, c.security.protocol()); c.Seeds == nil {
 		file := cmp.Or(c.fileOf["bootstrap.servers"], c.fileOf["metadata.broker.list"])
 		name := map[source]string{fromEnv: BootstrapEnv, fromFile: file + ": bootstrap.servers", fromFlag: "-b"}[c.bootstrapFrom]
-		return usage.Errorf("%s %s: want the host:port of a PLAINTEXT listener, or several separated by commas", name, output.ShellWord(c.Bootstrap))
+		return usage.Errorf("%s %s: want the host:port of a %s listener, or several separated by commas", name, output.ShellWord(c.Bootstrap), c.security.protocol())
 	}
 	return nil
 }
@@ -131,16 +138,16 @@ func FlagOrEnv(cmd *cobra.Command, flag, variable string, value *string) source 
 // variable of a script, which did not mean the default address.
 func refuseEmpty(variable string) error {
 	if value, set := os.LookupEnv(variable); set && strings.TrimSpace(value) == "" {
-		return usage.Errorf("%s is set but empty; give it an address, give -b, or unset it to use the default", variable)
+		return usage.Errorf("%s is set but empty; give it a value, give -b, or unset it to use the default", variable)
 	}
 	return nil
 }
 
 // parseSeeds splits a list of broker addresses. It returns nil for an invalid list.
-func parseSeeds(list string) (seeds []string) {
+func parseSeeds(list, protocol string) (seeds []string) {
 	for s := range strings.SplitSeq(strings.TrimSuffix(list, ","), ",") {
 		s = strings.TrimSpace(s)
-		if scheme, address, ok := strings.Cut(s, "://"); ok && strings.EqualFold(scheme, "PLAINTEXT") {
+		if scheme, address, ok := strings.Cut(s, "://"); ok && strings.EqualFold(scheme, protocol) {
 			s = address
 		}
 		if s == "" || strings.ContainsAny(s, "/ \t;#\"'“”„‘’") {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,14 +25,8 @@ type clientKey func(c *Flags, cmd *cobra.Command, value string) error
 
 // clientKeys are the Kafka client settings that take effect.
 var clientKeys = map[string]clientKey{
-	"bootstrap.servers":    setBootstrap,
-	"metadata.broker.list": setBootstrap, // librdkafka's other name for it
-	"security.protocol": func(_ *Flags, _ *cobra.Command, value string) error {
-		if !strings.EqualFold(value, "PLAINTEXT") {
-			return errors.New("not supported yet; only PLAINTEXT is")
-		}
-		return nil
-	},
+	"bootstrap.servers":       setBootstrap,
+	"metadata.broker.list":    setBootstrap, // librdkafka's other name for it
 	"client.id":               textKey(kgo.ClientID),
 	"client.rack":             textKey(kgo.Rack),
 	"default.api.timeout.ms":  setTimeout,
@@ -79,6 +74,8 @@ var ineffectiveKeys = strings.Fields(`
 var (
 	securityKey = regexp.MustCompile(`(?i)(^|[^a-z])(security|ssl|sasl|tls)`)
 	addressKey  = regexp.MustCompile(`(?i)bootstrap|brokers|broker.list|servers?$|host|listeners|zookeeper|^(broker|export|set)$|^[\d.]+$|^plaintext$`)
+	// tuningKey matches the security settings that decide nothing about trust or identity.
+	tuningKey = regexp.MustCompile(`^(ssl\.(keymanager|trustmanager|provider|secure\.random)|sasl\.(kerberos|login\.(refresh|retry|connect|read)))\b`)
 	// addressValue matches host:port.
 	addressValue = regexp.MustCompile(`[\w\]]:\d{2,5}\b`)
 )
@@ -92,10 +89,22 @@ func badFile(name string, err error) error {
 func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
 	merged := map[string]string{}
 	c.fileOf = map[string]string{}
-	for _, name := range c.commandConfigs {
+	names, variable := c.commandConfigs, strings.TrimSpace(os.Getenv(CommandConfigEnv))
+	if len(names) == 0 && variable != "" {
+		names = []string{variable}
+	}
+	for _, name := range names {
 		values, repeated, err := configfile.ReadClient(name)
+		if err == nil {
+			err = configfile.Expand(values, os.Environ())
+		}
 		if err != nil {
 			return nil, badFile(name, err)
+		}
+		delete(values, "config.providers")
+		if len(c.commandConfigs) == 0 && c.bootstrapFrom == fromEnv { // of two variables, the more specific counts
+			delete(values, "bootstrap.servers")
+			delete(values, "metadata.broker.list")
 		}
 		if repeated["bootstrap.servers"] && c.bootstrapFrom < fromFile {
 			c.Notef("warning: %s: bootstrap.servers is set more than once; the last line counts", name)
@@ -114,6 +123,24 @@ func (c *Flags) mergeCommandConfigs() (map[string]string, error) {
 	return merged, nil
 }
 
+// LoadSecurity applies only the security settings of the --command-config files. It is
+// for a command that asks nothing but an admin listener. It reports whether they use TLS.
+func (c *Flags) LoadSecurity(cmd *cobra.Command) (tls bool, err error) {
+	c.Stderr = cmd.ErrOrStderr()
+	values, err := c.mergeCommandConfigs()
+	if err == nil {
+		err = c.setSecurity(values)
+	}
+	return c.security.tls, err
+}
+
+func (c *Flags) setSecurity(values map[string]string) (err error) {
+	if c.security, err = readSecurity(values); err != nil {
+		return usage.Errorf("--command-config %s: %w", strings.Join(slices.Compact(slices.Sorted(maps.Values(c.fileOf))), ", "), err)
+	}
+	return nil
+}
+
 // loadCommandConfigs applies the --command-config files. Flags override them.
 func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 	values, err := c.mergeCommandConfigs()
@@ -127,6 +154,10 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 		switch apply := clientKeys[key]; {
 		case unusedKey(key, values):
 			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], output.Shown(key))
+		case slices.Contains(securityKeys, key):
+			if values["security.protocol"] == "" && key != "admin.token" {
+				return badFile(c.fileOf[key], fmt.Errorf("%s is set, but security.protocol is not; add one of %s", key, strings.Join(protocols, ", ")))
+			}
 		case apply != nil:
 			if err := apply(c, cmd, values[key]); err != nil {
 				return badFile(c.fileOf[key], fmt.Errorf("%s=%s: %w", key, output.Shown(values[key]), err))
@@ -143,7 +174,10 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 	for _, name := range slices.Sorted(maps.Keys(ineffective)) {
 		c.Notef("warning: %s: no effect on this command: %s", name, strings.Join(ineffective[name], ", "))
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.setSecurity(values)
 }
 
 // unusedKey reports whether a known key has no effect, given the other values.
@@ -155,7 +189,11 @@ func unusedKey(key string, values map[string]string) bool {
 		policy, _, _ := strings.Cut(strings.ToLower(values[key]), ":")
 		return policy == "none" || policy == "error" || policy == "by_duration"
 	case strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl."):
-		return values[key] == "" || strings.EqualFold(values["security.protocol"], "PLAINTEXT")
+		protocol, family := strings.ToLower(values["security.protocol"]), key[:strings.IndexByte(key, '.')]
+		if protocol != "" && strings.Contains(protocol, family) {
+			return tuningKey.MatchString(key) || values[key] == "" && !slices.Contains(securityKeys, key)
+		}
+		return protocol != "" || values[key] == ""
 	}
 	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, "schema.registry.")
 }
@@ -163,14 +201,14 @@ func unusedKey(key string, values map[string]string) bool {
 // unknownKey warns about a key or rejects it. It never prints the value, which may
 // be a password.
 func (c *Flags) unknownKey(key, value string) error {
-	near := config.NearestOf(strings.ToLower(key), append(slices.Sorted(maps.Keys(clientKeys)), ineffectiveKeys...))
+	near := config.NearestOf(strings.ToLower(key), slices.Concat(slices.Sorted(maps.Keys(clientKeys)), slices.Sorted(slices.Values(securityKeys)), ineffectiveKeys))
 	hint := ""
 	if near != "" {
 		hint = " (did you mean " + near + "?)"
 	}
 	switch {
 	case securityKey.MatchString(key), near == "security.protocol":
-		return fmt.Errorf("the security setting %s%s is not supported yet; only PLAINTEXT is", output.Shown(key), hint)
+		return fmt.Errorf("the security setting %s%s is not supported; remove it", output.Shown(key), hint)
 	case c.bootstrapFrom < fromFile && (addressKey.MatchString(key) || addressValue.MatchString(value) || near == "bootstrap.servers"):
 		return fmt.Errorf("unknown key %s%s; name the cluster with a line bootstrap.servers=HOST:PORT, or with -b", output.Shown(key), hint)
 	}

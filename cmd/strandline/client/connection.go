@@ -3,10 +3,8 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net"
 	"slices"
@@ -18,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
 	"strandline/cmd/report"
@@ -72,6 +69,9 @@ func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, 
 		kgo.MetadataMinAge(time.Second),
 		kgo.RetryBackoffFn(func(fails int) time.Duration { return time.Duration(min(max(fails, 1), 4)) * 250 * time.Millisecond }),
 	}
+	if c.security.mechanism != nil {
+		base = append(base, kgo.SASL(c.security.mechanism))
+	}
 	var err error
 	if conn.Client, err = kgo.NewClient(slices.Concat(base, opts, c.fileOptions)...); err != nil {
 		conn.Abort(nil)
@@ -95,7 +95,7 @@ func (conn *Connection) Shutdown() {
 // dial connects to a broker and checks its cluster id. Without the check, a broker
 // behind a tunnel that advertises localhost:9092 would direct the command to the
 // cluster on this machine.
-func (conn *Connection) dial(ctx context.Context, network, address string) (_ net.Conn, err error) {
+func (conn *Connection) dial(ctx context.Context, _, address string) (_ net.Conn, err error) {
 	c := conn.Flags
 	defer func(request context.Context) {
 		if request.Err() == nil {
@@ -115,22 +115,9 @@ func (conn *Connection) dial(ctx context.Context, network, address string) (_ ne
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	defer context.AfterFunc(conn.Life, cancel)()
-	socket, err := dialHost(ctx, network, address)
+	socket, meta, err := c.security.greet(ctx, address)
 	if err != nil {
-		return nil, err
-	}
-	keep := context.AfterFunc(ctx, func() { _ = socket.Close() })
-	meta, err := askCluster(socket)
-	if !keep() {
-		err = ErrNoAnswer
-	}
-	if err != nil {
-		_ = socket.Close()
-		if errors.Is(err, errHungUp) {
-			conn.hungUp.Store(&address)
-		}
-		// The client library moves on to the next broker after a net.OpError.
-		return nil, &net.OpError{Op: "dial", Net: network, Addr: socket.RemoteAddr(), Err: fmt.Errorf("%w (is that a PLAINTEXT Kafka listener?)", err)}
+		return nil, conn.notGreeted(ctx, address, err)
 	}
 	id := *cmp.Or(meta.ClusterID, new(string))
 	if c.cluster.first.CompareAndSwap(nil, &id); c.cluster.id() != id {
@@ -147,38 +134,38 @@ func (conn *Connection) dial(ctx context.Context, network, address string) (_ ne
 	return socket, nil
 }
 
-var (
-	ErrNoAnswer = errors.New("the connection is open but silent")
-	errHungUp   = errors.New("the connection was closed")
-)
+// notGreeted returns the error of a failed dial. It ends the command at once if no broker
+// will accept it.
+func (conn *Connection) notGreeted(ctx context.Context, address string, err error) error {
+	c := conn.Flags
+	if op, ok := err.(*net.OpError); ok && op.Op == "dial" { //nolint:errorlint // only the bare error of the socket
+		return err
+	}
+	if refused := c.security.diagnose(ctx, address, err); refused != nil {
+		if all := c.brokers.refusedBy(address, refused, c.Seeds); all || refused.everywhere {
+			conn.Abort(&ExplainedError{Err: refused})
+		}
+		err = refused
+	} else {
+		if errors.Is(err, errHungUp) {
+			conn.hungUp.Store(&address)
+		}
+		err = fmt.Errorf("%w (is that a %s Kafka listener?)", err, c.security.protocol())
+	}
+	// The client library moves on to the next broker after a net.OpError.
+	return &net.OpError{Op: "dial", Net: "tcp", Addr: hostPort(address), Err: err}
+}
+
+// hostPort is an address as the user or a broker gave it.
+type hostPort string
+
+func (hostPort) Network() string  { return "tcp" }
+func (a hostPort) String() string { return string(a) }
 
 func onThisMachine(socket net.Conn) bool {
 	near, _ := socket.LocalAddr().(*net.TCPAddr)
 	far, _ := socket.RemoteAddr().(*net.TCPAddr)
 	return near != nil && far != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
-}
-
-// askCluster sends a Metadata request for no topics. Every broker since Kafka
-// 0.11 supports version 4.
-func askCluster(socket io.ReadWriter) (*kmsg.MetadataResponse, error) {
-	const maxBytes = 1 << 20
-	req := &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}
-	if _, err := socket.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(defaultClientID)).AppendRequest(nil, req, 0)); err != nil {
-		return nil, err
-	}
-	var size uint32
-	if err := binary.Read(socket, binary.BigEndian, &size); err != nil {
-		return nil, fmt.Errorf("%w: %w", errHungUp, err)
-	}
-	if size < 4 || size > maxBytes {
-		return nil, errors.New("the answer is in another protocol")
-	}
-	frame := make([]byte, size)
-	if _, err := io.ReadFull(socket, frame); err != nil {
-		return nil, err
-	}
-	resp := &kmsg.MetadataResponse{Version: req.Version}
-	return resp, resp.ReadFrom(frame[4:])
 }
 
 // TimeoutMillis is the time that a request gives the broker. It is a little less than
@@ -222,8 +209,10 @@ func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context
 		return nil
 	case conn.Failure() != nil:
 		return conn.Failure()
+	case c.cluster.id() == "" && c.brokers.anyRefusal() != nil:
+		return &ExplainedError{Err: c.brokers.anyRefusal()}
 	case c.cluster.id() == "" && conn.hungUp.Load() != nil && ctx.Err() == nil:
-		return cmp.Or(whyHungUp(ctx, *conn.hungUp.Load(), c.Version), err)
+		return cmp.Or(c.whyHungUp(ctx, *conn.hungUp.Load()), err)
 	case errors.Is(ctx.Err(), context.DeadlineExceeded) && !errors.As(err, new(*ExplainedError)) && !errors.As(err, new(*kerr.Error)):
 		return cmp.Or(conn.Unreachable(), c.brokers.stillDown(), error(late))
 	}
@@ -232,10 +221,10 @@ func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context
 
 // whyHungUp asks a node why it has hung up on this client. It returns nil if no
 // node answers at address.
-func whyHungUp(ctx context.Context, address, version string) error {
+func (c *Flags) whyHungUp(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: version})
+	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: c.Version})
 	defer mesh.Close()
 	node, err := peer.Call[report.Probed](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
 	if err == nil && !node.Serving {

@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
 	"strings"
 )
-
-// AdminHTTP asks admin listeners. Each request's context bounds it.
-var AdminHTTP = &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialHost}}
 
 // dialHost also reaches localhost in a minimal root, which has no /etc/hosts.
 func dialHost(ctx context.Context, network, address string) (net.Conn, error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,6 +22,19 @@ func (e *ExplainedError) Unwrap() error { return e.Err }
 
 // Explain returns the message for an error: the Kafka error name and a sentence.
 func Explain(err error) string {
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		return refused.Error()
+	}
+	text := explain(err)
+	if k, ok := errors.AsType[*kerr.Error](err); ok && slices.Contains(denials, k) {
+		return strings.TrimSuffix(text, ".") + "; the ACLs do not allow this. `strandline whoami` prints your principal, and `strandline acl explain` the deciding rule"
+	}
+	return text
+}
+
+var denials = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
+
+func explain(err error) string {
 	if said := (*ExplainedError)(nil); errors.As(err, &said) {
 		return err.Error()
 	}

@@ -32,6 +32,32 @@ type brokerBook struct {
 	listed []string
 	misses map[string]int
 	latest map[string]error // the result of the latest attempt to connect
+	// refusals has the brokers that have not accepted the command's security settings.
+	refusals map[string]error
+}
+
+// refusedBy records a refusal. It reports whether every listed broker has refused, or
+// every seed if none is listed yet.
+func (b *brokerBook) refusedBy(address string, err error, seeds []string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.refusals == nil {
+		b.refusals = map[string]error{}
+	}
+	if b.refusals[address] = err; len(b.listed) > 0 {
+		seeds = b.listed
+	}
+	return !slices.ContainsFunc(seeds, func(seed string) bool { return b.refusals[withPort(seed)] == nil })
+}
+
+// anyRefusal returns one of the refusals, or nil.
+func (b *brokerBook) anyRefusal() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, err := range b.refusals {
+		return err
+	}
+	return nil
 }
 
 func (b *brokerBook) learn(brokers []kmsg.MetadataResponseBroker) {

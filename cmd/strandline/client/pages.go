@@ -15,6 +15,7 @@ import (
 	"strandline/broker/api"
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/output"
+	"strandline/metadata/config"
 )
 
 // hedgeDelay is how long one broker has for a page before the next is asked too.
@@ -104,6 +105,9 @@ func askPage(ctx context.Context, broker kmsg.Requestor, path string) (*report.P
 	if page.Status == http.StatusServiceUnavailable {
 		return nil, &KafkaError{Kafka: kerr.BrokerNotAvailable, Sentence: page.Error}
 	}
+	if page.Status == http.StatusForbidden {
+		return nil, &KafkaError{Kafka: kerr.ClusterAuthorizationFailed, Sentence: page.Error}
+	}
 	return &page, nil
 }
 
@@ -121,6 +125,11 @@ func (c *Flags) WarnOfGaps(unanswered []report.Unanswered) {
 func (c *Flags) Command(args string) string {
 	if c.bootstrapFrom >= fromFile {
 		args += " -b " + output.ShellWord(c.Bootstrap)
+	}
+	for _, name := range c.commandConfigs {
+		if c.security.protocol() != config.Plaintext {
+			args += " --command-config " + output.ShellWord(name)
+		}
 	}
 	return "strandline " + args
 }

@@ -75,7 +75,6 @@ func TestLaterRunsOnlyAdd(t *testing.T) {
 	require.Equal(t, first["node-1/users.properties"], second["node-7/users.properties"])
 }
 
-// SE-11
 func TestEachFolderHasItsOwnSecrets(t *testing.T) {
 	a, b := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
 	require.NoError(t, run(a))
