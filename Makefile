@@ -65,7 +65,7 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 --set remote.log.manager.task.interval.ms=1000 \
 	  --set log.cleaner.backoff.ms=2000 --set group.initial.rebalance.delay.ms=0
 
-cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096
+cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs
 	@exec $(SHELL) cmd/cluster.sh $(BIN)
 
 test: ## the quick loop, with only Go: format, vet, unit tests and a short run through each capability; TESTFLAGS=-race adds the race detector

@@ -5,31 +5,49 @@
 #   cluster.sh BINARY
 #
 #   CLUSTER_DIR         folder of all data (./data/cluster)
+#   SECURE              1 runs what `strandline security init` writes, in ./data/secure-cluster,
+#                       with a third port for each broker
 #   CLUSTER_PORT        first of six ports: clients and controller of each broker (9092)
 #   CLUSTER_ADMIN_PORT  first of three admin ports, or 0 for any free ones (9644)
 set -u
 
 binary=${1:?usage: cluster.sh BINARY}
-dir=${CLUSTER_DIR:-data/cluster}
+case ${SECURE:-0} in
+0) secure='' ports_each=2 dir=${CLUSTER_DIR:-data/cluster} ;;
+1) secure=1 ports_each=3 dir=${CLUSTER_DIR:-data/secure-cluster} ;;
+*) echo "cluster | SECURE=$SECURE: want 1 or 0" >&2 && exit 2 ;;
+esac
 port=${CLUSTER_PORT:-9092}
 admin=${CLUSTER_ADMIN_PORT:-9644}
 nodes="1 2 3"
 pids=("" "" "" "") # by node id; empty once a broker has ended
 
 say() { printf 'cluster | %s\n' "$@"; }
-client_port() { echo $((port + 2 * $1 - 2)); }
-controller_port() { echo $((port + 2 * $1 - 1)); }
+client_port() { echo $((port + ports_each * ($1 - 1))); }
+controller_port() { echo $(($(client_port "$1") + 1)); }
+last_port() { echo $(($(client_port "$1") + ports_each - 1)); }
 admin_port() { echo $((admin == 0 ? 0 : admin + $1 - 1)); }
-start_command() { printf '%q server --config %q' "$binary" "$dir/$1/server.properties"; }
+
+# set_command sets the array `command` to what starts a broker.
+set_command() {
+  command=("$binary" server)
+  [ -z "$secure" ] || command+=(--config "$dir/security/node-$1/server.properties")
+  command+=(--config "$dir/$1/server.properties")
+}
+
+start_command() {
+  set_command "$1"
+  printf '%q ' "${command[@]}" | sed 's/ $//'
+}
 
 check_ports() {
   local id p number='^(0|[1-9][0-9]{0,4})$'
-  if ! [[ $port =~ $number && $admin =~ $number ]] || ((port < 1 || port > 65530 || admin > 65533)); then
+  if ! [[ $port =~ $number && $admin =~ $number ]] || ((port < 1 || port > 65536 - 3 * ports_each || admin > 65533)); then
     say "CLUSTER_PORT=$port CLUSTER_ADMIN_PORT=$admin: want port numbers, as in 19092 and 19644" >&2
     exit 2
   fi
   for id in $nodes; do
-    for p in $(client_port "$id") $(controller_port "$id") $(admin_port "$id"); do
+    for p in $(client_port "$id") $(controller_port "$id") $(last_port "$id") $(admin_port "$id"); do
       if ((p > 0)) && (: <"/dev/tcp/127.0.0.1/$p") 2>/dev/null; then
         say "port $p is in use. Stop what listens there (make run, or another make cluster), or choose other ports:" \
           "  make cluster CLUSTER_PORT=19092 CLUSTER_ADMIN_PORT=19644" >&2
@@ -40,14 +58,16 @@ check_ports() {
 }
 
 properties() {
-  cat <<EOF
-# make cluster writes this file at every start.
+  echo "# make cluster writes this file at every start."
+  [ -n "$secure" ] || cat <<EOF
 node.id=$1
 process.roles=broker,controller
 controller.quorum.voters=1@localhost:$(controller_port 1),2@localhost:$(controller_port 2),3@localhost:$(controller_port 3)
 controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://localhost:$(client_port "$1"),CONTROLLER://localhost:$(controller_port "$1")
-admin.listeners=http://localhost:$(admin_port "$1")
+EOF
+  cat <<EOF
+admin.listeners=http${secure:+s}://localhost:$(admin_port "$1")
 log.dirs=$root/$1/logs
 metadata.log.dir=$root/$1/metadata
 remote.cache.dir=$root/$1/cache
@@ -87,7 +107,8 @@ guard() {
 start() {
   rm -f "$dir/$1/ready.json"
   set -m
-  "$binary" server --config "$dir/$1/server.properties" </dev/null 2> >(prefix "$1") >/dev/null &
+  set_command "$1"
+  "${command[@]}" </dev/null 2> >(prefix "$1") >/dev/null &
   pids[$1]=$!
   guard $! </dev/null >/dev/null 2>&1 &
   set +m
@@ -123,13 +144,15 @@ await_ready() {
 }
 
 summary() {
-  local id
+  local id setting
+  setting="STRANDLINE_BOOTSTRAP=localhost:$(client_port 1),localhost:$(client_port 2),localhost:$(client_port 3)"
+  [ -z "$secure" ] || setting=$(printf 'STRANDLINE_COMMAND_CONFIG=%q' "$root/security/admin/client.properties")
   say "" "three brokers are ready, with data and tier in $dir"
   for id in $nodes; do say "  broker $id  localhost:$(client_port "$id")  pid ${pids[$id]}"; done
   cat <<EOF
 
 Try, in another terminal:
-  export STRANDLINE_BOOTSTRAP=localhost:$(client_port 1),localhost:$(client_port 2),localhost:$(client_port 3)
+  export $setting
   seq 1000000 | $binary produce numbers
   $binary tier status
   kill -9 ${pids[2]}
@@ -144,6 +167,10 @@ EOF
 
 check_ports
 mkdir -p "$dir"/{1,2,3} && root=$(CDPATH='' cd "$dir" && pwd) || exit 1
+if [ -n "$secure" ]; then
+  "$binary" security init "$dir/security" --node "1=localhost:$(client_port 1)" --node "2=localhost:$(client_port 2)" \
+    --node "3=localhost:$(client_port 3)" >/dev/null || exit
+fi
 for id in $nodes; do properties "$id" >"$dir/$id/server.properties" || exit 1; done
 trap stop EXIT
 trap 'exit 0' INT TERM HUP PIPE
