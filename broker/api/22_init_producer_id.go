@@ -68,7 +68,8 @@ func (h *Handler) NewProducerID(ctx context.Context) (cluster.ProducerID, error)
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	if h.ids.left == 0 {
+	// After a recovery, restored logs may hold the ids of an earlier block.
+	if h.ids.left == 0 || h.cfg.Cluster.Image().NextProducerID()-h.ids.next >= cluster.ProducerIDGap {
 		block, err := submit[request.ProducerIDBlock](ctx, h, request.AllocateProducerIDs{
 			Broker: cluster.BrokerID(h.cfg.Broker.NodeID), Epoch: h.cfg.BrokerEpoch(),
 		})

@@ -16,6 +16,9 @@ import (
 //
 // Versions: 1 adds the kind of election and an error code for the whole request.
 func (h *Handler) electLeaders(ctx context.Context, _ call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+	if req.ElectionType == Action && h.cfg.Act != nil {
+		return h.act(ctx, req)
+	}
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrElectLeadersResponse()

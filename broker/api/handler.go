@@ -60,6 +60,8 @@ type Config struct {
 	CatchUp func(ctx context.Context) error
 	// Page, if set, returns the status page at a path, or nil if there is none.
 	Page func(ctx context.Context, path string) []byte
+	// Act, if set, carries out the Action at a path and returns its outcome.
+	Act func(ctx context.Context, path string) []byte
 	// Conversions, if set, counts converted records.
 	Conversions *Conversions
 	// Errors counts the error codes in responses. It may be nil.

@@ -449,8 +449,13 @@ func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset c
 
 // settings returns a topic's effective configuration here.
 func (m *Manager) settings(img *image.Image, t *image.Topic) config.Topic {
-	return config.EffectiveTopic(config.Layers{
+	s := config.EffectiveTopic(config.Layers{
 		Topic: t.Configs, Broker: img.BrokerConfig(m.self), Cluster: img.BrokerConfig(cluster.NoBroker),
 		Static: m.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
 	})
+	if t.Hold != cluster.NoHold {
+		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
+		s.MinCompactionLag, s.MaxCompactionLag = config.Forever, config.Forever
+	}
+	return s
 }

@@ -6,7 +6,6 @@ import (
 	"path"
 
 	"strandline/broker/keyindex"
-	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/background"
 	"strandline/metadata/cluster"
@@ -47,7 +46,17 @@ func (n *Node) startCompactor(context.Context) error {
 }
 
 func (n *Node) compactable() iter.Seq[tiercompaction.Replica] {
-	return replicasAs(n, func(p *partition.Partition) tiercompaction.Replica { return p })
+	return func(yield func(tiercompaction.Replica) bool) {
+		img := n.meta.Image()
+		for p := range n.replicas.All() {
+			if t, ok := img.TopicByID(p.TopicPartition().Topic); ok && t.Hold != cluster.NoHold {
+				continue
+			}
+			if !yield(p) {
+				return
+			}
+		}
+	}
 }
 
 func (n *Node) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {

@@ -177,6 +177,10 @@ func appendPayload(b []byte, rec Record) []byte {
 		return appendChanges(varint.String(b, v.Group), v.Changes)
 	case AccessChanged:
 		return access.AppendRows(b, v.Rows)
+	case TopicHeld:
+		return append(append(b, v.Topic[:]...), byte(v.Hold))
+	case RecoveryMarked:
+		return varint.Bool(b, v.Running)
 	case ProducerIDsAllocated:
 		return varint.Int(b, int64(v.Next))
 	case DeletedTopicForgotten:
@@ -219,7 +223,9 @@ var readers = map[Kind]func(*varint.Reader) Record{
 	KindGroupConfigsChanged: func(r *varint.Reader) Record {
 		return GroupConfigsChanged{Group: r.String(), Changes: readChanges(r)}
 	},
-	KindAccessChanged: func(r *varint.Reader) Record { return AccessChanged{Rows: access.ReadRows(r)} },
+	KindAccessChanged:  func(r *varint.Reader) Record { return AccessChanged{Rows: access.ReadRows(r)} },
+	KindTopicHeld:      func(r *varint.Reader) Record { return TopicHeld{Topic: r.ID(), Hold: cluster.Hold(r.Byte())} },
+	KindRecoveryMarked: func(r *varint.Reader) Record { return RecoveryMarked{Running: r.Bool()} },
 	KindProducerIDsAllocated: func(r *varint.Reader) Record {
 		return ProducerIDsAllocated{Next: cluster.ProducerID(r.Int())}
 	},

@@ -58,6 +58,8 @@ const (
 	KindCatalogReset          Kind = 28
 	KindSegmentRestored       Kind = 29
 	KindAccessChanged         Kind = 30
+	KindTopicHeld             Kind = 40
+	KindRecoveryMarked        Kind = 41
 )
 
 // ControllerStarted begins a tenure. Apply checks the envelope's controller
@@ -223,6 +225,15 @@ type GroupConfigsChanged struct {
 // AccessChanged stores and deletes ACLs, SCRAM credentials and client quotas. It needs level 4.
 type AccessChanged struct{ Rows []access.Row }
 
+// TopicHeld sets the hold of a topic, which may still be unfinished. It needs level 4.
+type TopicHeld struct {
+	Topic cluster.TopicID
+	Hold  cluster.Hold
+}
+
+// RecoveryMarked begins or ends the recovery of a whole cluster. It needs level 4.
+type RecoveryMarked struct{ Running bool }
+
 // ProducerIDsAllocated moves the next free producer id.
 type ProducerIDsAllocated struct{ Next cluster.ProducerID }
 
@@ -252,6 +263,8 @@ func (TopicDeleted) kind() Kind          { return KindTopicDeleted }
 func (ConfigsChanged) kind() Kind        { return KindConfigsChanged }
 func (GroupConfigsChanged) kind() Kind   { return KindGroupConfigsChanged }
 func (AccessChanged) kind() Kind         { return KindAccessChanged }
+func (TopicHeld) kind() Kind             { return KindTopicHeld }
+func (RecoveryMarked) kind() Kind        { return KindRecoveryMarked }
 func (ProducerIDsAllocated) kind() Kind  { return KindProducerIDsAllocated }
 func (DeletedTopicForgotten) kind() Kind { return KindDeletedTopicForgotten }
 

@@ -78,6 +78,8 @@ var samples = map[string]Record{
 	"group_configs_changed": GroupConfigsChanged{Group: "g", Changes: []ConfigChange{
 		{Key: "a", Value: "1"}, {Key: "b", Delete: true},
 	}},
+	"topic_held":      TopicHeld{Topic: cluster.TopicID{7}, Hold: cluster.HoldOffline},
+	"recovery_marked": RecoveryMarked{Running: true},
 	"access_changed": AccessChanged{Rows: []access.Row{
 		access.ACL{Resource: access.Topic, Pattern: access.Prefixed, Name: "t", Principal: "User:a", Host: "*", Operation: access.Read, Permission: access.Allow}.Row(),
 		access.Credential{User: "a", Mechanism: access.SCRAMSHA512, Iterations: 4096, Salt: []byte{1}, StoredKey: []byte{2}, ServerKey: []byte{3}}.Row(),
@@ -160,7 +162,7 @@ func TestLevels(t *testing.T) {
 	require.Equal(t, map[cluster.FeatureLevel]string{
 		1: " 1.1 2.1 3.1 4.1 5.1 6.1 7.1 8.1 9.1 10.1 11.1 12.1 13.1 14.1 15.1 20.1 21.1 22.1 23.1 24.1",
 		2: " 4.2 7.2 8.2 16.1 17.1",
-		4: " 20.2 21.2 25.1 26.1 27.1 28.1 29.1 30.1",
+		4: " 20.2 21.2 25.1 26.1 27.1 28.1 29.1 30.1 40.1 41.1",
 	}, got)
 	for name, r := range samples {
 		_, err := Encode(Command{Level: 1, Records: []Record{r}})

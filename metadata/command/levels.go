@@ -38,6 +38,8 @@ var levels = map[form]cluster.FeatureLevel{
 	{KindCatalogReset, 1}:       4,
 	{KindSegmentRestored, 1}:    4,
 	{KindAccessChanged, 1}:      4,
+	{KindTopicHeld, 1}:          4,
+	{KindRecoveryMarked, 1}:     4,
 }
 
 // LevelOf returns the lowest level that can hold a record.

@@ -243,6 +243,12 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(c.assignDirs(r))
 	case request.RestoreTopics:
 		return c.answer(nil, c.restoreTopics(r))
+	case request.RecoverTopics:
+		return c.answer(nil, c.recoverTopics(r))
+	case request.EaseHolds:
+		return c.answer(nil, c.easeHolds(r))
+	case request.MarkRecovery:
+		return c.answer(nil, c.markRecovery(r))
 	case request.RaiseCounters:
 		return c.answer(nil, c.raiseCounters(r))
 	case request.RestoreSegments:

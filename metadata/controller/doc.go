@@ -35,13 +35,15 @@
 //   - N4 A leader epoch rises whenever the leader changes, to none included.
 //   - N5 Validate-only runs the same checks as the real request.
 //   - N6 A command has the finalised level. It rises when a second node joins, and
-//     with the first use of transactions, compaction in the tier, users, ACLs or quotas.
+//     with the first use of transactions, compaction in the tier, users, ACLs, quotas or
+//     a recovery.
 //   - N7 In a cluster, a replica counts in an election only with the directory in
 //     which it was last in sync, unless no replica has that or an operator names it.
 //   - N8 In a cluster, ISR, ELR and min ISR of a partition change in one record. The
 //     ELR is empty whenever the leader may advance the high watermark.
 //   - N9 A topic's catalog changes before the configuration that switches its tier.
 //     A topic that is compacted when it becomes tiered is therefore importing already.
+//   - N10 A topic with cluster.HoldOffline gets no leader.
 //
 // Errors: *request.Error with one of that package's sentinels.
 package controller

@@ -17,10 +17,14 @@ func (d *draft) settle() {
 	// A leader in controlled shutdown stays while no replica can take over.
 	stays := d.leaving(d.Leader) && !slices.ContainsFunc(union(d.ISR, d.eligible()), d.electable)
 	d.ISR = filter(d.ISR, func(id cluster.BrokerID) bool { return d.available(id) || stays && id == d.Leader })
-	if !slices.Contains(d.ISR, d.Leader) {
-		d.elect()
+	if d.topic.Hold == cluster.HoldOffline {
+		d.Leader = cluster.NoBroker
+	} else {
+		if !slices.Contains(d.ISR, d.Leader) {
+			d.elect()
+		}
+		d.completeReassignment()
 	}
-	d.completeReassignment()
 
 	// Replicas outside the ISR stay complete only while the high watermark stands still.
 	need := d.minISR(d.Replication())
@@ -56,7 +60,8 @@ func (d *draft) lastLeader() cluster.BrokerID {
 	if len(d.old.LastKnownELR) > 0 {
 		last = d.old.LastKnownELR[0]
 	}
-	if slices.Contains(d.emptied, last) {
+	// A recovered partition has had no leader, and its replicas are all empty.
+	if slices.Contains(d.emptied, last) || last == cluster.NoBroker && d.topic.Hold == cluster.HoldOffline {
 		return d.byRecency()[0]
 	}
 	return last

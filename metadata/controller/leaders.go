@@ -35,6 +35,8 @@ func (d *draft) electAsked(kind request.ElectionKind, e request.Election) error 
 	switch {
 	case d.Leader == d.Replicas[0], kind != request.ElectPreferred && d.Leader != cluster.NoBroker:
 		return request.Refuse(request.ErrElectionNotNeeded, "Leader election not needed for topic partition.")
+	case d.topic.Hold == cluster.HoldOffline:
+		return request.Refuse(request.ErrNoEligibleLeader, "The topic is being recovered. Run `strandline tier recover --execute` to finish that.")
 	case kind == request.ElectNamed:
 		return d.electNamed(e)
 	case kind == request.ElectPreferred && !d.electPreferred():

@@ -95,7 +95,7 @@ func (c *Controller) reconcile() {
 		}
 		settings := pass.settings(t)
 		for n, p := range t.Partitions {
-			if !pass.shouldGrow(t, p) && pass.quiet(p, settings) {
+			if t.Hold != cluster.HoldOffline && !pass.shouldGrow(t, p) && pass.quiet(p, settings) {
 				continue
 			}
 			d := pass.draft(t, int32(n))

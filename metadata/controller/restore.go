@@ -88,11 +88,11 @@ func (c *Controller) raiseCounters(r request.RaiseCounters) error {
 
 // restoreSegments announces and publishes each segment as an upload would.
 func (c *Controller) restoreSegments(r request.RestoreSegments) error {
-	_, p, ok := c.img.Partition(r.Partition)
+	t, p, ok := c.img.Partition(r.Partition)
 	if !ok {
 		return request.Refuse(request.ErrUnknownTopicID, "partition %s is not known", r.Partition)
 	}
-	if r.Generation > 0 || slices.ContainsFunc(r.Segments, func(s request.RestoredSegment) bool { return s.Object.FormatVersion > 1 }) {
+	if r.Generation > 0 || t.Hold == cluster.HoldOffline || slices.ContainsFunc(r.Segments, func(s request.RestoredSegment) bool { return s.Object.FormatVersion > 1 }) {
 		return c.restoreCompacted(r, p.LeaderEpoch)
 	}
 	_, committed, err := c.cfg.Catalog.Partition(r.Partition)
@@ -122,7 +122,8 @@ func (c *Controller) restoreSegments(r request.RestoreSegments) error {
 	return nil
 }
 
-// restoreCompacted restores the segments of a partition that was compacted in the tier.
+// restoreCompacted restores segments with the records of level 4, which compacted
+// partitions need.
 func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.LeaderEpoch) error {
 	remote, err := c.overlayOf(r.Partition)
 	if err != nil {
@@ -132,15 +133,12 @@ func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.L
 	if len(r.Segments) > 0 {
 		reset.Base = r.Segments[0].Base
 	}
-	if _, err := c.segmentEvent(r.Partition, reset); err != nil {
-		return err
-	}
+	events := []catalog.Event{reset}
 	for _, s := range r.Segments {
-		if _, err := c.segmentEvent(r.Partition, catalog.RestoredEvent{LeaderEpoch: epoch, Segment: s}); err != nil {
-			return err
-		}
+		events = append(events, catalog.RestoredEvent{LeaderEpoch: epoch, Segment: s})
 	}
-	return nil
+	_, err = c.segmentEvent(r.Partition, events...)
+	return err
 }
 
 // dropIntent removes the intent of an upload that turned out to be complete. The

@@ -67,8 +67,9 @@ func checkTopicAllows(t *image.Topic, ev catalog.Event) error {
 	return nil
 }
 
-// segmentEvent judges an event and puts it in flight where it changes anything.
-func (c *Controller) segmentEvent(tp cluster.TopicPartition, ev catalog.Event) (catalog.Summary, error) {
+// segmentEvent judges events in order, up to the first refusal. Those that change anything
+// are put in flight, in as few commands as possible.
+func (c *Controller) segmentEvent(tp cluster.TopicPartition, events ...catalog.Event) (catalog.Summary, error) {
 	ctx := catalog.Context{NowMs: c.wall.UnixMilli()}
 	if _, p, ok := c.img.Partition(tp); ok {
 		ctx.LeaderEpoch = p.LeaderEpoch
@@ -86,23 +87,30 @@ func (c *Controller) segmentEvent(tp cluster.TopicPartition, ev catalog.Event) (
 	if err != nil {
 		return catalog.Summary{}, err
 	}
-	edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
-	if err != nil || !edit.Changed {
-		return edit.Summary, err
-	}
-	record := command.SegmentChanged{Partition: tp, Event: ev}
-	if command.LevelOf(record) > c.img.Level() {
-		if err := c.allowCompaction(); err != nil {
-			return catalog.Summary{}, err
+	var records []command.Record
+	var refusal error
+	for _, ev := range events {
+		edit, err := catalog.Apply(ctx, o.summary, o.reader, ev)
+		record := command.SegmentChanged{Partition: tp, Event: ev}
+		if err == nil && edit.Changed && command.LevelOf(record) > c.img.Level() {
+			err = c.allowCompaction()
+		}
+		if refusal = err; err != nil {
+			break
+		}
+		if edit.Changed {
+			records, o.summary = append(records, record), edit.Summary
+			o.reader.Add(edit)
 		}
 	}
-	if err := c.propose([]command.Record{record}); err != nil {
+	if len(records) == 0 {
+		return o.summary, refusal
+	}
+	if err := c.propose(records); err != nil {
 		return catalog.Summary{}, err
 	}
-	o.summary, o.sequence = edit.Summary, c.sequence
-	o.reader.Add(edit)
-	c.partitions[tp] = o
-	return edit.Summary, nil
+	o.sequence, c.partitions[tp] = c.sequence, o
+	return o.summary, refusal
 }
 
 func (c *Controller) overlayOf(tp cluster.TopicPartition) (*overlay, error) {

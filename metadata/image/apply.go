@@ -168,6 +168,10 @@ func (b *builder) record(r command.Record) error {
 		b.groupConfigsChanged(r)
 	case command.AccessChanged:
 		return b.accessChanged(r)
+	case command.TopicHeld:
+		return b.topicHeld(r)
+	case command.RecoveryMarked:
+		b.to.meta.Recovering, b.delta.Meta = r.Running, true
 	case command.ProducerIDsAllocated:
 		if r.Next < b.to.meta.NextProducerID {
 			return refuse("next producer id %d is below %d", r.Next, b.to.meta.NextProducerID)

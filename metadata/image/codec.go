@@ -21,14 +21,17 @@ func appendMeta(m Meta) []byte {
 	for _, name := range slices.Sorted(maps.Keys(m.Features)) {
 		b = varint.Int(varint.String(b, name), int64(m.Features[name]))
 	}
+	if m.Recovering {
+		b[0] = extendedVersion
+	}
 	return b
 }
 
-func readMeta(r *varint.Reader) Meta {
+func readMeta(r *varint.Reader, version byte) Meta {
 	m := Meta{
 		Index: r.Uint(), ClusterID: r.String(), Controller: cluster.BrokerID(r.Int32()),
 		ControllerEpoch: cluster.ControllerEpoch(r.Int()), Sequence: r.Uint(), TimeMs: r.Int(),
-		NextProducerID: cluster.ProducerID(r.Int()),
+		NextProducerID: cluster.ProducerID(r.Int()), Recovering: version == extendedVersion,
 	}
 	for range r.Count(2) {
 		if m.Features == nil {
@@ -111,14 +114,22 @@ func appendTopicBody(b []byte, t *Topic, total int32) []byte {
 	b = command.AppendStrings(b, t.Configs)
 	b = varint.Bool(b, t.TieredByDefault)
 	b = varint.Bool(b, t.Internal)
-	return varint.Int(b, t.CreatedMs)
+	b = varint.Int(b, t.CreatedMs)
+	if t.Hold == cluster.NoHold {
+		return b
+	}
+	b[0] = extendedVersion
+	return append(b, byte(t.Hold))
 }
 
-func readTopic(id cluster.TopicID, r *varint.Reader) (*Topic, int32) {
+func readTopic(id cluster.TopicID, r *varint.Reader, version byte) (*Topic, int32) {
 	t := &Topic{ID: id, Name: r.String()}
 	total := r.Int32()
 	t.Configs = command.ReadStrings(r)
 	t.TieredByDefault, t.Internal, t.CreatedMs = r.Bool(), r.Bool(), r.Int()
+	if version == extendedVersion {
+		t.Hold = cluster.Hold(r.Byte())
+	}
 	t.Tiered = tiered(t)
 	return t, total
 }

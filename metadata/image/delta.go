@@ -34,7 +34,7 @@ type TopicChange struct {
 	Old, New *Topic
 	// Partitions are the numbers of the created or changed partitions.
 	Partitions []int32
-	// Configs says that the overrides changed, or Tiered with them.
+	// Configs says that the overrides changed, or Tiered with them, or the hold.
 	Configs bool
 }
 
@@ -86,7 +86,7 @@ func Diff(from, to *Image) *Delta {
 	d.Groups = diffGroups(from, to)
 	d.Access = access.Diff(from.access, to.access)
 	a, b := from.meta, to.meta
-	d.Meta = a.ClusterID != b.ClusterID || a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch ||
+	d.Meta = a.ClusterID != b.ClusterID || a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch || a.Recovering != b.Recovering ||
 		!maps.Equal(a.Features, b.Features) || !reflect.DeepEqual(from.nodes, to.nodes)
 	for _, m := range []map[cluster.TopicID]*pending{from.pending, to.pending} {
 		for id := range m {
@@ -125,7 +125,7 @@ func diffTopic(old, now *Topic) TopicChange {
 	if old == nil {
 		old = &Topic{}
 	} else {
-		c.Configs = !maps.Equal(old.Configs, now.Configs) || old.Tiered != now.Tiered
+		c.Configs = !maps.Equal(old.Configs, now.Configs) || old.Tiered != now.Tiered || old.Hold != now.Hold
 	}
 	for n, p := range now.Partitions {
 		if n >= len(old.Partitions) || old.Partitions[n] != p {

@@ -35,10 +35,10 @@ import (
 // ids.
 type Entry struct{ Key, Value []byte }
 
-// Versions of values. Only records of level 2 set the fields that need extendedVersion.
+// Versions of values. Only records of level 2 or higher set the fields that need extendedVersion.
 const (
 	entryVersion    = 1
-	extendedVersion = 2 // of brokers and partitions
+	extendedVersion = 2 // of brokers, partitions, held topics, and the first entry during a recovery
 )
 
 const (
@@ -271,7 +271,7 @@ func Load(entries iter.Seq2[Entry, error]) (*Image, error) {
 }
 
 func knownVersion(key []byte, version byte) bool {
-	extensible := len(key) > 0 && (key[0] == brokerKey || key[0] == partitionKey || key[0] == pendingPart)
+	extensible := len(key) > 0 && slices.Contains([]byte{brokerKey, partitionKey, pendingPart, metaKey, topicKey, pendingKey}, key[0])
 	return version == entryVersion || version == extendedVersion && extensible
 }
 
@@ -318,7 +318,7 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 	}
 	switch kind {
 	case metaKey:
-		l.img.meta = readMeta(r)
+		l.img.meta = readMeta(r, version)
 	case brokerKey:
 		b := readBroker(r, version)
 		b.ID = cluster.BrokerID(number)
@@ -336,12 +336,12 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 		at(l.pending, id).parts[number] = readPartition(r, version)
 	case topicKey:
 		t := at(l.topics, id)
-		t.topic, t.total = readTopic(id, r)
+		t.topic, t.total = readTopic(id, r, version)
 	case pendingKey:
 		t := at(l.pending, id)
 		t.first = r.Int32()
 		if r.Bool() {
-			t.topic, t.total = readTopic(id, r)
+			t.topic, t.total = readTopic(id, r, version)
 		} else {
 			t.total = r.Int32()
 		}

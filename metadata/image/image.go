@@ -47,6 +47,7 @@ type Meta struct {
 	TimeMs          int64 // of the last applied command
 	NextProducerID  cluster.ProducerID
 	Features        map[string]cluster.FeatureLevel
+	Recovering      bool
 }
 
 // Topic is one topic of an image.
@@ -62,6 +63,7 @@ type Topic struct {
 	Tiered          bool
 	Internal        bool
 	CreatedMs       int64
+	Hold            cluster.Hold
 }
 
 // Partition is one partition of a topic. Dirs is parallel to Replicas.

@@ -2,8 +2,8 @@ package request
 
 import "strandline/metadata/cluster"
 
-// The requests in this file repair metadata that is older than the logs. A broker
-// sends them before it registers. Each can be repeated, and each answer is nil.
+// The requests in this file repair metadata that is older than the logs or the object
+// store. Each can be repeated, and each answer is nil.
 
 // RestoreTopics deletes topics, then creates or updates others under their
 // original ids. Broker gets the only replica of every new partition.
@@ -23,6 +23,27 @@ type RestoredTopic struct {
 	Configs         map[string]string
 	TieredByDefault bool
 }
+
+// RecoverTopics creates or updates topics under their original ids, and gives them
+// cluster.HoldOffline. The controller places the new partitions.
+type RecoverTopics struct{ Topics []RecoveredTopic }
+
+// RecoveredTopic is one topic of RecoverTopics.
+type RecoveredTopic struct {
+	RestoredTopic
+	// Replication is capped at the number of brokers; 0: the default.
+	Replication int
+}
+
+// EaseHolds takes topics one step towards cluster.NoHold. It skips those whose hold is
+// not the one just above To.
+type EaseHolds struct {
+	Topics []cluster.TopicID
+	To     cluster.Hold
+}
+
+// MarkRecovery records whether the recovery of a whole cluster is unfinished.
+type MarkRecovery struct{ Running bool }
 
 // RaiseCounters raises leader epochs and the next producer id to at least these values.
 type RaiseCounters struct {
@@ -51,5 +72,8 @@ type RestoredSegment struct {
 }
 
 func (RestoreTopics) isRequest()   {}
+func (RecoverTopics) isRequest()   {}
+func (EaseHolds) isRequest()       {}
+func (MarkRecovery) isRequest()    {}
 func (RaiseCounters) isRequest()   {}
 func (RestoreSegments) isRequest() {}

@@ -184,6 +184,8 @@ func (e *edits) record(r command.Record) error {
 		return e.segment(r)
 	case command.TopicDeleted:
 		return e.topicDeleted(r.Topic)
+	case command.PartitionsAdded:
+		e.topicRecovered(r.Topic)
 	case command.DeletedTopicForgotten:
 		return e.topicForgotten(r.Topic)
 	}
@@ -274,6 +276,18 @@ func (e *edits) topicDeleted(topic cluster.TopicID) error {
 	e.setDeleted(topic, &d)
 	e.batch.Set(store.DeletedKey(topic), catalog.AppendDeletedTopic(nil, d))
 	return nil
+}
+
+// topicRecovered removes the tombstone of a deleted topic that a recovery has created
+// again. Its segments count as before the deletion.
+func (e *edits) topicRecovered(topic cluster.TopicID) {
+	if t, ok := e.to.TopicByID(topic); ok && t.Hold == cluster.HoldOffline && e.tombstone(topic) {
+		e.setDeleted(topic, nil)
+		e.batch.Delete(store.DeletedKey(topic))
+		for n := range t.Partitions {
+			e.changed = append(e.changed, cluster.TopicPartition{Topic: topic, Partition: int32(n)})
+		}
+	}
 }
 
 func (e *edits) setDeleted(topic cluster.TopicID, d *catalog.DeletedTopic) {

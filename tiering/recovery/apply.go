@@ -16,7 +16,7 @@ const (
 	// Clients may hold leader epochs and producer ids that no file records. A repair
 	// leaves these gaps above the highest known values.
 	leaderEpochGap = 1000
-	producerIDGap  = 1_000_000
+	producerIDGap  = cluster.ProducerIDGap
 	// plausibleGaps bounds how far a log can raise a counter, in gaps. A higher value
 	// is a damaged batch header or a producer id that a client made up.
 	plausibleGaps = 1000

@@ -262,6 +262,12 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 			break
 		}
 	}
+	if len(batch) > 0 && s.cfg.RecoveryWindow > 0 {
+		// The topic may have been recovered just before its window ended.
+		if err := s.confirm(ctx); err != nil || !s.awaitsSweep(tp.Topic) {
+			return true, false, err
+		}
+	}
 	if err := s.deleteObjects(ctx, tp, cluster.NoLeaderEpoch, batch); err != nil {
 		return true, false, err
 	}

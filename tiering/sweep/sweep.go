@@ -217,6 +217,9 @@ func (s *Sweeper) pass(ctx context.Context) {
 		tp := r.TopicPartition()
 		if epoch, leading := r.Leading(); leading {
 			hosted[tp] = true
+			if t, ok := s.cfg.Topic(tp.Topic); ok && t.Hold != cluster.NoHold {
+				continue
+			}
 			s.attempt(r.Topic(), tp, func() error {
 				if !alone {
 					return s.retain(ctx, r)

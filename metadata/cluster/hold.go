@@ -1,0 +1,16 @@
+package cluster
+
+// Hold is what a recovery from the object store withholds from a topic.
+type Hold uint8
+
+// Holds. The numbers are stored.
+const (
+	NoHold Hold = 0
+	// HoldDeletion suspends retention, compaction and the deletion of objects.
+	HoldDeletion Hold = 1
+	// HoldOffline also keeps the partitions without a leader, while they are restored.
+	HoldOffline Hold = 2
+)
+
+// ProducerIDGap is how far a recovery raises the next producer id above all known ones.
+const ProducerIDGap = 1_000_000

@@ -1,0 +1,101 @@
+package controller
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+func (c *Controller) allowRecovery() error {
+	if why := c.img.RecoveryObstacle(); why != "" {
+		return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
+	}
+	version, _ := c.img.Transactions()
+	return c.raiseLevel(image.RecoveryLevel, version)
+}
+
+func (c *Controller) markRecovery(r request.MarkRecovery) error {
+	if c.img.Recovering() == r.Running {
+		return nil
+	}
+	if err := c.allowRecovery(); err != nil {
+		return err
+	}
+	return c.propose([]command.Record{command.RecoveryMarked{Running: r.Running}})
+}
+
+func (c *Controller) recoverTopics(r request.RecoverTopics) error {
+	var records []command.Record
+	load, unified := c.newLoad(), map[string]string{}
+	for _, t := range r.Topics {
+		more, err := c.recoverTopic(t, load, unified)
+		if err != nil {
+			return err
+		}
+		records = append(records, more...)
+	}
+	if err := c.allowRecovery(); err != nil {
+		return err
+	}
+	return c.proposeHolds(records)
+}
+
+// recoverTopic returns the records after which a topic is offline and has all its partitions.
+func (c *Controller) recoverTopic(t request.RecoveredTopic, load *load, unified map[string]string) ([]command.Record, error) {
+	records := []command.Record{command.TopicHeld{Topic: t.ID, Hold: cluster.HoldOffline}}
+	_, brokers := c.brokerCounts()
+	have, replication := int32(0), min(cmp.Or(t.Replication, c.defaults().Replication), brokers)
+	if old, ok := c.img.TopicByID(t.ID); ok {
+		have, replication = int32(len(old.Partitions)), old.Partitions[0].Replication()
+	} else {
+		if err := cmp.Or(c.checkNewName(t.Name, unified), c.checkRecoveryWindow(t.ID)); err != nil {
+			return nil, err
+		}
+		unified[unify(t.Name)] = t.Name
+		records = slices.Insert(records, 0, command.Record(command.TopicCreated{
+			ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
+			TieredByDefault: t.TieredByDefault, CreatedMs: c.wall.UnixMilli(),
+		}))
+	}
+	if t.Partitions <= have {
+		return records, nil
+	}
+	parts, err := c.placed(t.Name, int(t.Partitions-have), replication, load)
+	for n := range parts {
+		parts[n].Leader = cluster.NoBroker
+	}
+	return append(records, partitionRecords(t.ID, have, c.withMinISR(parts, t.Configs))...), err
+}
+
+// checkRecoveryWindow refuses a deleted topic whose objects may be going.
+func (c *Controller) checkRecoveryWindow(id cluster.TopicID) error {
+	d, deleted, err := c.cfg.Catalog.Deleted(id)
+	if deleted && c.wall.Sub(time.UnixMilli(d.DeletedMs)) >= c.cfg.Broker.TierRecoveryWindow {
+		return request.Refuse(request.ErrInvalidRequest, "Topic %s was deleted longer ago than remote.recovery.window.ms.", d.Name)
+	}
+	return err
+}
+
+func (c *Controller) easeHolds(r request.EaseHolds) error {
+	var records []command.Record
+	for _, id := range r.Topics {
+		if t, ok := c.img.TopicByID(id); ok && t.Hold == r.To+1 {
+			records = append(records, command.TopicHeld{Topic: id, Hold: r.To})
+		}
+	}
+	return c.proposeHolds(records)
+}
+
+// proposeHolds proposes changes of holds, and the changes of leaders that follow.
+func (c *Controller) proposeHolds(records []command.Record) error {
+	err := c.propose(records)
+	c.dirty = true
+	c.reconcile()
+	return err
+}

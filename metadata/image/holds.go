@@ -1,0 +1,40 @@
+package image
+
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+)
+
+// RecoveryLevel is the level of VersionFeature that has holds. The first recovery raises the level.
+const RecoveryLevel cluster.FeatureLevel = 4
+
+// RecoveryObstacle says why nothing can be recovered from the object store yet, or "".
+func (i *Image) RecoveryObstacle() string { return i.obstacle("A recovery needs", RecoveryLevel) }
+
+// Recovering reports whether the recovery of a whole cluster has begun and not ended.
+func (i *Image) Recovering() bool { return i.meta.Recovering }
+
+// Held returns the names of the topics with a hold.
+func (i *Image) Held(hold cluster.Hold) (names []string) {
+	for t := range i.Topics() {
+		if t.Hold == hold {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+func (b *builder) topicHeld(r command.TopicHeld) error {
+	if p := b.to.pending[r.Topic]; p != nil && p.topic != nil {
+		next, topic := *p, *p.topic
+		next.topic, topic.Hold = &topic, r.Hold
+		b.setPending(r.Topic, &next)
+		return nil
+	}
+	if b.topic(r.Topic) == nil {
+		return refuse("topic %s does not exist", r.Topic)
+	}
+	t := b.touch(r.Topic)
+	t.now.Hold, t.configs = r.Hold, true
+	return nil
+}
