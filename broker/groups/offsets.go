@@ -67,6 +67,9 @@ func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.Offse
 	if err != nil {
 		return group.OffsetFetchResponse{}, err
 	}
+	if awaitsRestore(g.cfg.Watch.Image(), req) {
+		return group.OffsetFetchResponse{}, group.ErrCoordinatorLoading
+	}
 	var resp group.OffsetFetchResponse
 	refused := error(nil)
 	err = g.runtime.Read(p, func(r coordinator.Reader) error {

@@ -7,13 +7,17 @@ import (
 	"net/url"
 
 	"strandline/cmd/report"
+	"strandline/tiering/recovery"
 )
 
 type action func(ctx context.Context, query url.Values) (any, error)
 
 // actions returns the requests of the command line that change the cluster, by path.
 func (n *Node) actions() map[string]action {
-	return map[string]action{}
+	return map[string]action{
+		recovery.RecoverPath: n.recoveries.Recover,
+		recovery.ResumePath:  n.recoveries.Resume,
+	}
 }
 
 // Act carries out the action at a path, and returns its outcome as a report.Page in JSON.

@@ -92,6 +92,7 @@ type Node struct {
 	mesh       *peer.Mesh
 	meta       *node.Node
 	recovery   *recovery.Recovery
+	recoveries *recovery.Service
 	views      *coordinator.Views
 	keyIndex   *keyindex.Index
 	dirs       *logdir.Dirs
@@ -196,6 +197,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.seedUsers,
 		n.startArchive,
 		n.startCompactor,
+		n.offerRecovery,
 		n.reportBroker,
 	} {
 		if err := part(ctx); err != nil {

@@ -87,7 +87,7 @@ var table = map[string][]string{
 	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
 	"tiering/backup":        archive,
 	"tiering/move":          archive,
-	"tiering/recovery":      append([]string{"broker/logdir", "tiering/backup"}, archive...),
+	"tiering/recovery":      append([]string{"broker/logdir", "broker/group", "tiering/backup"}, archive...),
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
 
@@ -133,7 +133,7 @@ var table = map[string][]string{
 	"cmd/strandline/user":     family,
 	"cmd/strandline/group":    family,
 	"cmd/strandline/txn":      family,
-	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/billing", "tiering/move", "tiering/objstore"}, family...),
+	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/objstore"}, family...),
 	"cmd/strandline/cluster":  append([]string{"broker/api"}, family...),
 	"cmd/strandline/produce":  family,
 	"cmd/strandline/consume":  family,

@@ -33,6 +33,8 @@ type Claim struct {
 	// Released says that the process has stopped and will not write or delete.
 	Released  bool  `json:"released"`
 	RenewedMs int64 `json:"renewedMs"`
+	// IntervalMs is the time between renewals; 0: at most LeaseIntervalMax.
+	IntervalMs int64 `json:"intervalMs,omitempty"`
 }
 
 // same reports whether both are versions of one claim.

@@ -23,6 +23,9 @@
 //     whose claim has the highest number and was renewed within three intervals.
 //     A successor writes a higher claim only after the old one was released, or
 //     went unrenewed for four intervals of the successor's clock.
+//   - O3 Another cluster takes a location over only after every claim was released, or
+//     went unrenewed for four of its intervals. It supersedes them all. A process
+//     whose lease has lapsed reads the owner object again before it uploads.
 //   - S1 While tiered topics exist, a node with another store neither joins nor
 //     starts beside a running broker.
 //   - S2 The first tiered topic is refused while stores differ. For a directory it

@@ -162,6 +162,12 @@ func (o *Ownership) MayDelete() error {
 	return err
 }
 
+// age returns the time since the last renewal; mu is held. It goes by the wall clock
+// too, because the other one stands still while a machine sleeps.
+func (l *lease) age(now time.Time) time.Duration {
+	return max(now.Sub(l.renewed), now.Round(0).Sub(l.renewed.Round(0)))
+}
+
 // valid returns how long the lease is good for.
 func (l *lease) valid(now time.Time) (time.Duration, error) {
 	if l.cfg.Interval == 0 {
@@ -169,8 +175,7 @@ func (l *lease) valid(now time.Time) (time.Duration, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// By the wall clock too: the other one stands still while a machine sleeps.
-	age := max(now.Sub(l.renewed), now.Round(0).Sub(l.renewed.Round(0)))
+	age := l.age(now)
 	switch {
 	case l.state == leaseLost:
 		return 0, l.lostErr
@@ -457,10 +462,18 @@ func (o *Ownership) lose(v verdict, other *Claim) {
 	}
 	err := fmt.Errorf("%w: %s of cluster %s %s by another process of broker %d (claim %d, incarnation %s); nothing is uploaded or deleted by this one",
 		ErrCopy, where, o.cfg.ClusterID, how, l.cfg.Broker, other.Number, other.Incarnation)
+	recovered := other.ClusterID != o.cfg.ClusterID
+	if recovered {
+		err = fmt.Errorf("%w: cluster %s has recovered from %s; nothing is uploaded or deleted by this broker", ErrForeign, other.ClusterID, where)
+	}
 	l.mu.Lock()
 	l.state, l.lostErr = leaseLost, err
 	l.mu.Unlock()
 	close(l.lost)
+	if recovered {
+		o.cfg.Logger.Error(err.Error(), "remedy", "stop this cluster, and send its clients to the other")
+		return
+	}
 	o.cfg.Logger.Error("a copy of this broker's disks seems to run beside it, or to have run since it stopped, on the same object store: this broker uploads and deletes nothing there until it is started again",
 		"cluster.id", o.cfg.ClusterID, "node.id", l.cfg.Broker, "store", where, "claim", other.Number, "incarnation", other.Incarnation,
 		"remedy", "keep one of the two: stop the other for good; if this one is kept, stop it too, remove remote-claim.json from its metadata.log.dir and start it again")
@@ -496,8 +509,10 @@ func (o *Ownership) StoreTime(ctx context.Context) (reached time.Time, _ error) 
 	return reached, nil
 }
 
-func (o *Ownership) claimPrefix() string {
-	return o.cfg.Store.Location().Key(ownerFolder, fmt.Sprintf("broker-%d", o.lease.cfg.Broker)) + "/"
+func (o *Ownership) claimPrefix() string { return o.claimPrefixOf(o.lease.cfg.Broker) }
+
+func (o *Ownership) claimPrefixOf(broker int32) string {
+	return o.cfg.Store.Location().Key(ownerFolder, fmt.Sprintf("broker-%d", broker)) + "/"
 }
 
 func (o *Ownership) claimKey(number uint64) string {
@@ -525,12 +540,17 @@ func (o *Ownership) lastClaim(ctx context.Context, after string) (*Claim, error)
 }
 
 func (o *Ownership) putClaim(ctx context.Context, c *Claim, first bool) error {
-	c.Format, c.ClusterID, c.Broker, c.RenewedMs = formatVersion, o.cfg.ClusterID, o.lease.cfg.Broker, time.Now().UnixMilli()
+	c.Broker, c.IntervalMs = o.lease.cfg.Broker, o.lease.cfg.Interval.Milliseconds()
+	return o.writeClaim(ctx, c, first)
+}
+
+func (o *Ownership) writeClaim(ctx context.Context, c *Claim, first bool) error {
+	c.Format, c.ClusterID, c.RenewedMs = formatVersion, o.cfg.ClusterID, time.Now().UnixMilli()
 	b, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
-	_, err = o.cfg.Store.Put(ctx, o.claimKey(c.Number), objstore.NewBytesBody(b), objstore.PutOptions{
+	_, err = o.cfg.Store.Put(ctx, fmt.Sprintf("%s%020d", o.claimPrefixOf(c.Broker), c.Number), objstore.NewBytesBody(b), objstore.PutOptions{
 		IfAbsent: first, CRC32C: objstore.CRC32C(b), HasCRC: true, ContentType: "application/json",
 	})
 	return err

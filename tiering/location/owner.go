@@ -137,7 +137,7 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 	o.mu.Lock()
 	owner, fresh := o.owner, !o.checked.IsZero() && time.Since(o.checked) < o.cfg.ValidFor
 	o.mu.Unlock()
-	if !fresh {
+	if !fresh || o.lease.lapsed() {
 		now, err := o.look(ctx)
 		if err != nil {
 			return manifest.Layout{}, err

@@ -89,12 +89,7 @@ func (r *Recovery) counters(p *plan) request.RaiseCounters {
 		}
 	}
 	for _, part := range p.partitions {
-		if part.manifest != nil {
-			epochs[part.tp] = max(epochs[part.tp], part.manifest.LeaderEpoch+leaderEpochGap)
-		}
-		for _, s := range part.segments {
-			epochs[part.tp] = max(epochs[part.tp], max(s.LeaderEpoch, s.Object.LastEpoch)+leaderEpochGap)
-		}
+		epochs[part.tp] = max(epochs[part.tp], part.leaderEpoch(part.segments)+leaderEpochGap)
 	}
 	return request.RaiseCounters{LeaderEpochs: epochs, NextProducerID: max(r.cfg.Metadata.Image().NextProducerID(), r.saved.NextProducerID) + producerIDGap}
 }
@@ -104,17 +99,7 @@ func (r *Recovery) restoreSegments(ctx context.Context, part *partitionPlan) err
 	if !ok || !part.tiered {
 		return nil
 	}
-	if part.whole {
-		if err := r.restoreWhole(ctx, part); err != nil {
-			return err
-		}
-	}
-	err := r.submit(ctx, request.AdvanceLogStart{Partition: part.tp, LeaderEpoch: state.LeaderEpoch, Offset: part.start, BatchBase: part.batchBase})
-	if err != nil || part.whole {
-		return err
-	}
-	for some := range slices.Chunk(part.segments, segmentsPerRequest) {
-		req := request.RestoreSegments{Partition: part.tp, Segments: some, Generation: part.summary.Generation, Floor: part.summary.Floor}
+	for _, req := range part.requests(part.chain, state.LeaderEpoch) {
 		if err := r.submit(ctx, req); err != nil {
 			return err
 		}

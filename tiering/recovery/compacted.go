@@ -5,51 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
-	"strandline/metadata/request"
 	"strandline/tiering/manifest"
-	"strandline/tiering/segmentobject"
 )
-
-// takeWhole plans a partition from its manifest alone (V7).
-func (r *Recovery) takeWhole(part *partitionPlan) {
-	m, old := part.manifest, part.summary.Readable()
-	// Logs that have seen later metadata are those that the objects were made from.
-	// Otherwise a copy of this broker may have made them, from other records.
-	if uploaded := max(old.RemoteEnd, old.LogStart); !r.behind && max(m.Floor, m.LogStart) > uploaded {
-		end, _, err := r.logEnd(part)
-		part.unverified = err != nil || end > uploaded
-	}
-	part.whole, part.summary = true, catalog.NewSummary()
-	part.summary.LogStart, part.summary.RemoteEnd = max(old.LogStart, m.LogStart), m.LiveStart
-}
-
-// trustsFooter reports whether an object may become live without a manifest that names it (V7).
-func (r *Recovery) trustsFooter(part *partitionPlan, x *segmentobject.Index) (bool, error) {
-	if o := x.Summary(); o.Rewritten || o.Imported {
-		return false, nil
-	}
-	s, known, err := r.cfg.Metadata.Catalog().Find(part.tp, x.Footer().Segment)
-	return !known || s.State != catalog.Replaced, err
-}
-
-// restoreWhole replaces the catalog's live segments. The floor stays within them even
-// if some are lost, because no replica serves its own records below it.
-func (r *Recovery) restoreWhole(ctx context.Context, part *partitionPlan) error {
-	req := request.RestoreSegments{Partition: part.tp, Generation: part.manifest.Generation, Floor: min(part.manifest.Floor, part.start)}
-	if len(part.segments) == 0 {
-		return r.submit(ctx, req)
-	}
-	req.Floor = min(part.manifest.Floor, part.segments[len(part.segments)-1].End)
-	for req.Segments = range slices.Chunk(part.segments, segmentsPerRequest) {
-		if err := r.submit(ctx, req); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // unverifiedFolders returns the folders with records that a manifest's objects would hide.
 func (p *plan) unverifiedFolders() []string {

@@ -1,4 +1,10 @@
-// Package recovery repairs a lone broker's metadata when it is older than the logs,
+// Package recovery brings metadata back from the object store. Two callers share one way
+// to read a partition's objects (stored.go) and to link them (chain.go).
+//
+// Service is `strandline tier recover`, on a running broker. It surveys the store,
+// makes a plan without I/O (planner.go, choose.go, linked.go), and carries it out.
+//
+// Recovery repairs a lone broker's metadata when it is older than the logs,
 // for example after metadata.log.dir was restored from a backup. It runs at start,
 // before any log is opened. Topics come from the log directories, and remote
 // segments from the manifests and footers in the object store. In a cluster, Adopt
@@ -7,7 +13,8 @@
 // Owns: metadata-checkpoint in each log directory, recovery-pending and
 // recovery-count in metadata.log.dir (FORMAT.md).
 //
-// May not touch: records or objects; it only reads them.
+// May not touch: records or segment objects; it only reads them. Service removes the final
+// manifests of an undeleted topic, and supersedes a manifest that names lost objects.
 //
 // Invariants:
 //
@@ -25,9 +32,12 @@
 //   - V7 A rewritten or imported object becomes live only through a manifest, because
 //     it is correct only beside the other objects of its generation. A manifest of a
 //     higher generation replaces the catalog's whole list.
+//   - V8 A plan is carried out only if it was made after the cluster owned the store.
+//   - V9 A topic has no leader until its segments and group offsets are restored. A run
+//     keeps no other state: the next one plans again, and finishes every such topic.
 //
 // Goroutines: a Checkpointer has one until Close. Run has a bounded number that end
-// with it.
+// with it, and so has each run of a Service.
 //
 // Errors: ErrIncomplete if records would be lost; errors of the disk and the controller.
 package recovery

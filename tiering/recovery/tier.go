@@ -2,10 +2,10 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"path"
 	"slices"
 	"strings"
@@ -23,7 +23,6 @@ import (
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
-	"strandline/tiering/segmentobject"
 )
 
 const (
@@ -37,22 +36,17 @@ const (
 
 // partitionPlan is what is known of one partition, and what follows from it.
 type partitionPlan struct {
-	tp      cluster.TopicPartition
-	topic   *topic
-	summary catalog.Summary
+	stored
+	topic *topic
 	// tiered is set if the catalog is responsible for the offsets below the local log.
-	tiered   bool
-	folder   logdir.FoundFolder
-	bases    []cluster.Offset
-	manifest *manifest.Manifest // nil if there is none
+	tiered bool
+	folder logdir.FoundFolder
+	bases  []cluster.Offset
 	// manifestKnown is set once the manifest was read, or is known not to exist.
 	manifestKnown bool
 	// trimmed is set if the manifest moves the log start although the metadata matches the logs.
 	trimmed bool
-	// whole is set if the manifest's list replaces the catalog's (V7). summary is then
-	// that of an empty tier.
-	whole bool
-	// unverified is set if that list covers local records which cannot be compared with it.
+	// unverified is set if a whole manifest covers local records which cannot be compared with it.
 	unverified bool
 	chain
 }
@@ -120,7 +114,8 @@ func (r *Recovery) scanAll(ctx context.Context, w manifest.Writer, parts []*part
 
 // newPartitionPlan plans a partition as if the store had nothing new.
 func (r *Recovery) newPartitionPlan(t *topic, n int32) *partitionPlan {
-	part := &partitionPlan{tp: cluster.TopicPartition{Topic: t.ID.TopicID, Partition: n}, topic: t, summary: catalog.NewSummary(), tiered: t.TieredByDefault}
+	part := &partitionPlan{topic: t, tiered: t.TieredByDefault}
+	part.tp, part.summary = cluster.TopicPartition{Topic: t.ID.TopicID, Partition: n}, catalog.NewSummary()
 	if v, set := t.Configs[image.TierKey]; set {
 		part.tiered = strings.EqualFold(strings.TrimSpace(v), "true")
 	}
@@ -153,18 +148,24 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 		}
 		return nil
 	}
-	found := map[string]candidate{}
-	if err := r.readManifest(ctx, w, part, found); err != nil {
+	part.sizes = sizes
+	defer func() {
+		for _, err := range part.damaged {
+			r.cfg.Logger.Warn("the repair skips a damaged or missing object", "err", err)
+		}
+		part.sizes, part.found = nil, nil
+	}()
+	if err := r.readManifest(ctx, w, part); err != nil {
 		return err
 	}
 	if part.summary.Importing() {
 		return nil // the local log is whole, and the import starts again
 	}
-	if err := r.readFooters(ctx, w, part, sizes, found); err != nil {
+	if err := part.readFooters(ctx, w, r.cfg.Metadata.Catalog()); err != nil {
 		return err
 	}
 	var usable []candidate
-	for key, c := range found {
+	for key, c := range part.found {
 		ok, err := r.agreesWithLog(ctx, w.Store, part, c, sizes[key])
 		if err != nil {
 			return err
@@ -177,7 +178,7 @@ func (r *Recovery) scan(ctx context.Context, w manifest.Writer, part *partitionP
 	if part.manifest == nil || part.manifest.LogStart <= part.start {
 		return nil
 	}
-	if part.storeContinuesLog() || r.rescan && len(usable) == len(found) && r.manifestTrimsLog(part) {
+	if part.storeContinuesLog() || r.rescan && len(usable) == len(part.found) && r.manifestTrimsLog(part) {
 		part.takeManifestStart(usable)
 	}
 	return nil
@@ -215,71 +216,19 @@ func (r *Recovery) logStart(part *partitionPlan) cluster.Offset {
 	return max(start, part.summary.LogStart)
 }
 
-// readManifest adds the segments of the latest manifest that the catalog lacks.
-func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *partitionPlan, found map[string]candidate) (err error) {
-	part.manifest, err = w.Latest(ctx, part.tp)
-	if part.manifestKnown = err == nil; part.manifest == nil {
-		return r.skipDamage(err)
+// readManifest takes the latest manifest.
+func (r *Recovery) readManifest(ctx context.Context, w manifest.Writer, part *partitionPlan) error {
+	m, err := w.Latest(ctx, part.tp)
+	part.manifestKnown = err == nil
+	old := part.summary.Readable()
+	err = cmp.Or(err, part.takeManifest(ctx, w, m))
+	// Logs that have seen later metadata are those that the objects were made from.
+	// Otherwise a copy of this broker may have made them, from other records.
+	if uploaded := max(old.RemoteEnd, old.LogStart); part.whole && !r.behind && max(m.Floor, m.LogStart) > uploaded {
+		end, _, err := r.logEnd(part)
+		part.unverified = err != nil || end > uploaded
 	}
-	switch m := part.manifest; {
-	case m.Generation < part.summary.Generation:
-		return nil // the catalog has replaced some of its objects
-	case m.Generation > part.summary.Generation && !m.Deleted:
-		r.takeWhole(part)
-	}
-	for s, err := range w.Live(ctx, part.manifest) {
-		if err != nil {
-			return r.skipDamage(err)
-		}
-		if s.Base >= part.summary.RemoteEnd {
-			s.Key = w.Layout.Relocate(s.Key)
-			span := request.SegmentSpan{ID: s.ID, Base: s.Base, End: s.End, LeaderEpoch: s.LeaderEpoch, Location: w.Layout.Location, Key: s.Key}
-			found[s.Key] = candidate{request.RestoredSegment{
-				SegmentSpan: span, Object: s.Object, FilteredAt: s.FilteredAt, Generation: s.Generation, UploadedMs: s.UploadedMs,
-			}, math.MaxInt64}
-		}
-	}
-	return nil
-}
-
-// readFooters adds the objects that neither the catalog nor the manifest covers.
-func (r *Recovery) readFooters(ctx context.Context, w manifest.Writer, part *partitionPlan, sizes map[string]int64, found map[string]candidate) error {
-	from := max(part.summary.RemoteEnd, part.summary.Floor)
-	if m := part.manifest; m != nil && m.Compacted() && m.Generation >= part.summary.Generation {
-		from = max(from, m.RemoteEnd) // other objects below it are replaced ones
-	}
-	for key, size := range sizes {
-		base, isSegment := manifest.SegmentBase(key)
-		if _, named := found[key]; named || !isSegment || base < from {
-			continue
-		}
-		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
-		if err != nil {
-			if err := r.skipDamage(err); err != nil {
-				return err
-			}
-			continue
-		}
-		if trusted, err := r.trustsFooter(part, x); err != nil {
-			return err
-		} else if !trusted {
-			continue
-		}
-		if f := x.Footer(); key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment) {
-			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
-			found[key] = candidate{request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli()}
-		}
-	}
-	return nil
-}
-
-// skipDamage logs and drops an error about a damaged or missing object.
-func (r *Recovery) skipDamage(err error) error {
-	if errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound) {
-		r.cfg.Logger.Warn("the repair skips a damaged or missing object", "err", err)
-		return nil
-	}
-	return err
+	return part.skipDamage(err)
 }
 
 // agreesWithLog is V3. A local segment is deleted once an object covers it, so that

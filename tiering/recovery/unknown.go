@@ -75,5 +75,5 @@ func (r *Recovery) reportUnknownTopic(ctx context.Context, w manifest.Writer, tp
 	}
 	r.cfg.Logger.Warn("the object store has records of a topic that this broker does not know; they are neither served nor deleted",
 		"topic", name, "topic_id", tp.Topic, "objects", w.Layout.Root()+"*/"+tp.Topic.String()+"/",
-		"remedy", "to serve them, restore a backup of metadata.log.dir that has the topic; to give them up, delete the objects")
+		"remedy", "to serve them, run strandline tier recover --topic "+name+"; to give them up, delete the objects")
 }

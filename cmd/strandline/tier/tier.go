@@ -32,6 +32,7 @@ func Command(c *client.Flags) *cobra.Command {
 			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
 		})
 	cmd.AddCommand(newTierMove(c))
+	cmd.AddCommand(newTierRecover(c), newTierResume(c))
 	return cmd
 }
 

@@ -1,0 +1,48 @@
+package groups
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/broker/group/classic"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
+
+// Restore commits those of the offsets that the group lacks, even if it has members.
+func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
+	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		e, err := s.find(now, groupID)
+		req := group.CommitRequest{Token: token, Generation: -1, Retention: -1}
+		for _, o := range offsets {
+			_, has, readErr := s.reader.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
+			if err = errors.Join(err, readErr); !has {
+				req.Partitions = append(req.Partitions, o)
+			}
+		}
+		if err != nil {
+			s.reply(tx, group.Reply{Token: token, Err: err})
+			return
+		}
+		rules := g.classic
+		rules.Offsets.MetadataMax = textMax // the lost cluster's limit may have been higher
+		s.applyOffsets(tx, e, classic.New(rules, groupID, now).Commit(now, req))
+	})
+	if r.Commit != nil {
+		return errors.Join(append(r.Commit.Partitions, err)...)
+	}
+	return err
+}
+
+// awaitsRestore reports whether a request asks for offsets that a recovery may yet bring
+// back. A consumer that found none would fall back to auto.offset.reset.
+func awaitsRestore(img *image.Image, req group.OffsetFetchRequest) bool {
+	return img.Recovering() || slices.ContainsFunc(req.Partitions, func(p group.FetchPartition) bool {
+		t, ok := img.Topic(p.Topic)
+		return ok && t.Hold == cluster.HoldOffline
+	})
+}

@@ -1,0 +1,183 @@
+package tier
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/cluster"
+	"strandline/tiering/recovery"
+)
+
+func newTierRecover(c *client.Flags) *cobra.Command {
+	var r recovery.Request
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Bring a lost cluster or chosen topics back from the object store",
+		Long: "Bring a lost cluster or chosen topics back from the object store.\n\n" +
+			"Without --execute, the command prints a plan and changes nothing.\n\n" +
+			"An empty cluster with the old remote.store.url takes the store over, once the old cluster's claims\n" +
+			"have run out. The cluster that owns the store mends the topics whose store is ahead of its metadata.\n" +
+			"--topic also brings back a topic that was deleted within remote.recovery.window.ms.\n\n" +
+			"After an interruption, run the command again. Recovered topics lose no records to retention or\n" +
+			"compaction until `strandline tier resume`. --timeout bounds a wait without progress.",
+		Example: "  strandline tier recover\n  strandline tier recover --execute\n  strandline tier recover --topic orders --execute",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return usage.Errorf("name a topic with a flag, as in `strandline tier recover --topic %s`", output.ShellWord(args[0]))
+			}
+			return tierRecover(cmd.Context(), c, r)
+		},
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&r.Names, "topic", nil, "recover only this `TOPIC`; may be given several times")
+	f.BoolVar(&r.Execute, "execute", false, "carry the plan out")
+	f.BoolVar(&r.AcceptLoss, "accept-loss", false, "go on without what the plan names as lost; consumers skip lost offsets")
+	return cmd
+}
+
+func newTierResume(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "resume", Short: "Let retention, compaction and deletion go on after a recovery",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return usage.Errorf("tier resume applies to all recovered topics, and takes no argument")
+			}
+			var resumed recovery.Resumed
+			if err := actOnSeed(cmd.Context(), c, recovery.ResumePath, &resumed); err != nil {
+				return err
+			}
+			if len(resumed.Topics) == 0 {
+				return c.Print(resumed, "No topic is paused.")
+			}
+			return c.Print(resumed, fmt.Sprintf("Retention, compaction and deletion go on for %s.", output.Counted(int64(len(resumed.Topics)), "topic")))
+		},
+	}
+}
+
+func actOnSeed(ctx context.Context, c *client.Flags, path string, into any) error {
+	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		return conn.Act(ctx, conn.SeedBrokers()[0], path, into)
+	})
+}
+
+func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error {
+	run, err := followRecovery(ctx, c, r)
+	if err != nil {
+		return err
+	}
+	switch {
+	case run.Plan == nil:
+	case c.JSON():
+		err = json.NewEncoder(os.Stdout).Encode(struct {
+			*recovery.Plan
+			Executed bool `json:"executed"`
+		}{run.Plan, r.Execute && run.State == recovery.Done})
+	default:
+		err = printPlan(os.Stdout, run.Plan)
+	}
+	if run.State == recovery.Failed {
+		return errors.New(run.Error)
+	}
+	if err == nil && !c.JSON() {
+		fmt.Println(afterPlan(c, r, run.Plan))
+	}
+	return err
+}
+
+// followRecovery asks for a run until it has ended. If the broker restarts, the next
+// request continues the run.
+func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (last recovery.Progress, _ error) {
+	path := recovery.RecoverPath + "?" + r.Query(cluster.NewUUID().String()).Encode()
+	bar := progress.Start(os.Stderr, "object", 0)
+	defer bar.Stop()
+	said := map[string]bool{"": true}
+	for moved := time.Now(); ; {
+		var now recovery.Progress
+		if err := actOnSeed(ctx, c, path, &now); err != nil || now.State != recovery.Running {
+			return now, err
+		}
+		if now.Moves != last.Moves {
+			moved = time.Now()
+		} else if time.Since(moved) > c.Timeout {
+			return now, fmt.Errorf("no progress for %s while %s; the broker goes on, and the same command follows it again", c.Timeout, now.Step)
+		}
+		if last = now; !said[now.Step] && progress.TerminalColumns(os.Stderr) > 0 {
+			said[now.Step] = true
+			fmt.Fprintln(bar, now.Step)
+		}
+		bar.Items.Store(now.Objects)
+		bar.Bytes.Store(now.Bytes)
+		bar.Total.Store(now.TotalBytes)
+	}
+}
+
+func writtenText(ms int64) string {
+	if ms == 0 {
+		return "none"
+	}
+	at := time.UnixMilli(ms)
+	return fmt.Sprintf("written %s, %s ago", at.UTC().Format(time.RFC3339), time.Since(at).Round(time.Second))
+}
+
+func printPlan(out io.Writer, p *recovery.Plan) error {
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "store:", p.Store)
+	if p.TakesOverFrom != "" {
+		fmt.Fprintf(w, "owner: cluster %s, which loses the store to this one\n", p.TakesOverFrom)
+	}
+	if p.TakesOverFrom != "" || p.Groups+p.Credentials+p.ACLs+p.Quotas > 0 {
+		fmt.Fprintf(w, "snapshot: %s; %s, %s, %s\n", writtenText(p.SnapshotMs),
+			output.Counted(int64(p.Credentials), "credential"), output.Counted(int64(p.ACLs), "ACL"), output.Counted(int64(p.Quotas), "quota"))
+		fmt.Fprintf(w, "group offsets: %s; %s\n", writtenText(p.OffsetsMs), output.Counted(int64(p.Groups), "group"))
+	}
+	if len(p.Topics) > 0 {
+		fmt.Fprintln(w, "\ntopic\tpartition\taction\tlog start\tremote end\tobjects\tsize")
+	}
+	for _, t := range p.Topics {
+		for _, part := range t.Partitions {
+			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%s\n", t.Name, part.Partition, t.Action, part.Start, part.End, part.Objects, output.SizeText(part.Bytes))
+		}
+	}
+	fmt.Fprintln(w)
+	for _, loss := range p.Lost {
+		fmt.Fprintln(w, "LOST:", loss.Text)
+	}
+	for _, warning := range p.Warnings {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+	return w.Flush()
+}
+
+// afterPlan says what follows a run that has succeeded.
+func afterPlan(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
+	if len(p.Topics) == 0 && p.TakesOverFrom == "" {
+		return "No topic needs a recovery."
+	}
+	if r.Execute {
+		return fmt.Sprintf("Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
+			output.Counted(int64(len(p.Topics)), "topic"), c.Command("tier resume"))
+	}
+	words := []string{"tier recover"}
+	for _, name := range r.Names {
+		words = append(words, "--topic", output.ShellWord(name))
+	}
+	if len(p.Lost) > 0 {
+		words = append(words, "--accept-loss")
+	}
+	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
+		"may return in part, and a group may have passed input whose output is gone. The last deletions may be undone.\n" +
+		"Nothing was changed. To carry this plan out, run:\n  " + c.Command(strings.Join(append(words, "--execute"), " "))
+}

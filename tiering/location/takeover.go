@@ -1,0 +1,143 @@
+package location
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// ErrInUse refuses a takeover, because a broker of another cluster renews its claim.
+var ErrInUse = errors.New("another cluster still uses the object store")
+
+// Claims holds, for each broker id, the highest claim that another cluster wrote.
+type Claims map[int32]foreignClaim
+
+type foreignClaim struct {
+	Claim
+	// fenced is set if this cluster has written a higher claim.
+	fenced bool
+}
+
+// interval returns the longest time between renewals, or 0 if all claims are released.
+func (all Claims) interval() (longest time.Duration) {
+	for _, c := range all {
+		if !c.Released {
+			longest = max(longest, cmp.Or(time.Duration(c.IntervalMs)*time.Millisecond, LeaseIntervalMax))
+		}
+	}
+	return min(longest, LeaseIntervalMax)
+}
+
+// Quiet is how long the claims must stay unchanged before a takeover.
+func (all Claims) Quiet() time.Duration { return leaseQuiet * all.interval() }
+
+// ForeignClaims reads the claims of other clusters.
+func (o *Ownership) ForeignClaims(ctx context.Context) (Claims, error) {
+	folders := map[string][]string{}
+	for info, err := range o.cfg.Store.List(ctx, OwnerPrefix(o.cfg.Store.Location())+"broker-", "") {
+		if err != nil {
+			return nil, err
+		}
+		if name := path.Base(info.Key); len(name) == 20 && strings.Trim(name, "0123456789") == "" {
+			folders[path.Dir(info.Key)] = append(folders[path.Dir(info.Key)], info.Key)
+		}
+	}
+	all := Claims{}
+	for _, keys := range folders {
+		for i := len(keys) - 1; i >= 0; i-- {
+			c, err := o.readClaim(ctx, keys[i])
+			if errors.Is(err, manifest.ErrCorrupt) {
+				return nil, fmt.Errorf("the claim %s is damaged; make sure that its broker is stopped for good, and delete the object", keys[i])
+			} else if err != nil {
+				return nil, err
+			}
+			if c.ClusterID != o.cfg.ClusterID {
+				all[c.Broker] = foreignClaim{c, i < len(keys)-1}
+				break
+			}
+		}
+	}
+	return all, nil
+}
+
+// AwaitSilence returns once the claims of other clusters are released or have stayed
+// unchanged for Quiet. It changes nothing, and calls looked after each look.
+func (o *Ownership) AwaitSilence(ctx context.Context, looked func(left time.Duration)) (Claims, error) {
+	var seen Claims
+	changes, since := map[int32]int{}, time.Now()
+	for {
+		began := time.Now()
+		now, err := o.ForeignClaims(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for id, c := range now {
+			if c.Claim == seen[id].Claim {
+				continue
+			}
+			if since = time.Now(); seen != nil && !c.Released {
+				changes[id]++
+			}
+			if changes[id] >= renewalsSeen {
+				return nil, fmt.Errorf("%w: broker %d of cluster %s renews its claim to %s. Stop every broker of that cluster, or recover from a copy that `strandline tier move` makes",
+					ErrInUse, id, c.ClusterID, o.cfg.Store.Location())
+			}
+		}
+		seen = now
+		if seen.Quiet() == 0 || began.Sub(since) > seen.Quiet() {
+			return seen, nil
+		}
+		looked(max(0, seen.Quiet()-time.Since(since)))
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(min(seen.interval()/2, time.Second/2)):
+		}
+	}
+}
+
+// TakeOver makes this cluster the owner after from (O3). silent is the result of
+// AwaitSilence. The claims are superseded before the owner object is written, because
+// this cluster's brokers begin to watch their claims once they see that object.
+func (o *Ownership) TakeOver(ctx context.Context, from Owner, silent Claims) error {
+	for id, c := range silent {
+		if c.fenced {
+			continue
+		}
+		fence := Claim{Broker: id, Number: c.Number + 1, Incarnation: cluster.NewUUID().String(), Released: true}
+		if err := o.writeClaim(ctx, &fence, true); err != nil && !errors.Is(err, objstore.ErrExists) {
+			return err
+		}
+	}
+	now, err := o.ForeignClaims(ctx)
+	if err != nil {
+		return err
+	}
+	for id, c := range now {
+		if c.Claim != silent[id].Claim {
+			return fmt.Errorf("%w: broker %d of cluster %s has just woken up. Stop every broker of that cluster, and try again", ErrInUse, id, c.ClusterID)
+		}
+	}
+	err = o.Claim(ctx, Owner{LocationID: from.LocationID, Generation: from.Generation + 1})
+	if err != nil && !errors.Is(err, objstore.ErrExists) {
+		return err
+	}
+	_, err = o.checkOwner(ctx)
+	return err
+}
+
+// lapsed reports whether a held lease has run out, as in a process that was suspended.
+// Another cluster may have taken the location over in that time.
+func (l *lease) lapsed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state == leaseHeld && l.age(time.Now()) >= l.quiet()
+}

@@ -1,0 +1,155 @@
+package recovery
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/tiering/backup"
+	"strandline/tiering/manifest"
+)
+
+// foundTopic is what the metadata, the snapshots and the manifests say of one topic id.
+type foundTopic struct {
+	request.RecoveredTopic
+	existing *image.Topic // nil if the cluster lacks it
+	// saved is the topic in the latest snapshot that has it, and backup that snapshot's.
+	saved  *backup.Topic
+	backup *backup.Backup
+	// seenMs is when it was last known to exist, and deletedMs is 0 unless it was deleted.
+	seenMs, deletedMs int64
+	// manifest is the latest of all its partitions, or nil.
+	manifest *manifest.Manifest
+	ahead    bool
+}
+
+// findTopics describes every topic that has objects, is in a snapshot or is offline.
+func (v *survey) findTopics() []*foundTopic {
+	all := map[cluster.TopicID]*foundTopic{}
+	find := func(id cluster.TopicID) *foundTopic {
+		if all[id] == nil {
+			all[id] = &foundTopic{}
+			all[id].ID, all[id].TieredByDefault = id, true
+		}
+		return all[id]
+	}
+	for i := range slices.Backward(v.backups) {
+		if b := &v.backups[i]; b.Snapshot != nil {
+			for n := range b.Snapshot.Topics {
+				find(cluster.TopicID(b.Snapshot.Topics[n].ID)).takeSnapshot(b, &b.Snapshot.Topics[n])
+			}
+		}
+	}
+	for id, partitions := range v.topics {
+		find(id).takePartitions(partitions)
+	}
+	for _, d := range v.deleted {
+		t := find(d.Topic)
+		t.Name, t.Partitions, t.deletedMs = d.Name, max(t.Partitions, d.Partitions), d.DeletedMs
+	}
+	for own := range v.img.Topics() {
+		t := find(own.ID)
+		t.existing, t.deletedMs = own, 0
+		t.Name, t.Configs, t.Partitions = own.Name, own.Configs, max(t.Partitions, int32(len(own.Partitions)))
+	}
+	// Of two topics with one name, the one that comes first keeps it.
+	return slices.SortedFunc(maps.Values(all), func(a, b *foundTopic) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(b.precedence(), a.precedence()),
+			cmp.Compare(b.deletedMs, a.deletedMs), cmp.Compare(b.seenMs, a.seenMs), slices.Compare(a.ID[:], b.ID[:]))
+	})
+}
+
+func (t *foundTopic) precedence() int {
+	switch {
+	case t.existing != nil:
+		return 2
+	case t.deletedMs == 0:
+		return 1
+	}
+	return 0
+}
+
+func (t *foundTopic) takeSnapshot(b *backup.Backup, saved *backup.Topic) {
+	t.saved, t.backup, t.seenMs = saved, b, b.Snapshot.CreatedMs
+	t.Name, t.Partitions, t.Replication = saved.Name, saved.Partitions, saved.Replication
+	t.Configs, t.TieredByDefault = saved.Configs, saved.TieredByDefault
+}
+
+// takePartitions adds what the objects say. A manifest's configs count if it is later than the snapshot.
+func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
+	for n, p := range partitions {
+		t.Name, t.Partitions, t.ahead = cmp.Or(t.Name, p.name), max(t.Partitions, n+1), t.ahead || p.ahead
+		for _, c := range p.found {
+			if c.rank != namedRank && t.saved == nil {
+				t.seenMs = max(t.seenMs, c.rank)
+			}
+		}
+		if m := p.final; m != nil {
+			t.Name, t.Partitions, t.deletedMs = m.TopicName, max(t.Partitions, m.PartitionCount), m.CreatedMs
+		}
+		if m := p.manifest; m != nil {
+			t.Name, t.Partitions = m.TopicName, max(t.Partitions, m.PartitionCount)
+			if t.manifest == nil || m.CreatedMs > t.manifest.CreatedMs {
+				t.manifest = m
+			}
+		}
+	}
+	if m := t.manifest; m != nil && (t.saved == nil || m.CreatedMs > t.seenMs) {
+		t.Configs, t.seenMs = m.Configs, max(t.seenMs, m.CreatedMs)
+	}
+}
+
+// choose selects the topics to recover, and says why others are left out.
+func (p *planner) choose() {
+	names := map[string]*foundTopic{} // the topic that has each name
+	for _, t := range p.findTopics() {
+		holder, chosen := names[t.Name], false
+		switch {
+		case cluster.InternalTopic(t.Name):
+		case t.Name == "":
+			p.lose(nil, "the topic with the id %s is lost: none of its objects can be read", t.ID)
+		case t.existing != nil:
+			names[t.Name] = t
+			chosen = t.existing.Hold == cluster.HoldOffline || t.ahead && (len(p.Names) == 0 || p.named(t))
+		case !p.wanted(t):
+		case holder == nil:
+			names[t.Name], chosen = t, true
+		case holder.existing != nil && holder.existing.Hold == cluster.NoHold && !slices.Contains(p.topics, holder):
+			p.obstruct("the name %s is in use by another topic; if that one may go, stop its clients and run `strandline topic delete %[1]s`", t.Name)
+		case t.deletedMs == 0:
+			p.warn("an earlier topic named %s, with the id %s, is left out", t.Name, t.ID)
+		}
+		if chosen {
+			p.topics = append(p.topics, t)
+		}
+	}
+	for _, name := range p.Names {
+		if names[name] == nil {
+			p.obstruct("the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
+		}
+	}
+}
+
+func (p *planner) named(t *foundTopic) bool { return slices.Contains(p.Names, t.Name) }
+
+// wanted decides about a topic that the cluster lacks.
+func (p *planner) wanted(t *foundTopic) bool {
+	stored, current := len(p.survey.topics[t.ID]) > 0, t.saved != nil && t.backup == p.latest
+	switch {
+	case t.deletedMs != 0:
+		return p.named(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
+	case len(p.Names) > 0:
+		return p.named(t) && (stored || current && t.backup.Generation < p.generation)
+	case p.everything && (current || stored && (p.latest == nil || t.seenMs > p.latest.Snapshot.CreatedMs)):
+		return true
+	case stored && p.everything:
+		p.warn("%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
+	case stored:
+		p.warn("the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
+	}
+	return false
+}

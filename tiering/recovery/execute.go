@@ -1,0 +1,316 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/metadata/backoff"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+	"strandline/tiering/location"
+	"strandline/tiering/manifest"
+)
+
+const (
+	// patience is how long a step is repeated while the cluster cannot take it. It outlasts
+	// an election, and the wait for a claim.
+	patience   = time.Minute
+	attemptMax = 20 * time.Second
+	// offsetsPerCommit keeps a commit below the largest batch of __consumer_offsets.
+	offsetsPerCommit = 200
+)
+
+func (s *Service) writer(owner location.Owner) manifest.Writer {
+	return manifest.Writer{Store: s.cfg.Store, Layout: manifest.Layout{Store: s.cfg.Store.Location(), Location: owner.LocationID}}
+}
+
+func (s *Service) hook(step string) {
+	if s.cfg.Hook != nil {
+		s.cfg.Hook("recovery." + step)
+	}
+}
+
+// run plans a recovery, and carries it out if the request says so.
+func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
+	owner, found, err := s.cfg.Ownership.Peek(ctx, attemptMax)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, fmt.Errorf("%s has no object under owner/; set remote.store.url to the store of the lost cluster", s.cfg.Store.Location())
+	}
+	if j.Execute && owner.ClusterID != s.cfg.Metadata.Image().ClusterID() {
+		if preview, err := s.takeOver(ctx, j, owner); err != nil {
+			return preview, err
+		}
+		// The old cluster may have changed the store until its claims ran out.
+		owner.ClusterID, owner.Generation = s.cfg.Metadata.Image().ClusterID(), owner.Generation+1
+	}
+	p, err := s.plan(ctx, j, owner)
+	if err != nil {
+		return nil, err
+	}
+	if !j.Execute {
+		return &p.plan, p.obstacle()
+	}
+	if err := p.refusal(); err != nil {
+		return &p.plan, err
+	}
+	if err := s.apply(ctx, j, p); err != nil {
+		return &p.plan, fmt.Errorf("the recovery is incomplete; run the command again to continue: %w", err)
+	}
+	return &p.plan, nil
+}
+
+func (s *Service) plan(ctx context.Context, j *job, owner location.Owner) (*planner, error) {
+	v, err := s.survey(ctx, j, owner, j.Names)
+	if err != nil {
+		return nil, err
+	}
+	return newPlan(v, j.Request, s.cfg.Broker, s.cfg.Store.Location().String()), nil
+}
+
+func (p *planner) obstacle() error {
+	if len(p.plan.Obstacles) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(p.plan.Obstacles, "\n"))
+}
+
+func (p *planner) refusal() error {
+	if err := p.obstacle(); err != nil || len(p.plan.Lost) == 0 || p.AcceptLoss {
+		return err
+	}
+	return errors.New("nothing was restored, because the plan names losses. Put the objects back, or add --accept-loss to go on without them")
+}
+
+// takeOver makes the store this cluster's (V8). It plans while it waits for the old claims,
+// so that a recovery which would be refused leaves the store as it is.
+func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (preview *Plan, _ error) {
+	var silent location.Claims
+	both, bothCtx := errgroup.WithContext(ctx)
+	both.Go(func() error {
+		p, err := s.plan(bothCtx, j, owner)
+		if err != nil {
+			return err
+		}
+		preview = &p.plan
+		return p.refusal()
+	})
+	both.Go(func() (err error) {
+		silent, err = s.cfg.Ownership.AwaitSilence(bothCtx, func(time.Duration) { j.step("waiting for the old cluster's claims to run out", 0) })
+		return err
+	})
+	if err := both.Wait(); err != nil {
+		return preview, err
+	}
+	if len(j.Names) == 0 {
+		if _, err := s.submit(ctx, request.MarkRecovery{Running: true}); err != nil {
+			return preview, err
+		}
+	}
+	s.hook("marked")
+	if err := s.cfg.Ownership.TakeOver(ctx, owner, silent); err != nil {
+		return preview, err
+	}
+	s.cfg.Logger.Info("this cluster has taken the object store over", "store", s.cfg.Store.Location(), "from", owner.ClusterID)
+	s.hook("taken-over")
+	return preview, nil
+}
+
+// apply carries a plan out. Rights come before the topics, and the topics get their leaders last.
+func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
+	var total int64
+	for _, t := range p.plan.Topics {
+		for _, part := range t.Partitions {
+			total += part.Bytes
+		}
+	}
+	j.step("restoring", total)
+	if err := s.restoreSettings(ctx, p); err != nil {
+		return err
+	}
+	if len(p.topics) > 0 {
+		if err := s.restoreTopics(ctx, j, p); err != nil {
+			return err
+		}
+		s.cfg.Logger.Warn("topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
+			"topics", len(p.topics), "groups", len(p.offsets), "losses", len(p.plan.Lost))
+	}
+	if !p.everything {
+		return nil
+	}
+	_, err := s.submit(ctx, request.MarkRecovery{})
+	return err
+}
+
+func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
+	if len(p.access) > 0 {
+		if _, err := s.submit(ctx, request.ChangeAccess{Rows: p.access, Restore: true}); err != nil {
+			return err
+		}
+	}
+	if len(p.configs) == 0 {
+		return nil
+	}
+	result, err := s.submit(ctx, request.AlterConfigs{Resources: p.configs})
+	outcomes, _ := result.(request.Outcomes)
+	for i, refused := range outcomes.Errs {
+		if refused != nil {
+			p.warn("this cluster refuses the saved configs %v of %q: %v", p.configs[i].Ops, p.configs[i].Name, refused)
+		}
+	}
+	return err
+}
+
+func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
+	create, ease := request.RecoverTopics{}, request.EaseHolds{To: cluster.HoldDeletion}
+	for _, t := range p.topics {
+		create.Topics, ease.Topics = append(create.Topics, t.RecoveredTopic), append(ease.Topics, t.ID)
+	}
+	for _, req := range []request.Request{create, p.counters} {
+		if _, err := s.submit(ctx, req); err != nil {
+			return err
+		}
+	}
+	if err := s.cfg.CatchUp(ctx); err != nil {
+		return err
+	}
+	s.hook("created")
+	work, workCtx := errgroup.WithContext(ctx)
+	work.SetLimit(surveysMax)
+	for _, t := range p.topics {
+		for _, part := range p.survey.topics[t.ID] {
+			work.Go(func() error {
+				if err := s.restorePartition(workCtx, j, p, t, part); err != nil {
+					return fmt.Errorf("%s-%d: %w", t.Name, part.tp.Partition, err)
+				}
+				return nil
+			})
+		}
+	}
+	for id, offsets := range p.offsets {
+		for some := range slices.Chunk(offsets, offsetsPerCommit) {
+			work.Go(func() error {
+				defer j.advance(0, 0)
+				if err := persist(workCtx, anyError, func(ctx context.Context) error { return s.cfg.RestoreOffsets(ctx, id, some) }); err != nil {
+					return fmt.Errorf("the offsets of group %q: %w", id, err)
+				}
+				return nil
+			})
+		}
+	}
+	if err := work.Wait(); err != nil {
+		return err
+	}
+	s.hook("restored")
+	if _, err := s.submit(ctx, ease); err != nil {
+		return err
+	}
+	return s.cfg.CatchUp(ctx)
+}
+
+func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *foundTopic, part *surveyed) error {
+	_, state, ok := s.cfg.Metadata.Image().Partition(part.tp)
+	if !ok {
+		return errors.New("the topic was deleted")
+	}
+	for _, req := range part.requests(part.chain, state.LeaderEpoch) {
+		if _, err := s.submit(ctx, req); err != nil {
+			return err
+		}
+		restored, _ := req.(request.RestoreSegments)
+		for _, seg := range restored.Segments {
+			j.advance(1, seg.Object.ObjectBytes)
+		}
+	}
+	s.hook("partition")
+	if len(part.finals)+len(part.lost) == 0 {
+		return nil
+	}
+	return persist(ctx, func(err error) bool { return errors.Is(err, location.ErrUnsettled) }, func(ctx context.Context) error {
+		j.advance(0, 0)
+		if _, err := s.cfg.Ownership.Check(ctx); err != nil {
+			return err
+		}
+		return s.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error {
+			return s.correctManifests(ctx, s.writer(p.owner), t, part, state.LeaderEpoch)
+		})
+	})
+}
+
+// correctManifests removes the final manifests of a topic that is back, and supersedes a
+// manifest that promises lost records. A leader would take that one for a store that is ahead.
+func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *foundTopic, part *surveyed, epoch cluster.LeaderEpoch) error {
+	if len(part.finals) > 0 {
+		if err := w.Store.Delete(ctx, part.finals...); err != nil {
+			return err
+		}
+	}
+	if len(part.lost) == 0 {
+		return nil
+	}
+	if err := s.cfg.CatchUp(ctx); err != nil {
+		return err
+	}
+	known := s.cfg.Metadata.Catalog()
+	sum, _ := known.Summary(part.tp)
+	m := manifest.Manifest{
+		ClusterID: s.cfg.Metadata.Image().ClusterID(), TopicName: t.Name, Partition: part.tp, PartitionCount: t.Partitions, Configs: t.Configs,
+		Version: manifest.Version{LeaderEpoch: epoch, Sequence: 1}, CreatedMs: s.cfg.Now().UnixMilli(),
+		LogStart: sum.LogStart, RemoteEnd: sum.RemoteEnd, LiveStart: sum.RemoteEnd, Generation: sum.Generation, Floor: sum.Floor,
+	}
+	for first := range known.Live(part.tp, 0) {
+		m.LiveStart = first.Base
+		break
+	}
+	_, err := w.Write(ctx, nil, m, func(cluster.Offset) iter.Seq2[manifest.Segment, error] {
+		return func(yield func(manifest.Segment, error) bool) {
+			for seg, err := range known.Live(part.tp, 0) {
+				if !yield(manifest.FromCatalog(seg), err) {
+					return
+				}
+			}
+		}
+	})
+	return err
+}
+
+// submit repeats a request through a change of controllers. Every request of a recovery can be repeated.
+func (s *Service) submit(ctx context.Context, req request.Request) (result request.Result, err error) {
+	passing := func(err error) bool {
+		return errors.Is(err, request.ErrNotController) || errors.Is(err, request.ErrOutcomeUnknown) ||
+			errors.Is(err, request.ErrBrokersPending) || errors.Is(err, context.DeadlineExceeded)
+	}
+	err = persist(ctx, passing, func(ctx context.Context) (err error) {
+		result, err = s.cfg.Metadata.Submit(ctx, req)
+		return err
+	})
+	return result, err
+}
+
+func anyError(error) bool { return true }
+
+// persist calls try until it succeeds, fails for a cause that does not pass, or patience ends.
+func persist(ctx context.Context, passing func(error) bool, try func(context.Context) error) error {
+	for failures, began := 0, time.Now(); ; failures++ {
+		attempt, cancel := context.WithTimeout(ctx, attemptMax)
+		err := try(attempt)
+		cancel()
+		if err == nil || !passing(err) || time.Since(began) > patience {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(backoff.Pause(failures, 20*time.Millisecond, time.Second)):
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package recovery
+
+import "strandline/metadata/cluster"
+
+// Paths of the actions of `tier recover` and `tier resume`.
+const (
+	RecoverPath = "/tier/recover"
+	ResumePath  = "/tier/resume"
+)
+
+// State says how far a run of `tier recover` is.
+type State string
+
+// States of a run.
+const (
+	Running State = "running"
+	Done    State = "done"
+	Failed  State = "failed"
+)
+
+// Progress describes a run of `tier recover`.
+type Progress struct {
+	State State  `json:"state"`
+	Step  string `json:"step,omitempty"`
+	// Moves rises whenever the run gets further.
+	Moves int64 `json:"moves"`
+	// Objects and Bytes count what is restored, of TotalBytes.
+	Objects    int64  `json:"objects"`
+	Bytes      int64  `json:"bytes"`
+	TotalBytes int64  `json:"totalBytes"`
+	Error      string `json:"error,omitempty"`
+	// Plan is set once the run has ended, if it got that far.
+	Plan *Plan `json:"plan,omitempty"`
+}
+
+// Plan says what a recovery brings back, and what it cannot.
+type Plan struct {
+	Store string `json:"store"`
+	// TakesOverFrom is the id of the cluster that owns the store, unless it is this one.
+	TakesOverFrom string `json:"takesOverFrom,omitempty"`
+	// SnapshotMs is when the snapshot was written, and OffsetsMs the latest group offsets; 0: none.
+	SnapshotMs int64       `json:"snapshotMs"`
+	OffsetsMs  int64       `json:"offsetsMs"`
+	Topics     []PlanTopic `json:"topics"`
+	Groups     int         `json:"groups"`
+	// Credentials, ACLs and Quotas count the entries that this cluster lacks.
+	Credentials int `json:"credentials"`
+	ACLs        int `json:"acls"`
+	Quotas      int `json:"quotas"`
+	// Lost stops the recovery unless the operator accepts it. Obstacles stop it in any case.
+	Lost      []Loss   `json:"lost"`
+	Obstacles []string `json:"obstacles"`
+	Warnings  []string `json:"warnings"`
+}
+
+// Action is what a recovery does to a topic.
+type Action string
+
+// Actions.
+const (
+	Create   Action = "create"
+	Undelete Action = "undelete"
+	// Mend brings the catalog of an existing topic up to the store.
+	Mend Action = "mend"
+)
+
+// PlanTopic is one topic of a Plan.
+type PlanTopic struct {
+	Name       string          `json:"name"`
+	ID         string          `json:"id"`
+	Action     Action          `json:"action"`
+	Partitions []PlanPartition `json:"partitions"`
+}
+
+// PlanPartition gives the offsets of a partition's remote part after the recovery, and the
+// objects that it gains.
+type PlanPartition struct {
+	Partition int32          `json:"partition"`
+	Start     cluster.Offset `json:"startOffset"`
+	End       cluster.Offset `json:"endOffset"`
+	Objects   int64          `json:"objects"`
+	Bytes     int64          `json:"bytes"`
+}
+
+// Loss is something that the store should have and has not.
+type Loss struct {
+	// Records is nil for a loss of metadata or group offsets.
+	Records *LostRecords `json:"records,omitempty"`
+	Text    string       `json:"text"`
+}
+
+// LostRecords are the offsets from From up to, and not including, To.
+type LostRecords struct {
+	Topic     string         `json:"topic"`
+	Partition int32          `json:"partition"`
+	From      cluster.Offset `json:"from"`
+	To        cluster.Offset `json:"to"`
+}
+
+// Resumed answers `tier resume`.
+type Resumed struct {
+	Topics []string `json:"topics"`
+}

@@ -1,0 +1,176 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+	"strandline/metadata/watch"
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+)
+
+// pollMax is how long Recover waits for a run to end.
+const pollMax = 500 * time.Millisecond
+
+// ServiceConfig is what a Service is made of.
+type ServiceConfig struct {
+	Broker    config.Broker
+	Store     objstore.Store
+	Ownership *location.Ownership
+	Metadata  watch.Watch
+	// CatchUp returns once the metadata has all that the controller has committed.
+	CatchUp func(context.Context) error
+	// RestoreOffsets gives a group those of the offsets that it lacks. It may be repeated.
+	RestoreOffsets func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
+	Hook           func(step string) // for tests; may be nil
+	Logger         *slog.Logger
+	Now            func() time.Time
+}
+
+// Service carries out `tier recover` and `tier resume` on a running broker.
+type Service struct {
+	cfg    ServiceConfig
+	ctx    context.Context
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+
+	mu  sync.Mutex
+	job *job // the latest
+}
+
+// NewService returns a Service that waits for requests.
+func NewService(cfg ServiceConfig) *Service {
+	s := &Service{cfg: cfg}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Close interrupts a run. The next run, on any broker, continues it (V9).
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.done.Wait()
+}
+
+// job is one run. It outlives the command that began it.
+type job struct {
+	Request
+	id    string // of the command that follows it; guarded by Service.mu
+	ended chan struct{}
+
+	mu       sync.Mutex
+	progress Progress
+}
+
+func (j *job) update(change func(*Progress)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.progress.Moves++
+	change(&j.progress)
+}
+
+func (j *job) step(what string, totalBytes int64) {
+	j.update(func(p *Progress) { p.Step, p.TotalBytes = what, p.TotalBytes+totalBytes })
+}
+
+func (j *job) advance(objects, bytes int64) {
+	j.update(func(p *Progress) { p.Objects, p.Bytes = p.Objects+objects, p.Bytes+bytes })
+}
+
+func (j *job) report() Progress {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.progress
+}
+
+// Query returns the query of RecoverPath. run identifies the command: all its calls follow one run.
+func (r Request) Query(run string) url.Values {
+	q := url.Values{"topic": r.Names, "run": {run}}
+	if r.Execute {
+		q.Set("execute", "true")
+	}
+	if r.AcceptLoss {
+		q.Set("accept-loss", "true")
+	}
+	return q
+}
+
+// Recover begins the run that a query asks for, or follows it. It answers with a Progress.
+func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
+	j, err := s.follow(Request{Names: q["topic"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true"}, q.Get("run"))
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-j.ended:
+	case <-time.After(pollMax):
+	case <-ctx.Done():
+	}
+	return j.report(), nil
+}
+
+func (s *Service) follow(r Request, id string) (*job, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if j := s.job; j != nil {
+		running := j.report().State == Running
+		same := j.Execute == r.Execute && j.AcceptLoss == r.AcceptLoss && slices.Equal(j.Names, r.Names)
+		if same && (running || j.id == id) {
+			j.id = id
+			return j, nil
+		}
+		if running {
+			return nil, errors.New("another `strandline tier recover` runs on this broker; repeat that command to follow it, or try again when it has ended")
+		}
+	}
+	if s.ctx.Err() != nil {
+		return nil, errors.New("the broker is stopping; run the command again")
+	}
+	j := &job{Request: r, id: id, ended: make(chan struct{}), progress: Progress{State: Running}}
+	s.job = j
+	s.done.Go(func() {
+		defer close(j.ended)
+		plan, err := s.run(s.ctx, j)
+		j.update(func(p *Progress) {
+			if p.State, p.Step, p.Plan = Done, "", plan; err != nil {
+				p.State, p.Error = Failed, err.Error()
+			}
+		})
+		if err != nil && r.Execute {
+			s.cfg.Logger.Warn("the recovery from the object store has stopped", "err", err)
+		}
+	})
+	return j, nil
+}
+
+// Resume lets retention, compaction and deletion go on. It answers with a Resumed.
+func (s *Service) Resume(ctx context.Context, _ url.Values) (any, error) {
+	if err := s.cfg.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	img := s.cfg.Metadata.Image()
+	if img.Recovering() || len(img.Held(cluster.HoldOffline)) > 0 {
+		return nil, errors.New("the recovery has not finished; run `strandline tier recover --execute` first")
+	}
+	resumed, ease := Resumed{Topics: []string{}}, request.EaseHolds{To: cluster.NoHold}
+	for t := range img.Topics() {
+		if t.Hold == cluster.HoldDeletion {
+			resumed.Topics, ease.Topics = append(resumed.Topics, t.Name), append(ease.Topics, t.ID)
+		}
+	}
+	if len(ease.Topics) == 0 {
+		return resumed, nil
+	}
+	_, err := s.submit(ctx, ease)
+	return resumed, err
+}

@@ -1,0 +1,147 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+	"strandline/metadata/watch"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// stored is what the store has of one partition beyond its catalog. The repair at a start
+// and `tier recover` both read it in this way, and then call link.
+type stored struct {
+	tp      cluster.TopicPartition
+	summary catalog.Summary
+	// sizes lists the partition's objects.
+	sizes    map[string]int64
+	manifest *manifest.Manifest // nil if there is none
+	// whole is set if the manifest's list replaces the catalog's (V7). summary is then
+	// that of an empty tier.
+	whole bool
+	found map[string]candidate // by key
+	// unusable is the end of the last object that no manifest names and whose footer
+	// cannot make it live.
+	unusable cluster.Offset
+	// name is the topic's in a footer.
+	name string
+	// damaged holds an error for each object that could not be read.
+	damaged []error
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, manifest.ErrCorrupt) || errors.Is(err, segmentobject.ErrCorrupt) || errors.Is(err, objstore.ErrNotFound)
+}
+
+// skipDamage notes and drops an error about a damaged or missing object.
+func (s *stored) skipDamage(err error) error {
+	if !isDamage(err) {
+		return err
+	}
+	s.damaged = append(s.damaged, err)
+	return nil
+}
+
+// takeManifest finds the segments of a manifest that the catalog lacks.
+func (s *stored) takeManifest(ctx context.Context, w manifest.Writer, m *manifest.Manifest) error {
+	s.manifest, s.found = m, map[string]candidate{}
+	switch {
+	case m == nil, m.Generation < s.summary.Generation: // the catalog has replaced some of its objects
+		return nil
+	case m.Generation > s.summary.Generation && !m.Deleted:
+		start := max(s.summary.LogStart, m.LogStart)
+		s.whole, s.summary = true, catalog.NewSummary()
+		s.summary.LogStart, s.summary.RemoteEnd = start, m.LiveStart
+	}
+	for seg, err := range w.Live(ctx, m) {
+		if err != nil {
+			return err
+		}
+		if seg.Base >= s.summary.RemoteEnd {
+			key := w.Layout.Relocate(seg.Key)
+			span := request.SegmentSpan{ID: seg.ID, Base: seg.Base, End: seg.End, LeaderEpoch: seg.LeaderEpoch, Location: w.Layout.Location, Key: key}
+			s.found[key] = candidate{request.RestoredSegment{
+				SegmentSpan: span, Object: seg.Object, FilteredAt: seg.FilteredAt, Generation: seg.Generation, UploadedMs: seg.UploadedMs,
+			}, namedRank}
+		}
+	}
+	return nil
+}
+
+// namedRank is the rank of a candidate that a manifest names.
+const namedRank = math.MaxInt64
+
+// readFooters finds the objects that neither the catalog nor the manifest covers.
+func (s *stored) readFooters(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
+	from := max(s.summary.RemoteEnd, s.summary.Floor)
+	if m := s.manifest; m != nil && m.Compacted() && m.Generation >= s.summary.Generation {
+		from = max(from, m.RemoteEnd) // other objects below it are replaced ones
+	}
+	for key, size := range s.sizes {
+		base, isSegment := manifest.SegmentBase(key)
+		if _, named := s.found[key]; named || !isSegment || base < from {
+			continue
+		}
+		x, err := segmentobject.OpenIndex(ctx, w.Store, key, size)
+		if err != nil {
+			if err := s.skipDamage(err); err != nil {
+				return err
+			}
+			s.unusable = max(s.unusable, base+1)
+			continue
+		}
+		f := x.Footer()
+		seg, listed, err := known.Find(s.tp, f.Segment)
+		switch s.name = f.TopicName; {
+		case err != nil:
+			return err
+		case listed && seg.State == catalog.Replaced:
+		case f.Rewritten || f.Imported: // V7
+			s.unusable = max(s.unusable, f.End)
+		case key == w.Layout.SegmentKey(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}, f.Base, f.Segment):
+			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
+			s.found[key] = candidate{request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}, f.Created.UnixMilli()}
+		}
+	}
+	return nil
+}
+
+// leaderEpoch returns the highest epoch of the manifest and of some segments.
+func (s *stored) leaderEpoch(segments []request.RestoredSegment) (highest cluster.LeaderEpoch) {
+	if s.manifest != nil {
+		highest = s.manifest.LeaderEpoch
+	}
+	for _, seg := range segments {
+		highest = max(highest, seg.LeaderEpoch, seg.Object.LastEpoch)
+	}
+	return highest
+}
+
+// requests returns what makes a chain the partition's catalog, in order.
+func (s *stored) requests(c chain, epoch cluster.LeaderEpoch) []request.Request {
+	restore := request.RestoreSegments{Partition: s.tp, Generation: s.summary.Generation, Floor: s.summary.Floor}
+	if s.whole {
+		// The floor stays within the segments even if some are lost, because no replica
+		// serves its own records below it.
+		restore.Generation, restore.Floor = s.manifest.Generation, min(s.manifest.Floor, c.start)
+		if n := len(c.segments); n > 0 {
+			restore.Floor = min(s.manifest.Floor, c.segments[n-1].End)
+		}
+	}
+	var all []request.Request
+	for i := 0; i < len(c.segments) || i == 0 && s.whole; i += segmentsPerRequest {
+		restore.Segments = c.segments[i:min(i+segmentsPerRequest, len(c.segments))]
+		all = append(all, restore)
+	}
+	advance := request.AdvanceLogStart{Partition: s.tp, LeaderEpoch: epoch, Offset: c.start, BatchBase: c.batchBase}
+	if s.whole {
+		return append(all, advance)
+	}
+	return append([]request.Request{advance}, all...)
+}

@@ -1,0 +1,205 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/broker/producerstate"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+	"strandline/tiering/backup"
+	"strandline/tiering/location"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// surveysMax bounds the partitions that `tier recover` reads or restores at a time.
+const surveysMax = 32
+
+// survey is all that a plan follows from.
+type survey struct {
+	owner   location.Owner
+	backups []backup.Backup // the latest first
+	img     *image.Image
+	deleted []catalog.DeletedTopic
+	topics  map[cluster.TopicID]map[int32]*surveyed
+	now     time.Time
+}
+
+// surveyed is one partition of a survey.
+type surveyed struct {
+	stored
+	linked
+	// final is the manifest that says that the topic is deleted, and finals the keys of all such.
+	final  *manifest.Manifest
+	finals []string
+	// manifestDamaged is set if a later manifest than stored.manifest cannot be used.
+	manifestDamaged bool
+	// ahead is set if the store knows more than the catalog.
+	ahead bool
+	// producer is the highest producer id in the last object.
+	producer cluster.ProducerID
+}
+
+// survey reads the location. names are the topics that the operator asks for.
+func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, names []string) (*survey, error) {
+	j.step("listing the store", 0)
+	w := s.writer(owner)
+	v := &survey{owner: owner, topics: map[cluster.TopicID]map[int32]*surveyed{}}
+	err := v.list(ctx, w, j)
+	if err == nil {
+		v.backups, err = backup.Read(ctx, w.Store, w.Layout)
+	}
+	if err == nil {
+		// An upload is announced before it begins. So a catalog that is read after the
+		// listing knows every listed object, unless the store is ahead.
+		err = s.cfg.CatchUp(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	known := s.cfg.Metadata.Catalog()
+	v.img, v.deleted, v.now = s.cfg.Metadata.Image(), known.DeletedTopics(), s.cfg.Now()
+	j.step("reading manifests", 0)
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(surveysMax)
+	for id, partitions := range v.topics {
+		_, exists := v.img.TopicByID(id)
+		for _, p := range partitions {
+			reads.Go(func() error {
+				defer j.advance(0, 0)
+				if sum, ok := known.Summary(p.tp); ok {
+					p.summary = sum
+				}
+				if err := p.readManifests(ctx, w); err != nil {
+					return err
+				}
+				if p.summary.Importing() || p.final != nil && !exists && !slices.Contains(names, p.final.TopicName) {
+					return nil
+				}
+				return p.readObjects(ctx, w, known)
+			})
+		}
+	}
+	return v, reads.Wait()
+}
+
+// list lists the location, in one part for each first digit of a shard.
+func (v *survey) list(ctx context.Context, w manifest.Writer, j *job) error {
+	var mu sync.Mutex
+	lists, ctx := errgroup.WithContext(ctx)
+	for digit := range 16 {
+		lists.Go(func() error {
+			for info, err := range w.Store.List(ctx, fmt.Sprintf("%s%x", w.Layout.Root(), digit), "") {
+				if err != nil {
+					return err
+				}
+				if tp, kind, _ := w.Layout.ParseKey(info.Key); kind != manifest.OtherObject {
+					mu.Lock()
+					v.partition(tp).sizes[info.Key] = info.Bytes
+					mu.Unlock()
+					j.advance(0, 0)
+				}
+			}
+			return nil
+		})
+	}
+	return lists.Wait()
+}
+
+// partition finds a partition, or adds one without objects.
+func (v *survey) partition(tp cluster.TopicPartition) *surveyed {
+	if v.topics[tp.Topic] == nil {
+		v.topics[tp.Topic] = map[int32]*surveyed{}
+	}
+	p := v.topics[tp.Topic][tp.Partition]
+	if p == nil {
+		p = &surveyed{stored: stored{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidate{}}}
+		v.topics[tp.Topic][tp.Partition] = p
+	}
+	return p
+}
+
+// readManifests takes the latest manifest that is not final. The predecessor of a damaged
+// one counts only if all its objects exist.
+func (p *surveyed) readManifests(ctx context.Context, w manifest.Writer) error {
+	prefix := w.Layout.ManifestPrefix(p.tp)
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(p.sizes)), func(key string) bool { return !strings.HasPrefix(key, prefix) })
+	for _, key := range slices.Backward(keys) {
+		m, err := w.Read(ctx, key)
+		if errors.Is(err, objstore.ErrNotFound) {
+			continue // a running cluster has written a later one
+		}
+		if err == nil && m.Deleted {
+			p.final, p.finals = m, append(p.finals, key)
+			continue
+		}
+		with := p.stored
+		if err == nil {
+			err = with.takeManifest(ctx, w, m)
+		}
+		if err == nil && (!p.manifestDamaged || len(with.missing()) == 0) {
+			p.stored = with
+			return nil
+		}
+		p.manifestDamaged = true
+		if err := p.skipDamage(err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readObjects links the partition's objects. It reads the index of the last one, because
+// a leader cannot start without it.
+func (p *surveyed) readObjects(ctx context.Context, w manifest.Writer, known watch.Catalog) error {
+	if err := p.readFooters(ctx, w, known); err != nil {
+		return err
+	}
+	for p.linked = p.link(); len(p.segments) > 0; p.linked = p.link() {
+		last := p.segments[len(p.segments)-1]
+		x, err := segmentobject.ReadIndex(ctx, w.Store, last.Key, last.Object)
+		if err == nil {
+			p.producer = highestProducer(x)
+			break
+		}
+		if err := p.skipDamage(err); err != nil {
+			return err
+		}
+		delete(p.sizes, last.Key)
+	}
+	p.ahead = p.whole || p.manifest != nil && (p.manifest.LogStart > p.summary.LogStart || p.named() > p.summary.RemoteEnd)
+	for _, seg := range p.segments {
+		if p.ahead {
+			break
+		}
+		_, announced, err := known.Find(p.tp, seg.ID)
+		if err != nil {
+			return err
+		}
+		p.ahead = !announced
+	}
+	return nil
+}
+
+func highestProducer(x *segmentobject.Index) (highest cluster.ProducerID) {
+	producers := producerstate.New(producerstate.Config{})
+	_ = producers.Load(x.ProducerSnapshot(), x.Footer().End, time.Time{}) // the gap stands in for a missing one
+	for _, e := range producers.Entries() {
+		if e.ProducerID < plausibleGaps*plausibleGaps*producerIDGap {
+			highest = max(highest, e.ProducerID)
+		}
+	}
+	return highest
+}
