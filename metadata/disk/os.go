@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -32,17 +33,23 @@ func (e *LockedError) Is(target error) bool { return target == ErrLocked }
 // OS returns the real file system.
 func OS() FS { return osFS{} }
 
-type osFS struct{}
+type osFS struct{ private string } // see PrivateOS
 
-func (osFS) Create(name string) (File, error) {
-	return openOS(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
+func (o osFS) Create(name string) (File, error) {
+	return o.open(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 }
-func (osFS) Open(name string) (File, error)         { return openOS(name, os.O_RDWR) }
-func (osFS) OpenReadOnly(name string) (File, error) { return openOS(name, os.O_RDONLY) }
-func (osFS) Rename(oldName, newName string) error   { return os.Rename(oldName, newName) }
-func (osFS) Link(oldName, newName string) error     { return os.Link(oldName, newName) }
-func (osFS) RemoveAll(name string) error            { return os.RemoveAll(name) }
-func (osFS) MkdirAll(dir string) error              { return os.MkdirAll(dir, 0o755) }
+func (o osFS) Open(name string) (File, error)         { return o.open(name, os.O_RDWR) }
+func (o osFS) OpenReadOnly(name string) (File, error) { return o.open(name, os.O_RDONLY) }
+func (osFS) Rename(oldName, newName string) error     { return os.Rename(oldName, newName) }
+func (osFS) Link(oldName, newName string) error       { return os.Link(oldName, newName) }
+func (osFS) RemoveAll(name string) error              { return os.RemoveAll(name) }
+
+func (o osFS) MkdirAll(dir string) error {
+	if filepath.Clean(dir)+"/" == o.private { // its parents may hold the logs too
+		_ = os.MkdirAll(filepath.Dir(filepath.Clean(dir)), 0o755)
+	}
+	return os.MkdirAll(dir, o.mode(dir, 0o755))
+}
 
 // Remove lets a large file's memory go first, a piece at a time: with the file the
 // kernel would free all of it in one go, milliseconds in which the processor does
@@ -81,8 +88,8 @@ func (osFS) SyncDir(dir string) error {
 	return errors.Join(err, f.Close())
 }
 
-func (osFS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+func (o osFS) Lock(name string) (io.Closer, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, o.mode(name, 0o644))
 	if err != nil {
 		return nil, err
 	}
@@ -111,8 +118,8 @@ func readPID(f io.ReaderAt) int {
 	return pid
 }
 
-func openOS(name string, flag int) (File, error) {
-	f, err := os.OpenFile(name, flag, 0o644)
+func (o osFS) open(name string, flag int) (File, error) {
+	f, err := os.OpenFile(name, flag, o.mode(name, 0o644))
 	if err != nil {
 		return nil, err
 	}

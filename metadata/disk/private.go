@@ -1,0 +1,37 @@
+package disk
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// others are the permission bits of users outside the owner's group.
+const others fs.FileMode = 0o007
+
+// PrivateOS is OS, but creates files and folders in dir without rights for other users.
+func PrivateOS(dir string) FS { return osFS{private: filepath.Clean(dir) + "/"} }
+
+func (o osFS) mode(name string, mode fs.FileMode) fs.FileMode {
+	if o.private != "" && strings.HasPrefix(filepath.Clean(name)+"/", o.private) {
+		return mode &^ others
+	}
+	return mode
+}
+
+// MakePrivate removes other users' rights from what dir already holds, if it exists.
+func MakePrivate(dir string) error {
+	var failed error
+	_ = filepath.WalkDir(dir+"/", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.Type() == fs.ModeSymlink {
+			return nil //nolint:nilerr // opening the directory reports what cannot be read
+		}
+		if info, err := entry.Info(); err == nil && info.Mode()&others != 0 {
+			failed = errors.Join(failed, os.Chmod(name, info.Mode()&^others))
+		}
+		return nil
+	})
+	return failed
+}
