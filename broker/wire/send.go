@@ -118,38 +118,49 @@ func (s *Sender) write(b []byte) error {
 	return nil
 }
 
-// copyAll sends regions through a buffer.
+// copyAll sends the bytes and the regions through one buffer. It writes only when that is
+// full, so that TLS makes few records of many small regions.
 func (s *Sender) copyAll(o *Out) error {
-	from := 0
+	buffer := GetBuffer(min(o.Bytes(), copyBytes))
+	defer buffer.Free()
+	b := buffer.B[:min(o.Bytes(), copyBytes)]
+	used, from := 0, 0
+	// add passes n bytes through the buffer. fill supplies those from an offset on.
+	add := func(n int64, fill func(chunk []byte, off int64) error) error {
+		for off := int64(0); off < n; {
+			if used == len(b) {
+				if err := s.write(b); err != nil {
+					return err
+				}
+				used = 0
+			}
+			chunk := b[used:][:min(n-off, int64(len(b)-used))]
+			if err := fill(chunk, off); err != nil {
+				return err
+			}
+			used, off = used+len(chunk), off+int64(len(chunk))
+		}
+		return nil
+	}
+	fromBuf := func(chunk []byte, off int64) error {
+		copy(chunk, o.Buf[from+int(off):])
+		return nil
+	}
 	for i := range o.regions {
 		p := &o.regions[i]
-		if err := s.write(o.Buf[from:p.at]); err != nil {
+		if err := add(int64(p.at-from), fromBuf); err != nil {
 			return err
 		}
 		from = p.at
-		if err := s.copyRegion(p); err != nil {
+		if err := add(p.region.Bytes, func(chunk []byte, off int64) error { return s.readRegion(p.region, chunk, off) }); err != nil {
 			return err
 		}
+		s.stats.add(p.tier, CopyPath, p.region.Bytes)
 	}
-	return s.write(o.Buf[from:])
-}
-
-func (s *Sender) copyRegion(p *placed) error {
-	b := GetBuffer(int(min(p.region.Bytes, copyBytes)))
-	defer b.Free()
-	for off := int64(0); off < p.region.Bytes; {
-		n := min(p.region.Bytes-off, copyBytes)
-		chunk := b.B[:n]
-		if err := s.readRegion(p.region, chunk, off); err != nil {
-			return err
-		}
-		if err := s.write(chunk); err != nil {
-			return err
-		}
-		s.stats.add(p.tier, CopyPath, n)
-		off += n
+	if err := add(int64(len(o.Buf)-from), fromBuf); err != nil {
+		return err
 	}
-	return nil
+	return s.write(b[:used])
 }
 
 // readRegion fills b from offset off of the region. A read that may block on the

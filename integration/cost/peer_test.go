@@ -3,8 +3,10 @@ package cost
 import (
 	"context"
 	crand "crypto/rand"
+	"crypto/tls"
 	"encoding/binary"
 	"io"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -30,6 +32,7 @@ type peer struct {
 	name, addr string
 	pid        int
 	figures    map[string][]float64
+	tls        *tls.Config // nil: plaintext
 }
 
 func (p *peer) note(unit string, v float64) { p.figures[unit] = append(p.figures[unit], v) }
@@ -38,26 +41,48 @@ func (p *peer) note(unit string, v float64) { p.figures[unit] = append(p.figures
 // 50 MB/s on one partition.
 //
 //	go test -run '^$' -bench Steady -benchtime 1x ./integration/cost
-func BenchmarkSteady(b *testing.B) { inTurns(b, steady) }
+func BenchmarkSteady(b *testing.B) { inTurns(b, steady, nil) }
 
 // BenchmarkBulk reports throughput and CPU time for produces and fetches of 1 MB on one
 // connection.
 //
 //	go test -run '^$' -bench Bulk -benchtime 1x ./integration/cost
-func BenchmarkBulk(b *testing.B) { inTurns(b, bulk) }
+func BenchmarkBulk(b *testing.B) { inTurns(b, bulk, nil) }
 
-// inTurns runs a load against each broker in turn, and reports the median round.
-func inTurns(b *testing.B, run func(b *testing.B, p *peer, topic string)) {
-	ours, kafka := kit.Start(b, map[string]string{"log.remote.storage.enable": "false"}), kit.NewKafka(b, b.TempDir(), "1G", nil)
-	admins := []*bench{{t: b}, {t: b, conn: kafka.Start()}}
-	peers := []*peer{
-		{"Strandline", ours.Addr, ours.Pid(), map[string][]float64{}},
-		{"Kafka", kafka.Addr, kafka.Pid(), map[string][]float64{}},
+// BenchmarkTLS is BenchmarkBulk with TLS 1.3 and AES-128-GCM.
+//
+//	go test -run '^$' -bench TLS -benchtime 1x ./integration/cost
+func BenchmarkTLS(b *testing.B) { inTurns(b, bulk, kit.NewCA(b)) }
+
+// inTurns runs a load against each broker in turn, and reports the median round. With a
+// ca, the load uses a second listener that has TLS.
+func inTurns(b *testing.B, run func(b *testing.B, p *peer, topic string), ca *kit.CA) {
+	peers := []*peer{{name: "Strandline", figures: map[string][]float64{}}, {name: "Kafka", figures: map[string][]float64{}}}
+	sets := []map[string]string{{"log.remote.storage.enable": "false"}, {}}
+	plain := []string{kit.FreeAddr(b), kit.FreeAddr(b)}
+	for i, p := range peers {
+		p.addr = plain[i]
+		listeners, controller := "PLAINTEXT://"+plain[i], kit.FreeAddr(b)
+		if ca != nil {
+			p.addr, p.tls = kit.FreeAddr(b), ca.Client()
+			p.tls.ServerName, p.tls.DynamicRecordSizingDisabled = "localhost", true
+			listeners += ",SSL://" + p.addr
+			maps.Copy(sets[i], ca.Stores(ca.Issue("broker", "localhost")))
+			sets[i]["ssl.cipher.suites"] = "TLS_AES_128_GCM_SHA256"
+		}
+		sets[i]["listeners"], sets[i]["advertised.listeners"] = listeners, listeners
+		if p.name == "Kafka" {
+			sets[i]["listeners"], sets[i]["controller.quorum.voters"] = listeners+",CONTROLLER://"+controller, "1@"+controller
+		}
 	}
+	ours, kafka := kit.Start(b, sets[0]), kit.NewKafka(b, b.TempDir(), "1G", sets[1])
+	kafka.Addr = plain[1]
+	admins := []*bench{{t: b}, {t: b, conn: kafka.Start()}}
+	peers[0].pid, peers[1].pid = ours.Pid(), kafka.Pid()
 	for range peerRounds {
 		for i, p := range peers {
 			kit.Run("sync") // the other broker's dirty pages do not fall into this turn
-			admins[i].conn = kit.Dial(b, p.addr)
+			admins[i].conn = kit.Dial(b, plain[i])
 			run(b, p, admins[i].topic())
 			p.note("resident-MB", float64(kit.ProcessOf(b, p.pid).ResidentBytes)/1e6)
 		}
@@ -119,6 +144,9 @@ func bulk(b *testing.B, p *peer, topic string) {
 		builder.Add(time.Now().UnixMilli(), nil, binary.BigEndian.AppendUint64(make([]byte, 983), uint64(value)))
 	}
 	batch, conn := builder.Build(), kit.Dial(b, p.addr)
+	if p.tls != nil {
+		conn.Conn = tls.Client(conn.Conn, p.tls)
+	}
 	defer conn.Close()
 	defer prepareLoad(b, 3*bulkBatches*len(batch)/2)()
 	timed := func(name string, load func()) {
