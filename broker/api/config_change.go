@@ -10,6 +10,13 @@ import (
 	"strandline/metadata/request"
 )
 
+// KeyStores checks and applies changes to this broker's key and trust stores. Both
+// methods ignore other changes.
+type KeyStores interface {
+	Check(request.AlterConfig) error
+	Apply(request.AlterConfig) error
+}
+
 // configChange holds the requested changes to one resource and any error in their
 // form.
 type configChange struct {
@@ -72,6 +79,11 @@ func (h *Handler) changeConfigs(ctx context.Context, changes []configChange, val
 		if count[c.resource] > 1 {
 			c.bad = refused(codeInvalidRequest, "Each resource must appear at most once.")
 		}
+		if c.bad.code == codeNone && h.cfg.KeyStores != nil {
+			if err := h.cfg.KeyStores.Check(c.AlterConfig); err != nil {
+				c.bad = refused(codeInvalidRequest, err.Error())
+			}
+		}
 		if out[i] = c.bad; c.bad.code == codeNone {
 			asked, at = append(asked, c.AlterConfig), append(at, i)
 		}
@@ -85,6 +97,11 @@ func (h *Handler) changeConfigs(ctx context.Context, changes []configChange, val
 		o := outcomeOf(err)
 		if o.code == codeUnknownTopicOrPartition {
 			o = refused(o.code, "The topic '"+asked[i].Name+"' does not exist.")
+		}
+		if o.code == codeNone && !validateOnly && h.cfg.KeyStores != nil {
+			if err := h.cfg.KeyStores.Apply(asked[i]); err != nil {
+				o = refused(codeInvalidRequest, "The change is stored but not in effect; repeat it: "+err.Error())
+			}
 		}
 		out[at[i]] = o
 	}

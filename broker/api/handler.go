@@ -40,6 +40,8 @@ type Config struct {
 	Cluster  Cluster
 	Replicas Replicas
 	LogDirs  LogDirs
+	// KeyStores may be nil.
+	KeyStores KeyStores
 	// Verifier is asked about transactional batches.
 	Verifier Verifier
 	// Leadership is nil for a lone broker.

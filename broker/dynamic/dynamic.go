@@ -33,6 +33,7 @@ type Config struct {
 	}
 	LookupIP       func(ctx context.Context, network, host string) ([]net.IP, error)
 	SetConnections func(config.Connections)
+	Stores         *Stores // nil without TLS
 	// Fetch and Copy limit the bytes per second from and to the tier.
 	Fetch, Copy *throttle.Limiter
 	Warn        func(config.Warning)
@@ -42,6 +43,7 @@ type Config struct {
 type follower struct {
 	Config
 	atStart config.Layers
+	started bool
 	warned  map[config.Warning]bool
 }
 
@@ -51,6 +53,7 @@ func Follow(ctx context.Context, cfg Config) (stop func()) {
 	d.atStart = d.layers()
 	d.Broker.SizePools(d.atStart)
 	d.apply(ctx)
+	d.started = true
 
 	// A host lookup may block, which a subscriber must not, so a goroutine does the work.
 	changed := make(chan struct{}, 1)
@@ -98,6 +101,7 @@ func (d *follower) apply(ctx context.Context) {
 	if len(d.warned) > warnedMax {
 		clear(d.warned)
 	}
+	layers.Broker = d.Stores.inactive(layers.Broker, d.started)
 	for _, w := range config.DynamicWarnings(layers, listeners) {
 		d.warnOnce(w)
 	}

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 
+	"strandline/broker/dynamic"
 	"strandline/metadata/keystore"
 )
 
@@ -12,5 +13,8 @@ func (n *Node) openKeys(context.Context) (err error) {
 		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	n.onClose("key stores", n.keys.Close)
+	if n.keyChanges, err = dynamic.OpenStores(&n.cfg.Broker, n.keys, n.cfg.FS); err != nil {
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
 	return nil
 }

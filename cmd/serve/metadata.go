@@ -10,6 +10,7 @@ import (
 	"strandline/broker/logdir"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/disk"
 	"strandline/metadata/node"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/recovery"
@@ -36,6 +37,11 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	n.onClose("metadata", func(context.Context) error { return n.meta.Close() })
+	if n.onDisk {
+		if err := disk.MakePrivate(b.MetadataLogDir); err != nil {
+			n.cfg.Logger.Warn("other users of this machine may be able to read the metadata", "error", err)
+		}
+	}
 	if logs == nil {
 		return nil
 	}
@@ -118,7 +124,7 @@ func withDivergedCode(err error) error {
 
 func (n *Node) followConfig(ctx context.Context) error {
 	stop := dynamic.Follow(ctx, dynamic.Config{
-		Broker: &n.cfg.Broker, Watch: n.meta, LookupIP: net.DefaultResolver.LookupIP, SetConnections: n.server.SetLimits,
+		Broker: &n.cfg.Broker, Watch: n.meta, LookupIP: net.DefaultResolver.LookupIP, SetConnections: n.server.SetLimits, Stores: n.keyChanges,
 		Fetch: &n.tierLimits.fetch, Copy: &n.tierLimits.copy, Warn: func(w config.Warning) { logWarning(n.cfg.Logger, w) }, Logger: n.cfg.Logger,
 	})
 	n.onClose("dynamic configuration", func(context.Context) error {

@@ -16,6 +16,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/audit"
 	"strandline/broker/coordinator"
+	"strandline/broker/dynamic"
 	"strandline/broker/groups"
 	"strandline/broker/handover"
 	"strandline/broker/keyindex"
@@ -89,6 +90,7 @@ type Node struct {
 	disks      *disk.Watchdog
 	keys       *keystore.Set
 	sasl       *sasl.Service
+	keyChanges *dynamic.Stores
 	mesh       *peer.Mesh
 	meta       *node.Node
 	recovery   *recovery.Recovery
@@ -141,7 +143,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	began := time.Now()
 	onDisk := cfg.FS == nil
 	if onDisk {
-		cfg.FS = disk.OS()
+		cfg.FS = disk.PrivateOS(cfg.Broker.MetadataLogDir)
 	}
 	if cfg.Network == nil {
 		cfg.Network = peer.TCP{}

@@ -67,7 +67,7 @@ var table = map[string][]string{
 	"broker/lifecycle":      {"metadata/watch", "metadata/image", "metadata/request", "metadata/peer"},
 	"broker/handover":       {"metadata/image", "broker/partition", "broker/wire"},
 	"broker/creation":       {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition"},
-	"broker/dynamic":        {"metadata/image", "metadata/throttle"},
+	"broker/dynamic":        {"metadata/disk", "metadata/keystore", "metadata/request", "metadata/image", "metadata/throttle"},
 	"broker/replication":    {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition", "broker/wire"},
 	"broker/txnroute":       {"metadata/image", "metadata/peer", "metadata/varint", "broker/partition", "broker/txn"},
 	"broker/wire":           {"metadata/disk"},
@@ -115,7 +115,7 @@ var table = map[string][]string{
 		"tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep",
 	},
 	"cmd/status/metrics": {
-		"broker/api", "broker/audit", "broker/coordinator", "broker/groups", "broker/keyindex", "broker/partition", "broker/replication",
+		"metadata/keystore", "broker/api", "broker/audit", "broker/coordinator", "broker/groups", "broker/keyindex", "broker/partition", "broker/replication",
 		"broker/server", "broker/transactions", "cmd/report", "cmd/status", "metadata/cluster", "metadata/image", "metadata/throttle",
 		"metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
 		"tiering/remotelog", "tiering/sweep",

@@ -38,7 +38,8 @@ type Failure struct {
 func (f *Failure) Error() string { return f.Sentence }
 
 func fail(cause Cause, format string, args ...any) *Failure {
-	return &Failure{Cause: cause, Sentence: fmt.Sprintf(format, args...)}
+	// A peer chooses the names in its certificate, so the length is bounded.
+	return &Failure{Cause: cause, Sentence: fmt.Sprintf("%.1000s", fmt.Sprintf(format, args...))}
 }
 
 // LooksLikeTLS reports whether the first bytes from a peer are a TLS handshake or alert.

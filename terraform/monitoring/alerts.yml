@@ -270,3 +270,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports the lag of only some of its groups."
           remedy: "Raise metrics.partition.series.max, or delete groups that are no longer used."
+
+      - alert: StrandlineCertificateExpiring
+        expr: strandline_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.store }} store of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days."
+          remedy: "Replace the file with a renewed one. The node reloads it without a restart."
+
+      - alert: StrandlineCertificateRefused
+        expr: strandline_tls_reload_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses the changed key or trust store of listener {{ $labels.listener }} and keeps the old one."
+          remedy: "The server log names the cause. Correct the file before the node restarts."

@@ -478,3 +478,31 @@ tests:
               summary: "a reports the lag of only some of its groups."
               remedy: "Raise metrics.partition.series.max, or delete groups that are no longer used."
       - {alertname: StrandlineLagIncomplete, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_tls_certificate_expiry_timestamp_seconds{job="strandline", instance="a", listener="SSL", store="key"}', values: 9000000+0x60 600000+0x59 9000000+0x79}
+    alert_rule_test:
+      - {alertname: StrandlineCertificateExpiring, eval_time: 60m, exp_alerts: []}
+      - alertname: StrandlineCertificateExpiring
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a, listener: SSL, store: key}
+            exp_annotations:
+              summary: "The key store of listener SSL on a expires within 14 days."
+              remedy: "Replace the file with a renewed one. The node reloads it without a restart."
+      - {alertname: StrandlineCertificateExpiring, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_tls_reload_failing{job="strandline", instance="a", listener="SSL"}', values: 0+0x60 1+0x59 0+0x79}
+    alert_rule_test:
+      - {alertname: StrandlineCertificateRefused, eval_time: 60m, exp_alerts: []}
+      - alertname: StrandlineCertificateRefused
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a, listener: SSL}
+            exp_annotations:
+              summary: "a refuses the changed key or trust store of listener SSL and keeps the old one."
+              remedy: "The server log names the cause. Correct the file before the node restarts."
+      - {alertname: StrandlineCertificateRefused, eval_time: 160m, exp_alerts: []}

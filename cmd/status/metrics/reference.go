@@ -13,6 +13,7 @@ import (
 	"strandline/broker/audit"
 	"strandline/broker/replication"
 	"strandline/broker/server"
+	"strandline/metadata/keystore"
 	"strandline/tiering/archive"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
@@ -43,6 +44,7 @@ func (r *collectorRecorder) Unregister(prometheus.Collector) bool { return false
 func describeMetrics() ([]metricDesc, error) {
 	r := &collectorRecorder{}
 	server.NewMetrics(r)
+	_, _ = keystore.OpenSet(nil, nil, r)
 	objstore.NewMetrics(r)
 	replication.DescribeMetrics(r)
 	api.NewConversions(r)

@@ -1,0 +1,38 @@
+package configfile
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestProvidersFillInPlaceholdersOrFail(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "secrets"), []byte("Key=a${env:B}"), 0o600))
+	expand := func(value string) (map[string]string, error) {
+		props := map[string]string{
+			"k": value, "config.providers": "file, env,dir,vault", "config.providers.vault.class": "com.example.Vault",
+			"config.providers.file.class": providerPackage + "FileConfigProvider", "config.providers.file.param.allowed.paths": dir,
+			"config.providers.env.class": providerPackage + "EnvVarConfigProvider", "config.providers.env.param.allowlist.pattern": "[AB]",
+			"config.providers.dir.class": providerPackage + "DirectoryConfigProvider",
+		}
+		return props, Expand(props, []string{"B=b", "C=c"})
+	}
+	for value, want := range map[string]string{
+		"${file:" + dir + "/secrets:Key}": "a${env:B}", "x ${env:B} ${env:B}": "x b b", "${dir:" + dir + ":secrets}": "Key=a${env:B}", "${HOME}": "${HOME}",
+	} {
+		props, err := expand(value)
+		require.NoError(t, err)
+		require.Equal(t, want, props["k"])
+		require.Len(t, props, 2)
+	}
+	for value, why := range map[string]string{
+		"${env:A}": "is not set", "${env:C}": "allowlist", "${file:" + dir + "/secrets:key}": "has no key", "${file:" + dir + "/../x:k}": "allowed.paths",
+		"${dir:" + dir + ":../x}": "not a file's name", "${vault:a:b}": "com.example.Vault", "${directory:a:b}": "does not list it",
+	} {
+		_, err := expand(value)
+		require.ErrorContains(t, err, why)
+	}
+}
