@@ -81,6 +81,7 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred,
 		h.verifyTxn(ctx, p, img)
 	}
 	held := h.appendAll(p, img, c.holds.retry())
+	c.Quota.Finish()
 	if p.req.Acks == 0 {
 		defer p.free()
 		for i := range held { // the client does not wait, so neither do they

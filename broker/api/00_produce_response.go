@@ -27,6 +27,7 @@ func (p *production) respond(out *wire.Out) {
 		}
 	}
 	p.h.cfg.Errors.addProduce(&p.resp)
+	p.resp.ThrottleMillis = p.call.Quota.ThrottleMillis()
 	respond(out, q, &p.resp)
 }
 

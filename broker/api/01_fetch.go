@@ -92,14 +92,17 @@ func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (Deferred, err
 	}
 	f.call.detach()
 	if f.prepare(); f.code != codeNone {
+		c.Quota.Finish()
 		f.write(out)
 		f.free()
 		return nil, nil
 	}
 	if _, old := f.oldFormat(); old {
+		c.Quota.Finish()
 		return f, nil // keep conversion off the connection's reader goroutine
 	}
 	f.readLocal()
+	c.Quota.Finish()
 	if !f.remote && !f.doubtful && f.enough(time.Now()) {
 		f.write(out)
 		f.free()
@@ -127,6 +130,7 @@ func (f *fetching) prepare() {
 	if most := int(f.h.cfg.Broker.FetchMaxBytes); most > 0 {
 		f.maxBytes = min(f.maxBytes, most)
 	}
+	f.maxBytes = f.call.Quota.FetchMax(f.maxBytes)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
 	f.deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
 	if f.session.incremental {

@@ -13,11 +13,16 @@ import (
 // records are file regions. It takes over every region (A1).
 func (f *fetching) write(out *wire.Out) {
 	e := fetchEncoder{f: f, out: out, version: f.req.Version, flexible: f.req.Version >= 12}
+	throttled := !f.call.Quota.Fetch(f.bytes)
+	if throttled {
+		f.release()
+		f.parts = nil
+	}
 	out.Begin(f.call.CorrelationID, e.flexible)
 	if e.version >= 1 {
-		e.int32(0) // throttle
+		e.int32(f.call.Quota.ThrottleMillis())
 	}
-	id := f.answerSession()
+	id := f.answerSession(throttled)
 	if e.version >= 7 {
 		e.int16(f.code)
 		e.int32(id)

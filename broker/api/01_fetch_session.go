@@ -67,8 +67,8 @@ func (f *fetching) addCached(p *fetchsession.Part, replica cluster.BrokerID) {
 }
 
 // answerSession marks unchanged partitions for omission, or creates a session if
-// the client asked for one. It returns the session id.
-func (f *fetching) answerSession() int32 {
+// the client asked for one. It returns the session id. A throttled fetch creates none.
+func (f *fetching) answerSession(throttled bool) int32 {
 	s := &f.session
 	switch {
 	case f.code != codeNone:
@@ -80,7 +80,7 @@ func (f *fetching) answerSession() int32 {
 			}
 		}))
 		return s.turn.ID()
-	case f.req.Version >= 7 && s.head.Epoch == fetchsession.Initial:
+	case f.req.Version >= 7 && s.head.Epoch == fetchsession.Initial && !throttled:
 		return f.h.fetches.Create(time.Now(), s.head, len(f.parts), f.fillSession)
 	}
 	return fetchsession.NoSession

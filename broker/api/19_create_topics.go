@@ -18,7 +18,7 @@ import (
 //
 // Versions: 4 takes -1 for the defaults of counts, 5 returns the topic's
 // settings, 7 its id.
-func (h *Handler) createTopics(ctx context.Context, _ call, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
+func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrCreateTopicsResponse()
@@ -48,6 +48,8 @@ func (h *Handler) createTopics(ctx context.Context, _ call, req *kmsg.CreateTopi
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
+	quota := mutationQuota[request.NewTopic]{c.Conn, req.Version >= 6, h.partitionsCreated(req.ValidateOnly)}
+	asked, at = quota.admit(asked, at, func(i int, o outcome) { setCreated(&resp.Topics[i], o) })
 	if len(asked) == 0 {
 		return resp
 	}
@@ -66,6 +68,7 @@ func (h *Handler) createTopics(ctx context.Context, _ call, req *kmsg.CreateTopi
 		default:
 			h.describeCreated(img, out, n, res.Topics[i])
 		}
+		quota.settle(n, out.ErrorCode)
 	}
 	return resp
 }

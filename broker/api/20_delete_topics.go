@@ -13,7 +13,7 @@ import (
 //
 // Versions: up to 5 topics are named; 6 names each by name or id, and answers
 // with both.
-func (h *Handler) deleteTopics(ctx context.Context, _ call, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
+func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	img := h.cfg.Cluster.Image()
@@ -61,12 +61,15 @@ func (h *Handler) deleteTopics(ctx context.Context, _ call, req *kmsg.DeleteTopi
 		setDeleted(&out, bad)
 		resp.Topics = append(resp.Topics, out)
 	}
+	quota := mutationQuota[request.TopicRef]{c.Conn, req.Version >= 5, partitionsDeleted(img)}
+	asked, at = quota.admit(asked, at, func(i int, o outcome) { setDeleted(&resp.Topics[i], o) })
 	if len(asked) == 0 {
 		return resp
 	}
 	for i, err := range h.outcomes(ctx, request.DeleteTopics{Topics: asked}, len(asked)) {
 		out := &resp.Topics[at[i]]
 		o := outcomeOf(err)
+		quota.settle(asked[i], o.code)
 		switch o.code {
 		case codeNone:
 			continue

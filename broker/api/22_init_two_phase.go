@@ -40,6 +40,7 @@ func (h *Handler) initProducerIDOrTwoPhase(ctx context.Context, c call, out *wir
 		resp = h.initProducerID(ctx, c, req)
 	}
 	h.cfg.Errors.addResponse(resp)
+	c.throttle(resp)
 	respond(out, &older, twoPhaseResponse{resp})
 	return nil, nil
 }

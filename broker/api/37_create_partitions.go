@@ -9,7 +9,7 @@ import (
 )
 
 // createPartitions raises partition counts, each topic on its own.
-func (h *Handler) createPartitions(ctx context.Context, _ call, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
+func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.CreatePartitionsRequest) *kmsg.CreatePartitionsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrCreatePartitionsResponse()
@@ -41,11 +41,14 @@ func (h *Handler) createPartitions(ctx context.Context, _ call, req *kmsg.Create
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
+	quota := mutationQuota[request.MorePartitions]{c.Conn, req.Version >= 3, partitionsAdded(h.cfg.Cluster.Image(), req.ValidateOnly)}
+	asked, at = quota.admit(asked, at, func(i int, o outcome) { resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = o.code, o.text })
 	if len(asked) == 0 {
 		return resp
 	}
 	for i, err := range h.outcomes(ctx, request.CreatePartitions{Topics: asked, ValidateOnly: req.ValidateOnly}, len(asked)) {
 		o := outcomeOf(err)
+		quota.settle(asked[i], o.code)
 		if o.code == codeUnknownTopicOrPartition {
 			o.text = nil
 		}

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"strandline/broker/quota"
 	"strandline/broker/wire"
 )
 
@@ -16,6 +17,8 @@ type Conn struct {
 	// Principal is the caller, such as User:alice. It is fixed before the first request
 	// that needs a right.
 	Principal string
+	// Quota counts the connection's use and holds its delay. It may be nil.
+	Quota *quota.Client
 	// Draining is closed when the server stops. Waiting fetches then return the
 	// data that they have.
 	Draining <-chan struct{}

@@ -374,6 +374,7 @@ func answer[T any, Q message[T], R kmsg.Response](fn func(*Handler, context.Cont
 		}
 		resp := fn(h, ctx, c, req)
 		h.cfg.Errors.addResponse(resp)
+		c.throttle(resp)
 		respond(out, &c.Request, resp)
 		return nil, nil
 	}

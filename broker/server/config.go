@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/api"
+	"strandline/broker/quota"
 	"strandline/broker/sasl"
 	"strandline/broker/wire"
 	"strandline/metadata/keystore"
@@ -27,6 +28,8 @@ type Config struct {
 	Metrics *Metrics
 	// SASL checks the logins of the listeners that ask for one. It may be nil.
 	SASL *sasl.Service
+	// Quotas holds clients to their quotas. Nil: none.
+	Quotas *quota.Quotas
 
 	// Bind opens a listening socket at host:port. Nil: TCP.
 	Bind func(address string) (net.Listener, error)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"strandline/broker/api"
+	"strandline/broker/quota"
 	"strandline/broker/wire"
 	"strandline/metadata/keystore"
 )
@@ -47,7 +48,8 @@ type conn struct {
 	sender  *wire.Sender // used by one goroutine at a time (S3)
 	out     *wire.Out    // answered at once and not yet written
 	queue   queue
-	login   *login // nil on a listener without SASL
+	login   *login        // nil on a listener without SASL
+	paused  time.Duration // how long quotas have delayed q
 
 	// activity increases whenever the socket receives or sends bytes. executing counts
 	// the requests in progress.
@@ -99,8 +101,12 @@ func (s source) Read(b []byte) (int, error) {
 // serve reads the connection until it ends.
 func (c *conn) serve() {
 	stop := context.AfterFunc(c.ctx, func() { _ = c.nc.Close() })
-	err := c.handshake()
+	err := c.checkConnectionRate()
+	if err == nil {
+		err = c.handshake()
+	}
 	c.out = c.sender.NewOut()
+	c.info.Quota = c.server.cfg.Quotas.Open(c.pause)
 	if err == nil {
 		err = c.read()
 	}
@@ -117,6 +123,7 @@ func (c *conn) serve() {
 	c.cancel()
 	_ = c.stream.Close()
 	c.queue.close()
+	c.info.Quota.Close()
 	c.out.Free()
 	c.reader.Close()
 	c.server.forget(c)
@@ -171,6 +178,10 @@ func (c *conn) handle(frame []byte) error {
 	if err := c.admit(q); err != nil {
 		return err
 	}
+	if err := c.awaitQuotas(q); err != nil {
+		return err
+	}
+	started, c.paused = started.Add(c.paused), 0
 	if c.queue.empty() {
 		d, err := c.call(q, c.out)
 		if err != nil {
@@ -345,6 +356,8 @@ func (c *conn) report(err error) {
 		reason, level = "malformed", loud
 	case errors.Is(err, wire.ErrUnsupported):
 		reason, level = "unsupported", loud
+	case errors.Is(err, quota.ErrInDebt), errors.Is(err, errConnectionRate):
+		reason, level = reasonQuota, loud
 	case isNetwork(err):
 		reason = "network"
 	default:

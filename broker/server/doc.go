@@ -32,6 +32,7 @@
 // address is closed at once. An oversized frame closes its connection. An idle or
 // stalled connection is closed after IdleMax. Every limit hit is counted.
 // SetLimits changes the connection counts and rates while the server runs.
+// broker/quota decides how long the reader pauses for a client that is over its quota.
 //
 // # Errors
 //

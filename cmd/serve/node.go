@@ -22,6 +22,7 @@ import (
 	"strandline/broker/keyindex"
 	"strandline/broker/lifecycle"
 	"strandline/broker/logdir"
+	"strandline/broker/quota"
 	"strandline/broker/replicas"
 	"strandline/broker/replication"
 	"strandline/broker/sasl"
@@ -113,7 +114,8 @@ type Node struct {
 	lifecycle  *lifecycle.Lifecycle
 	registered atomic.Pointer[lifecycle.Lifecycle] // the same, once it is there
 	archiver   *archive.Archiver
-	offers     atomic.Pointer[archive.Archiver]       // the same, once it runs: replicas start before it
+	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
+	quotas     *quota.Quotas
 	tierLimits struct{ fetch, copy throttle.Limiter } // in bytes per second
 	sweeper    *sweep.Sweeper
 	compactor  *tiercompaction.Compactor
@@ -221,9 +223,10 @@ func (n *Node) onClose(name string, f func(ctx context.Context) error) {
 func (n *Node) listen(context.Context) error {
 	b := n.cfg.Broker
 	n.metrics = server.NewMetrics(n.registry)
+	n.quotas = quota.New(quota.Config{Window: b.QuotaWindow, MutationWindow: b.MutationQuotaWindow, Registry: n.registry, LimitHit: n.metrics.LimitHit})
 	n.server = server.New(server.Config{
 		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
-		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys, SASL: n.sasl,
+		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys, Quotas: n.quotas, SASL: n.sasl,
 		MaxSockets: server.SocketsMax(n.cfg.Logger), ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})

@@ -9,9 +9,11 @@ import (
 	"strandline/broker/creation"
 	"strandline/broker/handover"
 	"strandline/broker/partition"
+	"strandline/broker/quota"
 	"strandline/broker/replicas"
 	"strandline/broker/wire"
 	"strandline/cmd/status/metrics"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -47,9 +49,22 @@ func (n *Node) serve(context.Context) error {
 		unsubscribe()
 		return n.handler.Close()
 	})
+	n.followQuotas()
 	n.metrics.DeclareLimit(metrics.LimitSeries)
 	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.Lag(n.status, n.groups, n.metrics.LimitHit))...)
 	return nil
+}
+
+// followQuotas applies the stored quotas, now and whenever they change.
+func (n *Node) followQuotas() {
+	latest := func() access.Tables { return n.meta.Image().Access() }
+	unsubscribe := n.meta.Subscribe(func(*image.Image, *image.Delta) { n.quotas.Update(latest) })
+	n.quotas.Update(latest)
+	n.metrics.DeclareLimit(quota.LimitAccounts)
+	n.onClose("quotas", func(context.Context) error {
+		unsubscribe()
+		return nil
+	})
 }
 
 // servingCluster is the cluster as the handlers see it.

@@ -39,6 +39,7 @@ var pages = map[string]page{
 	report.TopicPath:    encoded((*Reporter).Topic),
 	report.SizesPath:    encoded((*Reporter).Sizes),
 	report.ClusterPath:  encoded((*Reporter).Cluster),
+	report.ClientsPath:  encoded((*Reporter).Clients),
 }
 
 type page func(*Reporter, context.Context, Query) (json.RawMessage, error)
@@ -118,10 +119,11 @@ func (r *Reporter) servePage(w http.ResponseWriter, req *http.Request) {
 }
 
 // PageForClient returns a status page for a Kafka listener, or nil. A lone broker
-// offers only the cluster's status there: admin.listeners decides about the others.
+// offers only the cluster's status and its clients there:
+// admin.listeners decides about the others.
 func (r *Reporter) PageForClient(ctx context.Context, path string) []byte {
 	u, err := url.Parse(path)
-	if err != nil || pages[u.Path] == nil || u.Path != report.ClusterPath && !r.Meta.Image().Clustered() {
+	if err != nil || pages[u.Path] == nil || u.Path != report.ClusterPath && u.Path != report.ClientsPath && !r.Meta.Image().Clustered() {
 		return nil
 	}
 	page, err := json.Marshal(r.page(ctx, u))

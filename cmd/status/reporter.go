@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strandline/broker/lifecycle"
+	"strandline/broker/quota"
 	"strandline/broker/replicas"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
@@ -71,6 +72,7 @@ type Parts struct {
 	Sweeper   *sweep.Sweeper
 	Compactor *tiercompaction.Compactor
 	CopyLimit *throttle.Limiter
+	Quotas    *quota.Quotas
 
 	CoordinatorsReady Check
 	LeadershipReady   Check // nil for a lone broker

@@ -46,6 +46,11 @@ var usedWhileParsing = map[string]string{
 
 	"remote.log.manager.copy.max.bytes.per.second":  "config.EffectiveTierRates passes it to the archiver",
 	"remote.log.manager.fetch.max.bytes.per.second": "config.EffectiveTierRates passes it to the request handler",
+
+	"quota.window.num":                     "broker/quota reads it from a config.QuotaWindow",
+	"quota.window.size.seconds":            "broker/quota reads it from a config.QuotaWindow",
+	"controller.quota.window.num":          "broker/quota reads it from a config.QuotaWindow",
+	"controller.quota.window.size.seconds": "broker/quota reads it from a config.QuotaWindow",
 }
 
 // candidates are values to try until one is allowed and makes a difference.

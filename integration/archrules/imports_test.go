@@ -58,6 +58,7 @@ var table = map[string][]string{
 	"broker/replicas":       {"broker/logdir", "metadata/throttle", "metadata/background", "metadata/disk", "metadata/image", "metadata/watch", "broker/locallog", "broker/segment", "broker/producerstate", "broker/partition", "broker/replication", "broker/cleaner", "broker/keyindex", "metadata/store"},
 	"broker/coordinator":    {"metadata/disk", "metadata/store", "broker/partition", "broker/producerstate", "broker/recordbatch"},
 	"broker/audit":          {},
+	"broker/quota":          {},
 	"broker/fetchsession":   {},
 	"broker/group":          {},
 	"broker/group/consumer": {"broker/group", "broker/group/classic"},
@@ -72,8 +73,8 @@ var table = map[string][]string{
 	"broker/txnroute":       {"metadata/image", "metadata/peer", "metadata/varint", "broker/partition", "broker/txn"},
 	"broker/wire":           {"metadata/disk"},
 	"broker/security":       {"metadata/image"},
-	"broker/api":            {"metadata/throttle", "metadata/disk", "metadata/image", "metadata/request", "broker/wire", "broker/recordbatch", "broker/security", "broker/partition", "broker/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
-	"broker/server":         {"metadata/keystore", "metadata/disk", "broker/wire", "broker/api", "broker/sasl", "broker/security"},
+	"broker/api":            {"broker/quota", "metadata/throttle", "metadata/disk", "metadata/image", "metadata/request", "broker/wire", "broker/recordbatch", "broker/security", "broker/partition", "broker/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
+	"broker/server":         {"broker/quota", "metadata/keystore", "metadata/disk", "broker/wire", "broker/api", "broker/sasl", "broker/security"},
 	"broker/admin":          {"metadata/keystore"},
 	"broker/sasl":           {"broker/audit", "metadata/keystore"},
 
@@ -97,6 +98,7 @@ var table = map[string][]string{
 	"cmd/crash":      {},
 	"cmd/units":      {},
 	"cmd/serve": {
+		"broker/quota",
 		"cmd/configfile", "cmd/ready", "broker/dynamic", "metadata/background", "cmd/status",
 		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
 		"metadata/keystore", "metadata/request", "metadata/throttle", "metadata/watch",
@@ -109,6 +111,7 @@ var table = map[string][]string{
 
 	"cmd/report": {"metadata/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
+		"broker/quota",
 		"broker/admin", "broker/cleaner", "broker/lifecycle", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
 		"metadata/catalog", "metadata/cluster", "metadata/config", "metadata/disk", "metadata/image", "metadata/peer",
 		"metadata/request", "metadata/throttle", "metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction",
@@ -132,6 +135,7 @@ var table = map[string][]string{
 	"cmd/strandline/acl":      family,
 	"cmd/strandline/user":     family,
 	"cmd/strandline/group":    family,
+	"cmd/strandline/quota":    family,
 	"cmd/strandline/txn":      family,
 	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/objstore"}, family...),
 	"cmd/strandline/cluster":  append([]string{"broker/api"}, family...),

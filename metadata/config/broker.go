@@ -64,8 +64,10 @@ type Broker struct {
 	SocketRequestMaxBytes int32
 	ConnectionsMaxIdle    time.Duration
 	FetchMaxBytes         int32
-	LegacyClients         bool  // compat.legacy.clients
-	FetchSessionSlots     int32 // max.incremental.fetch.session.cache.slots
+	LegacyClients         bool        // compat.legacy.clients
+	FetchSessionSlots     int32       // max.incremental.fetch.session.cache.slots
+	QuotaWindow           QuotaWindow // quota.window.*
+	MutationQuotaWindow   QuotaWindow // controller.quota.window.*
 	RequestTimeout        time.Duration
 	PartitionSeriesMax    int32 // metrics.partition.series.max
 

@@ -17,7 +17,7 @@
 // # Effect
 //
 // An Effective key is implemented. An Ignored key is accepted with one warning.
-// An Unsafe key (security, quotas) stops the server from starting unless it has
+// An Unsafe key (such as a Java plugin) stops the server from starting unless it has
 // its default value, or no listener would use it (see unusedSecurityKey).
 //
 // # Invariants

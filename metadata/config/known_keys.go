@@ -193,13 +193,9 @@ metrics.recording.level STRING INFO
 metrics.sample.window.ms LONG 30000
 telemetry.max.bytes INT 1048576
 `},
-	{"it sets the window of quotas, which are not implemented yet", `
+	{"it sets the window of replication throttles, which are not implemented yet", `
 alter.log.dirs.replication.quota.window.num INT 11
 alter.log.dirs.replication.quota.window.size.seconds INT 1
-controller.quota.window.num INT 11
-controller.quota.window.size.seconds INT 1
-quota.window.num INT 11
-quota.window.size.seconds INT 1
 replication.quota.window.num INT 11
 replication.quota.window.size.seconds INT 1
 `},
@@ -237,8 +233,10 @@ security.providers STRING -
 alter.config.policy.class.name CLASS -
 create.topic.policy.class.name CLASS -
 `},
-	{"quotas are not implemented yet", `
+	{"Java classes cannot be loaded; set quotas with `strandline quota set`", `
 client.quota.callback.class CLASS -
+`},
+	{"log directories cannot be cordoned", `
 cordoned.log.dirs LIST "" broker
 `},
 }

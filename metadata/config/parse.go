@@ -172,6 +172,8 @@ func scalars(v values) Broker {
 		ConnectionsMaxIdle:    v.ms("connections.max.idle.ms"),
 		FetchMaxBytes:         v.int32("fetch.max.bytes"),
 		LegacyClients:         v.bool("compat.legacy.clients"),
+		QuotaWindow:           v.quotaWindow("quota.window"),
+		MutationQuotaWindow:   v.quotaWindow("controller.quota.window"),
 		FetchSessionSlots:     v.int32("max.incremental.fetch.session.cache.slots"),
 
 		ReplicaFetchBytes:    v.int32("replica.fetch.max.bytes"),

@@ -11,6 +11,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/audit"
+	"strandline/broker/quota"
 	"strandline/broker/replication"
 	"strandline/broker/server"
 	"strandline/metadata/keystore"
@@ -50,6 +51,7 @@ func describeMetrics() ([]metricDesc, error) {
 	api.NewConversions(r)
 	api.NewErrorCounts(r)
 	api.NewRefusals(r)
+	quota.New(quota.Config{Registry: r})
 	audit.New(nil, r)
 	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
 	r.MustRegister(slices.Concat(

@@ -1,0 +1,81 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// throttle charges the request's time and tells the client how long it is muted.
+func (c *Conn) throttle(resp kmsg.Response) {
+	c.Quota.Finish()
+	if r, ok := resp.(kmsg.SetThrottleResponse); ok {
+		r.SetThrottle(c.Quota.ThrottleMillis())
+	}
+}
+
+// mutationQuota applies controller_mutation_rate to the topics of one request.
+type mutationQuota[T any] struct {
+	conn *Conn
+	// strict: the request's version knows THROTTLING_QUOTA_EXCEEDED.
+	strict bool
+	// partitions is how many partitions a topic's change creates or deletes.
+	partitions func(T) int
+}
+
+// admit charges the topics in order and returns those that may go on, with their indexes
+// in the response. It passes the indexes of the others to refuse.
+func (m mutationQuota[T]) admit(asked []T, at []int, refuse func(at int, o outcome)) ([]T, []int) {
+	kept := 0
+	for i, topic := range asked {
+		if m.conn.Quota.Mutate(m.partitions(topic), m.strict) {
+			asked[kept], at[kept] = topic, at[i]
+			kept++
+		} else {
+			refuse(at[i], refused(codeThrottlingQuotaExceeded, "The throttling quota has been exceeded."))
+		}
+	}
+	return asked[:kept], at[:kept]
+}
+
+// settle refunds a topic whose change was refused. One that timed out may still happen.
+func (m mutationQuota[T]) settle(topic T, code int16) {
+	if code != codeNone && code != codeRequestTimedOut {
+		m.conn.Quota.Refund(m.partitions(topic))
+	}
+}
+
+// partitionsCreated counts a new topic's partitions. A topic that exists has none.
+func (h *Handler) partitionsCreated(validateOnly bool) func(request.NewTopic) int {
+	img := h.cfg.Cluster.Image()
+	return func(t request.NewTopic) int {
+		switch _, exists := img.Topic(t.Name); {
+		case exists || validateOnly:
+			return 0
+		case len(t.Assignment) > 0:
+			return len(t.Assignment)
+		case t.Partitions == -1:
+			return int(h.cfg.Broker.TopicDefaults(img.WithDefaults(h.cfg.Broker.Static)).Partitions)
+		}
+		return int(t.Partitions)
+	}
+}
+
+func partitionsDeleted(img *image.Image) func(request.TopicRef) int {
+	return func(ref request.TopicRef) int {
+		if t, code := topicFor(img, ref.Name == "", ref.Name, ref.ID); code == codeNone {
+			return len(t.Partitions)
+		}
+		return 0
+	}
+}
+
+func partitionsAdded(img *image.Image, validateOnly bool) func(request.MorePartitions) int {
+	return func(more request.MorePartitions) int {
+		if t, ok := img.Topic(more.Name); ok && !validateOnly {
+			return int(more.Total) - len(t.Partitions)
+		}
+		return 0
+	}
+}

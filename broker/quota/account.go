@@ -1,0 +1,101 @@
+package quota
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"strandline/metadata/config"
+)
+
+// account is the use of one quota, measured in two ways.
+//
+// The samples give Kafka's rate: their sum over their window. Samples expire, so they
+// forget a request that costs more than a window's quota. The level does not: it rises
+// with each use and drains at the quota. It is Kafka's token bucket, counted upwards.
+type account struct {
+	window    config.QuotaWindow
+	perSecond float64
+	now       time.Time
+	samples   []sample // oldest first
+	level     float64
+}
+
+type sample struct {
+	first, last time.Time
+	sum         float64
+}
+
+// span is the length of a full window in seconds.
+func (a *account) span() float64 { return float64(a.window.Samples) * a.window.Sample.Seconds() }
+
+// advance moves the account to a time. The other methods work at that time.
+func (a *account) advance(now time.Time) {
+	if !now.After(a.now) {
+		return
+	}
+	a.level = max(a.level-now.Sub(a.now).Seconds()*a.perSecond, 0)
+	a.now = now
+	a.samples = slices.DeleteFunc(a.samples, func(s sample) bool { return now.Sub(s.last).Seconds() >= a.span() })
+}
+
+func (a *account) add(amount float64) {
+	a.level += amount
+	if n := len(a.samples); n == 0 || a.now.Sub(a.samples[n-1].first) >= a.window.Sample {
+		a.samples = append(a.samples, sample{first: a.now})
+	}
+	s := &a.samples[len(a.samples)-1]
+	s.last, s.sum = a.now, s.sum+amount
+}
+
+// room is what the samples allow before the rate exceeds the quota; negative above it.
+// As in Kafka, missing samples count as empty ones, so a new client may send a burst.
+func (a *account) room() float64 {
+	var elapsed time.Duration
+	if len(a.samples) > 0 {
+		elapsed = a.now.Sub(a.samples[0].first)
+	}
+	missing := max(a.window.Samples-1-int(elapsed/a.window.Sample), 0)
+	seconds := elapsed.Seconds() + float64(missing)*a.window.Sample.Seconds()
+	room := max(seconds, time.Millisecond.Seconds()) * a.perSecond
+	for _, s := range a.samples {
+		room -= s.sum
+	}
+	return room
+}
+
+// debt is the part of the level above one window's quota; negative below it.
+func (a *account) debt() float64 { return a.level - a.span()*a.perSecond }
+
+// timeFor is how long the quota takes to pay for an excess, in whole milliseconds.
+func (a *account) timeFor(excess float64) time.Duration {
+	if excess <= 0 {
+		return 0
+	}
+	return time.Duration(min(math.Round(excess/a.perSecond*1000), math.MaxInt32)) * time.Millisecond
+}
+
+// delay is the throttle time that the account would have after a further use.
+func (a *account) delay(k kind, further float64) time.Duration {
+	switch k {
+	case requestTime, connections:
+		return min(a.timeFor(further-a.room()), a.window.Sample)
+	case mutations:
+		return a.timeFor(further + a.debt())
+	default:
+		return a.timeFor(further + max(-a.room(), a.debt()))
+	}
+}
+
+// arrears is how long a connection waits before its first use of the account.
+func (a *account) arrears(k kind) time.Duration {
+	if k == requestTime {
+		return a.delay(k, 0)
+	}
+	return a.timeFor(a.debt())
+}
+
+// unused reports whether the account equals a new one.
+func (a *account) unused(k kind) bool {
+	return len(a.samples) == 0 && (a.level == 0 || k == requestTime || k == connections)
+}

@@ -1,0 +1,326 @@
+package quota
+
+import (
+	"errors"
+	"strings"
+	"sync"
+	"time"
+)
+
+// ErrInDebt means that a new connection's account cannot take a request within holdMax.
+var ErrInDebt = errors.New("the client is too far over its quota")
+
+// holdMax bounds the wait of a new connection's request. It is below the 30 s after
+// which most clients send the request again.
+const holdMax = 25 * time.Second
+
+// A request's time is measured on the clock, because Go has no CPU time per goroutine.
+// The clock includes waits, such as that of JoinGroup for the other members. So a request
+// is charged at most workMax, plus workPerByte for each of its bytes.
+const (
+	workMax     = time.Millisecond
+	workPerByte = 20 * time.Nanosecond
+)
+
+// Pause waits for a time or until wake is closed. An error ends the connection.
+type Pause func(d time.Duration, wake <-chan struct{}) error
+
+// Client is the state of one connection. Only the connection's reader calls Begin,
+// Mutate and Finish. A nil Client has no quotas.
+type Client struct {
+	quotas *Quotas
+	pause  Pause
+	// The request between Begin and Finish. began is zero if there is none.
+	began time.Time
+	bytes int
+
+	mu        sync.Mutex
+	principal string
+	id        identity
+	rules     *rules // of limits; nil before the first request
+	limits    [connections]limit
+	joined    [connections]bool      // the connection has used the limit's account
+	muted     [connections]time.Time // no further request starts before these times
+	held      [connections]time.Time // the present request does not start before these
+	history   history
+}
+
+// Open returns the Client of a new connection. The caller closes it.
+func (q *Quotas) Open(pause Pause) *Client {
+	if q == nil {
+		return nil
+	}
+	c := &Client{quotas: q, pause: pause}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.open[c] = struct{}{}
+	return c
+}
+
+// Close keeps the connection's recent use for Quotas.Usage.
+func (c *Client) Close() {
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.departLocked(time.Now())
+	c.quotas.mu.Lock()
+	defer c.quotas.mu.Unlock()
+	delete(c.quotas.open, c)
+}
+
+// Request is what quotas need to know of a request.
+type Request struct {
+	Principal string
+	ClientID  []byte
+	Bytes     int
+	Produce   bool
+}
+
+// Begin returns when a request may start, and charges the bytes of a produce request.
+// It waits while the connection is muted. A connection that is new to an account also
+// waits for the account's debt, so reconnecting escapes no delay (Q1).
+func (c *Client) Begin(r Request) error {
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, err := c.awaitLocked(time.Now(), &c.muted)
+	if err != nil {
+		return err
+	}
+	if c.rules == nil || r.Principal != c.principal || string(r.ClientID) != c.id.clientID {
+		c.departLocked(now)
+		c.principal, c.id = r.Principal, identity{strings.TrimPrefix(r.Principal, "User:"), string(r.ClientID)}
+		c.resolveLocked(now)
+	}
+	c.history.at(now).Requests++
+	c.joinLocked(requestTime, now)
+	if r.Produce {
+		if now, err = c.enterLocked(produced, now); err != nil {
+			return err
+		}
+		c.history.at(now).Produced += int64(r.Bytes)
+		c.chargeLocked(produced, float64(r.Bytes), now)
+	}
+	c.bytes = r.Bytes
+	c.began, err = c.awaitLocked(now, &c.held)
+	return err
+}
+
+// Finish charges the time since Begin. Further calls do nothing.
+func (c *Client) Finish() {
+	if c == nil || c.began.IsZero() {
+		return
+	}
+	now := time.Now()
+	work := min(now.Sub(c.began), workMax+time.Duration(c.bytes)*workPerByte)
+	c.began = time.Time{}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.history.at(now).Work += work
+	c.chargeLocked(requestTime, 100*work.Seconds(), now)
+}
+
+// ThrottleMillis is how long the connection stays muted: a response's throttle_time_ms.
+func (c *Client) ThrottleMillis() int32 {
+	if c == nil {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	until := latest(&c.muted)
+	if until.IsZero() {
+		return 0
+	}
+	return int32((max(time.Until(until), 0) + time.Millisecond - 1).Milliseconds())
+}
+
+// FetchMax lowers the size of a fetch to what the quota has room for. It leaves at least
+// one sample's worth, so that a consumer at its quota gets few, long delays.
+func (c *Client) FetchMax(wanted int) int {
+	if c == nil {
+		return wanted
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l := c.limits[fetched]; l.applies {
+		c.quotas.with(l, time.Now(), func(a *account) {
+			wanted = int(min(float64(wanted), max(min(a.room(), -a.debt()), a.perSecond*a.window.Sample.Seconds(), 1)))
+		})
+	}
+	return wanted
+}
+
+// Fetch charges the records of a fetch response. If they exceed the quota, it charges
+// nothing, mutes the connection and returns false: the response must be empty.
+func (c *Client) Fetch(bytes int) bool {
+	if c == nil || bytes == 0 {
+		return true
+	}
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refreshLocked(now)
+	var delay time.Duration
+	c.quotas.with(c.limits[fetched], now, func(a *account) {
+		if len(a.samples) > 0 {
+			delay = a.delay(fetched, float64(bytes))
+		} else { // even a batch above a window's quota passes in the end (Q4)
+			delay = a.arrears(fetched)
+		}
+		if delay == 0 {
+			a.add(float64(bytes))
+		}
+	})
+	if delay > 0 {
+		c.muteLocked(fetched, delay, now)
+		return false
+	}
+	c.history.at(now).Fetched += int64(bytes)
+	return true
+}
+
+// Mutate charges the partitions that are created or deleted for one topic (KIP-599). If
+// the account is in debt, a strict call charges nothing and returns false. Other calls
+// wait as a produce request does in Begin, and mute the connection for the resulting debt.
+func (c *Client) Mutate(partitions int, strict bool) bool {
+	if c == nil || partitions <= 0 {
+		return true
+	}
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !strict {
+		now, err := c.enterLocked(mutations, now)
+		if err == nil {
+			c.chargeLocked(mutations, float64(partitions), now)
+			_, err = c.awaitLocked(now, &c.held)
+		}
+		return err == nil
+	}
+	var delay time.Duration
+	c.quotas.with(c.limits[mutations], now, func(a *account) {
+		if delay = a.delay(mutations, 0); delay == 0 {
+			a.add(float64(partitions))
+		}
+	})
+	c.muteLocked(mutations, delay, now)
+	return delay == 0
+}
+
+// Refund takes back the charge of a mutation that failed.
+func (c *Client) Refund(partitions int) {
+	if c == nil || partitions <= 0 {
+		return
+	}
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.quotas.with(c.limits[mutations], now, func(a *account) { a.level = max(a.level-float64(partitions), 0) })
+	c.shortenLocked(mutations, now)
+}
+
+func (c *Client) chargeLocked(k kind, amount float64, now time.Time) {
+	if !c.limits[k].applies {
+		return
+	}
+	var delay time.Duration
+	c.quotas.with(c.limits[k], now, func(a *account) {
+		a.add(amount)
+		delay = a.delay(k, 0)
+	})
+	c.muteLocked(k, delay, now)
+}
+
+func (c *Client) muteLocked(k kind, delay time.Duration, now time.Time) {
+	if delay > 0 {
+		c.muted[k] = now.Add(delay)
+		c.quotas.count(k, delay)
+		c.history.at(now).Throttled++
+	}
+}
+
+// joinLocked holds the connection's first use of an account for the account's arrears.
+func (c *Client) joinLocked(k kind, now time.Time) (wait time.Duration) {
+	if c.limits[k].applies && !c.joined[k] {
+		c.quotas.with(c.limits[k], now, func(a *account) { wait = a.arrears(k) })
+		c.joined[k], c.held[k] = true, now.Add(wait)
+	}
+	return wait
+}
+
+// enterLocked is joinLocked for an account whose debt has no bound. If the debt outlasts
+// holdMax, the request fails uncharged, so that its retries do not deepen the debt.
+func (c *Client) enterLocked(k kind, now time.Time) (time.Time, error) {
+	if c.joinLocked(k, now) <= holdMax {
+		return now, nil
+	}
+	c.held[k] = now.Add(holdMax)
+	now, err := c.awaitLocked(now, &c.held)
+	c.joined[k] = false
+	if err == nil && c.joinLocked(k, now) > 0 {
+		c.joined[k], c.held[k], err = false, time.Time{}, ErrInDebt
+	}
+	return now, err
+}
+
+// awaitLocked waits, without the lock, until all times have passed. It returns the time.
+func (c *Client) awaitLocked(now time.Time, times *[connections]time.Time) (time.Time, error) {
+	for {
+		c.refreshLocked(now)
+		until := latest(times)
+		if until.IsZero() || !until.After(now) {
+			clear(times[:])
+			return now, nil
+		}
+		wake := c.rules.replaced
+		c.mu.Unlock()
+		err := c.pause(until.Sub(now), wake)
+		c.mu.Lock()
+		if now = time.Now(); err != nil {
+			return now, err
+		}
+	}
+}
+
+func latest(times *[connections]time.Time) (last time.Time) {
+	for i := range times {
+		if !times[i].IsZero() && times[i].After(last) {
+			last = times[i]
+		}
+	}
+	return last
+}
+
+func (c *Client) refreshLocked(now time.Time) {
+	if c.rules != nil && c.rules != c.quotas.rules.Load() {
+		c.resolveLocked(now)
+	}
+}
+
+// resolveLocked finds the limits for the present identity and rules.
+func (c *Client) resolveLocked(now time.Time) {
+	c.rules = c.quotas.rules.Load()
+	for k := range connections {
+		old := c.limits[k]
+		if c.limits[k] = limitOf(c.rules.tables, k, c.id); c.limits[k] != old {
+			c.joined[k] = c.joined[k] && c.limits[k].account == old.account
+			c.shortenLocked(k, now)
+		}
+	}
+}
+
+// shortenLocked ends the waits for a quota no later than its account now demands.
+func (c *Client) shortenLocked(k kind, now time.Time) {
+	var delay, arrears time.Duration
+	c.quotas.with(c.limits[k], now, func(a *account) { delay, arrears = a.delay(k, 0), a.arrears(k) })
+	if end := now.Add(delay); end.Before(c.muted[k]) {
+		c.muted[k] = end
+	}
+	if end := now.Add(arrears); end.Before(c.held[k]) {
+		c.held[k] = end
+	}
+}

@@ -1,0 +1,25 @@
+// Package quota holds Kafka clients to their quotas, and counts what each client uses.
+//
+// A quota counts per broker. The connections that share a quota share an account. A
+// request that takes its account over the quota is answered at once, with a delay in
+// throttle_time_ms. The connection is muted for that time (KIP-219).
+//
+// Owns: the precedence of entities (rules.go), rates and delays (account.go), the
+// accounts (quotas.go), the muting of one connection (client.go), and the recent use by
+// client (usage.go). The first two are pure.
+//
+// May not touch: sockets, the meaning of a request, the storing of quotas. Calls between
+// nodes never reach this package, because metadata/peer takes their connections first.
+//
+// Goroutines: none. Lock order: Client.mu, then Quotas.mu.
+//
+// Invariants:
+//
+//	Q1  Over time, an account uses at most its quota of bytes and mutations. A debt
+//	    outlasts the samples and the connection that made it.
+//	Q2  Memory is bounded by the open connections, the stored quotas and tableMax.
+//	Q3  A request without a quota allocates nothing and takes only its connection's
+//	    lock, unless it changes the connection's client id.
+//	Q4  A consumer makes progress under any quota.
+//	Q5  A changed quota applies to the next request, and shortens running delays.
+package quota

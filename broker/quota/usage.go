@@ -1,0 +1,142 @@
+package quota
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// Use is kept for slotCount slots. The newest is still filling.
+const (
+	slotLength = 10 * time.Second
+	slotCount  = 7
+)
+
+// Use is what a client did.
+type Use struct {
+	Produced, Fetched int64 // bytes
+	Requests          int64
+	Throttled         int64 // delays that a quota imposed
+	Work              time.Duration
+}
+
+func (u *Use) add(v Use) {
+	u.Produced += v.Produced
+	u.Fetched += v.Fetched
+	u.Requests += v.Requests
+	u.Throttled += v.Throttled
+	u.Work += v.Work
+}
+
+// history is the use of about the last minute.
+type history struct {
+	since time.Time // of the first use
+	slots [slotCount]struct {
+		number int64
+		use    Use
+	}
+}
+
+func slotOf(t time.Time) int64 { return max(t.Unix(), 0) / int64(slotLength/time.Second) }
+
+// at returns the slot that counts the use at a time.
+func (h *history) at(now time.Time) *Use {
+	if h.since.IsZero() {
+		h.since = now
+	}
+	number := slotOf(now)
+	s := &h.slots[number%slotCount]
+	if s.number != number {
+		s.number, s.use = number, Use{}
+	}
+	return &s.use
+}
+
+func (h *history) merge(other *history) {
+	if h.since.IsZero() || other.since.Before(h.since) {
+		h.since = other.since
+	}
+	for i, from := range other.slots {
+		if to := &h.slots[i]; from.number > to.number {
+			*to = from
+		} else if from.number == to.number {
+			to.use.add(from.use)
+		}
+	}
+}
+
+func (h *history) total(now time.Time) (sum Use) {
+	for _, s := range h.slots {
+		if s.number > slotOf(now)-slotCount {
+			sum.add(s.use)
+		}
+	}
+	return sum
+}
+
+// period is the time that total covers, and at least a second.
+func (h *history) period(now time.Time) time.Duration {
+	oldest := time.Unix((slotOf(now)-slotCount+1)*int64(slotLength/time.Second), 0)
+	return max(min(now.Sub(h.since), now.Sub(oldest)), time.Second)
+}
+
+// others stands for the clients that the table of departed clients has no room for.
+var others = identity{"(others)", "(others)"}
+
+// departLocked moves the connection's history to the table of departed clients.
+func (c *Client) departLocked(now time.Time) {
+	if c.history.since.IsZero() {
+		return
+	}
+	q, id := c.quotas, c.id.short()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.sweepLocked(now)
+	if q.departed[id] == nil && len(q.departed) >= tableMax {
+		id = others
+	}
+	mergeInto(q.departed, id, &c.history)
+	c.history = history{}
+}
+
+func mergeInto(table map[identity]*history, id identity, h *history) {
+	if table[id] == nil {
+		table[id] = new(history)
+	}
+	table[id].merge(h)
+}
+
+// Usage is the recent use of one client id of one user.
+type Usage struct {
+	User, ClientID string
+	Connections    int           // open now
+	Period         time.Duration // that Use covers: about a minute, or less for a new client
+	Use
+}
+
+// Usage lists the clients that sent a request in about the last minute, in no order.
+func (q *Quotas) Usage() []Usage {
+	all, open := map[identity]*history{}, map[identity]int{}
+	q.mu.Lock()
+	clients := slices.Collect(maps.Keys(q.open))
+	for id, h := range q.departed {
+		mergeInto(all, id, h)
+	}
+	q.mu.Unlock()
+	for _, c := range clients {
+		c.mu.Lock()
+		if id := c.id.short(); !c.history.since.IsZero() {
+			mergeInto(all, id, &c.history)
+			open[id]++
+		}
+		c.mu.Unlock()
+	}
+	var list []Usage
+	now := time.Now()
+	for id, h := range all {
+		if use := h.total(now); use != (Use{}) {
+			list = append(list, Usage{id.user, id.clientID, open[id], h.period(now), use})
+		}
+	}
+	return list
+}
