@@ -118,6 +118,7 @@ var table = map[string][]string{
 		"tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep",
 	},
 	"cmd/status/metrics": {
+		"broker/quota",
 		"metadata/keystore", "broker/api", "broker/audit", "broker/coordinator", "broker/groups", "broker/keyindex", "broker/partition", "broker/replication",
 		"broker/server", "broker/transactions", "cmd/report", "cmd/status", "metadata/cluster", "metadata/image", "metadata/throttle",
 		"metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
