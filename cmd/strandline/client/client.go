@@ -24,10 +24,10 @@ const (
 	CommandConfigEnv = "STRANDLINE_COMMAND_CONFIG"
 )
 
-// Discards reports whether a command can destroy records, offsets or a node's membership.
+// Discards reports whether a command can destroy records, offsets, rights or a node's membership.
 func Discards(cmd *cobra.Command) bool {
 	switch cmd.Name() {
-	case "delete", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "forget", "remove-voter":
+	case "delete", "revoke", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "forget", "remove-voter":
 		return true
 	}
 	return false
