@@ -353,6 +353,8 @@ func fillIn(v reflect.Value) {
 		v.SetBool(true)
 	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
 		v.SetUint(3)
+	case reflect.Float64:
+		v.SetFloat(3)
 	default:
 		v.SetInt(3)
 	}

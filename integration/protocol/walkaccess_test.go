@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,10 +10,9 @@ import (
 // The walk's brokers have no authorizer, and these rows store nothing. Package
 // integration/security covers the changes.
 
-// asking is a scenario whose answer is compared without its sentences, and sorted by user.
-func asking(name string, req func() kmsg.Request) scenario {
+// stateless is a scenario that needs no fixture. Users are compared in the order of their names.
+func stateless(name string, req func() kmsg.Request) scenario {
 	return scenario{name: name, ask: func(*world, int16) kmsg.Request { return req() }, mean: func(_ *world, resp kmsg.Response) {
-		dropSentences(reflect.ValueOf(resp).Elem())
 		switch r := resp.(type) {
 		case *kmsg.AlterUserSCRAMCredentialsResponse:
 			slices.SortFunc(r.Results, func(a, b kmsg.AlterUserSCRAMCredentialsResponseResult) int { return cmp.Compare(a.User, b.User) })
@@ -24,32 +22,19 @@ func asking(name string, req func() kmsg.Request) scenario {
 	}}
 }
 
-func dropSentences(v reflect.Value) {
-	if message := v.FieldByName("ErrorMessage"); message.IsValid() {
-		message.SetZero()
-	}
-	for _, name := range []string{"Results", "Entries"} {
-		if items := v.FieldByName(name); items.IsValid() {
-			for i := range items.Len() {
-				dropSentences(items.Index(i))
-			}
-		}
-	}
-}
-
-var describeACLsRow = walkRow{scenarios: []scenario{asking("without an authorizer", func() kmsg.Request {
+var describeACLsRow = walkRow{scenarios: []scenario{stateless("without an authorizer", func() kmsg.Request {
 	return &kmsg.DescribeACLsRequest{
 		ResourceType: 2, ResourceName: new("t"), ResourcePatternType: 4, Principal: new("User:a"), Host: new("*"), Operation: 3, PermissionType: 3,
 	}
 })}}
 
-var createACLsRow = walkRow{scenarios: []scenario{asking("without an authorizer", func() kmsg.Request {
+var createACLsRow = walkRow{scenarios: []scenario{stateless("without an authorizer", func() kmsg.Request {
 	return &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{
 		{ResourceType: 2, ResourceName: "t", ResourcePatternType: 4, Principal: "User:a", Host: "*", Operation: 3, PermissionType: 3},
 	}}
 })}}
 
-var deleteACLsRow = walkRow{scenarios: []scenario{asking("without an authorizer", func() kmsg.Request {
+var deleteACLsRow = walkRow{scenarios: []scenario{stateless("without an authorizer", func() kmsg.Request {
 	return &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{
 		{ResourceType: 2, ResourceName: new("t"), ResourcePatternType: 4, Principal: new("User:a"), Host: new("*"), Operation: 3, PermissionType: 3},
 	}}
@@ -58,7 +43,7 @@ var deleteACLsRow = walkRow{scenarios: []scenario{asking("without an authorizer"
 type quotaComponent = kmsg.DescribeClientQuotasRequestComponent
 
 func quotasOf(name string, components ...quotaComponent) scenario {
-	return asking(name, func() kmsg.Request { return &kmsg.DescribeClientQuotasRequest{Components: components, Strict: true} })
+	return stateless(name, func() kmsg.Request { return &kmsg.DescribeClientQuotasRequest{Components: components, Strict: true} })
 }
 
 var describeQuotasRow = walkRow{scenarios: []scenario{
@@ -69,7 +54,7 @@ var describeQuotasRow = walkRow{scenarios: []scenario{
 }}
 
 func quotaChange(name, entityType, entity, key string, value float64) scenario {
-	return asking(name, func() kmsg.Request {
+	return stateless(name, func() kmsg.Request {
 		return &kmsg.AlterClientQuotasRequest{ValidateOnly: true, Entries: []kmsg.AlterClientQuotasRequestEntry{{
 			Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: entityType, Name: &entity}},
 			Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "unknown", Remove: true}, {Key: key, Value: value}},
@@ -85,11 +70,11 @@ var alterQuotasRow = walkRow{scenarios: []scenario{
 	quotaChange("an unknown type", "group", "g", "producer_byte_rate", 1),
 }}
 
-var describeCredentialsRow = walkRow{scenarios: []scenario{asking("absent and repeated", func() kmsg.Request {
+var describeCredentialsRow = walkRow{scenarios: []scenario{stateless("absent and repeated", func() kmsg.Request {
 	return &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "a"}, {Name: "b"}, {Name: "b"}}}
 })}}
 
-var alterCredentialsRow = walkRow{scenarios: []scenario{asking("refused", func() kmsg.Request {
+var alterCredentialsRow = walkRow{scenarios: []scenario{stateless("refused", func() kmsg.Request {
 	upsert := func(name string, mechanism int8, iterations int32) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
 		return kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: name, Mechanism: mechanism, Iterations: iterations, Salt: []byte("s"), SaltedPassword: []byte("p")}
 	}
