@@ -13,6 +13,7 @@ import (
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
 	"strandline/broker/wire"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -30,6 +31,7 @@ type production struct {
 	resp    kmsg.ProduceResponse
 	waiting []waiting
 	failed  bool
+	denied  int16 // the code of every partition, if the transactional id is denied
 	h       *Handler
 	call    call
 	// txn holds the transactional batches of a request with a transactional id.
@@ -77,7 +79,7 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred,
 	}
 	p.h, p.call = h, c
 	img := h.cfg.Cluster.Image()
-	if p.req.TransactionID != nil {
+	if p.denied = h.checkTxnID(p); p.req.TransactionID != nil && p.denied == codeNone {
 		h.verifyTxn(ctx, p, img)
 	}
 	held := h.appendAll(p, img, c.holds.retry())
@@ -121,7 +123,10 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 			to.Partitions = nil
 		}
 		to.Partitions = resize(to.Partitions, len(from.Partitions))
-		topic, code := topicFor(img, byID, from.Topic, from.TopicID)
+		topic, code := (*image.Topic)(nil), p.denied
+		if code == codeNone {
+			topic, code = h.permittedTopic(p.call, access.Write, img, byID, from.Topic, from.TopicID)
+		}
 		for j := range from.Partitions {
 			result := &to.Partitions[j]
 			*result = kmsg.ProduceResponseTopicPartition{}

@@ -11,6 +11,7 @@ import (
 	"strandline/broker/recordbatch"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -33,6 +34,21 @@ type txnBatch struct {
 	write     producerstate.TxnWrite
 	guard     producerstate.Guard
 	refusal   outcome
+}
+
+// checkTxnID checks the right to the transactional id of a request with a transactional batch.
+func (h *Handler) checkTxnID(p *production) int16 {
+	if h.cfg.Authorizer == nil || p.req.TransactionID == nil {
+		return codeNone
+	}
+	for i := range p.req.Topics {
+		for _, part := range p.req.Topics[i].Partitions {
+			if len(part.Records) >= recordbatch.HeaderBytes && recordbatch.Batch(part.Records).IsTransactional() {
+				return h.check(p.call, access.Write, access.TransactionalID, *p.req.TransactionID)
+			}
+		}
+	}
+	return codeNone
 }
 
 // verifyTxn asks the coordinator, in one call, about the partitions in which the request
@@ -71,7 +87,7 @@ func (p *production) collectTxn(img *image.Image) (batches []*txnBatch) {
 	p.txn = map[cluster.TopicPartition]*txnBatch{}
 	for i := range p.req.Topics {
 		from := &p.req.Topics[i]
-		topic, code := topicFor(img, p.req.Version >= 13, from.Topic, from.TopicID)
+		topic, code := p.h.permittedTopic(p.call, access.Write, img, p.req.Version >= 13, from.Topic, from.TopicID)
 		if code != codeNone || topic.Internal {
 			continue
 		}

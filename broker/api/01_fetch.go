@@ -12,6 +12,7 @@ import (
 	"strandline/broker/fetchsession"
 	"strandline/broker/partition"
 	"strandline/broker/wire"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -39,6 +40,8 @@ type fetching struct {
 	failed   bool // a read failed: answer now
 	remote   bool // parts wait for the remote tier
 	doubtful bool // parts wait for confirmRange
+	follower bool // the request has a replica id
+	denied   bool // the caller may not act as a follower
 	deadline time.Time
 }
 
@@ -123,6 +126,9 @@ func (f *fetching) prepare() {
 	if req.Version >= 15 {
 		replica = cluster.BrokerID(req.ReplicaState.ID)
 	}
+	if f.follower = replica >= 0; f.follower {
+		f.denied = !f.h.rights(f.call).May(access.ClusterAction, access.Cluster, access.ClusterName)
+	}
 	if f.code = f.openSession(); f.code != codeNone {
 		return
 	}
@@ -139,12 +145,23 @@ func (f *fetching) prepare() {
 	}
 	f.reserve(requested(req))
 	for i := range req.Topics {
-		topic, code := topicFor(f.img, req.Version >= 13, req.Topics[i].Topic, req.Topics[i].TopicID)
+		topic, code := f.topic(req.Version >= 13, req.Topics[i].Topic, req.Topics[i].TopicID)
 		for j := range req.Topics[i].Partitions {
 			ask := f.ask(&req.Topics[i], &req.Topics[i].Partitions[j])
 			f.add(&ask, replica, topic, code)
 		}
 	}
+}
+
+// topic finds a topic that the caller may read.
+func (f *fetching) topic(byID bool, name string, id [16]byte) (*image.Topic, int16) {
+	switch {
+	case f.denied:
+		return nil, codeTopicAuthorizationFailed
+	case f.follower:
+		return topicFor(f.img, byID, name, id)
+	}
+	return f.h.permittedTopic(f.call, access.Read, f.img, byID, name, id)
 }
 
 // reserve makes room for n parts.

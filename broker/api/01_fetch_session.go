@@ -19,7 +19,7 @@ type fetchSession struct {
 // the request's top-level error code.
 func (f *fetching) openSession() int16 {
 	req, s := &f.req, &f.session
-	s.head = fetchsession.Head{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13}
+	s.head = fetchsession.Head{ID: req.SessionID, Epoch: req.SessionEpoch, ByID: req.Version >= 13, Principal: f.call.Principal}
 	var asks []fetchsession.Ask
 	var forget []fetchsession.Key
 	if !s.head.IsFull() {
@@ -54,11 +54,11 @@ func (f *fetching) addCached(p *fetchsession.Part, replica cluster.BrokerID) {
 	var topic *image.Topic
 	var code int16
 	if !f.session.head.ByID {
-		topic, code = topicFor(f.img, false, p.Name, p.ID)
-	} else if topic, code = topicFor(f.img, true, "", p.ID); code == codeNone {
+		topic, code = f.topic(false, p.Name, p.ID)
+	} else if topic, code = f.topic(true, "", p.ID); code == codeNone {
 		p.Topic = topic.Name
-	} else if p.Topic != "" {
-		if _, code = topicFor(f.img, false, p.Topic, p.ID); code == codeNone {
+	} else if code == codeUnknownTopicID && p.Topic != "" {
+		if _, code = f.topic(false, p.Topic, p.ID); code == codeNone {
 			code = codeInconsistentTopicID
 		}
 	}

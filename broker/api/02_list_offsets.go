@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -20,7 +21,7 @@ const lookupsAtOnce = 8
 // Versions: 0 answers with a list of offsets and knows no time index; 2 adds the isolation level, 4 leader epochs, 7 the maximum
 // timestamp (-3), 8 the earliest local offset (-4), 9 the last tiered one (-5),
 // 10 a timeout, 11 the earliest not uploaded (-6).
-func (h *Handler) listOffsets(ctx context.Context, _ call, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
+func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	wait := req.TimeoutMillis
 	if req.Version < 10 {
 		wait = 0 // this version has no timeout field; ignore the decoder's default
@@ -38,7 +39,7 @@ func (h *Handler) listOffsets(ctx context.Context, _ call, req *kmsg.ListOffsets
 		asked := &req.Topics[i]
 		t := kmsg.NewListOffsetsResponseTopic()
 		t.Topic = asked.Topic
-		topic, code := topicFor(img, false, asked.Topic, [16]byte{})
+		topic, code := h.permittedTopic(c, access.Describe, img, false, asked.Topic, [16]byte{})
 		// The slice has its final size: lookups write into it.
 		t.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 0, len(asked.Partitions))
 		for j := range asked.Partitions {
@@ -53,6 +54,7 @@ func (h *Handler) listOffsets(ctx context.Context, _ call, req *kmsg.ListOffsets
 			t.Partitions = append(t.Partitions, noOffset(a.Partition, code))
 			p := &t.Partitions[len(t.Partitions)-1]
 			switch {
+			case code == codeTopicAuthorizationFailed:
 			case twice[at] > 0:
 				p.ErrorCode = codeInvalidRequest
 			case !knowsTimestamp(req.Version, a.Timestamp):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -43,19 +44,21 @@ func (h *Handler) metadata(_ context.Context, c call, req *kmsg.MetadataRequest)
 	resp.ControllerID = h.controllerFor(img, c.Listener)
 	resp.AuthorizedOperations = notAsked
 	if req.IncludeClusterAuthorizedOperations && req.Version <= 10 {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = h.operationsOnCluster(c)
 	}
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, img.TopicCount())
 		for t := range img.Topics() {
-			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c.Conn, req))
+			if h.rights(c).Shows(access.Describe, access.Topic, t.Name) {
+				resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
+			}
 		}
 		return resp
 	}
 	if req.Version < 12 && byID(req) {
 		return refuseIDs(req)
 	}
-	h.describeAsked(img, c.Conn, req, resp)
+	h.describeAsked(img, c, req, resp)
 	return resp
 }
 
@@ -87,7 +90,7 @@ func refuseIDs(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 
 // describeAsked answers each topic asked for once, in order, and has missing
 // ones created where that is allowed. Where there are ids, names do not count.
-func (h *Handler) describeAsked(img *image.Image, c *Conn, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+func (h *Handler) describeAsked(img *image.Image, c call, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	seen := make(map[string]struct{}, len(req.Topics))
 	ids := byID(req)
 	for i := range req.Topics {
@@ -103,25 +106,30 @@ func (h *Handler) describeAsked(img *image.Image, c *Conn, req *kmsg.MetadataReq
 		}
 		seen[key] = struct{}{}
 		if ids {
-			if t, ok := img.TopicByID(cluster.TopicID(asked.TopicID)); ok {
+			if t, code := h.permittedTopic(c, access.Describe, img, true, "", asked.TopicID); code == codeNone {
 				resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			} else {
-				resp.Topics = append(resp.Topics, missingTopic(nil, asked.TopicID, codeUnknownTopicID))
+				resp.Topics = append(resp.Topics, missingTopic(nil, asked.TopicID, code))
 			}
+			continue
+		}
+		t, code := h.permittedTopic(c, access.Describe, img, false, *asked.Topic, [16]byte{})
+		if code == codeTopicAuthorizationFailed {
+			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, code))
 			continue
 		}
 		if h.creating(*asked.Topic) {
 			resp.Topics = append(resp.Topics, missingTopic(asked.Topic, [16]byte{}, h.beingCreated()))
 			continue
 		}
-		if t, ok := img.Topic(*asked.Topic); ok {
+		if code == codeNone {
 			resp.Topics = append(resp.Topics, h.describeTopic(img, t, c, req))
 			continue
 		}
-		m := missingTopic(asked.Topic, [16]byte{}, h.missing(*asked.Topic, req))
+		m := missingTopic(asked.Topic, [16]byte{}, h.missing(c, *asked.Topic, req))
 		m.IsInternal = cluster.InternalTopic(*asked.Topic)
-		if req.IncludeTopicAuthorizedOperations {
-			m.AuthorizedOperations = topicOperations
+		if req.IncludeTopicAuthorizedOperations && m.ErrorCode != codeTopicAuthorizationFailed {
+			m.AuthorizedOperations = h.operations(c, topicOperations, access.Topic, *asked.Topic)
 		}
 		resp.Topics = append(resp.Topics, m)
 	}
@@ -130,11 +138,18 @@ func (h *Handler) describeAsked(img *image.Image, c *Conn, req *kmsg.MetadataReq
 // missing is the code of a topic that does not exist; it starts its creation
 // where that is allowed. The client asks again. Internal topics are made by the
 // coordinators that keep their state in them, never with the defaults of others.
-func (h *Handler) missing(name string, req *kmsg.MetadataRequest) int16 {
+func (h *Handler) missing(c call, name string, req *kmsg.MetadataRequest) int16 {
+	create := h.cfg.Broker.AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation)
+	if create && !h.mayEither(c, access.Create, access.Create, name) {
+		return codeTopicAuthorizationFailed
+	}
 	if invalidTopicName(name) != "" {
 		return codeInvalidTopic
 	}
-	if h.cfg.Broker.AutoCreateTopics && !cluster.InternalTopic(name) && (req.Version < 4 || req.AllowAutoTopicCreation) {
+	if create && !cluster.InternalTopic(name) {
+		if !h.creating(name) {
+			h.auditCreation(c, name)
+		}
 		h.autoCreate(name)
 		return h.beingCreated()
 	}
@@ -156,18 +171,18 @@ func missingTopic(name *string, id [16]byte, code int16) kmsg.MetadataResponseTo
 	return m
 }
 
-func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c *Conn, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	m := kmsg.NewMetadataResponseTopic()
 	m.Topic, m.TopicID, m.IsInternal = &t.Name, t.ID, t.Internal
 	m.AuthorizedOperations = notAsked
 	if req.IncludeTopicAuthorizedOperations {
-		m.AuthorizedOperations = topicOperations
+		m.AuthorizedOperations = h.operations(c, topicOperations, access.Topic, t.Name)
 	}
 	m.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i, p := range t.Partitions {
 		q := &m.Partitions[i]
 		q.Partition, q.LeaderEpoch = int32(i), int32(p.LeaderEpoch)
-		q.Leader, q.ErrorCode = h.leaderOn(c, img, p)
+		q.Leader, q.ErrorCode = h.leaderOn(c.Conn, img, p)
 		q.Replicas, q.ISR, q.OfflineReplicas = ids(p.Replicas), ids(p.ISR), offline(img, p)
 	}
 	return m

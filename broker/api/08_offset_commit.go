@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -18,7 +19,7 @@ import (
 // member; 1 alone has times of the commit, which nothing uses any more; 2 to 4 say
 // how long to keep the offsets; 6 adds leader epochs, 7 static members, 9 member
 // epochs of KIP-848 groups, 10 names topics by id.
-func (h *Handler) offsetCommit(ctx context.Context, _ call, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+func (h *Handler) offsetCommit(ctx context.Context, c call, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	byID := req.Version >= 10
 	resp := kmsg.NewPtrOffsetCommitResponse()
@@ -35,7 +36,7 @@ func (h *Handler) offsetCommit(ctx context.Context, _ call, req *kmsg.OffsetComm
 		answer := kmsg.NewOffsetCommitResponseTopic()
 		answer.Topic, answer.TopicID = t.Topic, t.TopicID
 		answer.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
-		topic, code := topicFor(img, byID, t.Topic, t.TopicID)
+		topic, code := h.permittedTopic(c, access.Read, img, byID, t.Topic, t.TopicID)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			a := &answer.Partitions[j]

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -18,12 +19,12 @@ import (
 // partitions; 2 can ask for all offsets; 5 adds leader epochs; 7 may refuse what
 // an open transaction is about to change; 8 asks for several groups; 9 says which
 // member of a KIP-848 group asks; 10 names topics by id.
-func (h *Handler) offsetFetch(ctx context.Context, _ call, req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
+func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version >= 8 {
 		for i := range req.Groups {
-			resp.Groups = append(resp.Groups, h.fetchGroup(ctx, img, req.Version, &req.Groups[i], req.RequireStable))
+			resp.Groups = append(resp.Groups, h.fetchGroup(ctx, c, img, req.Version, &req.Groups[i], req.RequireStable))
 		}
 		return resp
 	}
@@ -40,7 +41,7 @@ func (h *Handler) offsetFetch(ctx context.Context, _ call, req *kmsg.OffsetFetch
 	if req.Version < 2 && asked.Topics == nil {
 		asked.Topics = []kmsg.OffsetFetchRequestGroupTopic{}
 	}
-	g := h.fetchGroup(ctx, img, req.Version, &asked, req.RequireStable)
+	g := h.fetchGroup(ctx, c, img, req.Version, &asked, req.RequireStable)
 	resp.ErrorCode, resp.Topics = g.ErrorCode, []kmsg.OffsetFetchResponseTopic{}
 	if g.ErrorCode != codeNone && req.Version < 2 {
 		resp.ErrorCode, g.Topics = codeNone, failedTopics(asked.Topics, g.ErrorCode)
@@ -59,10 +60,13 @@ func (h *Handler) offsetFetch(ctx context.Context, _ call, req *kmsg.OffsetFetch
 }
 
 func (h *Handler) fetchGroup(
-	ctx context.Context, img *image.Image, version int16, asked *kmsg.OffsetFetchRequestGroup, stable bool,
+	ctx context.Context, c call, img *image.Image, version int16, asked *kmsg.OffsetFetchRequestGroup, stable bool,
 ) kmsg.OffsetFetchResponseGroup {
 	answer := kmsg.NewOffsetFetchResponseGroup()
 	answer.Group, answer.Topics = asked.Group, []kmsg.OffsetFetchResponseGroupTopic{}
+	if answer.ErrorCode = h.check(c, access.Describe, access.Group, asked.Group); answer.ErrorCode != codeNone {
+		return answer
+	}
 	req := group.OffsetFetchRequest{
 		MemberID: textOf(asked.MemberID), MemberEpoch: asked.MemberEpoch, RequireStable: stable, All: asked.Topics == nil,
 	}
@@ -72,8 +76,8 @@ func (h *Handler) fetchGroup(
 	unknown := map[int]int16{} // topics of the request, by their place
 	for i := range asked.Topics {
 		t := &asked.Topics[i]
-		topic, code := topicFor(img, version >= 10, t.Topic, t.TopicID)
-		if code == codeUnknownTopicID {
+		topic, code := h.permittedTopic(c, access.Describe, img, version >= 10, t.Topic, t.TopicID)
+		if code == codeUnknownTopicID || code == codeTopicAuthorizationFailed {
 			unknown[i] = code
 			continue
 		}
@@ -92,7 +96,9 @@ func (h *Handler) fetchGroup(
 	case h.deposedAsCoordinator(img, asked.Group):
 		answer.ErrorCode = codeNotCoordinator
 	case req.All:
-		answer.Topics = allTopics(img, version, res.Offsets)
+		answer.Topics = slices.DeleteFunc(allTopics(img, version, res.Offsets), func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+			return !h.rights(c).Shows(access.Describe, access.Topic, t.Topic)
+		})
 	default:
 		answer.Topics = askedTopics(asked.Topics, unknown, res.Offsets)
 	}

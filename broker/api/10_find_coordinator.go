@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/txn"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -36,45 +38,50 @@ func (h *Handler) findCoordinator(ctx context.Context, c call, req *kmsg.FindCoo
 	if req.Version < 1 {
 		kind = coordinatorGroup
 	}
-	if kind == coordinatorTransaction {
+	keys := req.CoordinatorKeys
+	if req.Version < 4 {
+		keys = []string{req.CoordinatorKey}
+	}
+	denials := each(keys, func(key string) int16 { return h.checkCoordinator(c, kind, key) })
+	var obstacle outcome
+	if kind == coordinatorTransaction && slices.Contains(denials, codeNone) {
 		if code, text := h.startTransactions(req.Version); code != codeNone {
-			return noCoordinators(req, code, text)
+			obstacle = refused(code, text)
+		} else {
+			h.awaitInternalTopic(ctx, txn.Topic, transactionsTopicFor)
 		}
-		h.awaitInternalTopic(ctx, txn.Topic, transactionsTopicFor)
 	}
 	img := h.cfg.Cluster.Image()
-	if req.Version < 4 {
-		e, code := h.coordinatorOf(img, c, kind, req.CoordinatorKey)
-		resp.ErrorCode, resp.NodeID, resp.Host, resp.Port = code, e.id, e.host, e.port
-		resp.ErrorMessage = coordinatorText(code)
-		return resp
-	}
-	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, 0, len(req.CoordinatorKeys))
-	for _, key := range req.CoordinatorKeys {
-		e, code := h.coordinatorOf(img, c, kind, key)
-		out := kmsg.NewFindCoordinatorResponseCoordinator()
-		out.Key, out.ErrorCode, out.NodeID, out.Host, out.Port = key, code, e.id, e.host, e.port
-		out.ErrorMessage = kmsg.StringPtr("")
-		if kind < coordinatorGroup || kind > coordinatorShare {
-			out.ErrorMessage = coordinatorText(code)
+	for i, key := range keys {
+		e, o := nowhere, obstacle
+		if denials[i] != codeNone {
+			o = denied(denials[i])
+		} else if o.code == codeNone {
+			e, o.code = h.coordinatorOf(img, c, kind, key)
+			if o.text = coordinatorText(o.code); req.Version >= 4 && kind >= coordinatorGroup && kind <= coordinatorShare {
+				o.text = kmsg.StringPtr("")
+			}
 		}
-		resp.Coordinators = append(resp.Coordinators, out)
+		if req.Version < 4 {
+			resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = o.code, o.text, e.id, e.host, e.port
+			break
+		}
+		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{
+			Key: key, ErrorCode: o.code, ErrorMessage: o.text, NodeID: e.id, Host: e.host, Port: e.port,
+		})
 	}
 	return resp
 }
 
-// noCoordinators refuses every key of a request.
-func noCoordinators(req *kmsg.FindCoordinatorRequest, code int16, text string) *kmsg.FindCoordinatorResponse {
-	resp := kmsg.NewPtrFindCoordinatorResponse()
-	if req.Version < 4 {
-		resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Port = code, &text, nowhere.id, nowhere.port
+// checkCoordinator checks the right to one key. Keys of other kinds are refused later.
+func (h *Handler) checkCoordinator(c call, kind int8, key string) int16 {
+	switch kind {
+	case coordinatorGroup:
+		return h.check(c, access.Describe, access.Group, key)
+	case coordinatorTransaction:
+		return h.check(c, access.Describe, access.TransactionalID, key)
 	}
-	for _, key := range req.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{
-			Key: key, ErrorCode: code, ErrorMessage: &text, NodeID: nowhere.id, Port: nowhere.port,
-		})
-	}
-	return resp
+	return codeNone
 }
 
 func coordinatorText(code int16) *string {

@@ -8,31 +8,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
+	"strandline/metadata/access"
 )
 
 // describeGroups shows classic groups with their members.
 //
 // Versions: a group that is not there is Dead, and from 6 on an error; 3 can ask
-// what the client may do, which is everything.
-func (h *Handler) describeGroups(ctx context.Context, _ call, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
+// what the client may do.
+func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
 	eachGroup(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]
 		g.Default()
 		g.Group = id
+		if g.ErrorCode = h.check(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
+			return
+		}
 		d, err := h.cfg.GroupAdmin.Describe(ctx, id)
 		switch {
 		case err == nil:
 			describeGroup(g, d)
 			if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = groupOperations
+				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
 			}
 		case errors.Is(err, group.ErrGroupIDNotFound):
 			if g.State = string(group.Dead); req.Version >= 6 {
 				g.ErrorCode, g.ErrorMessage = codeOf(err), kmsg.StringPtr(fmt.Sprintf("Group %s not found.", id))
 			} else if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = groupOperations
+				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
 			}
 		default:
 			g.ErrorCode = h.groupCode(req.Key(), id, err)

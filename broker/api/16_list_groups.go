@@ -6,12 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
+	"strandline/metadata/access"
 )
 
 // listGroups lists the groups that this broker coordinates.
 //
 // Versions: 4 filters by state (KIP-518), 5 by type (KIP-848).
-func (h *Handler) listGroups(ctx context.Context, _ call, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
+func (h *Handler) listGroups(ctx context.Context, c call, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 	var filter group.ListFilter
 	for _, s := range req.StatesFilter {
 		filter.States = append(filter.States, group.ParseState(s))
@@ -26,7 +27,12 @@ func (h *Handler) listGroups(ctx context.Context, _ call, req *kmsg.ListGroupsRe
 		return resp
 	}
 	resp.Groups = make([]kmsg.ListGroupsResponseGroup, 0, len(list))
+	rights := h.rights(c)
+	all := rights.Shows(access.Describe, access.Cluster, access.ClusterName)
 	for _, l := range list {
+		if !all && !rights.Shows(access.Describe, access.Group, l.GroupID) {
+			continue
+		}
 		resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
 			Group: l.GroupID, ProtocolType: l.ProtocolType, GroupState: string(l.State), GroupType: string(l.Type),
 		})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -41,6 +42,8 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 			}
 			count[t.Topic] = seenTwice
 			setCreated(&out, refused(codeInvalidRequest, "Duplicate topic name."))
+		} else if !h.mayEither(c, access.Create, access.Create, t.Topic) {
+			setCreated(&out, denied(codeTopicAuthorizationFailed))
 		} else if n, bad := newTopic(t); bad.code != codeNone {
 			setCreated(&out, bad)
 		} else {
@@ -65,6 +68,8 @@ func (h *Handler) createTopics(ctx context.Context, c call, req *kmsg.CreateTopi
 			setCreated(out, outcomeOf(err))
 		case res.Topics[i].Err != nil:
 			setCreated(out, outcomeOf(res.Topics[i].Err))
+		case !h.rights(c).Shows(access.DescribeConfigs, access.Topic, n.Name):
+			out.TopicID, out.ConfigErrorCode = res.Topics[i].ID, codeTopicAuthorizationFailed
 		default:
 			h.describeCreated(img, out, n, res.Topics[i])
 		}

@@ -5,7 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -31,6 +33,9 @@ func (h *Handler) deleteTopics(ctx context.Context, c call, req *kmsg.DeleteTopi
 			ref.Name = *t.Topic
 		}
 		bad := h.checkDelete(req.Version, t, ref)
+		if bad.code == codeNone {
+			bad = h.checkDeleteRight(c, img, ref, &out)
+		}
 		if bad.code == codeNone {
 			if first, twice := seen[ref]; twice {
 				refuseTwice(&resp.Topics[first], ref, "Duplicate topic "+map[bool]string{true: "name.", false: "id."}[ref.Name != ""])
@@ -115,6 +120,33 @@ func (h *Handler) checkDelete(version int16, t kmsg.DeleteTopicsRequestTopic, re
 		return refused(codeUnknownTopicOrPartition, textUnknownTopic)
 	}
 	return outcome{}
+}
+
+// checkDeleteRight refuses a topic that the caller may not delete. A caller that may
+// describe it learns the name of an id, and that a name is unknown.
+func (h *Handler) checkDeleteRight(c call, img *image.Image, ref request.TopicRef, out *kmsg.DeleteTopicsResponseTopic) outcome {
+	rights := h.rights(c)
+	if rights.Has(access.Delete, access.Cluster, access.ClusterName) {
+		return outcome{}
+	}
+	name := ref.Name
+	t, code := topicFor(img, name == "", name, ref.ID)
+	switch {
+	case code == codeUnknownTopicID: // the controller may know the id, but its name is unchecked
+		return refused(code, textUnknownTopicID)
+	case code == codeNone:
+		name = t.Name
+	}
+	visible := rights.Shows(access.Describe, access.Topic, name)
+	switch {
+	case rights.May(access.Delete, access.Topic, name) && (visible || ref.Name == ""):
+		return outcome{}
+	case visible && code != codeNone:
+		return refused(code, textUnknownTopic)
+	case visible:
+		out.Topic = &name
+	}
+	return denied(codeTopicAuthorizationFailed)
 }
 
 func setDeleted(out *kmsg.DeleteTopicsResponseTopic, o outcome) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 )
 
@@ -14,7 +15,7 @@ const deletionsAtOnce = 256
 
 // deleteRecords moves log start offsets forward. An answer means that the new
 // one is durable.
-func (h *Handler) deleteRecords(ctx context.Context, _ call, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
+func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	img := h.cfg.Cluster.Image()
@@ -25,7 +26,7 @@ func (h *Handler) deleteRecords(ctx context.Context, _ call, req *kmsg.DeleteRec
 		asked := &req.Topics[i]
 		t := kmsg.NewDeleteRecordsResponseTopic()
 		t.Topic = asked.Topic
-		topic, code := topicFor(img, false, asked.Topic, [16]byte{})
+		topic, code := h.permittedTopic(c, access.Delete, img, false, asked.Topic, [16]byte{})
 		t.Partitions = make([]kmsg.DeleteRecordsResponseTopicPartition, len(asked.Partitions))
 		if code == codeNone && topic.Internal {
 			code = codeInvalidTopic

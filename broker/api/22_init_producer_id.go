@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 )
@@ -27,9 +28,12 @@ type producerIDs struct {
 // Versions: 3 and later name the id that the producer has; without a
 // transactional id it gets a new one all the same. 4 knows PRODUCER_FENCED. 6 adds
 // two-phase commit and is not advertised, as in Kafka; see initTwoPhase.
-func (h *Handler) initProducerID(ctx context.Context, _ call, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
+func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = int64(cluster.NoProducerID), int16(cluster.NoProducerEpoch)
+	if resp.ErrorCode = h.checkProducer(c, req.TransactionalID); resp.ErrorCode != codeNone {
+		return resp
+	}
 	known, epoch := req.ProducerID != int64(cluster.NoProducerID), req.ProducerEpoch != int16(cluster.NoProducerEpoch)
 	switch {
 	case req.TransactionalID != nil && *req.TransactionalID == "":
@@ -55,6 +59,17 @@ func (h *Handler) initProducerID(ctx context.Context, _ call, req *kmsg.InitProd
 	}
 	resp.ProducerID, resp.ProducerEpoch = int64(id), 0
 	return resp
+}
+
+// checkProducer checks the right to a producer id.
+func (h *Handler) checkProducer(c call, transactionalID *string) int16 {
+	if transactionalID != nil {
+		return h.check(c, access.Write, access.TransactionalID, *transactionalID)
+	}
+	if h.rights(c).HasSome(access.Write, access.Topic) {
+		return codeNone
+	}
+	return h.check(c, access.IdempotentWrite, access.Cluster, access.ClusterName)
 }
 
 // NewProducerID takes the next id. The turn is held while a block is asked for,

@@ -5,13 +5,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 )
 
 // offsetForLeaderEpoch tells where leader epochs ended.
 //
 // Versions: 3 adds the replica, which changes nothing here.
-func (h *Handler) offsetForLeaderEpoch(_ context.Context, _ call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+func (h *Handler) offsetForLeaderEpoch(_ context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range req.Topics {
@@ -19,6 +20,9 @@ func (h *Handler) offsetForLeaderEpoch(_ context.Context, _ call, req *kmsg.Offs
 		t := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		t.Topic = asked.Topic
 		topic, code := topicFor(img, false, asked.Topic, [16]byte{})
+		if !h.mayEither(c, access.ClusterAction, access.Describe, asked.Topic) {
+			code = codeTopicAuthorizationFailed
+		}
 		for j := range asked.Partitions {
 			a := &asked.Partitions[j]
 			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()

@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 )
 
@@ -16,13 +17,16 @@ import (
 //
 // Versions: 2 knows PRODUCER_FENCED. 4 is the form for brokers, with many
 // transactions that can also be just verified; ours use package txnroute instead.
-func (h *Handler) addPartitionsToTxn(ctx context.Context, _ call, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+func (h *Handler) addPartitionsToTxn(ctx context.Context, c call, req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version >= 4 {
+		if resp.ErrorCode = h.check(c, access.ClusterAction, access.Cluster, access.ClusterName); resp.ErrorCode != codeNone {
+			return resp
+		}
 		ctx, cancel := h.withTimeout(ctx, 0)
 		defer cancel()
 		for _, t := range req.Transactions {
-			resp.Transactions = append(resp.Transactions, h.addToTransaction(ctx, req.Version, t))
+			resp.Transactions = append(resp.Transactions, h.addToTransaction(ctx, c, t))
 		}
 		return resp
 	}
@@ -30,7 +34,7 @@ func (h *Handler) addPartitionsToTxn(ctx context.Context, _ call, req *kmsg.AddP
 	for _, topic := range req.Topics {
 		t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(topic))
 	}
-	for _, topic := range h.addToTransaction(ctx, req.Version, t).Topics {
+	for _, topic := range h.addToTransaction(ctx, c, t).Topics {
 		out := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
 		for _, p := range topic.Partitions {
 			out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition(p))
@@ -40,14 +44,14 @@ func (h *Handler) addPartitionsToTxn(ctx context.Context, _ call, req *kmsg.AddP
 	return resp
 }
 
-func (h *Handler) addToTransaction(ctx context.Context, version int16, t kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+func (h *Handler) addToTransaction(ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
 	var partitions []txn.Partition
 	for _, topic := range t.Topics {
 		for _, p := range topic.Partitions {
 			partitions = append(partitions, txn.Partition{Topic: topic.Topic, Partition: p})
 		}
 	}
-	codes := h.addCodes(ctx, version, t, partitions)
+	codes := h.addCodes(ctx, c, t, partitions)
 	result := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
 	for _, topic := range t.Topics {
 		out := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: topic.Topic}
@@ -60,14 +64,18 @@ func (h *Handler) addToTransaction(ctx context.Context, version int16, t kmsg.Ad
 }
 
 // addCodes adds or verifies the partitions, and returns a code for each.
-func (h *Handler) addCodes(ctx context.Context, version int16, t kmsg.AddPartitionsToTxnRequestTransaction, partitions []txn.Partition) []int16 {
-	codes := h.refusePartitions(version, partitions)
+func (h *Handler) addCodes(ctx context.Context, c call, t kmsg.AddPartitionsToTxnRequestTransaction, partitions []txn.Partition) []int16 {
+	version := c.Version
+	if version < 4 && !h.rights(c).May(access.Write, access.TransactionalID, t.TransactionalID) {
+		return slices.Repeat([]int16{codeTxnIDAuthorizationFailed}, len(partitions))
+	}
+	codes := h.refusePartitions(c, partitions)
 	if slices.Contains(codes, codeUnknownTopicOrPartition) {
 		// The client may have learnt of a new topic before this broker.
 		waiting, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		if h.cfg.CatchUp(waiting) == nil {
-			codes = h.refusePartitions(version, partitions)
+			codes = h.refusePartitions(c, partitions)
 		}
 	}
 	if codes != nil {
@@ -89,12 +97,13 @@ func (h *Handler) addCodes(ctx context.Context, version int16, t kmsg.AddPartiti
 
 // refusePartitions returns nil if all partitions may join a transaction, and
 // otherwise a code for each.
-func (h *Handler) refusePartitions(version int16, partitions []txn.Partition) (codes []int16) {
+func (h *Handler) refusePartitions(c call, partitions []txn.Partition) (codes []int16) {
 	img := h.cfg.Cluster.Image()
 	for i, p := range partitions {
 		code := codeUnknownTopicOrPartition
 		switch t, ok := img.Topic(p.Topic); {
-		case cluster.InternalTopic(p.Topic) && (version < 4 || p.Topic != groupsTopic):
+		case cluster.InternalTopic(p.Topic) && (c.Version < 4 || p.Topic != groupsTopic),
+			c.Version < 4 && !h.rights(c).May(access.Write, access.Topic, p.Topic):
 			code = codeTopicAuthorizationFailed
 		case ok && p.Partition >= 0 && int(p.Partition) < len(t.Partitions):
 			continue

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 )
 
@@ -13,11 +14,13 @@ import (
 // Coordinators use broker/txnroute instead.
 //
 // Versions: 2 adds the transaction version.
-func (h *Handler) writeTxnMarkers(ctx context.Context, _ call, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
+func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
 	ctx, cancel := h.withTimeout(ctx, 0)
 	defer cancel()
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	acks := map[*int16]PendingAck{} // by their codes in resp
+	rights := h.rights(c)
+	permitted := rights.Has(access.ClusterAction, access.Cluster, access.ClusterName) || rights.May(access.Alter, access.Cluster, access.ClusterName)
 	for _, asked := range req.Markers {
 		marker := partition.Marker{
 			ProducerID: cluster.ProducerID(asked.ProducerID), ProducerEpoch: cluster.ProducerEpoch(asked.ProducerEpoch),
@@ -27,6 +30,10 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, _ call, req *kmsg.WriteTx
 		for _, t := range asked.Topics {
 			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))
 			for i, index := range t.Partitions {
+				if !permitted {
+					results[i].Partition, results[i].ErrorCode = index, codeClusterAuthorizationFailed
+					continue
+				}
 				ack, code := h.writeMarker(t.Topic, index, marker)
 				if results[i].Partition, results[i].ErrorCode = index, code; ack != nil {
 					acks[&results[i].ErrorCode] = ack

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/txn"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 )
 
@@ -15,7 +16,7 @@ import (
 //
 // Versions: 2 adds leader epochs, 3 the group's member, 4 TRANSACTION_ABORTABLE; 5 adds
 // the group to the transaction by itself; 6 names topics by id.
-func (h *Handler) txnOffsetCommit(ctx context.Context, _ call, req *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
+func (h *Handler) txnOffsetCommit(ctx context.Context, c call, req *kmsg.TxnOffsetCommitRequest) *kmsg.TxnOffsetCommitResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	commit := group.CommitRequest{MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), Generation: req.Generation, Retention: -1}
@@ -23,7 +24,7 @@ func (h *Handler) txnOffsetCommit(ctx context.Context, _ call, req *kmsg.TxnOffs
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		answers := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		topic, code := topicFor(img, req.Version >= 6, t.Topic, t.TopicID)
+		topic, code := h.permittedTopic(c, access.Read, img, req.Version >= 6, t.Topic, t.TopicID)
 		for j, p := range t.Partitions {
 			a := &answers[j]
 			a.Partition, a.ErrorCode = p.Partition, code

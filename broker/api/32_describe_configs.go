@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
@@ -16,14 +17,14 @@ import (
 // values and where these come from.
 //
 // Versions: 1 has synonyms, 3 types and documentation.
-func (h *Handler) describeConfigs(_ context.Context, _ call, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (h *Handler) describeConfigs(_ context.Context, c call, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {
 		asked := &req.Resources[i]
 		r := kmsg.NewDescribeConfigsResponseResource()
 		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
-		values, bad := h.valuesOf(img, asked)
+		values, bad := h.valuesOf(c, img, asked)
 		r.ErrorCode, r.ErrorMessage = bad.code, kmsg.StringPtr("")
 		if bad.text != nil {
 			r.ErrorMessage = bad.text
@@ -42,7 +43,10 @@ func (h *Handler) describeConfigs(_ context.Context, _ call, req *kmsg.DescribeC
 	return resp
 }
 
-func (h *Handler) valuesOf(img *image.Image, asked *kmsg.DescribeConfigsRequestResource) ([]config.Value, outcome) {
+func (h *Handler) valuesOf(c call, img *image.Image, asked *kmsg.DescribeConfigsRequestResource) ([]config.Value, outcome) {
+	if bad := h.checkConfig(c, access.DescribeConfigs, asked.ResourceType, asked.ResourceName); bad.code != codeNone {
+		return nil, bad
+	}
 	switch asked.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
 		if bad := invalidTopicName(asked.ResourceName); bad != "" {

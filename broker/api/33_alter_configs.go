@@ -11,7 +11,7 @@ import (
 
 // alterConfigs replaces all overrides of topics and brokers, each resource on
 // its own.
-func (h *Handler) alterConfigs(ctx context.Context, _ call, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
+func (h *Handler) alterConfigs(ctx context.Context, c call, req *kmsg.AlterConfigsRequest) *kmsg.AlterConfigsResponse {
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))
 	for i := range req.Resources {
@@ -21,7 +21,7 @@ func (h *Handler) alterConfigs(ctx context.Context, _ call, req *kmsg.AlterConfi
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 		resp.Resources = append(resp.Resources, out)
 	}
-	for i, o := range h.changeConfigs(ctx, asked, req.ValidateOnly) {
+	for i, o := range h.changeConfigs(ctx, c, asked, req.ValidateOnly) {
 		resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = o.code, o.text
 	}
 	return resp

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/request"
 )
 
@@ -32,6 +33,8 @@ func (h *Handler) createPartitions(ctx context.Context, c call, req *kmsg.Create
 			count[t.Topic] = seenTwice
 			bad := refused(codeInvalidRequest, "Duplicate topic name.")
 			out.ErrorCode, out.ErrorMessage = bad.code, bad.text
+		case !h.rights(c).May(access.Alter, access.Topic, t.Topic):
+			out.ErrorCode = codeTopicAuthorizationFailed
 		default:
 			more := request.MorePartitions{Name: t.Topic, Total: t.Count}
 			for j := range t.Assignment {

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/access"
 )
 
 // groupsAtOnce bounds the groups of one request that are asked for at once: those of
@@ -30,7 +32,7 @@ func eachGroup(n int, fn func(i int)) {
 }
 
 // deleteGroups deletes empty groups with their offsets, each on its own.
-func (h *Handler) deleteGroups(ctx context.Context, _ call, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
+func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	seen := map[string]bool{}
 	for _, id := range req.Groups {
@@ -44,6 +46,9 @@ func (h *Handler) deleteGroups(ctx context.Context, _ call, req *kmsg.DeleteGrou
 	}
 	eachGroup(len(resp.Groups), func(i int) {
 		g := &resp.Groups[i]
+		if g.ErrorCode = h.check(c, access.Delete, access.Group, g.Group); g.ErrorCode != codeNone {
+			return
+		}
 		if err := h.cfg.GroupAdmin.Delete(ctx, g.Group); err != nil {
 			g.ErrorCode = h.groupCode(req.Key(), g.Group, err)
 		}

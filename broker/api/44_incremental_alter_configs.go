@@ -11,7 +11,7 @@ import (
 
 // incrementalAlterConfigs changes the overrides of topics and brokers, each
 // resource on its own, all of its keys or none.
-func (h *Handler) incrementalAlterConfigs(ctx context.Context, _ call, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
+func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg.IncrementalAlterConfigsRequest) *kmsg.IncrementalAlterConfigsResponse {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	asked := make([]configChange, len(req.Resources))
 	for i := range req.Resources {
@@ -21,7 +21,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, _ call, req *kmsg
 		out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 		resp.Resources = append(resp.Resources, out)
 	}
-	for i, o := range h.changeConfigs(ctx, asked, req.ValidateOnly) {
+	for i, o := range h.changeConfigs(ctx, c, asked, req.ValidateOnly) {
 		resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage = o.code, o.text
 	}
 	return resp

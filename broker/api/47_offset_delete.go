@@ -6,11 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
+	"strandline/metadata/access"
 )
 
 // offsetDelete deletes offsets that a group has committed (KIP-496), those of
 // topics that its members read apart.
-func (h *Handler) offsetDelete(ctx context.Context, _ call, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
+func (h *Handler) offsetDelete(ctx context.Context, c call, req *kmsg.OffsetDeleteRequest) *kmsg.OffsetDeleteResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	var asked group.OffsetDeleteRequest
@@ -20,7 +21,7 @@ func (h *Handler) offsetDelete(ctx context.Context, _ call, req *kmsg.OffsetDele
 		answer := kmsg.NewOffsetDeleteResponseTopic()
 		answer.Topic = t.Topic
 		answer.Partitions = make([]kmsg.OffsetDeleteResponseTopicPartition, len(t.Partitions))
-		topic, code := topicFor(img, false, t.Topic, [16]byte{})
+		topic, code := h.permittedTopic(c, access.Read, img, false, t.Topic, [16]byte{})
 		for j := range t.Partitions {
 			a := &answer.Partitions[j]
 			a.Partition, a.ErrorCode = t.Partitions[j].Partition, code

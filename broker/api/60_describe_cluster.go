@@ -21,7 +21,7 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType, resp.ControllerID = brokerEndpoints, -1
 	resp.ClusterAuthorizedOperations = notAsked
-	h.addPage(ctx, req, resp)
+	h.addPage(ctx, c, req, resp)
 	switch req.EndpointType {
 	case brokerEndpoints:
 	case controllerEndpoints:
@@ -35,7 +35,7 @@ func (h *Handler) describeCluster(ctx context.Context, c call, req *kmsg.Describ
 	}
 	resp.ClusterID, resp.ControllerID = img.ClusterID(), h.controllerFor(img, c.Listener)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = h.operationsOnCluster(c)
 	}
 	for _, b := range img.Brokers() {
 		e, ok := endpointOn(b, c.Listener)

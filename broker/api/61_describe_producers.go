@@ -4,21 +4,25 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/access"
 )
 
 // describeProducers lists the producers that this broker's replicas remember. Followers
 // answer too, which kafka-transactions find-hanging --broker-id relies on.
-func (h *Handler) describeProducers(_ context.Context, _ call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+func (h *Handler) describeProducers(_ context.Context, c call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	img := h.cfg.Cluster.Image()
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewDescribeProducersResponseTopic()
 		t.Topic = asked.Topic
-		topic, code := topicFor(img, false, asked.Topic, [16]byte{})
+		topic, code := h.permittedTopic(c, access.Read, img, false, asked.Topic, [16]byte{})
 		bad := outcome{code: code}
 		if text := invalidTopicName(asked.Topic); text != "" {
 			bad = refused(codeInvalidTopic, text)
+		} else if code == codeTopicAuthorizationFailed {
+			bad = denied(code)
 		} else if code != codeNone {
 			bad = refused(code, textUnknownTopic)
 		}

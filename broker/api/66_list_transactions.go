@@ -8,13 +8,14 @@ import (
 
 	"strandline/broker/group/consumer"
 	"strandline/broker/txn"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 )
 
 // listTransactions lists the transactional ids that this broker coordinates.
 //
 // Versions: 1 filters by duration (KIP-994), 2 by a pattern of the whole id (KIP-1152).
-func (h *Handler) listTransactions(ctx context.Context, _ call, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+func (h *Handler) listTransactions(ctx context.Context, c call, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	filter, unknown, err := transactionFilter(req)
 	if err != nil {
@@ -27,11 +28,13 @@ func (h *Handler) listTransactions(ctx context.Context, _ call, req *kmsg.ListTr
 		return resp
 	}
 	resp.UnknownStateFilters = unknown
-	resp.TransactionStates = make([]kmsg.ListTransactionsResponseTransactionState, len(list))
-	for i, l := range list {
-		resp.TransactionStates[i] = kmsg.ListTransactionsResponseTransactionState{
-			TransactionalID: l.ID, ProducerID: int64(l.ProducerID), TransactionState: l.State.String(),
+	for _, l := range list {
+		if !h.rights(c).Shows(access.Describe, access.TransactionalID, l.ID) {
+			continue
 		}
+		resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
+			TransactionalID: l.ID, ProducerID: int64(l.ProducerID), TransactionState: l.State.String(),
+		})
 	}
 	return resp
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -51,6 +52,18 @@ func (h *Handler) consumerGroupHeartbeat(ctx context.Context, c call, req *kmsg.
 	case req.InstanceID != nil && *req.InstanceID == "":
 		resp.ErrorCode, resp.ErrorMessage = codeInvalidRequest, kmsg.StringPtr("InstanceId can't be empty.")
 		return resp
+	}
+	rights := h.rights(c)
+	for _, topic := range req.SubscribedTopicNames {
+		if !rights.May(access.Describe, access.Topic, topic) {
+			resp.ErrorCode = codeTopicAuthorizationFailed
+		}
+	}
+	if resp.ErrorCode != codeNone {
+		return resp
+	}
+	if h.cfg.Authorizer != nil {
+		beat.Hidden = func(topic string) bool { return !rights.Shows(access.Describe, access.Topic, topic) }
 	}
 	res, err := h.cfg.Groups.ConsumerHeartbeat(ctx, req.Group, beat)
 	if err != nil {

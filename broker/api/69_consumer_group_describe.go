@@ -3,16 +3,18 @@ package api
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/group/consumer"
+	"strandline/metadata/access"
 )
 
 // consumerGroupDescribe shows KIP-848 groups with their members.
 //
 // Versions: 1 tells which protocol each member speaks.
-func (h *Handler) consumerGroupDescribe(ctx context.Context, _ call, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
+func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	served := h.consumerProtocol()
@@ -24,19 +26,37 @@ func (h *Handler) consumerGroupDescribe(ctx context.Context, _ call, req *kmsg.C
 			g.ErrorCode = codeUnsupportedVersion
 			return
 		}
+		if g.ErrorCode = h.check(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
+			return
+		}
 		d, err := h.cfg.GroupAdmin.DescribeConsumer(ctx, id)
 		if err != nil {
 			if g.ErrorCode = h.groupCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
 				g.ErrorMessage = new(fmt.Sprintf("Group %s not found.", id)) // Kafka's sentence
 			}
+		} else if !h.mayDescribeAssigned(c, d) {
+			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
 		} else {
 			describeConsumers(g, d)
 			if req.IncludeAuthorizedOperations {
-				g.AuthorizedOperations = groupOperations
+				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
 			}
 		}
 	})
 	return resp
+}
+
+func (h *Handler) mayDescribeAssigned(c call, d consumer.Description) bool {
+	checked, all := map[string]bool{}, true
+	for _, m := range d.Members {
+		for _, t := range slices.Concat(m.Assigned, m.Target) {
+			if !checked[t.Topic.Name] {
+				checked[t.Topic.Name] = true
+				all = h.rights(c).May(access.Describe, access.Topic, t.Topic.Name) && all
+			}
+		}
+	}
+	return all
 }
 
 // The protocols of members.

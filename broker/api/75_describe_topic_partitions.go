@@ -6,13 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
 
 // describeTopicPartitions lists topics page by page, ordered by name, with their
 // eligible leader replicas.
-func (h *Handler) describeTopicPartitions(_ context.Context, _ call, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
+func (h *Handler) describeTopicPartitions(_ context.Context, c call, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	from, first := "", int32(0)
@@ -28,9 +29,7 @@ func (h *Handler) describeTopicPartitions(_ context.Context, _ call, req *kmsg.D
 	// Where topics are named, the cursor has to be on one of them.
 	if _, named := slices.BinarySearch(names, from); first < 0 || req.Cursor != nil && len(names) > 0 && !named {
 		for _, name := range names {
-			t := missingPartitions(name, codeInvalidRequest)
-			t.AuthorizedOperations = notAsked
-			resp.Topics = append(resp.Topics, t)
+			resp.Topics = append(resp.Topics, missingPartitions(name, codeInvalidRequest))
 		}
 		return resp
 	}
@@ -43,23 +42,30 @@ func (h *Handler) describeTopicPartitions(_ context.Context, _ call, req *kmsg.D
 		if name == from {
 			start = first
 		}
-		return addPage(img, resp, name, t, start, &left)
+		listed := len(resp.Topics)
+		more := addPage(img, resp, name, t, start, &left)
+		if len(resp.Topics) > listed {
+			resp.Topics[listed].AuthorizedOperations = h.operations(c, topicOperations, access.Topic, name)
+		}
+		return more
 	}
 	if len(req.Topics) == 0 {
 		for t := range img.TopicsFrom(from) {
-			if !page(t.Name, t) {
+			if h.rights(c).Shows(access.Describe, access.Topic, t.Name) && !page(t.Name, t) {
 				break
 			}
 		}
 		return resp
 	}
+	more := true
 	for _, name := range names {
 		if name < from {
 			continue
 		}
-		t, _ := img.Topic(name)
-		if !page(name, t) {
-			break
+		if t, code := h.permittedTopic(c, access.Describe, img, false, name, [16]byte{}); code == codeTopicAuthorizationFailed {
+			resp.Topics = append(resp.Topics, missingPartitions(name, code))
+		} else if more {
+			more = page(name, t)
 		}
 	}
 	return resp
@@ -107,7 +113,7 @@ func describePartition(img *image.Image, p *image.Partition, index int32) kmsg.D
 
 func missingPartitions(name string, code int16) kmsg.DescribeTopicPartitionsResponseTopic {
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.ErrorCode, t.AuthorizedOperations = &name, code, topicOperations
+	t.Topic, t.ErrorCode, t.AuthorizedOperations = &name, code, notAsked
 	return t
 }
 

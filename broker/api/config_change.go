@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/metadata/access"
 	"strandline/metadata/request"
 )
 
@@ -65,8 +66,8 @@ func (h *Handler) configResource(kind kmsg.ConfigResourceType, name string) conf
 	return c
 }
 
-// changeConfigs carries the changes out that are well formed.
-func (h *Handler) changeConfigs(ctx context.Context, changes []configChange, validateOnly bool) []outcome {
+// changeConfigs carries the changes out that are well formed and permitted.
+func (h *Handler) changeConfigs(ctx context.Context, from call, changes []configChange, validateOnly bool) []outcome {
 	count := map[configResource]int{}
 	for i := range changes {
 		count[changes[i].resource]++
@@ -78,6 +79,9 @@ func (h *Handler) changeConfigs(ctx context.Context, changes []configChange, val
 		c := &changes[i]
 		if count[c.resource] > 1 {
 			c.bad = refused(codeInvalidRequest, "Each resource must appear at most once.")
+		}
+		if c.bad.code == codeNone {
+			c.bad = h.checkConfig(from, access.AlterConfigs, c.resource.kind, c.resource.name)
 		}
 		if c.bad.code == codeNone && h.cfg.KeyStores != nil {
 			if err := h.cfg.KeyStores.Check(c.AlterConfig); err != nil {

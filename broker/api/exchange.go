@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"strandline/broker/authorizer"
 	"strandline/broker/quota"
 	"strandline/broker/wire"
 )
@@ -30,6 +31,8 @@ type Conn struct {
 	holds holds
 
 	remoteTurn remoteTurn
+
+	memo authorizer.Memo
 }
 
 // Anonymous is the principal of a connection without a login or a certificate.

@@ -40,9 +40,9 @@ func OwnTagOf(tags *kmsg.Tags) (value []byte) {
 }
 
 // addPage adds the status page that a request asks for.
-func (h *Handler) addPage(ctx context.Context, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+func (h *Handler) addPage(ctx context.Context, c call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
 	if path := OwnTagOf(&req.UnknownTags); path != nil && h.cfg.Page != nil {
-		if page := h.cfg.Page(ctx, string(path)); page != nil {
+		if page := h.cfg.Page(ctx, h.rights(c), string(path)); page != nil {
 			resp.UnknownTags.Set(OwnTag, page)
 		}
 	}

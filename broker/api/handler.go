@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/audit"
+	"strandline/broker/authorizer"
 	"strandline/broker/fetchsession"
 	"strandline/broker/wire"
 	"strandline/metadata/cluster"
@@ -60,8 +62,13 @@ type Config struct {
 	BrokerEpoch func() cluster.BrokerEpoch
 	// CatchUp, if set, returns once the image holds all that the controller has committed.
 	CatchUp func(ctx context.Context) error
-	// Page, if set, returns the status page at a path, or nil if there is none.
-	Page func(ctx context.Context, path string) []byte
+	// Authorizer checks each request's rights; nil: every client may do everything.
+	Authorizer *authorizer.Authorizer
+	// Audit logs the changes that clients request. It may be nil.
+	Audit *audit.Log
+	// Page, if set, returns the status page at a path, or nil if there is none. It checks
+	// the caller's rights.
+	Page func(ctx context.Context, caller authorizer.Rights, path string) []byte
 	// Act, if set, carries out the Action at a path and returns its outcome.
 	Act func(ctx context.Context, path string) []byte
 	// Conversions, if set, counts converted records.

@@ -32,6 +32,8 @@ var refusalCauses = map[int16]string{
 	codeTransactionAbortable:       "producer_state",
 	codeInvalidProducerIDMapping:   "producer_state",
 	codeConcurrentTransactions:     "producer_state",
+	codeTopicAuthorizationFailed:   "denied",
+	codeTxnIDAuthorizationFailed:   "denied",
 	codeUnknownServerError:         "other",
 }
 
@@ -40,7 +42,7 @@ func NewRefusals(reg prometheus.Registerer) *Refusals {
 	r := &Refusals{prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_refused_writes_total",
 		Help: "Produced batches that were not taken on arrival. With the causes disk_reserve, disk_full, disk_quota and disk_inodes the batch waits for room first. " +
-			"The other causes are storage_error, not_enough_replicas, not_leader, unknown_topic, too_large, invalid, producer_state and other.",
+			"The other causes are storage_error, not_enough_replicas, not_leader, unknown_topic, too_large, invalid, producer_state, denied and other.",
 	}, []string{"cause"})}
 	for _, cause := range refusalCauses {
 		r.batches.WithLabelValues(cause)

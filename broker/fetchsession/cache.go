@@ -79,6 +79,8 @@ func New(cfg Config) *Cache {
 type Head struct {
 	ID, Epoch int32
 	ByID      bool // it names topics by id
+	// Principal is the caller. To other principals, its session does not exist.
+	Principal string
 }
 
 // IsFull tells whether the request names everything that it asks for.
@@ -89,14 +91,14 @@ func (h Head) IsFull() bool { return h.Epoch == Initial || h.Epoch == Final }
 func (c *Cache) Begin(now time.Time, h Head, asks []Ask, forget []Key) (Turn, bool, error) {
 	if h.IsFull() {
 		if h.ID != NoSession {
-			c.end(h.ID)
+			c.end(h)
 		}
 		return Turn{}, false, nil
 	}
 	c.mu.Lock()
 	s := c.sessions[h.ID]
 	c.mu.Unlock()
-	if s == nil {
+	if s == nil || s.principal != h.Principal {
 		return Turn{}, false, ErrUnknown
 	}
 	t, size, err := s.begin(h, asks, forget)
@@ -104,7 +106,7 @@ func (c *Cache) Begin(now time.Time, h Head, asks []Ask, forget []Key) (Turn, bo
 		return Turn{}, false, err
 	}
 	if size == 0 {
-		c.end(h.ID)
+		c.end(h)
 		return Turn{}, false, nil
 	}
 	return t, true, c.touch(s, now, size)
@@ -211,10 +213,10 @@ func (c *Cache) place(s *Session, now time.Time, size int) {
 	c.old.set(s, now.Sub(s.created) > idleMax, resized)
 }
 
-func (c *Cache) end(id int32) {
+func (c *Cache) end(h Head) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.sessions[id]; s != nil {
+	if s := c.sessions[h.ID]; s != nil && s.principal == h.Principal {
 		c.remove(s)
 	}
 }

@@ -54,8 +54,9 @@ type Part struct {
 // Session is one client's fetch session. mu guards its content, except for fields
 // marked as guarded by the cache's lock.
 type Session struct {
-	id   int32
-	byID bool
+	id        int32
+	byID      bool
+	principal string
 	place
 
 	mu    sync.Mutex
@@ -67,7 +68,7 @@ type Session struct {
 }
 
 func newSession(id int32, h Head, size int) *Session {
-	s := &Session{id: id, byID: h.ByID, epoch: 1, parts: make(map[Key]*Part, size)}
+	s := &Session{id: id, byID: h.ByID, principal: h.Principal, epoch: 1, parts: make(map[Key]*Part, size)}
 	s.ring.next, s.ring.prev = &s.ring, &s.ring
 	s.saying = s.say
 	return s

@@ -40,6 +40,9 @@ type ConsumerHeartbeatRequest struct {
 	Assignor         *string
 	// Owned are the partitions that the member has.
 	Owned []TopicPartitions
+	// Hidden, if set, reports the topics that the sender may not describe. If this
+	// heartbeat matches the group's expressions, it leaves them out.
+	Hidden func(topic string) bool
 }
 
 // ConsumerHeartbeatResponse carries a KIP-848 member's epoch and assignment.

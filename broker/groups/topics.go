@@ -33,6 +33,9 @@ func anyRack(img *image.Image) bool {
 // next is the view of img, which d leads to.
 func (t *topics) next(img *image.Image, d *image.Delta) *topics {
 	n := &topics{img: img, version: t.version, created: t.created, racks: anyRack(img)}
+	if img.Access().ACLs != t.img.Access().ACLs { // expressions may match other topics now
+		n.created, n.version = int64(img.Index()), int64(img.Index())
+	}
 	for _, c := range d.Topics {
 		if c.Old == nil {
 			n.created, n.version = int64(img.Index()), int64(img.Index())

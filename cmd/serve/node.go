@@ -15,6 +15,7 @@ import (
 	"strandline/broker/admin"
 	"strandline/broker/api"
 	"strandline/broker/audit"
+	"strandline/broker/authorizer"
 	"strandline/broker/coordinator"
 	"strandline/broker/dynamic"
 	"strandline/broker/groups"
@@ -110,6 +111,7 @@ type Node struct {
 	ownership  *location.Ownership
 	remote     *remotelog.Log
 	replicas   *replicas.Manager
+	authorizer *authorizer.Authorizer // nil without authorizer.class.name
 	handler    *api.Handler
 	lifecycle  *lifecycle.Lifecycle
 	registered atomic.Pointer[lifecycle.Lifecycle] // the same, once it is there
@@ -164,10 +166,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.Close(stop))
 		}
 	}()
-	if cfg.Broker.Authorizer {
-		return nil, &ExitError{Code: ExitConfig, Err: errors.New("authorizer.class.name: ACLs are not enforced yet")}
-	}
 	n.audit = audit.New(cfg.Logger, n.registry)
+	n.authorizer = n.newAuthorizer()
 	n.watchDisks()
 	n.keepBallast(onDisk)
 	if !cfg.Broker.HasRole(config.RoleBroker) {
@@ -198,6 +198,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.followLogs,
 		n.serve,
 		n.register,
+		n.trustACLs,
 		n.seedUsers,
 		n.startArchive,
 		n.startCompactor,

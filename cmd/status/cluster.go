@@ -24,6 +24,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 		return report.Cluster{}, err
 	}
 	c := r.PartitionHealth(q.img)
+	c.Partitions = slices.DeleteFunc(c.Partitions, func(p report.Partition) bool { return q.hides(p.Topic) })
 	c.ClusterID, c.ReportedBy, c.Nodes = q.img.ClusterID(), r.Self, listNodes(q.img, quorum)
 	if c.Controller, c.Quorum = cluster.NoBroker, !q.Stale; c.Quorum {
 		c.Controller = q.img.Controller()

@@ -43,6 +43,7 @@ func (r *Reporter) Offer() {
 	tierShare.offer(r)
 	topicShare.offer(r)
 	sizesShare.offer(r)
+	missingShare.offer(r)
 	clientsShare.offer(r)
 	localStartsShare.offer(r)
 	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.Probe) (report.Probed, error) {

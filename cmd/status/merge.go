@@ -17,6 +17,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	answers, unanswered := tierShare.gather(ctx, r, q)
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
+		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hides(p.Topic) })
 		return own, nil
 	}
 	status := mergeStores(answers)
@@ -178,6 +179,7 @@ func (r *Reporter) Sizes(ctx context.Context, q Query) (report.Sizes, error) {
 	}
 	for t := range q.img.Topics() {
 		if !q.wants(t) {
+			delete(sizes.Local, t.ID.String())
 			continue
 		}
 		for i := range t.Partitions {

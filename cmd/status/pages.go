@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"strandline/broker/authorizer"
 	"strandline/cmd/report"
 	"strandline/metadata/image"
 )
@@ -22,9 +23,14 @@ type Query struct {
 	img   *image.Image
 	topic *image.Topic // nil: all topics
 	Stale bool         // no controller has confirmed img
+
+	url    *url.URL
+	caller authorizer.Rights // the zero value on the admin listener
 }
 
-func (q Query) wants(t *image.Topic) bool { return q.topic == nil || q.topic.ID == t.ID }
+func (q Query) wants(t *image.Topic) bool {
+	return (q.topic == nil || q.topic.ID == t.ID) && !q.hides(t.Name)
+}
 
 // Errors of a query.
 var (
@@ -69,11 +75,15 @@ func (r *Reporter) Query(ctx context.Context, name string) (Query, error) {
 }
 
 // page builds the status page at u.
-func (r *Reporter) page(ctx context.Context, u *url.URL) report.Page {
+func (r *Reporter) page(ctx context.Context, caller authorizer.Rights, build page, u *url.URL) report.Page {
+	if err := checkPage(caller, u); err != nil {
+		return report.Page{Status: http.StatusForbidden, Error: err.Error()}
+	}
 	q, err := r.Query(ctx, u.Query().Get("topic"))
 	page := report.Page{Status: http.StatusOK, Stale: q.Stale}
 	if err == nil {
-		page.Body, err = pages[u.Path](r, ctx, q)
+		q.url, q.caller = u, caller
+		page.Body, err = build(r, ctx, q)
 	}
 	switch {
 	case errors.Is(err, ErrNotReady):
@@ -103,7 +113,7 @@ func (r *Reporter) Handlers() map[string]http.Handler {
 }
 
 func (r *Reporter) servePage(w http.ResponseWriter, req *http.Request) {
-	page := r.page(req.Context(), req.URL)
+	page := r.page(req.Context(), authorizer.Rights{}, pages[req.URL.Path], req.URL)
 	if page.Status != http.StatusServiceUnavailable {
 		w.Header().Set(report.ClusterIDHeader, r.Meta.ClusterID())
 	}
@@ -121,12 +131,18 @@ func (r *Reporter) servePage(w http.ResponseWriter, req *http.Request) {
 // PageForClient returns a status page for a Kafka listener, or nil. A lone broker
 // offers only the cluster's status and its clients there:
 // admin.listeners decides about the others.
-func (r *Reporter) PageForClient(ctx context.Context, path string) []byte {
+func (r *Reporter) PageForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	u, err := url.Parse(path)
-	if err != nil || pages[u.Path] == nil || u.Path != report.ClusterPath && u.Path != report.ClientsPath && !r.Meta.Image().Clustered() {
+	if err != nil {
 		return nil
 	}
-	page, err := json.Marshal(r.page(ctx, u))
+	build := rightsPages[u.Path]
+	if build == nil {
+		if build = pages[u.Path]; build == nil || u.Path != report.ClusterPath && u.Path != report.ClientsPath && !r.Meta.Image().Clustered() {
+			return nil
+		}
+	}
+	page, err := json.Marshal(r.page(ctx, caller, build, u))
 	if err != nil {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/broker/authorizer"
 	"strandline/cmd/report"
 	"strandline/metadata/image"
 )
@@ -42,9 +43,17 @@ func TestPagesAnswerWithHTTPStatuses(t *testing.T) {
 
 func TestALoneBrokerOffersClientsOnlyTheClusterPage(t *testing.T) {
 	r := &Reporter{Meta: lone{}, Serving: func() bool { return false }}
-	require.Nil(t, r.PageForClient(t.Context(), report.TierPath))
-	require.Nil(t, r.PageForClient(t.Context(), "/other"))
+	require.Nil(t, r.PageForClient(t.Context(), authorizer.Rights{}, report.TierPath))
+	require.Nil(t, r.PageForClient(t.Context(), authorizer.Rights{}, "/other"))
 	var page report.Page
-	require.NoError(t, json.Unmarshal(r.PageForClient(t.Context(), report.ClusterPath), &page))
+	require.NoError(t, json.Unmarshal(r.PageForClient(t.Context(), authorizer.Rights{}, report.ClusterPath), &page))
 	require.Equal(t, http.StatusServiceUnavailable, page.Status)
+}
+
+func TestEveryPageDeclaresItsRight(t *testing.T) {
+	for _, table := range []map[string]page{pages, rightsPages} {
+		for path := range table {
+			require.Contains(t, pageRights, path)
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/broker/authorizer"
 	"strandline/broker/lifecycle"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
@@ -48,6 +49,8 @@ type Reporter struct {
 	Meta    Metadata
 	Mesh    *peer.Mesh
 	Disks   *disk.Watchdog
+	// Authorizer is nil without authorizer.class.name.
+	Authorizer *authorizer.Authorizer
 	// Endpoint returns the inter-broker listener that a broker registered.
 	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 	Serving  func() bool // false while the node starts or stops

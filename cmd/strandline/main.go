@@ -97,7 +97,7 @@ func newRoot() *cobra.Command {
 		return usage.Errorf("%w%s; `%s --help` lists the flags", usage.FlagError(err), hint, cmd.CommandPath())
 	})
 	c := &client.Flags{Version: version}
-	root.AddCommand(user.Command(c), acl.Command(c), quota.Command(c))
+	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c))
 	root.AddCommand(server.Command(version, commit), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
 	root.AddCommand(security.Command())
 	usage.UseDecimals(root)

@@ -19,6 +19,8 @@ import (
 // usedWhileParsing are the keys that package config itself makes use of: they
 // decide about other values, or about what is refused.
 var usedWhileParsing = map[string]string{
+	"authorizer.class.name":                     "one class name is valid, and it sets Authorizer",
+	"authorizer.report.only":                    "valid only beside authorizer.class.name",
 	"process.roles":                             "config.Broker.HasRole reads it",
 	"num.partitions":                            "config.Broker.TopicDefaults reads it",
 	"default.replication.factor":                "config.Broker.TopicDefaults reads it",

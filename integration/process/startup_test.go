@@ -134,7 +134,7 @@ func TestUnknownAndUnsafeKeys(t *testing.T) {
 	t.Parallel()
 	s := kit.New(t, t.TempDir(), map[string]string{"log.segmnt.bytes": "1"})
 	refused(t, s, 2, "log.segmnt.bytes", "log.segment.bytes")
-	s = kit.New(t, t.TempDir(), map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+	s = kit.New(t, t.TempDir(), map[string]string{"authorizer.class.name": "com.example.Authorizer"})
 	refused(t, s, 2, "authorizer.class.name")
 	s = kit.New(t, t.TempDir(), map[string]string{"num.replica.fetchers": "4"})
 	s.MustStart()

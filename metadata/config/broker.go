@@ -34,7 +34,7 @@ type Broker struct {
 
 	Authorizer           bool // authorizer.class.name is set
 	AuthorizerReportOnly bool
-	AllowIfNoACL         bool // allow.everyone.if.no.acl.found
+	AllowIfNoACL         bool
 	SuperUsers           []string
 
 	LogFormat string // text or json

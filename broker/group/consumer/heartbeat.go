@@ -91,7 +91,7 @@ func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHea
 		resp.HasAssignment, resp.Assignment = true, m.assigned.assignment().list()
 	}
 	if mayMatch {
-		e.refreshRegexes()
+		e.refreshRegexes(req.Hidden)
 	}
 	return resp, nil
 }

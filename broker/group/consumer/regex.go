@@ -49,13 +49,16 @@ func (e *event) mayMatch() bool {
 // A heartbeat calls it after computing its answer, so the next heartbeat assigns
 // the matched topics. Apache Kafka matches in the background with the same
 // effect, and clients rely on that order.
-func (e *event) refreshRegexes() {
+func (e *event) refreshRegexes(hidden func(topic string) bool) {
 	if !e.regexesAreDue() {
 		return
 	}
 	expressions := sortedKeys(e.regexMembers)
 	matched, changed := match(e.Topics, expressions), false
 	for _, expression := range expressions {
+		if hidden != nil {
+			matched[expression] = slices.DeleteFunc(matched[expression], hidden)
+		}
 		next := regexValue{topics: matched[expression], version: e.Topics.Version(), at: inMillis(e.now)}
 		changed = changed || !slices.Equal(e.regexes[expression].topics, next.topics)
 		e.put(kindRegex, expression, next)
@@ -87,8 +90,8 @@ func (e *event) dropRegex(expression string) {
 	}
 }
 
-// regexesAreDue reports whether an expression is new, a topic was created since
-// the last matching, or the refresh interval has passed.
+// regexesAreDue reports whether an expression is new, a topic was created or an ACL changed
+// since the last matching, or the refresh interval has passed.
 func (e *event) regexesAreDue() bool {
 	for expression := range e.regexMembers {
 		v, matched := e.regexes[expression]

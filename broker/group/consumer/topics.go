@@ -40,7 +40,7 @@ type Topics interface {
 	// Version rises, also over restarts and from coordinator to coordinator,
 	// whenever a topic, its partition count or its racks change.
 	Version() int64
-	// CreatedVersion is the Version at which a topic was last created.
+	// CreatedVersion is the Version at which a topic was last created, or an ACL changed.
 	CreatedVersion() int64
 }
 

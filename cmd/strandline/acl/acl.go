@@ -32,7 +32,7 @@ authorizer.class.name.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "acl", Short: "List, grant and revoke rights", Long: aclHelp})
 	c.AddTo(cmd)
-	cmd.AddCommand(newList(c), newGrant(c), newRevoke(c))
+	cmd.AddCommand(newList(c), newGrant(c), newRevoke(c), newExplain(c), newSuggest(c))
 	return cmd
 }
 
@@ -87,7 +87,7 @@ func sorted(acls []access.ACL) []access.ACL {
 func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
 	var rows []aclRow
 	for _, a := range sorted(acls) {
-		rows = append(rows, aclRow{a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host})
+		rows = append(rows, *rowOf(&a))
 	}
 	if c.JSON() {
 		return output.PrintJSON(rows)

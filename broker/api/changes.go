@@ -1,0 +1,183 @@
+package api
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/access"
+	"strandline/metadata/cluster"
+)
+
+// auditChange logs the items of a request that changed the cluster, or may have.
+func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
+	if !h.audits(c) {
+		return
+	}
+	log := func(code int16, format string, args ...any) {
+		dry := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly")
+		if dry.IsValid() && dry.Bool() || code != codeNone && code != codeRequestTimedOut && code != codeUnknownServerError {
+			return
+		}
+		result, rights := "NONE", h.rights(c)
+		if code != codeNone {
+			result = kerr.TypedErrorForCode(code).Message
+		}
+		h.cfg.Audit.Change(rights.Caller, rights.API, fmt.Sprintf(format, args...), result)
+	}
+	// Each of these names the fields that it logs, so that no secret can slip in.
+	topicChanges(req, resp, log)
+	clusterChanges(req, resp, log)
+	partitionChanges(req, resp, log)
+	accessChanges(req, resp, log)
+}
+
+// auditCreation logs that a Metadata request starts to create a topic.
+func (h *Handler) auditCreation(c call, topic string) {
+	if rights := h.rights(c); h.audits(c) {
+		h.cfg.Audit.Change(rights.Caller, rights.API, "topic "+topic, "STARTED")
+	}
+}
+
+// audits is false for anonymous clients of a broker without an authorizer.
+func (h *Handler) audits(c call) bool {
+	return h.cfg.Audit != nil && (h.cfg.Authorizer != nil || c.Principal != Anonymous)
+}
+
+// changeLog logs one item with its code.
+type changeLog func(code int16, format string, args ...any)
+
+func topicChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+	switch resp := resp.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for _, t := range resp.Topics {
+			log(t.ErrorCode, "topic %s", t.Topic)
+		}
+	case *kmsg.DeleteTopicsResponse:
+		for _, t := range resp.Topics {
+			log(t.ErrorCode, "topic %s with id %s", textOf(t.Topic), cluster.TopicID(t.TopicID))
+		}
+	case *kmsg.CreatePartitionsResponse:
+		for _, t := range resp.Topics {
+			log(t.ErrorCode, "topic %s", t.Topic)
+		}
+	case *kmsg.DeleteGroupsResponse:
+		for _, g := range resp.Groups {
+			log(g.ErrorCode, "group %s", g.Group)
+		}
+	case *kmsg.AlterConfigsResponse:
+		for i, r := range req.(*kmsg.AlterConfigsRequest).Resources {
+			keys := each(r.Configs, func(k kmsg.AlterConfigsRequestResourceConfig) string { return k.Name })
+			log(resp.Resources[i].ErrorCode, "%s %q, keys %s", r.ResourceType, r.ResourceName, keys)
+		}
+	case *kmsg.IncrementalAlterConfigsResponse:
+		for i, r := range req.(*kmsg.IncrementalAlterConfigsRequest).Resources {
+			keys := each(r.Configs, func(k kmsg.IncrementalAlterConfigsRequestResourceConfig) string { return k.Name })
+			log(resp.Resources[i].ErrorCode, "%s %q, keys %s", r.ResourceType, r.ResourceName, keys)
+		}
+	}
+}
+
+func clusterChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+	switch resp := resp.(type) {
+	case *kmsg.UpdateFeaturesResponse:
+		for _, u := range req.(*kmsg.UpdateFeaturesRequest).FeatureUpdates {
+			log(resp.ErrorCode, "feature %s to level %d", u.Feature, u.MaxVersionLevel)
+		}
+	case *kmsg.ElectLeadersResponse:
+		if req := req.(*kmsg.ElectLeadersRequest); req.ElectionType == Action {
+			path, _, _ := strings.Cut(string(OwnTagOf(&req.UnknownTags)), "?")
+			log(resp.ErrorCode, "action %s", path)
+		}
+	case *kmsg.UnregisterBrokerResponse:
+		log(resp.ErrorCode, "broker %d", req.(*kmsg.UnregisterBrokerRequest).BrokerID)
+	case *kmsg.AddRaftVoterResponse:
+		log(resp.ErrorCode, "voter %d", req.(*kmsg.AddRaftVoterRequest).VoterID)
+	case *kmsg.RemoveRaftVoterResponse:
+		log(resp.ErrorCode, "voter %d", req.(*kmsg.RemoveRaftVoterRequest).VoterID)
+	case *kmsg.WriteTxnMarkersResponse:
+		for _, m := range resp.Markers {
+			for _, t := range m.Topics {
+				for _, p := range t.Partitions {
+					log(p.ErrorCode, "partition %s-%d, producer %d", t.Topic, p.Partition, m.ProducerID)
+				}
+			}
+		}
+	}
+}
+
+func partitionChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+	switch resp := resp.(type) {
+	case *kmsg.DeleteRecordsResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				log(p.ErrorCode, "partition %s-%d below offset %d", t.Topic, p.Partition, p.LowWatermark)
+			}
+		}
+	case *kmsg.OffsetDeleteResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				log(p.ErrorCode, "partition %s-%d, group %s", t.Topic, p.Partition, req.(*kmsg.OffsetDeleteRequest).Group)
+			}
+		}
+	case *kmsg.ElectLeadersResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				log(p.ErrorCode, "partition %s-%d, election type %d", t.Topic, p.Partition, req.(*kmsg.ElectLeadersRequest).ElectionType)
+			}
+		}
+	case *kmsg.AlterPartitionAssignmentsResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				log(p.ErrorCode, "partition %s-%d", t.Topic, p.Partition)
+			}
+		}
+	case *kmsg.AlterReplicaLogDirsResponse:
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				log(p.ErrorCode, "partition %s-%d", t.Topic, p.Partition)
+			}
+		}
+	}
+}
+
+func accessChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+	switch resp := resp.(type) {
+	case *kmsg.CreateACLsResponse:
+		for i, a := range req.(*kmsg.CreateACLsRequest).Creations {
+			log(resp.Results[i].ErrorCode, "%s", access.ACL{
+				Resource: access.ResourceType(a.ResourceType), Pattern: access.PatternType(a.ResourcePatternType), Name: a.ResourceName,
+				Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+			})
+		}
+	case *kmsg.DeleteACLsResponse:
+		for i, r := range resp.Results {
+			if r.ErrorCode != codeNone {
+				log(r.ErrorCode, "the ACLs of filter %d", i+1)
+			}
+			for _, a := range r.MatchingACLs {
+				log(a.ErrorCode, "%s", access.ACL{
+					Resource: access.ResourceType(a.ResourceType), Pattern: access.PatternType(a.ResourcePatternType), Name: a.ResourceName,
+					Principal: a.Principal, Host: a.Host, Operation: access.Operation(a.Operation), Permission: access.Permission(a.PermissionType),
+				})
+			}
+		}
+	case *kmsg.AlterClientQuotasResponse:
+		for _, e := range resp.Entries {
+			log(e.ErrorCode, "quotas of %s", each(e.Entity, func(part kmsg.AlterClientQuotasResponseEntryEntity) string {
+				return part.Type + "=" + textOf(part.Name)
+			}))
+		}
+	case *kmsg.AlterUserSCRAMCredentialsResponse:
+		deleted := each(req.(*kmsg.AlterUserSCRAMCredentialsRequest).Deletions, func(d kmsg.AlterUserSCRAMCredentialsRequestDeletion) string { return d.Name })
+		slices.Sort(deleted)
+		for _, r := range resp.Results {
+			_, deletion := slices.BinarySearch(deleted, r.User)
+			log(r.ErrorCode, "%s a credential of user %s", map[bool]string{false: "set", true: "delete"}[deletion], r.User)
+		}
+	}
+}

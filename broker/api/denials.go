@@ -1,0 +1,149 @@
+package api
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/metadata/access"
+)
+
+// nameIn returns the cluster's name, or the group or transactional id of a request.
+// kmsg gives these fields the same name in every request.
+func nameIn(req kmsg.Request, resource access.ResourceType) (string, bool) {
+	field := "Group"
+	switch resource {
+	case access.Cluster:
+		return access.ClusterName, true
+	case access.TransactionalID:
+		field = "TransactionalID"
+	}
+	name := reflect.ValueOf(req).Elem().FieldByName(field)
+	return name.String(), name.Kind() == reflect.String
+}
+
+// denial answers a request that is denied as a whole. The code goes to the top level, and
+// to each item where Kafka puts it there. It returns nil if the response has neither.
+func denial(req kmsg.Request, code int16) kmsg.Response {
+	resp, text := req.ResponseKind(), denied(code).text
+	top := reflect.ValueOf(resp).Elem()
+	if field := top.FieldByName("ErrorMessage"); field.IsValid() {
+		field.Set(reflect.ValueOf(text))
+	}
+	field := top.FieldByName("ErrorCode")
+	if field.IsValid() {
+		field.SetInt(int64(code))
+	}
+	if !denyItems(req, resp, code, text) && !field.IsValid() {
+		return nil
+	}
+	switch resp := resp.(type) {
+	case *kmsg.JoinGroupResponse:
+		resp.Generation, resp.Protocol = -1, protocolName(req.GetVersion(), "")
+	case *kmsg.SyncGroupResponse:
+		resp.MemberAssignment = []byte{}
+	}
+	return resp
+}
+
+// each maps the items of a request to those of its response.
+func each[A, B any](items []A, fn func(A) B) []B {
+	out := make([]B, len(items))
+	for i, item := range items {
+		out[i] = fn(item)
+	}
+	return out
+}
+
+// denyItems returns false for an API that has no denial per item.
+func denyItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) bool {
+	switch req := req.(type) {
+	case *kmsg.OffsetCommitRequest:
+		resp.(*kmsg.OffsetCommitResponse).Topics = each(req.Topics, func(t kmsg.OffsetCommitRequestTopic) kmsg.OffsetCommitResponseTopic {
+			return kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: each(t.Partitions,
+				func(p kmsg.OffsetCommitRequestTopicPartition) kmsg.OffsetCommitResponseTopicPartition {
+					return kmsg.OffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
+				})}
+		})
+	case *kmsg.TxnOffsetCommitRequest:
+		resp.(*kmsg.TxnOffsetCommitResponse).Topics = each(req.Topics, func(t kmsg.TxnOffsetCommitRequestTopic) kmsg.TxnOffsetCommitResponseTopic {
+			return kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: each(t.Partitions,
+				func(p kmsg.TxnOffsetCommitRequestTopicPartition) kmsg.TxnOffsetCommitResponseTopicPartition {
+					return kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code}
+				})}
+		})
+	case *kmsg.ElectLeadersRequest:
+		resp.(*kmsg.ElectLeadersResponse).Topics = each(req.Topics, func(t kmsg.ElectLeadersRequestTopic) kmsg.ElectLeadersResponseTopic {
+			return kmsg.ElectLeadersResponseTopic{Topic: t.Topic, Partitions: each(t.Partitions, func(p int32) kmsg.ElectLeadersResponseTopicPartition {
+				return kmsg.ElectLeadersResponseTopicPartition{Partition: p, ErrorCode: code, ErrorMessage: text}
+			})}
+		})
+	case *kmsg.AlterPartitionAssignmentsRequest:
+		resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics = each(req.Topics,
+			func(t kmsg.AlterPartitionAssignmentsRequestTopic) kmsg.AlterPartitionAssignmentsResponseTopic {
+				return kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic, Partitions: each(t.Partitions,
+					func(p kmsg.AlterPartitionAssignmentsRequestTopicPartition) kmsg.AlterPartitionAssignmentsResponseTopicPartition {
+						return kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: text}
+					})}
+			})
+	case *kmsg.AlterReplicaLogDirsRequest:
+		resp := resp.(*kmsg.AlterReplicaLogDirsResponse)
+		for _, d := range req.Dirs {
+			for _, t := range d.Topics {
+				resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic, Partitions: each(t.Partitions,
+					func(p int32) kmsg.AlterReplicaLogDirsResponseTopicPartition {
+						return kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: p, ErrorCode: code}
+					})})
+			}
+		}
+	default:
+		return denyAccessItems(req, resp, code, text)
+	}
+	return true
+}
+
+// denyAccessItems is denyItems for the APIs of ACLs, users and quotas.
+func denyAccessItems(req kmsg.Request, resp kmsg.Response, code int16, text *string) bool {
+	switch req := req.(type) {
+	case *kmsg.CreateACLsRequest:
+		resp.(*kmsg.CreateACLsResponse).Results = each(req.Creations, func(kmsg.CreateACLsRequestCreation) kmsg.CreateACLsResponseResult {
+			return kmsg.CreateACLsResponseResult{ErrorCode: code, ErrorMessage: text}
+		})
+	case *kmsg.DeleteACLsRequest:
+		resp.(*kmsg.DeleteACLsResponse).Results = each(req.Filters, func(kmsg.DeleteACLsRequestFilter) kmsg.DeleteACLsResponseResult {
+			return kmsg.DeleteACLsResponseResult{ErrorCode: code, ErrorMessage: text}
+		})
+	case *kmsg.AlterClientQuotasRequest:
+		resp.(*kmsg.AlterClientQuotasResponse).Entries = each(req.Entries, func(e kmsg.AlterClientQuotasRequestEntry) kmsg.AlterClientQuotasResponseEntry {
+			return kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: text, Entity: each(e.Entity,
+				func(part kmsg.AlterClientQuotasRequestEntryEntity) kmsg.AlterClientQuotasResponseEntryEntity {
+					return kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name}
+				})}
+		})
+	case *kmsg.DescribeUserSCRAMCredentialsRequest:
+		resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results = each(req.Users,
+			func(kmsg.DescribeUserSCRAMCredentialsRequestUser) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+				return kmsg.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: code, ErrorMessage: text}
+			})
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results = each(alteredUsers(req), func(user string) kmsg.AlterUserSCRAMCredentialsResponseResult {
+			return kmsg.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: code, ErrorMessage: text}
+		})
+	default:
+		return false
+	}
+	return true
+}
+
+// alteredUsers returns the users of a request, each once and sorted.
+func alteredUsers(req *kmsg.AlterUserSCRAMCredentialsRequest) (users []string) {
+	for _, d := range req.Deletions {
+		users = append(users, d.Name)
+	}
+	for _, u := range req.Upsertions {
+		users = append(users, u.Name)
+	}
+	slices.Sort(users)
+	return slices.Compact(users)
+}

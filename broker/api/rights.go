@@ -1,0 +1,188 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/audit"
+	"strandline/broker/authorizer"
+	"strandline/broker/wire"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+// ErrDenied closes the connection of a request that can be neither served nor refused.
+var ErrDenied = errors.New("request denied")
+
+// rule declares the rights that an API needs. Under an authorizer, an API with the zero
+// rule is denied.
+type rule struct {
+	// whole lists the rights of the request as a whole. Serve checks them in order.
+	whole []right
+	// items says what the handler checks itself.
+	items string
+	// open marks an API that needs no right.
+	open bool
+}
+
+// right is an operation on the cluster, or on the request's group or transactional id.
+type right struct {
+	op       access.Operation
+	resource access.ResourceType
+}
+
+var (
+	nothing     = rule{open: true}
+	readGroup   = rule{whole: []right{{access.Read, access.Group}}}
+	deleteGroup = rule{whole: []right{{access.Delete, access.Group}}}
+	writeTxn    = rule{whole: []right{{access.Write, access.TransactionalID}}}
+)
+
+func onCluster(op access.Operation) rule { return rule{whole: []right{{op, access.Cluster}}} }
+
+func perItem(text string) rule { return rule{items: text} }
+
+// and adds the rights of another rule.
+func (r rule) and(o rule) rule {
+	return rule{whole: append(r.whole[:len(r.whole):len(r.whole)], o.whole...), items: r.items + o.items}
+}
+
+func (r rule) declared() bool { return r.open || r.items != "" || len(r.whole) > 0 }
+
+// String is the rule in the words of docs/apis.md.
+func (r rule) String() string {
+	if r.open {
+		return "nothing"
+	}
+	var parts []string
+	for _, w := range r.whole {
+		parts = append(parts, w.op.String()+" on the "+map[access.ResourceType]string{
+			access.Cluster: "cluster", access.Group: "group", access.TransactionalID: "transactional id",
+		}[w.resource])
+	}
+	if r.items != "" {
+		parts = append(parts, r.items)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// rights returns the checks for a request's caller.
+func (h *Handler) rights(c call) authorizer.Rights {
+	return authorizer.Rights{
+		Caller: audit.Caller{Principal: c.Principal, Remote: c.Remote, Listener: c.Listener}, Authorizer: h.cfg.Authorizer, API: byKey[c.Key].Name,
+	}
+}
+
+// admit applies an API's rule before its handler runs. If it returns false without an
+// error, out holds the denial.
+func (h *Handler) admit(c call, needs rule, out *wire.Out) (bool, error) {
+	rights := h.rights(c)
+	switch {
+	case needs.open:
+		return true, nil
+	case !needs.declared():
+		return false, fmt.Errorf("%w: %s declares no right", ErrDenied, rights.API)
+	case !rights.Ready(): // a client retries after a close, but not after a denial
+		return false, fmt.Errorf("%w: the ACLs are not loaded yet", ErrDenied)
+	case len(needs.whole) == 0:
+		return true, nil
+	}
+	req := kmsg.RequestForKey(c.Key)
+	if err := h.decode(&c.Request, req, false); err != nil {
+		return false, err
+	}
+	for _, w := range needs.whole {
+		name, named := nameIn(req, w.resource)
+		if named && rights.May(w.op, w.resource, name) {
+			continue
+		}
+		resp := denial(req, deniedCodes[w.resource])
+		if resp == nil {
+			return false, fmt.Errorf("%w: %s has no field for the error", ErrDenied, rights.API)
+		}
+		h.cfg.Errors.addResponse(resp)
+		c.throttle(resp)
+		respond(out, &c.Request, resp)
+		return false, nil
+	}
+	return true, nil
+}
+
+var deniedCodes = map[access.ResourceType]int16{
+	access.Topic: codeTopicAuthorizationFailed, access.Group: codeGroupAuthorizationFailed,
+	access.Cluster: codeClusterAuthorizationFailed, access.TransactionalID: codeTxnIDAuthorizationFailed,
+}
+
+// check returns codeNone if the caller has a right, and otherwise the code of its denial.
+func (h *Handler) check(c call, op access.Operation, resource access.ResourceType, name string) int16 {
+	if h.rights(c).May(op, resource, name) {
+		return codeNone
+	}
+	return deniedCodes[resource]
+}
+
+// mayEither checks an operation on a topic, unless the caller holds clusterOp on the cluster.
+func (h *Handler) mayEither(c call, clusterOp, op access.Operation, topic string) bool {
+	rights := h.rights(c)
+	return rights.Has(clusterOp, access.Cluster, access.ClusterName) || rights.May(op, access.Topic, topic)
+}
+
+// permittedTopic is topicFor for a caller that needs a right on the topic. A name is
+// checked before its existence, so a denial does not tell whether the topic exists. Only
+// the connection's reader may call it.
+func (h *Handler) permittedTopic(c call, op access.Operation, img *image.Image, byID bool, name string, id [16]byte) (*image.Topic, int16) {
+	topic, code := topicFor(img, byID, name, id)
+	switch {
+	case h.cfg.Authorizer == nil, code == codeUnknownTopicID:
+	case code == codeNone && !c.memo.May(h.rights(c), op, topic.Name), code != codeNone && !h.rights(c).May(op, access.Topic, name):
+		return nil, codeTopicAuthorizationFailed
+	}
+	return topic, code
+}
+
+// operations returns those of a resource's operations that the caller may do.
+func (h *Handler) operations(c call, all int32, resource access.ResourceType, name string) int32 {
+	if h.cfg.Authorizer == nil {
+		return all
+	}
+	rights := h.rights(c)
+	for op := access.Read; op <= access.TwoPhaseCommit; op++ {
+		if all&(1<<op) != 0 && !rights.Shows(op, resource, name) {
+			all &^= 1 << op
+		}
+	}
+	return all
+}
+
+// operationsOnCluster is 0 for a caller that may not describe the cluster.
+func (h *Handler) operationsOnCluster(c call) int32 {
+	if !h.rights(c).Shows(access.Describe, access.Cluster, access.ClusterName) {
+		return 0
+	}
+	return h.operations(c, clusterOperations, access.Cluster, access.ClusterName)
+}
+
+// checkConfig checks an operation on the configuration of a resource.
+func (h *Handler) checkConfig(c call, op access.Operation, kind kmsg.ConfigResourceType, name string) outcome {
+	resource := access.Cluster
+	switch kind {
+	case kmsg.ConfigResourceTypeTopic:
+		resource = access.Topic
+	case groupResource:
+		resource = access.Group
+	default:
+		name = access.ClusterName
+	}
+	if code := h.check(c, op, resource, name); code != codeNone {
+		return denied(code)
+	}
+	return outcome{}
+}
+
+// denied is the outcome of a missing right.
+func denied(code int16) outcome {
+	return refused(code, "Authorization failed. An administrator can see the missing right with `strandline acl suggest`.")
+}

@@ -1,0 +1,99 @@
+package authorizer
+
+import (
+	"strings"
+	"sync"
+
+	"strandline/metadata/access"
+)
+
+// Bounds of the list of missing rights. One principal cannot fill it.
+const (
+	missingMax      = 20_000
+	perPrincipalMax = 2_000
+	nameMax         = 1024
+)
+
+// Missing lists the rights that requests have lacked, and that no ACL grants yet.
+type Missing struct {
+	Rights []MissingRight `json:"rights"`
+	// Dropped counts the denials that found the list full.
+	Dropped int64 `json:"dropped"`
+}
+
+// MissingRight is one question that was denied.
+type MissingRight struct {
+	Question
+	Count int64 `json:"count"`
+	// Deny is the ACL that denies it, if any. An Allow would not help then.
+	Deny *access.ACL `json:"deny,omitempty"`
+}
+
+// missing counts denials since the start of the broker.
+type missing struct {
+	mu          sync.Mutex
+	counts      map[Question]*int64
+	byPrincipal map[string]int
+	dropped     int64
+}
+
+func (m *missing) add(q Question) {
+	// A client chooses these names, and an ACL made from them would cover all others.
+	if q.Name == access.Wildcard || q.Name == "" || q.Principal == anyUser {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if count := m.counts[q]; count != nil {
+		*count++
+		return
+	}
+	if m.counts == nil {
+		m.counts, m.byPrincipal = map[Question]*int64{}, map[string]int{}
+	}
+	if len(m.counts) >= missingMax || m.byPrincipal[q.Principal] >= perPrincipalMax || len(q.Name) > nameMax {
+		m.dropped++
+		return
+	}
+	q.Name = strings.Clone(q.Name) // it may be a view of a request's frame
+	m.counts[q] = new(int64(1))
+	m.byPrincipal[q.Principal]++
+}
+
+// Missing returns the missing rights in no order, and forgets those granted since.
+func (a *Authorizer) Missing() (list Missing) {
+	if a == nil {
+		return list
+	}
+	m := &a.missing
+	m.mu.Lock()
+	all := make([]MissingRight, 0, len(m.counts))
+	for q, count := range m.counts {
+		all = append(all, MissingRight{Question: q, Count: *count})
+	}
+	list.Dropped = m.dropped
+	m.mu.Unlock()
+	for _, right := range all {
+		switch d := a.Decide(right.Question); {
+		case d.Allowed:
+			m.forget(right.Question)
+			continue
+		case d.Ground == ByACL:
+			right.Deny = &d.ACL
+		}
+		list.Rights = append(list.Rights, right)
+	}
+	return list
+}
+
+func (m *missing) forget(q Question) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.counts[q] == nil {
+		return
+	}
+	delete(m.counts, q)
+	if m.byPrincipal[q.Principal]--; m.byPrincipal[q.Principal] == 0 {
+		delete(m.byPrincipal, q.Principal)
+	}
+}

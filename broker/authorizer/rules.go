@@ -1,0 +1,191 @@
+package authorizer
+
+import (
+	"iter"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"strandline/metadata/access"
+)
+
+// anyUser is the principal of an ACL that applies to all principals.
+const anyUser = "User:*"
+
+// Settings are the static inputs of a decision.
+type Settings struct {
+	SuperUsers   []string
+	AllowIfNoACL bool
+}
+
+// Question asks whether a principal may do one thing.
+type Question struct {
+	Principal string              `json:"principal"`
+	Host      netip.Addr          `json:"host"` // the zero value matches only ACLs for every host
+	Operation access.Operation    `json:"operation"`
+	Resource  access.ResourceType `json:"resource"`
+	Name      string              `json:"name"`
+}
+
+// Ground is the kind of rule that decided.
+type Ground string
+
+// The grounds of a Decision.
+const (
+	SuperUser Ground = "super-user"
+	ByACL     Ground = "acl"
+	Open      Ground = "open"     // no ACL covers the resource, and that allows everything
+	NoAllow   Ground = "no-allow" // the default
+	Loading   Ground = "loading"  // see Z1
+)
+
+// Decision answers a Question.
+type Decision struct {
+	Allowed bool
+	Ground  Ground
+	ACL     access.ACL // if the ground is ByACL
+}
+
+// Reason names the deciding rule.
+func (d Decision) Reason() string {
+	switch d.Ground {
+	case SuperUser:
+		return "the principal is in super.users"
+	case ByACL:
+		return "the ACL: " + d.ACL.String()
+	case Open:
+		return "no ACL covers the resource, and allow.everyone.if.no.acl.found is true"
+	case Loading:
+		return "the broker has not loaded the ACLs yet"
+	}
+	return "no ACL allows it"
+}
+
+// Rules decides by one state of the ACLs. It is immutable.
+type Rules struct {
+	Settings
+	tables access.Tables
+	// prefixes holds the lengths of the prefixed patterns, ascending. A decision looks
+	// up only those, so a long name costs no more than a short one.
+	prefixes map[access.ResourceType][]int
+}
+
+// NewRules reads every ACL once.
+func NewRules(s Settings, acls access.Table[access.ACL]) *Rules {
+	r := &Rules{Settings: s, tables: access.Tables{ACLs: acls}, prefixes: map[access.ResourceType][]int{}}
+	for a := range acls.All() {
+		if a.Pattern != access.Prefixed {
+			continue
+		}
+		if at, found := slices.BinarySearch(r.prefixes[a.Resource], len(a.Name)); !found {
+			r.prefixes[a.Resource] = slices.Insert(r.prefixes[a.Resource], at, len(a.Name))
+		}
+	}
+	return r
+}
+
+// Decide answers a question. Super users beat every ACL, and a Deny beats an Allow.
+func (r *Rules) Decide(q Question) Decision {
+	if slices.Contains(r.SuperUsers, q.Principal) {
+		return Decision{Allowed: true, Ground: SuperUser}
+	}
+	d := Decision{Ground: NoAllow}
+	for f := range r.patterns(q) {
+		for _, f.Principal = range [...]string{q.Principal, anyUser} {
+			for _, a := range r.tables.Find(f) {
+				switch {
+				case !applies(a, q):
+				case a.Permission == access.Deny:
+					return Decision{Ground: ByACL, ACL: a}
+				case !d.Allowed:
+					d = Decision{Allowed: true, Ground: ByACL, ACL: a}
+				}
+			}
+		}
+	}
+	if !d.Allowed && r.AllowIfNoACL && !r.covered(q) {
+		return Decision{Allowed: true, Ground: Open}
+	}
+	return d
+}
+
+// patterns yields a filter for each pattern that can cover the question's resource.
+func (r *Rules) patterns(q Question) iter.Seq[access.Filter] {
+	return func(yield func(access.Filter) bool) {
+		of := func(pattern access.PatternType, name string) bool {
+			return yield(access.Filter{AnyHost: true, ACL: access.ACL{
+				Resource: q.Resource, Pattern: pattern, Name: name, Operation: access.AnyOperation, Permission: access.AnyPermission,
+			}})
+		}
+		if !of(access.Literal, q.Name) || !of(access.Literal, access.Wildcard) {
+			return
+		}
+		for _, n := range r.prefixes[q.Resource] {
+			if n > len(q.Name) || !of(access.Prefixed, q.Name[:n]) {
+				return
+			}
+		}
+	}
+}
+
+// covered reports whether any principal has an ACL on the question's resource.
+func (r *Rules) covered(q Question) bool {
+	for f := range r.patterns(q) {
+		if f.AnyPrincipal = true; len(r.tables.Find(f)) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// AllowsSome reports whether the question has a name for which it is allowed. As in
+// Kafka, it tries the name of each of the principal's ACLs, and one that has no ACL.
+func (r *Rules) AllowsSome(q Question) bool {
+	const unnamed = "\x00"
+	if q.Name = unnamed; r.Decide(q).Allowed {
+		return true
+	}
+	for a := range r.tables.ACLs.All() {
+		if a.Resource != q.Resource || a.Permission != access.Allow || a.Principal != q.Principal && a.Principal != anyUser {
+			continue
+		}
+		if q.Name = a.Name; a.Pattern == access.Prefixed {
+			q.Name += unnamed
+		}
+		if applies(a, q) && r.Decide(q).Allowed {
+			return true
+		}
+	}
+	return false
+}
+
+// applies compares an ACL's operation and host with the question's.
+func applies(a access.ACL, q Question) bool {
+	operation := a.Operation == q.Operation || a.Operation == access.All || a.Permission == access.Allow && Implies(a.Operation, q.Operation)
+	return operation && matchesHost(a.Host, q.Host)
+}
+
+// Implies reports whether allowing one operation also allows another.
+func Implies(allowed, other access.Operation) bool {
+	switch allowed {
+	case access.Read, access.Write, access.Delete, access.Alter:
+		return other == access.Describe
+	case access.AlterConfigs:
+		return other == access.DescribeConfigs
+	}
+	return false
+}
+
+// matchesHost compares parsed addresses, so every spelling of an address matches.
+func matchesHost(pattern string, host netip.Addr) bool {
+	if pattern == access.Wildcard {
+		return true
+	}
+	host = host.Unmap().WithZone("")
+	if strings.Contains(pattern, "/") {
+		network, err := netip.ParsePrefix(pattern)
+		return err == nil && (network.Contains(host) || network.Addr().Is4In6() && host.Is4() && network.Contains(netip.AddrFrom16(host.As16())))
+	}
+	address, err := netip.ParseAddr(pattern)
+	return err == nil && address.Unmap().WithZone("") == host
+}

@@ -1,0 +1,49 @@
+package report
+
+import (
+	"strandline/broker/authorizer"
+	"strandline/metadata/access"
+)
+
+// Paths of the pages about rights. Only Kafka listeners offer them.
+const (
+	WhoamiPath = "/security/whoami"
+	// ExplainPath takes the query parameter "question": an authorizer.Question in JSON.
+	ExplainPath = "/security/explain"
+	MissingPath = "/security/missing"
+)
+
+// Enforcement says what a broker does with ACLs.
+type Enforcement string
+
+// The kinds of Enforcement.
+const (
+	Enforced     Enforcement = "enforced"
+	ReportOnly   Enforcement = "report-only"
+	NoAuthorizer Enforcement = "off"
+)
+
+// Whoami is the caller as a broker sees it.
+type Whoami struct {
+	Principal string      `json:"principal"`
+	Host      string      `json:"host"`
+	Listener  string      `json:"listener"`
+	SuperUser bool        `json:"superUser"`
+	ACLs      Enforcement `json:"acls"`
+}
+
+// Explanation is a broker's decision about one right.
+type Explanation struct {
+	Allowed bool              `json:"allowed"`
+	Ground  authorizer.Ground `json:"ground,omitempty"` // none without an authorizer
+	Reason  string            `json:"reason"`
+	ACL     *access.ACL       `json:"acl,omitempty"` // the deciding one
+	ACLs    Enforcement       `json:"acls"`
+}
+
+// MissingRights joins the missing rights of all brokers. A right may occur several times.
+type MissingRights struct {
+	authorizer.Missing
+	ACLs       Enforcement  `json:"acls"`
+	Unanswered []Unanswered `json:"unanswered,omitempty"`
+}

@@ -1,0 +1,36 @@
+package acl
+
+import (
+	"fmt"
+	"os"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+// Whoami returns `strandline whoami`.
+func Whoami(c *client.Flags) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "whoami", Short: "Print your principal as the broker sees it", Args: usage.ExactArgs(0, "no argument"),
+		Long: "Print your principal and address as the broker sees them. ACLs must name these.\n\nThe command needs no right.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var me report.Whoami
+			if err := c.GetPage(cmd.Context(), report.WhoamiPath, &me); err != nil {
+				return err
+			}
+			if c.JSON() {
+				return output.PrintJSON([]report.Whoami{me})
+			}
+			w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+			fmt.Fprintf(w, "principal\t%s\nhost\t%s\nlistener\t%s\nsuper user\t%t\nACLs\t%s\n", output.Shown(me.Principal), me.Host, me.Listener, me.SuperUser, me.ACLs)
+			return w.Flush()
+		},
+	}
+	c.AddTo(cmd)
+	return cmd
+}
