@@ -231,3 +231,14 @@ func TestNoEmptyValueSilentlyBecomesTheDefault(t *testing.T) {
 		require.Empty(t, warnings, text)
 	}
 }
+
+func TestTheEnvironmentNamesMechanismsAndTheJAASFile(t *testing.T) {
+	b, _, _, err := Parse(Sources{Sets: []string{"listeners=SASL_PLAINTEXT://h:1", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512"}, Environ: []string{
+		"STRANDLINE_LISTENER_NAME_SASL__PLAINTEXT_SCRAM_SHA_256_SASL_JAAS_CONFIG=a",
+		"STRANDLINE_LISTENER_NAME_SASL__PLAINTEXT_SCRAM___SHA___512_SASL_JAAS_CONFIG=b",
+		"KAFKA_OPTS=-Xmx1g -Djava.security.auth.login.config=/etc/jaas.conf",
+	}})
+	require.NoError(t, err)
+	mechanisms := b.SASL.Listeners["SASL_PLAINTEXT"].Mechanisms
+	require.Equal(t, []string{"a", "b", "/etc/jaas.conf"}, []string{mechanisms[config.SCRAM256].JAAS, mechanisms[config.SCRAM512].JAAS, b.SASL.JAASFile})
+}

@@ -161,6 +161,13 @@ func readFields(t *testing.T) (broker, topic map[string]bool) {
 	return broker, topic
 }
 
+// needsSecureListener reports whether a key counts only beside a TLS or SASL listener.
+// integration/configs and integration/security show the effect of such keys.
+func needsSecureListener(key string) bool {
+	return strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.") || key == "connections.max.reauth.ms" ||
+		key == "connection.failed.authentication.delay.ms"
+}
+
 // TestKeysWithAnEffectAreRead holds what the reference says against the code: a
 // key that nothing reads is one that says why it is ignored.
 func TestKeysWithAnEffectAreRead(t *testing.T) {
@@ -175,7 +182,7 @@ func TestKeysWithAnEffectAreRead(t *testing.T) {
 	}
 	for _, keys := range [][]config.Key{config.TopicKeys(), config.BrokerKeys()} {
 		for _, k := range keys {
-			if k.Effect != config.Effective || usedWhileParsing[k.Name] != "" || strings.HasPrefix(k.Name, "ssl.") { // these need a TLS listener; see integration/security
+			if k.Effect != config.Effective || usedWhileParsing[k.Name] != "" || needsSecureListener(k.Name) {
 				continue
 			}
 			broker, topic := fieldsOf(k)

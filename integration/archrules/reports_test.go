@@ -10,7 +10,7 @@ import (
 
 var (
 	// A test's name has the id without its hyphen.
-	citedReport = regexp.MustCompile(`\b(?:Test)?(WI|PR|FE|LO|RT|TI|GR|TX|CO|RP|AD|OP)-?(\d\d)(?:\b|_)`)
+	citedReport = regexp.MustCompile(`\b(?:Test)?(WI|PR|FE|LO|RT|TI|GR|TX|CO|RP|AD|OP|SE)-?(\d\d)(?:\b|_)`)
 	reportRow   = regexp.MustCompile(`(?m)^\| (\w\w-\d\d) \| [^|]+ \| \[.+\]\(https://.+\) \|$`)
 )
 

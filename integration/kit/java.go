@@ -129,3 +129,16 @@ func KafkaConnect(t testing.TB) []string {
 	path := filepath.Join(installed(t, "kafka-connect", ""), "*")
 	return append(javaFlags(t, noArchive), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", path, "org.apache.kafka.connect.cli.ConnectDistributed")
 }
+
+// OAuthJars returns the libraries that Java clients need for OAUTHBEARER.
+func OAuthJars(t testing.TB) (jars []string) {
+	t.Helper()
+	for _, pattern := range []string{"jackson-*.jar", "jose4j-*.jar"} {
+		found, err := filepath.Glob(filepath.Join(kafkaLibs(t), pattern))
+		if err != nil {
+			t.Fatal(err)
+		}
+		jars = append(jars, found...)
+	}
+	return jars
+}

@@ -85,3 +85,11 @@ var alterCredentialsRow = walkRow{scenarios: []scenario{stateless("refused", fun
 		},
 	}
 })}}
+
+var saslHandshakeRow = walkRow{scenarios: []scenario{stateless("on a listener without SASL", func() kmsg.Request {
+	return &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}
+})}}
+
+var saslAuthenticateRow = walkRow{scenarios: []scenario{stateless("on a listener without SASL", func() kmsg.Request {
+	return &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("x")}
+})}}

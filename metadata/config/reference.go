@@ -45,7 +45,6 @@ func Reference() string {
 	reasons(&b, Ignored)
 	b.WriteString("\n## Kafka keys that are refused at startup\n\n" +
 		"Ignoring them would weaken safety, so setting one to anything but its default is an error. " +
-		"If `listeners` is set and all are PLAINTEXT, `ssl.*` and `sasl.*` keys other than `ssl.client.auth=required` only log a warning. " +
 		"AlterConfigs stores those that Kafka changes at run time, and the broker logs that they have no effect.\n\n| why | keys |\n|---|---|\n")
 	reasons(&b, Unsafe)
 	return b.String()

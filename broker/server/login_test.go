@@ -1,0 +1,148 @@
+package server
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/api"
+	"strandline/broker/sasl"
+	"strandline/broker/wire"
+	"strandline/metadata/config"
+)
+
+const goodToken = "\x00alice\x00secret"
+
+// afterLogin fails the test if a request other than ApiVersions arrives without alice's login.
+type afterLogin struct{ t testing.TB }
+
+func (h afterLogin) Serve(_ context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+	if q.Key != wire.KeyAPIVersions && c.Principal != "User:alice" {
+		h.t.Errorf("key %d was served to %s", q.Key, c.Principal)
+	}
+	answer(out, q.CorrelationID)
+	return nil, nil
+}
+
+func startWithLogins(t testing.TB, sockets int, sessionMax time.Duration) *memory {
+	logins, err := sasl.New(sasl.Config{Broker: config.Broker{SASL: config.SASL{FailureDelay: 100 * time.Millisecond, Listeners: map[string]config.SASLListener{
+		"TEST": {Enabled: []string{config.Plain}, ReceiveBytes: 512 << 10, Mechanisms: map[string]config.SASLMechanism{
+			config.Plain: {JAAS: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=secret;", SessionMax: sessionMax},
+		}},
+	}}}})
+	require.NoError(t, err)
+	s, m := startMemory(t, Config{Handler: afterLogin{t}, SASL: logins, MaxSockets: sockets})
+	t.Cleanup(func() { closeNow(t, s) })
+	return m
+}
+
+func framed(req kmsg.Request) []byte { return kmsg.NewRequestFormatter().AppendRequest(nil, req, 1) }
+
+func bare(token string) []byte {
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(token))), token...)
+}
+
+func handshake(version int16) []byte {
+	return framed(&kmsg.SASLHandshakeRequest{Version: version, Mechanism: config.Plain})
+}
+
+func authenticate(token string) []byte {
+	return framed(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(token)})
+}
+
+// answered sends each frame, and reports whether each got an answer.
+func answered(c net.Conn, frames ...[]byte) bool {
+	for _, frame := range frames {
+		var size [4]byte
+		_, _ = c.Write(frame)
+		if _, err := io.ReadFull(c, size[:]); err != nil {
+			return false
+		}
+		_, _ = io.CopyN(io.Discard, c, int64(binary.BigEndian.Uint32(size[:])))
+	}
+	return true
+}
+
+var produce = request(wire.KeyProduce, 1)
+
+func TestBareTokensAfterHandshakeV0(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startWithLogins(t, 0, 0)
+		require.True(t, answered(m.dial(), handshake(0), bare(goodToken), produce))
+		began := time.Now()
+		require.False(t, answered(m.dial(), handshake(0), bare("\x00a\x00b")))
+		require.Equal(t, 100*time.Millisecond, time.Since(began), "a short token is checked like any other")
+	})
+}
+
+func TestSE03ASessionEndsUnlessRenewed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startWithLogins(t, 0, 10*time.Second)
+		lazy, renews := m.dial(), m.dial()
+		require.True(t, answered(lazy, handshake(1), authenticate(goodToken)))
+		require.True(t, answered(renews, handshake(1), authenticate(goodToken)))
+		time.Sleep(5 * time.Second)
+		require.True(t, answered(lazy, produce))
+		time.Sleep(15 * time.Second)
+		require.False(t, answered(lazy, produce))
+		require.True(t, answered(renews, handshake(1), authenticate(goodToken), produce, handshake(1)))
+		require.False(t, answered(renews, produce), "in the middle of a re-authentication")
+	})
+}
+
+func TestALoginIsBoundedInTimeAndSize(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startWithLogins(t, 0, 0)
+		require.False(t, answered(m.dial(), binary.BigEndian.AppendUint32(nil, 512<<10+1)))
+		require.False(t, answered(m.dial(), slices.Repeat([][]byte{request(wire.KeyAPIVersions, 1)}, 100)...))
+		began := time.Now()
+		for range largeFramesMax {
+			_, _ = m.dial().Write(binary.BigEndian.AppendUint32(nil, 512<<10))
+		}
+		time.Sleep(time.Second)
+		require.True(t, answered(m.dial(), handshake(1), authenticate(goodToken), produce))
+		require.Equal(t, time.Second, time.Since(began), "small frames do not wait")
+		require.True(t, answered(m.dial(), handshake(1), authenticate(strings.Repeat("x", 100<<10))))
+		require.Equal(t, loginTimeout+100*time.Millisecond, time.Since(began), "a large frame waits until the silent connections are closed")
+	})
+}
+
+func TestSilentConnectionsMakeRoom(t *testing.T) {
+	for sockets, silent := range map[int]int{0: lobbyMax, 10: 9} {
+		synctest.Test(t, func(t *testing.T) {
+			m, began := startWithLogins(t, sockets, 0), time.Now()
+			first := m.dial()
+			require.True(t, answered(first, handshake(1), authenticate(goodToken)))
+			for range silent {
+				m.dial()
+			}
+			require.True(t, answered(m.dial(), handshake(1), authenticate(goodToken), produce))
+			require.Equal(t, lobbyGrace, time.Since(began))
+			time.Sleep(2 * loginTimeout)
+			require.True(t, answered(first, produce))
+		})
+	}
+}
+
+func FuzzBeforeLogin(f *testing.F) {
+	f.Add(slices.Concat(request(wire.KeyAPIVersions, 1), handshake(1), authenticate(goodToken), produce))
+	f.Add(slices.Concat(handshake(1), authenticate("\x00alice\x00wrong"), produce))
+	f.Add(slices.Concat(handshake(0), bare(""), produce))
+	f.Add(slices.Concat(handshake(1), framed(&kmsg.SASLAuthenticateRequest{Version: 2}), handshake(0)))
+	f.Fuzz(func(t *testing.T, stream []byte) {
+		synctest.Test(t, func(t *testing.T) {
+			c := startWithLogins(t, 0, time.Second).dial()
+			go func() { _, _ = c.Write(stream) }()
+			ended(t, c)
+		})
+	})
+}
