@@ -241,6 +241,8 @@ func (v *view) obstacles() string {
 		switch {
 		case foreign:
 			all = append(all, fmt.Sprintf("%s belongs to another cluster, %s", where, found.ClusterID))
+		case errors.As(s.err, new(*peer.HandshakeError)):
+			all = append(all, s.err.Error())
 		case errors.As(s.err, new(*net.DNSError)):
 			all = append(all, where+" has a name that does not resolve yet")
 		case s.err != nil && s.at.Node == v.self.Node.ID:

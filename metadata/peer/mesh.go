@@ -8,10 +8,12 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"strandline/metadata/cluster"
 )
 
-// greetingMax bounds the connect and the exchange of greetings.
+// greetingMax bounds the connect, TLS, the login and the exchange of greetings.
 const greetingMax = 5 * time.Second
 
 // Causes of a DialError, besides those of the network.
@@ -48,6 +50,9 @@ func (id Identity) foreign(other Identity) bool {
 type Endpoint struct {
 	Node    cluster.BrokerID
 	Address string // host:port
+	// InterBroker says that Address is an inter-broker listener, and not the address of the
+	// node's metadata plane. It selects the credentials.
+	InterBroker bool `json:"-"`
 }
 
 // Scope is a set of listener roles. A handler is reachable only in its scope.
@@ -64,6 +69,12 @@ type greeting struct {
 	Identity
 	// Stream is the kind of stream. The answer repeats it, or is "" for a refusal.
 	Stream string `json:"stream"`
+	// Login makes the frame a step of a SASL exchange, without an identity.
+	Login *login `json:"login,omitempty"`
+	// Refusal says why the dialling end may not act as a node.
+	Refusal string `json:"refusal,omitempty"`
+	// Reverse is the address of the dialling node, if it offers connections.
+	Reverse string `json:"reverse,omitempty"`
 }
 
 type streamHandler struct {
@@ -79,11 +90,16 @@ type Mesh struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
+	security           Security
+	dialLog, acceptLog *rate.Limiter
+	offering           sync.Map // the Endpoints that this node offers connections to
+
 	mu      sync.Mutex
 	self    Identity
 	streams map[string]streamHandler
 	methods map[string]method
 	pools   map[poolKey]*pool
+	offers  map[Endpoint]chan net.Conn
 }
 
 // New returns a mesh that listens nowhere yet.
@@ -91,6 +107,7 @@ func New(network Network, self Identity) *Mesh {
 	m := &Mesh{
 		network: network, self: self,
 		streams: map[string]streamHandler{}, methods: map[string]method{}, pools: map[poolKey]*pool{},
+		offers: map[Endpoint]chan net.Conn{}, dialLog: newLogLimit(), acceptLog: newLogLimit(),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -116,74 +133,6 @@ func (m *Mesh) HandleStream(kind string, scope Scope, serve func(c net.Conn, fro
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.streams[kind] = streamHandler{scope, serve}
-}
-
-// Open opens a stream, which the caller then owns. ctx bounds only the opening.
-// Every error is a *DialError.
-func (m *Mesh) Open(ctx context.Context, to Endpoint, kind string) (net.Conn, Identity, error) {
-	ctx, cancel := context.WithTimeout(ctx, greetingMax)
-	defer cancel()
-	defer context.AfterFunc(m.ctx, cancel)()
-	c, err := m.network.Dial(ctx, to.Address)
-	if err != nil {
-		return nil, Identity{}, &DialError{To: to, Err: err}
-	}
-	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	found, err := m.greet(c, to, kind)
-	if !stop() {
-		err = ctx.Err()
-	}
-	if err != nil {
-		_ = c.Close()
-		return nil, found, &DialError{To: to, Found: found, Err: err}
-	}
-	return c, found, nil
-}
-
-func (m *Mesh) greet(c net.Conn, to Endpoint, kind string) (Identity, error) {
-	self := m.Self()
-	b, err := appendFrame([]byte{magic}, greeting{self, kind})
-	if err == nil {
-		_, err = c.Write(b)
-	}
-	var answer greeting
-	if err == nil {
-		err = readFrame(c, greetingMaxBytes, &answer)
-	}
-	switch {
-	case err != nil:
-		err = fmt.Errorf("%w: %w", ErrNoGreeting, err)
-	case self.foreign(answer.Identity):
-		err = fmt.Errorf("%w: %s, not %s", ErrOtherCluster, answer.ClusterID, self.ClusterID)
-	case to.Node != cluster.NoBroker && answer.Node != to.Node:
-		err = fmt.Errorf("%w: node %d, not %d", ErrOtherNode, answer.Node, to.Node)
-	case answer.Stream != kind:
-		err = ErrNotServed
-	}
-	return answer.Identity, err
-}
-
-// welcome answers the greeting on c, whose first byte is still unread, and serves it.
-func (m *Mesh) welcome(c net.Conn, scope Scope) {
-	ctx, cancel := context.WithTimeout(m.ctx, greetingMax)
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = c.Close() })
-	var hello greeting
-	if _, err := c.Read(make([]byte, 1)); err != nil || readFrame(c, greetingMaxBytes, &hello) != nil {
-		return
-	}
-	m.mu.Lock()
-	answer, h := greeting{m.self, hello.Stream}, m.streams[hello.Stream]
-	m.mu.Unlock()
-	if hello.Stream == callStream {
-		h = streamHandler{scope, func(c net.Conn, from Identity) { m.serveCalls(c, from, scope) }}
-	}
-	if h.scope&scope == 0 || answer.foreign(hello.Identity) {
-		answer.Stream = ""
-	}
-	if writeFrame(c, answer) == nil && answer.Stream != "" && stop() {
-		h.serve(c, hello.Identity)
-	}
 }
 
 // spawn runs fn on a goroutine that Close waits for. It returns false after Close.

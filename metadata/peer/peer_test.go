@@ -102,7 +102,7 @@ func TestKafkaClientKeepsItsSocketAndBytes(t *testing.T) {
 
 // TestGreetingBytes pins what other releases read.
 func TestGreetingBytes(t *testing.T) {
-	b, err := appendFrame(nil, greeting{Identity{ClusterID: "c", Node: 2, Version: "v"}, callStream})
+	b, err := appendFrame(nil, greeting{Identity: Identity{ClusterID: "c", Node: 2, Version: "v"}, Stream: callStream})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"clusterId":"c","node":2,"directory":[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"version":"v","stream":"calls"}`, string(b[4:]))
 	require.ErrorContains(t, readFrame(bytes.NewReader(b), 10, new(greeting)), "exceeds the limit")

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync/atomic"
@@ -21,13 +22,23 @@ const (
 	// unsortedMax bounds a listener's connections that no server has taken yet. More
 	// wait in the listen queue.
 	unsortedMax = 256
-	acceptPause = 20 * time.Millisecond
+	// handshakeMax bounds a TLS handshake, from the connect on.
+	handshakeMax = 10 * time.Second
+	// tlsHandshake is the first byte that a TLS client sends.
+	tlsHandshake = 0x16
+	acceptPause  = 20 * time.Millisecond
 )
 
 // Split serves other nodes on l at once, and returns a listener of the remaining
 // connections. The mesh owns l: closing the result turns away only those.
 func (m *Mesh) Split(l net.Listener, scope Scope) net.Listener {
-	s := &split{mesh: m, socket: l, scope: scope, others: make(chan net.Conn), unsorted: make(chan struct{}, unsortedMax)}
+	return m.SplitGuarded(l, scope, Guard{})
+}
+
+// SplitGuarded is Split for the nodes that g admits. With TLS, the remaining connections
+// have finished their handshake, and have the methods Principal and NetConn.
+func (m *Mesh) SplitGuarded(l net.Listener, scope Scope, g Guard) net.Listener {
+	s := &split{mesh: m, guard: g, socket: l, scope: scope, others: make(chan net.Conn), unsorted: make(chan struct{}, unsortedMax)}
 	s.ctx, s.cancel = context.WithCancel(m.ctx)
 	if !m.spawn(func() {
 		m.spawn(s.run)
@@ -40,14 +51,16 @@ func (m *Mesh) Split(l net.Listener, scope Scope) net.Listener {
 }
 
 type split struct {
-	mesh     *Mesh
-	socket   net.Listener
-	scope    Scope
-	others   chan net.Conn
-	unsorted chan struct{}
-	served   atomic.Bool     // Accept has been called
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
+	mesh      *Mesh
+	socket    net.Listener
+	scope     Scope
+	guard     Guard
+	strangers strangers
+	others    chan net.Conn
+	unsorted  chan struct{}
+	served    atomic.Bool     // Accept has been called
+	ctx       context.Context // ends with Close
+	cancel    context.CancelFunc
 }
 
 func (s *split) Addr() net.Addr { return s.socket.Addr() }
@@ -87,19 +100,96 @@ func (s *split) run() {
 // sort passes a connection to the mesh or to Accept, by its first byte.
 func (s *split) sort(raw net.Conn) {
 	stop := context.AfterFunc(s.mesh.ctx, func() { _ = raw.Close() })
-	_ = raw.SetReadDeadline(time.Now().Add(silenceMax))
-	c, first, err := peek(raw)
-	_ = raw.SetReadDeadline(time.Time{})
+	c, first, err := peekWithin(raw, silenceMax)
 	stop()
-	if err == nil && first == magic {
-		<-s.unsorted
-		s.mesh.welcome(c, s.scope)
-		return
-	}
-	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) || !s.pass(c) {
+	silent := errors.Is(err, os.ErrDeadlineExceeded)
+	switch {
+	case err != nil && !silent:
 		_ = c.Close()
+	case first == magic || s.guard.TLS != nil || s.guard.NodesOnly:
+		<-s.unsorted
+		if serve := s.identify(c); serve != nil {
+			serve()
+		}
+		return
+	default:
+		if first == tlsHandshake {
+			s.mesh.logRefusal(c, &s.guard, errNoTLS)
+		}
+		if !s.pass(c) {
+			_ = c.Close()
+		}
 	}
 	<-s.unsorted
+}
+
+// identify runs the handshakes of a connection. For a node, it returns the function that
+// serves its stream. It passes on or closes any other connection.
+func (s *split) identify(raw net.Conn) (serve func()) {
+	ctx, leave := s.strangers.enter(s.mesh.ctx)
+	defer leave()
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	c, first, err := s.decrypt(ctx, raw)
+	switch {
+	case !stop():
+	case err != nil:
+		if !errors.Is(err, io.EOF) { // a check of the port
+			s.mesh.logRefusal(raw, &s.guard, err)
+		}
+	case first == magic:
+		return s.mesh.welcome(ctx, c, s.scope, &s.guard)
+	case s.guard.NodesOnly && first == tlsHandshake:
+		s.mesh.logRefusal(raw, &s.guard, errNoTLS)
+	case s.guard.NodesOnly:
+		s.mesh.logRefusal(raw, &s.guard, errNodesOnly)
+	case s.pass(c.conn):
+		return nil
+	}
+	_ = raw.Close()
+	return nil
+}
+
+// decrypt runs TLS where the listener has it, and returns the first byte inside. That is
+// 0 for a client that stays silent. A node in plaintext is returned too, since it gets an answer.
+func (s *split) decrypt(ctx context.Context, raw net.Conn) (caller, byte, error) {
+	c, first, err := peekWithin(raw, handshakeMax)
+	if err != nil || first == magic || s.guard.TLS == nil {
+		return caller{conn: c, principal: Anonymous}, first, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeMax)
+	defer cancel()
+	inner, principal, err := s.guard.TLS(ctx, c)
+	if err != nil {
+		return caller{}, 0, err
+	}
+	silence := silenceMax
+	if s.guard.NodesOnly {
+		silence = greetingMax
+	}
+	if c, first, err = peekWithin(inner, silence); errors.Is(err, os.ErrDeadlineExceeded) {
+		err = nil
+	}
+	return caller{conn: encrypted{c, raw, principal}, encrypted: true, principal: principal}, first, err
+}
+
+// encrypted is a connection whose TLS handshake is complete.
+type encrypted struct {
+	net.Conn
+	socket    net.Conn
+	principal string
+}
+
+// Principal is that of the other end's certificate.
+func (e encrypted) Principal() string { return e.principal }
+
+// NetConn returns the socket under TLS.
+func (e encrypted) NetConn() net.Conn { return e.socket }
+
+func peekWithin(raw net.Conn, limit time.Duration) (net.Conn, byte, error) {
+	_ = raw.SetReadDeadline(time.Now().Add(limit))
+	c, first, err := peek(raw)
+	_ = raw.SetReadDeadline(time.Time{})
+	return c, first, err
 }
 
 // pass waits for Accept to take c. A server at its connection limit may take long.
@@ -130,13 +220,18 @@ func peek(c net.Conn) (net.Conn, byte, error) {
 		copy(first[:], b)
 		return buffered{c, r}, first[0], err
 	}
+	closed := false
 	raw, err := socket.SyscallConn()
 	if err == nil {
 		// The next read meets any error other than "not yet" again.
 		err = raw.Read(func(fd uintptr) bool {
-			_, _, err := syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK)
+			n, _, err := syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK)
+			closed = n == 0 && err == nil
 			return !errors.Is(err, syscall.EAGAIN)
 		})
+	}
+	if closed {
+		err = io.EOF
 	}
 	return c, first[0], err
 }

@@ -1,0 +1,193 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"strandline/metadata/cluster"
+)
+
+// Open opens a stream, which the caller then owns. ctx bounds only the opening.
+// Every error is a *DialError.
+func (m *Mesh) Open(ctx context.Context, to Endpoint, kind string) (net.Conn, Identity, error) {
+	ctx, cancel := context.WithTimeout(ctx, greetingMax)
+	defer cancel()
+	defer context.AfterFunc(m.ctx, cancel)()
+	c, found, err := m.open(ctx, to, kind)
+	if err == nil {
+		return c, found, nil
+	}
+	if failed, ok := errors.AsType[*HandshakeError](err); ok {
+		m.warn(m.dialLog, "the handshake with another node failed", "address", to.Address, "cause", failed.Cause)
+	}
+	return nil, found, &DialError{To: to, Found: found, Err: err}
+}
+
+func (m *Mesh) open(ctx context.Context, to Endpoint, kind string) (net.Conn, Identity, error) {
+	for offers := m.offersOf(to); offers != nil; {
+		raw, err := m.takeOffer(ctx, to, offers)
+		if err != nil {
+			return nil, Identity{}, err
+		}
+		// An offer that is closed may be that of an earlier process.
+		if c, found, err := m.introduce(ctx, raw, Credentials{}, to, kind); !isHangUp(err) {
+			return c, found, err
+		}
+	}
+	var creds Credentials
+	controller := false
+	if m.security.Credentials != nil {
+		creds, controller = m.security.Credentials(to)
+	}
+	raw, err := m.network.Dial(ctx, to.Address)
+	if err != nil {
+		return nil, Identity{}, err
+	}
+	c, found, err := m.introduce(ctx, raw, creds, to, kind)
+	switch {
+	case err == nil && controller && m.security.Reverse != nil && kind != reverseStream:
+		m.keepOffering(Endpoint{Node: found.Node, Address: to.Address})
+	case err != nil && !creds.plaintext() && isHangUp(err):
+		err = m.whyHungUp(ctx, to, creds)
+	}
+	return c, found, err
+}
+
+// introduce runs TLS, the login and the greeting on raw. It closes raw on an error.
+func (m *Mesh) introduce(ctx context.Context, raw net.Conn, creds Credentials, to Endpoint, kind string) (net.Conn, Identity, error) {
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	c, found, err := m.shakeHands(ctx, raw, creds, to, kind)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = raw.Close()
+		return nil, found, err
+	}
+	return c, found, nil
+}
+
+func (m *Mesh) shakeHands(ctx context.Context, c net.Conn, creds Credentials, to Endpoint, kind string) (_ net.Conn, found Identity, err error) {
+	if creds.TLS != nil {
+		host, _, _ := net.SplitHostPort(to.Address) // it has been dialled, so it is valid
+		if c, err = creds.TLS(ctx, c, host); err != nil {
+			return nil, found, m.failedTLS(err)
+		}
+	}
+	d := dialogue{conn: c, prefix: []byte{magic}}
+	if creds.Login != nil {
+		err = d.logIn(ctx, creds.Login, to.Address)
+	}
+	if err == nil {
+		found, err = m.greet(&d, to, kind)
+	}
+	// TLS 1.3 reports a refused client certificate at the first read.
+	if creds.TLS != nil && errors.Is(err, ErrNoGreeting) {
+		err = m.failedTLS(err)
+	}
+	return c, found, err
+}
+
+func (m *Mesh) failedTLS(err error) error {
+	if isHangUp(err) {
+		return err
+	}
+	if m.security.Explain != nil {
+		err = m.security.Explain(err)
+	}
+	return &HandshakeError{err.Error()}
+}
+
+func isHangUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// whyHungUp tells a node that broke off a handshake from a proxy before a dead one. A live
+// node of any release answers a plaintext greeting, if only to refuse it. The greeting
+// names no cluster and no stream.
+func (m *Mesh) whyHungUp(ctx context.Context, to Endpoint, creds Credentials) error {
+	c, err := m.network.Dial(ctx, to.Address)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	d := dialogue{conn: c, prefix: []byte{magic}}
+	switch _, err = d.ask(greeting{Identity: Identity{Node: cluster.NoBroker}}); {
+	case errors.Is(err, ErrNoGreeting):
+		return err
+	case err == nil && creds.TLS != nil:
+		return &HandshakeError{"the node closed the connection and answers in plaintext: its listener has no TLS, or it refused this node's certificate; its log names the cause"}
+	}
+	return &HandshakeError{"the node closed the connection, perhaps because it refused this node's certificate; its log names the cause"}
+}
+
+func (m *Mesh) greet(d *dialogue, to Endpoint, kind string) (Identity, error) {
+	self := m.Self()
+	hello := greeting{Identity: self, Stream: kind}
+	if m.security.Reverse != nil {
+		hello.Reverse = m.security.Reverse()
+	}
+	answer, err := d.ask(hello)
+	switch {
+	case err != nil:
+	case self.foreign(answer.Identity):
+		err = fmt.Errorf("%w: %s, not %s", ErrOtherCluster, answer.ClusterID, self.ClusterID)
+	case to.Node != cluster.NoBroker && answer.Node != to.Node:
+		err = fmt.Errorf("%w: node %d, not %d", ErrOtherNode, answer.Node, to.Node)
+	case answer.Stream != kind:
+		err = ErrNotServed
+	}
+	return answer.Identity, err
+}
+
+// dialogue is the dialling end's exchange of frames before a stream starts.
+type dialogue struct {
+	conn   net.Conn
+	prefix []byte // goes before the next frame
+}
+
+func (d *dialogue) ask(g greeting) (answer greeting, err error) {
+	b, err := appendFrame(d.prefix, g)
+	d.prefix = nil
+	if err == nil {
+		_, err = d.conn.Write(b)
+	}
+	if err == nil {
+		err = readFrame(d.conn, greetingMaxBytes, &answer)
+	}
+	switch {
+	case err != nil:
+		return greeting{}, fmt.Errorf("%w: %w", ErrNoGreeting, err)
+	case answer.Refusal != "":
+		return greeting{}, &HandshakeError{"the other node refused: " + answer.Refusal}
+	}
+	return answer, nil
+}
+
+func (d *dialogue) logIn(ctx context.Context, mechanism sasl.Mechanism, address string) error {
+	session, token, err := mechanism.Authenticate(ctx, address)
+	for done := false; err == nil && !done; {
+		var answer greeting
+		if answer, err = d.ask(greeting{Login: &login{Mechanism: mechanism.Name(), Token: token}}); err != nil {
+			return err
+		}
+		if answer.Login == nil { // a release without logins
+			return &HandshakeError{errNoLogin.Error()}
+		}
+		// With SCRAM, the last challenge proves that the other end knows the password too.
+		if done, token, err = session.Challenge(answer.Login.Token); err == nil && done != answer.Login.Done {
+			err = errors.New("the two ends disagree on whether it is complete")
+		}
+	}
+	if err != nil {
+		return &HandshakeError{fmt.Sprintf("the %s login failed: %v", mechanism.Name(), err)}
+	}
+	return nil
+}

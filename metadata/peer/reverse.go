@@ -1,0 +1,117 @@
+package peer
+
+import (
+	"context"
+	"maps"
+	"net"
+	"time"
+)
+
+// A broker without a controller listener takes Raft on its inter-broker listener. But in
+// Kafka's settings, a controller has no credentials for that listener. So such a broker
+// keeps one unused connection open to each controller, made with its own credentials.
+// The controller takes that connection in place of dialling, and the broker offers the next.
+const reverseStream = "reverse"
+
+const (
+	// offerMax is how long an offered connection waits to be taken.
+	offerMax = 30 * time.Second
+	// offerPause follows an offer that failed, and offerTries bounds such offers in a row.
+	offerPause = 250 * time.Millisecond
+	offerTries = 240
+)
+
+// keepOffering offers connections to a controller until that has failed for a while. The
+// next stream that this node opens to the controller starts it again.
+func (m *Mesh) keepOffering(to Endpoint) {
+	if _, running := m.offering.LoadOrStore(to, true); running {
+		return
+	}
+	m.spawn(func() {
+		defer m.offering.Delete(to)
+		for failed := 0; failed < offerTries; {
+			if m.offer(to) {
+				failed = 0
+				continue
+			}
+			failed++
+			select {
+			case <-time.After(offerPause):
+			case <-m.ctx.Done():
+				return
+			}
+		}
+	})
+}
+
+// offer makes one connection to a controller, and reports whether the controller took it.
+func (m *Mesh) offer(to Endpoint) bool {
+	raw, _, err := m.Open(m.ctx, to, reverseStream)
+	if err != nil {
+		return false
+	}
+	stop := context.AfterFunc(m.ctx, func() { _ = raw.Close() })
+	c, first, err := peekWithin(raw, offerMax+greetingMax)
+	stop()
+	if err != nil || first != magic || !m.spawn(func() {
+		if serve := m.welcome(m.ctx, caller{conn: c}, Controller, &Guard{}); serve != nil {
+			serve()
+		}
+	}) {
+		_ = raw.Close()
+		return false
+	}
+	return true
+}
+
+// expectOffers notes whether a node offers connections, as its latest greeting says. Without
+// an address it offers none.
+func (m *Mesh) expectOffers(from Endpoint) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if from.Address == "" {
+		maps.DeleteFunc(m.offers, func(e Endpoint, _ chan net.Conn) bool { return e.Node == from.Node })
+	} else if m.offers[from] == nil {
+		m.offers[from] = make(chan net.Conn)
+	}
+}
+
+// offersOf returns the connections that are offered for an endpoint, or nil if it has to be dialled.
+func (m *Mesh) offersOf(to Endpoint) chan net.Conn {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.offers[to]
+}
+
+// holdOffer keeps an offered connection until it is taken. It closes one that has waited
+// for offerMax, so that a broken link does not leave a dead one behind.
+func (m *Mesh) holdOffer(c net.Conn, from Endpoint) {
+	select {
+	case m.offersOf(from) <- c:
+		return
+	case <-time.After(offerMax):
+	case <-m.ctx.Done():
+	}
+	_ = c.Close()
+}
+
+// takeOffer waits for an offered connection. If none is ready, it first dials the node's port,
+// so that the end of its process shows at once.
+func (m *Mesh) takeOffer(ctx context.Context, to Endpoint, offers chan net.Conn) (net.Conn, error) {
+	select {
+	case c := <-offers:
+		return c, nil
+	default:
+	}
+	probe, err := m.network.Dial(ctx, to.Address)
+	if err != nil {
+		return nil, err
+	}
+	_ = probe.Close()
+	select {
+	case c := <-offers:
+		return c, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

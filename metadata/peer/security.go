@@ -1,0 +1,97 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+	"golang.org/x/time/rate"
+)
+
+// Anonymous is the principal of a connection without a certificate or a login.
+const Anonymous = "User:ANONYMOUS"
+
+// Guard is what a listener demands of other nodes. The zero value admits every node.
+type Guard struct {
+	Listener string // its name, for the log
+	// TLS runs the server's side of a handshake and returns the certificate's principal.
+	// nil: the listener has no TLS.
+	TLS func(context.Context, net.Conn) (c net.Conn, principal string, err error)
+	// Login starts the server's side of a SASL exchange. nil: the listener has no SASL.
+	Login func(mechanism string) (Exchange, error)
+	// Admits reports whether a principal may act as a node. nil: every one may.
+	Admits func(ctx context.Context, principal string) bool
+	// Plaintext also admits nodes that use neither TLS nor SASL.
+	Plaintext bool
+	// NodesOnly turns Kafka clients away.
+	NodesOnly bool
+}
+
+// Exchange takes each token of a SASL login. The login is complete once it returns a principal.
+// It delays a failure, against the guessing of passwords.
+type Exchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
+
+// Credentials is how a node connects to one kind of listener. The zero value is plaintext.
+type Credentials struct {
+	// TLS runs the client's side of a handshake. nil: no TLS. If the other end
+	// closes the connection, the error matches io.EOF.
+	TLS func(ctx context.Context, c net.Conn, host string) (net.Conn, error)
+	// Login is the SASL mechanism. nil: no SASL.
+	Login sasl.Mechanism
+}
+
+func (c Credentials) plaintext() bool { return c.TLS == nil && c.Login == nil }
+
+// Security is how a mesh connects to other nodes.
+type Security struct {
+	// Credentials returns those for an endpoint, and whether that is a controller listener.
+	// nil: plaintext.
+	Credentials func(Endpoint) (c Credentials, controller bool)
+	// Reverse returns this node's address, for which it offers connections to the
+	// controllers (see reverse.go). nil: it offers none.
+	Reverse func() string
+	// Explain turns an error of TLS into a sentence. nil: errors stay as they are.
+	Explain func(error) error
+	// Logger gets failed handshakes. nil: they are not logged.
+	Logger *slog.Logger
+}
+
+// Secure sets how the mesh connects. Call it before any other method.
+func (m *Mesh) Secure(s Security) { m.security = s }
+
+// HandshakeError means that a live process answered, but TLS, the login or the check of
+// the principal failed. It wraps no error, so that a closed connection cannot pass for
+// the end of that process.
+type HandshakeError struct{ Cause string }
+
+func (e *HandshakeError) Error() string { return "the handshake between nodes failed: " + e.Cause }
+
+// login is one step of a SASL exchange, in either direction.
+type login struct {
+	Mechanism string `json:"mechanism,omitempty"`
+	Token     []byte `json:"token,omitempty"`
+	Done      bool   `json:"done,omitempty"`
+}
+
+// Causes that both ends log.
+var (
+	errNeedsTLS = errors.New("the listener requires TLS, but the connection is plaintext: " +
+		"give the listener the same protocol on all nodes, or set node.security.transition while that changes")
+	errNeedsLogin = errors.New("the listener requires a SASL login, but the node sent none: " +
+		"give the listener the same protocol on all nodes, or set node.security.transition while that changes")
+	errNoTLS     = errors.New("the listener has no TLS, but the connection uses it: give the listener the same protocol on all nodes")
+	errNoLogin   = errors.New("the listener has no SASL, but the node tried to log in: give the listener the same protocol on all nodes")
+	errNodesOnly = errors.New("a controller listener takes no Kafka clients once any listener is secured: use a client listener")
+)
+
+// newLogLimit bounds the log lines of one direction, since nodes retry without end.
+func newLogLimit() *rate.Limiter { return rate.NewLimiter(rate.Every(5*time.Second), 10) }
+
+func (m *Mesh) warn(limit *rate.Limiter, msg string, args ...any) {
+	if m.security.Logger != nil && m.ctx.Err() == nil && limit.Allow() {
+		m.security.Logger.Warn(msg, args...)
+	}
+}
