@@ -23,6 +23,7 @@ import (
 	"strandline/broker/keyindex"
 	"strandline/broker/lifecycle"
 	"strandline/broker/logdir"
+	"strandline/broker/nodeauth"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
 	"strandline/broker/replication"
@@ -93,6 +94,7 @@ type Node struct {
 	keys       *keystore.Set
 	sasl       *sasl.Service
 	keyChanges *dynamic.Stores
+	nodeAuth   *nodeauth.Auth
 	mesh       *peer.Mesh
 	meta       *node.Node
 	recovery   *recovery.Recovery

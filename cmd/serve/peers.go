@@ -7,15 +7,25 @@ import (
 	"strconv"
 	"strings"
 
+	"strandline/broker/nodeauth"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/peer"
 )
 
 // openMesh prepares the connections to other nodes. It is the first part to start,
 // so the node stays reachable until its metadata plane has stopped.
-func (n *Node) openMesh(context.Context) error {
+func (n *Node) openMesh(context.Context) (err error) {
+	n.nodeAuth, err = nodeauth.New(nodeauth.Config{
+		Broker: &n.cfg.Broker, Keys: n.keys.Of, Logins: n.sasl, Logger: n.cfg.Logger,
+		Image: func() *image.Image { return n.meta.ImageIfOpen() },
+	})
+	if err != nil {
+		return &ExitError{Code: ExitConfig, Err: err}
+	}
 	n.mesh = peer.New(n.cfg.Network, peer.Identity{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Version: n.cfg.Version})
+	n.mesh.Secure(n.nodeAuth.Security())
 	n.mesh.AnswerPings()
 	n.onClose("connections to other nodes", func(context.Context) error { return n.mesh.Close() })
 	return nil
@@ -23,21 +33,7 @@ func (n *Node) openMesh(context.Context) error {
 
 // shareListener lets other nodes in on the controller and inter-broker listeners.
 func (n *Node) shareListener(name string, l net.Listener) net.Listener {
-	b := n.cfg.Broker
-	switch {
-	case !n.mayCluster():
-		return l // not configured for a cluster
-	case slices.Contains(b.ControllerListeners, name):
-		return n.mesh.Split(l, peer.Controller)
-	case name != b.InterBrokerListener:
-		return l
-	}
-	for _, e := range b.Listeners {
-		if slices.Contains(b.ControllerListeners, e.Name) {
-			return n.mesh.Split(l, peer.InterBroker)
-		}
-	}
-	return n.mesh.Split(l, peer.InterBroker|peer.Controller)
+	return n.nodeAuth.Share(n.mesh, name, l)
 }
 
 // brokerEndpoint returns the inter-broker listener that a broker registered.
@@ -47,7 +43,7 @@ func (n *Node) brokerEndpoint(id cluster.BrokerID) (peer.Endpoint, bool) {
 		return peer.Endpoint{}, false
 	}
 	l, ok := b.Listener(n.cfg.Broker.InterBrokerListener)
-	return peer.Endpoint{Node: id, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))}, ok
+	return peer.Endpoint{Node: id, Address: net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))), InterBroker: true}, ok
 }
 
 func (n *Node) pingBroker(ctx context.Context, id cluster.BrokerID) bool {
@@ -79,9 +75,4 @@ func (n *Node) findOwnHost(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// mayCluster reports whether this node can join others, or they can join it.
-func (n *Node) mayCluster() bool {
-	return len(n.cfg.Broker.ControllerListeners)+len(n.cfg.Broker.Peers()) > 0
 }

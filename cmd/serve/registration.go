@@ -25,7 +25,7 @@ func (n *Node) register(ctx context.Context) error {
 		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})
 	}
 	var peers lifecycle.Cluster
-	if n.mayCluster() {
+	if n.cfg.Broker.MayCluster() {
 		peers = n.meta
 	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
@@ -36,7 +36,7 @@ func (n *Node) register(ctx context.Context) error {
 	})
 	n.registered.Store(n.lifecycle)
 	unfollow := func() {}
-	if n.mayCluster() {
+	if n.cfg.Broker.MayCluster() {
 		unfollow = n.leadership.Follow(n.lifecycle)
 	}
 	n.onClose("registration", func(ctx context.Context) error {

@@ -27,7 +27,7 @@ func (n *Node) serve(context.Context) error {
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Controller: tierLimited{n}, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
 		AwaitLeadership: n.replicas.AwaitLeadership, DiskFull: n.ballast.Spent,
 	}
-	if n.mayCluster() {
+	if n.cfg.Broker.MayCluster() {
 		n.leadership = handover.NewLeadership(n.handoverConfig())
 		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.Hung, n.cfg.Broker.RequestTimeout
 	}

@@ -18,7 +18,7 @@ func (n *Node) clustered() bool { return n.meta.Image().Clustered() }
 // shareStore opens the store of a cluster's broker before it joins, so that the
 // controller can compare the stores first.
 func (n *Node) shareStore(ctx context.Context) error {
-	if !n.mayCluster() || !n.cfg.Broker.HasRole(config.RoleBroker) {
+	if !n.cfg.Broker.MayCluster() || !n.cfg.Broker.HasRole(config.RoleBroker) {
 		return nil
 	}
 	return n.openStore(ctx)

@@ -30,5 +30,5 @@ func (n *Node) closeTransactions(context.Context) error { return n.transactions.
 // holdsLease reports whether no other broker can lead a partition.
 func (n *Node) holdsLease(tp cluster.TopicPartition) bool {
 	l := n.registered.Load()
-	return l != nil && (!n.mayCluster() || l.Leads(tp))
+	return l != nil && (!n.cfg.Broker.MayCluster() || l.Leads(tp))
 }

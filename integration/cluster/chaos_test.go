@@ -13,7 +13,7 @@ import (
 )
 
 // TestChaos runs the simulation's workload, faults and checker against processes
-// behind TCP proxies, with MinIO as their store.
+// behind TCP proxies, with MinIO as their store. Even seeds run secured.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	if !kit.Long() {

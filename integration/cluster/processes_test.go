@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -36,6 +38,7 @@ type processes struct {
 	network  faultyNetwork
 	stores   map[int32]*kit.Proxy
 	disks    map[int32]*kit.Disk // of the logs; empty without root
+	tls      *tls.Config         // of the workload; nil: the cluster is not secured
 	evidence string
 	logs     int
 	repairs  []func()
@@ -64,7 +67,35 @@ func newProcesses(t *testing.T, plan chaos.Plan, store *kit.MinIO, evidence stri
 		p.cluster.Node(id).Set("remote.store.endpoint", "http://"+p.stores[id].Addr)
 		p.cluster.Node(id).Set("log.dirs", p.logDir(id))
 	}
+	if plan.Seed%2 == 0 {
+		p.secure()
+	}
 	return p
+}
+
+// secure gives the brokers mutual TLS, and the controllers SCRAM over it.
+func (p *processes) secure() {
+	ca := kit.NewCA(p.t)
+	p.tls = ca.Client(ca.Issue("workload"))
+	var principals []string
+	for id := range p.stores {
+		principals = append(principals, "User:CN="+kit.LinkedName(id))
+	}
+	for id := range p.stores {
+		host, _, err := net.SplitHostPort(p.cluster.Site(id).Client)
+		require.NoError(p.t, err)
+		set := ca.Stores(ca.Issue(kit.LinkedName(id), host))
+		maps.Copy(set, map[string]string{
+			"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:SASL_SSL", "node.principals": strings.Join(principals, ";"),
+			"ssl.enabled.protocols": "TLSv1.2", // see kit.LinkedName
+			"ssl.client.auth":       "required", "listener.name.controller.ssl.client.auth": "required",
+			"sasl.enabled.mechanisms": "SCRAM-SHA-256", "sasl.mechanism.controller.protocol": "SCRAM-SHA-256",
+			"listener.name.controller.scram-sha-256.sasl.jaas.config": `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="chaos";`,
+		})
+		for key, value := range set {
+			p.cluster.Node(id).Set(key, value)
+		}
+	}
 }
 
 func (p *processes) logDir(node int32) string {
@@ -90,6 +121,9 @@ func (p *processes) close() {
 func (p *processes) Address(node int32) string { return p.cluster.Site(node).Client }
 
 func (p *processes) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if p.tls != nil {
+		return (&tls.Dialer{Config: p.tls}).DialContext(ctx, "tcp", address)
+	}
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 

@@ -22,6 +22,7 @@ import (
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/metadata/config"
+	"strandline/metadata/peer"
 )
 
 // nodeRows show the effect of every broker key that gives no topic key its
@@ -221,6 +222,24 @@ var nodeRows = map[string]func(t *testing.T){
 		dir := t.TempDir()
 		with(t, "metadata.log.dir="+dir)
 		require.NotEmpty(t, kit.Files(t, dir, ""))
+	},
+	"node.principals": func(t *testing.T) {
+		set := map[string]string{"authorizer.class.name": config.StandardAuthorizer, "controller.listener.names": "CONTROLLER"}
+		n := kit.New(t, t.TempDir(), set)
+		n.Spawn()
+		require.Equal(t, 2, n.Wait(kit.ClusterPatience))
+		n.Set("node.principals", "User:ANONYMOUS")
+		n.MustStart()
+	},
+	"node.security.transition": func(t *testing.T) {
+		for step, served := range map[string]bool{"none": false, "listeners": true} {
+			other := kit.FreeAddr(t)
+			with(t, "node.security.transition="+step, "controller.listener.names=CONTROLLER",
+				"listeners=PLAINTEXT://127.0.0.1:0,OTHER://"+other, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")
+			mesh := peer.New(peer.TCP{}, peer.Identity{})
+			require.Equal(t, served, mesh.Ping(t.Context(), peer.Endpoint{Node: 1, Address: other}), step)
+			require.NoError(t, mesh.Close())
+		}
 	},
 	"node.id": func(t *testing.T) { require.Equal(t, 7, with(t, "node.id=7").Ready.NodeID) },
 	"num.partitions": func(t *testing.T) {

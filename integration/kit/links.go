@@ -2,11 +2,13 @@ package kit
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"regexp"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,40 +87,64 @@ func (l *Links) proxy(node int32, target string) string {
 	return listener.Addr().String()
 }
 
-// sender finds the node in the greeting that opens its connections.
-var sender = regexp.MustCompile(`"node":(\d+)`)
+// sender finds the node in the greeting that opens its connections, or in its certificate.
+// TLS 1.2 sends that in the clear, in the client's second flight.
+var sender = regexp.MustCompile(`(?:"node":|linked-node-)(\d+)`)
+
+// LinkedName is the name that a node's certificate needs, so that Links can tell its connections.
+func LinkedName(node int32) string { return fmt.Sprintf("linked-node-%d-of-test", node) }
+
+// senderMax is how many of a connection's first bytes are searched for its sender.
+const senderMax = 4 << 10
+
+// origin reads a connection, and finds its sender meanwhile. 0 stands for a client.
+type origin struct {
+	io.Reader
+	seen []byte
+	node atomic.Int32
+}
+
+func (o *origin) Read(p []byte) (int, error) {
+	n, err := o.Reader.Read(p)
+	// Only TLS names the sender after the first read.
+	if o.node.Load() == 0 && len(o.seen) < senderMax && (len(o.seen) == 0 || o.seen[0] == 0x16) {
+		o.seen = append(o.seen, p[:min(n, senderMax)]...)
+		if found := sender.FindSubmatch(o.seen); found != nil {
+			node, _ := strconv.ParseInt(string(found[1]), 10, 32)
+			o.node.Store(int32(node))
+		}
+	}
+	return n, err
+}
 
 func (l *Links) relay(in net.Conn, to int32, target string) {
 	defer in.Close()
 	defer context.AfterFunc(l.ctx, func() { _ = in.Close() })()
-	first := make([]byte, 512)
-	n, err := in.Read(first)
+	from, first := &origin{Reader: in}, make([]byte, 512)
+	n, err := from.Read(first)
 	if err != nil {
 		return
 	}
-	var from int
-	if found := sender.FindSubmatch(first[:n]); found != nil {
-		from, _ = strconv.Atoi(string(found[1]))
-	}
-	there, back := link{int32(from), to}, link{to, int32(from)}
-	l.cross(there) // a handshake needs both directions
-	l.cross(back)
+	there := func() link { return link{from.node.Load(), to} }
+	back := func() link { return link{to, from.node.Load()} }
+	l.cross(there()) // a handshake needs both directions
+	l.cross(back())
 	out, err := net.Dial("tcp", target)
 	if err != nil {
 		return
 	}
 	defer context.AfterFunc(l.ctx, func() { _ = out.Close() })()
 	_, _ = out.Write(first[:n]) // the next read meets the error too
-	l.running.Go(func() { l.pump(out, in, there) })
+	l.running.Go(func() { l.pump(out, from, there) })
 	l.pump(in, out, back)
 }
 
-func (l *Links) pump(dst io.WriteCloser, src io.Reader, way link) {
+func (l *Links) pump(dst io.WriteCloser, src io.Reader, way func() link) {
 	defer dst.Close()
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := src.Read(buf)
-		l.cross(way)
+		l.cross(way())
 		if _, werr := dst.Write(buf[:n]); err != nil || werr != nil {
 			return
 		}

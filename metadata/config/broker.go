@@ -78,6 +78,7 @@ type Broker struct {
 	ReplicaSocketTimeout time.Duration
 	RackAwareReads       bool // replica.selector.class
 
+	Nodes  Nodes
 	Store  Store
 	Cache  Cache
 	Groups Groups

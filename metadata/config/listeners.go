@@ -91,9 +91,6 @@ func listeners(b *Broker, v values) error {
 			return keyErr("admin.listeners", "admin.listeners: %q is not of the form http://host:port or https://host:port", a)
 		}
 	}
-	if err := unserved(b); err != nil {
-		return err
-	}
 	return tlsListeners(b, v)
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"path/filepath"
@@ -82,10 +83,10 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if len(errs) > 0 {
 		return Broker{}, warnings, errors.Join(errs...)
 	}
-	if err := clusterAgrees(&b); err != nil {
+	if err := cmp.Or(clusterAgrees(&b), nodes(&b, set)); err != nil {
 		return Broker{}, warnings, err
 	}
-	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b)), nil
+	return b, slices.Concat(warnings, connectionWarnings(b), tlsWarnings(b), loginWarnings(b), authorizerWarnings(b), nodeWarnings(b)), nil
 }
 
 // connectionWarnings lists the connection limits that are valid but probably unintended.

@@ -37,15 +37,3 @@ func (b *Broker) listenerNames() []string {
 	}
 	return names
 }
-
-// unserved refuses a listener whose protocol would not be enforced.
-func unserved(b *Broker) error {
-	for _, name := range b.listenerNames() {
-		protocol := b.SecurityProtocols[name]
-		forNodes := slices.Contains(b.ControllerListeners, name) || name == b.InterBrokerListener && len(b.ControllerListeners)+len(b.Peers()) > 0
-		if forNodes && protocol != Plaintext {
-			return keyErr("listeners", "listener %s wants %s, which is not implemented yet between nodes", name, protocol)
-		}
-	}
-	return nil
-}

@@ -86,3 +86,13 @@ func (s *Store) Principal(state tls.ConnectionState) (string, error) {
 	}
 	return "User:" + name, nil
 }
+
+// OwnPrincipal returns the principal of this store's certificate, or "" if it has none.
+func (s *Store) OwnPrincipal() string {
+	if m := s.current.Load(); m.pair != nil {
+		if name, ok := mapSubject(m.rules, Subject(m.pair.Leaf)); ok {
+			return "User:" + name
+		}
+	}
+	return ""
+}

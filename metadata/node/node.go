@@ -155,6 +155,14 @@ func (n *Node) DirectoryID() cluster.DirectoryID { return n.dir.directoryID }
 // Image implements watch.Watch, as do the methods below.
 func (n *Node) Image() *image.Image { return n.state.Image() }
 
+// ImageIfOpen returns nil until Start has opened the metadata. It may be called at any time.
+func (n *Node) ImageIfOpen() *image.Image {
+	if !n.members.running.Load() {
+		return nil
+	}
+	return n.Image()
+}
+
 func (n *Node) Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func()) {
 	return n.dispatch.subscribe(fn)
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net"
 	"time"
+
+	"strandline/metadata/cluster"
 )
 
 // A broker without a controller listener takes Raft on its inter-broker listener. But in
@@ -80,6 +82,13 @@ func (m *Mesh) expectOffers(from Endpoint) {
 func (m *Mesh) offersOf(to Endpoint) chan net.Conn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if to.Node == cluster.NoBroker {
+		for from, offers := range m.offers {
+			if from.Address == to.Address {
+				return offers
+			}
+		}
+	}
 	return m.offers[to]
 }
 

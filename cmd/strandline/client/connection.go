@@ -226,6 +226,7 @@ func (c *Flags) whyHungUp(ctx context.Context, address string) error {
 	defer cancel()
 	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: c.Version})
 	defer mesh.Close()
+	mesh.Secure(peer.Security{Credentials: c.security.forNodes})
 	node, err := peer.Call[report.Probed](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
 	if err == nil && !node.Serving {
 		return &ExplainedError{Err: fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node cannot start while there is no quorum; see its log",

@@ -19,6 +19,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/jaas"
 	"strandline/metadata/keystore"
+	"strandline/metadata/peer"
 )
 
 var protocols = []string{config.Plaintext, config.SSL, config.SASLPlaintext, config.SASLSSL}
@@ -161,6 +162,18 @@ func readLogin(values map[string]string) (franzsasl.Mechanism, error) {
 		}
 	}
 	return sasl.Client(mechanism, module, values["sasl.oauthbearer.token.endpoint.url"])
+}
+
+// forNodes returns the credentials of a direct call to a node. Only super users and node
+// principals get an answer.
+func (s security) forNodes(peer.Endpoint) (creds peer.Credentials, controller bool) {
+	creds.Login = s.mechanism
+	if s.tls {
+		creds.TLS = func(ctx context.Context, socket net.Conn, host string) (net.Conn, error) {
+			return s.keys.Connect(ctx, socket, host)
+		}
+	}
+	return creds, false
 }
 
 // open connects to a Kafka listener, with TLS if the settings ask for it.

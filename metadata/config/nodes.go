@@ -1,0 +1,98 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The values of node.security.transition.
+const (
+	TransitionNone      = "none"
+	TransitionListeners = "listeners" // every listener takes nodes
+	TransitionAccept    = "accept"    // the same, nodes need no credentials, and this node dials in plaintext
+	TransitionDial      = "dial"      // like accept, but this node dials with its credentials
+)
+
+const anonymous = "User:ANONYMOUS"
+
+// Nodes says which connections may act as nodes.
+type Nodes struct {
+	Principals []string // node.principals and super.users
+	Transition string
+}
+
+// AcceptsPlaintext reports whether secured listeners admit nodes without credentials.
+func (n Nodes) AcceptsPlaintext() bool {
+	return n.Transition == TransitionAccept || n.Transition == TransitionDial
+}
+
+func nodeKeys() []Key {
+	return []Key{
+		def("node.principals", String, "", nil,
+			"Principals that may act as nodes, separated by semicolons. Those in super.users and this node's own principal may too.").ours(),
+		def("node.security.transition", String, TransitionNone, oneOf{TransitionNone, TransitionListeners, TransitionAccept, TransitionDial},
+			"Step of a rolling change to the listeners of nodes. With listeners, every listener takes nodes. With accept and dial, nodes also need no credentials. "+
+				"With accept, this node connects to others in plaintext.").ours(),
+	}
+}
+
+// MayCluster reports whether this node can join others, or they can join it.
+func (b *Broker) MayCluster() bool { return len(b.ControllerListeners)+len(b.Peers()) > 0 }
+
+// IsNodeListener reports whether a listener is a controller listener or the inter-broker listener.
+func (b *Broker) IsNodeListener(name string) bool {
+	return b.MayCluster() && (name == b.InterBrokerListener || slices.Contains(b.ControllerListeners, name))
+}
+
+// Authenticates reports whether a listener asks for a login or a certificate.
+func (b *Broker) Authenticates(name string) bool {
+	return b.UsesSASL(name) || b.UsesTLS(name) && b.TLS[name].ClientAuth != ClientAuthNone
+}
+
+func nodes(b *Broker, v values) error {
+	b.Nodes = Nodes{Principals: slices.Clone(b.SuperUsers), Transition: v.text("node.security.transition")}
+	for p := range strings.SplitSeq(v.text("node.principals"), ";") {
+		if p = strings.TrimSpace(p); p == "" {
+			continue
+		}
+		if !strings.Contains(p, ":") {
+			return keyErr("node.principals", "node.principals: %q is no principal; write User:%s", p, p)
+		}
+		b.Nodes.Principals = append(b.Nodes.Principals, p)
+	}
+	if open := b.openNodeListeners(); b.Authorizer && len(open) > 0 && !b.Nodes.AcceptsPlaintext() && !slices.Contains(b.Nodes.Principals, anonymous) {
+		return keyErr("node.principals", "listener %s takes nodes without a login or a certificate, so any program that reaches it could bypass the ACLs: "+
+			"give it SASL or ssl.client.auth=required, or accept that with node.principals=%s", open[0], anonymous)
+	}
+	return nil
+}
+
+// openNodeListeners returns the listeners on which any program can act as a node.
+func (b *Broker) openNodeListeners() (names []string) {
+	for _, l := range b.Listeners {
+		if b.IsNodeListener(l.Name) && !b.Authenticates(l.Name) {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// nodeWarnings names the ways around the security of a node's other listeners.
+func nodeWarnings(b Broker) (warnings []Warning) {
+	const key = "node.security.transition"
+	if b.Nodes.Transition != TransitionNone {
+		text := "every listener takes nodes"
+		if b.Nodes.AcceptsPlaintext() {
+			text = "any program that reaches this node can act as a node"
+		}
+		return []Warning{{Key: key, Text: fmt.Sprintf("%s=%s: %s; remove the line once the rolling restarts are done", key, b.Nodes.Transition, text)}}
+	}
+	if b.Secured() {
+		for _, name := range b.openNodeListeners() {
+			warnings = append(warnings, Warning{Key: "listener.security.protocol.map", Text: "listener " + name + " takes nodes without a login or a certificate, " +
+				"so any program that reaches it can read and change everything: give it SASL or ssl.client.auth=required, or keep its port behind a firewall"})
+		}
+	}
+	return warnings
+}
