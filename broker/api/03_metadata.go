@@ -148,6 +148,9 @@ func (h *Handler) missing(c call, name string, req *kmsg.MetadataRequest) int16 
 	}
 	if create && !cluster.InternalTopic(name) {
 		if !h.creating(name) {
+			if !c.Quota.Mutate(h.partitionsCreated(false)(request.NewTopic{Name: name, Partitions: -1}), true) {
+				return h.beingCreated() // the client asks again after its delay
+			}
 			h.auditCreation(c, name)
 		}
 		h.autoCreate(name)

@@ -106,6 +106,8 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 	deleted := kit.Dial(t, s.Addr).Call(&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"a"}}).(*kmsg.DeleteTopicsResponse)
 	require.Equal(t, kerr.ThrottlingQuotaExceeded.Code, deleted.Topics[0].ErrorCode)
 	require.EqualValues(t, 2, s.Metric("strandline_quota_throttled_total", `quota="controller_mutation_rate"`))
+	automatic := &kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("c")}}}
+	require.Greater(t, kit.Dial(t, s.Addr).Call(automatic).(*kmsg.MetadataResponse).ThrottleMillis, int32(100_000))
 
 	quotaCLI(t, s, "set", "--client-id", "raw", "request_percentage=0.00000001")
 	require.Positive(t, kit.Dial(t, s.Addr).Call(&kmsg.MetadataRequest{Version: 9}).(*kmsg.MetadataResponse).ThrottleMillis)
