@@ -167,7 +167,7 @@ func storeKeys() []Key {
 		def("remote.manifest.interval.ms", Long, "10000", atLeast(1), "How often the manifest of a changing partition is written. The broker renews its claim to the store at the same interval, kept between 100 ms and 10 s.").ours(),
 		def("remote.object.delete.delay.ms", Long, "60000", atLeast(0), "How long an object stays in the store after its segment was removed, so that reads in progress can finish.").ours(),
 		def("remote.recovery.window.ms", Long, "0", atLeast(0),
-			"How long old objects and manifests are kept for recovery to an earlier time. With 0, only remote.object.delete.delay.ms applies.").ours(),
+			"How long after its deletion a tiered topic can be brought back with strandline tier recover --topic. Every object that is no longer needed stays in the store for that long.").ours(),
 		null("log.remote.storage.enable", Bool, nil,
 			"Default of remote.storage.enable for new topics that are not compacted. If not set, it is true when remote.store.url is set.").ours(),
 		def("log.remote.storage.compacted.enable", Bool, "false", nil,
