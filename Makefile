@@ -12,7 +12,7 @@ PREFIX ?= /usr/local
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
 .PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint bench bench-tier docs clean \
-  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
+  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -91,7 +91,7 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
+test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted ./integration/simulation
@@ -132,6 +132,9 @@ test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a ti
 
 test-long-security: tools ## secured brokers beside Apache Kafka, with its tools, and with Streams and Connect
 	$(LONG) -timeout 60m ./integration/security
+
+test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects, and a store of 100,000 objects
+	$(LONG) -timeout 60m ./integration/recovery
 
 test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
 	$(GO) test -count=1 -race -timeout 60m ./broker/... ./metadata/... ./tiering/...

@@ -1,0 +1,9 @@
+package recovery
+
+import (
+	"testing"
+
+	"strandline/integration/kit"
+)
+
+func TestMain(m *testing.M) { kit.Main(m) }

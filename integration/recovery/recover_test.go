@@ -1,0 +1,243 @@
+package recovery
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/integration/kit"
+	"strandline/tiering/recovery"
+)
+
+func TestEveryDiskIsLost(t *testing.T) {
+	t.Parallel()
+	store := kit.StartMinIO(t, "lost").Properties("tier")
+	loseEveryDisk(t, func(brokers int) *site { return startSite(t, brokers, store) }, 2, 2, 4)
+}
+
+func TestEveryDiskOfALargeSecuredClusterIsLost(t *testing.T) {
+	kit.OnlyLong(t, "test-long-recovery")
+	ca := kit.NewCA(t)
+	own := ca.Issue("admin", "127.0.0.1")
+	set := kit.StartMinIO(t, "lost").Properties("tier")
+	maps.Copy(set, ca.Stores(own))
+	maps.Copy(set, map[string]string{
+		"listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:SSL", "ssl.client.auth": "required",
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:CN=admin",
+	})
+	file, text := filepath.Join(t.TempDir(), "client.properties"), "security.protocol=SSL\n"
+	for key, value := range ca.Stores(own) {
+		text += key + "=" + value + "\n"
+	}
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+	var acls string
+	last := loseEveryDisk(t, func(brokers int) *site {
+		s := startSite(t, brokers, set)
+		s.flags, s.login = []string{"--command-config", file}, []kgo.Opt{kgo.DialTLSConfig(ca.Client(own))}
+		if acls == "" {
+			s.run("acl", "grant", "--principal", "User:CN=app", "--producer", "--topic", "plain0")
+			acls = s.run("acl", "list")
+		}
+		return s
+	}, 18, 4, 28)
+	require.Equal(t, acls, last.run("acl", "list"))
+}
+
+// loseEveryDisk fills three brokers, recovers them into three, and those into one.
+func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, partitions int32, objects int) *site {
+	old := start(3)
+	topics := []string{"keys", "paid"}
+	old.create("keys", 1, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "max.compaction.lag.ms=1000")
+	old.fill("keys", 1, 9, "old")
+	old.create("paid", 1)
+	payer := old.client(kgo.TransactionalID("payer"), kgo.DefaultProduceTopic("paid"))
+	kit.Transact(t, payer, kgo.TryAbort, "aborted")
+	kit.Transact(t, payer, kgo.TryCommit, "a", "b")
+	for i := range plain {
+		topics = append(topics, fmt.Sprint("plain", i))
+		old.create(topics[2+i], partitions, "retention.ms=86400000")
+		old.fill(topics[2+i], partitions, objects, "old")
+	}
+	old.commit("readers", "plain0", 1, 3)
+	kit.Eventually(t, kit.ClusterPatience, "keys is compacted", func() bool { return len(old.records("keys")["keys-0"]) == 3 })
+	old.flush(topics...)
+	want := old.records(topics...)
+	require.Len(t, want["paid-0"], 2)
+
+	for _, brokers := range []int{3, 1} {
+		old.KillAll()
+		s := start(brokers)
+		plan := s.recover()
+		require.Equal(t, old.Node(1).Ready.ClusterID, plan.TakesOverFrom)
+		require.Empty(t, plan.Lost)
+		require.NotContains(t, s.run("topic", "list"), "plain0", "a plan changes nothing")
+		t.Log(s.run("tier", "recover", "--execute"))
+		require.Equal(t, want, s.records(topics...))
+		require.Contains(t, s.run("topic", "describe", "plain0"), "86400000")
+		require.Empty(t, s.recover().Topics, "nothing is left to do")
+		s.run("tier", "resume")
+
+		s.fill("plain0", partitions, 1, fmt.Sprint("new", brokers))
+		kit.Transact(t, s.client(kgo.TransactionalID("payer"), kgo.DefaultProduceTopic("paid")), kgo.TryCommit, "c")
+		s.flush(topics...)
+		now := s.records(topics...)
+		require.Len(t, now["plain0-0"], len(want["plain0-0"])+1, "a new producer's record is no duplicate")
+		require.Len(t, now["paid-0"], len(want["paid-0"])+1)
+		old, want = s, now
+	}
+	return old
+}
+
+func TestTakeoverWaitsForTheOldCluster(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	old := startSite(t, 1, store)
+	old.create("t", 1)
+	old.fill("t", 1, 4, "old")
+	old.flush("t")
+	want := old.records("t")
+
+	s := startSite(t, 1, store)
+	s.refused("renews its claim", "tier", "recover", "--execute")
+	require.True(t, old.tier("t").Store.OK, "a refusal leaves the old cluster alone")
+	old.Node(1).Freeze()
+	s.recover("--execute")
+	objects := filesIn(t, dir, ".seg")
+
+	old.Node(1).Signal(syscall.SIGCONT)
+	old.run("topic", "alter", "t", "--config", "retention.ms=1")
+	old.fill("t", 1, 3, "woken")
+	kit.Eventually(t, kit.ClusterPatience, "the old cluster gives up", func() bool {
+		status := old.tier("t")
+		return !status.Store.OK && status.Partitions[0].LogStartOffset > 0
+	})
+	require.Equal(t, objects, filesIn(t, dir, ".seg"))
+
+	// The pause outlasts a restart.
+	s.run("topic", "alter", "t", "--config", "retention.ms=1")
+	s.Node(1).Restart(true)
+	require.Contains(t, s.run("tier", "status"), "strandline tier resume")
+	s.create("clock", 1, "retention.ms=1")
+	s.fill("clock", 1, 2, "tick")
+	kit.Eventually(t, kit.ClusterPatience, "retention runs", func() bool { return s.tier("clock").Partitions[0].LogStartOffset == 2 })
+	require.Equal(t, want, s.records("t"))
+	s.run("tier", "resume")
+	kit.Eventually(t, kit.ClusterPatience, "retention goes on", func() bool { return s.tier("t").Partitions[0].LogStartOffset == 4 })
+}
+
+func TestPlanNamesWhatIsLost(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	old := startSite(t, 1, store)
+	for _, topic := range []string{"holed", "blind"} {
+		old.create(topic, 1)
+		old.fill(topic, 1, 4, "old")
+	}
+	old.flush("holed", "blind")
+	want := old.records("holed", "blind")
+	details, err := old.admin().ListTopics(t.Context())
+	require.NoError(t, err)
+	old.KillAll()
+	filesOf := func(topic, text string) []string {
+		id := strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(details[topic].ID.String())
+		return slices.DeleteFunc(filesIn(t, dir, text), func(path string) bool { return !strings.Contains(path, id) })
+	}
+	holed := filesOf("holed", ".seg")
+	require.NoError(t, os.Remove(holed[1]))
+	for _, path := range filesOf("blind", "manifest-") {
+		require.NoError(t, os.WriteFile(path, []byte("damaged"), 0o600))
+	}
+
+	s := startSite(t, 1, store)
+	text := s.run("tier", "recover")
+	t.Log(text)
+	require.Contains(t, text, filepath.Base(holed[1]))
+	require.Contains(t, text, "blind-0 has a damaged object")
+	s.refused("--accept-loss", "tier", "recover", "--execute")
+	require.Len(t, filesIn(t, filepath.Join(dir, "owner"), "00000000000000000002"), 0, "a refusal takes nothing over")
+	plan := s.recover("--execute", "--accept-loss")
+	require.Equal(t, &recovery.LostRecords{Topic: "holed", From: 1, To: 2}, plan.Lost[len(plan.Lost)-1].Records)
+	want["holed-0"] = slices.Delete(want["holed-0"], 1, 2)
+	require.Equal(t, want, s.records("holed", "blind"))
+	require.Empty(t, s.recover().Topics)
+}
+
+func TestDeletedTopicReturnsWithinTheWindow(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	store["remote.recovery.window.ms"] = "3600000"
+	s := startSite(t, 1, store)
+	s.create("t", 2, "retention.ms=86400000")
+	s.fill("t", 2, 3, "old")
+	s.flush("t")
+	want := s.records("t")
+	_, err := s.admin().DeleteTopic(t.Context(), "t")
+	require.NoError(t, err)
+	require.Empty(t, s.recover().Topics, "a deleted topic returns only by name")
+	s.refused("no topic other", "tier", "recover", "--topic", "other")
+	s.create("t", 1)
+	s.refused("in use", "tier", "recover", "--topic", "t", "--execute")
+	_, err = s.admin().DeleteTopic(t.Context(), "t")
+	require.NoError(t, err)
+
+	require.Equal(t, recovery.Undelete, s.recover("--topic", "t", "--execute").Topics[0].Action)
+	require.Equal(t, want, s.records("t"))
+	require.Empty(t, s.tier("t").Deleting)
+	s.fill("t", 2, 1, "new")
+	s.flush("t")
+	want = s.records("t")
+	s.KillAll()
+	s = startSite(t, 1, store)
+	s.recover("--execute")
+	require.Equal(t, want, s.records("t"), "the store no longer says that the topic is deleted")
+	require.Contains(t, s.run("topic", "describe", "t"), "86400000")
+}
+
+func TestRecoverMendsAClusterThatWasRestored(t *testing.T) {
+	t.Parallel()
+	_, store := folderStore(t)
+	s := startSite(t, 3, store)
+	s.create("t", 2)
+	s.create("idle", 1)
+	s.fill("t", 2, 2, "early")
+	s.KillAll()
+	saved := t.TempDir()
+	for i, node := range s.Nodes {
+		require.NoError(t, os.CopyFS(filepath.Join(saved, fmt.Sprint(i)), os.DirFS(node.Dir)))
+	}
+	s.Start()
+	s.fill("t", 2, 4, "late")
+	_, err := s.admin().UpdatePartitions(t.Context(), 3, "t")
+	require.NoError(t, err)
+	s.fill("t", 3, 1, "wide")
+	s.flush("t")
+	want := s.records("t")
+	s.KillAll()
+	for i, node := range s.Nodes {
+		s.Wipe(int32(i + 1))
+		require.NoError(t, os.CopyFS(node.Dir, os.DirFS(filepath.Join(saved, fmt.Sprint(i)))))
+		require.NoError(t, os.RemoveAll(filepath.Join(node.Dir, "metadata", "remote-claim.json")))
+	}
+	s.Start()
+
+	plan := s.recover("--execute")
+	require.Len(t, plan.Topics, 1)
+	require.Equal(t, recovery.Mend, plan.Topics[0].Action)
+	require.Equal(t, want, s.records("t"))
+	s.fill("t", 3, 1, "new")
+	s.flush("t")
+	ends, err := s.admin().ListEndOffsets(t.Context(), "t")
+	require.NoError(t, err)
+	ends.Each(func(o kadm.ListedOffset) {
+		require.EqualValues(t, len(want[fmt.Sprint("t-", o.Partition)])+1, o.Offset)
+	})
+}
