@@ -355,8 +355,8 @@ func (m *Manager) notReady() (unopened []string, waiting string) {
 	}
 	toLead := 0
 	for tp, r := range m.replicas() {
-		_, want, ok := img.Partition(tp)
-		if !ok || want.Leader != m.self && !(want.Leader == cluster.NoBroker && len(want.Replicas) == 1 && !img.Clustered()) {
+		t, want, ok := img.Partition(tp)
+		if !ok || t.Hold == cluster.HoldOffline || want.Leader != m.self && !(want.Leader == cluster.NoBroker && len(want.Replicas) == 1 && !img.Clustered()) {
 			continue // of another broker; without a leader, one with a single replica waits for this one
 		}
 		if r.dir.offlineErr() != nil {

@@ -21,6 +21,7 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	store := r.storeStatus()
 	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, r.Parts.Sweeper.Warnings()...)
+	status.Store.Warnings = append(status.Store.Warnings, holdWarnings(r.Meta.Image())...)
 	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
 		status.Store.OK, status.Store.LastError = false, err.Error()
 		if !store.OK && !strings.Contains(err.Error(), store.LastError) {

@@ -120,21 +120,25 @@ func (p *planner) choose() {
 			names[t.Name], chosen = t, true
 		case holder.existing != nil && holder.existing.Hold == cluster.NoHold && !slices.Contains(p.topics, holder):
 			p.obstruct("the name %s is in use by another topic; if that one may go, stop its clients and run `strandline topic delete %[1]s`", t.Name)
-		case t.deletedMs == 0:
-			p.warn("an earlier topic named %s, with the id %s, is left out", t.Name, t.ID)
+		case holder.existing == nil:
+			p.warn("an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
 		}
 		if chosen {
 			p.topics = append(p.topics, t)
 		}
 	}
 	for _, name := range p.Names {
-		if names[name] == nil {
+		if names[name] == nil && !slices.ContainsFunc(p.topics, func(t *foundTopic) bool { return t.ID.String() == name }) {
 			p.obstruct("the store has no topic %s, or it was deleted longer ago than remote.recovery.window.ms (%v)", name, p.window)
 		}
 	}
 }
 
-func (p *planner) named(t *foundTopic) bool { return slices.Contains(p.Names, t.Name) }
+func (p *planner) named(t *foundTopic) bool { return isNamed(p.Names, t.Name, t.ID) }
+
+func isNamed(names []string, name string, id cluster.TopicID) bool {
+	return slices.Contains(names, name) || slices.Contains(names, id.String())
+}
 
 // wanted decides about a topic that the cluster lacks.
 func (p *planner) wanted(t *foundTopic) bool {

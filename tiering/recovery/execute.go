@@ -50,9 +50,8 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 		if preview, err := s.takeOver(ctx, j, owner); err != nil {
 			return preview, err
 		}
-		// The old cluster may have changed the store until its claims ran out.
-		owner.ClusterID, owner.Generation = s.cfg.Metadata.Image().ClusterID(), owner.Generation+1
 	}
+	// After a takeover this plans again: the old cluster may have changed the store until then.
 	p, err := s.plan(ctx, j, owner)
 	if err != nil {
 		return nil, err

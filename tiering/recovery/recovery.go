@@ -130,6 +130,9 @@ func (r *Recovery) Run(ctx context.Context, store objstore.Store, o Options) (re
 	if r.cfg.Metadata.Image().Clustered() {
 		return false, nil // V4
 	}
+	if !r.behind && len(r.cfg.Metadata.Image().Held(cluster.HoldOffline)) > 0 {
+		return false, nil // `tier recover` has yet to finish (V9)
+	}
 	holes := r.hasHoles()
 	if !r.behind && !holes && !o.Rescan && !r.storeIsAhead(ctx, store) {
 		return false, nil

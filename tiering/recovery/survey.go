@@ -85,7 +85,7 @@ func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, name
 				if err := p.readManifests(ctx, w); err != nil {
 					return err
 				}
-				if p.summary.Importing() || p.final != nil && !exists && !slices.Contains(names, p.final.TopicName) {
+				if p.summary.Importing() || p.final != nil && !exists && !isNamed(names, p.final.TopicName, id) {
 					return nil
 				}
 				return p.readObjects(ctx, w, known)

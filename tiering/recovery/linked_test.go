@@ -1,0 +1,56 @@
+package recovery
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+)
+
+func TestLinkWithoutALocalLog(t *testing.T) {
+	// Each letter is an object of ten offsets: n named by the manifest, m named and missing,
+	// u a later upload, r rewritten and not named, - none.
+	for name, c := range map[string]struct {
+		objects string
+		damaged bool
+		epoch   cluster.LeaderEpoch // of the manifest
+		want    string
+	}{
+		"uploads continue the manifest":     {"nnuu", false, 0, "0-40 lost [] beyond 0"},
+		"an unfinished upload ends the log": {"nu-uu", false, 0, "0-20 lost [] beyond 2"},
+		"a named object is missing":         {"nmnu", false, 0, "0-40 lost [{10 20}] beyond 0"},
+		"the last named object is missing":  {"nm", false, 0, "0-10 lost [{10 20}] beyond 0"},
+		"a gap behind a damaged manifest":   {"nu-u", true, 0, "0-40 lost [{20 30}] beyond 0"},
+		"no manifest":                       {"-uu", true, 0, "10-30 lost [] beyond 0"},
+		"rewritten objects need a manifest": {"rru", true, 0, "0-30 lost [{0 20}] beyond 0"},
+		"only rewritten objects":            {"rr", true, 0, "0-0 lost [{0 20}] beyond 0"},
+		"an upload from before a recovery":  {"nu", false, leaderEpochGap, "0-10 lost [] beyond 0"},
+	} {
+		p := surveyed{manifestDamaged: c.damaged}
+		p.summary, p.sizes, p.found = catalog.NewSummary(), map[string]int64{}, map[string]candidate{}
+		for i, kind := range c.objects {
+			var o candidate
+			o.Base, o.End, o.Key, o.Object.ObjectBytes = cluster.Offset(10*i), cluster.Offset(10*i+10), fmt.Sprintf("%d-x.seg", 10*i), 1
+			switch kind {
+			case '-':
+				continue
+			case 'n', 'm':
+				o.rank, p.manifest = namedRank, &manifest.Manifest{RemoteEnd: o.End, Version: manifest.Version{LeaderEpoch: c.epoch}}
+			}
+			if kind != 'm' {
+				p.sizes[o.Key] = 1
+			}
+			if kind == 'r' {
+				p.unusable = o.End
+			} else {
+				p.found[o.Key] = o
+			}
+		}
+		l := p.link()
+		require.Equal(t, c.want, fmt.Sprintf("%d-%d lost %v beyond %d", l.start, l.end, l.lost, l.beyond), name)
+	}
+}
