@@ -173,15 +173,16 @@ func TestPlanNamesWhatIsLost(t *testing.T) {
 
 func TestDeletedTopicReturnsWithinTheWindow(t *testing.T) {
 	t.Parallel()
-	_, store := folderStore(t)
+	dir, store := folderStore(t)
 	store["remote.recovery.window.ms"] = "3600000"
-	s := startSite(t, 1, store)
+	s := startSite(t, 3, store)
 	s.create("t", 2, "retention.ms=86400000")
 	s.fill("t", 2, 3, "old")
 	s.flush("t")
 	want := s.records("t")
 	_, err := s.admin().DeleteTopic(t.Context(), "t")
 	require.NoError(t, err)
+	kit.Eventually(t, kit.ClusterPatience, "the final manifests exist", func() bool { return len(filesIn(t, dir, "manifest-2147483647")) == 2 })
 	require.Empty(t, s.recover().Topics, "a deleted topic returns only by name")
 	s.refused("no topic other", "tier", "recover", "--topic", "other")
 	s.create("t", 1)

@@ -16,6 +16,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
 )
 
 const (
@@ -231,10 +232,13 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 		}
 	}
 	s.hook("partition")
-	if len(part.finals)+len(part.lost) == 0 {
+	if t.deletedMs == 0 && part.final == nil && len(part.lost) == 0 {
 		return nil
 	}
-	return persist(ctx, func(err error) bool { return errors.Is(err, location.ErrUnsettled) }, func(ctx context.Context) error {
+	passing := func(err error) bool {
+		return errors.Is(err, location.ErrUnsettled) || errors.Is(err, objstore.ErrNotFound)
+	}
+	return persist(ctx, passing, func(ctx context.Context) error {
 		j.advance(0, 0)
 		if _, err := s.cfg.Ownership.Check(ctx); err != nil {
 			return err
@@ -248,13 +252,8 @@ func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *f
 // correctManifests removes the final manifests of a topic that is back, and supersedes a
 // manifest that promises lost records. A leader would take that one for a store that is ahead.
 func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *foundTopic, part *surveyed, epoch cluster.LeaderEpoch) error {
-	if len(part.finals) > 0 {
-		if err := w.Store.Delete(ctx, part.finals...); err != nil {
-			return err
-		}
-	}
-	if len(part.lost) == 0 {
-		return nil
+	if err := removeFinals(ctx, w, part.tp); err != nil || len(part.lost) == 0 {
+		return err
 	}
 	if err := s.cfg.CatchUp(ctx); err != nil {
 		return err
@@ -280,6 +279,23 @@ func (s *Service) correctManifests(ctx context.Context, w manifest.Writer, t *fo
 		}
 	})
 	return err
+}
+
+// removeFinals lists the manifests again, because the sweeper may have written a final one
+// since the survey. It retracts those that it writes once the topic is back.
+func removeFinals(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) error {
+	for {
+		m, err := w.Latest(ctx, tp)
+		if err != nil && !errors.Is(err, manifest.ErrCorrupt) {
+			return err
+		}
+		if m == nil || !m.Deleted {
+			return nil
+		}
+		if err := w.Store.Delete(ctx, w.Layout.ManifestKey(tp, m.Version)); err != nil {
+			return err
+		}
+	}
 }
 
 // submit repeats a request through a change of controllers. Every request of a recovery can be repeated.

@@ -252,7 +252,7 @@ func (p *planner) planOffsets() {
 			for _, g := range offsets.Groups {
 				for _, o := range g.Offsets {
 					t := byID[o.Topic]
-					if t == nil || o.Partition >= t.Partitions || cmp.Or(t.backup, &p.backups[lost]) != &p.backups[i] {
+					if t == nil || t.deletedMs != 0 || o.Partition >= t.Partitions || cmp.Or(t.backup, &p.backups[lost]) != &p.backups[i] {
 						continue
 					}
 					end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).end

@@ -41,9 +41,8 @@ type survey struct {
 type surveyed struct {
 	stored
 	linked
-	// final is the manifest that says that the topic is deleted, and finals the keys of all such.
-	final  *manifest.Manifest
-	finals []string
+	// final is the manifest that says that the topic is deleted, or nil.
+	final *manifest.Manifest
 	// manifestDamaged is set if a later manifest than stored.manifest cannot be used.
 	manifestDamaged bool
 	// ahead is set if the store knows more than the catalog.
@@ -142,7 +141,7 @@ func (p *surveyed) readManifests(ctx context.Context, w manifest.Writer) error {
 			continue // a running cluster has written a later one
 		}
 		if err == nil && m.Deleted {
-			p.final, p.finals = m, append(p.finals, key)
+			p.final = m
 			continue
 		}
 		with := p.stored
@@ -189,6 +188,10 @@ func (p *surveyed) readObjects(ctx context.Context, w manifest.Writer, known wat
 			return err
 		}
 		p.ahead = !announced
+	}
+	if !p.ahead && len(p.segments) > 0 {
+		// These uploads are under way, or given up and about to be deleted.
+		p.linked = linked{chain: chain{start: p.summary.LogStart}, end: max(p.summary.LogStart, p.summary.RemoteEnd)}
 	}
 	return nil
 }
