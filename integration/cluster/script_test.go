@@ -16,10 +16,15 @@ import (
 )
 
 func TestMakeClusterScript(t *testing.T) {
-	dir, port := filepath.Join(t.TempDir(), "50% of a folder"), kit.FreePorts(t, 6)
+	t.Run("plaintext", func(t *testing.T) { makeCluster(t, "SECURE=0") })
+	t.Run("secure", func(t *testing.T) { makeCluster(t, "SECURE=1") })
+}
+
+func makeCluster(t *testing.T, secure string) {
+	dir, port := filepath.Join(t.TempDir(), "50% of a folder"), kit.FreePorts(t, 9)
 	script := func() *exec.Cmd {
 		cmd := exec.Command("bash", "../../cmd/cluster.sh", kit.Binary(t))
-		cmd.Env = append(os.Environ(), "CLUSTER_DIR="+dir, fmt.Sprint("CLUSTER_PORT=", port), "CLUSTER_ADMIN_PORT=0")
+		cmd.Env = append(os.Environ(), secure, "CLUSTER_DIR="+dir, fmt.Sprint("CLUSTER_PORT=", port), "CLUSTER_ADMIN_PORT=0")
 		return cmd
 	}
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
@@ -52,7 +57,7 @@ func TestMakeClusterScript(t *testing.T) {
 	require.ErrorContains(t, err, "exit status 4")
 	require.Contains(t, string(out), fmt.Sprintf("port %d is in use", port))
 
-	pasted := printed(`(?s)export STRANDLINE_BOOTSTRAP.*--last 3\n`)[0]
+	pasted := printed(`(?s)export STRANDLINE_.*--last 3\n`)[0]
 	out, err = exec.Command("bash", "-ec", regexp.MustCompile(`(?m)^node \d.*$`).ReplaceAllString(pasted, "")).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "999999\n1000000\n")

@@ -48,7 +48,7 @@ public class WordCount {
         p.put("topic.segment.ms", "500");
         p.put("topic.min.cleanable.dirty.ratio", "0.01");
         for (String setting : Arrays.copyOfRange(args, 2, args.length)) {
-            p.put(setting.split("=")[0], setting.split("=")[1]);
+            p.put(setting.split("=")[0], setting.split("=", 2)[1]);
         }
         return p;
     }
