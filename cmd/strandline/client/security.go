@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
@@ -112,7 +113,7 @@ func inJavaNames(given map[string]string) (map[string]string, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", key, err)
 			}
-			value = string(content)
+			value = pemBlocks(content, key == "ssl.certificate.location")
 		}
 		if values[java] != "" && values[java] != value {
 			return nil, fmt.Errorf("%s and %s are the same setting and differ; remove one", key, java)
@@ -124,6 +125,18 @@ func inJavaNames(given map[string]string) (map[string]string, error) {
 		values["ssl.endpoint.identification.algorithm"] = ""
 	}
 	return values, nil
+}
+
+// pemBlocks returns either the certificates of a file or its other blocks. librdkafka
+// lets one file hold both the key and the certificates.
+func pemBlocks(content []byte, certificates bool) string {
+	var kept []byte
+	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
+		if (block.Type == "CERTIFICATE") == certificates {
+			kept = append(kept, pem.EncodeToMemory(block)...)
+		}
+	}
+	return cmp.Or(string(kept), string(content)) // the key store explains a file without any
 }
 
 func openKeys(values map[string]string) (*keystore.Store, error) {
