@@ -146,6 +146,7 @@ var codes = []struct {
 	// Retriable, and the client looks for another replica: what a full or
 	// failed disk, a failed store and a closed replica have in common.
 	{partition.ErrDiskFull, codeKafkaStorageError},
+	{partition.ErrWithheld, codeKafkaStorageError},
 	{partition.ErrStorage, codeKafkaStorageError},
 	{partition.ErrRemote, codeKafkaStorageError},
 	{partition.ErrRemoteTimeout, codeRequestTimedOut},

@@ -102,11 +102,25 @@ func (p *Partition) fence(r *role, epoch cluster.LeaderEpoch) error {
 
 // admit runs the checks that do not depend on the records.
 func (p *Partition) admit(req AppendRequest, r *role, settings *config.Topic) error {
+	if err := p.Withheld(); err != nil {
+		return err
+	}
 	if need := r.minISR(settings); req.RequiredAcks < 0 && len(r.ISR) < need {
 		return fmt.Errorf("%s: %w: %d in sync, %d needed", p.name, ErrNotEnoughReplicas, len(r.ISR), need)
 	}
 	if req.Origin == FromClient && p.cfg.DiskFull != nil && p.cfg.DiskFull() {
 		return p.diskFull()
+	}
+	return nil
+}
+
+// Withheld returns an ErrWithheld while the partition must not change.
+func (p *Partition) Withheld() error {
+	if p.cfg.Withheld == nil {
+		return nil
+	}
+	if why := p.cfg.Withheld(p.cfg.TopicPartition); why != nil {
+		return p.wrap(ErrWithheld, why)
 	}
 	return nil
 }

@@ -91,6 +91,9 @@ func (p *Partition) advanceLogStart(ctx context.Context, r *role, to cluster.Off
 	if start := p.log.StartOffset(); to <= start {
 		return start, nil
 	}
+	if err := p.Withheld(); err != nil {
+		return cluster.NoOffset, err
+	}
 	if p.log.FlushedOffset() < to {
 		// A full disk must not stop the deletion that frees it. If a power loss
 		// then leaves the log below its start, it reopens empty at the start.

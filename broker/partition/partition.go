@@ -50,6 +50,9 @@ type Config struct {
 	// DiskFull says that the free space of the log directory is below its
 	// reserve. Nil: never.
 	DiskFull func() bool
+	// Withheld returns why the leader must neither append nor raise the log start offset.
+	// It must not block. Nil: never.
+	Withheld func(cluster.TopicPartition) error
 	// Shortage says what the full log directory lacks. It may be nil.
 	Shortage func() Shortage
 	// OnNoSpace, if set, is called when a write finds the disk full. It must not

@@ -307,6 +307,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
 			DiskFull:       func() bool { return m.diskFull(home.Load()) },
+			Withheld:       m.cfg.Withheld,
 			OnNoSpace:      func(err error) { home.Load().hadNoSpace(err) },
 			Shortage:       func() partition.Shortage { return home.Load().shortage() },
 			OnOffline:      func(err error) { m.inbox.failed(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,

@@ -42,6 +42,8 @@ type Config struct {
 	// OnOffer, if set, is called when a partition has a flushed, sealed segment
 	// for the tier. It must not block.
 	OnOffer func(tp cluster.TopicPartition)
+	// Withheld is partition.Config.Withheld. It also suspends retention.
+	Withheld func(tp cluster.TopicPartition) error
 	// Ballast says that every log directory keeps some room for its own files, so
 	// that log starts rise when its disk is full. Disks in memory need none.
 	Ballast bool

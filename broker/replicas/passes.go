@@ -180,7 +180,7 @@ func (m *Manager) runRetention() {
 // retainOne runs one pass over one replica and logs a failure, unless the replica
 // was deleted or lost its leadership meanwhile.
 func (m *Manager) retainOne(r *replica) (future int) {
-	if r.p == nil {
+	if r.p == nil || r.p.Withheld() != nil {
 		return 0
 	}
 	future, err := m.retain(r)

@@ -62,6 +62,8 @@ type Node struct {
 	Full []string `json:"full,omitzero"`
 	// Unreached are the brokers whose inter-broker listener it cannot reach.
 	Unreached []cluster.BrokerID `json:"unreached,omitempty"`
+	// Recovery says why the object store needs `tier recover`, or may need it.
+	Recovery string `json:"recovery,omitempty"`
 	// Note tells a reader why the node does not answer or is not ready.
 	Note string `json:"note,omitempty"`
 }

@@ -64,5 +64,6 @@ type Probed struct {
 	Full      []string           `json:"full"`    // as in Node
 	Hung      bool               `json:"hung,omitempty"`
 	Unreached []cluster.BrokerID `json:"unreached,omitempty"` // as in Node
+	Recovery  string             `json:"recovery,omitempty"`  // as in Node
 	Copies    []Copy             `json:"copies"`              // in the order asked; none unless Serving
 }

@@ -99,6 +99,7 @@ type Node struct {
 	meta       *node.Node
 	recovery   *recovery.Recovery
 	recoveries *recovery.Service
+	guard      *recovery.Guard
 	views      *coordinator.Views
 	keyIndex   *keyindex.Index
 	dirs       *logdir.Dirs
@@ -192,6 +193,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.openViews,
 		n.openKeyIndex,
 		n.startTier,
+		n.startGuard,
 		n.startRouter,
 		n.startGroups,
 		n.startTransactions,

@@ -45,6 +45,22 @@ func (n *Node) reconcileStore(ctx context.Context) error {
 	return files.EndStart()
 }
 
+// startGuard withholds the partitions of a restored cluster whose store is ahead.
+func (n *Node) startGuard(ctx context.Context) (err error) {
+	n.guard, err = recovery.StartGuard(ctx, recovery.GuardConfig{
+		Broker: n.cfg.Broker, Files: n.storeFiles(), Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
+		Mesh: n.mesh, Endpoint: n.brokerEndpoint, Released: n.offer, Logger: n.cfg.Logger,
+	})
+	if err != nil {
+		return &ExitError{Code: ExitDirectory, Err: fmt.Errorf("recording the pending comparison with the object store: %w", err)}
+	}
+	n.onClose("guard of the object store", func(context.Context) error {
+		n.guard.Close()
+		return nil
+	})
+	return nil
+}
+
 func (n *Node) storeFiles() location.Files {
 	b := n.cfg.Broker
 	return location.Files{FS: n.cfg.FS, Ballast: n.ballast, MetadataDir: b.MetadataLogDir, LogDirs: b.LogDirs, Logger: n.cfg.Logger}

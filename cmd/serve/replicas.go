@@ -10,7 +10,6 @@ import (
 	"strandline/broker/replicas"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/background"
-	"strandline/metadata/cluster"
 )
 
 func (n *Node) startReplicas(ctx context.Context) error {
@@ -23,12 +22,8 @@ func (n *Node) startReplicas(ctx context.Context) error {
 			}
 		},
 		Replication: replicated{n.replication}, ISR: n.replication,
-		Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.Compacting,
-		OnOffer: func(tp cluster.TopicPartition) {
-			if a := n.offers.Load(); a != nil {
-				a.Wake(tp)
-			}
-		},
+		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.Compacting,
+		OnOffer: n.offer,
 	})
 	if err := n.replicas.Start(ctx); err != nil {
 		var dir *logdir.Error

@@ -42,17 +42,31 @@ func (n *Node) startArchive(context.Context) error {
 	return nil
 }
 
+// offer tells the archiver, once it runs, that a partition may have segments to upload.
+func (n *Node) offer(tp cluster.TopicPartition) {
+	if a := n.offers.Load(); a != nil {
+		a.Wake(tp)
+	}
+}
+
+// changeableAs is replicasAs without the partitions that are withheld.
+func changeableAs[R any](n *Node, as func(*partition.Partition) R) iter.Seq[R] {
+	return func(yield func(R) bool) {
+		n.replicas.All()(func(p *partition.Partition) bool { return p.Withheld() != nil || yield(as(p)) })
+	}
+}
+
 func (n *Node) sweepable() iter.Seq[sweep.Replica] {
-	return replicasAs(n, func(p *partition.Partition) sweep.Replica { return p })
+	return changeableAs(n, func(p *partition.Partition) sweep.Replica { return p })
 }
 
 func (n *Node) archivable() iter.Seq[archive.Replica] {
-	return replicasAs(n, func(p *partition.Partition) archive.Replica { return p })
+	return changeableAs(n, func(p *partition.Partition) archive.Replica { return p })
 }
 
 func (n *Node) archivableOne(tp cluster.TopicPartition) (archive.Replica, bool) {
 	p, err := n.replicas.Get(tp)
-	if err != nil {
+	if err != nil || p.Withheld() != nil {
 		return nil, false
 	}
 	return p, true

@@ -54,7 +54,7 @@ func (r *Reporter) tierWord() string {
 	switch p := r.Parts; {
 	case p == nil || p.Gate.TierIsOff():
 		return tierOff
-	case p.Gate.Problem() != nil, p.Ownership.RenewalFailure() != nil:
+	case p.Gate.Problem() != nil, p.Ownership.RenewalFailure() != nil, p.Withheld() != nil:
 		return tierDegraded
 	case p.Archiver.Store().OK:
 		return tierOK

@@ -77,6 +77,9 @@ type Parts struct {
 	CopyLimit *throttle.Limiter
 	Quotas    *quota.Quotas
 
+	// Withheld says why some partitions take no writes after a restore, or returns nil.
+	Withheld func() error
+
 	CoordinatorsReady Check
 	LeadershipReady   Check // nil for a lone broker
 }

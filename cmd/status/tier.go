@@ -28,6 +28,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 			status.Store.LastError = join(store.LastError, err.Error())
 		}
 	}
+	if err := r.Parts.Withheld(); err != nil {
+		status.Store.OK, status.Store.LastError = false, join(err.Error(), status.Store.LastError)
+	}
 	cache := r.Parts.Cache.Stats()
 	status.Cache = report.Cache{Bytes: cache.Bytes, LimitBytes: cache.LimitBytes}
 	sweeping := r.Parts.Sweeper.Status().LastErrors
@@ -54,6 +57,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 			if !u.OldestPending.IsZero() && u.PendingSegments > 0 {
 				t.OldestPendingSeconds = max(0, now.Sub(u.OldestPending).Seconds())
 			}
+		}
+		if err := p.Withheld(); err != nil {
+			t.LastError = err.Error()
 		}
 		if o, err := r.Replicas.Outlook(s.Partition); err == nil {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // the counts that this row shows

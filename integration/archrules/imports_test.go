@@ -90,7 +90,7 @@ var table = map[string][]string{
 	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
 	"tiering/backup":        archive,
 	"tiering/move":          archive,
-	"tiering/recovery":      append([]string{"broker/logdir", "broker/group", "tiering/backup"}, archive...),
+	"tiering/recovery":      append([]string{"broker/logdir", "broker/group", "metadata/peer", "tiering/backup"}, archive...),
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         archive,
 

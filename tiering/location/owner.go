@@ -80,6 +80,7 @@ type Ownership struct {
 
 	mu      sync.Mutex
 	owner   Owner // as first seen; zero before
+	foreign error // the verdict on the owner last seen
 	checked time.Time
 	turn    chan struct{} // one check at a time
 }
@@ -142,13 +143,16 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 		if err != nil {
 			return manifest.Layout{}, err
 		}
-		if err := o.judge(owner, now); err != nil {
+		err = o.judge(owner, now)
+		o.mu.Lock()
+		if o.foreign = err; err == nil {
+			o.owner, o.checked = now, time.Now()
+		}
+		o.mu.Unlock()
+		if err != nil {
 			return manifest.Layout{}, err
 		}
 		owner = now
-		o.mu.Lock()
-		o.owner, o.checked = now, time.Now()
-		o.mu.Unlock()
 	}
 	return manifest.Layout{Store: o.cfg.Store.Location(), Location: owner.LocationID}, nil
 }
@@ -156,7 +160,8 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 func (o *Ownership) judge(before, now Owner) error {
 	where := o.cfg.Store.Location()
 	if now.ClusterID != o.cfg.ClusterID {
-		return fmt.Errorf("%w: %s was claimed by cluster %s, this is cluster %s; give this cluster a bucket or prefix of its own in remote.store.url",
+		return fmt.Errorf("%w: %s was claimed by cluster %s and holds its data, this is cluster %s; if that cluster is lost, `strandline tier recover` brings its topics back; "+
+			"otherwise give this cluster a bucket or prefix of its own in remote.store.url",
 			ErrForeign, where, now.ClusterID, o.cfg.ClusterID)
 	}
 	if before.Generation != 0 && (before.Generation != now.Generation || before.LocationID != now.LocationID) {

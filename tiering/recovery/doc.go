@@ -10,7 +10,9 @@
 // segments from the manifests and footers in the object store. In a cluster, Adopt
 // does the opposite: it fits the logs of a diverged node to the metadata.
 //
-// Owns: metadata-checkpoint in each log directory, recovery-pending and
+// Guard withholds the partitions of a restored cluster until Service has mended them.
+//
+// Owns: metadata-checkpoint in each log directory; comparison-pending, recovery-pending and
 // recovery-count in metadata.log.dir (FORMAT.md).
 //
 // May not touch: records or segment objects; it only reads them. Service removes the final
@@ -35,8 +37,11 @@
 //   - V8 A plan is carried out only if it was made after the cluster owned the store.
 //   - V9 A topic has no leader until its segments and group offsets are restored. A run
 //     keeps no other state: the next one plans again, and finishes every such topic.
+//   - V10 After a start that gives cause, a cluster's broker changes a tiered partition only
+//     once its store is known not to be ahead. The cause lasts, across restarts, until that
+//     holds for every partition. A broker that finds one ahead gives the others cause.
 //
-// Goroutines: a Checkpointer has one until Close. Run has a bounded number that end
+// Goroutines: a Checkpointer and a Guard have one until Close. Run has a bounded number that end
 // with it, and so has each run of a Service.
 //
 // Errors: ErrIncomplete if records would be lost; errors of the disk and the controller.

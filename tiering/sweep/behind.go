@@ -19,7 +19,7 @@ func checkAgainst(latest *manifest.Manifest, sum catalog.Summary) error {
 		return nil
 	}
 	return fmt.Errorf("%w: the partition's manifest has generation %d up to offset %d, the catalog has generation %d up to %d, so nothing is rewritten or deleted; "+
-		"restore newer metadata, or have a lone broker repair it: stop it, remove remote-claim.json from metadata.log.dir and start it",
+		"run `strandline tier recover --execute`, or have a lone broker repair it: stop it, remove remote-claim.json from metadata.log.dir and start it",
 		ErrCatalogBehind, latest.Generation, latest.RemoteEnd, sum.Generation, sum.RemoteEnd)
 }
 

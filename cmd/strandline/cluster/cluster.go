@@ -41,7 +41,7 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full and every replica is in sync")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is in sync and the object store needs no recovery")
 	return cmd
 }
 
@@ -52,6 +52,9 @@ func unhealthy(s *report.Cluster) error {
 		return errors.New("not healthy: there is no quorum")
 	}
 	for _, n := range s.Nodes {
+		if n.Recovery != "" {
+			return fmt.Errorf("not healthy: node %d: %s", n.ID, n.Recovery)
+		}
 		if n.State != report.Active {
 			return fmt.Errorf("not healthy: node %d is %s", n.ID, n.State)
 		}

@@ -1,0 +1,39 @@
+package location
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// FindsCopy reports whether this broker's highest claim is from a process that never ran on
+// this disk. It changes nothing. A store that fails, or takes longer than limit, gives false.
+func (o *Ownership) FindsCopy(ctx context.Context, limit time.Duration) bool {
+	record, err := o.loadRecord()
+	if err != nil || len(record.Incarnations) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	owner, found, err := o.Peek(ctx, limit)
+	if err != nil || !found || owner.ClusterID != o.cfg.ClusterID {
+		return false
+	}
+	last, err := o.lastClaim(ctx, "")
+	return err == nil && judgeClaim(last, record.Incarnations[owner.LocationID]) == takenOver
+}
+
+// FoundCopyAtStart reports whether this process met a copy's claim before it held one of its own.
+func (o *Ownership) FoundCopyAtStart() bool {
+	l := o.lease
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return errors.Is(l.lostErr, ErrCopy) && l.renewed.IsZero()
+}
+
+// Foreign returns the ErrForeign of the last look at the owner object, or nil.
+func (o *Ownership) Foreign() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.foreign
+}

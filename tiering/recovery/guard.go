@@ -1,0 +1,333 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/disk"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+	"strandline/metadata/watch"
+	"strandline/tiering/location"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+const (
+	// causeName is a file in metadata.log.dir; see FORMAT.md.
+	causeName = "comparison-pending"
+	// methodCompare gives another broker cause to compare.
+	methodCompare = "recovery.compare"
+	// roundPause is the time between a Guard's rounds while it has a cause.
+	roundPause = 100 * time.Millisecond
+
+	causeMissing = "remote-claim.json was removed"
+	causeForeign = "the store has a claim from a process that never ran on this disk"
+)
+
+// GuardConfig is what a Guard is made of.
+type GuardConfig struct {
+	Broker    config.Broker
+	Files     location.Files
+	Store     objstore.Store
+	Ownership *location.Ownership
+	Metadata  watch.Watch
+	// CatchUp returns once the metadata has all that the controller has committed.
+	CatchUp  func(context.Context) error
+	Mesh     *peer.Mesh
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	// Released is called when a partition may change again. It must not block.
+	Released func(cluster.TopicPartition)
+	Logger   *slog.Logger
+}
+
+// Guard keeps a cluster's broker from changing partitions whose store is ahead (V10).
+// Without a cause it withholds nothing and sends no request.
+type Guard struct {
+	cfg    GuardConfig
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+	raised chan struct{}
+	// told holds the registrations of the brokers that have the cause. It belongs to run.
+	told map[cluster.BrokerID]cluster.BrokerEpoch
+
+	causeMu sync.Mutex // orders changes of active and of its file
+	active  atomic.Bool
+
+	mu       sync.Mutex
+	verdicts verdicts
+}
+
+// StartGuard looks for a cause. Call it before the logs are opened, and before the claim
+// is taken, which writes remote-claim.json again. A lone broker repairs itself instead.
+func StartGuard(ctx context.Context, cfg GuardConfig) (*Guard, error) {
+	g := &Guard{cfg: cfg, raised: make(chan struct{}, 1), told: map[cluster.BrokerID]cluster.BrokerEpoch{}, verdicts: verdicts{}}
+	if cause := g.causeAtStart(ctx); cause != "" {
+		if err := g.raise(cause); err != nil {
+			return nil, err
+		}
+	}
+	peer.Handle(cfg.Mesh, methodCompare, peer.InterBroker, func(_ context.Context, from peer.Identity, _ struct{}) (bool, error) {
+		return true, g.raise(fmt.Sprintf("broker %d has found the store ahead", from.Node))
+	})
+	ctx, g.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	g.done.Go(func() { g.run(ctx) })
+	return g, nil
+}
+
+// Close ends the comparisons. A cause stays for the next start.
+func (g *Guard) Close() {
+	g.cancel()
+	g.done.Wait()
+}
+
+func (g *Guard) causePath() string { return path.Join(g.cfg.Files.MetadataDir, causeName) }
+
+func (g *Guard) causeAtStart(ctx context.Context) string {
+	img := g.cfg.Metadata.Image()
+	switch _, err := g.cfg.Files.FS.Stat(g.causePath()); {
+	case !img.Clustered():
+	case err == nil:
+		return "an earlier start has not finished the comparison"
+	case g.cfg.Files.TakesOver():
+		return causeMissing
+	case len(g.guarded(img)) > 0 && g.cfg.Ownership.FindsCopy(ctx, probeWaitMax):
+		return causeForeign
+	}
+	return ""
+}
+
+// raise withholds every tiered partition until it is compared, even if the file cannot be written.
+func (g *Guard) raise(cause string) error {
+	g.causeMu.Lock()
+	defer g.causeMu.Unlock()
+	if !g.active.Load() {
+		g.mu.Lock()
+		clear(g.verdicts)
+		g.mu.Unlock()
+		g.active.Store(true)
+		g.cfg.Logger.Warn("the metadata may be older than the object store; each tiered partition takes writes once it is compared with the store", "cause", cause)
+	}
+	select {
+	case g.raised <- struct{}{}:
+	default:
+	}
+	return disk.WriteFileAtomic(g.cfg.Files.Ballast, g.causePath(), []byte(cause+"\n"))
+}
+
+// settle ends the cause. A file that stays costs the next start one comparison.
+func (g *Guard) settle() {
+	g.causeMu.Lock()
+	defer g.causeMu.Unlock()
+	err := g.cfg.Files.FS.Remove(g.causePath())
+	if err = cmp.Or(err, g.cfg.Files.FS.SyncDir(g.cfg.Files.MetadataDir)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		g.cfg.Logger.Warn("the next start will compare the metadata with the object store again", "err", err)
+	}
+	g.active.Store(false)
+	clear(g.told)
+	g.cfg.Logger.Info("the metadata of every tiered partition matches the object store")
+}
+
+// Withheld returns why a partition must take no writes, and upload, expire, compact and
+// delete nothing. It is nil for most, and never waits for I/O.
+func (g *Guard) Withheld(tp cluster.TopicPartition) error {
+	if !g.active.Load() {
+		return nil
+	}
+	if t, ok := g.cfg.Metadata.Image().TopicByID(tp.Topic); ok && !t.Tiered {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.verdicts.refusal(tp)
+}
+
+// Problem sums up what is withheld, or returns nil.
+func (g *Guard) Problem() error {
+	if !g.active.Load() {
+		return nil
+	}
+	switch ahead, waiting, why := g.count(); {
+	case ahead > 0:
+		return fmt.Errorf("%w (partitions: %d)", ErrAhead, ahead)
+	case waiting > 0:
+		return why
+	}
+	return nil
+}
+
+// count returns how many partitions are ahead, how many wait for a comparison, and why one waits.
+func (g *Guard) count() (ahead, waiting int, why error) {
+	all := g.guarded(g.cfg.Metadata.Image())
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range all {
+		if err := g.verdicts.refusal(p.tp); errors.Is(err, ErrAhead) {
+			ahead++
+		} else if err != nil {
+			waiting, why = waiting+1, err
+		}
+	}
+	return ahead, waiting, why
+}
+
+type guardedPartition struct {
+	tp    cluster.TopicPartition
+	topic *image.Topic
+	epoch cluster.LeaderEpoch
+}
+
+// guarded lists the tiered partitions of the whole cluster, because any may come to this
+// broker. Those that it leads are first. Each topic has one more than in the metadata:
+// objects there show that the topic has grown since the backup.
+func (g *Guard) guarded(img *image.Image) []guardedPartition {
+	var led, others []guardedPartition
+	for t := range img.Topics() {
+		for i := 0; t.Tiered && i <= len(t.Partitions); i++ {
+			state := t.Partitions[min(i, len(t.Partitions)-1)]
+			p := guardedPartition{cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}, t, state.LeaderEpoch}
+			if i < len(t.Partitions) && state.Leader == cluster.BrokerID(g.cfg.Broker.NodeID) {
+				led = append(led, p)
+			} else {
+				others = append(others, p)
+			}
+		}
+	}
+	return append(led, others...)
+}
+
+func (g *Guard) run(ctx context.Context) {
+	lost := g.cfg.Ownership.Lost()
+	for {
+		var next <-chan time.Time
+		if g.active.Load() {
+			next = time.After(roundPause)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-lost: // the store may have been down or slow at the start
+			if lost = nil; g.cfg.Ownership.FoundCopyAtStart() && g.cfg.Metadata.Image().Clustered() {
+				if err := g.raise(causeForeign); err != nil {
+					g.cfg.Logger.Warn("the pending comparison with the object store could not be recorded", "err", err)
+				}
+			}
+		case <-g.raised:
+		case <-next:
+		}
+		if g.active.Load() {
+			g.round(ctx)
+		}
+	}
+}
+
+// round compares the partitions that are due, and ends the cause once all match.
+func (g *Guard) round(ctx context.Context) {
+	now, due := time.Now(), g.guarded(g.cfg.Metadata.Image())
+	g.mu.Lock()
+	due = slices.DeleteFunc(due, func(p guardedPartition) bool {
+		return p.topic.Hold == cluster.HoldOffline || !g.verdicts.due(p.tp, p.epoch, now)
+	})
+	g.mu.Unlock()
+	if len(due) > 0 {
+		g.compareAll(ctx, due)
+	}
+	switch ahead, waiting, _ := g.count(); {
+	case ahead > 0:
+		g.tellOthers(ctx)
+	case waiting == 0:
+		// A node that was away may not know every topic yet.
+		catching, cancel := context.WithTimeout(ctx, attemptMax)
+		defer cancel()
+		if g.cfg.CatchUp(catching) == nil && g.Problem() == nil {
+			g.settle()
+		}
+	}
+}
+
+func (g *Guard) compareAll(ctx context.Context, due []guardedPartition) {
+	owner, owned, storeErr := g.cfg.Ownership.Peek(ctx, attemptMax)
+	if owned && owner.ClusterID != g.cfg.Metadata.Image().ClusterID() {
+		storeErr = location.ErrForeign
+	}
+	w := manifest.Writer{Store: g.cfg.Store, Layout: manifest.Layout{Store: g.cfg.Store.Location(), Location: owner.LocationID}}
+	var work errgroup.Group
+	work.SetLimit(surveysMax)
+	for _, p := range due {
+		work.Go(func() error {
+			c := comparison{epoch: p.epoch, err: storeErr}
+			if owned && storeErr == nil {
+				c.ahead, c.err = g.compare(ctx, w, p.tp)
+			}
+			c.at = time.Now()
+			g.mu.Lock()
+			found := g.verdicts.record(p.tp, c)
+			g.mu.Unlock()
+			if found {
+				g.cfg.Logger.Error(ErrAhead.Error(), "topic", p.topic.Name, "partition", p.tp.Partition)
+			} else if !c.ahead && c.err == nil {
+				g.cfg.Released(p.tp)
+			}
+			return nil
+		})
+	}
+	_ = work.Wait() // failures are verdicts
+}
+
+// compare reads one partition as a survey does, so `tier recover` mends all that it finds ahead.
+func (g *Guard) compare(ctx context.Context, w manifest.Writer, tp cluster.TopicPartition) (ahead bool, _ error) {
+	p := surveyed{stored: stored{tp: tp, summary: catalog.NewSummary(), sizes: map[string]int64{}, found: map[string]candidate{}}}
+	for info, err := range w.Store.List(ctx, w.Layout.PartitionPrefix(tp), "") {
+		if err != nil {
+			return false, err
+		}
+		p.sizes[info.Key] = info.Bytes
+	}
+	if len(p.sizes) == 0 {
+		return false, nil
+	}
+	catching, cancel := context.WithTimeout(ctx, attemptMax)
+	defer cancel()
+	if err := g.cfg.CatchUp(catching); err != nil { // the catalog then knows every listed upload of this history
+		return false, err
+	}
+	known := g.cfg.Metadata.Catalog()
+	if sum, ok := known.Summary(tp); ok {
+		p.summary = sum
+	}
+	if err := p.readManifests(ctx, w); err != nil || p.summary.Importing() {
+		return false, err
+	}
+	err := p.readObjects(ctx, w, known)
+	return p.ahead, err
+}
+
+// tellOthers passes the cause to each registration of another broker once. A broker on a
+// new disk has no cause of its own, and may come to lead a partition that is ahead.
+func (g *Guard) tellOthers(ctx context.Context) {
+	for _, b := range g.cfg.Metadata.Image().Brokers() {
+		to, ok := g.cfg.Endpoint(b.ID)
+		if epoch, told := g.told[b.ID]; !ok || b.Fenced || told && epoch == b.Epoch || b.ID == cluster.BrokerID(g.cfg.Broker.NodeID) {
+			continue
+		}
+		call, cancel := context.WithTimeout(ctx, probeWaitMax)
+		if _, err := peer.Call[bool](call, g.cfg.Mesh, to, methodCompare, struct{}{}); err == nil {
+			g.told[b.ID] = b.Epoch
+		}
+		cancel()
+	}
+}

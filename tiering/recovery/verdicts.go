@@ -1,0 +1,72 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/metadata/cluster"
+)
+
+var (
+	// ErrAhead withholds a partition whose objects go past its metadata.
+	ErrAhead = errors.New("the object store is ahead of the metadata, as after a restore from a backup; " +
+		"nothing is written, uploaded or deleted until you run `strandline tier recover --execute`")
+	// ErrUncompared withholds a partition that may be one of those.
+	ErrUncompared = errors.New("the metadata may be older than the object store, and writes wait until the two are compared; " +
+		"`strandline tier recover` shows the difference")
+)
+
+// Pauses before a partition is compared again under the same leader epoch.
+const (
+	pauseAfterFailure = time.Second
+	pauseWhileAhead   = time.Minute
+)
+
+// comparison is the outcome of one look at a partition's objects.
+type comparison struct {
+	ahead bool
+	err   error
+	epoch cluster.LeaderEpoch // before the look
+	at    time.Time
+}
+
+// verdicts holds the latest comparison of each partition since a cause arose. It does no I/O.
+type verdicts map[cluster.TopicPartition]comparison
+
+// record notes a comparison, and reports whether the partition is newly found ahead. A
+// failure does not undo that finding.
+func (v verdicts) record(tp cluster.TopicPartition, c comparison) (found bool) {
+	before := v[tp]
+	if c.err != nil {
+		c.ahead = before.ahead
+	}
+	v[tp] = c
+	return c.ahead && !before.ahead
+}
+
+// refusal returns why a partition must not change, or nil.
+func (v verdicts) refusal(tp cluster.TopicPartition) error {
+	switch c, compared := v[tp]; {
+	case !compared:
+		return ErrUncompared
+	case c.ahead:
+		return ErrAhead
+	case c.err != nil:
+		return fmt.Errorf("%w: %w", ErrUncompared, c.err)
+	}
+	return nil
+}
+
+// due reports whether a partition needs a comparison now. `tier recover` raises the leader
+// epoch of what it mends. A partition that has matched once stays so.
+func (v verdicts) due(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, now time.Time) bool {
+	switch c, compared := v[tp]; {
+	case !compared:
+		return true
+	case c.err != nil:
+		return now.Sub(c.at) >= pauseAfterFailure
+	default:
+		return c.ahead && (epoch != c.epoch || now.Sub(c.at) >= pauseWhileAhead)
+	}
+}
