@@ -168,7 +168,7 @@ func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot [
 	}
 	producers := producerstate.New(l.config.Producers)
 	producers.Reset(start)
-	if snapshot != nil {
+	if len(snapshot) > 0 {
 		if err := producers.Load(snapshot, start, l.now()); err != nil {
 			return err
 		}
