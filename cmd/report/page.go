@@ -15,6 +15,9 @@ const (
 	SizesPath    = "/topics/sizes"
 )
 
+// RecoveryPlanPath follows a run of `tier recover` that only plans. Kafka listeners serve it.
+const RecoveryPlanPath = "/tier/recovery-plan"
+
 // ClusterIDHeader carries the cluster id in the answers of the status pages. The
 // commands compare it with the id that the bootstrap server reports.
 const ClusterIDHeader = "Strandline-Cluster-Id"

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"net/url"
 	"sync"
 	"time"
 
@@ -64,18 +65,19 @@ type Reporter struct {
 
 // Parts are the parts of a broker that are read only while it is serving.
 type Parts struct {
-	Lifecycle *lifecycle.Lifecycle
-	Store     objstore.Location
-	Gate      *location.Gate
-	Ownership *location.Ownership
-	Meter     *billing.Meter
-	Cache     *rangecache.Cache
-	Remote    *remotelog.Log
-	Archiver  *archive.Archiver
-	Sweeper   *sweep.Sweeper
-	Compactor *tiercompaction.Compactor
-	CopyLimit *throttle.Limiter
-	Quotas    *quota.Quotas
+	PlanRecovery func(context.Context, url.Values) (any, error)
+	Lifecycle    *lifecycle.Lifecycle
+	Store        objstore.Location
+	Gate         *location.Gate
+	Ownership    *location.Ownership
+	Meter        *billing.Meter
+	Cache        *rangecache.Cache
+	Remote       *remotelog.Log
+	Archiver     *archive.Archiver
+	Sweeper      *sweep.Sweeper
+	Compactor    *tiercompaction.Compactor
+	CopyLimit    *throttle.Limiter
+	Quotas       *quota.Quotas
 
 	// Withheld says why some partitions take no writes after a restore, or returns nil.
 	Withheld func() error

@@ -18,24 +18,26 @@ import (
 // Under an authorizer, a page without a line here is denied. A page that names topics
 // must also leave out those for which Query.hides is true.
 var pageRights = map[string]access.Operation{
-	report.TierPath:     access.Describe,
-	report.SegmentsPath: access.Describe,
-	report.TopicPath:    access.Describe,
-	report.SizesPath:    access.Describe,
-	report.ClusterPath:  access.Describe,
-	report.ExplainPath:  access.Describe, // as DescribeAcls
-	report.MissingPath:  access.Describe,
-	report.ClientsPath:  access.DescribeConfigs, // as DescribeClientQuotas
-	report.WhoamiPath:   everyCaller,
+	report.TierPath:         access.Describe,
+	report.SegmentsPath:     access.Describe,
+	report.TopicPath:        access.Describe,
+	report.SizesPath:        access.Describe,
+	report.ClusterPath:      access.Describe,
+	report.RecoveryPlanPath: access.Describe,
+	report.ExplainPath:      access.Describe, // as DescribeAcls
+	report.MissingPath:      access.Describe,
+	report.ClientsPath:      access.DescribeConfigs, // as DescribeClientQuotas
+	report.WhoamiPath:       everyCaller,
 }
 
 const everyCaller = access.AnyOperation
 
-// rightsPages are the pages about rights, by path.
+// rightsPages are the pages that depend on the caller's rights, by path.
 var rightsPages = map[string]page{
-	report.WhoamiPath:  encoded((*Reporter).whoami),
-	report.ExplainPath: encoded((*Reporter).explain),
-	report.MissingPath: encoded((*Reporter).missingRights),
+	report.RecoveryPlanPath: encoded((*Reporter).recoveryPlan),
+	report.WhoamiPath:       encoded((*Reporter).whoami),
+	report.ExplainPath:      encoded((*Reporter).explain),
+	report.MissingPath:      encoded((*Reporter).missingRights),
 }
 
 var errDenied = errors.New("not authorized")

@@ -1,8 +1,10 @@
 package status
 
 import (
+	"context"
 	"fmt"
 
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -16,4 +18,12 @@ func holdWarnings(img *image.Image) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("retention, compaction and deletion are paused since a recovery (topics: %d, such as %s); run `strandline tier resume`", len(paused), paused[0]))
 	}
 	return warnings
+}
+
+// recoveryPlan may name any topic that the store has.
+func (r *Reporter) recoveryPlan(ctx context.Context, q Query) (any, error) {
+	if q.hides(access.Wildcard) && !q.caller.May(access.Alter, access.Cluster, access.ClusterName) {
+		return nil, fmt.Errorf("%w: %s needs Describe on all topics, or Alter on the cluster", errDenied, q.caller.Principal)
+	}
+	return r.Parts.PlanRecovery(ctx, q.url.Query())
 }

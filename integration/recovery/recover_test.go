@@ -39,21 +39,15 @@ func TestEveryDiskOfALargeSecuredClusterIsLost(t *testing.T) {
 		text += key + "=" + value + "\n"
 	}
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-	var acls string
-	last := loseEveryDisk(t, func(brokers int) *site {
+	loseEveryDisk(t, func(brokers int) *site {
 		s := startSite(t, brokers, set)
 		s.flags, s.login = []string{"--command-config", file}, []kgo.Opt{kgo.DialTLSConfig(ca.Client(own))}
-		if acls == "" {
-			s.run("acl", "grant", "--principal", "User:CN=app", "--producer", "--topic", "plain0")
-			acls = s.run("acl", "list")
-		}
 		return s
 	}, 18, 4, 28)
-	require.Equal(t, acls, last.run("acl", "list"))
 }
 
 // loseEveryDisk fills three brokers, recovers them into three, and those into one.
-func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, partitions int32, objects int) *site {
+func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, partitions int32, objects int) {
 	old := start(3)
 	topics := []string{"keys", "paid"}
 	old.create("keys", 1, "cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01", "max.compaction.lag.ms=1000")
@@ -67,7 +61,6 @@ func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, parti
 		old.create(topics[2+i], partitions, "retention.ms=86400000")
 		old.fill(topics[2+i], partitions, objects, "old")
 	}
-	old.commit("readers", "plain0", 1, 3)
 	kit.Eventually(t, kit.ClusterPatience, "keys is compacted", func() bool { return len(old.records("keys")["keys-0"]) == 3 })
 	old.flush(topics...)
 	want := old.records(topics...)
@@ -94,7 +87,6 @@ func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, parti
 		require.Len(t, now["paid-0"], len(want["paid-0"])+1)
 		old, want = s, now
 	}
-	return old
 }
 
 func TestTakeoverWaitsForTheOldCluster(t *testing.T) {

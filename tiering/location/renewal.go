@@ -45,8 +45,8 @@ func (o *Ownership) RenewalFailure() error {
 	return l.failure
 }
 
-// RenewalFailed receives a value after a renewal has failed. It is for one reader,
-// and failures that were not read yet count as one.
+// RenewalFailed receives a value after a renewal has failed, and after the first that
+// follows a takeover. It is for one reader, and failures that were not read yet count as one.
 func (o *Ownership) RenewalFailed() <-chan struct{} { return o.lease.failed }
 
 // renewalFailed records a failure. Fewer than leaseHold in a row do not end a
@@ -62,10 +62,7 @@ func (o *Ownership) renewalFailed(cause error) {
 		l.warned[failure.remedy()] = time.Now()
 	}
 	l.mu.Unlock()
-	select {
-	case l.failed <- struct{}{}:
-	default:
-	}
+	l.announce()
 	if !due {
 		o.cfg.Logger.Debug("the claim to the object store was not renewed", "error", cause)
 		return
@@ -74,11 +71,21 @@ func (o *Ownership) renewalFailed(cause error) {
 		"store", o.cfg.Store.Location(), "attempts", failures, "error", cause, "remedy", failure.remedy())
 }
 
+func (l *lease) announce() {
+	select {
+	case l.failed <- struct{}{}:
+	default:
+	}
+}
+
 // renewalWorked ends a run of failures.
 func (o *Ownership) renewalWorked() {
 	l := o.lease
 	l.mu.Lock()
 	reported := l.failures >= leaseHold && l.state != leaseLost
+	if failure, ok := errors.AsType[*renewalError](l.failure); ok && errors.Is(failure.cause, ErrForeign) {
+		l.announce() // the cluster has taken the location over
+	}
 	l.failure, l.failures = nil, 0
 	clear(l.warned)
 	l.mu.Unlock()

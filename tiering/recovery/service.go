@@ -19,7 +19,7 @@ import (
 )
 
 // pollMax is how long Recover waits for a run to end.
-const pollMax = 500 * time.Millisecond
+const pollMax = 200 * time.Millisecond
 
 // ServiceConfig is what a Service is made of.
 type ServiceConfig struct {
@@ -43,13 +43,14 @@ type Service struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
-	mu  sync.Mutex
-	job *job // the latest
+	mu sync.Mutex
+	// jobs holds the latest plan and the latest execution, by Request.Execute.
+	jobs map[bool]*job
 }
 
 // NewService returns a Service that waits for requests.
 func NewService(cfg ServiceConfig) *Service {
-	s := &Service{cfg: cfg}
+	s := &Service{cfg: cfg, jobs: map[bool]*job{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -95,7 +96,7 @@ func (j *job) report() Progress {
 
 // Query returns the query of RecoverPath. run identifies the command: all its calls follow one run.
 func (r Request) Query(run string) url.Values {
-	q := url.Values{"topic": r.Names, "run": {run}}
+	q := url.Values{"name": r.Names, "run": {run}}
 	if r.Execute {
 		q.Set("execute", "true")
 	}
@@ -107,7 +108,7 @@ func (r Request) Query(run string) url.Values {
 
 // Recover begins the run that a query asks for, or follows it. It answers with a Progress.
 func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
-	j, err := s.follow(Request{Names: q["topic"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true"}, q.Get("run"))
+	j, err := s.follow(Request{Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true"}, q.Get("run"))
 	if err != nil {
 		return nil, err
 	}
@@ -119,12 +120,17 @@ func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
 	return j.report(), nil
 }
 
+// Plan is Recover for callers that may change nothing.
+func (s *Service) Plan(ctx context.Context, q url.Values) (any, error) {
+	return s.Recover(ctx, url.Values{"name": q["name"], "run": q["run"]})
+}
+
 func (s *Service) follow(r Request, id string) (*job, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if j := s.job; j != nil {
+	if j := s.jobs[r.Execute]; j != nil {
 		running := j.report().State == Running
-		same := j.Execute == r.Execute && j.AcceptLoss == r.AcceptLoss && slices.Equal(j.Names, r.Names)
+		same := j.AcceptLoss == r.AcceptLoss && slices.Equal(j.Names, r.Names)
 		if same && (running || j.id == id) {
 			j.id = id
 			return j, nil
@@ -137,7 +143,7 @@ func (s *Service) follow(r Request, id string) (*job, error) {
 		return nil, errors.New("the broker is stopping; run the command again")
 	}
 	j := &job{Request: r, id: id, ended: make(chan struct{}), progress: Progress{State: Running}}
-	s.job = j
+	s.jobs[r.Execute] = j
 	s.done.Go(func() {
 		defer close(j.ended)
 		plan, err := s.run(s.ctx, j)

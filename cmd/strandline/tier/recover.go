@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/progress"
@@ -100,13 +101,19 @@ func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error
 // followRecovery asks for a run until it has ended. If the broker restarts, the next
 // request continues the run.
 func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (last recovery.Progress, _ error) {
-	path := recovery.RecoverPath + "?" + r.Query(cluster.NewUUID().String()).Encode()
+	query := "?" + r.Query(cluster.NewUUID().String()).Encode()
+	ask := func(into any) error {
+		if r.Execute {
+			return actOnSeed(ctx, c, recovery.RecoverPath+query, into)
+		}
+		return c.GetPage(ctx, report.RecoveryPlanPath+query, into)
+	}
 	bar := progress.Start(os.Stderr, "object", 0)
 	defer bar.Stop()
 	said := map[string]bool{"": true}
 	for moved := time.Now(); ; {
 		var now recovery.Progress
-		if err := actOnSeed(ctx, c, path, &now); err != nil || now.State != recovery.Running {
+		if err := ask(&now); err != nil || now.State != recovery.Running {
 			return now, err
 		}
 		if now.Moves != last.Moves {
