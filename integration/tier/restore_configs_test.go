@@ -81,7 +81,7 @@ func TestRestoredDisksLearnOfLaterTopicChanges(t *testing.T) {
 	require.Equal(t, "-1", b.configOf("raised", "retention.ms"))
 	b.check("raised", 0, 0, 20, 1000)
 	b.check("widened", 1, 0, uploaded, 1000)
-	b.requireWarning("does not know", "topic=since", "restore a backup of metadata.log.dir")
+	b.requireWarning("does not know", "topic=since", "strandline tier recover --topic since")
 	require.Equal(t, 1, strings.Count(b.Log(), "does not know"))
 
 	require.Zero(t, b.Stop())

@@ -49,7 +49,7 @@ func TestConfigsOfMetadataAndManifest(t *testing.T) {
 			r := &Recovery{cfg: Config{Metadata: fixedImage{img: image.Empty()}}, rescan: !c.ordinary}
 			own := maps.Clone(c.own)
 			one := &topic{Name: "t", Configs: own, LeaderEpoch: epoch}
-			part := &partitionPlan{topic: one, manifest: &manifest.Manifest{Version: manifest.Version{LeaderEpoch: c.epoch}, CreatedMs: 1, Configs: c.stored}}
+			part := &partitionPlan{topic: one, stored: stored{manifest: &manifest.Manifest{Version: manifest.Version{LeaderEpoch: c.epoch}, CreatedMs: 1, Configs: c.stored}}}
 			if c.uploads {
 				part.manifest.RemoteEnd, part.segments = 10, make([]request.RestoredSegment, 1)
 			}
