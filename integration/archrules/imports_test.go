@@ -100,6 +100,7 @@ var table = map[string][]string{
 	"cmd/crash":      {},
 	"cmd/units":      {},
 	"cmd/serve": {
+		"broker/group", "cmd/report",
 		"broker/quota",
 		"cmd/configfile", "cmd/ready", "broker/dynamic", "metadata/background", "cmd/status",
 		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
