@@ -136,7 +136,7 @@ func (r *Reporter) PageForClient(ctx context.Context, caller authorizer.Rights, 
 	if err != nil {
 		return nil
 	}
-	build := rightsPages[u.Path]
+	build := kafkaPages[u.Path]
 	if build == nil {
 		if build = pages[u.Path]; build == nil || u.Path != report.ClusterPath && u.Path != report.ClientsPath && !r.Meta.Image().Clustered() {
 			return nil

@@ -51,7 +51,7 @@ func TestALoneBrokerOffersClientsOnlyTheClusterPage(t *testing.T) {
 }
 
 func TestEveryPageDeclaresItsRight(t *testing.T) {
-	for _, table := range []map[string]page{pages, rightsPages} {
+	for _, table := range []map[string]page{pages, kafkaPages} {
 		for path := range table {
 			require.Contains(t, pageRights, path)
 		}

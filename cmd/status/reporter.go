@@ -25,6 +25,7 @@ import (
 	"strandline/tiering/rangecache"
 	"strandline/tiering/remotelog"
 	"strandline/tiering/sweep"
+	"strandline/tiering/verify"
 )
 
 // Metadata is the part of the metadata plane that reports read.
@@ -75,6 +76,7 @@ type Parts struct {
 	Remote       *remotelog.Log
 	Archiver     *archive.Archiver
 	Sweeper      *sweep.Sweeper
+	Verifier     *verify.Service
 	Compactor    *tiercompaction.Compactor
 	CopyLimit    *throttle.Limiter
 	Quotas       *quota.Quotas

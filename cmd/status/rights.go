@@ -12,6 +12,7 @@ import (
 	"strandline/cmd/report"
 	"strandline/metadata/access"
 	"strandline/metadata/cluster"
+	"strandline/tiering/verify"
 )
 
 // pageRights holds the operation on the cluster that each page needs on a Kafka listener.
@@ -27,17 +28,19 @@ var pageRights = map[string]access.Operation{
 	report.ExplainPath:      access.Describe, // as DescribeAcls
 	report.MissingPath:      access.Describe,
 	report.ClientsPath:      access.DescribeConfigs, // as DescribeClientQuotas
+	verify.Path:             access.Describe,
 	report.WhoamiPath:       everyCaller,
 }
 
 const everyCaller = access.AnyOperation
 
-// rightsPages are the pages that depend on the caller's rights, by path.
-var rightsPages = map[string]page{
+// kafkaPages are the pages that depend on the caller's rights, by path.
+var kafkaPages = map[string]page{
 	report.RecoveryPlanPath: encoded((*Reporter).recoveryPlan),
 	report.WhoamiPath:       encoded((*Reporter).whoami),
 	report.ExplainPath:      encoded((*Reporter).explain),
 	report.MissingPath:      encoded((*Reporter).missingRights),
+	verify.Path:             encoded((*Reporter).verifyStore),
 }
 
 var errDenied = errors.New("not authorized")

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -13,22 +15,24 @@ import (
 	"strandline/broker/segment"
 	"strandline/cmd/strandline/usage"
 	"strandline/metadata/disk"
+	"strandline/tiering/manifest"
+	"strandline/tiering/segmentobject"
 )
 
 func newSegment() *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory"})
+	cmd := usage.ParentOf(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory, and objects of the tier"})
 	var deep bool
 	var output string
 	dump := &cobra.Command{
 		Use:   "dump FILE...",
-		Short: "Print log, index, snapshot and checkpoint files of Strandline or Apache Kafka",
+		Short: "Print log, index, snapshot and checkpoint files of Strandline or Apache Kafka, and .seg objects",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage.Errorf("want at least one file, as in `%s`", cmd.UseLine())
 			}
 			return nil
 		},
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if output != "text" && output != "json" {
 				return usage.Errorf("-o %s: want text or json", output)
 			}
@@ -37,7 +41,7 @@ func newSegment() *cobra.Command {
 				if len(args) > 1 && output == "text" {
 					fmt.Printf("Dumping %s\n", name)
 				}
-				errs = append(errs, dumpFile(name, deep, output == "json"))
+				errs = append(errs, dumpFile(cmd.Context(), name, deep, output == "json"))
 			}
 			return errors.Join(errs...)
 		},
@@ -48,9 +52,9 @@ func newSegment() *cobra.Command {
 	return cmd
 }
 
-func dumpFile(name string, deep, asJSON bool) error {
+func dumpFile(ctx context.Context, name string, deep, asJSON bool) error {
 	out := json.NewEncoder(os.Stdout)
-	return segment.Dump(disk.OS(), name, deep, func(i segment.Item) error {
+	emit := func(i segment.Item) error {
 		if !asJSON {
 			_, err := fmt.Println(i)
 			return err
@@ -63,7 +67,15 @@ func dumpFile(name string, deep, asJSON bool) error {
 			fields["key"], fields["payload"] = nullable(i.Record.Key), nullable(i.Record.Value)
 		}
 		return out.Encode(fields)
-	})
+	}
+	if strings.HasSuffix(name, manifest.SegmentSuffix) {
+		return segmentobject.Dump(ctx, disk.OS(), name, deep, emit)
+	}
+	err := segment.Dump(disk.OS(), name, deep, emit)
+	if errors.Is(err, segment.ErrUnknownFile) {
+		return fmt.Errorf("%w; the name of an object of the tier ends in %s", err, manifest.SegmentSuffix)
+	}
+	return err
 }
 
 // nullable is like printable, but keeps nil so that JSON shows null.

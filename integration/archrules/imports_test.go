@@ -89,6 +89,7 @@ var table = map[string][]string{
 	"tiering/archive":       append([]string{"metadata/throttle"}, archive...),
 	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
 	"tiering/backup":        archive,
+	"tiering/verify":        append([]string{"metadata/throttle", "tiering/backup", "tiering/sweep"}, archive...),
 	"tiering/move":          archive,
 	"tiering/recovery":      append([]string{"broker/logdir", "broker/group", "metadata/peer", "tiering/backup"}, archive...),
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
@@ -109,7 +110,7 @@ var table = map[string][]string{
 		"broker/keyindex", "broker/lifecycle", "broker/logdir", "broker/partition", "broker/recordbatch", "broker/replicas",
 		"broker/nodeauth", "broker/replication", "broker/sasl", "broker/server", "broker/transactions", "broker/txn", "broker/txnroute", "broker/wire",
 		"tiering/archive", "tiering/billing", "tiering/compaction", "tiering/location", "tiering/objstore",
-		"tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/segmentobject", "tiering/sweep",
+		"tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
 	},
 
 	"cmd/report": {"broker/authorizer", "metadata/cluster", "metadata/config", "tiering/billing"},
@@ -119,7 +120,7 @@ var table = map[string][]string{
 		"broker/admin", "broker/cleaner", "broker/lifecycle", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
 		"metadata/catalog", "metadata/cluster", "metadata/config", "metadata/disk", "metadata/image", "metadata/peer",
 		"metadata/request", "metadata/throttle", "metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction",
-		"tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep",
+		"tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},
 	"cmd/status/metrics": {
 		"broker/quota",
@@ -129,7 +130,7 @@ var table = map[string][]string{
 		"tiering/remotelog", "tiering/sweep",
 	},
 
-	"cmd/strandline":          {"cmd/crash", "cmd/serve", "cmd/status/metrics", "broker/admin", "broker/api", "broker/segment", "metadata/disk"},
+	"cmd/strandline":          {"cmd/crash", "cmd/serve", "cmd/status/metrics", "broker/admin", "broker/api", "broker/segment", "metadata/disk", "tiering/manifest", "tiering/segmentobject"},
 	"cmd/strandline/output":   {"cmd/report", "cmd/units", "tiering/compaction"},
 	"cmd/strandline/progress": {"cmd/strandline/output"},
 	"cmd/strandline/usage":    {"cmd/strandline/output"},
@@ -142,7 +143,7 @@ var table = map[string][]string{
 	"cmd/strandline/group":    family,
 	"cmd/strandline/quota":    family,
 	"cmd/strandline/txn":      family,
-	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/objstore"}, family...),
+	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/verify", "tiering/objstore"}, family...),
 	"cmd/strandline/cluster":  append([]string{"broker/api"}, family...),
 	"cmd/strandline/produce":  family,
 	"cmd/strandline/consume":  family,

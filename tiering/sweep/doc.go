@@ -39,5 +39,5 @@
 //
 // Objects: manifests and runs, see tiering/manifest.
 //
-// Errors: none are returned after New other than by Scrub and CheckCatalog.
+// Errors: none are returned after New other than by Scrub, Compare and CheckCatalog.
 package sweep

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"time"
 
 	"strandline/metadata/catalog"
@@ -84,9 +86,21 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 	if err := s.confirm(ctx); err != nil {
 		return ScrubReport{}, err
 	}
+	report, err := s.Compare(ctx, layout, []string{layout.Root()}, func(objstore.Info, bool) {})
+	if err == nil {
+		s.mu.Lock()
+		s.lastScrub = report
+		s.mu.Unlock()
+	}
+	return report, err
+}
+
+// Compare is Scrub for some prefixes: the layout's root, or those of partitions. It passes
+// each object to listed, and says whether the catalog names it or, for a manifest, its partition.
+func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes []string, listed func(info objstore.Info, named bool)) (ScrubReport, error) {
 	report := ScrubReport{At: s.cfg.Now()}
 	c := &comparison{s: s, layout: layout, report: &report, seen: make(map[cluster.TopicPartition]bool)}
-	for info, err := range s.cfg.Store.List(ctx, layout.Root(), "") {
+	for info, err := range s.listAll(ctx, prefixes) {
 		if err != nil {
 			return ScrubReport{}, fmt.Errorf("list the location: %w", err)
 		}
@@ -96,6 +110,7 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 		if err := c.turnTo(ctx, tp, ok); err != nil {
 			return ScrubReport{}, err
 		}
+		listed(info, c.keys[info.Key] || c.known && (kind == manifest.ManifestObject || kind == manifest.RunObject))
 		old := report.At.Sub(info.Modified) >= s.cfg.grace()
 		switch {
 		case kind == manifest.ManifestObject || kind == manifest.RunObject:
@@ -116,17 +131,26 @@ func (s *Sweeper) Scrub(ctx context.Context) (ScrubReport, error) {
 	}
 	// Partitions of which the bucket has nothing at all.
 	for tp := range s.cfg.Catalog.Partitions() {
-		if !c.seen[tp] {
+		if !c.seen[tp] && (slices.Contains(prefixes, layout.Root()) || slices.Contains(prefixes, layout.PartitionPrefix(tp))) {
 			if err := c.turnTo(ctx, tp, true); err != nil {
 				return ScrubReport{}, err
 			}
 			c.missing(ctx)
 		}
 	}
-	s.mu.Lock()
-	s.lastScrub = report
-	s.mu.Unlock()
 	return report, nil
+}
+
+func (s *Sweeper) listAll(ctx context.Context, prefixes []string) iter.Seq2[objstore.Info, error] {
+	return func(yield func(objstore.Info, error) bool) {
+		for _, prefix := range prefixes {
+			for info, err := range s.cfg.Store.List(ctx, prefix, "") {
+				if !yield(info, err) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // comparison goes through the bucket partition by partition.

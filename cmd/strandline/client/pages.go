@@ -36,8 +36,19 @@ func (c *Flags) GetJSON(ctx context.Context, path string, into any) error {
 
 // GetPage reads a status page over the Kafka listener.
 func (c *Flags) GetPage(ctx context.Context, path string, into any) error {
+	return c.getPage(ctx, path, into, (*Connection).FirstPage)
+}
+
+// GetPageOfOne is GetPage for a page that begins work on a broker: it asks only one.
+func (c *Flags) GetPageOfOne(ctx context.Context, path string, into any) error {
+	return c.getPage(ctx, path, into, func(conn *Connection, ctx context.Context, path string) (*report.Page, error) {
+		return askPage(ctx, conn.SeedBrokers()[0], path)
+	})
+}
+
+func (c *Flags) getPage(ctx context.Context, path string, into any, ask func(*Connection, context.Context, string) (*report.Page, error)) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
-		page, err := conn.FirstPage(ctx, path)
+		page, err := ask(conn, ctx, path)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,31 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"strandline/tiering/verify"
+)
+
+// verifyStore begins or follows a run of `tier verify`, for the topics that the caller may describe.
+func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, error) {
+	if r.Parts == nil {
+		return verify.Progress{}, errors.New("this node runs no broker; ask a broker to verify the store")
+	}
+	asked := q.url.Query()
+	rate, rateErr := strconv.ParseInt(asked.Get("rate"), 10, 64)
+	seen, seenErr := strconv.Atoi(asked.Get("seen"))
+	if err := errors.Join(rateErr, seenErr); err != nil {
+		return verify.Progress{}, err
+	}
+	req := verify.Request{ID: asked.Get("run") + " " + q.caller.Principal, WholeStore: q.topic == nil, BytesPerSecond: rate, Seen: seen}
+	for t := range q.img.Topics() {
+		if q.wants(t) {
+			req.Topics = append(req.Topics, t)
+		} else {
+			req.WholeStore = false
+		}
+	}
+	return r.Parts.Verifier.Follow(ctx, req)
+}

@@ -1,0 +1,128 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/cluster"
+	"strandline/tiering/verify"
+)
+
+func newTierVerify(c *client.Flags) *cobra.Command {
+	var rate string
+	cmd := &cobra.Command{
+		Use:   "verify [TOPIC]",
+		Short: "Check the object store against the catalog, and every object against its checksums",
+		Long: "Check the object store against the catalog, and every object against its checksums.\n\n" +
+			"One broker reads the objects, past its cache, and changes nothing. The command names each missing\n" +
+			"or damaged object, and then exits with 1. Objects that the catalog does not know are named too,\n" +
+			"and are no failure. --timeout bounds a wait without progress.",
+		Example: "  strandline tier verify\n  strandline tier verify orders --rate 20MiB -o json",
+		Args:    atMostOneTopic,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bytes, err := humanize.ParseBytes(strings.TrimSuffix(rate, "/s"))
+			if err != nil || bytes > math.MaxInt64 {
+				return usage.Errorf("--rate %s: want bytes a second, such as 20MiB, or 0 for no limit", output.ShellWord(rate))
+			}
+			return tierVerify(cmd.Context(), c, url.Values{"topic": args, "rate": {fmt.Sprint(bytes)}, "run": {cluster.NewUUID().String()}})
+		},
+	}
+	cmd.Flags().StringVar(&rate, "rate", "100MiB", "the most `BYTES` a second that the broker reads from the store; 0: no limit")
+	return cmd
+}
+
+func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
+	r, err := followVerification(ctx, c, query)
+	if err != nil && len(r.Bad) == 0 {
+		return err
+	}
+	if err != nil {
+		r.Error = err.Error()
+	}
+	slices.SortFunc(r.Bad, func(a, b verify.Finding) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Key, b.Key)) })
+	if c.JSON() {
+		err = json.NewEncoder(os.Stdout).Encode(r)
+	} else {
+		printVerification(os.Stdout, r)
+	}
+	switch {
+	case r.Error != "":
+		return fmt.Errorf("the verification is incomplete: %s", r.Error)
+	case len(r.Bad) > 0:
+		return fmt.Errorf("found %s; see `Verifying the store` in docs/recovery.md", output.Counted(int64(len(r.Bad)), "bad object"))
+	}
+	return err
+}
+
+// followVerification asks for a run until it has ended. It returns the findings so far with an error too.
+func followVerification(ctx context.Context, c *client.Flags, query url.Values) (verify.Report, error) {
+	bar := progress.Start(os.Stderr, "object", 0)
+	defer bar.Stop()
+	var last verify.Progress
+	for moved := time.Now(); !last.Ended; {
+		query.Set("seen", fmt.Sprint(len(last.Bad)))
+		var now verify.Progress
+		switch err := c.GetPageOfOne(ctx, verify.Path+"?"+query.Encode(), &now); {
+		case errors.Is(err, client.ErrNoPage):
+			return last.Report, errors.New("the broker does not know this command; upgrade it")
+		case err != nil:
+			return last.Report, err
+		case last.Run != "" && now.Run != last.Run:
+			fmt.Fprintln(bar, "The broker has restarted or changed. The verification begins again.")
+			last = verify.Progress{}
+			continue
+		case now.Moves != last.Moves || len(now.Bad) > 0:
+			moved = time.Now()
+		case time.Since(moved) > c.Timeout:
+			return last.Report, fmt.Errorf("no progress for %s; see `%s`", c.Timeout, c.Command("tier status"))
+		}
+		now.Bad = append(append([]verify.Finding{}, last.Bad...), now.Bad...)
+		last = now
+		bar.Items.Store(now.Objects)
+		bar.Bytes.Store(now.Bytes)
+		bar.Total.Store(max(now.TotalBytes, now.Bytes))
+	}
+	return last.Report, nil
+}
+
+func printVerification(w io.Writer, r verify.Report) {
+	for _, f := range slices.Concat(r.Unknown, r.Bad) {
+		var about []string
+		if f.Partition != nil {
+			about = append(about, fmt.Sprintf("%s-%d", f.Topic, *f.Partition))
+		}
+		if f.Detail != "" {
+			about = append(about, f.Detail)
+		}
+		line := fmt.Sprintf("%s: %s", f.Problem, f.Key)
+		if len(about) > 0 {
+			line += " (" + strings.Join(about, ", ") + ")"
+		}
+		fmt.Fprintln(w, line)
+	}
+	scope := r.Store
+	if !r.WholeStore {
+		scope = output.Counted(int64(r.Topics), "topic") + " in " + scope
+	}
+	fmt.Fprintf(w, "Checked %s (%s) of %s: %d bad, %d unknown.\n", output.Counted(r.Objects, "object"), output.SizeText(r.Bytes), scope, len(r.Bad), r.UnknownObjects)
+	if r.UnknownObjects > 0 {
+		fmt.Fprintln(w, "Unknown objects are no failure: no topic reads them.")
+	}
+}

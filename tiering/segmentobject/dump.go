@@ -1,0 +1,66 @@
+package segmentobject
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"strandline/broker/recordbatch"
+	"strandline/broker/segment"
+	"strandline/metadata/disk"
+	"strandline/tiering/objstore"
+)
+
+// Dump is segment.Dump for an object in a local file. It emits the batches up to the first
+// damaged chunk, and then checks all that Verify does.
+func Dump(ctx context.Context, fs disk.FS, name string, deep bool, emit func(segment.Item) error) error {
+	f, err := fs.OpenReadOnly(name)
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if err == nil {
+		err = dump(ctx, localObject{file: f}, name, size, deep, emit)
+	}
+	return errors.Join(err, f.Close())
+}
+
+func dump(ctx context.Context, s objstore.Store, name string, size int64, deep bool, emit func(segment.Item) error) error {
+	x, err := OpenIndex(ctx, s, name, size)
+	if err != nil {
+		return err
+	}
+	var position int64
+	var decoder recordbatch.Decoder
+	for b, err := range x.Batches(ctx, s) {
+		if err == nil {
+			err = emit(segment.Item{Position: position, Batch: b})
+		}
+		if err != nil {
+			return err
+		}
+		if deep {
+			for r, err := range decoder.Records(b) {
+				if err != nil {
+					return &CorruptError{Key: name, Position: position, Cause: err}
+				}
+				if err := emit(segment.Item{Position: position, Batch: b, Record: &r}); err != nil {
+					return err
+				}
+			}
+		}
+		position += int64(len(b))
+	}
+	_, err = Verify(ctx, s, name, size)
+	return err
+}
+
+// localObject serves ranges of one file. Readers that know the size call nothing else of a store.
+type localObject struct {
+	objstore.Store
+	file io.ReaderAt
+}
+
+func (o localObject) Get(_ context.Context, _ string, off, n int64) (io.ReadCloser, error) {
+	return io.NopCloser(io.NewSectionReader(o.file, off, n)), nil
+}

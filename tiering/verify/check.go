@@ -1,0 +1,131 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/tiering/backup"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// descriptionBytesMax is more than any manifest or backup object needs.
+const descriptionBytesMax = 256 << 20
+
+var (
+	errWrongSize   = errors.New("the size differs")
+	errOtherObject = errors.New("it is intact, but not the object that the catalog describes")
+)
+
+// problemOf returns the problem that an error shows, or "" if it says nothing of the object (Y2).
+func problemOf(err error) Problem {
+	switch {
+	case errors.Is(err, objstore.ErrNotFound):
+		return Missing
+	case errors.Is(err, errWrongSize):
+		return WrongSize
+	case errors.Is(err, segmentobject.ErrCorrupt), errors.Is(err, manifest.ErrCorrupt), errors.Is(err, errOtherObject), errors.Is(err, objstore.ErrTooLarge):
+		return Damaged
+	case errors.Is(err, objstore.ErrArchived), errors.Is(err, objstore.ErrAccess), errors.Is(err, segmentobject.ErrVersion), errors.Is(err, manifest.ErrVersion):
+		return Unreadable
+	}
+	return ""
+}
+
+func (r *run) checkSegment(ctx context.Context, store objstore.Store, tp cluster.TopicPartition, s catalog.Segment) ([]Finding, error) {
+	failure := readSegment(ctx, store, s)
+	if failure == nil {
+		return nil, nil
+	}
+	if err := r.CatchUp(ctx); err != nil { // Y1
+		return nil, fmt.Errorf("no controller confirms the catalog: %w", err)
+	}
+	now, found, err := r.Catalog.Find(tp, s.ID)
+	if _, exists := r.Image().TopicByID(tp.Topic); err != nil || !exists || !found || now.State != catalog.Live {
+		return nil, err
+	}
+	problem, detail := problemOf(failure), fmt.Sprintf("offsets %d to %d", s.Base, s.End-1)
+	if problem == "" {
+		return nil, failure
+	}
+	if corrupt, ok := errors.AsType[*segmentobject.CorruptError](failure); ok {
+		detail += fmt.Sprintf("; at byte %d: %v", corrupt.Position, corrupt.Cause)
+	} else if problem != Missing {
+		detail += "; " + failure.Error()
+	}
+	return []Finding{r.finding(s.Key, problem, detail)}, nil
+}
+
+func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) error {
+	info, err := store.Head(ctx, s.Key)
+	if err != nil {
+		return err
+	}
+	if info.Bytes != s.Object.ObjectBytes {
+		return fmt.Errorf("%w: the store has %d bytes, the catalog %d", errWrongSize, info.Bytes, s.Object.ObjectBytes)
+	}
+	x, err := segmentobject.Verify(ctx, store, s.Key, info.Bytes)
+	if err != nil {
+		return err
+	}
+	if x.Footer().Segment != s.ID || x.Summary().CRC32C != s.Object.CRC32C {
+		return errOtherObject
+	}
+	return nil
+}
+
+// checkDescription reads a manifest, a run or a backup object. A later one may have replaced it.
+func (r *run) checkDescription(ctx context.Context, store objstore.Store, key string) ([]Finding, error) {
+	var m *manifest.Manifest
+	data, err := objstore.ReadAll(ctx, store, key, descriptionBytesMax)
+	_, kind, _ := r.layout.ParseKey(key)
+	switch name, _ := backup.ParseKey(r.layout, key); {
+	case errors.Is(err, objstore.ErrRange):
+		err = &manifest.CorruptError{Key: key, Reason: "the object is empty"}
+	case err != nil:
+	case kind == manifest.ManifestObject:
+		m, err = manifest.Decode(key, data)
+	case kind == manifest.RunObject:
+		_, err = manifest.DecodeRun(key, data)
+	case name.Series == backup.Cluster:
+		_, err = backup.Decode[backup.Snapshot](key, data)
+	default:
+		_, err = backup.Decode[backup.Offsets](key, data)
+	}
+	switch problem := problemOf(err); {
+	case err == nil && m != nil:
+		return r.checkRuns(ctx, key, m)
+	case problem == Missing:
+		return nil, nil
+	case problem != "":
+		return []Finding{r.finding(key, problem, err.Error())}, nil
+	}
+	return nil, err
+}
+
+// checkRuns returns the runs that a partition's latest manifest names and the store lacks.
+func (r *run) checkRuns(ctx context.Context, key string, m *manifest.Manifest) (bad []Finding, _ error) {
+	for _, ref := range m.Runs {
+		runKey := r.layout.Relocate(ref.Key)
+		if _, listed := r.described[runKey]; listed {
+			continue
+		}
+		if _, err := r.Store.Head(ctx, runKey); errors.Is(err, objstore.ErrNotFound) {
+			bad = append(bad, r.finding(runKey, Missing, "the latest manifest names it"))
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if len(bad) == 0 {
+		return nil, nil
+	}
+	stored, err := manifest.Writer{Store: r.Store, Layout: r.layout}.List(ctx, m.Partition)
+	if _, exists := r.Image().TopicByID(m.Partition.Topic); !exists || len(stored) == 0 || stored[len(stored)-1].Key != key {
+		return nil, err
+	}
+	return bad, err
+}

@@ -1,0 +1,17 @@
+// Package verify carries out `tier verify` on a broker. It compares the store with the
+// catalog, and reads every live segment, manifest and backup object against its checksums.
+//
+// Owns: the runs and their findings. May not touch: the content of the store, the catalog,
+// or the read cache.
+//
+// Invariants:
+//
+//   - Y1 A segment is bad only if the controller's catalog still has it live after the
+//     failed read. Retention and compaction may go on during a run.
+//   - Y2 An outage of the store fails the run. It makes no object bad.
+//   - Y3 A run ends when its command stops asking for it.
+//
+// Goroutines: one for each run, and its readers; Close cancels them and waits.
+//
+// Errors: Follow refuses a run beyond the limit. A run's own error is in its Report.
+package verify

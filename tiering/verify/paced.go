@@ -1,0 +1,42 @@
+package verify
+
+import (
+	"context"
+	"io"
+
+	"strandline/tiering/objstore"
+)
+
+// pacedStore reads one object within its run's rate, and counts the progress.
+type pacedStore struct {
+	objstore.Store
+	run *run
+	// uncounted is the rest of the object's size. Some bytes are read twice, and count once.
+	uncounted int64
+}
+
+func (s *pacedStore) Get(ctx context.Context, key string, off, n int64) (io.ReadCloser, error) {
+	body, err := s.Store.Get(ctx, key, off, n)
+	if err != nil {
+		return nil, err
+	}
+	return pacedBody{body, ctx, s}, nil
+}
+
+type pacedBody struct {
+	io.ReadCloser
+	ctx   context.Context
+	store *pacedStore
+}
+
+func (b pacedBody) Read(p []byte) (int, error) {
+	s := b.store
+	n, err := b.ReadCloser.Read(p[:min(int64(len(p)), s.run.limit.Slice())])
+	if err := s.run.limit.Take(int64(n)).Wait(b.ctx); err != nil {
+		return n, err
+	}
+	counted := min(int64(n), s.uncounted)
+	s.uncounted -= counted
+	s.run.update(func(p *Progress) { p.Bytes += counted })
+	return n, err
+}

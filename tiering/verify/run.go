@@ -1,0 +1,183 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/metadata/throttle"
+	"strandline/tiering/backup"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+// readersMax is how many objects a run reads at once.
+const readersMax = 8
+
+// run is one verification.
+type run struct {
+	Config
+	Request
+	idle  *time.Timer
+	ended chan struct{}
+	limit throttle.Limiter
+
+	// These are set before the first object is read.
+	layout manifest.Layout
+	names  map[cluster.TopicID]string
+	// described holds the sizes of the listed manifests, runs and backup objects, by key.
+	described map[string]int64
+
+	mu       sync.Mutex
+	progress Progress
+}
+
+func (r *run) update(change func(*Progress)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.progress.Moves++
+	change(&r.progress)
+}
+
+func (r *run) verify(ctx context.Context) (err error) {
+	if r.BytesPerSecond > 0 {
+		r.limit.SetRate(float64(r.BytesPerSecond))
+	}
+	if err := r.CatchUp(ctx); err != nil {
+		return fmt.Errorf("no controller confirms the catalog: %w", err)
+	}
+	if r.layout, err = r.Layout(ctx); err != nil {
+		return err
+	}
+	r.names, r.described = map[cluster.TopicID]string{}, map[string]int64{}
+	for _, t := range r.Topics {
+		r.names[t.ID] = t.Name
+	}
+	partitions := slices.DeleteFunc(slices.Collect(r.Catalog.Partitions()), func(tp cluster.TopicPartition) bool { return r.names[tp.Topic] == "" })
+	if err := r.list(ctx, partitions); err != nil {
+		return err
+	}
+	if err := r.eachLive(partitions, func(_ cluster.TopicPartition, s catalog.Segment) error {
+		r.update(func(p *Progress) { p.TotalBytes += s.Object.ObjectBytes })
+		return ctx.Err()
+	}); err != nil {
+		return err
+	}
+	return r.readAll(ctx, partitions)
+}
+
+// list notes the unknown objects, and those that the catalog has no entries for.
+func (r *run) list(ctx context.Context, partitions []cluster.TopicPartition) error {
+	prefixes := []string{r.layout.Root()}
+	if !r.WholeStore {
+		prefixes = nil
+		for _, tp := range partitions {
+			prefixes = append(prefixes, r.layout.PartitionPrefix(tp))
+		}
+	}
+	_, err := r.Sweeper.Compare(ctx, r.layout, prefixes, func(info objstore.Info, named bool) {
+		var bytes int64
+		_, kind, _ := r.layout.ParseKey(info.Key)
+		switch _, isBackup := backup.ParseKey(r.layout, info.Key); {
+		case isBackup || named && kind != manifest.SegmentObject:
+			r.described[info.Key], bytes = info.Bytes, info.Bytes
+		case !named:
+			r.noteUnknown(ctx, info.Key)
+		}
+		r.update(func(p *Progress) { p.TotalBytes += bytes })
+	})
+	return err
+}
+
+// noteUnknown passes over an object that was announced or deleted during the listing.
+func (r *run) noteUnknown(ctx context.Context, key string) {
+	tp, _, _ := r.layout.ParseKey(key)
+	if id, ok := segmentID(key); ok {
+		if s, found, _ := r.Catalog.Find(tp, id); found && s.Key == key {
+			return
+		}
+	}
+	if len(r.progress.Unknown) < pageMax { // only this goroutine changes the list
+		if _, err := r.Store.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) {
+			return
+		}
+	}
+	r.update(func(p *Progress) {
+		if p.UnknownObjects++; len(p.Unknown) < pageMax {
+			p.Unknown = append(p.Unknown, r.finding(key, Unknown, ""))
+		}
+	})
+}
+
+func (r *run) finding(key string, problem Problem, detail string) Finding {
+	f := Finding{Key: key, Problem: problem, Detail: detail}
+	if tp, _, ok := r.layout.ParseKey(key); ok && r.names[tp.Topic] != "" {
+		f.Topic, f.Partition = r.names[tp.Topic], &tp.Partition
+	}
+	return f
+}
+
+// eachLive holds no iterator of the catalog open while it calls visit.
+func (r *run) eachLive(partitions []cluster.TopicPartition, visit func(cluster.TopicPartition, catalog.Segment) error) error {
+	for _, tp := range partitions {
+		_, segments, err := r.Catalog.Snapshot(tp, 0)
+		if err != nil {
+			return err
+		}
+		for _, s := range segments {
+			if s.State != catalog.Live {
+				continue
+			}
+			if err := visit(tp, s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *run) readAll(ctx context.Context, partitions []cluster.TopicPartition) error {
+	readers, ctx := errgroup.WithContext(ctx)
+	readers.SetLimit(readersMax)
+	read := func(bytes int64, check func(objstore.Store) ([]Finding, error)) error {
+		readers.Go(func() error {
+			store := &pacedStore{Store: r.Store, run: r, uncounted: bytes}
+			bad, err := check(store)
+			if err == nil {
+				r.update(func(p *Progress) {
+					p.Objects, p.Bytes, p.Bad = p.Objects+1, p.Bytes+store.uncounted, append(p.Bad, bad...)
+				})
+			}
+			return err
+		})
+		return ctx.Err()
+	}
+	for key, bytes := range r.described {
+		if read(bytes, func(store objstore.Store) ([]Finding, error) { return r.checkDescription(ctx, store, key) }) != nil {
+			break
+		}
+	}
+	err := r.eachLive(partitions, func(tp cluster.TopicPartition, s catalog.Segment) error {
+		return read(s.Object.ObjectBytes, func(store objstore.Store) ([]Finding, error) { return r.checkSegment(ctx, store, tp, s) })
+	})
+	if failed := readers.Wait(); failed != nil {
+		return failed
+	}
+	return err
+}
+
+// segmentID returns the id in the key of a segment object, which follows the base offset.
+func segmentID(key string) (cluster.SegmentID, bool) {
+	_, name, _ := strings.Cut(path.Base(key), "-")
+	id, err := cluster.ParseUUID(strings.TrimSuffix(name, manifest.SegmentSuffix))
+	return cluster.SegmentID(id), err == nil
+}

@@ -1,0 +1,144 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/sweep"
+)
+
+const (
+	// pollMax is how long Follow waits for a run to end.
+	pollMax = 500 * time.Millisecond
+	// idleMax is how long a run outlives the last request for it (Y3).
+	idleMax = 30 * time.Second
+	// runsMax bounds the runs that read at once.
+	runsMax = 4
+	// pageMax bounds the bad objects in one answer, and the unknown objects that a run names.
+	pageMax = 1000
+)
+
+// Config is what a Service is made of.
+type Config struct {
+	Store   objstore.Store
+	Catalog watch.Catalog
+	Image   func() *image.Image
+	// Layout fails unless the store is this cluster's.
+	Layout func(context.Context) (manifest.Layout, error)
+	// CatchUp returns once the metadata has all that the controller has committed.
+	CatchUp func(context.Context) error
+	Sweeper *sweep.Sweeper
+}
+
+// Request says what a run checks.
+type Request struct {
+	// ID is the same in all requests of one command.
+	ID     string
+	Topics []*image.Topic
+	// WholeStore adds the objects that belong to none of the Topics.
+	WholeStore     bool
+	BytesPerSecond int64 // 0: no limit
+	// Seen is the number of bad objects that the command has received.
+	Seen int
+}
+
+// Service keeps the runs of one broker.
+type Service struct {
+	cfg    Config
+	ctx    context.Context
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+
+	mu      sync.Mutex
+	runs    map[string]*run
+	reading int
+}
+
+// NewService returns a Service that waits for requests.
+func NewService(cfg Config) *Service {
+	s := &Service{cfg: cfg, runs: map[string]*run{}}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Close ends all runs.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	for _, r := range s.runs {
+		r.idle.Stop()
+	}
+	s.mu.Unlock()
+	s.done.Wait()
+}
+
+// Follow begins the run of a request unless it exists, and waits briefly for its end.
+func (s *Service) Follow(ctx context.Context, req Request) (Progress, error) {
+	r, err := s.runOf(req)
+	if err != nil {
+		return Progress{}, err
+	}
+	select {
+	case <-r.ended:
+	case <-time.After(pollMax):
+	case <-ctx.Done():
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p := r.progress
+	unseen := p.Bad[min(max(req.Seen, 0), len(p.Bad)):]
+	p.Bad, p.Ended = slices.Clone(unseen[:min(len(unseen), pageMax)]), p.Ended && len(unseen) <= pageMax
+	if !p.Ended {
+		p.Unknown = nil
+	}
+	return p, nil
+}
+
+func (s *Service) runOf(req Request) (*run, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch r := s.runs[req.ID]; {
+	case s.ctx.Err() != nil:
+		return nil, errors.New("the broker is stopping; run the command again")
+	case r != nil:
+		r.idle.Reset(idleMax)
+		return r, nil
+	case s.reading >= runsMax:
+		return nil, errors.New("too many runs of `strandline tier verify` are under way on this broker; try again later, or ask another broker")
+	}
+	r := &run{Config: s.cfg, Request: req, ended: make(chan struct{})}
+	r.progress = Progress{Run: cluster.NewUUID().String(), Report: Report{
+		Store: s.cfg.Store.Location().String(), WholeStore: req.WholeStore, Topics: len(req.Topics), Unknown: []Finding{},
+	}}
+	ctx, cancel := context.WithCancel(s.ctx)
+	r.idle = time.AfterFunc(idleMax, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if cancel(); s.runs[req.ID] == r {
+			delete(s.runs, req.ID)
+		}
+	})
+	s.runs[req.ID] = r
+	s.reading++
+	s.done.Go(func() {
+		defer close(r.ended)
+		err := r.verify(ctx)
+		s.mu.Lock()
+		s.reading--
+		s.mu.Unlock()
+		r.update(func(p *Progress) {
+			if p.Ended = true; err != nil {
+				p.Error = err.Error()
+			}
+		})
+	})
+	return r, nil
+}
