@@ -96,8 +96,9 @@ func runChild(t *testing.T, input string) {
 	synctest.Test(t, func(t *testing.T) {
 		go dog.feed(t.Context())
 		cluster := sim.New(j.Plan, &recorder, log)
-		chaos.Run(j.Plan, cluster, &recorder)
-		if j.Plan.Tables {
+		if j.Plan.Lost {
+			chaos.RunLoss(j.Plan, cluster, &recorder)
+		} else if chaos.Run(j.Plan, cluster, &recorder); j.Plan.Tables {
 			cluster.AuditStore()
 		}
 		cluster.Close()

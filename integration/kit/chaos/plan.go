@@ -31,6 +31,8 @@ type Plan struct {
 	Transactions bool
 	// Tables replaces the topics with ones that are compacted in the tier.
 	Tables bool
+	// Lost replaces the topics with tiered ones, for RunLoss.
+	Lost bool
 	// SteadyClocks rules out clock jumps, so that waits can be checked.
 	SteadyClocks bool
 	// Episodes is the number of rounds of faults, of about four seconds each.
@@ -116,6 +118,9 @@ type topic struct {
 func (t topic) keyed() bool { return t.compacted || t.table }
 
 func (p Plan) topics() []topic {
+	if p.Lost {
+		return p.lostTopics()
+	}
 	if p.Tables {
 		return p.tables()
 	}

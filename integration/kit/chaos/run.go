@@ -52,12 +52,26 @@ type nodeState struct {
 
 // Run carries a plan out and records what happens. It leaves the nodes running.
 func Run(plan Plan, cluster Cluster, recorder *history.Recorder) {
-	r := &run{plan: plan, cluster: cluster, history: recorder, admin: newClient(cluster), state: map[int32]*nodeState{}}
+	r := newRun(plan, cluster, recorder)
 	defer r.admin.close()
+	if r.prepare() {
+		r.underLoad()
+		r.audit()
+	}
+}
+
+func newRun(plan Plan, cluster Cluster, recorder *history.Recorder) *run {
+	r := &run{plan: plan, cluster: cluster, history: recorder, admin: newClient(cluster), state: map[int32]*nodeState{}}
 	recorder.Addf(history.Note, "plan: %+v", plan)
 	for _, t := range append(plan.topics(), plan.internalTopics()...) {
 		r.partitions = append(r.partitions, &partition{topic: t, probe: newProducer(8)})
 	}
+	return r
+}
+
+// prepare starts the cluster and creates the topics.
+func (r *run) prepare() bool {
+	plan := r.plan
 	if plan.Grows {
 		r.addNodes(1)
 	} else {
@@ -74,11 +88,7 @@ func Run(plan Plan, cluster Cluster, recorder *history.Recorder) {
 		r.await("setting transaction.version", func() error { return r.admin.setTransactionVersion(1, 2) })
 		r.secondProtocol.Store(true)
 	}
-	if r.stuck || !r.settle() {
-		return
-	}
-	r.underLoad()
-	r.audit()
+	return !r.stuck && r.settle()
 }
 
 func (r *run) addNodes(upTo int32) {

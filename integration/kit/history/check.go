@@ -30,6 +30,7 @@ const (
 	EpochsKept        Rule = "a leader epoch ends where it did"
 	Erased            Rule = "old values are erased"
 	StoreMatches      Rule = "the store has what catalog and manifests name, and no more"
+	StoreReturns      Rule = "a recovery returns all that the store had"
 	Atomic            Rule = "a transaction is visible whole, and only if committed"
 	OffsetsFollow     Rule = "offsets commit with their records"
 	PendingHidden     Rule = "pending and aborted offsets are never visible"
@@ -125,6 +126,7 @@ func (c *checker) check() {
 	c.checkCommits()
 	c.checkTier()
 	c.checkTable()
+	c.checkRecovered()
 	for _, e := range c.of(StoreDiffers) {
 		c.fail(StoreMatches, "%s", e.Text)
 	}

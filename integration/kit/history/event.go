@@ -104,6 +104,10 @@ const (
 	Final Kind = "final"
 	// Replica: after healing, Node's files start at Offset and hold Records.
 	Replica Kind = "replica"
+	// Stored: when the cluster was lost, the store had Records for [Offset, End) in the Generation.
+	Stored Kind = "stored"
+	// Recovered: after a recovery from the store, the log is [Offset, End) and a consumer reads Records.
+	Recovered Kind = "recovered"
 	// Stuck: the cluster did not recover, or the run did too little. Text says how.
 	Stuck Kind = "stuck"
 	// Outage: a fault did more harm while it lasted than the product allows. Text says how.

@@ -27,10 +27,14 @@ func (c *Cluster) recordsOf(s catalog.Segment) ([]history.Record, error) {
 	return chaos.Decode(object[:s.Object.SegmentBytes], int64(s.Base))
 }
 
+func (c *Cluster) manifestsAt(location string) manifest.Writer {
+	return manifest.Writer{Store: c.store, Layout: manifest.Layout{Store: storeLink{}.Location(), Location: location}}
+}
+
 // checkManifest requires that a recovery from the store would find all its objects.
 func (c *Cluster) checkManifest(tp cluster.TopicPartition, location string) error {
 	ctx := context.Background()
-	manifests := manifest.Writer{Store: c.store, Layout: manifest.Layout{Store: storeLink{}.Location(), Location: location}}
+	manifests := c.manifestsAt(location)
 	latest, err := manifests.Latest(ctx, tp)
 	if latest == nil {
 		return err

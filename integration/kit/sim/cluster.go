@@ -51,6 +51,8 @@ type Cluster struct {
 	logDirs  []string
 	limits   quorum.Limits
 	machines []*machine
+	// successor is set once the cluster is lost.
+	successor *Cluster
 
 	stopObserver context.CancelFunc
 	goroutines   sync.WaitGroup
@@ -60,7 +62,11 @@ var _ chaos.Cluster = (*Cluster)(nil)
 
 // New returns a cluster whose machines are off. All nodes log to log, concurrently.
 func New(plan chaos.Plan, recorder *history.Recorder, log io.Writer) *Cluster {
-	c := &Cluster{plan: plan, history: recorder, log: log, rng: rand.New(rand.NewPCG(plan.Seed, 1)), net: memnet.New(), store: mem.New()}
+	return newCluster(plan, recorder, log, mem.New())
+}
+
+func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, store objstore.Store) *Cluster {
+	c := &Cluster{plan: plan, history: recorder, log: log, rng: rand.New(rand.NewPCG(plan.Seed, 1)), net: memnet.New(), store: store}
 	c.net.SetLatency(100 * time.Microsecond << c.rng.IntN(7))
 	c.logDirs = []string{logsRoot + "a", logsRoot + "b"}[:1+c.rng.IntN(2)]
 	if c.limits = quorum.DefaultLimits; c.rng.IntN(2) == 0 { // a node that was away needs a snapshot
@@ -77,6 +83,9 @@ func New(plan chaos.Plan, recorder *history.Recorder, log io.Writer) *Cluster {
 
 // Close stops all nodes at once, and waits for the killed ones to unwind.
 func (c *Cluster) Close() {
+	if c.successor != nil {
+		c.successor.Close()
+	}
 	c.stopObserver()
 	for _, m := range c.machines {
 		if p := m.process.Load(); p != nil {

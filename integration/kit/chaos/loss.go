@@ -1,0 +1,233 @@
+package chaos
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/api"
+	"strandline/cmd/report"
+	"strandline/integration/kit/history"
+	"strandline/tiering/recovery"
+)
+
+// claimsOver is how long a recovery may wait for the claims of dead brokers.
+const claimsOver = 6 * time.Second
+
+// recoveredEpochMin is above the leader epochs of a lost cluster, and below those of a recovered one.
+const recoveredEpochMin = 500
+
+// recoverySteps are the steps of a recovery at which a Hold can wait, in their order.
+var recoverySteps = []string{"recovery.marked", "recovery.taken-over", "recovery.created", "recovery.partition", "recovery.restored"}
+
+// Losable is a Cluster whose store outlives it.
+type Losable interface {
+	Cluster
+	// Stored returns what the store has of each tiered topic, as events of the kind
+	// history.Stored. It takes no time, and fails while a topic has no manifest.
+	Stored() ([]history.Event, error)
+	// Successor returns a cluster with empty disks and the same store.
+	Successor(Plan, *history.Recorder) Cluster
+}
+
+// NewLossPlan returns the plan of a seed for RunLoss.
+func NewLossPlan(seed uint64) Plan {
+	p := NewPlan(seed)
+	p.Lost, p.Tables, p.Transactions, p.SteadyClocks = true, true, true, true
+	p.Grows, p.Recreates, p.Blackouts, p.Episodes = false, false, false, 2
+	if seed%4 == 3 {
+		p.Nodes, p.Voters = 1, 1
+	}
+	return p
+}
+
+// lostTopics returns the topics of a plan with Lost.
+func (p Plan) lostTopics() []topic {
+	return []topic{
+		{name: "tiered", tiered: true},
+		{name: "table", table: true, tiered: true, compacted: true, trimmed: p.Seed%5 == 4},
+		{name: "trimmed", tiered: true, trimmed: true},
+	}
+}
+
+// RunLoss loses every machine of a cluster under load, and recovers its topics into a
+// cluster of another size, whose nodes are killed meanwhile.
+func RunLoss(plan Plan, cluster Losable, recorder *history.Recorder) {
+	old := newRun(plan, cluster, recorder)
+	defer old.admin.close()
+	if !old.prepare() {
+		return
+	}
+	stored := old.loseAll(cluster)
+	if old.stuck {
+		return
+	}
+	rng := plan.rand(11)
+	plan.Nodes = pick(rng, slices.DeleteFunc([]int32{1, 3, 4}, func(n int32) bool { return n == plan.Nodes })...)
+	plan.Voters = min(plan.Nodes, 3)
+
+	// Watermarks go back and offsets are used again, so only some events join the history.
+	var own history.Recorder
+	r := newRun(plan, cluster.Successor(plan, &own), &own)
+	defer r.admin.close()
+	r.partitions = r.partitions[:len(plan.topics())]
+	r.addNodes(plan.Nodes)
+	r.heal(rng)
+	if r.recoverWithKills(rng) && r.settle() {
+		r.auditRecovered(stored, recorder)
+	}
+	for _, e := range own.Events() {
+		if slices.Contains([]history.Kind{history.Note, history.Stuck, history.Corrupt, history.StoreDiffers}, e.Kind) {
+			recorder.Add(e)
+		}
+	}
+}
+
+// loseAll returns what the store had when all machines fell silent.
+func (r *run) loseAll(cluster Losable) (stored []history.Event) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer r.workers.Wait()
+	defer cancel()
+	for id := range r.plan.Nodes {
+		r.workers.Go(func() { r.watch(ctx, id+1) })
+	}
+	r.startWorkload(ctx)
+	e := episode{r, r.plan.rand(12), r.partitions[1]}
+	for i := 0; i < r.plan.Episodes && r.awaitWrites(); i++ {
+		e.mix()
+		r.heal(e.rng)
+	}
+	r.await("waiting for uploads and a rewrite", func() error {
+		time.Sleep(upTo(e.rng, time.Second))
+		var err error
+		if stored, err = cluster.Stored(); err != nil {
+			return err
+		}
+		for _, t := range r.plan.topics() {
+			if !slices.ContainsFunc(stored, func(s history.Event) bool {
+				return s.Partition == t.name && s.End > 0 && (!t.table || s.Generation > 0)
+			}) {
+				return fmt.Errorf("%s has none", t.name)
+			}
+		}
+		return nil
+	})
+	for _, node := range r.nodes {
+		r.inject(Fault{Kind: PowerLoss, Node: node, Abrupt: true})
+	}
+	return stored
+}
+
+// recoverWithKills repeats the command as an operator does, each time on any node.
+func (r *run) recoverWithKills(rng *rand.Rand) bool {
+	attempts := 0
+	follow := func(node int32) (p recovery.Progress, err error) {
+		query := recovery.Request{Execute: true}.Query(fmt.Sprint(attempts))
+		if err = r.admin.act(node, recovery.RecoverPath+"?"+query.Encode(), &p); err == nil && p.State == recovery.Failed {
+			attempts++
+			r.history.Addf(history.Note, "operator: the recovery failed: %s", p.Error)
+			err = errors.New(p.Error)
+		}
+		return p, err
+	}
+	steps := rng.Perm(len(recoverySteps))[:2]
+	slices.Sort(steps)
+	for _, step := range steps {
+		node := pick(rng, r.nodes...)
+		r.inject(Fault{Kind: Hold, Node: node, Step: recoverySteps[step]})
+		r.await("beginning the recovery", func() error { _, err := follow(node); return err })
+		time.Sleep(pick(rng, claimsOver, claimsOver, upTo(rng, claimsOver)))
+		for _, victim := range pick(rng, []int32{node}, []int32{node}, r.nodes, []int32{pick(rng, r.nodes...)}) {
+			r.inject(Fault{Kind: Kill, Node: victim, Abrupt: true})
+		}
+		r.heal(rng) // if the node has survived, its run goes on beside the next
+		attempts++
+	}
+	node := pick(rng, r.nodes...)
+	return r.await("recovering", func() error {
+		p, err := follow(node)
+		if err == nil && p.State != recovery.Done {
+			err = fmt.Errorf("it is still %s", p.Step)
+		}
+		return err
+	})
+}
+
+// auditRecovered adds what consumers read to the lost cluster's history. It then checks
+// that the topics take a new producer's records at their ends, and upload them.
+func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder) {
+	for _, e := range stored {
+		recorder.Add(e)
+	}
+	ends := map[*partition]int64{}
+	for _, p := range r.partitions {
+		w := &worker{client: r.admin, run: r, p: p}
+		r.await("reading "+p.name, func() error {
+			_, _ = r.checkISRs() // for the leader
+			w.at = p.placement()
+			all, err := w.readAll()
+			if err != nil {
+				return err
+			}
+			stable, err := w.listOffsetAs(readCommitted, w.at, p.name, latest)
+			if err != nil || stable != all.End {
+				return errors.Join(fmt.Errorf("the last stable offset is %d of %d", stable, all.End), err)
+			}
+			committed, err := w.readRange(readCommitted, w.at.Leader, all.Offset, all.End)
+			if err != nil {
+				return err
+			}
+			all.Kind, all.Partition, ends[p] = history.Recovered, p.name, all.End
+			// The new leader writes the lost markers of the transactions that are open at the tier's end.
+			for n := len(all.Records) - 1; n >= 0 && all.Records[n].Marker != "" && all.Records[n].Epoch >= recoveredEpochMin; n-- {
+				all.Records, all.End = all.Records[:n], all.Records[n].Offset
+			}
+			recorder.Add(all)
+			all.Kind, all.Records, all.Asked = history.ReadCommitted, committed, time.Now()
+			recorder.Add(all)
+			return nil
+		})
+	}
+	r.await("resuming", func() error { return r.admin.act(1, recovery.ResumePath, new(recovery.Resumed)) })
+	for _, p := range r.partitions {
+		w, producer := &worker{client: r.admin, run: r, p: p, rng: r.plan.rand(13)}, newProducer(9)
+		r.await("writing to "+p.name, func() error {
+			_, _ = r.checkISRs()
+			w.at = p.placement()
+			for range 5 {
+				if err := producer.sendUntilAcked(w); err != nil {
+					return err
+				}
+			}
+			if tiered, err := w.listOffset(w.at, p.name, latestTiered); err != nil || tiered < ends[p] {
+				return errors.Join(fmt.Errorf("the tier has only reached offset %d", tiered), err)
+			}
+			if _, end, err := w.bounds(); err != nil || end != ends[p]+int64(producer.next.Number) {
+				return errors.Join(fmt.Errorf("%d records after offset %d end at %d", producer.next.Number, ends[p], end), err)
+			}
+			return nil
+		})
+	}
+}
+
+// act sends a request of the command line that changes the cluster.
+func (c *client) act(node int32, path string, into any) error {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.Version, req.ElectionType, req.Topics = 2, api.Action, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(api.OwnTag, []byte(path))
+	resp, err := ask(c, node, req, func(r *kmsg.ElectLeadersResponse) int16 { return r.ErrorCode })
+	if err != nil {
+		return err
+	}
+	var page report.Page
+	if err := json.Unmarshal(api.OwnTagOf(&resp.UnknownTags), &page); err != nil || page.Error != "" {
+		return errors.Join(errors.New(page.Error), err)
+	}
+	return json.Unmarshal(page.Body, into)
+}

@@ -1,0 +1,66 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/cmd/serve"
+	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+)
+
+var _ chaos.Losable = (*Cluster)(nil)
+
+// Stored implements chaos.Losable. It reads the live objects of the latest catalog.
+func (c *Cluster) Stored() (all []history.Event, _ error) {
+	var node *serve.Node
+	for _, m := range c.machines {
+		if n := m.readyNode(); n != nil && (node == nil || n.Image().Index() > node.Image().Index()) {
+			node = n
+		}
+	}
+	if node == nil {
+		return nil, errors.New("no node is ready")
+	}
+	for topic := range node.Image().Topics() {
+		if !topic.Tiered {
+			continue
+		}
+		tp := cluster.TopicPartition{Topic: topic.ID}
+		summary, segments, err := node.Catalog().Snapshot(tp, 0)
+		if err != nil {
+			return nil, err
+		}
+		latest, err := c.manifestsAt(summary.Location).Latest(context.Background(), tp)
+		if latest == nil {
+			return nil, errors.Join(fmt.Errorf("%s has no manifest, so the store lacks its configs", topic.Name), err)
+		}
+		e := history.Event{Kind: history.Stored, Partition: topic.Name, Offset: int64(summary.LogStart), Generation: summary.Generation}
+		// A deletion that has passed the manifest's end may leave a gap before the next upload. A
+		// recovery cannot tell that from a missing object, and ends there.
+		if summary.LogStart > max(latest.RemoteEnd, latest.LogStart) {
+			e.End, segments = int64(latest.RemoteEnd), nil
+		}
+		for _, s := range segments {
+			if s.State != catalog.Live {
+				continue
+			}
+			records, err := c.recordsOf(s)
+			if err != nil {
+				return nil, err
+			}
+			e.Records, e.End = append(e.Records, records...), max(e.End, int64(s.End))
+		}
+		all = append(all, e)
+	}
+	return all, nil
+}
+
+// Successor implements chaos.Losable. Close closes the successor too.
+func (c *Cluster) Successor(plan chaos.Plan, recorder *history.Recorder) chaos.Cluster {
+	c.successor = newCluster(plan, recorder, c.log, c.store)
+	return c.successor
+}
