@@ -46,3 +46,23 @@ func awaitsRestore(img *image.Image, req group.OffsetFetchRequest) bool {
 		return ok && t.Hold == cluster.HoldOffline
 	})
 }
+
+// Committed calls fn with every committed offset in a partition of Topic, in a stable order.
+// Offsets of open transactions and of deleted topics are left out. Each has its topic's id.
+func (g *Groups) Committed(partition int32, fn func(groupID string, o group.StoredOffset)) error {
+	return g.runtime.Read(partition, func(r coordinator.Reader) error {
+		img := g.cfg.Watch.Image()
+		for e, err := range r.Scan([]byte{byte(group.OffsetKind)}) {
+			if err != nil {
+				return err
+			}
+			id, _ := group.ViewKeyGroup(e.ViewKey)
+			o, err := storedOffset(e)
+			if t, ok := img.Topic(o.Topic); err == nil && ok && !gone(img, o) { // an unreadable offset is not served either
+				o.TopicID = t.ID
+				fn(id, o)
+			}
+		}
+		return nil
+	})
+}

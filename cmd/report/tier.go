@@ -11,6 +11,7 @@ type Tier struct {
 	Store      Store           `json:"store"`
 	Cache      Cache           `json:"cache"`
 	Partitions []TierPartition `json:"partitions"`
+	Backup     *Backup         `json:"backup,omitempty"`
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
 	// DeletionErrors say, with the topic's name, what keeps them.
 	DeletionErrors []string `json:"deletionErrors,omitempty"`
@@ -60,6 +61,7 @@ type TierPartition struct {
 	OldestPendingSeconds float64        `json:"oldestPendingSeconds"`
 	LastError            string         `json:"lastError"`
 	Upload
+	Unsaved
 
 	ReportedBy cluster.BrokerID `json:"reportedBy"` // the leader, if it answers
 
@@ -91,4 +93,27 @@ type Upload struct {
 type StoreUsage struct {
 	billing.Reading
 	Prices config.Prices `json:"prices"`
+}
+
+// Unsaved describes the decided records that are not in the store.
+type Unsaved struct {
+	UnsavedRecords int64   `json:"unsavedRecords"` // offsets, so markers count too
+	UnsavedSeconds float64 `json:"unsavedSeconds"` // age of the oldest
+}
+
+// Backup says what a loss of all disks would cost now.
+type Backup struct {
+	// Unsaved sums up the tiered partitions, apart from UnknownPartitions, whose leaders did not report.
+	Unsaved
+	UnknownPartitions int `json:"unknownPartitions"`
+	// NotCovered lists the topics to which remote.copy.max.lag.ms does not apply.
+	NotCovered []UncoveredTopic `json:"notCovered"`
+	// MetadataError says why metadata or group offsets do not reach the store.
+	MetadataError string `json:"metadataError,omitempty"`
+}
+
+// UncoveredTopic is a topic whose records may stay out of the store for any time.
+type UncoveredTopic struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
 }

@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"strandline/cmd/report"
+	"strandline/tiering/backup"
 	"strandline/tiering/recovery"
 )
 
@@ -15,6 +16,7 @@ type action func(ctx context.Context, query url.Values) (any, error)
 // actions returns the requests of the command line that change the cluster, by path.
 func (n *Node) actions() map[string]action {
 	return map[string]action{
+		backup.FlushPath:     n.flushes.Flush,
 		recovery.RecoverPath: n.recoveries.Recover,
 		recovery.ResumePath:  n.recoveries.Resume,
 	}

@@ -44,6 +44,7 @@ import (
 	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
+	"strandline/tiering/backup"
 	"strandline/tiering/billing"
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/location"
@@ -123,6 +124,8 @@ type Node struct {
 	quotas     *quota.Quotas
 	tierLimits struct{ fetch, copy throttle.Limiter } // in bytes per second
 	sweeper    *sweep.Sweeper
+	backup     *backup.Keeper
+	flushes    *backup.Flushes
 	compactor  *tiercompaction.Compactor
 	metrics    *server.Metrics
 
@@ -207,6 +210,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startArchive,
 		n.startCompactor,
 		n.offerRecovery,
+		n.startBackup,
 		n.reportBroker,
 	} {
 		if err := part(ctx); err != nil {

@@ -18,6 +18,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
 		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hides(p.Topic) })
+		own.Backup = r.backupOf(q, own.Partitions, answers)
 		return own, nil
 	}
 	status := mergeStores(answers)
@@ -51,6 +52,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 			status.Partitions = append(status.Partitions, mergeTierRows(p, copies))
 		}
 	}
+	status.Backup = r.backupOf(q, status.Partitions, answers)
 	return status, nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
+	"strandline/tiering/backup"
 	"strandline/tiering/billing"
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/location"
@@ -75,6 +76,7 @@ type Parts struct {
 	Cache        *rangecache.Cache
 	Remote       *remotelog.Log
 	Archiver     *archive.Archiver
+	Backup       *backup.Keeper
 	Sweeper      *sweep.Sweeper
 	Verifier     *verify.Service
 	Compactor    *tiercompaction.Compactor

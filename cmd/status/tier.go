@@ -40,6 +40,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	}
 	now := r.Now()
 	bad := r.badObjects()
+	if _, err := r.Parts.Backup.Behind(); err != nil {
+		status.Backup = &report.Backup{MetadataError: err.Error()}
+	}
 	for p := range r.Replicas.All() {
 		s := p.Status()
 		if !s.Tiered || !topic.IsZero() && topic != s.Partition.Topic {
@@ -52,6 +55,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 			RemoteBytes: summary.LiveBytes, RemoteSegments: summary.LiveCount, PendingSegments: s.PendingSegments, PendingBytes: s.PendingBytes,
 			OpenTransaction: openTransaction(&s, now), TierCompaction: r.tierCompaction(s.Partition, p.Settings()),
 		}
+		if e := r.Parts.Backup.Exposure(&s); e.Records > 0 {
+			t.Unsaved = report.Unsaved{UnsavedRecords: e.Records, UnsavedSeconds: max(0, now.Sub(e.Since).Seconds())}
+		}
 		if u, ok := uploads[s.Partition]; ok {
 			t.LastError = u.LastError
 			if !u.OldestPending.IsZero() && u.PendingSegments > 0 {
@@ -63,6 +69,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 		}
 		if o, err := r.Replicas.Outlook(s.Partition); err == nil {
 			o.Status.PendingSegments, o.Status.HeldSegments = s.PendingSegments, s.HeldSegments // the counts that this row shows
+			if by := r.Parts.Backup.SealsBy(&s, o.Settings); !by.IsZero() && (o.SealsBy.IsZero() || by.Before(o.SealsBy)) {
+				o.SealsBy = by
+			}
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
 		}

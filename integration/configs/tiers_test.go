@@ -1,11 +1,14 @@
 package configs
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -13,10 +16,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
+	"strandline/tiering/backup"
 )
 
 // tierRows show the effect of what bounds the tier: sizes, counts, waits. A store
@@ -117,8 +123,9 @@ var tierRows = map[string]func(t *testing.T){
 		}
 		require.LessOrEqual(t, rare.Metric("strandline_remote_manifests_total"), 2.0)
 	},
-	"remote.object.delete.delay.ms": objectsStay("remote.object.delete.delay.ms=3600000"),
-	"remote.recovery.window.ms":     objectsStay("remote.recovery.window.ms=3600000"),
+	"remote.backup.credentials.enable": backupCredentials,
+	"remote.object.delete.delay.ms":    objectsStay("remote.object.delete.delay.ms=3600000"),
+	"remote.recovery.window.ms":        objectsStay("remote.recovery.window.ms=3600000"),
 	"remote.log.manager.task.interval.ms": func(t *testing.T) {
 		// A delayed upload is reconsidered at the next round, which is half a
 		// minute away by default.
@@ -127,6 +134,28 @@ var tierRows = map[string]func(t *testing.T){
 		n.write(topic, 3, 100, time.Now())
 		n.eventually("segments go to the tier", func() bool { return n.uploaded(topic) > 0 })
 	},
+}
+
+func backupCredentials(t *testing.T) {
+	for enabled, want := range map[string]int{"false": 0, "true": 1} {
+		dir := t.TempDir()
+		n := with(t, "remote.store.url=file://"+dir, "remote.backup.credentials.enable="+enabled)
+		client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr))
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+		_, err = kadm.NewClient(client).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{{User: "app", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+		require.NoError(t, err)
+		_, stderr, code := n.CLI("", "tier", "flush")
+		require.Zero(t, code, stderr)
+		files, _ := filepath.Glob(dir + "/*/backup/*/cluster-*")
+		require.NotEmpty(t, files)
+		data, err := os.ReadFile(files[len(files)-1])
+		require.NoError(t, err)
+		snapshot, err := backup.Decode[backup.Snapshot]("", data)
+		require.NoError(t, err)
+		require.Equal(t, 1-want, snapshot.UsersLeftOut)
+		require.Equal(t, want, bytes.Count(snapshot.Access, []byte("app")))
+	}
 }
 
 // objectsStay has retention expire objects, which then wait.

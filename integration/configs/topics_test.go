@@ -66,6 +66,7 @@ var topicRows = map[string]func(w way){
 	"min.insync.replicas":             minInsyncReplicas,
 	"remote.copy.lag.bytes":           copyLag("100", "remote.copy.lag.ms=-1", "1000000"),
 	"remote.copy.lag.ms":              copyLag("0", "remote.copy.lag.bytes=-1", "3600000"),
+	"remote.copy.max.lag.ms":          copyMaxLag,
 	"remote.log.copy.disable":         copyLag("false", "local.retention.ms=-2", "true"),
 	"remote.log.delete.on.disable":    deleteOnDisable,
 	"remote.storage.enable":           remoteStorage,
@@ -371,6 +372,16 @@ func copyLag(release, other, hold string) func(way) {
 		w.set(topic, release)
 		w.eventually("segments go to the tier", func() bool { return w.uploaded(topic) > 0 })
 	}
+}
+
+func copyMaxLag(w way) {
+	topic := w.create(1, "remote.storage.enable=true")
+	w.set(topic, "-1")
+	w.write(topic, 1, 100, time.Now())
+	w.archived()
+	require.Zero(w.t, w.uploaded(topic))
+	w.set(topic, "1000")
+	w.eventually("the active segment goes to the tier", func() bool { return w.uploaded(topic) > 0 })
 }
 
 func remoteStorage(w way) {

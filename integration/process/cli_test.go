@@ -168,6 +168,7 @@ func TestCommandLine(t *testing.T) {
 		for _, k := range []string{
 			"topic", "partition", "logStartOffset", "localStartOffset", "remoteEndOffset", "logEndOffset", "localBytes", "remoteBytes",
 			"remoteSegments", "pendingSegments", "pendingBytes", "oldestPendingSeconds", "lastError", "nextUpload", "sealsInBytes", "sealsInSeconds",
+			"unsavedRecords", "unsavedSeconds",
 		} {
 			require.Contains(t, p, k)
 		}

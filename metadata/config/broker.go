@@ -102,6 +102,7 @@ type Broker struct {
 	TierManifestEvery  time.Duration
 	TierDeleteDelay    time.Duration // grace time
 	TierRecoveryWindow time.Duration
+	BackupCredentials  bool // remote.backup.credentials.enable
 }
 
 // Store configures the object store of the tier.

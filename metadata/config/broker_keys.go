@@ -166,6 +166,8 @@ func storeKeys() []Key {
 		def("remote.upload.deadline.ms", Long, "600000", atLeast(1), "How long the upload of a segment may take before it is cancelled. If it was still advancing, the next attempt gets twice the time, up to 16 times this value.").ours(),
 		def("remote.manifest.interval.ms", Long, "10000", atLeast(1), "How often the manifest of a changing partition is written. The broker renews its claim to the store at the same interval, kept between 100 ms and 10 s.").ours(),
 		def("remote.object.delete.delay.ms", Long, "60000", atLeast(0), "How long an object stays in the store after its segment was removed, so that reads in progress can finish.").ours(),
+		def("remote.backup.credentials.enable", Bool, "false", nil,
+			"Whether the cluster's snapshot in the object store holds the SCRAM credentials. Read access to the store then allows guessing passwords offline. Set it on every broker.").ours(),
 		def("remote.recovery.window.ms", Long, "0", atLeast(0),
 			"How long after its deletion a tiered topic can be brought back with strandline tier recover --topic. Every object that is no longer needed stays in the store for that long.").ours(),
 		null("log.remote.storage.enable", Bool, nil,

@@ -189,6 +189,7 @@ func scalars(v values) Broker {
 		TierUploadDeadline: v.timeout("remote.upload.deadline.ms"),
 		TierManifestEvery:  v.ms("remote.manifest.interval.ms"),
 		TierDeleteDelay:    v.ms("remote.object.delete.delay.ms"),
+		BackupCredentials:  v.bool("remote.backup.credentials.enable"),
 		TierRecoveryWindow: v.ms("remote.recovery.window.ms"),
 	}
 	return b

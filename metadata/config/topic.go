@@ -60,6 +60,8 @@ type Topic struct {
 	// the segment waits until local retention is due.
 	TierCopyLag      time.Duration // remote.copy.lag.ms; Forever for -1
 	TierCopyLagBytes int64         // remote.copy.lag.bytes; -1 for -1
+	// TierCopyMaxLag bounds the age of a decided record that is not in the store.
+	TierCopyMaxLag time.Duration // remote.copy.max.lag.ms; Forever for -1
 
 	SegmentBytes  int64 // internal.segment.bytes where set
 	SegmentAge    time.Duration
@@ -240,6 +242,7 @@ func EffectiveTopic(l Layers) Topic {
 		TierDeleteAllowed: l.bool("remote.log.delete.on.disable"),
 		TierCopyLag:       l.ms("remote.copy.lag.ms"),
 		TierCopyLagBytes:  l.int("remote.copy.lag.bytes"),
+		TierCopyMaxLag:    l.ms("remote.copy.max.lag.ms"),
 		SegmentBytes:      l.int("segment.bytes"),
 		SegmentAge:        l.ms("segment.ms"),
 		SegmentJitter:     min(l.ms("segment.jitter.ms"), l.ms("segment.ms")),

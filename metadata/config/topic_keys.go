@@ -108,6 +108,10 @@ func topicKeys() []Key {
 			synonyms("log.remote.copy.lag.bytes"),
 		def("remote.copy.lag.ms", Long, "0", atLeast(-1), "How long a sealed segment waits for its upload. 0 uploads it at once, and -1 turns this trigger off.").
 			synonyms("log.remote.copy.lag.ms"),
+		def("remote.copy.max.lag.ms", Long, "3600000", atLeast(-1),
+			"How long a decided record may stay out of the object store. The leader seals its segment in time, which costs one object for each such period with writes. "+
+				"It is usable down to 10000, and -1 turns it off. remote.copy.lag.* and remote.log.copy.disable win over it.").
+			synonyms("log.remote.copy.max.lag.ms").ours(),
 		def("remote.log.copy.disable", Bool, "false", nil, "Stops uploads. Data that is already in the tier stays readable."),
 		def("remote.log.delete.on.disable", Bool, "false", nil,
 			"Allows turning remote.storage.enable off, which deletes the data that exists only in the tier."),

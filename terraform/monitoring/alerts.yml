@@ -199,6 +199,22 @@ groups:
           summary: "A segment on {{ $labels.instance }} has awaited its upload for over 30 minutes."
           remedy: "Mend the error that `strandline tier status` shows or raise remote.log.manager.copier.thread.pool.size; if topics delay uploads on purpose, raise this rule's threshold."
 
+      - alert: StrandlineBackupBehind
+        expr: strandline_remote_overdue_seconds > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.instance }} in the store is {{ $value | humanizeDuration }} further behind than it should be."
+          remedy: "Run `strandline tier status`, which shows what would be lost and why; then run `strandline tier flush`."
+
+      - alert: StrandlineTopicsNotBackedUp
+        expr: max by (job) (strandline_remote_uncovered_topics) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The store is no backup of {{ $value }} topics."
+          remedy: "`strandline tier status` names each topic and its setting; change that, or silence this alert if the topics may be lost."
+
       - alert: StrandlineObjectsLost
         expr: max by (job) (strandline_remote_bad_objects + strandline_remote_scrub_missing) > 0
         for: 5m

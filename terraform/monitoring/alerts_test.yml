@@ -351,6 +351,34 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_remote_overdue_seconds{job="strandline", instance="a"}', values: 200+0x60 600+0x59 0+0x79}
+    alert_rule_test:
+      - {alertname: StrandlineBackupBehind, eval_time: 63m, exp_alerts: []}
+      - alertname: StrandlineBackupBehind
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: a}
+            exp_annotations:
+              summary: "The backup of a in the store is 10m 0s further behind than it should be."
+              remedy: "Run `strandline tier status`, which shows what would be lost and why; then run `strandline tier flush`."
+      - {alertname: StrandlineBackupBehind, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_remote_uncovered_topics{job="strandline", instance="a"}', values: 0+0x30 2+0x99 0+0x69}
+    alert_rule_test:
+      - {alertname: StrandlineTopicsNotBackedUp, eval_time: 80m, exp_alerts: []}
+      - alertname: StrandlineTopicsNotBackedUp
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline}
+            exp_annotations:
+              summary: "The store is no backup of 2 topics."
+              remedy: "`strandline tier status` names each topic and its setting; change that, or silence this alert if the topics may be lost."
+      - {alertname: StrandlineTopicsNotBackedUp, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_remote_bad_objects{job="strandline", instance="a"}', values: 0+0x60 1+0x59 0+0x79}
       - {series: 'strandline_remote_scrub_missing{job="strandline", instance="a"}', values: 0+0x200}
     alert_rule_test:

@@ -173,6 +173,7 @@ type Archiver struct {
 	health *health
 	rescan chan struct{}
 	counts counts
+	urgent sync.Map // by partition, the offset given to Urge
 
 	mu     sync.Mutex
 	work   *sync.Cond // ready or closed changed
@@ -232,6 +233,18 @@ func (a *Archiver) Wake(tp cluster.TopicPartition) {
 	if t.rechecks = 0; t.timer == nil {
 		a.enqueueLocked(t)
 	}
+}
+
+// Urge is Wake, and ends the delay of remote.copy.lag.* for the records below an offset.
+func (a *Archiver) Urge(tp cluster.TopicPartition, below cluster.Offset) {
+	a.urgent.Store(tp, below)
+	a.Wake(tp)
+}
+
+func (a *Archiver) urgentBelow(tp cluster.TopicPartition) cluster.Offset {
+	stored, _ := a.urgent.Load(tp)
+	below, _ := stored.(cluster.Offset)
+	return below
 }
 
 // A sealed segment that the followers still lack is looked at again after pauses
@@ -314,6 +327,7 @@ func (a *Archiver) scan(eager bool) {
 		if !hosted[tp] && !t.queued && !t.running {
 			t.stopTimers()
 			delete(a.tasks, tp)
+			a.urgent.Delete(tp)
 		}
 	}
 }

@@ -23,6 +23,8 @@ type situation struct {
 	// the size of the local log past the last of them.
 	offered   []locallog.SegmentInfo
 	tailBytes int64
+	// urgentBelow is the end of the records that a flush waits for.
+	urgentBelow cluster.Offset
 
 	leading bool
 	epoch   cluster.LeaderEpoch
@@ -69,7 +71,7 @@ func decide(s situation) action {
 	for _, segment := range s.offered[1:] {
 		later += segment.Bytes
 	}
-	if s.expired(first, later) || s.waits(first, later) {
+	if first.Base >= s.urgentBelow && (s.expired(first, later) || s.waits(first, later)) {
 		return nothing
 	}
 	return upload

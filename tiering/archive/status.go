@@ -116,3 +116,13 @@ func (a *Archiver) Collectors() []prometheus.Collector {
 		counter("strandline_remote_copy_failures_total", "Attempts to copy a segment that failed.", &a.counts.failures),
 	}
 }
+
+// LastError returns why a partition's last upload failed, or "".
+func (a *Archiver) LastError(tp cluster.TopicPartition) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if t := a.tasks[tp]; t != nil && t.lastErr != nil {
+		return t.lastErr.Error()
+	}
+	return ""
+}

@@ -108,6 +108,7 @@ func (a *Archiver) situationOf(r Replica) situation {
 	s := situation{now: a.cfg.Now(), settings: r.Settings(), localStart: r.LocalLogStartOffset(), logStart: r.LogStartOffset()}
 	s.compactedBelow, s.tombstonesBelow = r.CompactedBelow(), r.CompactedTombstonesBelow()
 	s.summary, _ = a.cfg.Catalog.Summary(r.TopicPartition())
+	s.urgentBelow = a.urgentBelow(r.TopicPartition())
 	s.offered, s.epoch = r.Archivable(s.summary.RemoteEnd)
 	epoch, leads := r.Leading()
 	if s.leading = leads; epoch != s.epoch { // elected or deposed in between

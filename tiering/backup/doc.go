@@ -1,5 +1,6 @@
 // Package backup keeps in the object store what manifests lack: a snapshot of the
-// cluster's metadata, and the committed offsets of consumer groups (FORMAT.md).
+// cluster's metadata, and the committed offsets of consumer groups (FORMAT.md). It also
+// enforces remote.copy.max.lag.ms, and carries out `tier flush`.
 //
 // Owns: the objects under <location id>/backup/. May not touch: segments and manifests.
 //
@@ -8,6 +9,13 @@
 //   - B1 Objects are immutable. Of one series, the highest version that is intact counts.
 //   - B2 A cluster writes and deletes only under its own owner generation, so a recovery
 //     can always read again what the lost cluster left.
+//   - B3 A leader seals a segment before its first record is as old as the lag. It seals
+//     inherited records within a sixtieth of the lag, which every leader keeps in reserve.
+//   - B4 A cluster that was restored from older disks deletes nothing that is ahead of it.
+//     It begins a new epoch, and prunes only within that.
+//   - B5 An object is written only under the claim, and only if its content has changed.
+//
+// Goroutines: one seals segments, and one writes objects; Keeper.Close waits for them.
 //
 // Errors: those of the store. Damaged and newer objects give the errors of tiering/manifest.
 package backup

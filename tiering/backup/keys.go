@@ -19,7 +19,7 @@ type Name struct {
 	// Generation is that of the writer's owner object.
 	Generation uint64
 	Series     Series
-	// Epoch is the controller epoch or the leader epoch of the writer.
+	// Epoch rises when a cluster finds objects that are ahead of it (B4).
 	Epoch    uint64
 	Sequence uint64
 }

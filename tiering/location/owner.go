@@ -261,3 +261,10 @@ func (o *Ownership) OwnerKey() string {
 
 // OwnerPrefix is the prefix of a store's owner and claim objects.
 func OwnerPrefix(store objstore.Location) string { return store.Key(ownerFolder) + "/" }
+
+// Generation is that of the owner object that Check has found, or 0 before that.
+func (o *Ownership) Generation() uint64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.owner.Generation
+}

@@ -78,6 +78,22 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	s.forgetOrphans(dirty)
 }
 
+// Manifested reports whether this leader epoch has written a manifest that reaches a log
+// start and an end. If not, the next one is written at once; the error is that of the last attempt.
+func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset) (bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.manifests[tp]; p != nil && p.epoch == epoch && p.latest != nil && p.latest.LogStart >= start && p.latest.RemoteEnd >= end {
+		return true, nil
+	}
+	s.dirty[tp] = true
+	select {
+	case s.hasten <- struct{}{}:
+	default:
+	}
+	return false, errors.Join(s.manifestErrs[tp], s.cfg.Ownership.MayDelete())
+}
+
 // refreshManifest writes one manifest and reports whether the round should go on.
 // A denied or archived object, or an old catalog, may concern this partition alone.
 func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) bool {

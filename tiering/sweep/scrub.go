@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
+	"strandline/tiering/backup"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -113,6 +115,7 @@ func (s *Sweeper) Compare(ctx context.Context, layout manifest.Layout, prefixes 
 		listed(info, c.keys[info.Key] || c.known && (kind == manifest.ManifestObject || kind == manifest.RunObject))
 		old := report.At.Sub(info.Modified) >= s.cfg.grace()
 		switch {
+		case strings.HasPrefix(info.Key, backup.Prefix(layout)):
 		case kind == manifest.ManifestObject || kind == manifest.RunObject:
 			if !c.known && old {
 				report.OrphanBytes += info.Bytes

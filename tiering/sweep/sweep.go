@@ -116,6 +116,7 @@ type Sweeper struct {
 	stop   []func() // subscriptions
 	counts counts
 	parts  partsQueue
+	hasten chan struct{} // begins a round of manifests before its time
 
 	mu        sync.Mutex
 	progress  map[cluster.TopicPartition]*progress
@@ -136,6 +137,7 @@ func New(cfg Config) *Sweeper {
 		manifests: make(map[cluster.TopicPartition]*published), finals: make(map[cluster.TopicPartition]time.Time),
 		emptied: make(map[cluster.TopicID]bool), manifestErrs: make(map[cluster.TopicPartition]error),
 	}
+	s.hasten = make(chan struct{}, 1)
 	s.parts.todo = make(chan deadUploads, deadUploadsMax)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -150,8 +152,8 @@ func (s *Sweeper) Start() {
 	for tp := range s.cfg.Catalog.Partitions() {
 		s.mark(tp)
 	}
-	s.done.Go(func() { s.every(s.cfg.Interval, s.pass) })
-	s.done.Go(func() { s.every(s.cfg.ManifestInterval, s.writeManifests) })
+	s.done.Go(func() { s.every(s.cfg.Interval, nil, s.pass) })
+	s.done.Go(func() { s.every(s.cfg.ManifestInterval, s.hasten, s.writeManifests) })
 	s.done.Go(s.abortDeadUploads)
 	if s.cfg.ScrubInterval > 0 {
 		s.done.Go(s.scrubOnSchedule)
@@ -169,7 +171,7 @@ func (s *Sweeper) Close() error {
 	return nil
 }
 
-func (s *Sweeper) every(interval time.Duration, f func(ctx context.Context)) {
+func (s *Sweeper) every(interval time.Duration, early <-chan struct{}, f func(ctx context.Context)) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
@@ -177,8 +179,9 @@ func (s *Sweeper) every(interval time.Duration, f func(ctx context.Context)) {
 		case <-s.ctx.Done():
 			return
 		case <-ticker.C:
-			f(s.ctx)
+		case <-early:
 		}
+		f(s.ctx)
 	}
 }
 

@@ -32,7 +32,7 @@ func Command(c *client.Flags) *cobra.Command {
 			RunE: func(cmd *cobra.Command, args []string) error { return tierList(cmd.Context(), c, args) },
 		})
 	cmd.AddCommand(newTierMove(c), newTierVerify(c))
-	cmd.AddCommand(newTierRecover(c), newTierResume(c))
+	cmd.AddCommand(newTierFlush(c), newTierRecover(c), newTierResume(c))
 	return cmd
 }
 
@@ -102,6 +102,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	} else {
 		printTierPartitions(w, status.Partitions)
 	}
+	printBackup(w, status.Backup)
 	if len(status.Deleting) > 0 {
 		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", output.Counted(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
 	}
@@ -138,7 +139,7 @@ func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
 	notes.Print(w)
 	printTierCompaction(w, partitions)
 	if !sealed {
-		fmt.Fprintf(w, "\nThe next segment leaves for the store when it reaches segment.bytes or segment.ms. To upload sooner:\n"+
+		fmt.Fprintf(w, "\nThe next segment leaves for the store when it reaches segment.bytes, segment.ms or remote.copy.max.lag.ms. To upload sooner:\n"+
 			"  strandline topic alter %s --config segment.ms=60000\n", partitions[0].Topic)
 	}
 }

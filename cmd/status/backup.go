@@ -1,0 +1,36 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"strandline/cmd/report"
+	"strandline/metadata/cluster"
+	"strandline/tiering/backup"
+)
+
+// backupOf sums up what the store lacks.
+func (r *Reporter) backupOf(q Query, rows []report.TierPartition, answers map[cluster.BrokerID]report.Tier) *report.Backup {
+	b := &report.Backup{NotCovered: []report.UncoveredTopic{}}
+	for _, row := range rows {
+		b.UnsavedRecords, b.UnsavedSeconds = b.UnsavedRecords+row.UnsavedRecords, max(b.UnsavedSeconds, row.UnsavedSeconds)
+		if t, ok := q.img.Topic(row.Topic); ok && int(row.Partition) < len(t.Partitions) && standIn(t.Partitions[row.Partition], row.ReportedBy) != "" {
+			b.UnknownPartitions++
+		}
+	}
+	for t := range q.img.Topics() {
+		if t.Internal || !q.wants(t) {
+			continue
+		}
+		if why := backup.Unbounded(r.topicConfig(t)); why != "" {
+			b.NotCovered = append(b.NotCovered, report.UncoveredTopic{Topic: t.Name, Reason: why})
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(answers)) {
+		if one := answers[id].Backup; one != nil && one.MetadataError != "" {
+			b.MetadataError = join(b.MetadataError, fmt.Sprintf("broker %d: %s", id, one.MetadataError))
+		}
+	}
+	return b
+}

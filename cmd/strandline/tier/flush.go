@@ -1,0 +1,106 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
+	"strandline/cmd/units"
+	"strandline/metadata/cluster"
+	"strandline/tiering/backup"
+)
+
+const flushPause = 200 * time.Millisecond
+
+func newTierFlush(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "flush [TOPIC]", Short: "Write all records, the metadata and the group offsets to the object store now", Args: atMostOneTopic,
+		Long: "Write all records, the metadata and the group offsets to the object store now.\n\n" +
+			"The command returns once the store has every record that was decided before it, or those of TOPIC.\n" +
+			"It names what it could not cover, such as untiered topics and open transactions. It exits with 1\n" +
+			"if a partition has no leader, or if TOPIC uploads nothing. --timeout bounds a wait without progress.",
+		Example: "  strandline tier flush\n  strandline tier flush orders",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			flushed, err := followFlush(cmd.Context(), c, args)
+			if err != nil {
+				return err
+			}
+			if err := c.Print(flushed, flushedText(flushed)); err != nil {
+				return err
+			}
+			if slices.ContainsFunc(flushed.NotCovered, func(g backup.Gap) bool { return g.Offline || len(args) > 0 && g.Partition < 0 }) {
+				return errors.New("the flush is incomplete; mend what is not covered, and run it again")
+			}
+			return nil
+		},
+	}
+}
+
+// followFlush asks for a run until it has ended. If the broker restarts, the run begins again.
+func followFlush(ctx context.Context, c *client.Flags, topic []string) (last backup.Flushed, _ error) {
+	path := backup.FlushPath + "?" + url.Values{"run": {cluster.NewUUID().String()}, "topic": topic}.Encode()
+	bar := progress.Start(os.Stderr, "partition", 0)
+	defer bar.Stop()
+	for moved := time.Now(); ; {
+		var now backup.Flushed
+		if err := actOnSeed(ctx, c, path, &now); err != nil || now.Done {
+			return now, err
+		}
+		if now.Left != last.Left || now.Bytes != last.Bytes {
+			moved = time.Now()
+		} else if time.Since(moved) > c.Timeout {
+			return now, fmt.Errorf("the flush made no progress for %s and is incomplete: %s; see `strandline tier status`, or raise --timeout", c.Timeout, now.Waiting)
+		}
+		last = now
+		bar.Items.Store(now.Partitions)
+		bar.Bytes.Store(now.Bytes)
+		bar.Total.Store(now.TotalBytes)
+		if !client.Pause(ctx, flushPause) {
+			return now, ctx.Err()
+		}
+	}
+}
+
+func flushedText(f backup.Flushed) string {
+	text := fmt.Sprintf("Flushed %s, the cluster's metadata and the group offsets.", output.Counted(f.Partitions, "partition"))
+	for _, g := range f.NotCovered {
+		name := g.Topic
+		if g.Partition >= 0 {
+			name = fmt.Sprintf("%s-%d", g.Topic, g.Partition)
+		}
+		text += fmt.Sprintf("\nnot covered: %s: %s", name, g.Reason)
+	}
+	return text
+}
+
+// printBackup prints the part of `tier status` that a flush improves. An older broker sends none.
+func printBackup(w io.Writer, b *report.Backup) {
+	if b == nil {
+		return
+	}
+	lost := "no record"
+	if b.UnsavedRecords > 0 {
+		lost = fmt.Sprintf("%s, up to %s old", output.Counted(b.UnsavedRecords, "record"), units.Millis(1000*max(1, int64(b.UnsavedSeconds))))
+	}
+	if b.UnknownPartitions > 0 {
+		lost += ", and an unknown number in " + output.Counted(int64(b.UnknownPartitions), "partition")
+	}
+	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", lost)
+	if b.MetadataError != "" {
+		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
+	}
+	for _, t := range b.NotCovered {
+		fmt.Fprintf(w, "not covered: %s: %s\n", t.Topic, t.Reason)
+	}
+}

@@ -1,0 +1,223 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/tiering/location"
+)
+
+// FlushPath is the action behind `tier flush`. Its query has run, which is unique, and perhaps topic.
+const FlushPath = "/tier/flush"
+
+const (
+	// flushPatience is how long a flush waits for an open transaction or an election.
+	flushPatience = 5 * time.Second
+	// runKept is how long a flush is remembered after its last request.
+	runKept = 5 * time.Minute
+)
+
+// Gap names records that a flush did not cover.
+type Gap struct {
+	Topic string `json:"topic"`
+	// Partition is -1 for the whole topic.
+	Partition int32  `json:"partition"`
+	Reason    string `json:"reason"`
+	// Offline says that the partition has no leader.
+	Offline bool `json:"offline,omitempty"`
+}
+
+// Flushed is the state of a flush.
+type Flushed struct {
+	Done bool `json:"done"`
+	// Partitions counts those that are wholly in the store.
+	Partitions int64 `json:"partitions"`
+	Bytes      int64 `json:"bytes"`
+	TotalBytes int64 `json:"totalBytes"`
+	NotCovered []Gap `json:"notCovered"`
+	// Left counts the open items, and Waiting describes one of them.
+	Left    int    `json:"left,omitempty"`
+	Waiting string `json:"waiting,omitempty"`
+}
+
+// Flushes leads flushes across all brokers. Each request takes its run one step further.
+type Flushes struct {
+	Keeper *Keeper
+	// Begin brings the image up to date, or returns why a flush is in vain.
+	Begin func(context.Context) error
+	// Ask calls Keeper.Advance on another broker.
+	Ask func(context.Context, cluster.BrokerID, []Item) ([]Item, error)
+
+	mu   sync.Mutex
+	runs map[string]*flush
+}
+
+type flush struct {
+	asked time.Time // guarded by Flushes.mu
+
+	mu      sync.Mutex
+	planned bool
+	open    []Item
+	// stuck says since when an item has been held or without a leader.
+	stuck map[Item]time.Time
+	state Flushed
+}
+
+// Flush begins or continues a run, and returns a Flushed.
+func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
+	run := f.run(query.Get("run"))
+	run.mu.Lock()
+	defer run.mu.Unlock()
+	if !run.planned {
+		if err := f.Begin(ctx); err != nil {
+			return nil, fmt.Errorf("the flush cannot begin: %w", err)
+		}
+		if _, err := f.Keeper.cfg.Ownership.Check(ctx); errors.Is(err, location.ErrForeign) || errors.Is(err, location.ErrCopy) {
+			return nil, err // waiting does not help
+		}
+		if err := run.plan(f.Keeper, query.Get("topic")); err != nil {
+			return nil, err
+		}
+	}
+	img := f.Keeper.cfg.Image()
+	if img.Recovering() {
+		return nil, errRecovering
+	}
+	run.settle(img, f.Keeper.cfg.OffsetsTopic, f.advance(ctx, img, run.open), f.Keeper.cfg.Now())
+	state := run.state
+	state.NotCovered = slices.Clone(state.NotCovered)
+	return state, nil
+}
+
+func (f *Flushes) run(id string) *flush {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now := f.Keeper.cfg.Now()
+	if f.runs == nil {
+		f.runs = map[string]*flush{}
+	}
+	maps.DeleteFunc(f.runs, func(_ string, run *flush) bool { return now.Sub(run.asked) > runKept })
+	if f.runs[id] == nil {
+		f.runs[id] = &flush{stuck: map[Item]time.Time{}, state: Flushed{NotCovered: []Gap{}}}
+	}
+	f.runs[id].asked = now
+	return f.runs[id]
+}
+
+func (run *flush) plan(k *Keeper, only string) error {
+	img := k.cfg.Image()
+	if t, ok := img.Topic(only); only != "" && (!ok || t.Internal) {
+		return fmt.Errorf("there is no topic %q to flush; see `strandline topic list`", only)
+	}
+	for t := range img.Topics() {
+		why := neverUploads(config.EffectiveTopic(k.layers(img, t)))
+		switch {
+		case t.Name == k.cfg.OffsetsTopic:
+			for i := range t.Partitions {
+				run.open = append(run.open, Item{Series: Series(i)})
+			}
+		case t.Internal || only != "" && t.Name != only:
+		case why != "":
+			run.state.NotCovered = append(run.state.NotCovered, Gap{Topic: t.Name, Partition: -1, Reason: why})
+		default:
+			for i := range t.Partitions {
+				run.open = append(run.open, Item{Partition: cluster.TopicPartition{Topic: t.ID, Partition: int32(i)}})
+			}
+		}
+	}
+	run.open, run.planned = append(run.open, Item{Series: Cluster}), true
+	return nil
+}
+
+// locate returns an item's name and its broker. The topic is "" for the snapshot and for a deleted topic.
+func (it Item) locate(img *image.Image, offsetsTopic string) (Gap, cluster.BrokerID) {
+	tp := it.Partition
+	if t, ok := img.Topic(offsetsTopic); tp.Topic.IsZero() && it.Series != Cluster && ok {
+		tp = cluster.TopicPartition{Topic: t.ID, Partition: int32(it.Series)}
+	}
+	if t, p, ok := img.Partition(tp); ok {
+		return Gap{Topic: t.Name, Partition: tp.Partition}, p.Leader
+	}
+	return Gap{}, snapshotWriter(img)
+}
+
+// advance asks all brokers at once.
+func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (after []Item) {
+	shares := map[cluster.BrokerID][]Item{}
+	for _, it := range open {
+		_, broker := it.locate(img, f.Keeper.cfg.OffsetsTopic)
+		shares[broker] = append(shares[broker], it)
+	}
+	ctx, cancel := context.WithTimeout(ctx, advanceMax+time.Second)
+	defer cancel()
+	var asking sync.WaitGroup
+	for broker, items := range shares {
+		asking.Go(func() {
+			if broker == f.Keeper.self() {
+				f.Keeper.Advance(ctx, items)
+				return
+			}
+			why := "it has no leader; see `strandline cluster status`"
+			if broker != cluster.NoBroker {
+				answer, err := f.Ask(ctx, broker, items)
+				if err == nil {
+					copy(items, answer)
+					return
+				}
+				why = fmt.Sprintf("broker %d is down or needs an upgrade: %v", broker, err)
+			}
+			for i := range items {
+				items[i].Held, items[i].Why = broker == cluster.NoBroker, why
+			}
+		})
+	}
+	asking.Wait()
+	for _, broker := range slices.Sorted(maps.Keys(shares)) {
+		after = append(after, shares[broker]...)
+	}
+	return after
+}
+
+// settle takes the brokers' answers.
+func (run *flush) settle(img *image.Image, offsetsTopic string, items []Item, now time.Time) {
+	s, left, cause := &run.state, int64(0), ""
+	run.open, s.Waiting = nil, ""
+	for _, it := range items {
+		gap, broker := it.locate(img, offsetsTopic)
+		id, records := Item{Partition: it.Partition, Series: it.Series}, !it.Partition.Topic.IsZero()
+		if !it.Held {
+			delete(run.stuck, id)
+		} else if run.stuck[id].IsZero() {
+			run.stuck[id] = now
+		}
+		switch {
+		case it.Done && records:
+			s.Partitions++
+		case it.Done || records && gap.Topic == "":
+		case it.Held && gap.Topic != "" && now.Sub(run.stuck[id]) >= flushPatience:
+			gap.Reason, gap.Offline = it.Why, broker == cluster.NoBroker
+			s.NotCovered = append(s.NotCovered, gap)
+		default:
+			run.open, left = append(run.open, it), left+it.Bytes
+			if cause == "" {
+				name := fmt.Sprintf("%s-%d", gap.Topic, gap.Partition)
+				if gap.Topic == "" {
+					name = "the cluster's metadata"
+				}
+				cause, s.Waiting = it.Why, name+": "+cmp.Or(it.Why, "its upload or manifest is not finished")
+			}
+		}
+	}
+	s.TotalBytes = max(s.TotalBytes, left)
+	s.Bytes, s.Left, s.Done = s.TotalBytes-left, len(run.open), len(run.open) == 0
+}

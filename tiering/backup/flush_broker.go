@@ -1,0 +1,109 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/metadata/cluster"
+)
+
+// Item is one piece of a flush: a partition's records, or a series. The broker that
+// works on it keeps no state, so a new leader continues where the old one stopped.
+type Item struct {
+	// Partition has a zero topic for a series.
+	Partition cluster.TopicPartition `json:"partition"`
+	Series    Series                 `json:"series"`
+	// Sealed says that Start and End are set: the log's range when the flush reached it.
+	Sealed bool           `json:"sealed"`
+	Start  cluster.Offset `json:"start"`
+	End    cluster.Offset `json:"end"`
+
+	// Bytes is the size of the segments that are still to upload.
+	Bytes int64 `json:"bytes"`
+	Done  bool  `json:"done"`
+	// Held says that the store has all that it can get for now. Why gives the reason.
+	Held bool   `json:"held"`
+	Why  string `json:"why"`
+}
+
+// advanceMax bounds one call of Advance.
+const advanceMax = 20 * time.Second
+
+// Advance takes each item one step further, and returns them in order. It does not wait for uploads.
+func (k *Keeper) Advance(ctx context.Context, items []Item) []Item {
+	ctx, cancel := context.WithTimeout(ctx, advanceMax)
+	defer cancel()
+	var steps errgroup.Group
+	steps.SetLimit(savesMax)
+	for i := range items {
+		it := &items[i]
+		it.Held, it.Why = false, ""
+		steps.Go(func() error {
+			err := ctx.Err()
+			switch {
+			case err != nil:
+			case it.Partition.Topic.IsZero():
+				err = k.save(ctx, it.Series, true)
+				it.Done = err == nil
+			default:
+				err = k.advanceRecords(it)
+			}
+			if err != nil {
+				it.Why = err.Error()
+			}
+			return nil
+		})
+	}
+	_ = steps.Wait() // the items hold the errors
+	return items
+}
+
+func (k *Keeper) advanceRecords(it *Item) error {
+	r, ok := k.cfg.Replica(it.Partition)
+	if !ok {
+		return errNotWriter
+	}
+	s := r.Status()
+	if !s.Leading || s.Offline != nil {
+		return errNotWriter
+	}
+	sum, _ := k.cfg.Catalog.Summary(it.Partition)
+	if !it.Sealed {
+		it.Sealed, it.Start, it.End = true, sum.LogStart, s.LogEndOffset
+	}
+	it.End = min(it.End, s.LogEndOffset) // a new leader may lack records that were not committed
+	if n := len(s.Segments); n > 0 && max(s.Segments[n-1].Base, savedEnd(&s)) < it.End {
+		if err := r.Roll(); err != nil {
+			return err
+		}
+		s = r.Status()
+	}
+	it.Bytes = 0
+	held := false
+	for _, segment := range s.Segments {
+		switch {
+		case segment.Next <= savedEnd(&s) || segment.Base >= it.End || savedEnd(&s) >= it.End:
+		case s.OpenTxns > 0 && segment.Next > s.OldestTxn.First:
+			held = true
+		default:
+			it.Bytes += segment.Bytes
+		}
+	}
+	if it.Bytes > 0 || !held && savedEnd(&s) < it.End {
+		k.cfg.Urge(it.Partition, it.End)
+		it.Why = k.cfg.UploadError(it.Partition)
+		return nil
+	}
+	if sum, _ = k.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 {
+		if written, err := k.cfg.Manifested(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd)); !written {
+			return err
+		}
+	}
+	if it.Done, it.Held = !held, held; held {
+		it.Why = fmt.Sprintf("an open transaction at offset %d holds back the records from offset %d on; see `strandline txn list`", s.OldestTxn.First, savedEnd(&s))
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package backup
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"sync"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/watch"
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+)
+
+// Replica is the part of a hosted partition that a Keeper uses.
+type Replica interface {
+	TopicPartition() cluster.TopicPartition
+	Settings() config.Topic
+	Leading() (cluster.LeaderEpoch, bool)
+	Status() partition.Status
+	Roll() error
+}
+
+// Config configures a Keeper.
+type Config struct {
+	Broker    config.Broker
+	Store     objstore.Store
+	Ownership *location.Ownership
+	Image     func() *image.Image
+	Catalog   watch.Catalog
+	Replicas  func() iter.Seq[Replica]
+	Replica   func(cluster.TopicPartition) (Replica, bool)
+	// Wanted reports whether the cluster uses its store. If not, only a flush writes there.
+	Wanted func() bool
+	// Confirm returns nil once the image is up to date and this broker may change the store.
+	Confirm func(context.Context) error
+	// Committed reads the committed offsets in a partition of OffsetsTopic.
+	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error
+	OffsetsTopic string
+	// Urge has the sealed records below an offset uploaded.
+	Urge func(tp cluster.TopicPartition, below cluster.Offset)
+	// UploadError returns why a partition's last upload failed, or "".
+	UploadError func(cluster.TopicPartition) string
+	// Manifested is that of the sweeper.
+	Manifested func(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset) (bool, error)
+	Logger     *slog.Logger
+	Now        func() time.Time
+}
+
+// Keeper does one broker's part of keeping the store close behind the cluster.
+type Keeper struct {
+	cfg    Config
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+
+	tenures map[cluster.TopicPartition]*tenure // belongs to sealDue
+
+	mu     sync.Mutex
+	series map[Series]*series
+}
+
+// NewKeeper returns a Keeper that does nothing by itself before Start.
+func NewKeeper(cfg Config) *Keeper {
+	return &Keeper{cfg: cfg, cancel: func() {}, tenures: map[cluster.TopicPartition]*tenure{}, series: map[Series]*series{}}
+}
+
+// Start begins to seal segments and to write objects when they are due.
+func (k *Keeper) Start() {
+	var ctx context.Context
+	ctx, k.cancel = context.WithCancel(context.Background())
+	every := func(interval time.Duration, f func(context.Context)) {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				f(ctx)
+			}
+		}
+	}
+	k.done.Go(func() { every(sealInterval, k.sealDue) })
+	k.done.Go(func() { every(saveInterval, k.saveAll) })
+}
+
+// Close cancels running work and waits for it.
+func (k *Keeper) Close() {
+	k.cancel()
+	k.done.Wait()
+}
+
+func (k *Keeper) self() cluster.BrokerID { return cluster.BrokerID(k.cfg.Broker.NodeID) }
+
+// layers returns a topic's configs as this broker sees them.
+func (k *Keeper) layers(img *image.Image, t *image.Topic) config.Layers {
+	return config.Layers{
+		Topic: t.Configs, Broker: img.BrokerConfig(k.self()), Cluster: img.BrokerConfig(cluster.NoBroker),
+		Static: k.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
+	}
+}

@@ -1,0 +1,152 @@
+package backup
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+)
+
+const (
+	sealInterval = time.Second
+	// graceShare is the part of the lag that is kept in reserve. A new leader cannot know
+	// the age of the records that it inherits, and seals them within this reserve.
+	graceShare = 60
+)
+
+// Unbounded returns why remote.copy.max.lag.ms does not apply to a topic, or "".
+func Unbounded(s config.Topic) string {
+	switch {
+	case neverUploads(s) != "":
+		return neverUploads(s)
+	case s.TierCopyLag != 0 && s.TierCopyLagBytes != 0:
+		return "remote.copy.lag.ms and .bytes delay its uploads"
+	case s.TierCopyMaxLag == config.Forever:
+		return "remote.copy.max.lag.ms is -1"
+	}
+	return ""
+}
+
+func neverUploads(s config.Topic) string {
+	switch {
+	case !s.Tiered:
+		return "it is not tiered (remote.storage.enable)"
+	case s.TierCopyDisabled:
+		return "remote.log.copy.disable is set"
+	}
+	return ""
+}
+
+// Exposure is the part of a partition's decided records that the store lacks.
+type Exposure struct {
+	// Records counts offsets, so it includes markers and aborted records.
+	Records int64
+	// Since is when the local segment with the first of them was begun.
+	Since time.Time
+}
+
+// savedEnd is the offset below which the store lacks nothing.
+func savedEnd(s *partition.Status) cluster.Offset { return max(s.RemoteEndOffset, s.LogStartOffset) }
+
+// Exposure returns what a loss of all disks would take from a partition.
+func (k *Keeper) Exposure(s *partition.Status) Exposure {
+	t, ok := k.cfg.Image().TopicByID(s.Partition.Topic)
+	if !ok {
+		return Exposure{}
+	}
+	return exposureOf(s, time.UnixMilli(t.CreatedMs))
+}
+
+// exposureOf needs the topic's creation, because a restart dates a segment by a producer's timestamp.
+func exposureOf(s *partition.Status, topicCreated time.Time) Exposure {
+	from := savedEnd(s)
+	for _, segment := range s.Segments {
+		if segment.Next > from && s.LastStableOffset > from {
+			e := Exposure{Records: int64(s.LastStableOffset - from), Since: segment.Created}
+			if e.Since.Before(topicCreated) {
+				e.Since = topicCreated
+			}
+			return e
+		}
+	}
+	return Exposure{}
+}
+
+// SealsBy returns when the lag seals a partition's active segment at the latest, or zero.
+func (k *Keeper) SealsBy(s *partition.Status, settings config.Topic) time.Time {
+	e := k.Exposure(s)
+	if e.Records == 0 || Unbounded(settings) != "" {
+		return time.Time{}
+	}
+	return (&tenure{lag: settings.TierCopyMaxLag}).due(savedEnd(s), e.Since)
+}
+
+// tenure is what a leader remembers of a partition in one leader epoch.
+type tenure struct {
+	epoch cluster.LeaderEpoch
+	began time.Time
+	// inherited is the log end offset at that time.
+	inherited cluster.Offset
+	// Nothing is due before quietUntil, unless the lag changes.
+	lag        time.Duration
+	quietUntil time.Time
+	seen       bool
+}
+
+// due returns when exposed records from an offset on must leave (B3).
+func (t *tenure) due(from cluster.Offset, since time.Time) time.Time {
+	grace := t.lag / graceShare
+	due := since.Add(t.lag - grace - sealInterval)
+	if soon := t.began.Add(grace); from < t.inherited && soon.Before(due) {
+		return soon
+	}
+	return due
+}
+
+// sealDue sends the records on their way that are about to exceed their topic's lag.
+func (k *Keeper) sealDue(ctx context.Context) {
+	for r := range k.cfg.Replicas() {
+		epoch, leading := r.Leading()
+		if settings := r.Settings(); leading && ctx.Err() == nil && Unbounded(settings) == "" {
+			k.sealIfDue(r, epoch, settings.TierCopyMaxLag)
+		}
+	}
+	maps.DeleteFunc(k.tenures, func(_ cluster.TopicPartition, t *tenure) bool {
+		seen := t.seen
+		t.seen = false
+		return !seen
+	})
+}
+
+func (k *Keeper) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) {
+	tp, now := r.TopicPartition(), k.cfg.Now()
+	t := k.tenures[tp]
+	if t == nil || t.epoch != epoch {
+		t = &tenure{epoch: epoch, began: now, inherited: r.Status().LogEndOffset}
+		k.tenures[tp] = t
+	}
+	if t.seen = true; t.lag == lag && now.Before(t.quietUntil) {
+		return
+	}
+	t.lag, t.quietUntil = lag, now.Add(lag/graceShare)
+	s := r.Status()
+	e := k.Exposure(&s)
+	if e.Records == 0 {
+		return
+	}
+	due := t.due(savedEnd(&s), e.Since)
+	if due.Before(t.quietUntil) {
+		t.quietUntil = due
+	}
+	switch {
+	case now.Before(due):
+	case s.PendingSegments == 0:
+		_ = r.Roll() // the partition reports a failed disk, and the next round tries again
+	case s.PendingSegments > s.HeldSegments:
+		// No further segment is sealed, or an outage of the store would leave thousands.
+		k.cfg.Urge(tp, savedEnd(&s)+1)
+	}
+}

@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/locallog"
+	"strandline/broker/partition"
+	"strandline/metadata/config"
+)
+
+func TestRecordsLeaveWithinTheLagAcrossLeaders(t *testing.T) {
+	written := time.Unix(1e9, 0)
+	for _, lag := range []time.Duration{10 * time.Second, time.Hour} {
+		due := (&tenure{lag: lag, began: written}).due(0, written)
+		require.WithinRange(t, due, written.Add(lag*4/5), written.Add(lag-sealInterval))
+		// The successor takes office at the last moment, and takes the record for new.
+		successor := &tenure{lag: lag, began: due, inherited: 1}
+		require.False(t, successor.due(0, due).After(written.Add(lag)))
+		require.Equal(t, due.Sub(written), successor.due(1, due).Sub(due), "its own records get the whole lag")
+	}
+}
+
+func TestExposureCountsOnlyDecidedRecords(t *testing.T) {
+	created := time.Unix(1e9, 0)
+	s := &partition.Status{RemoteEndOffset: 4, LastStableOffset: 12, LogEndOffset: 20, Segments: []locallog.SegmentInfo{
+		{Base: 0, Next: 10, Created: time.Unix(1, 0)}, {Base: 10, Next: 20, Created: created.Add(time.Hour)},
+	}}
+	require.Equal(t, Exposure{8, created}, exposureOf(s, created))
+	s.LogStartOffset = 10
+	require.Equal(t, Exposure{2, created.Add(time.Hour)}, exposureOf(s, created))
+	s.RemoteEndOffset = 12
+	require.Zero(t, exposureOf(s, created))
+}
+
+func TestOtherSettingsWinOverTheLag(t *testing.T) {
+	why := func(key, value string) string {
+		return Unbounded(config.EffectiveTopic(config.Layers{Topic: map[string]string{key: value}, TieredByDefault: true}))
+	}
+	require.Empty(t, why("remote.copy.lag.bytes", "100"), "remote.copy.lag.ms=0 uploads at once")
+	for key, value := range map[string]string{
+		"remote.storage.enable": "false", "remote.log.copy.disable": "true", "remote.copy.lag.ms": "5", "remote.copy.max.lag.ms": "-1",
+	} {
+		require.Contains(t, why(key, value), key)
+	}
+}
+
+func TestAWriterThatIsBehindBeginsAnEpoch(t *testing.T) {
+	first := Name{}.next(100)
+	again := first.next(100)
+	require.Equal(t, Name{Sequence: first.Sequence + 1}, again)
+	require.Equal(t, Name{Sequence: 101 << positionShift}, again.next(101))
+	require.Equal(t, Name{Epoch: 1, Sequence: 99 << positionShift}, again.next(99))
+}

@@ -1,0 +1,307 @@
+package backup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+const (
+	saveInterval = 30 * time.Second
+	saveMax      = 2 * time.Minute
+	savesMax     = 8
+	// versionsKept leaves objects to fall back on if the last one is damaged.
+	versionsKept = 3
+	// A sequence is the writer's position, followed by this many bits that count the
+	// objects written at that position.
+	positionShift = 16
+)
+
+var (
+	errNotWriter  = errors.New("another broker has taken over")
+	errRecovering = errors.New("a recovery is unfinished; run `strandline tier recover --execute`")
+)
+
+type digest [sha256.Size]byte
+
+// content is a Snapshot or an Offsets, read at one position.
+type content struct {
+	sum    digest
+	empty  bool
+	encode func(now time.Time) ([]byte, error)
+}
+
+func contentOf[T Snapshot | Offsets](c *T, createdMs *int64, empty bool) content {
+	*createdMs = 0
+	text, _ := json.Marshal(c) // both types always encode
+	return content{sum: sha256.Sum256(text), empty: empty, encode: func(now time.Time) ([]byte, error) {
+		*createdMs = now.UnixMilli()
+		return Encode(c)
+	}}
+}
+
+// place says where the writer of a series stands. term changes whenever another broker
+// may have written. position is the metadata's index, or the offsets partition's end.
+type place struct {
+	term     int64
+	position uint64
+}
+
+// series is what the writer knows of its objects.
+type series struct {
+	turn chan struct{} // guards the fields up to checks
+	// names and sum describe the store during at.term, if known is set.
+	known bool
+	names []Name
+	sum   digest
+	at    place
+	// checks counts the saves at this place. A coordinator's view may trail its log at the first.
+	checks int
+
+	// Guarded by Keeper.mu.
+	failingSince time.Time
+	err          error
+}
+
+// snapshotWriter returns the broker that writes snapshots. A controller may have no store.
+func snapshotWriter(img *image.Image) cluster.BrokerID {
+	writer := cluster.NoBroker
+	for _, b := range img.Brokers() {
+		if b.Active() && (writer == cluster.NoBroker || b.ID < writer) {
+			writer = b.ID
+		}
+	}
+	return writer
+}
+
+// placeOf reports whether this broker writes a series, and where it stands.
+func (k *Keeper) placeOf(id Series) (place, bool) {
+	img := k.cfg.Image()
+	if id == Cluster {
+		return place{position: img.Index()}, snapshotWriter(img) == k.self()
+	}
+	t, ok := img.Topic(k.cfg.OffsetsTopic)
+	if !ok || int(id) >= len(t.Partitions) || t.Partitions[id].Leader != k.self() {
+		return place{}, false
+	}
+	r, ok := k.cfg.Replica(cluster.TopicPartition{Topic: t.ID, Partition: int32(id)})
+	if !ok {
+		return place{}, false
+	}
+	s := r.Status()
+	return place{int64(s.LeaderEpoch), uint64(s.HighWatermark)}, s.Leading && s.LeaderEpoch == t.Partitions[id].LeaderEpoch
+}
+
+func (k *Keeper) read(id Series) (content, error) {
+	if id == Cluster {
+		s := k.snapshotOf(k.cfg.Image())
+		return contentOf(s, &s.CreatedMs, false), nil
+	}
+	o, err := k.offsetsOf(int32(id))
+	return contentOf(o, &o.CreatedMs, len(o.Groups) == 0), err
+}
+
+// saveAll brings the series that this broker writes up to date.
+func (k *Keeper) saveAll(ctx context.Context) {
+	if !k.cfg.Wanted() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		for _, s := range k.series {
+			s.err = nil
+		}
+		return
+	}
+	save := func(id Series) error {
+		ctx, cancel := context.WithTimeout(ctx, saveMax)
+		defer cancel()
+		return k.save(ctx, id, false)
+	}
+	var saves errgroup.Group
+	saves.SetLimit(savesMax)
+	if t, ok := k.cfg.Image().Topic(k.cfg.OffsetsTopic); ok {
+		for i := range t.Partitions {
+			saves.Go(func() error { return save(Series(i)) })
+		}
+	}
+	_ = saves.Wait() // Behind reports failures
+	// The snapshot comes last, because a recovery takes the offsets of the latest generation that has one.
+	_ = save(Cluster)
+}
+
+// save returns nil once the store has the present content of a series. Without force,
+// a series whose log has not moved is not read.
+func (k *Keeper) save(ctx context.Context, id Series, force bool) error {
+	k.mu.Lock()
+	s := k.series[id]
+	if s == nil {
+		s = &series{turn: make(chan struct{}, 1)}
+		k.series[id] = s
+	}
+	k.mu.Unlock()
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	began := k.cfg.Now()
+	err := k.update(ctx, id, s, force)
+	if err != nil {
+		s.known = false // a failed put may have been carried out
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch {
+	case err == nil || errors.Is(err, errNotWriter):
+		s.err = nil
+	case s.err == nil:
+		s.err, s.failingSince = err, began
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			k.cfg.Logger.Warn("metadata or group offsets did not reach the store, and are tried again", "series", id, "error", err)
+		}
+	default:
+		s.err = err
+	}
+	return err
+}
+
+func (k *Keeper) update(ctx context.Context, id Series, s *series, force bool) error {
+	at, writes := k.placeOf(id)
+	switch {
+	case !writes:
+		return errNotWriter
+	case k.cfg.Image().Recovering():
+		return errRecovering
+	case at != s.at:
+		s.known, s.at, s.checks = s.known && at.term == s.at.term, at, 0
+	case s.known && s.checks > 1 && !force:
+		return nil
+	}
+	s.checks++
+	if c, err := k.read(id); err != nil || s.known && c.sum == s.sum || c.empty && at.position == 0 {
+		return err
+	}
+	layout, err := k.cfg.Ownership.Check(ctx)
+	if err != nil {
+		return err
+	}
+	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.write(ctx, layout, id, s) })
+}
+
+// write adds an object unless the last one has the same content. The listing precedes
+// the confirmation, so an object past this broker's position is not a successor's.
+func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s *series) error {
+	first := Name{Generation: k.cfg.Ownership.Generation(), Series: id}
+	if !s.known {
+		if err := k.learn(ctx, layout, first, s); err != nil {
+			return err
+		}
+	}
+	if err := k.cfg.Confirm(ctx); err != nil {
+		return err
+	}
+	at, writes := k.placeOf(id)
+	if !writes || at.term != s.at.term {
+		return errNotWriter
+	} else if k.cfg.Image().Recovering() {
+		return errRecovering
+	}
+	c, err := k.read(id)
+	if err != nil {
+		return err
+	}
+	if c.sum == s.sum || c.empty && len(s.names) == 0 {
+		s.known, s.sum = true, c.sum
+		return nil
+	}
+	data, err := c.encode(k.cfg.Now())
+	if err != nil {
+		return err
+	}
+	last := first
+	if len(s.names) > 0 {
+		last = s.names[len(s.names)-1]
+	}
+	name := last.next(at.position)
+	if name.Epoch != last.Epoch {
+		k.cfg.Logger.Warn("the store has later metadata or group offsets than this cluster, as after a restore; that object is kept", "key", last.Key(layout))
+	}
+	_, err = k.cfg.Store.Put(ctx, name.Key(layout), objstore.NewBytesBody(data), objstore.PutOptions{
+		IfAbsent: true, CRC32C: objstore.CRC32C(data), HasCRC: true, DefaultClass: true,
+	})
+	if err != nil {
+		return err
+	}
+	s.known, s.sum = true, c.sum
+	s.names = append(slices.DeleteFunc(s.names, func(n Name) bool { return n.Epoch != name.Epoch }), name)
+	k.prune(ctx, layout, s)
+	return nil
+}
+
+// next names the object after n. A writer that is behind n begins a new epoch (B4).
+func (n Name) next(position uint64) Name {
+	if n.Sequence>>positionShift > position {
+		n.Epoch, n.Sequence = n.Epoch+1, 0
+	}
+	n.Sequence = max(position<<positionShift, n.Sequence+1)
+	return n
+}
+
+// prune deletes old objects. After a failure, the next write tries again.
+func (k *Keeper) prune(ctx context.Context, layout manifest.Layout, s *series) {
+	var keys []string
+	for _, n := range s.names[:max(0, len(s.names)-versionsKept)] {
+		keys = append(keys, n.Key(layout))
+	}
+	if len(keys) > 0 && k.cfg.Store.Delete(ctx, keys...) == nil {
+		s.names = s.names[len(keys):]
+	}
+}
+
+// learn lists a series and reads its last object. A damaged one equals no content.
+func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, s *series) error {
+	s.names, s.sum = nil, digest{}
+	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
+		if err != nil {
+			return err
+		}
+		if n, ok := ParseKey(layout, info.Key); ok {
+			s.names = append(s.names, n)
+		}
+	}
+	last := s.names[max(0, len(s.names)-1):]
+	if first.Series == Cluster {
+		c, _, err := lastIntact[Snapshot](ctx, k.cfg.Store, layout, last)
+		if c != nil {
+			s.sum = contentOf(c, &c.CreatedMs, false).sum
+		}
+		return err
+	}
+	c, _, err := lastIntact[Offsets](ctx, k.cfg.Store, layout, last)
+	if c != nil {
+		s.sum = contentOf(c, &c.CreatedMs, false).sum
+	}
+	return err
+}
+
+// Behind returns for how long this broker has failed to write metadata or group offsets, and why.
+func (k *Keeper) Behind() (longest time.Duration, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, s := range k.series {
+		if age := k.cfg.Now().Sub(s.failingSince); s.err != nil && age >= longest {
+			longest, err = age, s.err
+		}
+	}
+	return longest, err
+}
