@@ -222,6 +222,7 @@ func TestABadRenewalIsKeptOut(t *testing.T) {
 		"expired at":         text(issue(t, ca, "node", expired)),
 		"extended key usage": text(issue(t, ca, "node", only(x509.ExtKeyUsageClientAuth))),
 		"other nodes":        text(issue(t, ca, "node", only(x509.ExtKeyUsageServerAuth))),
+		"none of the names":  text(issue(t, ca, "node", func(c *x509.Certificate) { c.DNSNames = []string{"other"} })),
 		"unknown authority":  text(issue(t, nil, "node")),
 	} {
 		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"strandline/metadata/config"
@@ -141,6 +142,10 @@ func (m *material) mayReplace(old *material, dials bool, now time.Time) error {
 	}
 	if err := m.usable(now); err != nil && !m.pair.Leaf.Equal(old.pair.Leaf) {
 		return err
+	}
+	was, is := names(old.pair.Leaf), names(m.pair.Leaf)
+	if len(was) > 0 && !m.settings.AllowSANChanges && !slices.ContainsFunc(was, func(name string) bool { return slices.Contains(is, name) }) {
+		return fmt.Errorf("the new certificate has none of the names %v, so it is probably another node's: keep one, or set ssl.allow.san.changes=true", was)
 	}
 	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	if m.server.ClientAuth != tls.NoClientCert {
