@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"strandline/cmd/report"
+	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -141,7 +142,10 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 		return report.Topic{}, fmt.Errorf("%w in the request; add ?topic=NAME", ErrNoTopic)
 	}
 	answers, unanswered := topicShare.gather(ctx, r, q)
-	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Retention: r.retention(t), Unanswered: unanswered}
+	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Unanswered: unanswered}
+	if q.caller.Shows(access.DescribeConfigs, access.Topic, t.Name) {
+		status.Retention = r.retention(t)
+	}
 	for i := range t.Partitions {
 		status.Partitions = append(status.Partitions, r.mergePartition(t, int32(i), answers))
 	}
