@@ -112,6 +112,9 @@ func banner(out io.Writer, command, version string, b config.Broker, line Line) 
 	if bootstrap != "localhost:9092" {
 		flag = " -b " + bootstrap
 	}
+	if len(b.AdvertisedListeners) > 0 && (b.UsesTLS(b.AdvertisedListeners[0].Name) || b.UsesSASL(b.AdvertisedListeners[0].Name)) {
+		flag += " --command-config CLIENT.properties"
+	}
 	member := len(b.Peers()) > 0 || !b.HasRole(config.RoleBroker)
 	fmt.Fprintf(out, "strandline %s is ready\n", version)
 	if member {

@@ -2,8 +2,12 @@ package serve
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 
 	"strandline/broker/dynamic"
+	"strandline/broker/sasl"
+	"strandline/metadata/config"
 	"strandline/metadata/keystore"
 )
 
@@ -17,4 +21,17 @@ func (n *Node) openKeys(context.Context) (err error) {
 		return &ExitError{Code: ExitConfig, Err: err}
 	}
 	return nil
+}
+
+// CheckSecurity reads the key stores and login settings as a start would.
+func CheckSecurity(b config.Broker) error {
+	keys, err := keystore.OpenSet(b.TLS, slog.New(slog.DiscardHandler), nil)
+	if err != nil {
+		return err
+	}
+	logins, err := sasl.New(sasl.Config{Broker: b})
+	if err == nil {
+		logins.Close()
+	}
+	return errors.Join(err, keys.Close(context.Background()))
 }

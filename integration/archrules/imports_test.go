@@ -103,7 +103,7 @@ var table = map[string][]string{
 	"cmd/serve": {
 		"broker/group", "cmd/report",
 		"broker/quota",
-		"cmd/configfile", "cmd/ready", "broker/dynamic", "metadata/background", "cmd/status",
+		"cmd/configfile", "cmd/ready", "cmd/report", "broker/group", "broker/dynamic", "metadata/background", "cmd/status",
 		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
 		"metadata/keystore", "metadata/request", "metadata/throttle", "metadata/watch",
 		"broker/admin", "broker/api", "broker/audit", "broker/authorizer", "broker/coordinator", "broker/creation", "broker/groups", "broker/handover",
@@ -124,7 +124,7 @@ var table = map[string][]string{
 	},
 	"cmd/status/metrics": {
 		"broker/quota",
-		"metadata/keystore", "broker/api", "broker/audit", "broker/coordinator", "broker/groups", "broker/keyindex", "broker/partition", "broker/replication",
+		"metadata/keystore", "broker/sasl", "broker/api", "broker/audit", "broker/coordinator", "broker/groups", "broker/keyindex", "broker/partition", "broker/replication",
 		"broker/server", "broker/transactions", "cmd/report", "cmd/status", "metadata/cluster", "metadata/image", "metadata/throttle",
 		"metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
 		"tiering/remotelog", "tiering/sweep",

@@ -120,7 +120,7 @@ var nodeRows = map[string]func(t *testing.T){
 	"listener.security.protocol.map": func(t *testing.T) {
 		with(t, "listeners=INNER://127.0.0.1:0", "listener.security.protocol.map=INNER:PLAINTEXT").create(1)
 		refused(t, "INNER", "listeners=INNER://127.0.0.1:0")
-		refused(t, "not implemented", "listeners=INNER://127.0.0.1:0", "listener.security.protocol.map=INNER:SSL")
+		refused(t, "has TLS but no key", "listeners=INNER://127.0.0.1:0", "listener.security.protocol.map=INNER:SSL")
 	},
 	"listeners": func(t *testing.T) {
 		n := with(t, "listeners=PLAINTEXT://127.0.0.1:0,OTHER://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT")

@@ -31,6 +31,9 @@ func authorizer(b *Broker, v values) error {
 		if b.Authorizer && !strings.Contains(user, ":") {
 			return keyErr("super.users", "super.users: %q is no principal; write User:%s", user, user)
 		}
+		if b.Authorizer && strings.Contains(user, ",User:") {
+			return keyErr("super.users", "super.users: %q is one principal; separate several with semicolons", user)
+		}
 		b.SuperUsers = append(b.SuperUsers, user)
 	}
 	b.AllowIfNoACL, b.AuthorizerReportOnly = v.bool("allow.everyone.if.no.acl.found"), v.bool("authorizer.report.only")
@@ -43,7 +46,7 @@ func authorizer(b *Broker, v values) error {
 // authorizerWarnings names the keys that suggest ACLs on a node without an authorizer.
 func authorizerWarnings(b Broker) (warnings []Warning) {
 	for _, key := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
-		if _, set := b.Static[key]; set && !b.Authorizer {
+		if b.Static[key] != "" && !b.Authorizer {
 			warnings = append(warnings, Warning{Key: key, Text: key + " restricts no client: without authorizer.class.name, every client may do everything"})
 		}
 	}

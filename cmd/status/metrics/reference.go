@@ -13,6 +13,7 @@ import (
 	"strandline/broker/audit"
 	"strandline/broker/quota"
 	"strandline/broker/replication"
+	"strandline/broker/sasl"
 	"strandline/broker/server"
 	"strandline/metadata/keystore"
 	"strandline/tiering/archive"
@@ -46,6 +47,7 @@ func describeMetrics() ([]metricDesc, error) {
 	r := &collectorRecorder{}
 	server.NewMetrics(r)
 	_, _ = keystore.OpenSet(nil, nil, r)
+	_, _ = sasl.New(sasl.Config{Registry: r})
 	objstore.NewMetrics(r)
 	replication.DescribeMetrics(r)
 	api.NewConversions(r)

@@ -3,6 +3,7 @@ package acl
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -103,6 +104,9 @@ func (r *rights) acls() ([]access.ACL, error) {
 			a.Permission = access.Deny
 		}
 		for _, p := range r.principals {
+			if kind, name, _ := strings.Cut(principalOf(p), ":"); name == "" || kind != "User" && strings.EqualFold(kind, "User") {
+				return nil, usage.Errorf("%q matches no client; write User:NAME, or the name alone", p)
+			}
 			for _, host := range hosts {
 				a.Principal, a.Host = principalOf(p), host
 				acls = append(acls, a)

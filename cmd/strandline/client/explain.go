@@ -27,7 +27,7 @@ func Explain(err error) string {
 	}
 	text := explain(err)
 	if k, ok := errors.AsType[*kerr.Error](err); ok && slices.Contains(denials, k) {
-		return strings.TrimSuffix(text, ".") + "; the ACLs do not allow this. `strandline whoami` prints your principal, and `strandline acl explain` the deciding rule"
+		return strings.TrimSuffix(text, ".") + "; the ACLs do not allow this. `strandline whoami` prints your principal. With it, an administrator's `strandline acl explain` names the deciding rule"
 	}
 	return text
 }

@@ -48,6 +48,7 @@ type produceFlags struct {
 	unsplit     notedLines         // lines that lack --key-separator
 	doubtful    notedLines         // lines with a NUL or a carriage return
 	sent, acked atomic.Int64
+	throttled   atomic.Bool  // a broker has answered with a quota's delay
 	keyless     atomic.Int64 // the first line that was sent without a key, or 0
 	ledger      ledger
 }
@@ -93,6 +94,7 @@ func (p *produceFlags) options(refuse func(error)) ([]kgo.Opt, error) {
 		return nil, usage.Errorf("--compression %s: want none, gzip, snappy, lz4 or zstd", p.compression)
 	}
 	opts := []kgo.Opt{
+		kgo.WithHooks(p),
 		kgo.ProducerBatchCompression(codec),
 		kgo.UnknownTopicRetries(10), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedBytes(2 * client.MaxLineBytes),
 		// The watchdog fires first, unless one partition is stuck while others advance.
@@ -212,6 +214,8 @@ func (p *produceFlags) newWatchdog(conn *client.Connection, topic string, exists
 			switch err := conn.Unreachable(); {
 			case err != nil:
 				return client.Explain(err)
+			case p.throttled.Load():
+				return "a client quota delays them; see `strandline quota list`"
 			case exists && p.HasAlternatives():
 				return "a leader hangs, or too few replicas are in sync; see `strandline cluster status`"
 			case !exists && p.acked.Load() == 0:
@@ -220,6 +224,11 @@ func (p *produceFlags) newWatchdog(conn *client.Connection, topic string, exists
 			return "the broker hangs or cannot write; check its log and its free disk space"
 		},
 	}
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (p *produceFlags) OnBrokerThrottle(kgo.BrokerMetadata, time.Duration, bool) {
+	p.throttled.Store(true)
 }
 
 // noteFullDisk names a full log directory, if the cluster's status shows one. The

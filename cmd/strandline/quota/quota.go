@@ -54,7 +54,7 @@ func Command(c *client.Flags) *cobra.Command {
 	cmd.AddCommand(
 		withEntity(c, set, &cobra.Command{Use: "set KEY=VALUE...", Short: "Set quotas of a user, a client id or an address", Long: help}),
 		withEntity(c, list, &cobra.Command{Use: "list", Short: "List the quotas, or those that name an entity", Args: usage.ExactArgs(0, "no argument")}),
-		withEntity(c, remove, &cobra.Command{Use: "remove [KEY...]", Short: "Remove some or all quotas of an entity", ValidArgs: keys}),
+		withEntity(c, remove, &cobra.Command{Use: "remove [KEY...]", Aliases: []string{"delete"}, Short: "Remove some or all quotas of an entity", ValidArgs: keys}),
 		newTop(c))
 	return cmd
 }

@@ -74,6 +74,13 @@ func printConfig(src configfile.Sources) error {
 	for _, warning := range warnings {
 		fmt.Fprintln(os.Stderr, "strandline: warning:", warning.Text)
 	}
+	broker, _, _, _ := configfile.Parse(src) // Effective has parsed it
+	// Settings are also checked before their files are installed, or by another user.
+	if err := serve.CheckSecurity(broker); errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
+		fmt.Fprintln(os.Stderr, "strandline: warning: a start would fail now:", err)
+	} else if err != nil {
+		return &serve.ExitError{Code: serve.ExitConfig, Err: err}
+	}
 	sort.Slice(effective, func(i, j int) bool { return effective[i].Key < effective[j].Key })
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	for _, e := range effective {
