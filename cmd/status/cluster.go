@@ -199,12 +199,13 @@ func (r *Reporter) probeNode(ctx context.Context, img *image.Image, node *report
 
 // adminOnHost puts a node's advertised host into an admin URL that binds every address.
 func adminOnHost(admin, address string) string {
-	bound, port, err := net.SplitHostPort(strings.TrimPrefix(admin, "http://"))
+	scheme, listener, _ := strings.Cut(admin, "://")
+	bound, port, err := net.SplitHostPort(listener)
 	host, _, _ := net.SplitHostPort(address)
 	if err != nil || host == "" || bound != "" && !net.ParseIP(bound).IsUnspecified() {
 		return admin
 	}
-	return "http://" + net.JoinHostPort(host, port)
+	return scheme + "://" + net.JoinHostPort(host, port)
 }
 
 // probed is this node's answer to a probe.
