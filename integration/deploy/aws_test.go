@@ -144,6 +144,14 @@ func TestAWSSmallest(t *testing.T) {
 		r.edit(arguments)
 		r.refuses(message, "plan")
 	}
+	r.vars["security_url"] = "s3://keys/1"
+	r.edit(`client_cidrs = ["0.0.0.0/0"]`)
+	r.refuses("still runs without TLS", "plan")
+	assert.Subset(t, r.changes("plan", `-replace=module.strandline.aws_instance.broker["1"]`), []string{
+		"create aws_iam_role_policy.security[0]", `create aws_vpc_security_group_ingress_rule.network["0.0.0.0/0-brokers-9092"]`,
+		`create aws_vpc_security_group_ingress_rule.group["brokers-brokers-9094"]`,
+	})
+	delete(r.vars, "security_url")
 	r.edit(`keep_deleted_objects_days = 7
 volume = { size_gib = 40 }
 volume_kms_key_arn = "arn:aws:kms:us-east-1:123456789012:key/other"`)

@@ -104,7 +104,7 @@ func (n *boxNetwork) add(image imageConfig) *box {
 }
 
 func (b *box) write(name, text string) {
-	boxShell(b.t, "", `umask 022; rm -f "$1"; printf %s "$2" >"$1"`, b.Root+name, text)
+	boxShell(b.t, "", `umask 022; mkdir -p "${1%/*}"; rm -f "$1"; printf %s "$2" >"$1"`, b.Root+name, text)
 }
 
 // mount moves a volume into the box, and returns its new place.

@@ -19,13 +19,13 @@ import (
 
 // composeService is a service as `docker compose config` prints it.
 type composeService struct {
-	Build       struct{ Context, Dockerfile string }
-	Entrypoint  []string
-	WorkingDir  string `json:"working_dir"`
-	Environment map[string]string
-	Healthcheck struct{ Test []string }
-	Volumes     []struct{ Source, Target string }
-	Ports       []struct {
+	Build               struct{ Context, Dockerfile string }
+	Entrypoint, Command []string
+	WorkingDir          string `json:"working_dir"`
+	Environment         map[string]string
+	Healthcheck         struct{ Test []string }
+	Volumes             []struct{ Type, Source, Target string }
+	Ports               []struct {
 		HostIP    string `json:"host_ip"`
 		Published string
 		Target    int
@@ -54,7 +54,11 @@ func composePublish(t *testing.T, from, to string) {
 	}()
 }
 
-func TestCompose(t *testing.T) {
+func TestCompose(t *testing.T) { composeUp(t, false) }
+
+func TestComposeSecured(t *testing.T) { composeUp(t, true) }
+
+func composeUp(t *testing.T, secure bool) {
 	compose, minio := deployTool(t, "docker-compose"), kit.Tool(t, "minio")
 	kit.Tool(t, "curl")
 	image, inside := imageIsolated(t)
@@ -62,7 +66,14 @@ func TestCompose(t *testing.T) {
 		return
 	}
 	var file struct{ Services map[string]composeService }
-	text := boxShell(t, repoPath(t), `"$1" -f terraform/container/compose.yaml config --format json`, compose)
+	dir, files := repoPath(t, "terraform/container"), "-f compose.yaml"
+	if secure {
+		dir, files = t.TempDir(), files+" -f compose.secure.yaml"
+		boxShell(t, dir, `cp "$2"/{compose*.yaml,client.properties} .; chmod 644 client.properties
+			"$1" security init --node-dir /run/secrets/strandline --node 1=broker1 --node 2=broker2 --node 3=broker3
+			chmod -R a+rX security/node-*`, image.Root+image.Entrypoint[0], repoPath(t, "terraform/container"))
+	}
+	text := boxShell(t, dir, `"$1" $2 config --format json`, compose, files)
 	require.NoError(t, json.Unmarshal([]byte(strings.ReplaceAll(text, "$$", "$")), &file), text)
 	network, volumes := newBoxNetwork(t, "test"), map[string]bool{}
 	create := func(name string, image imageConfig) *box {
@@ -75,9 +86,19 @@ func TestCompose(t *testing.T) {
 			require.Equal(t, "127.0.0.1", p.HostIP, "nothing is open to other machines")
 			composePublish(t, p.HostIP+":"+p.Published, fmt.Sprintf("%s:%d", b.address, p.Target))
 		}
-		require.Equal(t, image.Volume, s.Volumes[0].Target)
-		require.NotContains(t, volumes, s.Volumes[0].Source)
-		volumes[s.Volumes[0].Source] = true
+		if s.Command != nil {
+			b.Cmd = s.Command
+		}
+		require.NotEmpty(t, s.Volumes)
+		for _, v := range s.Volumes {
+			if v.Type == "bind" {
+				boxShell(t, "", `umask 022; mkdir -p "${2%/*}"; cp -a "$1" "$2"`, v.Source, b.Root+v.Target)
+				continue
+			}
+			require.Equal(t, image.Volume, v.Target)
+			require.NotContains(t, volumes, v.Source)
+			volumes[v.Source] = true
+		}
 		return b
 	}
 
@@ -90,7 +111,7 @@ func TestCompose(t *testing.T) {
 	delete(file.Services, "minio")
 	brokers := map[*box]*boxProcess{}
 	for name, s := range file.Services {
-		require.Equal(t, []string{repoPath(t), "terraform/container/Dockerfile"}, []string{s.Build.Context, s.Build.Dockerfile})
+		require.Equal(t, []string{filepath.Join(dir, "../.."), "terraform/container/Dockerfile"}, []string{s.Build.Context, s.Build.Dockerfile})
 		b := create(name, image)
 		brokers[b] = b.serve()
 	}
@@ -99,6 +120,15 @@ func TestCompose(t *testing.T) {
 	}
 
 	client := network.add(image)
+	if secure {
+		for b, server := range brokers {
+			b.cli("", "cluster status --check")
+			require.NotRegexp(t, "level=ERROR|has no effect", server.output())
+		}
+		client.requireLogin(dir+"/security", "broker2:19092")
+		require.Contains(t, boxShell(t, dir, `"$1" whoami -b localhost:9096 --command-config security/admin/client.properties`, image.Root+image.Entrypoint[0]), "User:admin")
+		return
+	}
 	client.Env = append(client.Env, "STRANDLINE_BOOTSTRAP=broker2:19092")
 	client.cli("", "cluster status --check")
 	client.fillTier()

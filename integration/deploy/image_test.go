@@ -210,3 +210,20 @@ func (b *box) fillTier() {
 	b.cli(imageLines(), "produce tiered --compression none")
 	kit.Eventually(b.t, boxPatience, "a segment is in the tier", func() bool { return strings.Contains(b.cli("", "tier ls tiered -o json"), `"live"`) })
 }
+
+// requireLogin checks that a broker serves the administrator of a folder of
+// `security init`, and no client without credentials.
+func (b *box) requireLogin(dir, broker string) {
+	b.t.Helper()
+	boxShell(b.t, "", `umask 022; mkdir -p "$1$2"; cp -r "$2/admin" "$1$2"; chmod -R a+rX "$1$2"`, b.Root, dir)
+	admin := " -b " + broker + " --command-config " + dir + "/admin/client.properties"
+	kit.Eventually(b.t, boxPatience, "the first user exists", func() bool {
+		_, ok := b.run("", slices.Concat(b.Entrypoint, strings.Fields("whoami"+admin))...)
+		return ok
+	})
+	b.cli("private\n", "produce secured"+admin)
+	require.Contains(b.t, b.cli("", "consume secured --exit-at-end"+admin), "private")
+	out, ok := b.run("", b.Entrypoint[0], "topic", "list", "-b", broker)
+	require.False(b.t, ok)
+	require.Contains(b.t, out, "TLS")
+}

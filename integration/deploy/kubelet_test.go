@@ -5,6 +5,7 @@ package deploy
 import (
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
 	"strings"
@@ -28,6 +29,7 @@ type kubePod struct {
 		Volumes             []struct {
 			Name                  string
 			ConfigMap             struct{ Name string }
+			Secret                struct{ SecretName string }
 			PersistentVolumeClaim struct{ ClaimName string }
 		}
 		Containers [1]struct {
@@ -48,7 +50,7 @@ type kubePod struct {
 }
 
 type kubeProbe struct {
-	HTTPGet             struct{ Path, Port string }
+	HTTPGet             struct{ Scheme, Path, Port string }
 	InitialDelaySeconds int // the kubelet here does not wait, because its DNS is stale only for kubeStale
 }
 
@@ -121,6 +123,10 @@ func (k *kubelet) start(pod kubePod) {
 		for _, v := range pod.Spec.Volumes {
 			switch claim := v.PersistentVolumeClaim.ClaimName; {
 			case v.Name != mount.Name:
+			case v.Secret.SecretName != "":
+				for file, text := range k.secret(v.Secret.SecretName) {
+					b.write(mount.MountPath+"/"+file, text)
+				}
 			case claim == "":
 				for file, text := range k.data("configmaps/" + v.ConfigMap.Name) {
 					b.write(mount.MountPath+"/"+file, text)
@@ -137,6 +143,16 @@ func (k *kubelet) start(pod kubePod) {
 	k.pods[name] = &kubeRun{kubePod: pod, box: b, process: b.serve(), began: time.Now()}
 }
 
+func (k *kubelet) secret(name string) map[string]string {
+	data := k.data("secrets/" + name)
+	for key, text := range data {
+		value, err := base64.StdEncoding.DecodeString(text)
+		require.NoError(k.t, err)
+		data[key] = string(value)
+	}
+	return data
+}
+
 var kubeReference = regexp.MustCompile(`\$\(\w+\)`)
 
 func (k *kubelet) environment(pod kubePod) map[string]string {
@@ -151,11 +167,7 @@ func (k *kubelet) environment(pod kubePod) map[string]string {
 		}
 	}
 	for _, from := range pod.Spec.Containers[0].EnvFrom {
-		for key, text := range k.data("secrets/" + from.SecretRef.Name) {
-			value, err := base64.StdEncoding.DecodeString(text)
-			require.NoError(k.t, err)
-			env[key] = string(value)
-		}
+		maps.Copy(env, k.secret(from.SecretRef.Name))
 	}
 	fields := map[string]string{"metadata.name": pod.Metadata.Name, "metadata.namespace": pod.Metadata.Namespace}
 	for label, value := range pod.Metadata.Labels {
@@ -188,7 +200,7 @@ func (r *kubeRun) passes(probe kubeProbe) bool {
 		if port.Name != probe.HTTPGet.Port {
 			continue
 		}
-		if resp, err := kubeHTTP.Get(fmt.Sprintf("http://%s:%d%s", r.box.address, port.ContainerPort, probe.HTTPGet.Path)); err == nil {
+		if resp, err := kubeHTTP.Get(fmt.Sprintf("%s://%s:%d%s", probe.HTTPGet.Scheme, r.box.address, port.ContainerPort, probe.HTTPGet.Path)); err == nil {
 			_ = resp.Body.Close()
 			return resp.StatusCode == http.StatusOK
 		}
@@ -200,6 +212,21 @@ func (r *kubeRun) passes(probe kubeProbe) bool {
 func (k *kubelet) stop(run *kubeRun) {
 	k.beforeStop()
 	run.process.stop()
+	k.remove(run)
+}
+
+// stopAll ends the pods at the same time, as a scale to zero does.
+func (k *kubelet) stopAll() {
+	for _, run := range k.pods {
+		require.NoError(k.t, run.process.cmd.Process.Signal(syscall.SIGTERM))
+	}
+	for _, run := range k.pods {
+		require.Zero(k.t, run.process.wait())
+		k.remove(run)
+	}
+}
+
+func (k *kubelet) remove(run *kubeRun) {
 	boxShell(k.t, "", `"$@" ip link delete eth0`, run.box.site.Wrapper...)
 	k.must("DELETE", "pods/"+run.Metadata.Name+"?gracePeriodSeconds=0", "")
 	delete(k.pods, run.Metadata.Name)

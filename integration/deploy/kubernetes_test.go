@@ -175,6 +175,20 @@ func TestKubernetes(t *testing.T) {
 	k.kubectl("scale", "statefulset/strandline", "--replicas=4")
 	k.until("a fourth broker has joined", func() bool { return k.ready() == 4 })
 	require.Contains(t, members()[3], "3 strandline-3.strandline.logs.svc:9092 false")
+
+	// The steps of docs/deploy.md secure the cluster, which stops for it.
+	k.kubectl("scale", "statefulset/strandline", "--replicas=0")
+	k.stopAll()
+	boxShell(t, k.dir, `"$1" security init --node-dir /run/secrets/strandline \
+		--node '0=strandline-bootstrap.logs.svc,*.strandline.logs.svc'`, image.Root+image.Entrypoint[0])
+	k.kubectl("create", "secret", "generic", "strandline-security", "--from-file=security/node-0")
+	k.kubectl("apply", "--validate=strict", "-k", repoPath(t, "terraform/kubernetes-secure"))
+	k.kubectl("scale", "statefulset/strandline", "--replicas=4")
+	k.until("the secured cluster has formed", func() bool { return k.ready() == 4 })
+	pod := k.pods["strandline-3"]
+	require.True(t, pod.passes(pod.Spec.Containers[0].LivenessProbe))
+	require.Contains(t, pod.box.cli("", "cluster status --check -o json"), "https://strandline-3.strandline.logs.svc:9644")
+	client.requireLogin(k.dir+"/security", "strandline-1.strandline.logs.svc:9092")
 }
 
 // kubeLoad writes numbers until verify is called, which requires each exactly once.

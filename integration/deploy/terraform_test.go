@@ -137,6 +137,7 @@ func TestTerraformAWSInputs(t *testing.T) {
 	r.vars["zones"], r.vars["binary"] = []string{"us-east-1a"}, map[string]string{"url": "s3://releases/strandline", "sha256": ""}
 	r.run("plan", `-var=client_cidrs=["10.0.0.0/8","172.16.0.0/12","192.168.0.0/16","100.64.0.0/10","192.168.1.1/32"]`)
 	r.run("plan", "-var=zones=[]", `-var=existing_vpc={id="vpc-1",subnet_ids=["subnet-1"],s3_endpoint_route_table_ids=["rtb-1"]}`)
+	r.run("plan", "-var=security_url=s3://keys/1", `-var=client_cidrs=["0.0.0.0/0","203.0.113.0/24"]`)
 	for input, message := range map[string]string{
 		`name=Orders`:                        "lower-case",
 		`zones=[]`:                           "either zones",

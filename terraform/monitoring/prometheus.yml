@@ -11,6 +11,9 @@ scrape_configs:
     static_configs:
       # List the admin listener of every node once. These are those of `make cluster`.
       - targets: ["localhost:9644", "localhost:9645", "localhost:9646"]
+    # For a secured cluster, with the folder of `strandline security init --client prometheus`:
+    # scheme: https
+    # tls_config: {ca_file: prometheus/ca.pem, cert_file: prometheus/client.pem, key_file: prometheus/client.pem}
 
 # To be notified, name your Alertmanager:
 # alerting:

@@ -18,4 +18,6 @@ module "strandline" {
   binary              = { url = var.binary_url, sha256 = var.binary_sha256 }
   ssh_endpoint        = var.ssh_endpoint
   deletion_protection = var.deletion_protection
+
+  security_url = var.security_url
 }

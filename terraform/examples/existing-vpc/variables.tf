@@ -47,3 +47,9 @@ variable "client_cidrs" {
   type        = list(string)
   default     = []
 }
+
+variable "security_url" {
+  description = "For TLS, logins and ACLs: the s3:// folder that holds the node folders of `strandline security init`."
+  type        = string
+  default     = null
+}

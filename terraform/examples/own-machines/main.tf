@@ -8,4 +8,5 @@ module "strandline" {
   binary = { url = var.binary_url, sha256 = var.binary_sha256 }
 
   voter_count = var.voter_count
+  security    = var.secure ? {} : null
 }

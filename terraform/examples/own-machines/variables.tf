@@ -29,3 +29,9 @@ variable "voter_count" {
   type        = number
   default     = null
 }
+
+variable "secure" {
+  description = "Whether to use TLS, logins and ACLs, with the files of `strandline security init`."
+  type        = bool
+  default     = false
+}

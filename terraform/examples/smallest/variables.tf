@@ -25,3 +25,9 @@ variable "deletion_protection" {
   type        = bool
   default     = true
 }
+
+variable "security_url" {
+  description = "For TLS, logins and ACLs: the s3:// folder that holds the node folders of `strandline security init`."
+  type        = string
+  default     = null
+}

@@ -55,3 +55,9 @@ variable "settings" {
   type        = map(string)
   default     = {}
 }
+
+variable "security_url" {
+  description = "For TLS, logins and ACLs: the s3:// folder that holds the node folders of `strandline security init`."
+  type        = string
+  default     = null
+}

@@ -24,7 +24,7 @@ resource "aws_lb_target_group" "bootstrap" {
   tags                 = local.tags
 
   health_check {
-    protocol            = "HTTP"
+    protocol            = local.secure ? "HTTPS" : "HTTP"
     port                = local.ports.admin
     path                = "/readyz"
     interval            = 10

@@ -124,6 +124,7 @@ resource "aws_instance" "broker" {
   # The first boot needs these.
   depends_on = [
     aws_iam_role_policy.binary,
+    aws_iam_role_policy.security,
     aws_iam_role_policy.tier,
     aws_route_table_association.private,
     aws_vpc_endpoint.s3,

@@ -9,8 +9,13 @@ locals {
   domain  = "${var.name}.internal"
   ports   = { client = 9092, controller = 9093, admin = 9644 }
   prefix  = "tier"
+  secure  = var.security_url != null
   tags    = merge(var.tags, { Name = var.name, "strandline:cluster" = var.name })
   brokers = module.layout.brokers
+
+  # The listener for nodes and for clients with a certificate, in a secured cluster.
+  certificate_port = 9094
+  client_ports     = concat([local.ports.client], local.secure ? [local.certificate_port] : [])
 
   broker_tags = { for id in keys(local.brokers) : id => merge(local.tags, { Name = "${var.name}-${id}", "strandline:node" = id }) }
 }
@@ -37,6 +42,7 @@ module "machines" {
   voter_count = var.voter_count
   binary      = var.binary
   ports       = local.ports
+  security    = local.secure ? { url = var.security_url, port = local.certificate_port } : null
   store       = { bucket = aws_s3_bucket.tier.bucket, prefix = local.prefix, region = local.region }
 
   # Consumers that set client.rack read in their own zone, where traffic is free.

@@ -32,7 +32,7 @@ data "aws_subnet" "existing" {
     }
     postcondition {
       condition     = !self.map_public_ip_on_launch
-      error_message = "${self.id} assigns public addresses. There is no TLS or SASL, so use private subnets."
+      error_message = "${self.id} assigns public addresses. The brokers have private names only, so use private subnets."
     }
   }
 }

@@ -37,6 +37,25 @@ resource "aws_iam_role_policy" "binary" {
   })
 }
 
+# The folders of the CA and of clients stay closed, even if they were uploaded.
+resource "aws_iam_role_policy" "security" {
+  count = local.secure ? 1 : 0
+
+  name = "security"
+  role = aws_iam_role.broker.id
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect = "Allow"
+      Action = "s3:GetObject"
+      Resource = [
+        for name in ["node.pem", "ca.pem", "users.properties"] :
+        "arn:${data.aws_partition.current.partition}:s3:::${trimprefix(var.security_url, "s3://")}/node-*/${name}"
+      ]
+    }]
+  })
+}
+
 resource "aws_iam_instance_profile" "broker" {
   name_prefix = "${var.name}-"
   role        = aws_iam_role.broker.name

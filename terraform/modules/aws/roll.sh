@@ -12,6 +12,7 @@ Variables must come from .tfvars files or the environment.
 The command CHECK has to succeed before each replacement and after the last.
 The default is `strandline cluster status --check`, which needs a route to the
 brokers. To run it elsewhere: roll.sh ssh HOST strandline cluster status --check
+For a secured cluster, export STRANDLINE_COMMAND_CONFIG first.
 
 TF            terraform or tofu; by default the first of them that is installed
 MODULE        address of the module; by default module.strandline

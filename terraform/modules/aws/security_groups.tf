@@ -7,23 +7,23 @@ locals {
 
   # Each flow becomes an egress rule of one group and an ingress rule of the other.
   flows = {
-    for flow in [
-      { from = "brokers", to = "brokers", port = local.ports.client },
+    for flow in concat([
       { from = "brokers", to = "brokers", port = local.ports.controller },
       { from = "brokers", to = "brokers", port = local.ports.admin },
       { from = "brokers", to = "balancer", port = local.ports.client },
-      { from = "clients", to = "brokers", port = local.ports.client },
       { from = "clients", to = "brokers", port = local.ports.admin },
       { from = "clients", to = "balancer", port = local.ports.client },
       { from = "balancer", to = "brokers", port = local.ports.client },
       { from = "balancer", to = "brokers", port = local.ports.admin },
       { from = "ssh", to = "brokers", port = 22 },
-    ] : "${flow.from}-${flow.to}-${flow.port}" => flow if contains(keys(local.groups), flow.from) && contains(keys(local.groups), flow.to)
+      ], [
+      for pair in setproduct(["brokers", "clients"], local.client_ports) : { from = pair[0], to = "brokers", port = pair[1] }
+    ]) : "${flow.from}-${flow.to}-${flow.port}" => flow if contains(keys(local.groups), flow.from) && contains(keys(local.groups), flow.to)
   }
 
   network_flows = {
     for flow in distinct(concat(
-      [for cidr in var.client_cidrs : { from = cidr, to = "brokers", port = local.ports.client }],
+      [for pair in setproduct(var.client_cidrs, local.client_ports) : { from = pair[0], to = "brokers", port = pair[1] }],
       [for cidr in var.client_cidrs : { from = cidr, to = "balancer", port = local.ports.client } if var.load_balancer],
       [for cidr in var.admin_cidrs : { from = cidr, to = "brokers", port = local.ports.admin }],
     )) : "${flow.from}-${flow.to}-${flow.port}" => flow
@@ -67,6 +67,14 @@ resource "aws_vpc_security_group_ingress_rule" "network" {
   ip_protocol       = "tcp"
   from_port         = each.value.port
   to_port           = each.value.port
+
+  lifecycle {
+    # An instance keeps the configuration of its first boot.
+    precondition {
+      condition     = can(regex(local.private_network, each.value.from)) || alltrue([for broker in aws_instance.broker : strcontains(broker.user_data, "CLIENT:SASL_SSL")])
+      error_message = "A broker still runs without TLS. Replace the outdated brokers before you add ${each.value.from} to client_cidrs."
+    }
+  }
 }
 
 # Security groups do not filter Amazon's DNS, time and metadata services.

@@ -29,6 +29,16 @@ variable "binary" {
   }
 }
 
+variable "security_url" {
+  description = <<-EOT
+    Set it for TLS, logins and ACLs: s3://BUCKET/FOLDER in the cluster's region, with
+    the folders node-ID of `strandline security init`. Each new instance downloads
+    its own, so no key enters Terraform's state or the user data.
+  EOT
+  type        = string
+  default     = null
+}
+
 # Network
 
 locals {
@@ -89,14 +99,14 @@ variable "existing_vpc" {
 }
 
 variable "client_cidrs" {
-  description = "Networks that may reach port 9092, besides the members of the clients' security group. They can read, write and delete all data."
+  description = "Networks that may reach port 9092, and 9094 with security_url, besides the members of the clients' security group. Without security_url, they must be private and can read, write and delete all data."
   type        = list(string)
   default     = []
   nullable    = false
 
   validation {
-    condition     = alltrue([for cidr in var.client_cidrs : try(cidrsubnet(cidr, 0, 0), "") == cidr && can(regex(local.private_network, cidr))])
-    error_message = "There is no TLS or SASL, so client_cidrs must be private IPv4 networks, such as 10.0.0.0/16."
+    condition     = alltrue([for cidr in var.client_cidrs : try(cidrsubnet(cidr, 0, 0), "") == cidr && can(regex(var.security_url == null ? local.private_network : "^[0-9./]+$", cidr))])
+    error_message = "client_cidrs must be private IPv4 networks, such as 10.0.0.0/16. With security_url, any IPv4 network is allowed."
   }
 }
 
@@ -108,7 +118,7 @@ variable "admin_cidrs" {
 
   validation {
     condition     = alltrue([for cidr in var.admin_cidrs : try(cidrsubnet(cidr, 0, 0), "") == cidr && can(regex(local.private_network, cidr))])
-    error_message = "There is no TLS or SASL, so admin_cidrs must be private IPv4 networks, such as 10.0.0.0/16."
+    error_message = "Health checks need no credentials, so admin_cidrs must be private IPv4 networks, such as 10.0.0.0/16."
   }
 }
 

@@ -5,6 +5,8 @@ umask 022
 PATH=$PATH:/usr/sbin:/sbin
 data=/var/lib/strandline
 credentials=/etc/strandline/environment
+security=/etc/strandline/security
+security_files=(node.pem ca.pem users.properties)
 
 say() { echo "strandline-install: $*" >&2; }
 fail() { say "$*"; exit 1; }
@@ -41,6 +43,30 @@ fetch_binary() {
   sum=$(sha256sum <"$binary")
   [[ ${sum%% *} == "$binary_sha256" ]] || fail "checksum mismatch: the download has ${sum%% *}, but binary.sha256 is $binary_sha256"
   chmod 755 "$binary"
+}
+
+fetch_security() {
+  local name
+  for name in "${security_files[@]}"; do
+    if [[ -n $security_url ]]; then
+      retry 600 10 aws s3 cp --only-show-errors --region "$region" "$security_url/$name" "$work/$name" ||
+        fail "cannot download $security_url/$name: upload this node's folder of strandline security init"
+    else
+      cp "$security/$name" "$work" || fail "copy this node's folder of strandline security init to $security first"
+    fi
+  done
+}
+
+install_security() {
+  local name
+  install -d -m 750 -g strandline $security
+  for name in "${security_files[@]}"; do
+    put "$security/$name" 640 strandline <"$work/$name"
+  done
+  # Commands on this machine show the node's certificate.
+  printf '%s\n' "bootstrap.servers=localhost:$security_port" security.protocol=SSL \
+    "ssl.keystore.location=$security/node.pem" "ssl.truststore.location=$security/ca.pem" |
+    put /etc/strandline/client.properties 644 root
 }
 
 # A new encrypted volume may read as random bytes, so blank means: no signature.
@@ -117,6 +143,7 @@ main() {
     fetch_binary
   fi
   "$binary" version || fail "the binary does not run: use the build for Linux on $(uname -m)"
+  [[ -z $security_port ]] || fetch_security
   printf %s "$properties" >"$work/server.properties"
   "$binary" server --config "$work/server.properties" --check-config >/dev/null || fail "correct the settings"
 
@@ -130,6 +157,7 @@ main() {
   chmod 750 $data
 
   [[ ! -e $credentials ]] || chmod 600 $credentials
+  [[ -z $security_port ]] || install_security
   [[ -z $binary_url ]] || put /usr/bin/strandline 755 root <"$binary"
   put /etc/strandline/server.properties 640 strandline <"$work/server.properties"
   printf %s "$unit" | put /etc/systemd/system/strandline.service 644 root

@@ -12,8 +12,35 @@ locals {
     "remote.store.path.style", "remote.store.region", "remote.store.url",
   ]
 
+  # The names and files are those of `strandline security init`. Settings may replace these.
+  secure = var.security != null
+  secure_defaults = !local.secure ? {} : {
+    "ssl.keystore.type"                   = "PEM"
+    "ssl.keystore.location"               = "/etc/strandline/security/node.pem"
+    "ssl.truststore.type"                 = "PEM"
+    "ssl.truststore.location"             = "/etc/strandline/security/ca.pem"
+    "sasl.enabled.mechanisms"             = "SCRAM-SHA-256,SCRAM-SHA-512"
+    "sasl.scram.initial.users.file"       = "/etc/strandline/security/users.properties"
+    "super.users"                         = "User:admin;User:CN=admin;User:CN=strandline-node"
+    "admin.principals"                    = "User:CN=prometheus"
+    "node.principals"                     = "User:CN=strandline-node"
+    "listener.name.admin.ssl.client.auth" = "requested"
+  }
+  secure_listeners = {
+    for id, node in var.nodes : id => !local.secure ? {} : {
+      "listeners"                                = "CLIENT://:${var.ports.client},INTERNAL://:${var.security.port},CONTROLLER://:${var.ports.controller}"
+      "advertised.listeners"                     = "CLIENT://${node.host}:${var.ports.client},INTERNAL://${node.host}:${var.security.port}"
+      "listener.security.protocol.map"           = "CLIENT:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL"
+      "inter.broker.listener.name"               = "INTERNAL"
+      "listener.name.internal.ssl.client.auth"   = "required"
+      "listener.name.controller.ssl.client.auth" = "required"
+      "authorizer.class.name"                    = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    }
+  }
+  admin_scheme = local.secure ? "https" : "http"
+
   settings = {
-    for id, node in var.nodes : id => merge(var.settings, {
+    for id, node in var.nodes : id => merge(local.secure_defaults, var.settings, {
       "node.id"                   = id
       "broker.rack"               = node.rack
       "process.roles"             = "broker,controller"
@@ -21,7 +48,7 @@ locals {
       "controller.quorum.voters"  = join(",", [for v in local.voters : "${v}@${var.nodes[v].host}:${var.ports.controller}"])
       "listeners"                 = "PLAINTEXT://:${var.ports.client},CONTROLLER://:${var.ports.controller}"
       "advertised.listeners"      = "PLAINTEXT://${node.host}:${var.ports.client}"
-      "admin.listeners"           = "http://0.0.0.0:${var.ports.admin}"
+      "admin.listeners"           = "${local.admin_scheme}://0.0.0.0:${var.ports.admin}"
 
       # These lie below the mount point, which also holds lost+found.
       "log.dirs"         = "/var/lib/strandline/logs"
@@ -32,7 +59,7 @@ locals {
       "remote.store.region"     = var.store.region
       "remote.store.endpoint"   = var.store.endpoint
       "remote.store.path.style" = var.store.endpoint == null ? null : tostring(var.store.path_style)
-    })
+    }, local.secure_listeners[id])
   }
 
   properties = {
@@ -53,6 +80,8 @@ locals {
       needs_credentials = tostring(var.store.endpoint != null)
       properties        = local.properties[id]
       region            = var.store.region
+      security_port     = local.secure ? tostring(var.security.port) : ""
+      security_url      = try("${var.security.url}/node-${id}", "")
       unit              = local.unit
     }
   }

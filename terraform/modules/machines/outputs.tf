@@ -30,5 +30,5 @@ output "bootstrap_servers" {
 
 output "admin_urls" {
   description = "The URL of health checks and metrics, by node id."
-  value       = { for id, node in var.nodes : id => "http://${node.host}:${var.ports.admin}" }
+  value       = { for id, node in var.nodes : id => "${local.admin_scheme}://${node.host}:${var.ports.admin}" }
 }

@@ -120,6 +120,26 @@ variable "ports" {
   }
 }
 
+variable "security" {
+  description = <<-EOT
+    Set it, even to {}, for TLS, logins and ACLs. Each machine needs its folder of
+    `strandline security init` at /etc/strandline/security. With url, the script
+    downloads the folder from URL/node-ID with the AWS CLI. No key enters Terraform's
+    state. port is the listener for nodes and for clients with a certificate.
+  EOT
+  type        = object({ url = optional(string), port = optional(number, 9094) })
+  default     = null
+
+  validation {
+    condition     = try(var.security.url, null) == null || can(regex("^s3://[a-z0-9.-]+(/[\\w.-]+)*$", var.security.url))
+    error_message = "Write the URL of the security files like s3://BUCKET/FOLDER, without a last slash."
+  }
+  validation {
+    condition     = var.security == null ? true : var.security.port >= 1024 && var.security.port <= 65535 && !contains(values(var.ports), var.security.port)
+    error_message = "security.port must be from 1024 to 65535, and none of the other ports."
+  }
+}
+
 variable "settings" {
   description = "Further keys of server.properties, as in docs/configuration.md."
   type        = map(string)
