@@ -118,7 +118,10 @@ func TestARestoredClusterDoesNotWriteOverTheStore(t *testing.T) {
 
 	// The cause outlasts the new claims, and reaches a broker that has none of its own.
 	for _, node := range s.Nodes {
-		kit.Eventually(t, kit.ClusterPatience, "the claim is recorded", func() bool { return len(filesIn(t, filepath.Join(node.Dir, "metadata"), "remote-claim.json")) > 0 })
+		kit.Eventually(t, kit.ClusterPatience, "the claim is recorded", func() bool {
+			_, err := os.Stat(filepath.Join(node.Dir, "metadata", "remote-claim.json"))
+			return err == nil
+		})
 	}
 	leader := s.Leader("t", 0)
 	s.KillAll()
