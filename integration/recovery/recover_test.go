@@ -77,6 +77,7 @@ func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, parti
 		require.Equal(t, want, s.records(topics...))
 		require.Contains(t, s.run("topic", "describe", "plain0"), "86400000")
 		require.Empty(t, s.recover().Topics, "nothing is left to do")
+		require.Empty(t, s.verified().Bad)
 		s.run("tier", "resume")
 
 		s.fill("plain0", partitions, 1, fmt.Sprint("new", brokers))

@@ -89,7 +89,6 @@ func TestVerifyNamesEachBadObject(t *testing.T) {
 		require.Equal(t, map[string]verify.Problem{"stray.seg": verify.Unknown}, problemsByName(r.Unknown))
 	}
 	text, _, _ := s.try("tier", "verify")
-	t.Log(text)
 	require.Contains(t, text, filepath.Base(segments[0])+" (t-0, offsets 0 to 0)")
 	require.Empty(t, s.verified("other").Bad)
 	s.refused("UNKNOWN_TOPIC_OR_PARTITION", "tier", "verify", "absent")
@@ -98,21 +97,17 @@ func TestVerifyNamesEachBadObject(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, segments[1]+" at byte ")
 
-	var latest string
-	kit.Eventually(t, kit.ClusterPatience, "a damaged manifest is named", func() bool {
-		manifests := filesIn(t, folder, "manifest-")
-		if len(manifests) == 0 {
-			return false
-		}
-		latest = manifests[len(manifests)-1]
-		require.NoError(t, os.WriteFile(latest, []byte("garbled"), 0o600))
-		return problemsByName(s.verified("t").Bad)[filepath.Base(latest)] == verify.Damaged
-	})
+	s.run("tier", "flush")
+	for _, files := range [][]string{filesIn(t, folder, "manifest-"), filesIn(t, dir, "cluster-")} {
+		latest := files[len(files)-1]
+		rewriteFile(t, latest, flipOneBit)
+		require.Equal(t, verify.Damaged, problemsByName(s.verified().Bad)[filepath.Base(latest)], latest)
+	}
 }
 
 func TestVerifyPassesWhatIsDeletedMeanwhile(t *testing.T) {
 	t.Parallel()
-	dir, set := folderStore(t)
+	_, set := folderStore(t)
 	ca := kit.NewCA(t)
 	own := ca.Issue("admin", "127.0.0.1")
 	maps.Copy(set, ca.Stores(own))
@@ -145,7 +140,6 @@ func TestVerifyPassesWhatIsDeletedMeanwhile(t *testing.T) {
 	auditor.refused("CLUSTER_AUTHORIZATION_FAILED", "tier", "verify")
 	s.run("topic", "alter", "t", "--config", "retention.ms=1")
 	out := <-slow
-	t.Log(out, len(filesIn(t, dir, ".seg")))
 	require.NotContains(t, out, "failed")
 	require.Contains(t, out, ": 0 bad")
 
