@@ -13,7 +13,7 @@ import (
 )
 
 // remoteState reads what the log needs to continue at RemoteEndOffset, where it
-// ends before it or contradicts the tier. Otherwise it does not ask the store.
+// ends before it, contradicts the tier or lacks markers. Otherwise it does not ask the store.
 // RemoteEndOffset is exact at an election (I9), because only a leader of this epoch
 // may move it further.
 func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
@@ -34,7 +34,19 @@ func (p *Partition) remoteState(ctx context.Context) (RemoteState, error) {
 // needsTier reports whether remoteState would ask the store.
 func (p *Partition) needsTier() bool {
 	end := p.remoteEnd()
-	return end > p.catalogStart() && (end > p.log.EndOffset() || p.contradictsTier(RemoteState{}))
+	return end > p.catalogStart() && (end > p.log.EndOffset() || p.contradictsTier(RemoteState{}) || p.lacksMarkersAt(end))
+}
+
+// lacksMarkersAt reports whether the log ends with the tier, inside a transaction. A
+// follower is in that state if it started again there, and copied nothing before its election.
+func (p *Partition) lacksMarkersAt(remoteEnd cluster.Offset) bool {
+	if remoteEnd != p.log.EndOffset() {
+		return false
+	}
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	_, open := p.log.Producers().FirstUndecidedOffset()
+	return open
 }
 
 // catalogStart returns LogStartOffset, that of the catalog where it has one.

@@ -58,6 +58,12 @@ func TestTables(t *testing.T) {
 // TestTotalLoss loses every disk under load, and recovers from the store into a cluster of another size.
 func TestTotalLoss(t *testing.T) { runSeeds(t, 3, 100, chaos.NewLossPlan) }
 
+// TestTheFirstLeaderAfterARecoveryIsKilled needs the next leader to end the transactions that
+// are open at the tier's end.
+func TestTheFirstLeaderAfterARecoveryIsKilled(t *testing.T) {
+	runSeeds(t, 1, 5, func(uint64) chaos.Plan { return chaos.NewLossPlan(43) })
+}
+
 // runSeeds starts a parallel subtest for each seed. The channel has their results when
 // the test's cleanup runs.
 func runSeeds(t *testing.T, count, longCount uint64, planOf func(seed uint64) chaos.Plan) <-chan result {
