@@ -6,7 +6,6 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/metadata/cluster"
-	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
 
@@ -15,8 +14,6 @@ type linked struct {
 	chain
 	// end is the remote end offset after the recovery.
 	end cluster.Offset
-	// beyond counts the objects that are left out because they follow a gap.
-	beyond int
 }
 
 // missing returns the keys of the candidates that the store lacks, or has with another size.
@@ -34,8 +31,9 @@ func (s *stored) named() cluster.Offset {
 
 // link decides which objects become live, and which offsets are lost. It does no I/O.
 //
-// A gap below the manifest's end is a loss. A later gap is usually an upload that had not
-// finished, so the log ends there. Behind a damaged manifest, every gap counts as a loss.
+// Every gap is a loss, and the objects after it stay. Past the manifest's end, a gap may be
+// an unfinished upload, a deletion or a missing object. The store does not say which, and
+// in the last two cases the later objects were published.
 func (p *surveyed) link() linked {
 	start, promised := p.summary.LogStart, p.named()
 	if p.manifest != nil {
@@ -54,9 +52,6 @@ func (p *surveyed) link() linked {
 	l := linked{chain: link(p.summary, start, nil, usable)}
 	if p.manifestDamaged || p.manifest == nil && p.summary.LiveCount == 0 && p.unusable > 0 {
 		promised = max(promised, p.unusable)
-	} else if gap := slices.IndexFunc(l.lost, func(m locallog.Missing) bool { return m.From >= promised }); gap >= 0 {
-		kept := slices.IndexFunc(l.segments, func(s request.RestoredSegment) bool { return s.Base == l.lost[gap].From })
-		l.beyond, l.segments, l.lost = len(l.segments)-kept, l.segments[:kept], l.lost[:gap]
 	}
 	l.end = max(start, p.summary.RemoteEnd)
 	if n := len(l.segments); n > 0 {

@@ -20,15 +20,18 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 		epoch   cluster.LeaderEpoch // of the manifest
 		want    string
 	}{
-		"uploads continue the manifest":     {"nnuu", false, 0, "0-40 lost [] beyond 0"},
-		"an unfinished upload ends the log": {"nu-uu", false, 0, "0-20 lost [] beyond 2"},
-		"a named object is missing":         {"nmnu", false, 0, "0-40 lost [{10 20}] beyond 0"},
-		"the last named object is missing":  {"nm", false, 0, "0-10 lost [{10 20}] beyond 0"},
-		"a gap behind a damaged manifest":   {"nu-u", true, 0, "0-40 lost [{20 30}] beyond 0"},
-		"no manifest":                       {"-uu", true, 0, "10-30 lost [] beyond 0"},
-		"rewritten objects need a manifest": {"rru", true, 0, "0-30 lost [{0 20}] beyond 0"},
-		"only rewritten objects":            {"rr", true, 0, "0-0 lost [{0 20}] beyond 0"},
-		"an upload from before a recovery":  {"nu", false, leaderEpochGap, "0-10 lost [] beyond 0"},
+		"uploads continue the manifest":      {"nnuu", false, 0, "0-40 lost []"},
+		"a gap between later uploads":        {"nu-uu", false, 0, "0-50 lost [{20 30}]"},
+		"a deletion has passed the manifest": {"n--u", false, 0, "0-40 lost [{10 30}]"},
+		"a gap before the first manifest":    {"u-u", false, 0, "0-30 lost [{10 20}]"},
+		"a gap from before a recovery":       {"n-u", false, leaderEpochGap, "0-10 lost []"},
+		"a named object is missing":          {"nmnu", false, 0, "0-40 lost [{10 20}]"},
+		"the last named object is missing":   {"nm", false, 0, "0-10 lost [{10 20}]"},
+		"a gap behind a damaged manifest":    {"nu-u", true, 0, "0-40 lost [{20 30}]"},
+		"no manifest":                        {"-uu", true, 0, "10-30 lost []"},
+		"rewritten objects need a manifest":  {"rru", true, 0, "0-30 lost [{0 20}]"},
+		"only rewritten objects":             {"rr", true, 0, "0-0 lost [{0 20}]"},
+		"an upload from before a recovery":   {"nu", false, leaderEpochGap, "0-10 lost []"},
 	} {
 		p := surveyed{manifestDamaged: c.damaged}
 		p.summary, p.sizes, p.found = catalog.NewSummary(), map[string]int64{}, map[string]candidate{}
@@ -51,6 +54,6 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 			}
 		}
 		l := p.link()
-		require.Equal(t, c.want, fmt.Sprintf("%d-%d lost %v beyond %d", l.start, l.end, l.lost, l.beyond), name)
+		require.Equal(t, c.want, fmt.Sprintf("%d-%d lost %v", l.start, l.end, l.lost), name)
 	}
 }

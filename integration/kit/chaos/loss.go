@@ -128,7 +128,8 @@ func (r *run) loseAll(cluster Losable) (stored []history.Event) {
 func (r *run) recoverWithKills(rng *rand.Rand) bool {
 	attempts := 0
 	follow := func(node int32) (p recovery.Progress, err error) {
-		query := recovery.Request{Execute: true}.Query(fmt.Sprint(attempts))
+		// A deletion or an unfinished upload may leave a gap. The history's check finds other losses.
+		query := recovery.Request{Execute: true, AcceptLoss: true}.Query(fmt.Sprint(attempts))
 		if err = r.admin.act(node, recovery.RecoverPath+"?"+query.Encode(), &p); err == nil && p.State == recovery.Failed {
 			attempts++
 			r.history.Addf(history.Note, "operator: the recovery failed: %s", p.Error)
@@ -190,6 +191,12 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 			}
 			recorder.Add(all)
 			all.Kind, all.Records, all.Asked = history.ReadCommitted, committed, time.Now()
+			for _, e := range stored {
+				if e.Partition == p.name {
+					whole := all.Within(e) // only this range is free of gaps
+					all.Offset, all.End = whole.Offset, whole.End
+				}
+			}
 			recorder.Add(all)
 			return nil
 		})

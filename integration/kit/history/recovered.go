@@ -1,11 +1,21 @@
 package history
 
-// checkRecovered compares a recovered log with what the store had. The rules for reads
-// show that the log is a prefix of what was written.
+// Within returns the part of a read that lies in the range of another event.
+func (e Event) Within(other Event) Event {
+	e.Offset = max(e.Offset, other.Offset)
+	e.End = max(e.Offset, min(e.End, other.End))
+	first, _ := search(e.Records, e.Offset)
+	end, _ := search(e.Records, e.End)
+	e.Records = e.Records[first:end]
+	return e
+}
+
+// checkRecovered compares a recovered log with what the store had. Outside that range the
+// log may have gaps: a deletion leaves one before it, and an unfinished upload one after it.
 func (c *checker) checkRecovered() {
 	for _, got := range c.of(Recovered) {
-		c.checkSequence(got)
 		for _, stored := range c.of(Stored) {
+			c.checkSequence(got.Within(stored))
 			if got.Offset > stored.Offset || got.End < stored.End {
 				c.fail(StoreReturns, "the log is [%d, %d), but the store had [%d, %d)", got.Offset, got.End, stored.Offset, stored.End)
 			}

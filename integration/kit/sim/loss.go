@@ -39,11 +39,6 @@ func (c *Cluster) Stored() (all []history.Event, _ error) {
 			return nil, errors.Join(fmt.Errorf("%s has no manifest, so the store lacks its configs", topic.Name), err)
 		}
 		e := history.Event{Kind: history.Stored, Partition: topic.Name, Offset: int64(summary.LogStart), Generation: summary.Generation}
-		// A deletion that has passed the manifest's end may leave a gap before the next upload. A
-		// recovery cannot tell that from a missing object, and ends there.
-		if summary.LogStart > max(latest.RemoteEnd, latest.LogStart) {
-			e.End, segments = int64(latest.RemoteEnd), nil
-		}
 		for _, s := range segments {
 			if s.State != catalog.Live {
 				continue
