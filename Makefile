@@ -133,7 +133,7 @@ test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a ti
 test-long-security: tools ## secured brokers beside Apache Kafka, with its tools, and with Streams and Connect
 	$(LONG) -timeout 60m ./integration/security
 
-test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects, and a store of 100,000 objects
+test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects and of one under load, and a store of 100,000 objects
 	$(LONG) -timeout 60m ./integration/recovery
 
 test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors

@@ -18,6 +18,7 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/integration/kit"
+	"strandline/tiering/backup"
 	"strandline/tiering/recovery"
 )
 
@@ -165,12 +166,20 @@ func (s *site) offsets(group string) map[string]string {
 	return all
 }
 
-// flush returns once the store has everything.
+// flush returns once the store has everything. The given topics must be covered.
 func (s *site) flush(topics ...string) {
 	s.t.Helper()
-	for _, topic := range topics {
-		kit.Eventually(s.t, kit.ClusterPatience, topic+" is uploaded", func() bool {
-			return !slices.ContainsFunc(s.tier(topic).Partitions, func(p report.TierPartition) bool { return p.RemoteEndOffset < p.LogEndOffset })
-		})
+	var flushed backup.Flushed
+	kit.Eventually(s.t, kit.ClusterPatience, "a flush succeeds", func() bool {
+		out, stderr, code := s.try("tier", "flush", "-o", "json")
+		if code != 0 { // a partition may have no leader yet
+			s.t.Log(stderr)
+			return false
+		}
+		require.NoError(s.t, json.Unmarshal([]byte(out), &flushed))
+		return true
+	})
+	for _, left := range flushed.NotCovered {
+		require.NotContains(s.t, topics, left.Topic, left.Reason)
 	}
 }

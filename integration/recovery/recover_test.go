@@ -62,6 +62,12 @@ func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, parti
 		old.fill(topics[2+i], partitions, objects, "old")
 	}
 	kit.Eventually(t, kit.ClusterPatience, "keys is compacted", func() bool { return len(old.records("keys")["keys-0"]) == 3 })
+	old.commit("readers", "plain0", 1, 3)
+	offsets := map[string]string{"plain0-1": "3 note"}
+	var rights []string
+	if old.login != nil {
+		rights = old.grant()
+	}
 	old.flush(topics...)
 	want := old.records(topics...)
 	require.Len(t, want["paid-0"], 2)
@@ -76,18 +82,69 @@ func loseEveryDisk(t *testing.T, start func(brokers int) *site, plain int, parti
 		t.Log(s.run("tier", "recover", "--execute"))
 		require.Equal(t, want, s.records(topics...))
 		require.Contains(t, s.run("topic", "describe", "plain0"), "86400000")
+		require.Equal(t, offsets, s.offsets("readers"))
+		if rights != nil {
+			require.Equal(t, rights, s.rights())
+		}
 		require.Empty(t, s.recover().Topics, "nothing is left to do")
 		require.Empty(t, s.verified().Bad)
 		s.run("tier", "resume")
 
 		s.fill("plain0", partitions, 1, fmt.Sprint("new", brokers))
 		kit.Transact(t, s.client(kgo.TransactionalID("payer"), kgo.DefaultProduceTopic("paid")), kgo.TryCommit, "c")
+		s.commit("readers", "plain0", 0, int64(brokers))
+		offsets["plain0-0"] = fmt.Sprint(brokers, " note")
 		s.flush(topics...)
 		now := s.records(topics...)
 		require.Len(t, now["plain0-0"], len(want["plain0-0"])+1, "a new producer's record is no duplicate")
 		require.Len(t, now["paid-0"], len(want["paid-0"])+1)
 		old, want = s, now
 	}
+}
+
+// grant adds two ACLs and a quota, and returns what rights then finds.
+func (s *site) grant() (rights []string) {
+	s.t.Helper()
+	created, err := s.admin().CreateACLs(s.t.Context(), kadm.NewACLs().Allow("User:alice").AllowHosts("*").
+		Topics("plain").Groups("readers").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpRead))
+	require.NoError(s.t, err)
+	for _, c := range created {
+		require.NoError(s.t, c.Err)
+	}
+	altered, err := s.admin().AlterClientQuotas(s.t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: kadm.StringPtr("alice")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1e6}},
+	}})
+	require.NoError(s.t, err)
+	require.NoError(s.t, altered[0].Err)
+	kit.Eventually(s.t, kit.ClusterPatience, "the rights are listed", func() bool {
+		rights = s.rights()
+		return len(rights) == 3
+	})
+	return rights
+}
+
+// rights returns all ACLs and quotas, sorted.
+func (s *site) rights() (all []string) {
+	s.t.Helper()
+	admin := s.admin()
+	defer admin.Close()
+	acls, err := admin.DescribeACLs(s.t.Context(), kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).
+		Allow().AllowHosts().Deny().DenyHosts().Operations(kadm.OpAny))
+	require.NoError(s.t, err)
+	for _, found := range acls {
+		require.NoError(s.t, found.Err)
+		for _, acl := range found.Described {
+			all = append(all, fmt.Sprint(acl))
+		}
+	}
+	quotas, err := admin.DescribeClientQuotas(s.t.Context(), false, nil)
+	require.NoError(s.t, err)
+	for _, quota := range quotas {
+		all = append(all, fmt.Sprint(quota.Entity, quota.Values))
+	}
+	slices.Sort(all)
+	return all
 }
 
 func TestTakeoverWaitsForTheOldCluster(t *testing.T) {
@@ -161,6 +218,45 @@ func TestPlanNamesWhatIsLost(t *testing.T) {
 	require.Equal(t, &recovery.LostRecords{Topic: "holed", From: 1, To: 2}, plan.Lost[len(plan.Lost)-1].Records)
 	want["holed-0"] = slices.Delete(want["holed-0"], 1, 2)
 	require.Equal(t, want, s.records("holed", "blind"))
+	require.Empty(t, s.recover().Topics)
+}
+
+func TestObjectsAfterAGapReturn(t *testing.T) {
+	t.Parallel()
+	dir, store := folderStore(t)
+	old := startSite(t, 1, store)
+	old.create("t", 1)
+	old.fill("t", 1, 2, "early")
+	old.flush("t")
+	old.KillAll()
+	early := map[string][]byte{}
+	for _, path := range filesIn(t, dir, "manifest-") {
+		data, err := os.ReadFile(path)
+		require.NoError(t, err)
+		early[path] = data
+	}
+	old.Start()
+	old.fill("t", 1, 4, "late")
+	old.flush("t")
+	want := slices.Delete(old.records("t")["t-0"], 2, 4)
+	old.KillAll()
+	// A store looks like this if a deletion passes its uploads, and no manifest follows.
+	for _, path := range slices.Concat(filesIn(t, dir, "manifest-"), filesIn(t, dir, ".seg")[2:4]) {
+		require.NoError(t, os.Remove(path))
+	}
+	for path, data := range early {
+		require.NoError(t, os.WriteFile(path, data, 0o600))
+	}
+
+	s := startSite(t, 1, store)
+	s.refused("--accept-loss", "tier", "recover", "--execute")
+	plan := s.recover("--execute", "--accept-loss")
+	require.Len(t, plan.Lost, 1)
+	require.Equal(t, &recovery.LostRecords{Topic: "t", From: 2, To: 4}, plan.Lost[0].Records)
+	require.Equal(t, want, s.records("t")["t-0"])
+	s.fill("t", 1, 1, "new")
+	s.flush("t")
+	require.EqualValues(t, 7, s.tier("t").Partitions[0].RemoteEndOffset, "no offset is used again")
 	require.Empty(t, s.recover().Topics)
 }
 
