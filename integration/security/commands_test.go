@@ -19,12 +19,26 @@ func TestCommandsOnASecuredCluster(t *testing.T) {
 
 	t.Run("every family works", func(t *testing.T) {
 		for _, step := range [][2]string{
-			{"topic create orders", "orders"}, {"produce orders", ""}, {"consume orders --group g --offset earliest --exit-at-end", sitePassword},
-			{"topic list", "orders"}, {"topic describe orders", "orders"}, {"topic describe orders --admin " + s.Admin, "orders"},
-			{"group describe g", "orders"}, {"group delete g", ""}, {"txn list", ""}, {"txn find-hanging", ""},
-			{"tier status", ""}, {"tier status --admin " + s.Admin, ""}, {"cluster status --check", s.logins},
-			{"health --admin " + s.Admin, "ready"}, {"whoami", "User:admin"}, {"user list", "app"}, {"acl list", ""}, {"quota top", ""},
-			{"topic create old", ""}, {"topic delete old --wait", ""},
+			{"topic create orders", "orders"},
+			{"produce orders", ""},
+			{"consume orders --group g --offset earliest --exit-at-end", sitePassword},
+			{"topic list", "orders"},
+			{"topic describe orders", "orders"},
+			{"topic describe orders --admin " + s.Admin, "orders"},
+			{"group describe g", "orders"},
+			{"group delete g", ""},
+			{"txn list", ""},
+			{"txn find-hanging", ""},
+			{"tier status", ""},
+			{"tier status --admin " + s.Admin, ""},
+			{"cluster status --check", s.logins},
+			{"health --admin " + s.Admin, "ready"},
+			{"whoami", "User:admin"},
+			{"user list", "app"},
+			{"acl list", ""},
+			{"quota top", ""},
+			{"topic create old", ""},
+			{"topic delete old --wait", ""},
 		} {
 			require.Contains(t, s.administer(t, step[0]), step[1], step[0])
 		}

@@ -148,8 +148,12 @@ func FuzzGreeting(f *testing.F) {
 	hello := greeting{Stream: callStream}
 	token := func(s string) greeting { return greeting{Login: &login{Mechanism: "PLAIN", Token: []byte(s)}} }
 	for _, frames := range [][]greeting{
-		{hello}, {token("\x00node\x00secret"), hello}, {token("\x00node\x00guess"), hello}, {token("\x00alice\x00secret"), hello},
-		{{Stream: callStream, Login: &login{Done: true}}, hello}, {{Stream: reverseStream, Reverse: "a:1"}},
+		{hello},
+		{token("\x00node\x00secret"), hello},
+		{token("\x00node\x00guess"), hello},
+		{token("\x00alice\x00secret"), hello},
+		{{Stream: callStream, Login: &login{Done: true}}, hello},
+		{{Stream: reverseStream, Reverse: "a:1"}},
 	} {
 		b := []byte{magic}
 		for _, g := range frames {
