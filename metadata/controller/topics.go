@@ -206,6 +206,8 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		case err != nil:
 		case !c.cfg.Broker.DeleteTopicEnable:
 			result.Errs[n] = request.Refuse(request.ErrTopicDeletionDisabled, "Topic deletion is disabled.")
+		case t.Hold != cluster.NoHold:
+			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered, and cannot be deleted before `strandline tier resume`.", t.Name)
 		case seen[t.ID] > 1 && ref.Name != "":
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic name.")
 		case seen[t.ID] > 1:
