@@ -99,6 +99,29 @@ func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
 	return state, nil
 }
 
+// SaveRecovered writes all group offsets and then the snapshot, for a recovery that has
+// restored them (B6). It may be repeated.
+func (f *Flushes) SaveRecovered(ctx context.Context) error {
+	if err := f.Begin(ctx); err != nil {
+		return err
+	}
+	img := f.Keeper.cfg.Image()
+	var offsets []Item
+	if t, ok := img.Topic(f.Keeper.cfg.OffsetsTopic); ok {
+		for i := range t.Partitions {
+			offsets = append(offsets, Item{Series: Series(i), Recovery: true})
+		}
+	}
+	for _, items := range [][]Item{offsets, {{Series: Cluster, Recovery: true}}} {
+		for _, it := range f.advance(ctx, img, items) {
+			if !it.Done {
+				return errors.New(it.Why)
+			}
+		}
+	}
+	return nil
+}
+
 func (f *Flushes) run(id string) *flush {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -16,6 +16,8 @@ type Item struct {
 	// Partition has a zero topic for a series.
 	Partition cluster.TopicPartition `json:"partition"`
 	Series    Series                 `json:"series"`
+	// Recovery says that a recovery asks for the series, as its last step.
+	Recovery bool `json:"recovery,omitempty"`
 	// Sealed says that Start and End are set: the log's range when the flush reached it.
 	Sealed bool           `json:"sealed"`
 	Start  cluster.Offset `json:"start"`
@@ -46,7 +48,11 @@ func (k *Keeper) Advance(ctx context.Context, items []Item) []Item {
 			switch {
 			case err != nil:
 			case it.Partition.Topic.IsZero():
-				err = k.save(ctx, it.Series, true)
+				on := onFlush
+				if it.Recovery {
+					on = onRecovery
+				}
+				err = k.save(ctx, it.Series, on)
 				it.Done = err == nil
 			default:
 				err = k.advanceRecords(it)

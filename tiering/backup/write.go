@@ -32,6 +32,20 @@ var (
 	errRecovering = errors.New("a recovery is unfinished; run `strandline tier recover --execute`")
 )
 
+// occasion is why a series is saved.
+type occasion int
+
+const (
+	onTick     occasion = iota // a series whose log has not moved is not read
+	onFlush                    // it is always read
+	onRecovery                 // it is also written although the recovery has not ended
+)
+
+// premature reports whether a series must wait for a recovery (B6).
+func (o occasion) premature(img *image.Image, id Series) bool {
+	return o != onRecovery && (img.Recovering() || id == Cluster && len(img.Held(cluster.HoldOffline)) > 0)
+}
+
 type digest [sha256.Size]byte
 
 // content is a Snapshot or an Offsets, read at one position.
@@ -124,7 +138,7 @@ func (k *Keeper) saveAll(ctx context.Context) {
 	save := func(id Series) error {
 		ctx, cancel := context.WithTimeout(ctx, saveMax)
 		defer cancel()
-		return k.save(ctx, id, false)
+		return k.save(ctx, id, onTick)
 	}
 	var saves errgroup.Group
 	saves.SetLimit(savesMax)
@@ -134,13 +148,11 @@ func (k *Keeper) saveAll(ctx context.Context) {
 		}
 	}
 	_ = saves.Wait() // Behind reports failures
-	// The snapshot comes last, because a recovery takes the offsets of the latest generation that has one.
 	_ = save(Cluster)
 }
 
-// save returns nil once the store has the present content of a series. Without force,
-// a series whose log has not moved is not read.
-func (k *Keeper) save(ctx context.Context, id Series, force bool) error {
+// save returns nil once the store has the present content of a series.
+func (k *Keeper) save(ctx context.Context, id Series, on occasion) error {
 	k.mu.Lock()
 	s := k.series[id]
 	if s == nil {
@@ -155,7 +167,7 @@ func (k *Keeper) save(ctx context.Context, id Series, force bool) error {
 		return ctx.Err()
 	}
 	began := k.cfg.Now()
-	err := k.update(ctx, id, s, force)
+	err := k.update(ctx, id, s, on)
 	if err != nil {
 		s.known = false // a failed put may have been carried out
 	}
@@ -175,16 +187,16 @@ func (k *Keeper) save(ctx context.Context, id Series, force bool) error {
 	return err
 }
 
-func (k *Keeper) update(ctx context.Context, id Series, s *series, force bool) error {
+func (k *Keeper) update(ctx context.Context, id Series, s *series, on occasion) error {
 	at, writes := k.placeOf(id)
 	switch {
 	case !writes:
 		return errNotWriter
-	case k.cfg.Image().Recovering():
+	case on.premature(k.cfg.Image(), id):
 		return errRecovering
 	case at != s.at:
 		s.known, s.at, s.checks = s.known && at.term == s.at.term, at, 0
-	case s.known && s.checks > 1 && !force:
+	case s.known && s.checks > 1 && on == onTick:
 		return nil
 	}
 	s.checks++
@@ -195,12 +207,12 @@ func (k *Keeper) update(ctx context.Context, id Series, s *series, force bool) e
 	if err != nil {
 		return err
 	}
-	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.write(ctx, layout, id, s) })
+	return k.cfg.Ownership.WhileOwner(ctx, func(ctx context.Context) error { return k.write(ctx, layout, id, s, on) })
 }
 
 // write adds an object unless the last one has the same content. The listing precedes
 // the confirmation, so an object past this broker's position is not a successor's.
-func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s *series) error {
+func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s *series, on occasion) error {
 	first := Name{Generation: k.cfg.Ownership.Generation(), Series: id}
 	if !s.known {
 		if err := k.learn(ctx, layout, first, s); err != nil {
@@ -213,7 +225,7 @@ func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s
 	at, writes := k.placeOf(id)
 	if !writes || at.term != s.at.term {
 		return errNotWriter
-	} else if k.cfg.Image().Recovering() {
+	} else if on.premature(k.cfg.Image(), id) {
 		return errRecovering
 	}
 	c, err := k.read(id)

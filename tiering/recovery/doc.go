@@ -35,8 +35,9 @@
 //     it is correct only beside the other objects of its generation. A manifest of a
 //     higher generation replaces the catalog's whole list.
 //   - V8 A plan is carried out only if it was made after the cluster owned the store.
-//   - V9 A topic has no leader until its segments and group offsets are restored. A run
-//     keeps no other state: the next one plans again, and finishes every such topic.
+//   - V9 A topic has no leader until its segments and group offsets are restored, and those
+//     offsets are in the store again. A run keeps no other state: the next one plans again,
+//     and finishes every such topic.
 //   - V10 After a start that gives cause, a cluster's broker changes a tiered partition only
 //     once its store is known not to be ahead. The cause lasts, across restarts, until that
 //     holds for every partition. A broker that finds one ahead gives the others cause.

@@ -211,6 +211,15 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 		return err
 	}
 	s.hook("restored")
+	if len(p.offsets) > 0 {
+		// Once new records exist, another recovery could not clamp the old offsets to the same ends.
+		if err := persist(ctx, anyError, func(ctx context.Context) error {
+			j.advance(0, 0)
+			return s.cfg.SaveRecovered(ctx)
+		}); err != nil {
+			return fmt.Errorf("writing the restored group offsets to the store: %w", err)
+		}
+	}
 	if _, err := s.submit(ctx, ease); err != nil {
 		return err
 	}

@@ -156,12 +156,14 @@ func (g *Guard) Withheld(tp cluster.TopicPartition) error {
 	return g.verdicts.refusal(tp)
 }
 
-// Problem sums up what is withheld, or returns nil.
+// Problem sums up what is withheld, or returns nil. It leaves out the topics that a recovery
+// is restoring: they are compared only after that recovery has written its backup.
 func (g *Guard) Problem() error {
 	if !g.active.Load() {
 		return nil
 	}
-	switch ahead, waiting, why := g.count(); {
+	restoring := func(p guardedPartition) bool { return p.topic.Hold == cluster.HoldOffline }
+	switch ahead, waiting, why := g.count(slices.DeleteFunc(g.guarded(g.cfg.Metadata.Image()), restoring)); {
 	case ahead > 0:
 		return fmt.Errorf("%w (partitions: %d)", ErrAhead, ahead)
 	case waiting > 0:
@@ -171,8 +173,7 @@ func (g *Guard) Problem() error {
 }
 
 // count returns how many partitions are ahead, how many wait for a comparison, and why one waits.
-func (g *Guard) count() (ahead, waiting int, why error) {
-	all := g.guarded(g.cfg.Metadata.Image())
+func (g *Guard) count(all []guardedPartition) (ahead, waiting int, why error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range all {
@@ -246,14 +247,17 @@ func (g *Guard) round(ctx context.Context) {
 	if len(due) > 0 {
 		g.compareAll(ctx, due)
 	}
-	switch ahead, waiting, _ := g.count(); {
+	switch ahead, waiting, _ := g.count(g.guarded(g.cfg.Metadata.Image())); {
 	case ahead > 0:
 		g.tellOthers(ctx)
 	case waiting == 0:
 		// A node that was away may not know every topic yet.
 		catching, cancel := context.WithTimeout(ctx, attemptMax)
 		defer cancel()
-		if g.cfg.CatchUp(catching) == nil && g.Problem() == nil {
+		if g.cfg.CatchUp(catching) != nil {
+			return
+		}
+		if ahead, waiting, _ = g.count(g.guarded(g.cfg.Metadata.Image())); ahead+waiting == 0 {
 			g.settle()
 		}
 	}

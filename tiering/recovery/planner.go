@@ -238,23 +238,31 @@ func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 	return out
 }
 
-// planOffsets takes the group offsets of the cluster that last had each topic. None stays
-// past its partition's end, because new records use those offsets again.
+// planOffsets takes each group's latest offsets, back to the generation whose snapshot last
+// had the topic. None stays past its partition's end, because new records use those offsets again.
 func (p *planner) planOffsets() {
 	byID := map[backup.TopicID]*foundTopic{}
 	for _, t := range p.topics {
 		byID[backup.TopicID(t.ID)] = t
 	}
-	lost := slices.IndexFunc(p.backups, func(b backup.Backup) bool { return b.Generation < p.generation })
-	for i := lost; i >= 0 && i < len(p.backups); i++ {
-		for _, offsets := range p.backups[i].Offsets {
+	type position struct {
+		group string
+		tp    cluster.TopicPartition
+	}
+	taken := map[position]bool{}
+	for _, b := range p.backups {
+		if b.Generation >= p.generation {
+			continue
+		}
+		for _, offsets := range b.Offsets {
 			for _, g := range offsets.Groups {
 				for _, o := range g.Offsets {
-					t := byID[o.Topic]
-					if t == nil || t.deletedMs != 0 || o.Partition >= t.Partitions || cmp.Or(t.backup, &p.backups[lost]) != &p.backups[i] {
+					t, at := byID[o.Topic], position{g.ID, cluster.TopicPartition{Topic: cluster.TopicID(o.Topic), Partition: o.Partition}}
+					if t == nil || t.deletedMs != 0 || o.Partition >= t.Partitions || taken[at] || t.backup != nil && t.backup.Generation > b.Generation {
 						continue
 					}
-					end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).end
+					taken[at] = true
+					end := p.partition(at.tp).end
 					p.plan.OffsetsMs = max(p.plan.OffsetsMs, offsets.CreatedMs)
 					p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
 						Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,

@@ -31,9 +31,11 @@ type ServiceConfig struct {
 	CatchUp func(context.Context) error
 	// RestoreOffsets gives a group those of the offsets that it lacks. It may be repeated.
 	RestoreOffsets func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
-	Hook           func(step string) // for tests; may be nil
-	Logger         *slog.Logger
-	Now            func() time.Time
+	// SaveRecovered writes the group offsets and the snapshot to the store. It may be repeated.
+	SaveRecovered func(context.Context) error
+	Hook          func(step string) // for tests; may be nil
+	Logger        *slog.Logger
+	Now           func() time.Time
 }
 
 // Service carries out `tier recover` and `tier resume` on a running broker.
