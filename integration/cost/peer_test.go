@@ -79,6 +79,8 @@ func inTurns(b *testing.B, run func(b *testing.B, p *peer, topic string), ca *ki
 	kafka.Addr = plain[1]
 	admins := []*bench{{t: b}, {t: b, conn: kafka.Start()}}
 	peers[0].pid, peers[1].pid = ours.Pid(), kafka.Pid()
+	run(b, peers[1], admins[1].topic()) // warms the JVM
+	clear(peers[1].figures)
 	for range peerRounds {
 		for i, p := range peers {
 			kit.Run("sync") // the other broker's dirty pages do not fall into this turn
