@@ -8,6 +8,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
+	"strandline/tiering/backup"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/drivers"
@@ -37,7 +38,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	n.location = location.New(location.Config{
 		Broker: b, Files: n.storeFiles(), Mesh: n.mesh, Store: n.store, Logger: n.cfg.Logger,
 		Private:  n.cfg.Store == nil && n.store.Location().Scheme != objstore.SchemeS3,
-		Metadata: func() location.Metadata { return n.meta },
+		Metadata: func() location.Metadata { return n.meta }, LastWriter: backup.LastWriter,
 	})
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
@@ -61,6 +62,18 @@ func Read(ctx context.Context, store objstore.Store, l manifest.Layout) ([]Backu
 		all = append(all, b)
 	}
 	return all, nil
+}
+
+// LastWriter returns the cluster id and generation of the latest intact snapshot, or the
+// zero Owner if there is none.
+func LastWriter(ctx context.Context, store objstore.Store, l manifest.Layout) (location.Owner, error) {
+	all, err := Read(ctx, store, l)
+	for _, b := range all {
+		if b.Snapshot != nil {
+			return location.Owner{ClusterID: b.Snapshot.ClusterID, Generation: b.Generation}, nil
+		}
+	}
+	return location.Owner{}, err
 }
 
 func readGeneration(ctx context.Context, store objstore.Store, l manifest.Layout, names map[Series][]Name) (b Backup, _ error) {

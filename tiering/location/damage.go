@@ -1,12 +1,11 @@
 package location
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
-	"strings"
+	"strconv"
 
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -23,11 +22,23 @@ func (o *Ownership) readOwner(ctx context.Context, key string) (Owner, error) {
 	if !errors.Is(err, manifest.ErrCorrupt) {
 		return owner, err
 	}
-	location, _ := o.Location()
-	return Owner{}, o.damaged(err, fmt.Sprintf(
-		`restore the object from a backup; or, if no other cluster uses this bucket and prefix, overwrite it with {"format":%d,"clusterId":"%s","locationId":"%s","generation":%s}`,
-		formatVersion, cmp.Or(o.cfg.ClusterID, "<cluster.id in meta.properties>"),
-		cmp.Or(location, o.cfg.Expected(), "<name of the folder beside owner/, or any new name if there is none>"), strings.TrimLeft(path.Base(key), "0")))
+	former, traceErr := o.formerOwners(ctx)
+	if traceErr != nil {
+		return Owner{}, fmt.Errorf("%w; the search for its cluster failed: %w", err, traceErr)
+	}
+	condition := "if no other cluster uses this bucket and prefix"
+	if len(former) == 0 {
+		former = []Owner{{ClusterID: o.cfg.ClusterID, LocationID: "<name of the folder beside owner/, or any new name if there is none>"}}
+	} else if o.cfg.ClusterID != "" && former[0].ClusterID != o.cfg.ClusterID {
+		err, condition = fmt.Errorf("%w: %w", ErrForeign, err), "if that cluster is lost and `strandline tier recover` is to bring it back"
+	}
+	for i := range former {
+		former[i].Generation, _ = strconv.ParseUint(path.Base(key), 10, 64) // last has checked the digits
+		if o.cfg.ClusterID == "" {
+			former[i].ClusterID = "<cluster.id in meta.properties of the cluster that wrote the data>"
+		}
+	}
+	return Owner{}, o.damaged(err, fmt.Sprintf("restore the object from a backup; or, %s, overwrite it with %s", condition, ownerText(former)))
 }
 
 // readClaim reads a claim object. A damaged one is not passed over, because it

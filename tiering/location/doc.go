@@ -26,6 +26,8 @@
 //   - O3 Another cluster takes a location over only after every claim was released, or
 //     went unrenewed for four of its intervals. It supersedes them all. A process
 //     whose lease has lapsed reads the owner object again before it uploads.
+//   - O4 A store with a cluster's data and no owner object is claimed only by that
+//     cluster. The catalog, the latest snapshot or the claim record identifies it.
 //   - S1 While tiered topics exist, a node with another store neither joins nor
 //     starts beside a running broker.
 //   - S2 The first tiered topic is refused while stores differ. For a directory it

@@ -10,6 +10,7 @@ import (
 	"strandline/metadata/image"
 	"strandline/metadata/peer"
 	"strandline/metadata/watch"
+	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )
 
@@ -31,7 +32,9 @@ type Config struct {
 	Private bool
 	// Metadata is not called by New, because the store is open before the metadata.
 	Metadata func() Metadata
-	Logger   *slog.Logger
+	// LastWriter is that of OwnershipConfig.
+	LastWriter func(context.Context, objstore.Store, manifest.Layout) (Owner, error)
+	Logger     *slog.Logger
 }
 
 // Gate decides what a broker may do in its store. It joins the comparison with the
@@ -58,7 +61,7 @@ func New(cfg Config) *Gate {
 func (g *Gate) Own(clusterID string) *Ownership {
 	b := g.cfg.Broker
 	g.ownership = NewOwnership(OwnershipConfig{
-		Store: g.cfg.Store, ClusterID: clusterID, Logger: g.cfg.Logger, Expected: g.expectedLocation,
+		Store: g.cfg.Store, ClusterID: clusterID, Logger: g.cfg.Logger, Expected: g.expectedLocation, LastWriter: g.cfg.LastWriter,
 		Lease:    LeaseConfig{Interval: b.TierManifestEvery, Broker: b.NodeID, Load: g.cfg.Files.loadClaims, Save: g.cfg.Files.saveClaims},
 		Together: len(b.Peers()) > 0 && g.cfg.Store.Location().Scheme == objstore.SchemeS3,
 	})

@@ -61,6 +61,9 @@ type OwnershipConfig struct {
 	// where it holds none. A store without an owner object is then the emptied
 	// one, and is claimed under that id again. Nil: none are expected.
 	Expected func() string
+	// LastWriter returns the cluster id and generation of a location's latest snapshot,
+	// or the zero Owner if it has none. Nil: snapshots are not read.
+	LastWriter func(context.Context, objstore.Store, manifest.Layout) (Owner, error)
 	// Together says that several brokers may find the store without an owner at once.
 	Together bool
 	Logger   *slog.Logger // nil: none
@@ -140,10 +143,11 @@ func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {
 	o.mu.Unlock()
 	if !fresh || o.lease.lapsed() {
 		now, err := o.look(ctx)
-		if err != nil {
+		if err == nil {
+			err = o.judge(owner, now)
+		} else if !errors.Is(err, ErrForeign) {
 			return manifest.Layout{}, err
 		}
-		err = o.judge(owner, now)
 		o.mu.Lock()
 		if o.foreign = err; err == nil {
 			o.owner, o.checked = now, time.Now()
@@ -179,7 +183,10 @@ func (o *Ownership) look(ctx context.Context) (Owner, error) {
 			return Owner{}, err
 		}
 		if key == "" {
-			err := o.Claim(ctx, o.claim())
+			claim, err := o.claim(ctx)
+			if err == nil {
+				err = o.Claim(ctx, claim)
+			}
 			if err != nil && (attempt > 0 || !errors.Is(err, objstore.ErrExists)) {
 				return Owner{}, err
 			}
@@ -190,22 +197,21 @@ func (o *Ownership) look(ctx context.Context) (Owner, error) {
 }
 
 // claim returns the owner record for an unowned store. If the owner object was
-// lost, it reuses the previous identity.
-func (o *Ownership) claim() Owner {
-	o.mu.Lock()
-	before := o.owner
-	o.mu.Unlock()
-	claim := Owner{LocationID: before.LocationID, Generation: max(1, before.Generation)}
-	if claim.LocationID == "" {
-		claim.LocationID = o.cfg.Expected()
+// lost, it reuses the previous identity. It refuses a store with another cluster's data (O4).
+func (o *Ownership) claim(ctx context.Context) (Owner, error) {
+	former, err := o.formerOwners(ctx)
+	if err != nil || len(former) == 0 {
+		return Owner{LocationID: o.newLocation, Generation: 1}, err
 	}
-	if claim.LocationID == "" {
-		claim.LocationID = o.newLocation
-		return claim
+	claim := former[0]
+	if claim.ClusterID != o.cfg.ClusterID {
+		return Owner{}, fmt.Errorf("%w: %s holds a cluster's data in the folder %s, but no owner object; if it is an unfinished copy, finish it; "+
+			"if that cluster is lost, create the object %s with %s and run `strandline tier recover`; otherwise give this cluster a bucket or prefix of its own in remote.store.url",
+			ErrForeign, o.cfg.Store.Location(), claim.LocationID, o.ownerKey(claim.Generation), ownerText(former))
 	}
 	o.cfg.Logger.Error("the store has lost the object that says whose it is, and perhaps more: someone emptied it, or part of it; it is claimed again",
 		"store", o.cfg.Store.Location(), "location", claim.LocationID, "remedy", "restore the bucket from a copy; segments that are missing cannot be read")
-	return claim
+	return claim, nil
 }
 
 // Peek reads the store's owner without claiming it; found is false if there is
@@ -244,8 +250,7 @@ func (o *Ownership) Claim(ctx context.Context, owner Owner) error {
 	if err != nil {
 		return err
 	}
-	key := o.cfg.Store.Location().Key(ownerFolder, fmt.Sprintf("%020d", owner.Generation))
-	_, err = o.cfg.Store.Put(ctx, key, objstore.NewBytesBody(b), objstore.PutOptions{
+	_, err = o.cfg.Store.Put(ctx, o.ownerKey(owner.Generation), objstore.NewBytesBody(b), objstore.PutOptions{
 		IfAbsent: true, CRC32C: objstore.CRC32C(b), HasCRC: true, ContentType: "application/json",
 	})
 	return err
@@ -256,7 +261,11 @@ func (o *Ownership) Claim(ctx context.Context, owner Owner) error {
 func (o *Ownership) OwnerKey() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.cfg.Store.Location().Key(ownerFolder, fmt.Sprintf("%020d", max(1, o.owner.Generation)))
+	return o.ownerKey(max(1, o.owner.Generation))
+}
+
+func (o *Ownership) ownerKey(generation uint64) string {
+	return o.cfg.Store.Location().Key(ownerFolder, fmt.Sprintf("%020d", generation))
 }
 
 // OwnerPrefix is the prefix of a store's owner and claim objects.

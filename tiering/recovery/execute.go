@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,8 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 		return nil, err
 	}
 	if !found {
-		return nil, fmt.Errorf("%s has no object under owner/; set remote.store.url to the store of the lost cluster", s.cfg.Store.Location())
+		return nil, cmp.Or(s.cfg.Ownership.Foreign(),
+			fmt.Errorf("%s has no object under owner/; set remote.store.url to the store of the lost cluster", s.cfg.Store.Location()))
 	}
 	if j.Execute && owner.ClusterID != s.cfg.Metadata.Image().ClusterID() {
 		if preview, err := s.takeOver(ctx, j, owner); err != nil {

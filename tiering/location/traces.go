@@ -1,0 +1,112 @@
+package location
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"strandline/tiering/manifest"
+)
+
+// The search for data makes at most searchLists listings of searchKeys keys, so
+// that a prefix with many unrelated objects can still be claimed.
+const (
+	searchLists = 8
+	searchKeys  = 1000
+)
+
+// unknownCluster stands for a cluster that left no snapshot. A recovery needs
+// only an id that differs from its own.
+const unknownCluster = "unknown"
+
+// backupKey matches the keys of tiering/backup below a location's folder.
+var backupKey = regexp.MustCompile(`^backup/\d{20}/(cluster|offsets)-`)
+
+// dataFolders returns the ids of the locations that have objects in the store.
+func (o *Ownership) dataFolders(ctx context.Context) (folders []string, _ error) {
+	where := o.cfg.Store.Location()
+	root, after := strings.TrimSuffix(OwnerPrefix(where), ownerFolder+"/"), ""
+	for range searchLists {
+		listed, more := 0, false
+		for info, err := range o.cfg.Store.List(ctx, root, after) {
+			if err != nil {
+				return nil, err
+			}
+			folder, rest, nested := strings.Cut(strings.TrimPrefix(info.Key, root), "/")
+			_, kind, _ := manifest.Layout{Store: where, Location: folder}.ParseKey(info.Key)
+			data := kind != manifest.OtherObject || backupKey.MatchString(rest)
+			if data {
+				folders = append(folders, folder)
+			}
+			if listed++; data || listed == searchKeys {
+				if after, more = info.Key, true; nested {
+					after = root + folder + "0" // '0' follows '/', so this skips the folder
+				}
+				break
+			}
+		}
+		if !more {
+			break
+		}
+	}
+	return folders, nil
+}
+
+// traceOwners returns the owner of each location with data, as far as the store and
+// this broker's disk tell without an owner object.
+func (o *Ownership) traceOwners(ctx context.Context) (owners []Owner, _ error) {
+	folders, err := o.dataFolders(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, folder := range folders {
+		var owner Owner
+		if o.cfg.LastWriter != nil {
+			if owner, err = o.cfg.LastWriter(ctx, o.cfg.Store, manifest.Layout{Store: o.cfg.Store.Location(), Location: folder}); err != nil {
+				return nil, err
+			}
+		}
+		if owner.ClusterID == "" && o.cfg.Lease.Load != nil {
+			record, err := o.loadRecord()
+			if err != nil {
+				return nil, err
+			}
+			if len(record.Incarnations[folder]) > 0 {
+				owner.ClusterID = o.cfg.ClusterID
+			}
+		}
+		owner = Owner{ClusterID: cmp.Or(owner.ClusterID, unknownCluster), LocationID: folder, Generation: max(1, owner.Generation)}
+		if owner.ClusterID == o.cfg.ClusterID {
+			return []Owner{owner}, nil
+		}
+		owners = append(owners, owner)
+	}
+	return owners, nil
+}
+
+// formerOwners returns what a lost owner object may have said: this cluster alone, or
+// the other clusters with data in the store, or nothing for a store without data.
+func (o *Ownership) formerOwners(ctx context.Context) ([]Owner, error) {
+	o.mu.Lock()
+	before := o.owner
+	o.mu.Unlock()
+	if before.LocationID == "" {
+		before.LocationID = o.cfg.Expected()
+	}
+	if before.LocationID == "" {
+		return o.traceOwners(ctx)
+	}
+	return []Owner{{ClusterID: o.cfg.ClusterID, LocationID: before.LocationID, Generation: max(1, before.Generation)}}, nil
+}
+
+// ownerText is the content of an owner object for an operator to write, or the choice of several.
+func ownerText(owners []Owner) string {
+	var texts []string
+	for _, owner := range owners {
+		texts = append(texts, fmt.Sprintf(`{"format":%d,"clusterId":"%s","locationId":"%s","generation":%d}`,
+			formatVersion, owner.ClusterID, owner.LocationID, owner.Generation))
+	}
+	return strings.Join(texts, " or, for the data in another folder, with ")
+}
