@@ -175,11 +175,22 @@ func (p *planner) planTopic(t *foundTopic) {
 		p.keepInherited(t)
 	} else if t.existing == nil && t.manifest == nil {
 		p.warn("the configs of %s are lost; set them with `strandline topic alter`", t.Name)
+	} else if t.existing == nil && (t.deletedMs == 0 || p.plan.TakesOverFrom != "") {
+		p.warnOfDefaults(t)
 	}
 	for n := range t.Partitions {
 		out.Partitions = append(out.Partitions, p.planPartition(t, p.partition(cluster.TopicPartition{Topic: t.ID, Partition: n})))
 	}
 	p.plan.Topics = append(p.plan.Topics, out)
+}
+
+// warnOfDefaults names the retention settings that a topic took from its old brokers.
+// Only a snapshot has their values.
+func (p *planner) warnOfDefaults(t *foundTopic) {
+	keys := slices.DeleteFunc([]string{"retention.ms", "retention.bytes", "cleanup.policy"}, func(key string) bool { return t.Configs[key] != "" })
+	if len(keys) > 0 {
+		p.warn("%s is in no snapshot, so it gets this cluster's default for %s; check that before `strandline tier resume`", t.Name, strings.Join(keys, ", "))
+	}
 }
 
 // keepInherited gives a topic the defaults of its old brokers as its own, where this
