@@ -99,6 +99,8 @@ type Partition struct {
 	// The fields below are set for an offline partition.
 	Copies          []Copy         `json:"survivors,omitempty"`
 	RemoteEndOffset cluster.Offset `json:"remoteEndOffset,omitempty"`
+	// Recovering says that an unfinished `tier recover` keeps the partition offline.
+	Recovering bool `json:"recovering,omitempty"`
 }
 
 // Offline reports whether the partition has no leader.

@@ -34,14 +34,22 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n", s.UnderReplicated, s.UnderMinISR, s.Offline, s.Moving)
 	printNodes(w, s)
 	var offline, led []report.Partition
+	var recovering int64
 	for _, p := range s.Partitions {
-		if p.Offline() {
+		switch {
+		case p.Recovering:
+			recovering++
+		case p.Offline():
 			offline = append(offline, p)
-		} else {
+		default:
 			led = append(led, p)
 		}
 	}
 	printDegraded(w, led)
+	if recovering > 0 {
+		fmt.Fprintf(w, "\nAn unfinished recovery keeps %s offline. To follow or continue it, run:\n  %s\n",
+			output.Counted(recovering, "partition"), c.Command("tier recover --execute"))
+	}
 	if len(offline) > 0 {
 		printCopies(w, offline)
 		fmt.Fprintln(w, "\nAn offline partition recovers by itself when a replica that was in sync returns with its disk.")

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
 )
 
 func TestStatusListsFewInternalPartitions(t *testing.T) {
@@ -40,4 +41,12 @@ func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 			require.EqualError(t, err, want)
 		}
 	}
+}
+
+func TestStatusAdvisesNoElectionDuringARecovery(t *testing.T) {
+	var out strings.Builder
+	held := report.Partition{Topic: "orders", Leader: -1, Recovering: true, Copies: []report.Copy{{Broker: 1}}}
+	require.NoError(t, printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
+	require.Contains(t, out.String(), "tier recover --execute")
+	require.NotContains(t, out.String(), "elect")
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
@@ -114,7 +115,7 @@ func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (l
 	for moved := time.Now(); ; {
 		var now recovery.Progress
 		if err := ask(&now); err != nil || now.State != recovery.Running {
-			return now, err
+			return now, brokenOff(c, r, err)
 		}
 		if now.Moves != last.Moves {
 			moved = time.Now()
@@ -129,6 +130,27 @@ func followRecovery(ctx context.Context, c *client.Flags, r recovery.Request) (l
 		bar.Bytes.Store(now.Bytes)
 		bar.Total.Store(now.TotalBytes)
 	}
+}
+
+// brokenOff explains a connection that the broker closed during an execution. The client
+// library takes that for a missing login, because each request has a new connection.
+func brokenOff(c *client.Flags, r recovery.Request, err error) error {
+	if !r.Execute || !errors.As(err, new(*kgo.ErrFirstReadEOF)) {
+		return err
+	}
+	return fmt.Errorf("the broker closed the connection, and may have stopped; once it answers, continue with `%s`", executeCommand(c, r))
+}
+
+// executeCommand is the command that carries r out.
+func executeCommand(c *client.Flags, r recovery.Request) string {
+	words := []string{"tier recover"}
+	for _, name := range r.Names {
+		words = append(words, "--topic", output.ShellWord(name))
+	}
+	if r.AcceptLoss {
+		words = append(words, "--accept-loss")
+	}
+	return c.Command(strings.Join(append(words, "--execute"), " "))
 }
 
 func writtenText(ms int64) string {
@@ -177,14 +199,8 @@ func afterPlan(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
 		return fmt.Sprintf("Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
 			output.Counted(int64(len(p.Topics)), "topic"), c.Command("tier resume"))
 	}
-	words := []string{"tier recover"}
-	for _, name := range r.Names {
-		words = append(words, "--topic", output.ShellWord(name))
-	}
-	if len(p.Lost) > 0 {
-		words = append(words, "--accept-loss")
-	}
+	r.AcceptLoss = len(p.Lost) > 0
 	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
 		"may return in part, and a group may have passed input whose output is gone. The last deletions may be undone.\n" +
-		"Nothing was changed. To carry this plan out, run:\n  " + c.Command(strings.Join(append(words, "--execute"), " "))
+		"Nothing was changed. To carry this plan out, run:\n  " + executeCommand(c, r)
 }
