@@ -126,7 +126,7 @@ var table = map[string][]string{
 		"broker/quota",
 		"metadata/keystore", "broker/sasl", "broker/api", "broker/audit", "broker/coordinator", "broker/groups", "broker/keyindex", "broker/partition", "broker/replication",
 		"broker/server", "broker/transactions", "cmd/report", "cmd/status", "metadata/cluster", "metadata/image", "metadata/throttle",
-		"metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
+		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
 		"tiering/remotelog", "tiering/sweep",
 	},
 

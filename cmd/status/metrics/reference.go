@@ -17,6 +17,7 @@ import (
 	"strandline/broker/server"
 	"strandline/metadata/keystore"
 	"strandline/tiering/archive"
+	"strandline/tiering/backup"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/remotelog"
@@ -57,7 +58,7 @@ func describeMetrics() ([]metricDesc, error) {
 	audit.New(nil, r)
 	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
 	r.MustRegister(slices.Concat(
-		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(),
+		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(), new(backup.Keeper).Collectors(),
 		remotelog.New(remotelog.Config{}).Collectors(), archive.New(archive.Config{}).Collectors(), sweep.New(sweep.Config{}).Collectors(),
 	)...)
 	var list []metricDesc
