@@ -142,6 +142,9 @@ func (p *pipeline) intentFor(ctx context.Context, layout manifest.Layout, base, 
 	in := &intent{epoch: p.epoch, created: p.a.cfg.Now(), span: request.SegmentSpan{
 		ID: cluster.NewSegmentID(), Base: base, End: end, LeaderEpoch: p.epoch, Location: layout.Location,
 	}}
+	if len(p.flights) > 0 && p.a.cfg.Ahead() {
+		in.span.ID = manifest.MarkAhead(in.span.ID)
+	}
 	in.span.Key = layout.SegmentKey(p.t.tp, base, in.span.ID)
 	var stale []*intent
 	p.t.intents = slices.DeleteFunc(p.t.intents, func(old *intent) bool {

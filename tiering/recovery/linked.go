@@ -6,6 +6,7 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/metadata/cluster"
+	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )
 
@@ -14,6 +15,8 @@ type linked struct {
 	chain
 	// end is the remote end offset after the recovery.
 	end cluster.Offset
+	// beyond counts the objects that are left out because they follow an unfinished upload.
+	beyond int
 }
 
 // missing returns the keys of the candidates that the store lacks, or has with another size.
@@ -31,9 +34,9 @@ func (s *stored) named() cluster.Offset {
 
 // link decides which objects become live, and which offsets are lost. It does no I/O.
 //
-// Every gap is a loss, and the objects after it stay. Past the manifest's end, a gap may be
-// an unfinished upload, a deletion or a missing object. The store does not say which, and
-// in the last two cases the later objects were published.
+// A gap is a loss, and the objects after it stay. The exception is a gap past the manifest's
+// end that only overlapping uploads follow. They were waiting for the gap's upload, so the
+// log ends there.
 func (p *surveyed) link() linked {
 	start, promised := p.summary.LogStart, p.named()
 	if p.manifest != nil {
@@ -52,6 +55,8 @@ func (p *surveyed) link() linked {
 	l := linked{chain: link(p.summary, start, nil, usable)}
 	if p.manifestDamaged || p.manifest == nil && p.summary.LiveCount == 0 && p.unusable > 0 {
 		promised = max(promised, p.unusable)
+	} else {
+		l.endAtUnfinishedUpload(max(promised, p.unusable))
 	}
 	l.end = max(start, p.summary.RemoteEnd)
 	if n := len(l.segments); n > 0 {
@@ -71,4 +76,17 @@ func (s *stored) firstBase() (first cluster.Offset, found bool) {
 		}
 	}
 	return first, found
+}
+
+// endAtUnfinishedUpload cuts the chain at the first gap from an offset on that only
+// overlapping uploads follow.
+func (l *linked) endAtUnfinishedUpload(from cluster.Offset) {
+	for gap, lost := range l.lost {
+		kept := slices.IndexFunc(l.segments, func(s request.RestoredSegment) bool { return s.End > lost.From })
+		if lost.From < from || kept < 0 || slices.ContainsFunc(l.segments[kept:], func(s request.RestoredSegment) bool { return !manifest.BeganAhead(s.ID) }) {
+			continue
+		}
+		l.beyond, l.segments, l.lost = len(l.segments)-kept, l.segments[:kept], l.lost[:gap]
+		return
+	}
 }

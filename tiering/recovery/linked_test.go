@@ -13,7 +13,7 @@ import (
 
 func TestLinkWithoutALocalLog(t *testing.T) {
 	// Each letter is an object of ten offsets: n named by the manifest, m named and missing,
-	// u a later upload, r rewritten and not named, - none.
+	// u a later upload, a one that began ahead, r rewritten and not named, - none.
 	for name, c := range map[string]struct {
 		objects string
 		damaged bool
@@ -22,6 +22,9 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 	}{
 		"uploads continue the manifest":      {"nnuu", false, 0, "0-40 lost []"},
 		"a gap between later uploads":        {"nu-uu", false, 0, "0-50 lost [{20 30}]"},
+		"an unfinished upload":               {"nua-aa", false, 0, "0-30 lost []"},
+		"a deletion, then an unfinished one": {"n-ua-a", false, 0, "0-40 lost [{10 20}]"},
+		"a named object before overlap":      {"nmna", false, 0, "0-40 lost [{10 20}]"},
 		"a deletion has passed the manifest": {"n--u", false, 0, "0-40 lost [{10 30}]"},
 		"a gap before the first manifest":    {"u-u", false, 0, "0-30 lost [{10 20}]"},
 		"a gap from before a recovery":       {"n-u", false, leaderEpochGap, "0-10 lost []"},
@@ -41,6 +44,8 @@ func TestLinkWithoutALocalLog(t *testing.T) {
 			switch kind {
 			case '-':
 				continue
+			case 'a':
+				o.ID = manifest.MarkAhead(o.ID)
 			case 'n', 'm':
 				o.rank, p.manifest = namedRank, &manifest.Manifest{RemoteEnd: o.End, Version: manifest.Version{LeaderEpoch: c.epoch}}
 			}

@@ -229,6 +229,9 @@ func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 	if part.manifest == nil && part.start > part.summary.LogStart {
 		p.warn("%s-%d has no intact manifest, and starts at its first object, at offset %d", t.Name, n, part.start)
 	}
+	if part.beyond > 0 {
+		p.warn("%s-%d ends at offset %d, where an upload had not finished; %d later objects are left out", t.Name, n, part.end, part.beyond)
+	}
 	for _, gone := range part.lost {
 		keys := slices.DeleteFunc(part.missing(), func(key string) bool {
 			base, _ := manifest.SegmentBase(key)
@@ -238,7 +241,7 @@ func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 		if len(keys) > 0 {
 			cause = "missing or damaged: " + strings.Join(keys, " ")
 		} else if !part.manifestDamaged && gone.From >= max(part.named(), part.unusable) {
-			cause = "they were deleted, their upload had not finished, or their object is missing"
+			cause = "they were deleted, or their object is missing"
 		}
 		p.lose(&LostRecords{t.Name, n, gone.From, gone.To}, "offsets %d to %d of %s-%d are lost; %s", gone.From, gone.To-1, t.Name, n, cause)
 	}
