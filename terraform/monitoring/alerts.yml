@@ -213,7 +213,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The store is no backup of {{ $value }} topics."
-          remedy: "`strandline tier status` names each topic and its setting; change that, or silence this alert if the topics may be lost."
+          remedy: "Run `strandline tier status`, which names each topic and its setting; change that, or silence this alert if the topics may be lost."
 
       - alert: StrandlineObjectsLost
         expr: max by (job) (strandline_remote_bad_objects + strandline_remote_scrub_missing) > 0

@@ -374,7 +374,7 @@ tests:
           - exp_labels: {severity: warning, job: strandline}
             exp_annotations:
               summary: "The store is no backup of 2 topics."
-              remedy: "`strandline tier status` names each topic and its setting; change that, or silence this alert if the topics may be lost."
+              remedy: "Run `strandline tier status`, which names each topic and its setting; change that, or silence this alert if the topics may be lost."
       - {alertname: StrandlineTopicsNotBackedUp, eval_time: 160m, exp_alerts: []}
 
   - interval: 1m
