@@ -73,6 +73,7 @@ func inTurns(b *testing.B, run func(b *testing.B, p *peer, topic string), ca *ki
 		sets[i]["listeners"], sets[i]["advertised.listeners"] = listeners, listeners
 		if p.name == "Kafka" {
 			sets[i]["listeners"], sets[i]["controller.quorum.voters"] = listeners+",CONTROLLER://"+controller, "1@"+controller
+			sets[i]["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"
 		}
 	}
 	ours, kafka := kit.Start(b, sets[0]), kit.NewKafka(b, b.TempDir(), "1G", sets[1])
