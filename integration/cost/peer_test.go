@@ -148,7 +148,9 @@ func bulk(b *testing.B, p *peer, topic string) {
 	}
 	batch, conn := builder.Build(), kit.Dial(b, p.addr)
 	if p.tls != nil {
-		conn.Conn = tls.Client(conn.Conn, p.tls)
+		secured := tls.Client(conn.Conn, p.tls)
+		require.NoError(b, secured.Handshake()) // the broker does not wait for the preparation
+		conn.Conn = secured
 	}
 	defer conn.Close()
 	defer prepareLoad(b, 3*bulkBatches*len(batch)/2)()
