@@ -201,6 +201,11 @@ func (r *run) auditRecovered(stored []history.Event, recorder *history.Recorder)
 			return nil
 		})
 	}
+	r.writeAfterRecovery(ends)
+}
+
+// writeAfterRecovery resumes the topics, and checks that they go on at their ends.
+func (r *run) writeAfterRecovery(ends map[*partition]int64) {
 	r.await("resuming", func() error { return r.admin.act(1, recovery.ResumePath, new(recovery.Resumed)) })
 	for _, p := range r.partitions {
 		w, producer := &worker{client: r.admin, run: r, p: p, rng: r.plan.rand(13)}, newProducer(9)
