@@ -50,6 +50,8 @@ type fixture struct {
 	p      *Partition
 	remote *fakeRemote
 	now    time.Time
+	// clock guards changes of now against the flusher.
+	clock  sync.Mutex
 	config Config
 }
 
@@ -70,7 +72,11 @@ func newFixture(t testing.TB, settings config.Topic) *fixture {
 func (f *fixture) open(cfg locallog.Config) {
 	cfg.FS, cfg.Dir, cfg.Partition = f.fs, dir, "t-0"
 	cfg.Settings = LogSettings(f.config.Settings)
-	cfg.Now = func() time.Time { return f.now }
+	cfg.Now = func() time.Time {
+		f.clock.Lock()
+		defer f.clock.Unlock()
+		return f.now
+	}
 	if f.remote != nil {
 		cfg.RemoteBelow = true
 		if start, known := f.remote.LogStartOffset(testTP); known {
@@ -340,4 +346,11 @@ func (r *fakeRemote) Advance(_ context.Context, _ cluster.TopicPartition, _ clus
 	}
 	r.kept = append(r.kept, offset)
 	return offset, nil
+}
+
+// pass moves the clock on.
+func (f *fixture) pass(d time.Duration) {
+	f.clock.Lock()
+	defer f.clock.Unlock()
+	f.now = f.now.Add(d)
 }

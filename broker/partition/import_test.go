@@ -119,10 +119,10 @@ func TestIdleSegmentIsSealedAtAQuarterOfTheMaximumLag(t *testing.T) {
 	f := leadAlone(t, settings)
 	for _, want := range []cluster.Offset{0, 1} {
 		f.append(f.batch(1))
-		f.now = f.now.Add(7 * time.Minute)
+		f.pass(7 * time.Minute)
 		require.NoError(t, f.p.RollIfDue())
 		require.Equal(t, want, f.p.ActiveBase())
-		f.now = f.now.Add(9 * time.Minute)
+		f.pass(9 * time.Minute)
 		require.NoError(t, f.p.RollIfDue())
 		require.Equal(t, want+1, f.p.ActiveBase())
 	}

@@ -185,7 +185,7 @@ func TestOpenTransactionOutlivesItsRecordsAndExpiry(t *testing.T) {
 	require.NoError(t, err)
 	_, _, err = f.p.TrimLocal(2)
 	require.NoError(t, err)
-	f.now = f.now.Add(1000 * time.Hour)
+	f.pass(1000 * time.Hour)
 	require.NoError(t, f.p.Sweep())
 	f.append(f.batch(1))
 	require.EqualValues(t, 2, f.p.LastStableOffset())

@@ -116,7 +116,7 @@ func run(f *fixture, d *datadriven.TestData) (string, error) {
 		return fmt.Sprintf("%d segments\n", n) + f.state(), err
 	case "after":
 		d, err := time.ParseDuration(d.CmdArgs[0].Key)
-		f.now = f.now.Add(d)
+		f.pass(d)
 		return "", err
 	}
 	f.t.Fatalf("unknown command %q", d.Cmd)
