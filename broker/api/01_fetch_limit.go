@@ -10,7 +10,7 @@ import (
 )
 
 // remoteTurn is a connection's turn at Config.RemoteFetchLimit. It lasts from fetch to
-// fetch until remote data is served. Otherwise a consumer whose fetches end early,
+// fetch until remote data is served. Otherwise a consumer with fetches that end early,
 // because its local partitions have data, would never reach the head of the queue.
 // Only Complete uses it, which runs for one request of a connection at a time.
 type remoteTurn struct {

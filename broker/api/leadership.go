@@ -62,7 +62,7 @@ func (h *Handler) leftBehind(p *image.Partition) bool {
 }
 
 // blocked reports whether an append would hang. It would hold up the client's later
-// requests, also those whose answer names a new leader.
+// requests, including the ones that would return the new leader.
 func (h *Handler) blocked(t *image.Topic, partition int32) bool {
 	return h.cfg.Leadership != nil && h.cfg.Leadership.Blocked(cluster.TopicPartition{Topic: t.ID, Partition: partition})
 }

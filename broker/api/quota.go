@@ -39,7 +39,7 @@ func (m mutationQuota[T]) admit(asked []T, at []int, refuse func(at int, o outco
 	return asked[:kept], at[:kept]
 }
 
-// settle refunds a topic whose change was refused. One that timed out may still happen.
+// settle refunds a refused change of a topic. A change that timed out may still happen.
 func (m mutationQuota[T]) settle(topic T, code int16) {
 	if code != codeNone && code != codeRequestTimedOut {
 		m.conn.Quota.Refund(m.partitions(topic))

@@ -20,7 +20,7 @@ type row struct {
 	serve handlerFunc
 }
 
-// handlerFunc serves a request whose version and shape were checked. Its results are
+// handlerFunc serves a request after the check of its version and shape. Its results are
 // those of Handler.Serve.
 type handlerFunc func(*Handler, context.Context, call, *wire.Out) (Deferred, error)
 

@@ -28,7 +28,7 @@ func (c Runtimes) Unhosted(topic string, tp cluster.TopicPartition) {
 
 // startPatience bounds how long a start waits, before it says that the
 // broker is ready, for coordinators that load: a view that is built again from a
-// long log, or a log whose followers are away, may take any time.
+// long log, or a log with offline followers, may take any time.
 const startPatience = 30 * time.Second
 
 // Settled says whether a start that has served for a time need not wait
@@ -50,7 +50,7 @@ func (c Runtimes) Settled(served time.Duration, logger *slog.Logger) bool {
 	return true
 }
 
-// Loading names the topics whose partitions are loading, as reasons for not being ready.
+// Loading returns the topics with loading partitions, as reasons for not being ready.
 func (c Runtimes) Loading() (reasons []string) {
 	for topic, r := range c {
 		if _, loading, _ := r.Loaded(); len(loading) > 0 {

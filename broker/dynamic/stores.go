@@ -119,7 +119,7 @@ func (s *Stores) with(listener string, overrides map[string]string, f func(strin
 	return f(listener, settings)
 }
 
-// listeners returns the TLS listeners whose stores the keys set.
+// listeners returns the TLS listeners that the key store settings apply to.
 func (s *Stores) listeners(keys []string) (names []string) {
 	for _, key := range keys {
 		if name, ok := s.broker.StoreListener(key); ok && !slices.Contains(names, name) {

@@ -42,7 +42,7 @@ type Config struct {
 type Auth struct {
 	cfg         Config
 	credentials map[string]peer.Credentials // by listener
-	// controller is the listener whose protocol the controllers speak.
+	// controller names the listener that sets the protocol for connections to controllers.
 	controller string
 }
 

@@ -252,7 +252,7 @@ func (c *Client) joinLocked(k kind, now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// enterLocked is joinLocked for an account whose debt has no bound. If the debt outlasts
+// enterLocked is joinLocked for an account with unbounded debt. If the debt outlasts
 // holdMax, the request fails uncharged, so that its retries do not deepen the debt.
 func (c *Client) enterLocked(k kind, now time.Time) (time.Time, error) {
 	if c.joinLocked(k, now) <= holdMax {

@@ -12,7 +12,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// tableMax bounds the accounts, and the clients whose connections have closed.
+// tableMax bounds the accounts, and the entries kept for disconnected clients.
 const tableMax = 20_000
 
 // LimitAccounts is passed to LimitHit when a client gets no account of its own.
