@@ -12,5 +12,7 @@
 // Preferred leaders are evened out in the same way: in the topic first, then in the
 // cluster. Ties fall by chance, so that a broker does not always have the same followers.
 //
+// Rebalance and Drain plan the moves of existing replicas, by the same order.
+//
 // The package does no I/O and reads no clock. The same input and seed give the same plan.
 package placement

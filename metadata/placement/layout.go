@@ -1,0 +1,144 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"strandline/metadata/cluster"
+)
+
+// layout is a cluster while it is planned. Brokers are indexes into members.
+type layout struct {
+	members []Member
+	racks   []int
+	open    []int // the brokers that may take replicas
+	leading []int // those that may lead
+	parts   []*part
+	topics  []*topicLoad
+	total   counts
+	steps   int // changes so far
+}
+
+// counts holds a number for each broker.
+type counts struct{ replicas, leaders []int }
+
+type topicLoad struct {
+	counts
+	parts []*part // that may move, smallest first
+}
+
+type part struct {
+	Placed
+	topic  *topicLoad
+	on     []int
+	reason Reason
+}
+
+func newLayout(members []Member, partitions []Placed) *layout {
+	l := &layout{members: slices.Clone(members)}
+	index := map[cluster.BrokerID]int{}
+	for b, m := range members {
+		index[m.ID] = b
+	}
+	for _, p := range partitions {
+		on := make([]int, len(p.Replicas))
+		for n, id := range p.Replicas {
+			if _, known := index[id]; !known {
+				index[id], l.members = len(l.members), append(l.members, Member{Broker: Broker{ID: id}})
+			}
+			on[n] = index[id]
+		}
+		l.parts = append(l.parts, &part{Placed: p, on: on})
+	}
+	for b, m := range l.members {
+		l.racks = append(l.racks, slices.IndexFunc(l.members, func(o Member) bool { return o.Rack == m.Rack }))
+		if m.Running && !m.Leaving {
+			if l.leading = append(l.leading, b); !m.Cordoned {
+				l.open = append(l.open, b)
+			}
+		}
+	}
+	zero := func() counts { return counts{make([]int, len(l.members)), make([]int, len(l.members))} }
+	l.total = zero()
+	topics := map[string]*topicLoad{}
+	for _, p := range l.bySize() {
+		if topics[p.Topic] == nil {
+			topics[p.Topic] = &topicLoad{counts: zero()}
+			l.topics = append(l.topics, topics[p.Topic])
+		}
+		if p.topic = topics[p.Topic]; !p.Pinned {
+			p.topic.parts = append(p.topic.parts, p)
+		}
+		l.count(p, 1)
+	}
+	return l
+}
+
+func (l *layout) bySize() []*part {
+	return slices.SortedStableFunc(slices.Values(l.parts), func(a, b *part) int { return cmp.Compare(a.Bytes, b.Bytes) })
+}
+
+func (l *layout) count(p *part, n int) {
+	for i, b := range p.on {
+		p.topic.replicas[b] += n
+		l.total.replicas[b] += n
+		if i == 0 {
+			p.topic.leaders[b] += n
+			l.total.leaders[b] += n
+		}
+	}
+}
+
+// move replaces a replica, or exchanges the places of two.
+func (l *layout) move(p *part, from, to int, why Reason) {
+	l.count(p, -1)
+	i, j := slices.Index(p.on, from), slices.Index(p.on, to)
+	if p.on[i] = to; j >= 0 {
+		p.on[j] = from
+	}
+	l.count(p, 1)
+	p.reason = min(cmp.Or(p.reason, why), why)
+	l.steps++
+}
+
+func (l *layout) untilStable(steps ...func()) {
+	for before := -1; before != l.steps; {
+		before = l.steps
+		for _, step := range steps {
+			step()
+		}
+	}
+}
+
+// inRack counts a partition's replicas in a broker's rack.
+func (l *layout) inRack(p *part, b int) (n int) {
+	for _, other := range p.on {
+		if l.racks[other] == l.racks[b] {
+			n++
+		}
+	}
+	return n
+}
+
+// mayMove reports whether a replica can move without harm to the spread over racks.
+func (l *layout) mayMove(p *part, from, to int) bool {
+	return !slices.Contains(p.on, to) && (l.racks[from] == l.racks[to] || l.inRack(p, to) < l.inRack(p, from))
+}
+
+// best returns the open broker that suits a replica most, or -1.
+func (l *layout) best(p *part, from int) int {
+	best := -1
+	others := func(b int) int { // the partition's other replicas in the rack
+		if l.racks[b] == l.racks[from] {
+			return l.inRack(p, b) - 1
+		}
+		return l.inRack(p, b)
+	}
+	for _, b := range l.open {
+		if l.mayMove(p, from, b) && (best < 0 || cmp.Or(others(b)-others(best),
+			p.topic.replicas[b]-p.topic.replicas[best], l.total.replicas[b]-l.total.replicas[best]) < 0) {
+			best = b
+		}
+	}
+	return best
+}

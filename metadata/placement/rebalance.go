@@ -1,0 +1,176 @@
+package placement
+
+import (
+	"slices"
+
+	"strandline/metadata/cluster"
+)
+
+// Member is a broker as a rebalance sees it.
+type Member struct {
+	Broker
+	// Cordoned: it keeps its replicas and may lead them, but gets no others.
+	Cordoned bool
+	// Leaving: all its replicas must move.
+	Leaving bool
+}
+
+// Placed is a partition as a rebalance sees it.
+type Placed struct {
+	Topic string
+	Index int32
+	// Replicas begins with the preferred leader. A broker that is no member counts as down.
+	Replicas []cluster.BrokerID
+	// Bytes is what a new replica must copy. Smaller partitions move first.
+	Bytes int64
+	// Pinned: it counts, but stays as it is.
+	Pinned bool
+}
+
+// Reason says why a partition moves. Of several reasons, the first in this list is given.
+type Reason int8
+
+// The reasons.
+const (
+	BrokerLeaves Reason = iota + 1
+	RackSpread
+	TopicBalance
+	BrokerBalance
+	LeaderBalance
+)
+
+func (r Reason) String() string {
+	return [...]string{"", "a broker leaves", "spread over racks", "topic's replicas", "brokers' totals", "leaders"}[r]
+}
+
+// Move gives a partition other replicas, or another preferred leader.
+type Move struct {
+	Placed
+	Target []cluster.BrokerID
+	Reason Reason
+}
+
+// Added returns the brokers that must copy the partition.
+func (m Move) Added() []cluster.BrokerID {
+	return slices.DeleteFunc(slices.Clone(m.Target), func(id cluster.BrokerID) bool { return slices.Contains(m.Replicas, id) })
+}
+
+// Stuck is a replica that must leave its broker and has no place to go.
+type Stuck struct {
+	Placed
+	Broker cluster.BrokerID
+	// Racks: a broker could take it, but the partition would lose its spread over racks.
+	Racks bool
+}
+
+// Plan lists moves in the order of the partitions that were given.
+type Plan struct {
+	Moves []Move
+	Stuck []Stuck
+}
+
+// Drain plans only the moves that empty the leaving brokers.
+func Drain(members []Member, partitions []Placed) Plan {
+	l := newLayout(members, partitions)
+	return l.plan(l.evacuate())
+}
+
+// Rebalance empties the leaving brokers and spreads each partition over the racks. It then
+// evens out each topic's replicas, the brokers' totals, and last the preferred leaders.
+// Counts end within one of each other where racks allow, and for leaders where the
+// replicas do. No step undoes an earlier one,
+// and all run until nothing improves, so the plan for the result is empty.
+func Rebalance(members []Member, partitions []Placed) Plan {
+	l := newLayout(members, partitions)
+	stuck := l.evacuate()
+	l.untilStable(l.spreadOverRacks, l.evenTopics, l.evenTotals)
+	l.untilStable(l.evenLeaders, l.evenTopicLeaders)
+	return l.plan(stuck)
+}
+
+func (l *layout) evacuate() (stuck []Stuck) {
+	for _, p := range l.parts {
+		for _, from := range p.on {
+			if p.Pinned || !l.members[from].Leaving {
+				continue
+			}
+			if to := l.best(p, from); to >= 0 {
+				l.move(p, from, to, BrokerLeaves)
+				continue
+			}
+			room := slices.ContainsFunc(l.open, func(b int) bool { return !slices.Contains(p.on, b) })
+			stuck = append(stuck, Stuck{Placed: p.Placed, Broker: l.members[from].ID, Racks: room})
+		}
+	}
+	return stuck
+}
+
+func (l *layout) spreadOverRacks() {
+	for _, p := range l.parts {
+		for _, from := range slices.Backward(p.on) {
+			if p.Pinned || l.inRack(p, from) < 2 || !slices.Contains(l.open, from) {
+				continue
+			}
+			if to := l.best(p, from); to >= 0 && l.inRack(p, to) <= l.inRack(p, from)-2 {
+				l.move(p, from, to, RackSpread)
+			}
+		}
+	}
+}
+
+func (l *layout) evenTopics() {
+	for _, t := range l.topics {
+		if !isEven(t.replicas, l.open) {
+			l.newFlow(t.parts, TopicBalance, l.mayMove).even(t.replicas, l.total.replicas)
+		}
+	}
+}
+
+// evenTotals moves a replica only to a broker that has fewer of its topic, so topics stay even.
+func (l *layout) evenTotals() {
+	l.newFlow(l.bySize(), BrokerBalance, func(p *part, from, to int) bool {
+		return p.topic.replicas[from] > p.topic.replicas[to] && l.mayMove(p, from, to)
+	}).even(l.total.replicas, l.total.replicas)
+}
+
+func (l *layout) evenLeaders() {
+	l.newFlow(l.parts, LeaderBalance, func(p *part, _, to int) bool { return slices.Contains(p.on, to) }).even(l.total.leaders, l.total.leaders)
+}
+
+// evenTopicLeaders evens out each topic's leaders, as far as other topics can make up
+// for it in the brokers' totals.
+func (l *layout) evenTopicLeaders() {
+	f := l.newFlow(l.parts, LeaderBalance, func(p *part, from, to int) bool {
+		return p.topic.leaders[from] > p.topic.leaders[to] && slices.Contains(p.on, to)
+	})
+	total := l.total.leaders
+	for _, p := range l.parts {
+		for _, to := range p.on {
+			from := p.on[0]
+			if p.Pinned || p.topic.leaders[from] < p.topic.leaders[to]+2 || !slices.Contains(l.leading, from) || !slices.Contains(l.leading, to) {
+				continue
+			}
+			undo := f.apply(hop{p, from, to})
+			if total[to] > total[from]+1 && !f.push(to, l.leading, func(b int) bool { return total[b] <= total[from] }) {
+				undo()
+			}
+		}
+	}
+}
+
+func (l *layout) plan(stuck []Stuck) Plan {
+	plan := Plan{Stuck: stuck}
+	for _, p := range l.parts {
+		m := Move{Placed: p.Placed, Reason: p.reason}
+		for _, b := range p.on {
+			m.Target = append(m.Target, l.members[b].ID)
+		}
+		if len(m.Added()) == 0 {
+			m.Reason = LeaderBalance
+		}
+		if m.Reason != LeaderBalance || len(m.Target) > 0 && m.Target[0] != p.Replicas[0] {
+			plan.Moves = append(plan.Moves, m)
+		}
+	}
+	return plan
+}
