@@ -44,6 +44,7 @@ var pages = map[string]page{
 	report.SegmentsPath: encoded((*Reporter).Segments),
 	report.TopicPath:    encoded((*Reporter).Topic),
 	report.SizesPath:    encoded((*Reporter).Sizes),
+	report.TrafficPath:  encoded((*Reporter).Traffic),
 	report.ClusterPath:  encoded((*Reporter).Cluster),
 	report.ClientsPath:  encoded((*Reporter).Clients),
 }
@@ -129,7 +130,7 @@ func (r *Reporter) servePage(w http.ResponseWriter, req *http.Request) {
 }
 
 // PageForClient returns a status page for a Kafka listener, or nil. A lone broker
-// offers only the cluster's status and its clients there:
+// offers only the cluster's status, its clients and its traffic there:
 // admin.listeners decides about the others.
 func (r *Reporter) PageForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	u, err := url.Parse(path)
@@ -138,7 +139,7 @@ func (r *Reporter) PageForClient(ctx context.Context, caller authorizer.Rights, 
 	}
 	build := kafkaPages[u.Path]
 	if build == nil {
-		if build = pages[u.Path]; build == nil || u.Path != report.ClusterPath && u.Path != report.ClientsPath && !r.Meta.Image().Clustered() {
+		if build = pages[u.Path]; build == nil || u.Path != report.ClusterPath && u.Path != report.ClientsPath && u.Path != report.TrafficPath && !r.Meta.Image().Clustered() {
 			return nil
 		}
 	}

@@ -62,7 +62,8 @@ type Reporter struct {
 	Replicas *replicas.Manager
 	Parts    *Parts
 
-	joined sync.Map // the ids that FollowVoters has seen
+	joined  sync.Map // the ids that FollowVoters has seen
+	traffic trafficMeter
 }
 
 // Parts are the parts of a broker that are read only while it is serving.

@@ -23,6 +23,7 @@ var pageRights = map[string]access.Operation{
 	report.SegmentsPath:     access.Describe,
 	report.TopicPath:        access.Describe,
 	report.SizesPath:        access.Describe,
+	report.TrafficPath:      access.Describe,
 	report.ClusterPath:      access.Describe,
 	report.RecoveryPlanPath: access.Describe,
 	report.ExplainPath:      access.Describe, // as DescribeAcls
