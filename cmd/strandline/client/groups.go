@@ -50,17 +50,17 @@ func DescribeMembers(group string) string {
 	return "`strandline group describe " + output.ShellWord(group) + " --members`"
 }
 
-// WithGroups is WithAdmin for requests to a group's coordinator, or to all
+// WithGroups is WithConn for requests to a group's coordinator, or to all
 // coordinators if group is "". It retries do while __consumer_offsets is being
 // created or loaded.
-func (c *Flags) WithGroups(ctx context.Context, group string, do func(context.Context, *kadm.Client) error) error {
-	return c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+func (c *Flags) WithGroups(ctx context.Context, group string, do func(context.Context, *Connection) error) error {
+	return c.WithConn(ctx, func(ctx context.Context, conn *Connection) error {
 		tick := time.NewTicker(200 * time.Millisecond)
 		defer tick.Stop()
 		for {
-			err := do(ctx, adm)
+			err := do(ctx, conn)
 			if group != "" && err != nil && c.cluster.id() != "" && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return lateAnswer(ctx, adm, group, err)
+				return lateAnswer(ctx, conn.Admin(), group, err)
 			}
 			if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
 				return err

@@ -103,7 +103,8 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 // groupEnds returns the next offset and the end offset of each partition that has unread records.
 func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open map[int32]int64, err error) {
 	unread := map[int32]span{}
-	err = f.WithGroups(ctx, f.group, func(ctx context.Context, adm *kadm.Client) error {
+	err = f.WithGroups(ctx, f.group, func(ctx context.Context, conn *client.Connection) error {
+		adm := conn.Admin()
 		begins, err := f.spans(ctx, adm, topic)
 		if err != nil {
 			return err

@@ -37,7 +37,8 @@ func deleteGroups(ctx context.Context, c *client.Flags, names []string) error {
 	names = slices.Compact(names)
 	var failed error
 	var deleted []deletedGroup
-	err := c.WithGroups(ctx, names[0], func(ctx context.Context, adm *kadm.Client) error {
+	err := c.WithGroups(ctx, names[0], func(ctx context.Context, conn *client.Connection) error {
+		adm := conn.Admin()
 		resp, err := adm.DeleteGroups(ctx, names...)
 		if err != nil && len(resp) == 0 {
 			return client.GroupError(strings.Join(names, ", "), err, "")
@@ -106,7 +107,8 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 	}
 	var failed output.Failures
 	var deleted []deletedOffset
-	err = f.WithGroups(ctx, group, func(ctx context.Context, adm *kadm.Client) error {
+	err = f.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) error {
+		adm := conn.Admin()
 		if err := allPartitions(ctx, adm, set); err != nil {
 			return err
 		}

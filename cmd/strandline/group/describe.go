@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,67 +18,82 @@ import (
 
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
 )
 
 type groupDescribeFlags struct {
 	*client.Flags
-	members, offsets bool
+	members, offsets, all bool
 }
 
 func newGroupDescribe(c *client.Flags) *cobra.Command {
 	f := &groupDescribeFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "describe GROUP...", Short: "Show a group's state, members, committed offsets and lag", Args: someGroups,
+		Use: "describe GROUP...", Short: "Show a group's state, members, committed offsets and lag",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if !f.all {
+				return someGroups(cmd, args)
+			}
+			return usage.ExactArgs(0, "no group name beside --all")(cmd, args)
+		},
 		Long: "Show a group's state and, for each partition that it has committed or reads, the\n" +
 			"committed offset, the end of the log, the lag and the member that reads it.\n" +
 			"-o json has the members as well, one object a group.",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args) },
 	}
+	cmd.Flags().BoolVar(&f.all, "all", false, "describe every consumer group")
 	cmd.Flags().BoolVar(&f.members, "members", false, "show the members and their partitions")
 	cmd.Flags().BoolVar(&f.offsets, "offsets", false, "show the offsets (the default without --members)")
 	return cmd
 }
 
-// describedGroup is one line of group describe. Only groups of the consumer protocol
+// Group is one line of group describe. Only groups of the consumer protocol
 // (KIP-848) have epochs.
-type describedGroup struct {
-	Group           string           `json:"group"`
-	Type            string           `json:"type"`
-	State           string           `json:"state"`
-	ProtocolType    string           `json:"protocolType"`
-	Assignor        string           `json:"assignor"`
-	Epoch           *int32           `json:"epoch,omitempty"`
-	AssignmentEpoch *int32           `json:"assignmentEpoch,omitempty"`
-	Coordinator     groupCoordinator `json:"coordinator"`
-	Members         []groupMember    `json:"members"`
-	Offsets         []groupOffset    `json:"offsets"`
-	TotalLag        int64            `json:"totalLag"` // of the partitions whose lag is known
+type Group struct {
+	Group           string      `json:"group"`
+	Type            string      `json:"type"`
+	State           string      `json:"state"`
+	ProtocolType    string      `json:"protocolType"`
+	Assignor        string      `json:"assignor"`
+	Epoch           *int32      `json:"epoch,omitempty"`
+	AssignmentEpoch *int32      `json:"assignmentEpoch,omitempty"`
+	Coordinator     Coordinator `json:"coordinator"`
+	Members         []Member    `json:"members"`
+	Offsets         []Offset    `json:"offsets"`
+	TotalLag        int64       `json:"totalLag"` // of the partitions whose lag is known
+	// Error says why the members or the offsets of a listed group are unknown.
+	Error string `json:"error,omitempty"`
+	// OffsetsErr is set if the committed offsets are unknown.
+	OffsetsErr error `json:"-"`
 }
 
-type groupCoordinator struct {
+// OfConsumers is false for share and streams groups, which other requests describe.
+func (d *Group) OfConsumers() bool { return d.Type != "share" && d.Type != "streams" }
+
+type Coordinator struct {
 	ID   int32  `json:"id"`
 	Host string `json:"host"`
 	Port int32  `json:"port"`
 }
 
-type groupMember struct {
-	MemberID         string            `json:"memberId"`
-	InstanceID       *string           `json:"instanceId"`
-	ClientID         string            `json:"clientId"`
-	Host             string            `json:"host"`
-	Epoch            *int32            `json:"epoch,omitempty"`
-	Assignment       []topicAssignment `json:"assignment"`
-	TargetAssignment []topicAssignment `json:"targetAssignment,omitempty"`
+type Member struct {
+	MemberID         string       `json:"memberId"`
+	InstanceID       *string      `json:"instanceId"`
+	ClientID         string       `json:"clientId"`
+	Host             string       `json:"host"`
+	Epoch            *int32       `json:"epoch,omitempty"`
+	Assignment       []Assignment `json:"assignment"`
+	TargetAssignment []Assignment `json:"targetAssignment,omitempty"`
 }
 
-type topicAssignment struct {
+type Assignment struct {
 	Topic      string  `json:"topic"`
 	Partitions []int32 `json:"partitions"`
 }
 
-// groupOffset is a group's position in one partition. Lag needs both Committed and
+// Offset is a group's position in one partition. Lag needs both Committed and
 // LogEnd. Error says why one of them could not be read.
-type groupOffset struct {
+type Offset struct {
 	Topic       string       `json:"topic"`
 	Partition   int32        `json:"partition"`
 	Committed   output.Known `json:"committedOffset"`
@@ -93,22 +109,11 @@ type groupOffset struct {
 }
 
 func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
-	slices.Sort(names)
-	names = slices.Compact(names)
-	var groups []describedGroup
-	var failed error
-	err := f.WithGroups(ctx, names[0], func(ctx context.Context, adm *kadm.Client) (err error) {
-		if groups, failed, err = describeGroups(ctx, adm, names); err != nil {
-			return err
-		}
-		if f.FailingOver(failed) {
-			return failed
-		}
-		if f.members && !f.offsets && !f.JSON() {
-			return nil
-		}
-		return addOffsets(ctx, adm, groups)
-	})
+	describe := f.named
+	if f.all {
+		describe = f.every
+	}
+	groups, failed, err := describe(ctx, names)
 	if err != nil {
 		return err
 	}
@@ -120,16 +125,114 @@ func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
 	return errors.Join(err, failed)
 }
 
-// describeGroups describes groups of both protocols, sorted by name. failed holds
+func (f *groupDescribeFlags) showsOffsets() bool { return f.offsets || !f.members || f.JSON() }
+
+// named describes the given groups. It waits for a failover of their coordinators and of
+// the leaders of their partitions.
+func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups []Group, failed, err error) {
+	slices.Sort(names)
+	names = slices.Compact(names)
+	err = f.WithGroups(ctx, names[0], func(ctx context.Context, conn *client.Connection) (err error) {
+		if groups, failed, err = describeGroups(ctx, conn.Admin(), names); err != nil {
+			return err
+		}
+		if f.FailingOver(failed) {
+			return failed
+		}
+		if !f.showsOffsets() {
+			return nil
+		}
+		lost := addLag(ctx, conn, f.Timeout, groups)
+		for _, g := range groups {
+			if g.OffsetsErr != nil {
+				return g.OffsetsErr
+			}
+		}
+		return lost
+	})
+	return groups, failed, err
+}
+
+// every describes all consumer groups. A group that is listed but cannot be described
+// keeps what the list says of it, with the reason.
+func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []Group, failed, err error) {
+	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []Group) []Group {
+		listed = slices.DeleteFunc(listed, func(g Group) bool { return !g.OfConsumers() })
+		listed = addMembers(ctx, conn, lagWait(f.Flags), listed)
+		if f.showsOffsets() {
+			_ = addLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
+		}
+		return listed
+	})
+	return groups, failed, nil
+}
+
+// Describe returns one group with its members and lag. wait bounds each step of the lag.
+func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, name string) (Group, error) {
+	groups, failed, err := describeGroups(ctx, conn.Admin(), []string{name})
+	if len(groups) == 0 {
+		return Group{}, cmp.Or(err, failed)
+	}
+	_ = addLag(ctx, conn, wait, groups) // the group says what is unknown
+	return groups[0], nil
+}
+
+// addMembers replaces listed groups with their descriptions. It drops those that have
+// been deleted since.
+func addMembers(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	// One denied group would fail the library's whole request, so those are left out.
+	coordinators := conn.Admin().FindGroupCoordinators(ctx, namesOf(listed)...)
+	var names []string
+	for _, g := range listed {
+		if coordinators[g.Group].Err == nil {
+			names = append(names, g.Group)
+		}
+	}
+	described, refused, err := describeEach(ctx, conn.Admin(), names)
+	for _, g := range listed {
+		if d, ok := described[g.Group]; ok {
+			groups = append(groups, d)
+		} else if why := cmp.Or(client.GroupError(g.Group, coordinators[g.Group].Err, ""), refused[g.Group], err); !errors.Is(why, kerr.GroupIDNotFound) {
+			g.Error = client.Explain(why)
+			groups = append(groups, g)
+		}
+	}
+	return groups
+}
+
+// describeGroups describes groups of both protocols, in the order of names. failed holds
 // the errors of single groups.
-func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (groups []describedGroup, failed, err error) {
+func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (groups []Group, failed, err error) {
+	described, refused, err := describeEach(ctx, adm, names)
+	if err != nil {
+		return nil, nil, client.GroupError(strings.Join(names, ", "), err, "")
+	}
+	var missing []string
+	for _, name := range names {
+		switch g, ok := described[name]; {
+		case ok:
+			groups = append(groups, g)
+		case errors.Is(refused[name], kerr.GroupIDNotFound):
+			missing = append(missing, name)
+		default:
+			failed = errors.Join(failed, refused[name])
+		}
+	}
+	return groups, errors.Join(failed, missingGroups(ctx, adm, missing)), nil
+}
+
+// describeEach puts each group into described or refused, unless it fails as a whole.
+func describeEach(ctx context.Context, adm *kadm.Client, names []string) (described map[string]Group, refused map[string]error, err error) {
+	described, refused = map[string]Group{}, map[string]error{}
+	if len(names) == 0 { // the library would describe all groups
+		return described, refused, nil
+	}
 	// A broker without KIP-848 refuses the request: its groups are classic.
 	consumers, err := adm.DescribeConsumerGroups(ctx, names...)
-	if err != nil && ctx.Err() != nil {
-		return nil, nil, err
-	}
-	if client.ConnectionLost(client.OfOneBroker(err)) {
-		return nil, nil, client.GroupError(strings.Join(names, ", "), err, "")
+	if err != nil && ctx.Err() != nil || client.ConnectionLost(client.OfOneBroker(err)) {
+		return nil, nil, client.OfOneBroker(err)
 	}
 	var rest []string
 	for _, name := range names {
@@ -138,34 +241,32 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (grou
 		case !ok || errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.UnsupportedVersion):
 			rest = append(rest, name)
 		case g.Err != nil:
-			failed = errors.Join(failed, client.GroupError(name, g.Err, ""))
+			refused[name] = client.GroupError(name, g.Err, "")
 		default:
-			groups = append(groups, consumerGroup(g))
+			described[name] = consumerGroup(g)
 		}
 	}
 	if len(rest) == 0 {
-		return groups, failed, nil
+		return described, refused, nil
 	}
 	classics, err := adm.DescribeGroups(ctx, rest...)
 	if err != nil && len(classics) == 0 {
-		return nil, nil, client.GroupError(strings.Join(rest, ", "), err, "")
+		return described, refused, client.OfOneBroker(err)
 	}
-	var missing []string
 	for _, name := range rest {
 		g, ok := classics[name]
 		switch {
 		case !ok:
-			failed = errors.Join(failed, client.GroupError(name, cmp.Or(err, error(kerr.CoordinatorNotAvailable)), ""))
-		case errors.Is(g.Err, kerr.GroupIDNotFound) || g.Err == nil && g.State == "Dead":
-			missing = append(missing, name)
+			refused[name] = client.GroupError(name, cmp.Or(err, error(kerr.CoordinatorNotAvailable)), "")
+		case g.Err == nil && g.State == "Dead":
+			refused[name] = kerr.GroupIDNotFound
 		case g.Err != nil:
-			failed = errors.Join(failed, client.GroupError(name, g.Err, g.ErrMessage))
+			refused[name] = client.GroupError(name, g.Err, g.ErrMessage)
 		default:
-			groups = append(groups, classicGroup(g))
+			described[name] = classicGroup(g)
 		}
 	}
-	slices.SortFunc(groups, func(a, b describedGroup) int { return cmp.Compare(a.Group, b.Group) })
-	return groups, errors.Join(failed, missingGroups(ctx, adm, missing)), nil
+	return described, refused, nil
 }
 
 // missingGroups returns an error for each group that was not found. It tells share
@@ -177,7 +278,7 @@ func missingGroups(ctx context.Context, adm *kadm.Client, names []string) (faile
 	listed, _ := adm.ListGroups(ctx)
 	for _, name := range names {
 		err := client.GroupError(name, kerr.GroupIDNotFound, "")
-		if g, ok := listed[name]; ok && (g.GroupType == "share" || g.GroupType == "streams") {
+		if g, ok := listed[name]; ok && !(&Group{Type: g.GroupType}).OfConsumers() {
 			err = &client.KafkaError{Kafka: kerr.GroupIDNotFound, Sentence: fmt.Sprintf("%s is a %s group, and this command is for consumer groups", output.Shown(name), g.GroupType), OtherType: true}
 		}
 		failed = errors.Join(failed, err)
@@ -185,10 +286,10 @@ func missingGroups(ctx context.Context, adm *kadm.Client, names []string) (faile
 	return failed
 }
 
-func classicGroup(g kadm.DescribedGroup) describedGroup {
-	d := describedGroup{
+func classicGroup(g kadm.DescribedGroup) Group {
+	d := Group{
 		Group: g.Group, Type: "classic", State: g.State, ProtocolType: g.ProtocolType, Assignor: g.Protocol,
-		Coordinator: groupCoordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []groupMember{}, Offsets: []groupOffset{},
+		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
 	}
 	for _, m := range g.Members {
 		set := kadm.TopicsSet{}
@@ -197,120 +298,32 @@ func classicGroup(g kadm.DescribedGroup) describedGroup {
 				set.Add(t.Topic, t.Partitions...)
 			}
 		}
-		d.Members = append(d.Members, groupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil})
+		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil})
 	}
 	return d
 }
 
-func consumerGroup(g kadm.DescribedConsumerGroup) describedGroup {
-	d := describedGroup{
+func consumerGroup(g kadm.DescribedConsumerGroup) Group {
+	d := Group{
 		Group: g.Group, Type: "consumer", State: g.State, ProtocolType: "consumer", Assignor: g.AssignorName,
 		Epoch: &g.Epoch, AssignmentEpoch: &g.AssignmentEpoch,
-		Coordinator: groupCoordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []groupMember{}, Offsets: []groupOffset{},
+		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
 	}
 	for _, m := range g.Members {
-		d.Members = append(d.Members, groupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment)})
+		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment)})
 	}
 	return d
 }
 
-func assignment(set kadm.TopicsSet) []topicAssignment {
-	all := []topicAssignment{}
+func assignment(set kadm.TopicsSet) []Assignment {
+	all := []Assignment{}
 	for _, t := range set.Sorted() {
-		all = append(all, topicAssignment{t.Topic, t.Partitions})
+		all = append(all, Assignment{t.Topic, t.Partitions})
 	}
 	return all
 }
 
-// addOffsets fills in the committed offsets and the lag.
-func addOffsets(ctx context.Context, adm *kadm.Client, groups []describedGroup) error {
-	commits := map[string]kadm.OffsetResponses{}
-	topics := kadm.TopicsSet{}
-	for _, g := range groups {
-		committed, err := adm.FetchOffsets(ctx, g.Group)
-		if err != nil {
-			return client.GroupError(g.Group, err, "")
-		}
-		commits[g.Group] = committed
-		topics.Merge(committed.Partitions())
-		for _, m := range g.Members {
-			for _, t := range m.Assignment {
-				topics.Add(t.Topic)
-			}
-		}
-	}
-	if len(topics) == 0 {
-		return nil
-	}
-	ends, err := adm.ListEndOffsets(ctx, topics.Topics()...)
-	if err != nil && (len(ends) == 0 || client.ConnectionLost(client.OfOneBroker(err))) {
-		return fmt.Errorf("listing the ends of logs: %w", err)
-	}
-	for i := range groups {
-		groups[i].addOffsets(commits[groups[i].Group], ends)
-	}
-	return nil
-}
-
-func (d *describedGroup) addOffsets(commits kadm.OffsetResponses, ends kadm.ListedOffsets) {
-	readers := map[string]map[int32]*groupMember{}
-	partitions := commits.Partitions()
-	for i := range d.Members {
-		for _, t := range d.Members[i].Assignment {
-			partitions.Add(t.Topic, t.Partitions...)
-			for _, p := range t.Partitions {
-				if readers[t.Topic] == nil {
-					readers[t.Topic] = map[int32]*groupMember{}
-				}
-				readers[t.Topic][p] = &d.Members[i]
-			}
-		}
-	}
-	for _, t := range partitions.Sorted() {
-		for _, p := range t.Partitions {
-			o := groupOffset{Topic: t.Topic, Partition: p}
-			o.setCommit(commits.Lookup(t.Topic, p))
-			o.setEnd(ends.Lookup(t.Topic, p))
-			if m := readers[t.Topic][p]; m != nil {
-				o.MemberID, o.InstanceID, o.ClientID, o.Host = &m.MemberID, m.InstanceID, &m.ClientID, &m.Host
-			}
-			if !o.Committed.OK && o.MemberID == nil && o.Error == "" {
-				continue // neither committed nor assigned
-			}
-			d.TotalLag += o.Lag.N
-			d.Offsets = append(d.Offsets, o)
-		}
-	}
-}
-
-func (o *groupOffset) setCommit(c kadm.OffsetResponse, ok bool) {
-	switch {
-	case !ok || c.Err == nil && c.At < 0:
-	case c.Err != nil:
-		o.Error = client.Explain(c.Err)
-	default:
-		o.Committed, o.Metadata = output.KnownTo(c.At), c.Metadata
-		if c.LeaderEpoch >= 0 {
-			o.LeaderEpoch = output.KnownTo(int64(c.LeaderEpoch))
-		}
-	}
-}
-
-func (o *groupOffset) setEnd(e kadm.ListedOffset, ok bool) {
-	switch {
-	case !ok:
-		o.Error = cmp.Or(o.Error, client.Explain(kerr.UnknownTopicOrPartition))
-	case e.Err != nil:
-		o.Error = cmp.Or(o.Error, client.Explain(e.Err))
-	default:
-		o.LogEnd = output.KnownTo(e.Offset)
-		if o.Committed.OK {
-			o.Lag = output.KnownTo(e.Offset - o.Committed.N)
-		}
-	}
-}
-
-func (f *groupDescribeFlags) printText(groups []describedGroup) error {
+func (f *groupDescribeFlags) printText(groups []Group) error {
 	for i, g := range groups {
 		if i > 0 {
 			fmt.Println()
@@ -320,11 +333,18 @@ func (f *groupDescribeFlags) printText(groups []describedGroup) error {
 		if g.Epoch != nil {
 			fmt.Fprintf(w, "epoch\t%d, assignment %d\n", *g.Epoch, *g.AssignmentEpoch)
 		}
-		fmt.Fprintf(w, "assignor\t%s\ncoordinator\t%d (%s:%d)\nmembers\t%d\n", output.OrDash(output.Shown(g.Assignor)), g.Coordinator.ID, g.Coordinator.Host, g.Coordinator.Port, len(g.Members))
-		if f.offsets || !f.members {
+		members := strconv.Itoa(len(g.Members))
+		if g.Members == nil {
+			members = "unknown"
+		}
+		fmt.Fprintf(w, "assignor\t%s\ncoordinator\t%d (%s:%d)\nmembers\t%s\n", output.OrDash(output.Shown(g.Assignor)), g.Coordinator.ID, g.Coordinator.Host, g.Coordinator.Port, members)
+		if g.Error != "" {
+			fmt.Fprintf(w, "error\t%s\n", g.Error)
+		}
+		if f.showsOffsets() {
 			g.printOffsets(w)
 		}
-		if f.members {
+		if f.members && g.Members != nil {
 			g.printMembers(w)
 		}
 		if err := w.Flush(); err != nil {
@@ -334,7 +354,11 @@ func (f *groupDescribeFlags) printText(groups []describedGroup) error {
 	return nil
 }
 
-func (d *describedGroup) printOffsets(w *tabwriter.Writer) {
+func (d *Group) printOffsets(w *tabwriter.Writer) {
+	if d.OffsetsErr != nil {
+		fmt.Fprintln(w, "total lag\tunknown")
+		return
+	}
 	fmt.Fprintf(w, "total lag\t%s\n", d.lagText())
 	if len(d.Offsets) == 0 {
 		fmt.Fprintln(w, "\nno offset is committed, and nothing is assigned")
@@ -350,7 +374,7 @@ func (d *describedGroup) printOffsets(w *tabwriter.Writer) {
 }
 
 // lagText formats the total lag and counts the partitions whose lag is unknown.
-func (d *describedGroup) lagText() string {
+func (d *Group) lagText() string {
 	unknown := int64(0)
 	for _, o := range d.Offsets {
 		if !o.Lag.OK {
@@ -366,7 +390,7 @@ func (d *describedGroup) lagText() string {
 	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Counted(unknown, "partition"))
 }
 
-func (d *describedGroup) printMembers(w *tabwriter.Writer) {
+func (d *Group) printMembers(w *tabwriter.Writer) {
 	if len(d.Members) == 0 {
 		fmt.Fprintln(w, "\nno members")
 		return
@@ -389,7 +413,7 @@ func textOf(s *string) string {
 }
 
 // assignmentText is an assignment as Apache Kafka's tools write it: a:0,1;b:2.
-func assignmentText(all []topicAssignment) string {
+func assignmentText(all []Assignment) string {
 	var topics []string
 	for _, t := range all {
 		var partitions []string

@@ -23,6 +23,7 @@ its plan unless you give --execute.
 
   strandline group list --state stable
   strandline group describe billing --members
+  strandline group describe --all -o json
   strandline group reset-offsets billing --topic orders:0,1 --to earliest
   strandline group reset-offsets billing --all-topics --by-duration 2h --execute
   strandline group delete-offsets billing --topic orders`

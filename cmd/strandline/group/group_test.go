@@ -112,7 +112,7 @@ func TestLagOfAGroup(t *testing.T) {
 	for p := range int32(4) {
 		ends["a"][p] = kadm.ListedOffset{Topic: "a", Partition: p, Offset: 10}
 	}
-	d := describedGroup{Members: []groupMember{{MemberID: "m-1", ClientID: "c", Host: "/h", Assignment: []topicAssignment{{"a", []int32{0, 3}}}}}}
+	d := Group{Members: []Member{{MemberID: "m-1", ClientID: "c", Host: "/h", Assignment: []Assignment{{"a", []int32{0, 3}}}}}}
 	d.addOffsets(offsets, ends)
 	rows, err := json.Marshal(d.Offsets)
 	require.NoError(t, err)
@@ -126,7 +126,7 @@ func TestLagOfAGroup(t *testing.T) {
 	require.Equal(t, "3, without 2 partitions whose lag is not known", d.lagText())
 	d.Offsets = d.Offsets[:2]
 	require.Equal(t, "3", d.lagText())
-	d.Offsets = []groupOffset{{}}
+	d.Offsets = []Offset{{}}
 	require.Equal(t, "-", d.lagText())
-	require.Equal(t, "a:0,3;b:1", assignmentText([]topicAssignment{{"a", []int32{0, 3}}, {"b", []int32{1}}}))
+	require.Equal(t, "a:0,3;b:1", assignmentText([]Assignment{{"a", []int32{0, 3}}, {"b", []int32{1}}}))
 }

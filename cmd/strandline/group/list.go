@@ -1,15 +1,18 @@
 package group
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
@@ -23,6 +26,9 @@ var (
 	groupTypes  = []string{"classic", "consumer", "share", "streams"}
 )
 
+// offsetsTopic keeps the groups. The leaders of its partitions are the coordinators.
+const offsetsTopic = "__consumer_offsets"
+
 type groupListFlags struct {
 	*client.Flags
 	states, types []string
@@ -31,7 +37,7 @@ type groupListFlags struct {
 func newGroupList(c *client.Flags) *cobra.Command {
 	f := &groupListFlags{Flags: c}
 	cmd := &cobra.Command{
-		Use: "list", Short: "List the groups with their type and state", Args: usage.ExactArgs(0, "no argument"),
+		Use: "list", Short: "List the groups with their type, state and lag", Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context()) },
 	}
 	cmd.Flags().StringSliceVar(&f.states, "state", nil, "groups in this state only ("+strings.Join(groupStates, ", ")+"); comma-separated or repeated")
@@ -46,6 +52,9 @@ type listedGroup struct {
 	ProtocolType string `json:"protocolType"`
 	State        string `json:"state"`
 	Coordinator  int32  `json:"coordinator"`
+	// TotalLag is the sum over the partitions whose lag is known. LagError says why any is not.
+	TotalLag output.Known `json:"totalLag"`
+	LagError string       `json:"lagError,omitempty"`
 }
 
 func (f *groupListFlags) run(ctx context.Context) error {
@@ -57,26 +66,100 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return f.WithGroups(ctx, "", func(ctx context.Context, adm *kadm.Client) error {
-		listed, err := adm.ListGroupsByType(ctx, types, states...)
-		if err != nil {
-			return fmt.Errorf("listing groups: %w", client.OfOneBroker(err))
-		}
-		groups := []listedGroup{}
-		for _, g := range listed.Sorted() {
-			// A broker that is too old to filter names them all.
-			if len(states) == 0 || slices.Contains(states, g.State) {
-				groups = append(groups, listedGroup{g.Group, g.GroupType, g.ProtocolType, g.State, g.Coordinator})
+	groups, failed := withListed(ctx, f.Flags, types, states, func(ctx context.Context, conn *client.Connection, listed []Group) []Group {
+		_ = addLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
+		return listed
+	})
+	if failed != nil && len(groups) == 0 {
+		return failed
+	}
+	rows := []listedGroup{}
+	for _, g := range groups {
+		rows = append(rows, listedGroup{g.Group, g.Type, g.ProtocolType, g.State, g.Coordinator.ID, g.Lag(), g.LagProblem()})
+	}
+	if f.JSON() {
+		return errors.Join(output.PrintJSON(rows), failed)
+	}
+	return errors.Join(f.print(rows), failed)
+}
+
+func (f *groupListFlags) print(rows []listedGroup) error {
+	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "group\ttype\tprotocol\tstate\tcoordinator\tlag")
+	var unknown []listedGroup
+	for _, g := range rows {
+		lag := g.TotalLag.String()
+		if g.LagError != "" {
+			unknown = append(unknown, g)
+			if lag += "+"; !g.TotalLag.OK {
+				lag = "unknown"
 			}
 		}
-		if f.JSON() {
-			return output.PrintJSON(groups)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", output.Shown(g.Group), output.OrDash(g.Type), output.OrDash(output.Shown(g.ProtocolType)), output.OrDash(g.State), g.Coordinator, lag)
+	}
+	err := w.Flush()
+	if len(unknown) > 0 {
+		f.Notef("the lag of %s is unknown or incomplete; for %s: %s", output.Counted(int64(len(unknown)), "group"), output.Shown(unknown[0].Group), unknown[0].LagError)
+	}
+	return err
+}
+
+// withListed lists the groups and returns what complete makes of them. It waits for a
+// failover of a coordinator. If that fails, it returns the other groups with the error.
+func withListed(ctx context.Context, c *client.Flags, types, states []string, complete func(context.Context, *client.Connection, []Group) []Group) (groups []Group, err error) {
+	var gap error
+	err = c.WithGroups(ctx, "", func(ctx context.Context, conn *client.Connection) error {
+		listed, leaderless, err := listGroups(ctx, conn, types, states)
+		if gap = leaderless; err == nil || len(listed) > 0 {
+			groups = complete(ctx, conn, listed)
 		}
-		w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
-		fmt.Fprintln(w, "group\ttype\tprotocol\tstate\tcoordinator")
-		for _, g := range groups {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\n", output.Shown(g.Group), output.OrDash(g.Type), output.OrDash(output.Shown(g.ProtocolType)), output.OrDash(g.State), g.Coordinator)
-		}
-		return w.Flush()
+		return err
 	})
+	if gap != nil {
+		c.Notef("warning: %s", client.Explain(gap))
+	}
+	return groups, err
+}
+
+// Survey returns the groups that the user may see, sorted by name, with their lag but
+// without members. wait bounds each of its three steps. An error means that groups may be
+// missing.
+func Survey(ctx context.Context, conn *client.Connection, wait time.Duration) ([]Group, error) {
+	listing, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	groups, leaderless, err := listGroups(listing, conn, nil, nil)
+	_ = addLag(ctx, conn, wait, groups) // each group says what is unknown
+	return groups, cmp.Or(unanswered(err, "a coordinator"), leaderless)
+}
+
+// listGroups asks each broker for its groups. leaderless is set if some groups have no
+// coordinator, since no broker lists those.
+func listGroups(ctx context.Context, conn *client.Connection, types, states []string) (groups []Group, leaderless, err error) {
+	// This also fills the library's cache of topic ids, which OffsetFetch answers with.
+	meta, err := conn.Admin().Metadata(ctx)
+	if err != nil {
+		return nil, nil, fmt.Errorf("listing groups: %w", err)
+	}
+	for _, p := range meta.Topics[offsetsTopic].Partitions.Sorted() {
+		if p.Leader < 0 && leaderless == nil {
+			leaderless = client.KafkaErrorf(kerr.CoordinatorNotAvailable, "partition %d of %s has no leader, so its groups are not listed; see `strandline cluster status`", p.Partition, p.Topic)
+		}
+	}
+	coordinators := map[int32]Coordinator{}
+	for _, b := range meta.Brokers {
+		coordinators[b.NodeID] = Coordinator{Host: b.Host, Port: b.Port}
+	}
+	listed, err := conn.Admin().ListGroupsByType(ctx, types, states...)
+	if err != nil {
+		err = fmt.Errorf("listing groups: %w", client.OfOneBroker(err))
+	}
+	for _, g := range listed.Sorted() {
+		// A broker that is too old to filter names them all.
+		if len(states) == 0 || slices.Contains(states, g.State) {
+			at := coordinators[g.Coordinator]
+			at.ID = g.Coordinator
+			groups = append(groups, Group{Group: g.Group, Type: g.GroupType, ProtocolType: g.ProtocolType, State: g.State, Coordinator: at, Offsets: []Offset{}})
+		}
+	}
+	return groups, leaderless, err
 }

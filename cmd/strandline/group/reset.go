@@ -242,7 +242,8 @@ func (f *groupResetFlags) run(ctx context.Context, group string, shift bool) err
 	var planned, resets []resetOffset
 	var failed error
 	var isNew bool
-	err = f.WithGroups(ctx, group, func(ctx context.Context, adm *kadm.Client) error {
+	err = f.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) error {
+		adm := conn.Admin()
 		var err error
 		if isNew, err = resettable(ctx, adm, group); err != nil {
 			return err

@@ -1,0 +1,191 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+)
+
+// PageWait is how long a page of the console waits for each step of a Survey.
+const PageWait = 2 * time.Second
+
+// lagWait is how long a list of groups waits for each step of their lag: 5 s by default.
+func lagWait(c *client.Flags) time.Duration { return c.Timeout / 6 }
+
+// Lag returns the sum over the partitions whose lag is known, if there are any.
+func (d *Group) Lag() output.Known {
+	return output.Known{N: d.TotalLag, OK: slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Lag.OK })}
+}
+
+// LagProblem says why the lag is unknown, in whole or in part. It is "" if nothing failed.
+func (d *Group) LagProblem() string {
+	if d.OffsetsErr != nil {
+		return client.Explain(d.OffsetsErr)
+	}
+	for _, o := range d.Offsets {
+		if o.Error != "" {
+			return fmt.Sprintf("topic %s partition %d: %s", output.Shown(o.Topic), o.Partition, o.Error)
+		}
+	}
+	return ""
+}
+
+func namesOf(groups []Group) (names []string) {
+	for _, g := range groups {
+		names = append(names, g.Group)
+	}
+	return names
+}
+
+// addLag fills in the committed offsets and the lag, with one request to each coordinator
+// and then one to each leader. wait bounds each of the two steps. Groups and their offsets
+// say what is unknown. lost is also set if a leader gave no answer.
+func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) (lost error) {
+	fetching, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	commits := conn.Admin().FetchManyOffsets(fetching, namesOf(groups)...)
+	partitions := kadm.TopicsSet{}
+	for i := range groups {
+		g := &groups[i]
+		c, ok := commits[g.Group]
+		if !ok {
+			c.Err = kerr.CoordinatorNotAvailable
+		}
+		if c.Err != nil {
+			g.OffsetsErr = unanswered(client.GroupError(g.Group, c.Err, ""), "the coordinator of group "+output.Shown(g.Group))
+			g.Error = cmp.Or(g.Error, g.LagProblem())
+			continue
+		}
+		c.Fetched.Each(func(o kadm.OffsetResponse) { partitions.Add(o.Topic, o.Partition) })
+		for _, m := range g.Members {
+			for _, t := range m.Assignment {
+				partitions.Add(t.Topic, t.Partitions...)
+			}
+		}
+	}
+	listing, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	ends, lost := listEnds(listing, conn, partitions)
+	for i := range groups {
+		if g := &groups[i]; g.OffsetsErr == nil {
+			g.addOffsets(commits[g.Group].Fetched, ends)
+		}
+	}
+	return lost
+}
+
+// unanswered names the broker's role in place of a timeout or an error of the socket.
+func unanswered(err error, role string) error {
+	if errors.Is(err, context.DeadlineExceeded) || client.ConnectionLost(err) && !errors.As(err, new(*kerr.Error)) {
+		return client.KafkaErrorf(kerr.BrokerNotAvailable, "%s does not answer; see `strandline cluster status`", role)
+	}
+	return err
+}
+
+// listEnds returns an end offset or an error for each partition. Unlike the library's
+// call, it keeps the other answers when a topic is denied or a leader is down.
+func listEnds(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet) (ends kadm.ListedOffsets, lost error) {
+	ends = kadm.ListedOffsets{}
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.TimeoutMillis = conn.Flags.TimeoutMillis()
+	for topic, numbers := range partitions {
+		ends[topic] = map[int32]kadm.ListedOffset{}
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for p := range numbers {
+			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: -1})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	if len(req.Topics) == 0 {
+		return ends, nil
+	}
+	for _, shard := range conn.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			if !errors.As(shard.Err, new(*kerr.Error)) {
+				lost = fmt.Errorf("listing the ends of logs: %w", shard.Err)
+			}
+			for _, t := range shard.Req.(*kmsg.ListOffsetsRequest).Topics {
+				for _, p := range t.Partitions {
+					ends[t.Topic][p.Partition] = kadm.ListedOffset{Err: unanswered(shard.Err, "its leader")}
+				}
+			}
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range t.Partitions {
+				if ends[t.Topic] != nil {
+					ends[t.Topic][p.Partition] = kadm.ListedOffset{Offset: p.Offset, Err: kerr.ErrorForCode(p.ErrorCode)}
+				}
+			}
+		}
+	}
+	return ends, lost
+}
+
+func (d *Group) addOffsets(commits kadm.OffsetResponses, ends kadm.ListedOffsets) {
+	readers := map[string]map[int32]*Member{}
+	partitions := commits.Partitions()
+	for i := range d.Members {
+		for _, t := range d.Members[i].Assignment {
+			partitions.Add(t.Topic, t.Partitions...)
+			for _, p := range t.Partitions {
+				if readers[t.Topic] == nil {
+					readers[t.Topic] = map[int32]*Member{}
+				}
+				readers[t.Topic][p] = &d.Members[i]
+			}
+		}
+	}
+	for _, t := range partitions.Sorted() {
+		for _, p := range t.Partitions {
+			o := Offset{Topic: t.Topic, Partition: p}
+			o.setCommit(commits.Lookup(t.Topic, p))
+			o.setEnd(ends.Lookup(t.Topic, p))
+			if m := readers[t.Topic][p]; m != nil {
+				o.MemberID, o.InstanceID, o.ClientID, o.Host = &m.MemberID, m.InstanceID, &m.ClientID, &m.Host
+			}
+			if !o.Committed.OK && o.MemberID == nil && o.Error == "" {
+				continue // neither committed nor assigned
+			}
+			d.TotalLag += o.Lag.N
+			d.Offsets = append(d.Offsets, o)
+		}
+	}
+}
+
+func (o *Offset) setCommit(c kadm.OffsetResponse, ok bool) {
+	switch {
+	case !ok || c.Err == nil && c.At < 0:
+	case c.Err != nil:
+		o.Error = client.Explain(c.Err)
+	default:
+		o.Committed, o.Metadata = output.KnownTo(c.At), c.Metadata
+		if c.LeaderEpoch >= 0 {
+			o.LeaderEpoch = output.KnownTo(int64(c.LeaderEpoch))
+		}
+	}
+}
+
+func (o *Offset) setEnd(e kadm.ListedOffset, ok bool) {
+	switch {
+	case !ok:
+		o.Error = cmp.Or(o.Error, client.Explain(kerr.UnknownTopicOrPartition))
+	case e.Err != nil:
+		o.Error = cmp.Or(o.Error, client.Explain(e.Err))
+	default:
+		o.LogEnd = output.KnownTo(e.Offset)
+		if o.Committed.OK {
+			o.Lag = output.KnownTo(e.Offset - o.Committed.N)
+		}
+	}
+}
