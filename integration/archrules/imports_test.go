@@ -113,6 +113,8 @@ var table = map[string][]string{
 		"tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
 	},
 
+	"cmd/console/page": family,
+
 	"cmd/report": {"broker/authorizer", "metadata/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
 		"broker/authorizer",

@@ -26,10 +26,16 @@ func Explain(err error) string {
 		return refused.Error()
 	}
 	text := explain(err)
-	if k, ok := errors.AsType[*kerr.Error](err); ok && slices.Contains(denials, k) {
+	if Denied(err) {
 		return strings.TrimSuffix(text, ".") + "; the ACLs do not allow this. `strandline whoami` prints your principal. With it, an administrator's `strandline acl explain` names the deciding rule"
 	}
 	return text
+}
+
+// Denied reports whether the ACLs caused an error.
+func Denied(err error) bool {
+	k, ok := errors.AsType[*kerr.Error](err)
+	return ok && slices.Contains(denials, k)
 }
 
 var denials = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}

@@ -1,0 +1,8 @@
+// Package page is the console's frame: the layout, the style sheet, the shared script,
+// tables that sort, filter and page, and the boxes for errors and commands. It opens no
+// connection.
+//
+// Markup holds no inline script or style, because the content security policy forbids both.
+// Pictures are SVG with attributes and classes. Text from users passes the template function
+// shown or prose, which make control and bidirectional characters visible.
+package page

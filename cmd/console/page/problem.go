@@ -1,0 +1,64 @@
+package page
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/usage"
+)
+
+// StatusOf returns the HTTP status of a page that an error has stopped.
+func StatusOf(err error) int {
+	kafka, _ := errors.AsType[*kerr.Error](err)
+	exit, _ := errors.AsType[*usage.ExitError](err)
+	switch {
+	case err == nil:
+		return http.StatusOK
+	case client.Denied(err):
+		return http.StatusForbidden
+	case kafka == kerr.UnknownTopicOrPartition, kafka == kerr.GroupIDNotFound, kafka == kerr.TransactionalIDNotFound:
+		return http.StatusNotFound
+	case exit != nil && exit.Code == usage.ExitUsage:
+		return http.StatusBadRequest
+	case kafka != nil && kafka.Retriable, errors.Is(err, context.DeadlineExceeded), errors.As(err, new(*net.OpError)):
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadGateway
+}
+
+// problem is an error as a page shows it.
+type problem struct {
+	Title, Text string
+	Denied      bool
+}
+
+func problemOf(err error) problem {
+	p := problem{Title: "Failed", Text: client.Explain(err)}
+	switch StatusOf(err) {
+	case http.StatusForbidden:
+		p.Title, p.Denied = "Denied", true
+	case http.StatusNotFound:
+		p.Title = "Not found"
+	case http.StatusBadRequest:
+		p.Title = "Not valid"
+	case http.StatusServiceUnavailable:
+		p.Title = "Not available"
+	}
+	if errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(*client.ExplainedError)) {
+		p.Text = "A broker did not answer in time. The Cluster page shows which brokers are down."
+	}
+	return p
+}
+
+// Fail answers with a page that holds only an error.
+func Fail(w http.ResponseWriter, r *http.Request, section Section, err error) {
+	frame.Render(w, r, "failure", View{Title: problemOf(err).Title, Section: section, Status: StatusOf(err), Data: struct {
+		Section Section
+		Err     error
+	}{section, err}})
+}

@@ -1,0 +1,134 @@
+package page
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const rowsPerPage = 50
+
+// Column is a column of a table. It sorts if it has a Key and Compare.
+type Column[T any] struct {
+	Key, Title string
+	Number     bool // aligned right, and sorted from the largest at first
+	Wide       bool // hidden on a narrow screen; its cells need the class wide
+	Compare    func(a, b T) int
+}
+
+// By compares rows by one value.
+func By[T any, V cmp.Ordered](value func(T) V) func(a, b T) int {
+	return func(a, b T) int { return cmp.Compare(value(a), value(b)) }
+}
+
+// Listing describes a table. The query keys q, sort and page choose its rows.
+type Listing[T any] struct {
+	Noun    string // one row, as in "topic"
+	Columns []Column[T]
+	Sort    string         // the default: a column's key, after a minus for descending order
+	Text    func(T) string // what the filter searches; it also orders equal rows
+	Prefix  string         // of the query keys, for a second table on a page
+	PerPage int
+}
+
+// Table is one page of a list, for the templates filter, head and pager.
+type Table[T any] struct {
+	Rows            []T
+	Total, Matching int
+	First, Last     int // the positions of Rows among the matching ones, from 1
+
+	Noun, Path, Prefix, Filter string
+	Kept                       url.Values // the query keys that a new filter keeps
+	Headings                   []Heading
+	Previous, Next             string // links, or empty
+}
+
+// Heading is the top of a column.
+type Heading struct {
+	Title, Link  string
+	Order        string // a value of aria-sort, or empty
+	Number, Wide bool
+}
+
+// List filters, sorts and pages rows as the request asks. It leaves rows unchanged.
+func List[T any](r *http.Request, rows []T, l Listing[T]) Table[T] {
+	query := r.URL.Query()
+	t := Table[T]{Total: len(rows), Noun: l.Noun, Path: r.URL.Path, Prefix: l.Prefix, Filter: query.Get(l.Prefix + "q"), Kept: r.URL.Query()}
+	t.Kept.Del(l.Prefix + "q")
+	t.Kept.Del(l.Prefix + "page")
+	link := func(key, value string) string {
+		changed := r.URL.Query()
+		changed.Del(l.Prefix + "page")
+		changed.Set(l.Prefix+key, value)
+		return t.Path + "?" + changed.Encode()
+	}
+
+	rows = l.matching(rows, t.Filter)
+	order := l.sort(rows, query.Get(l.Prefix+"sort"))
+	for _, c := range l.Columns {
+		h := Heading{Title: c.Title, Number: c.Number, Wide: c.Wide}
+		switch {
+		case c.Compare == nil:
+		case order == c.Key:
+			h.Order, h.Link = "ascending", link("sort", "-"+c.Key)
+		case order == "-"+c.Key:
+			h.Order, h.Link = "descending", link("sort", c.Key)
+		case c.Number:
+			h.Link = link("sort", "-"+c.Key)
+		default:
+			h.Link = link("sort", c.Key)
+		}
+		t.Headings = append(t.Headings, h)
+	}
+
+	size := cmp.Or(l.PerPage, rowsPerPage)
+	number, _ := strconv.Atoi(query.Get(l.Prefix + "page"))
+	number = max(min(number, (len(rows)+size-1)/size), 1)
+	t.Matching, t.First, t.Last = len(rows), (number-1)*size+1, min(number*size, len(rows))
+	t.Rows = rows[t.First-1 : t.Last]
+	if number > 1 {
+		t.Previous = link("page", strconv.Itoa(number-1))
+	}
+	if t.Last < len(rows) {
+		t.Next = link("page", strconv.Itoa(number+1))
+	}
+	return t
+}
+
+// matching returns a copy of the rows that hold each word of the filter, in any case.
+func (l Listing[T]) matching(rows []T, filter string) []T {
+	rows, words := slices.Clone(rows), strings.Fields(strings.ToLower(filter))
+	if l.Text == nil || len(words) == 0 {
+		return rows
+	}
+	return slices.DeleteFunc(rows, func(row T) bool {
+		text := strings.ToLower(l.Text(row))
+		return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
+	})
+}
+
+// sort applies the wanted order, or the default if no column has that key. It returns the order.
+func (l Listing[T]) sort(rows []T, wanted string) string {
+	for _, order := range []string{wanted, l.Sort} {
+		key, descending := strings.CutPrefix(order, "-")
+		i := slices.IndexFunc(l.Columns, func(c Column[T]) bool { return c.Key == key && c.Compare != nil })
+		if i < 0 {
+			continue
+		}
+		slices.SortStableFunc(rows, func(a, b T) int {
+			switch by := l.Columns[i].Compare(a, b); {
+			case by == 0 && l.Text != nil:
+				return strings.Compare(l.Text(a), l.Text(b))
+			case descending:
+				return -by
+			default:
+				return by
+			}
+		})
+		return order
+	}
+	return ""
+}

@@ -1,0 +1,149 @@
+package page
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Static is the path of the style sheet and the scripts. They hold no data of the cluster.
+const Static = "/console/static/"
+
+//go:embed *.html *.css *.js *.svg
+var files embed.FS
+
+var frame = NewViews(files, nil)
+
+// Section is an entry of the navigation bar.
+type Section struct{ Name, Path string }
+
+var (
+	Cluster      = Section{"Cluster", "/"}
+	Topics       = Section{"Topics", "/console/topics"}
+	Groups       = Section{"Groups", "/console/groups"}
+	Transactions = Section{"Transactions", "/console/transactions"}
+	Tier         = Section{"Tier", "/console/tier"}
+)
+
+// Visitor is what the frame shows about the person behind a request.
+type Visitor struct {
+	User      string
+	Cluster   string
+	ReadOnly  bool
+	Anonymous bool // has yet to log in, and gets no navigation
+	CanLogOut bool
+}
+
+type visitorKey struct{}
+
+// With attaches a visitor to a request.
+func With(r *http.Request, v Visitor) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), visitorKey{}, v))
+}
+
+func VisitorOf(r *http.Request) Visitor {
+	v, _ := r.Context().Value(visitorKey{}).(Visitor)
+	return v
+}
+
+// View is one page. Data is the dot of its template.
+type View struct {
+	Title   string
+	Section Section
+	Status  int // 0 means 200
+	Data    any
+}
+
+// Views holds the templates and scripts of one area of the console.
+type Views struct {
+	files     fs.FS
+	templates func() (*template.Template, error)
+}
+
+// NewViews returns the views in own. Its *.html files are parsed at their first use, together
+// with the shared templates.
+func NewViews(own fs.FS, more template.FuncMap) *Views {
+	return &Views{own, sync.OnceValues(func() (*template.Template, error) {
+		shared, err := template.New("").Funcs(funcs).Funcs(more).ParseFS(files, "parts.html")
+		if err != nil {
+			return nil, err
+		}
+		return shared.ParseFS(own, "*.html")
+	})}
+}
+
+// HTML executes one template.
+func (v *Views) HTML(name string, data any) (template.HTML, error) {
+	templates, err := v.templates()
+	if err != nil {
+		return "", err
+	}
+	var out strings.Builder
+	err = templates.ExecuteTemplate(&out, name, data)
+	return template.HTML(out.String()), err
+}
+
+// Part answers with one template, without the frame.
+func (v *Views) Part(w http.ResponseWriter, name string, data any) {
+	v.write(w, 0, name, data)
+}
+
+// Render answers with one template inside the frame.
+func (v *Views) Render(w http.ResponseWriter, r *http.Request, name string, view View) {
+	main, err := v.HTML(name, view.Data)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	frame.write(w, view.Status, "frame.html", struct {
+		View
+		Visitor
+		Sections []Section
+		Main     template.HTML
+	}{view, VisitorOf(r), []Section{Cluster, Topics, Groups, Transactions, Tier}, main})
+}
+
+func (v *Views) write(w http.ResponseWriter, status int, name string, data any) {
+	html, err := v.HTML(name, data)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(max(status, http.StatusOK))
+	_, _ = w.Write([]byte(html))
+}
+
+// Mount serves the frame's style sheet, script and icon.
+func Mount(mux *http.ServeMux) { frame.Mount(mux) }
+
+// Mount serves the area's files other than templates under Static.
+func (v *Views) Mount(mux *http.ServeMux) {
+	names, _ := fs.Glob(v.files, "*.*")
+	for _, name := range names {
+		if !strings.HasSuffix(name, ".html") {
+			mux.HandleFunc("GET "+Static+name, func(w http.ResponseWriter, r *http.Request) { v.serveFile(w, r, name) })
+		}
+	}
+}
+
+// serveFile lets the browser keep a file until an upgrade changes it.
+func (v *Views) serveFile(w http.ResponseWriter, r *http.Request, name string) {
+	content, err := fs.ReadFile(v.files, name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-cache")
+	w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256(content)))
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
+}
