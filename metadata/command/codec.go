@@ -181,6 +181,8 @@ func appendPayload(b []byte, rec Record) []byte {
 		return append(append(b, v.Topic[:]...), byte(v.Hold))
 	case RecoveryMarked:
 		return varint.Bool(b, v.Running)
+	case MovementSet:
+		return AppendMovement(b, v.Movement)
 	case ProducerIDsAllocated:
 		return varint.Int(b, int64(v.Next))
 	case DeletedTopicForgotten:
@@ -226,6 +228,7 @@ var readers = map[Kind]func(*varint.Reader) Record{
 	KindAccessChanged:  func(r *varint.Reader) Record { return AccessChanged{Rows: access.ReadRows(r)} },
 	KindTopicHeld:      func(r *varint.Reader) Record { return TopicHeld{Topic: r.ID(), Hold: cluster.Hold(r.Byte())} },
 	KindRecoveryMarked: func(r *varint.Reader) Record { return RecoveryMarked{Running: r.Bool()} },
+	KindMovementSet:    func(r *varint.Reader) Record { return MovementSet{Movement: ReadMovement(r)} },
 	KindProducerIDsAllocated: func(r *varint.Reader) Record {
 		return ProducerIDsAllocated{Next: cluster.ProducerID(r.Int())}
 	},

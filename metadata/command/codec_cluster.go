@@ -95,3 +95,28 @@ func ReadNode(r *varint.Reader) request.Node {
 	n.MaxLevel, n.Demoted = cluster.FeatureLevel(r.Int16()), r.Bool()
 	return n
 }
+
+// AppendMovement appends the state of rebalances, drains and cordons.
+func AppendMovement(b []byte, m request.Movement) []byte {
+	b = varint.Int(varint.Bool(b, m.Rebalancing), m.Rate)
+	b = varint.Int(AppendBrokers(b, m.Drained), int64(m.Voters))
+	b = AppendDirs(AppendBrokers(b, m.Balanced), m.Cordoned)
+	b = varint.Uint(b, uint64(len(m.Moving)))
+	for _, move := range m.Moving {
+		b = varint.Int(append(b, move.Partition.Topic[:]...), int64(move.Partition.Partition))
+		b = AppendBrokers(AppendBrokers(b, move.From), move.To)
+	}
+	return b
+}
+
+// ReadMovement reads what AppendMovement wrote.
+func ReadMovement(r *varint.Reader) request.Movement {
+	m := request.Movement{
+		Rebalancing: r.Bool(), Rate: r.Int(), Drained: ReadBrokers(r), Voters: r.Int32(),
+		Balanced: ReadBrokers(r), Cordoned: ReadDirs(r),
+	}
+	for range r.Count(19) {
+		m.Moving = append(m.Moving, request.Move{Partition: readTopicPartition(r), From: ReadBrokers(r), To: ReadBrokers(r)})
+	}
+	return m
+}

@@ -60,6 +60,7 @@ const (
 	KindAccessChanged         Kind = 30
 	KindTopicHeld             Kind = 40
 	KindRecoveryMarked        Kind = 41
+	KindMovementSet           Kind = 50
 )
 
 // ControllerStarted begins a tenure. Apply checks the envelope's controller
@@ -234,6 +235,9 @@ type TopicHeld struct {
 // RecoveryMarked begins or ends the recovery of a whole cluster. It needs level 4.
 type RecoveryMarked struct{ Running bool }
 
+// MovementSet replaces the state of rebalances, drains and cordons. It needs level 4.
+type MovementSet struct{ Movement request.Movement }
+
 // ProducerIDsAllocated moves the next free producer id.
 type ProducerIDsAllocated struct{ Next cluster.ProducerID }
 
@@ -265,6 +269,7 @@ func (GroupConfigsChanged) kind() Kind   { return KindGroupConfigsChanged }
 func (AccessChanged) kind() Kind         { return KindAccessChanged }
 func (TopicHeld) kind() Kind             { return KindTopicHeld }
 func (RecoveryMarked) kind() Kind        { return KindRecoveryMarked }
+func (MovementSet) kind() Kind           { return KindMovementSet }
 func (ProducerIDsAllocated) kind() Kind  { return KindProducerIDsAllocated }
 func (DeletedTopicForgotten) kind() Kind { return KindDeletedTopicForgotten }
 

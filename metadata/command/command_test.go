@@ -80,6 +80,10 @@ var samples = map[string]Record{
 	}},
 	"topic_held":      TopicHeld{Topic: cluster.TopicID{7}, Hold: cluster.HoldOffline},
 	"recovery_marked": RecoveryMarked{Running: true},
+	"movement_set": MovementSet{Movement: request.Movement{
+		Rebalancing: true, Rate: -1, Drained: []cluster.BrokerID{3}, Voters: 3, Balanced: []cluster.BrokerID{1, 2}, Cordoned: []cluster.DirectoryID{{9}},
+		Moving: []request.Move{{Partition: cluster.TopicPartition{Topic: topic, Partition: 5}, From: []cluster.BrokerID{3}, To: []cluster.BrokerID{2}}},
+	}},
 	"access_changed": AccessChanged{Rows: []access.Row{
 		access.ACL{Resource: access.Topic, Pattern: access.Prefixed, Name: "t", Principal: "User:a", Host: "*", Operation: access.Read, Permission: access.Allow}.Row(),
 		access.Credential{User: "a", Mechanism: access.SCRAMSHA512, Iterations: 4096, Salt: []byte{1}, StoredKey: []byte{2}, ServerKey: []byte{3}}.Row(),
@@ -162,7 +166,7 @@ func TestLevels(t *testing.T) {
 	require.Equal(t, map[cluster.FeatureLevel]string{
 		1: " 1.1 2.1 3.1 4.1 5.1 6.1 7.1 8.1 9.1 10.1 11.1 12.1 13.1 14.1 15.1 20.1 21.1 22.1 23.1 24.1",
 		2: " 4.2 7.2 8.2 16.1 17.1",
-		4: " 20.2 21.2 25.1 26.1 27.1 28.1 29.1 30.1 40.1 41.1",
+		4: " 20.2 21.2 25.1 26.1 27.1 28.1 29.1 30.1 40.1 41.1 50.1",
 	}, got)
 	for name, r := range samples {
 		_, err := Encode(Command{Level: 1, Records: []Record{r}})

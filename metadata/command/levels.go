@@ -40,6 +40,7 @@ var levels = map[form]cluster.FeatureLevel{
 	{KindAccessChanged, 1}:      4,
 	{KindTopicHeld, 1}:          4,
 	{KindRecoveryMarked, 1}:     4,
+	{KindMovementSet, 1}:        4,
 }
 
 // LevelOf returns the lowest level that can hold a record.

@@ -172,6 +172,8 @@ func (b *builder) record(r command.Record) error {
 		return b.topicHeld(r)
 	case command.RecoveryMarked:
 		b.to.meta.Recovering, b.delta.Meta = r.Running, true
+	case command.MovementSet:
+		b.to.movement, b.delta.Meta = r.Movement, true
 	case command.ProducerIDsAllocated:
 		if r.Next < b.to.meta.NextProducerID {
 			return refuse("next producer id %d is below %d", r.Next, b.to.meta.NextProducerID)

@@ -21,7 +21,7 @@ type Delta struct {
 	Groups []string
 	// Access lists the changed ACLs, SCRAM credentials and client quotas.
 	Access []access.Row
-	// Meta says that features, nodes or the controller changed.
+	// Meta says that features, nodes, the controller or the movement changed.
 	Meta bool
 
 	// pending lists the topics whose unfinished part changed.
@@ -87,7 +87,7 @@ func Diff(from, to *Image) *Delta {
 	d.Access = access.Diff(from.access, to.access)
 	a, b := from.meta, to.meta
 	d.Meta = a.ClusterID != b.ClusterID || a.Controller != b.Controller || a.ControllerEpoch != b.ControllerEpoch || a.Recovering != b.Recovering ||
-		!maps.Equal(a.Features, b.Features) || !reflect.DeepEqual(from.nodes, to.nodes)
+		!maps.Equal(a.Features, b.Features) || !reflect.DeepEqual(from.nodes, to.nodes) || !from.movement.Equal(to.movement)
 	for _, m := range []map[cluster.TopicID]*pending{from.pending, to.pending} {
 		for id := range m {
 			if from.pending[id] != to.pending[id] {

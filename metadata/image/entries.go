@@ -24,6 +24,7 @@ import (
 //	c + broker           overrides of one broker, or of all (broker -1)
 //	e + row key          one ACL, SCRAM credential or client quota
 //	g + group            overrides of one consumer group
+//	m                    rebalances, drains and cordons, if there are any
 //	n + node             one member of the quorum
 //	p + topic + number   one partition
 //	q + topic            an unfinished topic, or how many partitions a visible
@@ -47,6 +48,7 @@ const (
 	configKey    = 'c'
 	accessKey    = 'e'
 	groupKey     = 'g'
+	movementKey  = 'm'
 	nodeKey      = 'n'
 	partitionKey = 'p'
 	pendingKey   = 'q'
@@ -96,7 +98,7 @@ func (i *Image) Entries() iter.Seq[Entry] {
 				return
 			}
 		}
-		for _, e := range i.nodeEntries() {
+		for _, e := range append(i.movementEntries(), i.nodeEntries()...) {
 			if !yield(e) {
 				return
 			}
@@ -158,7 +160,7 @@ func (i *Image) configEntry(id cluster.BrokerID) Entry {
 // those of To.
 func (d *Delta) Entries() (put []Entry, del [][]byte) {
 	put = append(put, d.To.MetaEntry())
-	put, del = d.accessEntries(d.nodeEntries(put, del))
+	put, del = d.accessEntries(d.nodeEntries(d.movementEntries(put, del)))
 	for _, c := range d.Brokers {
 		if c.New == nil {
 			del = append(del, numberKey(brokerKey, nil, int32(c.Old.ID)))
@@ -303,7 +305,7 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 		return true
 	}
 	want := map[byte]int{
-		metaKey: 0, brokerKey: 4, configKey: 4, nodeKey: 4, partitionKey: 20, pendingKey: 16, pendingPart: 20, topicKey: 16,
+		metaKey: 0, movementKey: 0, brokerKey: 4, configKey: 4, nodeKey: 4, partitionKey: 20, pendingKey: 16, pendingPart: 20, topicKey: 16,
 	}
 	if n, ok := want[kind]; !ok || len(rest) != n {
 		return false
@@ -323,6 +325,8 @@ func (l *loader) entry(key []byte, version byte, r *varint.Reader) bool {
 		b := readBroker(r, version)
 		b.ID = cluster.BrokerID(number)
 		l.img.brokers = append(l.img.brokers, b)
+	case movementKey:
+		l.img.movement = command.ReadMovement(r)
 	case nodeKey:
 		l.img.nodes = withNode(l.img.nodes, command.ReadNode(r))
 	case configKey:

@@ -35,6 +35,8 @@ type Image struct {
 	groups  *iradix.Tree[map[string]string] // overrides by group id
 	access  access.Tables
 	parts   int
+
+	movement request.Movement
 }
 
 // Meta is the part of an image that is about no single thing.

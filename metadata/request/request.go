@@ -61,6 +61,8 @@ type Heartbeat struct {
 	Condition    cluster.Condition `json:",omitempty"`
 	// Unreached are the brokers whose inter-broker listener this one cannot reach.
 	Unreached []cluster.BrokerID `json:",omitempty"`
+	// Cordoned are the log directories in cordoned.log.dirs.
+	Cordoned []cluster.DirectoryID `json:",omitempty"`
 }
 
 // HeartbeatResult answers Heartbeat.

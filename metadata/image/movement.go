@@ -1,0 +1,82 @@
+package image
+
+import (
+	"cmp"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/request"
+)
+
+// MovementLevel is the level of VersionFeature that has rebalances, drains and cordons.
+// The first of them raises the level.
+const MovementLevel cluster.FeatureLevel = 4
+
+// MovementObstacle says why no rebalance, drain or cordon can begin yet, or "".
+func (i *Image) MovementObstacle() string {
+	return i.obstacle("Rebalances, drains and cordons need", MovementLevel)
+}
+
+// Movement is the state of rebalances, drains and cordons. Read only.
+func (i *Image) Movement() request.Movement { return i.movement }
+
+// Target is the replicas that the partition has once its reassignment is complete.
+func (p *Partition) Target() []cluster.BrokerID {
+	if len(p.Removing) == 0 {
+		return p.Replicas
+	}
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(id cluster.BrokerID) bool { return slices.Contains(p.Removing, id) })
+}
+
+// OwnMove finds a running reassignment that the controller has started. One that a client
+// has given another target is the client's.
+func (i *Image) OwnMove(tp cluster.TopicPartition) (request.Move, bool) {
+	for _, m := range i.movement.Moving {
+		if m.Partition == tp {
+			_, p, ok := i.Partition(tp)
+			return m, ok && p.Reassigning() && slices.Equal(p.Target(), m.To)
+		}
+	}
+	return request.Move{}, false
+}
+
+// MoveRate returns the limit, in bytes per second, for copying a partition that the
+// controller moves. All such partitions of a broker share it.
+func (i *Image) MoveRate(tp cluster.TopicPartition) (rate int64, limited bool) {
+	if _, own := i.OwnMove(tp); !own || i.movement.Rate < 0 {
+		return 0, false
+	}
+	return cmp.Or(i.movement.Rate, request.DefaultMoveRate), true
+}
+
+// Cordoned reports whether a log directory is in its broker's cordoned.log.dirs.
+func (i *Image) Cordoned(dir cluster.DirectoryID) bool {
+	return slices.Contains(i.movement.Cordoned, dir)
+}
+
+// TakesReplicas reports whether a broker is registered, is not drained, and has a log
+// directory that is not cordoned.
+func (i *Image) TakesReplicas(id cluster.BrokerID) bool {
+	b, ok := i.Broker(id)
+	return ok && !i.movement.IsDrained(id) &&
+		(len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !i.Cordoned(dir) }))
+}
+
+func (i *Image) movementEntries() []Entry {
+	if i.movement.Equal(request.Movement{}) {
+		return nil
+	}
+	return []Entry{{[]byte{movementKey}, command.AppendMovement([]byte{entryVersion}, i.movement)}}
+}
+
+func (d *Delta) movementEntries(put []Entry, del [][]byte) ([]Entry, [][]byte) {
+	if d.From.movement.Equal(d.To.movement) {
+		return put, del
+	}
+	entries := d.To.movementEntries()
+	if entries == nil {
+		del = append(del, []byte{movementKey})
+	}
+	return append(put, entries...), del
+}

@@ -1,0 +1,51 @@
+package moves
+
+import (
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/placement"
+	"strandline/metadata/request"
+)
+
+// Rebalance plans the moves that empty the drained brokers and even out the others.
+func Rebalance(img *image.Image, sizes request.Sizes) placement.Plan {
+	leaving := img.Movement().Drained
+	return placement.Rebalance(Members(img, leaving), Partitions(img, leaving, sizes))
+}
+
+// Members describes the registered brokers, and the leaving ones that are not registered.
+func Members(img *image.Image, leaving []cluster.BrokerID) (members []placement.Member) {
+	for _, b := range img.Brokers() {
+		room := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return b.Online(dir) && !img.Cordoned(dir) })
+		members = append(members, placement.Member{
+			Broker:   placement.Broker{ID: b.ID, Rack: b.Rack, Running: b.Active()},
+			Cordoned: !room, Leaving: slices.Contains(leaving, b.ID),
+		})
+	}
+	for _, id := range leaving {
+		if _, ok := img.Broker(id); !ok {
+			members = append(members, placement.Member{Broker: placement.Broker{ID: id}, Leaving: true})
+		}
+	}
+	return members
+}
+
+// Partitions describes all partitions.
+func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Sizes) []placement.Placed {
+	all := make([]placement.Placed, 0, img.PartitionCount())
+	for t := range img.Topics() {
+		for n, p := range t.Partitions {
+			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
+			placed := placement.Placed{Topic: t.Name, Index: tp.Partition, Replicas: p.Target(), Bytes: sizes[tp]}
+			if p.Reassigning() {
+				_, own := img.OwnMove(tp)
+				placed.Pinned = !own || !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return slices.Contains(placed.Replicas, id) })
+			}
+			placed.Pinned = placed.Pinned || p.Leader == cluster.NoBroker
+			all = append(all, placed)
+		}
+	}
+	return all
+}

@@ -1,0 +1,126 @@
+package request
+
+import (
+	"slices"
+
+	"strandline/metadata/cluster"
+)
+
+// Rates of moves, in bytes per second. A rate of 0 stands for DefaultMoveRate.
+const (
+	DefaultMoveRate int64 = 50 << 20
+	NoMoveLimit     int64 = -1
+)
+
+// Sizes holds the local bytes of partitions. They only break ties, so any may be missing.
+type Sizes map[cluster.TopicPartition]int64
+
+// Rebalance starts to even out replicas and leaders, or changes the rate of a running
+// rebalance. Cancel stops it, and takes back its unfinished moves. The answer is nil.
+type Rebalance struct {
+	Cancel bool
+	Rate   int64
+	Sizes  Sizes
+}
+
+// Drain starts to move all replicas and the vote off a node. The node gets no new replicas
+// until a Cancel, or until it is unregistered. The answer is nil.
+type Drain struct {
+	Broker cluster.BrokerID
+	Cancel bool
+	Rate   int64
+	Sizes  Sizes
+	// Voters is set by the controller's node; see Movement.
+	Voters int32
+}
+
+// DescribeMoves asks for the progress of rebalances and drains. The answer is a MovesStatus.
+type DescribeMoves struct{}
+
+// Movement is what the metadata holds about moving replicas. The plan is not part of it:
+// each controller makes its own.
+type Movement struct {
+	Rebalancing bool
+	// Rate limits what each broker sends, and what it receives, for the moves in Moving.
+	Rate    int64
+	Drained []cluster.BrokerID
+	// Voters is the number of voters that the quorum has once drained nodes have none.
+	Voters int32
+	// Moving lists the running reassignments that the controller has started.
+	Moving []Move
+	// Balanced lists the brokers that the automatic mode has given their share.
+	Balanced []cluster.BrokerID
+	// Cordoned lists the log directories that brokers report in cordoned.log.dirs.
+	Cordoned []cluster.DirectoryID
+}
+
+// IsDrained reports whether a broker is being drained, or has been.
+func (m Movement) IsDrained(id cluster.BrokerID) bool { return slices.Contains(m.Drained, id) }
+
+// Equal compares all fields. An empty list equals nil.
+func (m Movement) Equal(o Movement) bool {
+	return m.Rebalancing == o.Rebalancing && m.Rate == o.Rate && m.Voters == o.Voters && slices.Equal(m.Drained, o.Drained) &&
+		slices.Equal(m.Balanced, o.Balanced) && slices.Equal(m.Cordoned, o.Cordoned) &&
+		slices.EqualFunc(m.Moving, o.Moving, func(a, b Move) bool {
+			return a.Partition == b.Partition && slices.Equal(a.From, b.From) && slices.Equal(a.To, b.To)
+		})
+}
+
+// Move is a reassignment. Both lists begin with the preferred leader.
+type Move struct {
+	Partition cluster.TopicPartition
+	From, To  []cluster.BrokerID
+}
+
+// MovesStatus answers DescribeMoves.
+type MovesStatus struct {
+	Rebalancing bool
+	Rate        int64 // never 0
+	// Planning says that Pending and Waits may be incomplete, because a plan is being made.
+	Planning bool
+	Moving   []Move
+	// Pending lists the partitions whose moves have not begun.
+	Pending []cluster.TopicPartition
+	Drains  []DrainStatus
+	Waits   []Wait
+}
+
+// DrainStatus is the progress of one drain.
+type DrainStatus struct {
+	Broker cluster.BrokerID
+	// Automatic says that the controller replaces the replicas of a broker that is gone.
+	Automatic bool
+	Replicas  int32 // that it still has
+	Voter     bool
+}
+
+// Done reports whether the machine may go.
+func (d DrainStatus) Done() bool { return d.Replicas == 0 && !d.Voter }
+
+// WaitCause says why moves cannot go on.
+type WaitCause string
+
+// The causes.
+const (
+	WaitBroker       WaitCause = "broker_down"
+	WaitOffline      WaitCause = "offline"
+	WaitInSync       WaitCause = "too_few_in_sync"
+	WaitReassignment WaitCause = "other_reassignment"
+	WaitRoom         WaitCause = "no_room"
+	WaitRack         WaitCause = "no_room_in_rack"
+	WaitVote         WaitCause = "vote"
+)
+
+// Wait is one obstacle. The controller goes on by itself once it is gone.
+type Wait struct {
+	Cause WaitCause
+	// Broker is the broker that is down for WaitBroker, and else the one that must be left.
+	// It is NoBroker if there is none.
+	Broker     cluster.BrokerID
+	Partitions int32
+	Message    string // names a partition and the remedy
+}
+
+func (Rebalance) isRequest()     {}
+func (Drain) isRequest()         {}
+func (DescribeMoves) isRequest() {}
