@@ -236,8 +236,11 @@ func TestObjectsAfterAGapReturn(t *testing.T) {
 		early[path] = data
 	}
 	old.Start()
-	old.fill("t", 1, 4, "late")
-	old.flush("t")
+	// One upload at a time: a gap that only overlapping uploads follow is the log's end, and no loss.
+	for range 4 {
+		old.fill("t", 1, 1, "late")
+		old.flush("t")
+	}
 	want := slices.Delete(old.records("t")["t-0"], 2, 4)
 	old.KillAll()
 	// A store looks like this if a deletion passes its uploads, and no manifest follows.
