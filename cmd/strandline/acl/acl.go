@@ -32,7 +32,7 @@ authorizer.class.name.
 func Command(c *client.Flags) *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "acl", Short: "List, grant and revoke rights", Long: aclHelp})
 	c.AddTo(cmd)
-	cmd.AddCommand(newList(c), newGrant(c), newRevoke(c), newExplain(c), newSuggest(c))
+	cmd.AddCommand(newList(c), newGrant(c), newRevoke(c), newImport(c), newExplain(c), newSuggest(c))
 	return cmd
 }
 

@@ -45,18 +45,22 @@ func newGrant(c *client.Flags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if dryRun {
-				return printACLs(c, "would grant", acls)
-			}
-			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error { return create(ctx, conn, acls) }); err != nil {
-				return err
-			}
-			return printACLs(c, "granted", acls)
+			return grant(cmd.Context(), c, acls, dryRun)
 		},
 	}
 	r.addTo(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the ACLs and change nothing")
 	return cmd
+}
+
+func grant(ctx context.Context, c *client.Flags, acls []access.ACL, dryRun bool) error {
+	if dryRun {
+		return printACLs(c, "would grant", acls)
+	}
+	if err := c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error { return create(ctx, conn, acls) }); err != nil {
+		return err
+	}
+	return printACLs(c, "granted", acls)
 }
 
 // create stores ACLs, and returns the first refusal.

@@ -1,0 +1,115 @@
+package acl
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/configfile"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/access"
+)
+
+const importHelp = `Create the ACLs in a file that "acl list -o json" wrote; - is standard input.
+ACLs that the cluster already has stay. The list may come from Apache Kafka.
+
+  strandline acl list -b kafka:9092 -o json > acls.json
+  strandline acl import acls.json`
+
+const maxImportBytes = 64 << 20
+
+func newImport(c *client.Flags) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use: "import FILE", Short: "Create the ACLs of another cluster's list", Long: importHelp, Args: usage.ExactArgs(1, "one file, or -"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			in := os.Stdin
+			if args[0] != "-" {
+				var err error
+				if in, err = os.Open(args[0]); err != nil {
+					return usage.Errorf("%w", err)
+				}
+				defer in.Close()
+			}
+			acls, err := readList(in)
+			if err != nil {
+				return usage.Errorf("%s: %w", output.Shown(in.Name()), err)
+			}
+			return grant(cmd.Context(), c, acls, dryRun)
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the ACLs and change nothing")
+	return cmd
+}
+
+// readList reads the JSON lines that printACLs writes. One bad entry refuses the whole list,
+// because the entry could be a Deny.
+func readList(in io.Reader) ([]access.ACL, error) {
+	data, err := io.ReadAll(io.LimitReader(configfile.NewReader(in), maxImportBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > maxImportBytes {
+		return nil, fmt.Errorf("the file is larger than %s; split it", output.SizeText(maxImportBytes))
+	}
+	var acls []access.ACL
+	for rows := json.NewDecoder(bytes.NewReader(data)); ; {
+		var row aclRow
+		if err := rows.Decode(&row); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, fmt.Errorf("ACL %d: want the output of `strandline acl list -o json`: %w", len(acls)+1, err)
+		}
+		a, err := row.acl()
+		if err != nil {
+			return nil, fmt.Errorf("ACL %d: %w", len(acls)+1, err)
+		}
+		acls = append(acls, a)
+	}
+	if acls == nil {
+		return nil, errors.New("the list is empty")
+	}
+	return acls, nil
+}
+
+func (r aclRow) acl() (access.ACL, error) {
+	a := access.ACL{
+		Resource: named(r.Resource, access.Topic, access.User), Pattern: named(r.Pattern, access.Literal, access.Prefixed),
+		Operation: named(r.Operation, access.All, access.TwoPhaseCommit), Permission: named(r.Permission, access.Deny, access.Allow),
+		Name: r.Name, Principal: r.Principal, Host: r.Host,
+	}
+	for _, field := range []struct {
+		name, text string
+		bad        bool
+	}{
+		{"resourceType", r.Resource, a.Resource == 0}, {"patternType", r.Pattern, a.Pattern == 0},
+		{"operation", r.Operation, a.Operation == 0}, {"permission", r.Permission, a.Permission == 0},
+		{"name", r.Name, r.Name == ""}, {"principal", r.Principal, !strings.Contains(r.Principal, ":")}, {"host", r.Host, r.Host == ""},
+	} {
+		if field.bad {
+			return a, fmt.Errorf("%q is not a valid %s", field.text, field.name)
+		}
+	}
+	return a, nil
+}
+
+// named returns the value from first to last that has a name, or 0.
+func named[T interface {
+	~int8
+	fmt.Stringer
+}](name string, first, last T) T {
+	for v := first; v <= last; v++ {
+		if strings.EqualFold(v.String(), name) {
+			return v
+		}
+	}
+	return 0
+}

@@ -1,0 +1,37 @@
+package acl
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/access"
+)
+
+func TestListIsReadBack(t *testing.T) {
+	want := access.ACL{
+		Resource: access.TransactionalID, Pattern: access.Prefixed, Name: "pay-", Principal: "User:CN=a, O=b",
+		Host: "10.0.0.0/8", Operation: access.Write, Permission: access.Deny,
+	}
+	data, err := json.Marshal(rowOf(&want))
+	require.NoError(t, err)
+	list := string(data)
+	for _, saved := range []string{list, "\ufeff" + list + "\r\n", strings.Replace(list, "Deny", "DENY", 1)} {
+		got, err := readList(strings.NewReader(saved))
+		require.NoError(t, err)
+		require.Equal(t, []access.ACL{want}, got)
+	}
+	for cause, saved := range map[string]string{
+		"is empty":                                  "",
+		"acl list -o json":                          "principal permission",
+		`ACL 1: "Any" is not a valid permission`:    strings.Replace(list, "Deny", "Any", 1),
+		`ACL 1: "Match" is not a valid patternType`: strings.Replace(list, "Prefixed", "Match", 1),
+		`ACL 1: "" is not a valid host`:             strings.Replace(list, `"host"`, `"hosts"`, 1),
+		`ACL 2: "" is not a valid resourceType`:     list + "\n{}",
+	} {
+		_, err := readList(strings.NewReader(saved))
+		require.ErrorContains(t, err, cause)
+	}
+}
