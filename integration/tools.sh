@@ -110,7 +110,7 @@ XML
 }
 kafka_streams() { maven_jars kafka-streams "$kafka_version"; }
 kafka_connect() {
-  maven_jars connect-runtime "$connect_version" && maven_jars connect-file "$connect_version" &&
+  maven_jars connect-runtime "$connect_version" && maven_jars connect-file "$connect_version" && maven_jars connect-mirror "$connect_version" &&
     mvn -B -q dependency:copy -Dartifact=org.slf4j:slf4j-simple:1.7.36 -DoutputDirectory=.
 }
 kafka_2() { maven_jars kafka_2.13 "$kafka_2_version"; }
@@ -119,7 +119,7 @@ prometheus() { apt-get download -q prometheus && dpkg-deb -x prometheus_*.deb . 
 once python-clients "$python_clients" python_venv
 once node-clients "$node_clients" node_modules
 once kafka-streams "$kafka_version" kafka_streams
-once kafka-connect "$connect_version" kafka_connect
+once kafka-connect "$connect_version with MirrorMaker" kafka_connect
 once kafka-2 "$kafka_2_version" kafka_2
 once prometheus "Debian's" prometheus
 

@@ -130,6 +130,16 @@ func KafkaConnect(t testing.TB) []string {
 	return append(javaFlags(t, noArchive), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", path, "org.apache.kafka.connect.cli.ConnectDistributed")
 }
 
+// MirrorMaker returns the arguments with which java runs MirrorMaker 2. The name of its
+// properties file comes after them. Its consumers log where they begin.
+func MirrorMaker(t testing.TB) []string {
+	t.Helper()
+	path := filepath.Join(installed(t, "kafka-connect", ""), "*")
+	return append(javaFlags(t, noArchive), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		"-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.consumer.internals.SubscriptionState=info",
+		"-cp", path, "org.apache.kafka.connect.mirror.MirrorMaker")
+}
+
 // OAuthJars returns the libraries that Java clients need for OAUTHBEARER.
 func OAuthJars(t testing.TB) (jars []string) {
 	t.Helper()
