@@ -57,6 +57,11 @@ type Config struct {
 	Token string
 	// Principals limits the client certificates that are admitted. Empty admits every trusted one.
 	Principals []string
+
+	// Console, if set, serves / and /console/. It is outside the check of the token and the
+	// certificate, unless GuardConsole is set. It bounds its own requests.
+	Console      http.Handler
+	GuardConsole bool
 }
 
 // Server serves the admin paths.
@@ -79,7 +84,8 @@ func New(cfg Config) *Server {
 	}
 	s := &Server{log: cfg.Logger, keys: cfg.Keys, slots: make(chan struct{}, MaxConnections)}
 	s.http = &http.Server{
-		Handler:           guard(cfg, s.limit(routes(cfg))),
+		Handler:           withConsole(cfg, guard(cfg, s.limit(routes(cfg)))),
+		BaseContext:       markLoopback,
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,

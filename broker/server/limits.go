@@ -76,6 +76,11 @@ func (s *Server) open(listener string, nc net.Conn) bool {
 	if s.closed {
 		return false
 	}
+	return s.openLocked(listener, nc)
+}
+
+// openLocked starts to serve a connection, unless its address has too many.
+func (s *Server) openLocked(listener string, nc net.Conn) bool {
 	ip := hostOf(nc.RemoteAddr())
 	allowed, overridden := s.limits.Overrides[ip]
 	if !overridden {

@@ -27,6 +27,9 @@ type visit struct {
 
 // enterLocked starts the login of a new connection, if its listener asks for one.
 func (s *Server) enterLocked(c *conn) {
+	if _, ok := c.nc.(adopted); ok {
+		return
+	}
 	listener := c.info.Listener
 	session := s.cfg.SASL.Open(listener, c.info.Remote, func() { c.close(reasonUserDeleted) })
 	if session == nil {

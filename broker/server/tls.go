@@ -25,6 +25,10 @@ func socketOf(nc net.Conn) net.Conn {
 
 // handshake starts TLS if the listener has it, and takes the certificate's principal.
 func (c *conn) handshake() error {
+	if a, ok := c.nc.(adopted); ok {
+		c.info.Principal = a.principal
+		return nil
+	}
 	if s, ok := c.nc.(secured); ok {
 		c.info.Principal = s.Principal()
 		return nil

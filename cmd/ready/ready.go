@@ -21,6 +21,8 @@ type Line struct {
 	Data      string   `json:"data"`
 	Tier      string   `json:"tier"`
 	StartMS   int64    `json:"start_ms"`
+	// Console is the console's URL, or "off" and the reason. Only the banner has it.
+	Console string `json:"-"`
 }
 
 // TierOff is the ready line's tier if no store is configured and no topic is tiered.
@@ -129,14 +131,15 @@ func banner(out io.Writer, command, version string, b config.Broker, line Line) 
 	}
 	fmt.Fprintf(out, `  clients    %s
   admin      %s
-  data       %s
+  console    %[7]s
+  data       %[3]s
   tier       %s
 
 Try, in another terminal:
   echo hello | %[5]s produce greetings%[6]s
   %[5]s consume greetings --exit-at-end%[6]s
   %[5]s tier status%[6]s
-`, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag)
+`, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag, line.Console)
 	if member {
 		fmt.Fprintf(out, "  %s cluster status%s\n", command, flag)
 	}

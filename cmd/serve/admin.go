@@ -17,11 +17,11 @@ import (
 
 func (n *Node) listenAdmin() error {
 	n.status = n.newReporter()
-	n.admin = admin.New(admin.Config{
+	n.admin = admin.New(n.withConsole(admin.Config{
 		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
 		Handlers: n.status.Handlers(),
 		Keys:     n.keys.Of(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
-	})
+	}))
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string
 	for _, address := range n.cfg.Broker.AdminListeners {
@@ -45,6 +45,7 @@ func (n *Node) listenAdmin() error {
 		static["admin.listeners"] = strings.Join(addresses, ",")
 		b.Static, b.AdminListeners = static, addresses
 	}
+	n.announceConsole()
 	n.status.Admin = n.line.Admin
 	n.status.Offer()
 	n.registry.MustRegister(metrics.Cluster(n.status))

@@ -31,6 +31,7 @@ import (
 	"strandline/broker/server"
 	"strandline/broker/transactions"
 	"strandline/broker/txnroute"
+	"strandline/cmd/console/door"
 	"strandline/cmd/ready"
 	"strandline/cmd/status"
 	"strandline/cmd/status/metrics"
@@ -64,6 +65,8 @@ type Config struct {
 	Network peer.Network     // nil: TCP
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger
+	// Console has the pages of the web console. Nil: the node serves none.
+	Console *door.Pages
 	// Store replaces the one that Broker.Store names, for tests.
 	Store objstore.Store
 	// RaftLimits replaces quorum.DefaultLimits, for tests.
@@ -109,6 +112,7 @@ type Node struct {
 	server     *server.Server
 	status     *status.Reporter
 	admin      *admin.Server
+	door       *door.Door
 	store      objstore.Store
 	meter      billing.Meter
 	location   *location.Gate
@@ -212,6 +216,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.offerRecovery,
 		n.startBackup,
 		n.reportBroker,
+		n.openConsole,
 	} {
 		if err := part(ctx); err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"strandline/cmd/configfile"
+	"strandline/cmd/console/door"
 	"strandline/cmd/ready"
 	"strandline/metadata/config"
 )
@@ -24,6 +25,7 @@ type Process struct {
 	Version, Commit string
 	Stdout, Stderr  io.Writer
 	Stop            <-chan struct{} // closed by the first signal
+	Console         *door.Pages
 }
 
 // Run is the server command: it starts a node, serves until p.Stop is closed or
@@ -53,7 +55,7 @@ func Run(src configfile.Sources, p Process) error {
 		}
 	}()
 	n, err := Start(ctx, Config{
-		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, Hook: stepHook(),
+		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, Hook: stepHook(), Console: p.Console,
 		Listening: func() { tellSystemd(logger) }, Failed: func(err error) { cancel(err) },
 	})
 	if err != nil {

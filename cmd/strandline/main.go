@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"strandline/cmd/console"
 	"strandline/cmd/crash"
 	"strandline/cmd/serve"
 	"strandline/cmd/strandline/acl"
@@ -98,7 +99,7 @@ func newRoot() *cobra.Command {
 	})
 	c := &client.Flags{Version: version}
 	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c))
-	root.AddCommand(server.Command(version, commit), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
+	root.AddCommand(server.Command(version, commit, console.Pages), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
 	root.AddCommand(security.Command())
 	usage.UseDecimals(root)
 	root.InitDefaultCompletionCmd()

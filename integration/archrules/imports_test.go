@@ -67,6 +67,7 @@ var table = map[string][]string{
 	"broker/groups":         {"broker/group", "broker/coordinator", "broker/partition", "broker/txn", "broker/txnroute", "metadata/image"},
 	"broker/txn":            {},
 	"broker/transactions":   {"metadata/image", "broker/coordinator", "broker/partition", "broker/txn", "broker/txnroute"},
+	"broker/relay":          {"metadata/image", "metadata/peer"},
 	"broker/nodeauth":       {"metadata/image", "metadata/keystore", "metadata/peer"},
 	"broker/lifecycle":      {"metadata/watch", "metadata/image", "metadata/request", "metadata/peer"},
 	"broker/handover":       {"metadata/image", "broker/partition", "broker/wire"},
@@ -102,7 +103,7 @@ var table = map[string][]string{
 	"cmd/crash":      {},
 	"cmd/units":      {},
 	"cmd/serve": {
-		"broker/group", "cmd/report",
+		"broker/group", "cmd/report", "broker/relay", "cmd/console/door",
 		"broker/quota",
 		"cmd/configfile", "cmd/ready", "cmd/report", "broker/group", "broker/dynamic", "metadata/background", "cmd/status",
 		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
@@ -114,7 +115,13 @@ var table = map[string][]string{
 		"tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
 	},
 
-	"cmd/console/page": family,
+	"cmd/console": append([]string{
+		"broker/api", "tiering/billing", "cmd/strandline/cluster", "cmd/strandline/consume", "cmd/strandline/group",
+		"cmd/strandline/produce", "cmd/strandline/tier", "cmd/strandline/topic", "cmd/strandline/txn",
+	}, family...),
+	"cmd/console/page":  append([]string{"cmd/console/visit"}, family...),
+	"cmd/console/visit": family,
+	"cmd/console/door":  {"cmd/console/visit", "broker/admin", "broker/audit", "broker/relay", "broker/sasl", "metadata/keystore", "metadata/peer"},
 
 	"cmd/report": {"broker/authorizer", "metadata/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
@@ -133,13 +140,13 @@ var table = map[string][]string{
 		"tiering/remotelog", "tiering/sweep",
 	},
 
-	"cmd/strandline":          {"cmd/crash", "cmd/serve", "cmd/status/metrics", "broker/admin", "broker/api", "broker/segment", "metadata/disk", "tiering/manifest", "tiering/segmentobject"},
+	"cmd/strandline":          {"cmd/console", "cmd/crash", "cmd/serve", "cmd/status/metrics", "broker/admin", "broker/api", "broker/segment", "metadata/disk", "tiering/manifest", "tiering/segmentobject"},
 	"cmd/strandline/output":   {"cmd/report", "cmd/units", "tiering/compaction"},
 	"cmd/strandline/progress": {"cmd/strandline/output"},
 	"cmd/strandline/usage":    {"cmd/strandline/output"},
 	"cmd/strandline/client":   {"cmd/strandline/output", "cmd/strandline/usage", "cmd/configfile", "cmd/report", "broker/api", "broker/sasl", "metadata/jaas", "metadata/keystore", "metadata/peer"},
 	"cmd/strandline/security": append([]string{"cmd/authority", "cmd/configfile"}, family...),
-	"cmd/strandline/server":   append([]string{"cmd/serve", "metadata/background"}, family...),
+	"cmd/strandline/server":   append([]string{"cmd/console/door", "cmd/serve", "metadata/background"}, family...),
 	"cmd/strandline/topic":    append([]string{"metadata/placement"}, family...),
 	"cmd/strandline/acl":      append([]string{"broker/authorizer"}, family...),
 	"cmd/strandline/user":     family,

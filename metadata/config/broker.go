@@ -26,6 +26,7 @@ type Broker struct {
 	TLS             map[string]TLS
 	AdminToken      string
 	AdminPrincipals []string // with super.users
+	Console         Console
 	// BootstrapServers is controller.quorum.bootstrap.servers, as host:port. It is
 	// empty unless it names another node.
 	BootstrapServers []string

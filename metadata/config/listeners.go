@@ -91,6 +91,9 @@ func listeners(b *Broker, v values) error {
 			return keyErr("admin.listeners", "admin.listeners: %q is not of the form http://host:port or https://host:port", a)
 		}
 	}
+	if err := console(b, v); err != nil {
+		return err
+	}
 	return tlsListeners(b, v)
 }
 

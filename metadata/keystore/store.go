@@ -79,7 +79,20 @@ func (s *Store) Principal(state tls.ConnectionState) (string, error) {
 	if len(state.VerifiedChains) == 0 {
 		return Anonymous, nil
 	}
-	subject := Subject(state.PeerCertificates[0])
+	return s.mapped(state.PeerCertificates[0])
+}
+
+// PrincipalOf returns the principal of a client that has proved its certificate in a handshake
+// with another store. It fails if this store would refuse the chain.
+func (s *Store) PrincipalOf(chain []*x509.Certificate) (string, error) {
+	if err := verify(chain, s.current.Load().roots, x509.ExtKeyUsageClientAuth, time.Now()); err != nil {
+		return "", err
+	}
+	return s.mapped(chain[0])
+}
+
+func (s *Store) mapped(cert *x509.Certificate) (string, error) {
+	subject := Subject(cert)
 	name, ok := mapSubject(s.current.Load().rules, subject)
 	if !ok {
 		return "", fail(Unmapped, "no rule of ssl.principal.mapping.rules matches the certificate %q: add a rule, or end the list with DEFAULT", subject)

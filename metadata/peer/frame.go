@@ -31,6 +31,12 @@ func writeFrame(w io.Writer, v any) error {
 	return err
 }
 
+// Send writes a small frame to a stream.
+func Send(w io.Writer, v any) error { return writeFrame(w, v) }
+
+// Receive reads the frame of a Send, and nothing after it.
+func Receive(r io.Reader, v any) error { return readFrame(r, greetingMaxBytes, v) }
+
 // readFrame reads exactly one frame. Memory grows with the bytes that arrive, not
 // with the length that the frame claims.
 func readFrame(r io.Reader, maxBytes int64, v any) error {

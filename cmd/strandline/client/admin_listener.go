@@ -139,6 +139,9 @@ func (c *Flags) checkCluster(id string) error {
 
 // GetFromAdmin reads one page of the admin listener.
 func (c *Flags) GetFromAdmin(ctx context.Context, path string, into any) error {
+	if c.security.dial != nil {
+		return ErrNoPage
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if err := c.prepareAdmin(ctx); err != nil {

@@ -222,6 +222,9 @@ func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context
 // whyHungUp asks a node why it has hung up on this client. It returns nil if no
 // node answers at address.
 func (c *Flags) whyHungUp(ctx context.Context, address string) error {
+	if c.security.dial != nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	mesh := peer.New(peer.TCP{}, peer.Identity{Node: cluster.NoBroker, Version: c.Version})

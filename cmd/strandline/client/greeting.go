@@ -146,7 +146,7 @@ func (s security) diagnose(ctx context.Context, address string, err error) *refu
 		return &refusal{error: fmt.Errorf("TLS with %s failed: %w", address, keystore.Explain(err))}
 	}
 	handshake := errors.As(err, new(*handshakeError))
-	if !handshake && !errors.Is(err, errHungUp) && !errors.Is(err, errOtherProtocol) {
+	if s.dial != nil || !handshake && !errors.Is(err, errHungUp) && !errors.Is(err, errOtherProtocol) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeMax)

@@ -62,6 +62,7 @@ type security struct {
 	keys      *keystore.Store     // nil: the system's authorities, and no certificate
 	mechanism franzsasl.Mechanism // nil: no login
 	token     string              // for admin listeners
+	dial      Dialer              // replaces all of the above; see Through
 }
 
 func protocolOf(tls, login bool) string {
@@ -191,6 +192,9 @@ func (s security) forNodes(peer.Endpoint) (creds peer.Credentials, controller bo
 
 // open connects to a Kafka listener, with TLS if the settings ask for it.
 func (s security) open(ctx context.Context, address string) (net.Conn, error) {
+	if s.dial != nil {
+		return s.dial(ctx, address)
+	}
 	socket, err := dialHost(ctx, "tcp", address)
 	if err != nil || !s.tls {
 		return socket, err

@@ -12,13 +12,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"strandline/cmd/configfile"
+	"strandline/cmd/console/door"
 	"strandline/cmd/serve"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/usage"
 	"strandline/metadata/background"
 )
 
-func Command(version, commit string) *cobra.Command {
+// Command returns `strandline server`. The console's pages use the other commands, some of
+// which import this package, so the caller supplies them.
+func Command(version, commit string, console func() *door.Pages) *cobra.Command {
 	var files, sets []string
 	var checkConfig bool
 	cmd := &cobra.Command{
@@ -33,7 +36,7 @@ func Command(version, commit string) *cobra.Command {
 			if checkConfig {
 				return AsExit(printConfig(src))
 			}
-			return AsExit(runServer(cmd.Context(), src, version, commit))
+			return AsExit(runServer(cmd.Context(), src, version, commit, console()))
 		},
 	}
 	f := cmd.Flags()
@@ -61,9 +64,9 @@ func AsExit(err error) error {
 }
 
 // runServer serves until ctx ends.
-func runServer(ctx context.Context, src configfile.Sources, version, commit string) error {
+func runServer(ctx context.Context, src configfile.Sources, version, commit string, console *door.Pages) error {
 	background.Enable()
-	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done()})
+	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console})
 }
 
 func printConfig(src configfile.Sources) error {

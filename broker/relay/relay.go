@@ -1,0 +1,179 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/peer"
+)
+
+const (
+	stream = "client"
+	// openingMax bounds the two frames that open a stream.
+	openingMax = 5 * time.Second
+)
+
+// Client is an authenticated client.
+type Client struct {
+	Principal string         `json:"principal"`
+	Remote    netip.AddrPort `json:"remote"`
+	Listener  string         `json:"listener"` // the one that accepts its credentials
+}
+
+type verdict struct {
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// Config configures a Relay.
+type Config struct {
+	Broker   *config.Broker
+	Mesh     *peer.Mesh
+	Image    func() *image.Image
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	// Adopt is server.Server's.
+	Adopt func(nc net.Conn, listener, principal string, remote netip.AddrPort) error
+}
+
+// Relay is one broker's end of the relayed connections.
+type Relay struct {
+	cfg       Config
+	listeners []string
+	distrust  error
+}
+
+// New starts to take the clients that other nodes relay.
+func New(cfg Config) *Relay {
+	r := &Relay{cfg: cfg, distrust: Distrust(cfg.Broker)}
+	for _, l := range cfg.Broker.AdvertisedListeners {
+		r.listeners = append(r.listeners, l.Name)
+	}
+	cfg.Mesh.HandleStream(stream, peer.InterBroker, r.accept)
+	return r
+}
+
+// Distrust returns why a broker cannot believe the principals that nodes name, or nil. It
+// believes them if nodes are authenticated, or if a program that poses as a node gains no
+// right by naming one.
+func Distrust(b *config.Broker) error {
+	switch {
+	case !b.MayCluster() || !b.Authorizer || slices.Contains(b.SuperUsers, peer.Anonymous):
+		return nil
+	case b.Nodes.AcceptsPlaintext():
+		return errors.New("node.security.transition lets any program act as a node, and so name any user; finish the rolling restarts")
+	case !b.Authenticates(b.InterBrokerListener):
+		return fmt.Errorf("listener %s lets any program act as a node, and so name any user; give it SASL or ssl.client.auth=required", b.InterBrokerListener)
+	}
+	return nil
+}
+
+// Address returns the address that this broker advertises for a listener.
+func (r *Relay) Address(listener string) string {
+	if b, ok := r.cfg.Image().Broker(cluster.BrokerID(r.cfg.Broker.NodeID)); ok {
+		return addressOf(b, listener)
+	}
+	return ""
+}
+
+func addressOf(b *image.Broker, listener string) string {
+	if l, ok := b.Listener(listener); ok {
+		return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
+	}
+	return ""
+}
+
+// Dial connects a client to the broker that advertises an address. The address itself is
+// never dialled. ctx bounds only the opening.
+func (r *Relay) Dial(ctx context.Context, c Client, address string) (net.Conn, error) {
+	if address == r.Address(c.Listener) {
+		near, far := net.Pipe()
+		if err := r.cfg.Adopt(far, c.Listener, c.Principal, c.Remote); err != nil {
+			return nil, err
+		}
+		return near, nil
+	}
+	var found *image.Broker
+	for _, b := range r.cfg.Image().Brokers() {
+		// A broker that was replaced keeps its address until it is unregistered.
+		if addressOf(b, c.Listener) == address && (found == nil || found.Fenced) {
+			found = b
+		}
+	}
+	if found == nil {
+		return nil, errors.New("no broker of this cluster has that address")
+	}
+	to, _ := r.cfg.Endpoint(found.ID)
+	nc, _, err := r.cfg.Mesh.Open(ctx, to, stream)
+	if errors.Is(err, peer.ErrNotServed) {
+		return nil, fmt.Errorf("broker %d is starting, or needs an upgrade to a release with the console", found.ID)
+	} else if err != nil {
+		return nil, err
+	}
+	if err := introduce(ctx, nc, c); err != nil {
+		_ = nc.Close()
+		return nil, fmt.Errorf("broker %d: %w", found.ID, err)
+	}
+	return nc, nil
+}
+
+func introduce(ctx context.Context, nc net.Conn, c Client) error {
+	ctx, cancel := context.WithTimeout(ctx, openingMax)
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
+	var v verdict
+	err := peer.Send(nc, c)
+	if err == nil {
+		err = peer.Receive(nc, &v)
+	}
+	switch {
+	case !stop():
+		return ctx.Err()
+	case v.Refusal != "":
+		return errors.New(v.Refusal)
+	}
+	return err
+}
+
+func (r *Relay) accept(nc net.Conn, _ peer.Identity) {
+	_ = nc.SetDeadline(time.Now().Add(openingMax))
+	var c Client
+	err := peer.Receive(nc, &c)
+	if err == nil {
+		err = r.check(c)
+	}
+	if err != nil {
+		_ = peer.Send(nc, verdict{Refusal: err.Error()})
+		_ = nc.Close()
+		return
+	}
+	// The verdict precedes Adopt, after which only the server may write. A full server
+	// hangs up, as it does on a client.
+	if peer.Send(nc, verdict{}) != nil || nc.SetDeadline(time.Time{}) != nil || r.cfg.Adopt(nc, c.Listener, c.Principal, c.Remote) != nil {
+		_ = nc.Close()
+	}
+}
+
+// check keeps a node with laxer settings from opening this broker to more clients than its
+// own listener admits.
+func (r *Relay) check(c Client) error {
+	b := r.cfg.Broker
+	switch {
+	case r.distrust != nil:
+		return r.distrust
+	case c.Principal == "" || !c.Remote.IsValid():
+		return errors.New("the client has no principal or no address")
+	case !slices.Contains(r.listeners, c.Listener):
+		return fmt.Errorf("it has no client listener %s", c.Listener)
+	case c.Principal == peer.Anonymous && (b.UsesSASL(c.Listener) || b.TLS[c.Listener].ClientAuth == config.ClientAuthRequired):
+		return fmt.Errorf("its listener %s needs a login; open that broker's console", c.Listener)
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package server
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+)
+
+// Errors of Adopt.
+var (
+	ErrNotServing = errors.New("the broker is starting or stopping")
+	ErrFull       = errors.New("the broker is at max.connections or max.connections.per.ip")
+)
+
+// adopted is a connection whose client was authenticated elsewhere.
+type adopted struct {
+	net.Conn
+	principal string
+	remote    net.Addr
+}
+
+func (a adopted) RemoteAddr() net.Addr { return a.remote }
+
+// Write drops empty writes, which block on a connection in memory until the next read.
+func (a adopted) Write(b []byte) (int, error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
+	return a.Conn.Write(b)
+}
+
+// Adopt serves nc as a connection from remote to a listener, without TLS or a login. The
+// caller vouches for the principal. Limits and quotas apply, but Adopt does not wait for
+// room. After an error the caller still owns nc.
+func (s *Server) Adopt(nc net.Conn, listener, principal string, remote netip.AddrPort) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case !s.serving || s.closed:
+		return ErrNotServing
+	case !s.hasRoomLocked(listener):
+		s.cfg.Metrics.LimitHit(LimitConnections)
+		return ErrFull
+	case !s.openLocked(listener, adopted{nc, principal, net.TCPAddrFromAddrPort(remote)}):
+		return ErrFull
+	}
+	return nil
+}

@@ -1,0 +1,41 @@
+// Package console joins the pages of the web console. Each area is a package below this
+// one. cmd/console/door decides which requests reach them, and as which user.
+package console
+
+import (
+	"embed"
+	"net/http"
+
+	"strandline/cmd/console/door"
+	"strandline/cmd/console/page"
+	"strandline/cmd/console/visit"
+)
+
+//go:embed *.html
+var files embed.FS
+
+var views = page.NewViews(files, nil)
+
+// Pages returns all pages of the console.
+func Pages() *door.Pages {
+	mux := http.NewServeMux()
+	page.Mount(mux)
+	mux.HandleFunc("GET /", notFound)
+	return &door.Pages{Routes: withVisitor(mux), Login: login}
+}
+
+// withVisitor tells the frame what to show about the visit.
+func withVisitor(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		v := visit.Of(r)
+		next.ServeHTTP(w, page.With(r, page.Visitor{User: v.Principal, ReadOnly: v.ReadOnly, CanLogOut: v.CanLogOut}))
+	})
+}
+
+func login(w http.ResponseWriter, r *http.Request, form door.LoginForm) {
+	views.Render(w, page.With(r, page.Visitor{Anonymous: true}), "login.html", page.View{Title: "Log in", Status: form.Status, Data: form})
+}
+
+func notFound(w http.ResponseWriter, r *http.Request) {
+	views.Render(w, r, "missing.html", page.View{Title: "No such page", Status: http.StatusNotFound})
+}
