@@ -77,7 +77,7 @@ test-rest: tools ## the tests that make test leaves out; a missing tool is a fai
 test-all: tools ## make test and make test-rest in one run, with the race detector
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
 
-tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint
+tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, Chromium, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint
 	./integration/tools.sh
 
 test-deploy: tools tools-deploy ## the tests of Terraform, packages, container, Kubernetes and dashboards; some need root

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs the tools that the compatibility tests use and that a Debian machine
 # lacks. Each is installed once per machine, outside the checkout:
-#   kcat, python3-kafka, strace, node  Debian packages
+#   kcat, python3-kafka, strace, node, Debian packages
+#   chromium
 #   MinIO, SeaweedFS, Garage,          conda-forge, into ~/.cache/strandline, with
 #   golangci-lint                      links in Go's bin folder. Without micromamba,
 #                                      go install builds MinIO and golangci-lint
@@ -33,6 +34,7 @@ left_out=()
 
 packages=()
 command -v kcat >/dev/null || packages+=(kcat)
+command -v chromium >/dev/null || packages+=(chromium)
 command -v strace >/dev/null || packages+=(strace)
 command -v openssl >/dev/null || packages+=(openssl)
 command -v gcc >/dev/null || packages+=(gcc libc6-dev)

@@ -26,6 +26,7 @@ const ClusterPatience = time.Minute
 type Cluster struct {
 	Nodes  []*Server // node i is at index i-1
 	Voters string    // controller.quorum.voters
+	Login  []kgo.Opt // options of every client
 
 	t       testing.TB
 	set     map[string]string
@@ -165,10 +166,10 @@ func (c *Cluster) Addrs() (addrs []string) {
 // Client returns a client that retries quickly and closes with the test.
 func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{
+	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{
 		kgo.SeedBrokers(c.Addrs()...), kgo.MetadataMinAge(20 * time.Millisecond), kgo.RequestRetries(500),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.UnknownTopicRetries(-1),
-	}, opts...)...)
+	}, c.Login, opts)...)
 	require.NoError(c.t, err)
 	c.t.Cleanup(client.Close)
 	return client
@@ -193,7 +194,7 @@ func (c *Cluster) CreateTopic(name string, partitions int32, replication int16, 
 // Metadata asks one node about all topics. It returns nil if the node does not
 // answer within two seconds.
 func (c *Cluster) Metadata(id int32) *kmsg.MetadataResponse {
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Site(id).Client), kgo.RequestTimeoutOverhead(2*time.Second))
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Site(id).Client), kgo.RequestTimeoutOverhead(2 * time.Second)}, c.Login...)...)
 	require.NoError(c.t, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Second)

@@ -29,5 +29,6 @@ func Main(m *testing.M) {
 		panic(err)
 	}
 	defer RemoveBinary()
+	defer cleanUpLasting()
 	m.Run()
 }

@@ -65,6 +65,8 @@ type Server struct {
 	Ready Ready
 	// Build is the binary of the next start; "" is that of this tree.
 	Build string
+	// CommandConfig is the file of client settings that CLI uses, if any.
+	CommandConfig string
 
 	t       testing.TB
 	set     map[string]string
@@ -361,6 +363,9 @@ func (s *Server) CLI(stdin string, args ...string) (stdout, stderr string, code 
 	s.t.Helper()
 	cmd := exec.Command(Binary(s.t), args...)
 	cmd.Env = append(os.Environ(), "STRANDLINE_BOOTSTRAP="+s.Addr)
+	if s.CommandConfig != "" {
+		cmd.Env = append(cmd.Env, "STRANDLINE_COMMAND_CONFIG="+s.CommandConfig)
+	}
 	cmd.Stdin = strings.NewReader(stdin)
 	var out, errOut bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errOut

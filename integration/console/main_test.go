@@ -1,0 +1,9 @@
+package console_test
+
+import (
+	"testing"
+
+	"strandline/integration/kit"
+)
+
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
