@@ -28,6 +28,15 @@ type TierCompaction struct {
 	PurgePoint cluster.Offset `json:"purgePoint"`
 }
 
+// LocalCompaction is the cleaner's latest measurement of an untiered partition.
+type LocalCompaction struct {
+	// LiveBytes, DeadBytes and UnindexedBytes add up to the segments below EndOffset.
+	LiveBytes      int64          `json:"liveBytes"`
+	DeadBytes      int64          `json:"deadBytes"`
+	UnindexedBytes int64          `json:"unindexedBytes"`
+	EndOffset      cluster.Offset `json:"endOffset"` // later records may not be compacted yet
+}
+
 // NotRequested is the activity of a tiered topic that only a broker default makes compacted.
 const NotRequested = "not_requested"
 

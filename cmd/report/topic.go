@@ -8,6 +8,7 @@ type Topic struct {
 	ID         string           `json:"id"`
 	Tiered     bool             `json:"tiered"`
 	Retention  []ConfigSource   `json:"retention"`
+	Overrides  []ConfigSource   `json:"overrides,omitempty"` // all that is set on the topic itself
 	Partitions []PartitionState `json:"partitions"`
 	Unanswered []Unanswered     `json:"unanswered,omitempty"`
 }
@@ -40,6 +41,9 @@ type PartitionState struct {
 	ISR              []cluster.BrokerID  `json:"isr"`
 	Copies           []ReplicaState      `json:"copies"` // of the brokers that answered
 
+	// ActiveOffset is the start of the active segment. Older releases leave it out.
+	ActiveOffset    *cluster.Offset  `json:"activeSegmentOffset,omitempty"`
+	LocalCompaction *LocalCompaction `json:"localCompaction,omitempty"`
 	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
 	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`
 }

@@ -117,8 +117,15 @@ func askNode[T any](ctx context.Context, r *Reporter, img *image.Image, id clust
 	switch reply, err = peer.Call[T](ctx, r.Mesh, to, method, req); {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		err = fmt.Errorf("%s refuses connections", to.Address)
+	case unserved(err):
+		err = errors.New("it is starting or runs an older release")
 	case errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("%s gave no answer within %s", to.Address, limit)
 	}
 	return reply, err
+}
+
+func unserved(err error) bool {
+	remote, ok := errors.AsType[*peer.RemoteError](err)
+	return ok && remote.Unserved
 }

@@ -144,7 +144,7 @@ func (r *Reporter) Topic(ctx context.Context, q Query) (report.Topic, error) {
 	answers, unanswered := topicShare.gather(ctx, r, q)
 	status := report.Topic{Topic: t.Name, ID: t.ID.String(), Tiered: r.topicConfig(t).Tiered, Unanswered: unanswered}
 	if q.caller.Shows(access.DescribeConfigs, access.Topic, t.Name) {
-		status.Retention = r.retention(t)
+		status.Retention, status.Overrides = r.retention(t), r.overrides(t)
 	}
 	for i := range t.Partitions {
 		status.Partitions = append(status.Partitions, r.mergePartition(t, int32(i), answers))

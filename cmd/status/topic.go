@@ -64,25 +64,20 @@ func (r *Reporter) retention(t *image.Topic) []report.ConfigSource {
 			shown = compacted
 		}
 		if shown {
-			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: sourceName(v.Source)})
+			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Place()})
 		}
 	}
 	return list
 }
 
-func sourceName(s config.Source) string {
-	switch s {
-	case config.SourceTopic:
-		return "topic"
-	case config.SourceDynamicBroker:
-		return "this broker, dynamic"
-	case config.SourceDynamicAll:
-		return "all brokers, dynamic"
-	case config.SourceStatic:
-		return "server configuration"
-	default:
-		return "default"
+// overrides lists the settings that are set on the topic itself.
+func (r *Reporter) overrides(t *image.Topic) (list []report.ConfigSource) {
+	for _, v := range config.DescribeTopic(r.layers(t)) {
+		if v.Source == config.SourceTopic {
+			list = append(list, report.ConfigSource{Key: v.Name, Value: v.Value, Source: v.Source.Place()})
+		}
 	}
+	return list
 }
 
 func (r *Reporter) describePartition(t *image.Topic, index int32) report.PartitionState {
@@ -98,13 +93,18 @@ func (r *Reporter) describePartition(t *image.Topic, index int32) report.Partiti
 	p.LogStartOffset, p.LocalStartOffset, p.RemoteEndOffset = s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset
 	p.HighWatermark, p.LogEndOffset, p.LocalBytes, p.RemoteBytes = s.HighWatermark, s.LogEndOffset, s.LocalBytes, summary.LiveBytes
 	p.Seals, p.NextRetention = seals(o, r.Now()), nextRetention(o)
+	if n := len(s.Segments); n > 0 {
+		p.ActiveOffset = new(s.Segments[n-1].Base)
+	}
 	p.OpenTransaction = openTransaction(&s, r.Now())
 	if p.TierCompaction = r.tierCompaction(tp, o.Settings); p.TierCompaction != nil {
 		p.Compaction = p.TierCompaction.Detail
 	} else if c := o.Compaction; c != nil {
 		p.Compaction = compaction(c, o.Settings)
 		if c.Seen {
-			p.DirtyRatio = &c.Dirt.Ratio
+			d := c.Dirt
+			p.DirtyRatio = &d.Ratio
+			p.LocalCompaction = &report.LocalCompaction{LiveBytes: d.CleanBytes - d.DeadBytes, DeadBytes: d.DeadBytes, UnindexedBytes: d.DirtyBytes, EndOffset: d.Bound}
 		}
 	}
 	return p

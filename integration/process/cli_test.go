@@ -1,6 +1,7 @@
 package process
 
 import (
+	"context"
 	"encoding/json"
 	"net"
 	"net/http"
@@ -9,10 +10,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
@@ -91,6 +94,34 @@ func TestCommandLine(t *testing.T) {
 		require.Contains(t, text, "partition 2 ")
 		s.does("", "topic", "alter", "a", "--delete-config", "retention.ms")
 		require.Regexp(t, `retention\.ms +604800000 +\(default\)`, s.does("", "topic", "describe", "a", "--admin", s.Admin))
+	})
+	t.Run("topics by size and traffic", func(t *testing.T) {
+		s := shell{server, t}
+		s.does("", "topic", "create", "z", "--config", "max.message.bytes=2048")
+		defer s.does("", "topic", "delete", "z")
+		require.Regexp(t, `\nmax\.message\.bytes +2048 +\(topic\) +2\.0 KiB\n`, s.does("", "topic", "describe", "z"))
+		s.does("one\n", "produce", "z")
+		require.Equal(t, "z\na\nb\n", s.does("", "topic", "list", "--sort", "size", "--names"))
+		require.Regexp(t, `^topic +partitions +local size +remote size\nz `, s.does("", "topic", "list", "--sort", "size"))
+		s.fails(2, "", []string{"topic", "list", "--sort", "age"}, "name, size or traffic")
+
+		ctx, stop := context.WithCancel(t.Context())
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		defer stop()
+		writer, err := kgo.NewClient(kgo.SeedBrokers(s.Addr), kgo.DefaultProduceTopic("z"))
+		require.NoError(t, err)
+		writing.Go(func() {
+			defer writer.Close()
+			for ctx.Err() == nil {
+				writer.ProduceSync(ctx, kgo.StringRecord("more"))
+			}
+		})
+		kit.Eventually(t, time.Minute, "the busy topic comes first", func() bool {
+			rows := lines(s.does("", "topic", "list", "--sort", "traffic", "-o", "json"))
+			first, last := keysOf(t, rows[0]), keysOf(t, rows[2])
+			return first["topic"] == "z" && first["inBytesPerSecond"].(float64) > 0 && last["inBytesPerSecond"] == 0.0
+		})
 	})
 	t.Run("records", func(t *testing.T) {
 		s := shell{server, t}

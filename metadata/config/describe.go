@@ -20,6 +20,22 @@ const (
 	SourceGroup         Source = 8
 )
 
+// Place names the source of a topic's value for people.
+func (s Source) Place() string {
+	switch s {
+	case SourceTopic:
+		return "topic"
+	case SourceDynamicBroker:
+		return "this broker, dynamic"
+	case SourceDynamicAll:
+		return "all brokers, dynamic"
+	case SourceStatic:
+		return "server configuration"
+	default:
+		return "default"
+	}
+}
+
 // Value is one entry of a DescribeConfigs answer.
 type Value struct {
 	Key       Key

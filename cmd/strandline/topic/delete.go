@@ -12,17 +12,16 @@ import (
 	"strandline/cmd/strandline/client"
 )
 
-func (f *topicFlags) remove(ctx context.Context, name string) error {
+func (f *topicFlags) deleteTopic(ctx context.Context, name string) (id kadm.TopicID, err error) {
 	if err := f.guardInternal(name); err != nil {
-		return err
+		return id, err
 	}
 	if f.wait { // check that the wait is possible before deleting anything
 		if _, err := f.status(ctx, name); err != nil {
-			return err
+			return id, err
 		}
 	}
-	var id kadm.TopicID
-	err := f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+	err = f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		resp, err := adm.DeleteTopics(ctx, name)
 		if err != nil {
 			return err
@@ -34,6 +33,11 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 		id = r.ID
 		return withMessage(name, err, r.ErrMessage)
 	})
+	return id, err
+}
+
+func (f *topicFlags) remove(ctx context.Context, name string) error {
+	id, err := f.deleteTopic(ctx, name)
 	result := map[string]any{"topic": name, "deleted": true}
 	var unanswered []report.Unanswered
 	if err == nil && f.wait {

@@ -58,7 +58,8 @@ func (f *topicFlags) status(ctx context.Context, name string) (s report.Topic, e
 func printTopic(s report.Topic) error {
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
-	for _, r := range s.Retention {
+	others := slices.DeleteFunc(s.Overrides, func(o report.ConfigSource) bool { return slices.Contains(s.Retention, o) })
+	for _, r := range slices.Concat(s.Retention, others) {
 		value, meaning := output.SettingText(r.Key, r.Value)
 		fmt.Fprintf(w, "%s\t%s\t(%s)\t%s\n", r.Key, value, r.Source, meaning)
 	}

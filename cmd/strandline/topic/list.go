@@ -1,11 +1,15 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
+	"slices"
 	"text/tabwriter"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -16,8 +20,11 @@ import (
 	"strandline/cmd/strandline/usage"
 )
 
-// listedTopic is one row of topic list. LocalBytes covers all replicas.
-type listedTopic struct {
+// trafficSpan is how long `topic list --sort traffic` lets the brokers measure.
+const trafficSpan = 2 * time.Second
+
+// Listed is one row of topic list. LocalBytes covers all replicas.
+type Listed struct {
 	ID          string       `json:"id"`
 	Internal    bool         `json:"internal"`
 	Partitions  int          `json:"partitions"`
@@ -26,50 +33,131 @@ type listedTopic struct {
 	RemoteBytes output.Known `json:"remoteBytes"`
 
 	ReplicationFactor int `json:"replicationFactor"`
+	// In and Out are bytes a second. They are known after SetTraffic.
+	In  output.Known `json:"inBytesPerSecond,omitzero"`
+	Out output.Known `json:"outBytesPerSecond,omitzero"`
+
+	Offline         int `json:"-"` // partitions without a leader
+	UnderReplicated int `json:"-"` // other partitions with a replica that is not in sync
 }
 
-// list prints the topics. Sizes that cannot be read are a warning, not a failure.
-func (f *topicFlags) list(ctx context.Context) error {
-	if f.namesOnly && (f.JSON() || f.long) {
-		return usage.Errorf("--names cannot be combined with --long or -o json")
-	}
-	// Scripts read one name a line.
-	f.namesOnly = f.namesOnly || !f.long && !f.JSON() && progress.TerminalColumns(os.Stdout) == 0
+// Listing is the topics by name, and the reasons for sizes that are missing.
+type Listing struct {
+	Topics              []Listed
+	LocalErr, RemoteErr error
+	Unanswered          []report.Unanswered
+}
+
+// Orders are the values of --sort. Sizes and traffic put the largest first.
+var Orders = map[string]func(a, b Listed) int{
+	"name": func(a, b Listed) int { return cmp.Compare(a.Topic, b.Topic) },
+	"size": func(a, b Listed) int {
+		return cmp.Compare(b.LocalBytes.N+b.RemoteBytes.N, a.LocalBytes.N+a.RemoteBytes.N)
+	},
+	"traffic": func(a, b Listed) int { return cmp.Compare(b.In.N+b.Out.N, a.In.N+a.Out.N) },
+}
+
+// List reads the topics that the caller may see, with their sizes if withSizes is set.
+func List(ctx context.Context, c *client.Flags, withSizes bool) (l Listing, err error) {
 	var topics kadm.TopicDetails
 	var local, remote map[string]int64
-	var sizes report.Sizes
-	var localErr, remoteErr error
-	err := f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
-		if topics, err = adm.ListTopicsWithInternal(ctx); err != nil || f.namesOnly || len(topics) == 0 {
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) {
+		if topics, err = adm.ListTopicsWithInternal(ctx); err != nil || !withSizes || len(topics) == 0 {
 			return err
 		}
-		switch err := f.GetPage(ctx, report.SizesPath, &sizes); {
+		var sizes report.Sizes
+		switch err := c.GetPage(ctx, report.SizesPath, &sizes); {
 		case errors.Is(err, client.ErrNoPage):
-			local, localErr = localSizes(ctx, adm)
-			remote, remoteErr = f.remoteSizes(ctx, adm)
+			local, l.LocalErr = localSizes(ctx, adm)
+			remote, l.RemoteErr = remoteSizes(ctx, c, adm)
 		default:
-			local, remote, localErr, remoteErr = byName(topics, sizes.Local), byName(topics, sizes.Remote), err, err
+			local, remote = byName(topics, sizes.Local), byName(topics, sizes.Remote)
+			l.LocalErr, l.RemoteErr, l.Unanswered = err, err, sizes.Unanswered
 		}
 		return nil
 	})
+	for _, t := range topics.Sorted() {
+		row := Listed{
+			ID: idText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic, ReplicationFactor: len(t.Partitions[0].Replicas),
+			LocalBytes:  output.Known{N: local[t.Topic], OK: withSizes && l.LocalErr == nil},
+			RemoteBytes: output.Known{N: remote[t.Topic], OK: withSizes && l.RemoteErr == nil},
+		}
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				row.Offline++
+			} else if len(p.ISR) < len(p.Replicas) {
+				row.UnderReplicated++
+			}
+		}
+		l.Topics = append(l.Topics, row)
+	}
+	return l, err
+}
+
+// Traffic reads the rates of all topics.
+func Traffic(ctx context.Context, c *client.Flags) (t report.Traffic, err error) {
+	if err = c.GetPage(ctx, report.TrafficPath, &t); errors.Is(err, client.ErrNoPage) {
+		err = &client.ExplainedError{Err: errors.New("the broker does not report traffic; that needs a newer release of Strandline on every broker")}
+	}
+	return t, err
+}
+
+// SetTraffic gives each topic its rates.
+func (l *Listing) SetTraffic(t report.Traffic) {
+	for i := range l.Topics {
+		row := &l.Topics[i]
+		row.In, row.Out = output.KnownTo(int64(math.Ceil(t.Topics[row.ID].In))), output.KnownTo(int64(math.Ceil(t.Topics[row.ID].Out)))
+	}
+	for _, u := range t.Unanswered {
+		if !slices.ContainsFunc(l.Unanswered, func(known report.Unanswered) bool { return known.Broker == u.Broker }) {
+			l.Unanswered = append(l.Unanswered, report.Unanswered{Broker: u.Broker, Error: "its traffic is unknown: " + u.Error})
+		}
+	}
+}
+
+// list prints the topics. Sizes that cannot be read are a warning, unless they decide the order.
+func (f *topicFlags) list(ctx context.Context) error {
+	switch {
+	case f.namesOnly && (f.JSON() || f.long):
+		return usage.Errorf("--names cannot be combined with --long or -o json")
+	case Orders[f.sort] == nil:
+		return usage.Errorf("--sort %s: want name, size or traffic", output.ShellWord(f.sort))
+	}
+	// Scripts read one name a line.
+	f.namesOnly = f.namesOnly || !f.long && !f.JSON() && f.sort == "name" && progress.TerminalColumns(os.Stdout) == 0
+	l, err := List(ctx, f.Flags, !f.namesOnly || f.sort == "size")
+	switch {
+	case err != nil:
+	case f.sort == "size":
+		err = l.LocalErr
+	case f.sort == "traffic":
+		err = f.measure(ctx, &l)
+	}
 	if err != nil {
 		return err
 	}
-	var rows []listedTopic
-	for _, t := range topics.Sorted() {
-		rows = append(rows, listedTopic{
-			ID: idText(t.ID), Internal: t.IsInternal, Partitions: len(t.Partitions), Topic: t.Topic, ReplicationFactor: len(t.Partitions[0].Replicas),
-			LocalBytes: output.Known{N: local[t.Topic], OK: localErr == nil}, RemoteBytes: output.Known{N: remote[t.Topic], OK: remoteErr == nil},
-		})
+	slices.SortStableFunc(l.Topics, Orders[f.sort])
+	err = f.printList(l.Topics)
+	f.WarnOfGaps(l.Unanswered)
+	if l.LocalErr != nil {
+		f.Notef("warning: local sizes are unknown: %s", client.Explain(l.LocalErr))
 	}
-	err = f.printList(rows)
-	f.WarnOfGaps(sizes.Unanswered)
-	if localErr != nil {
-		f.Notef("warning: local sizes are unknown: %s", client.Explain(localErr))
+	if l.RemoteErr != nil && (f.sort == "size" || !errors.Is(l.RemoteErr, client.ErrNoAdminListener)) {
+		f.Notef("warning: remote sizes are unknown: %s", client.Explain(l.RemoteErr))
 	}
-	if remoteErr != nil && !errors.Is(remoteErr, client.ErrNoAdminListener) {
-		f.Notef("warning: remote sizes are unknown: %s", client.Explain(remoteErr))
+	return err
+}
+
+// measure asks for the traffic twice, because a broker measures from one request to the next.
+func (f *topicFlags) measure(ctx context.Context, l *Listing) error {
+	if _, err := Traffic(ctx, f.Flags); err != nil {
+		return err
 	}
+	if !client.Pause(ctx, trafficSpan) {
+		return ctx.Err()
+	}
+	traffic, err := Traffic(ctx, f.Flags)
+	l.SetTraffic(traffic)
 	return err
 }
 
@@ -93,15 +181,15 @@ func localSizes(ctx context.Context, adm *kadm.Client) (map[string]int64, error)
 	return sizes, client.OfOneBroker(err)
 }
 
-func (f *topicFlags) remoteSizes(ctx context.Context, adm *kadm.Client) (map[string]int64, error) {
+func remoteSizes(ctx context.Context, c *client.Flags, adm *kadm.Client) (map[string]int64, error) {
 	// A firewall in front of the admin listener must not hold up the list for long.
-	ctx, cancel := context.WithTimeout(ctx, max(f.Timeout/6, f.Patience()))
+	ctx, cancel := context.WithTimeout(ctx, max(c.Timeout/6, c.Patience()))
 	defer cancel()
-	if err := f.FindAdmin(ctx, adm); err != nil {
+	if err := c.FindAdmin(ctx, adm); err != nil {
 		return nil, err
 	}
 	var status struct{ Partitions []report.TierPartition }
-	err := f.GetJSON(ctx, report.TierPath, &status)
+	err := c.GetJSON(ctx, report.TierPath, &status)
 	sizes := map[string]int64{}
 	for _, p := range status.Partitions {
 		sizes[p.Topic] += p.RemoteBytes
@@ -109,7 +197,7 @@ func (f *topicFlags) remoteSizes(ctx context.Context, adm *kadm.Client) (map[str
 	return sizes, err
 }
 
-func (f *topicFlags) printList(rows []listedTopic) error {
+func (f *topicFlags) printList(rows []Listed) error {
 	if f.JSON() {
 		return output.PrintJSON(rows)
 	}
@@ -119,16 +207,22 @@ func (f *topicFlags) printList(rows []listedTopic) error {
 		}
 		return output.SizeText(k.N)
 	}
+	rates := func(in, out string) string {
+		if f.sort != "traffic" {
+			return ""
+		}
+		return "\t" + in + "/s\t" + out + "/s"
+	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	if !f.namesOnly && len(rows) > 0 {
-		fmt.Fprintln(w, "topic\tpartitions\tlocal size\tremote size")
+		fmt.Fprintln(w, "topic\tpartitions\tlocal size\tremote size"+rates("in", "out"))
 	}
 	for _, t := range rows {
 		if f.namesOnly {
 			fmt.Fprintln(w, t.Topic)
 			continue
 		}
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", t.Topic, t.Partitions, size(t.LocalBytes), size(t.RemoteBytes))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s%s\n", t.Topic, t.Partitions, size(t.LocalBytes), size(t.RemoteBytes), rates(size(t.In), size(t.Out)))
 	}
 	return w.Flush()
 }

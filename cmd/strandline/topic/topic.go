@@ -29,6 +29,7 @@ type topicFlags struct {
 	all         bool
 	force       bool
 	forever     bool // --timeout was not given, so a wait has no limit
+	sort        string
 	namesOnly   bool
 	long        bool
 }
@@ -50,8 +51,10 @@ func Command(c *client.Flags) *cobra.Command {
 	}
 	list.Flags().BoolVarP(&f.namesOnly, "names", "q", false, "print only the names, one per line (the default in a pipe)")
 	list.Flags().BoolVarP(&f.long, "long", "l", false, "print partitions and sizes too (the default on a terminal)")
+	list.Flags().StringVar(&f.sort, "sort", "name", "`ORDER` of the topics: name, size, or traffic, which takes about 3 seconds to measure; size and traffic print their figures in a pipe too")
+	usage.CompleteWith(list, "sort", "name", "size", "traffic")
 	describe := &cobra.Command{
-		Use: "describe NAME", Short: "Show a topic's retention settings, offsets and sizes", Args: usage.ExactArgs(1, "one topic name"),
+		Use: "describe NAME", Short: "Show a topic's retention settings, config overrides, offsets and sizes", Args: usage.ExactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.describe(cmd.Context(), args[0]) },
 	}
 	alter := &cobra.Command{
@@ -120,29 +123,35 @@ func refusedConfig(topic string, err error, message string) error {
 	return withMessage(topic, err, message)
 }
 
-func (f *topicFlags) create(ctx context.Context, name string) error {
-	configs, err := keyValues(f.configs)
+// Create creates a topic with the KEY=VALUE pairs in settings. A count of -1 is the cluster's default.
+func Create(ctx context.Context, c *client.Flags, name string, partitions int32, replication int16, settings []string) (r kadm.CreateTopicResponse, err error) {
+	configs, err := keyValues(settings)
 	if err != nil {
-		return err
+		return r, err
 	}
-	return f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		resp, err := adm.CreateTopics(ctx, f.partitions, f.replication, configs, name)
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		resp, err := adm.CreateTopics(ctx, partitions, replication, configs, name)
 		if err != nil {
 			return err
 		}
-		r, err := resp.On(name, nil)
-		if err == nil {
+		if r, err = resp.On(name, nil); err == nil {
 			err = r.Err
 		}
-		if err != nil {
-			return refusedConfig(name, err, r.ErrMessage)
-		}
-		line := fmt.Sprintf("created topic %s with %s", name, output.Counted(int64(r.NumPartitions), "partition"))
-		if r.ReplicationFactor > 1 {
-			line += fmt.Sprintf(" and replication factor %d", r.ReplicationFactor)
-		}
-		return f.Print(map[string]any{"topic": name, "id": idText(r.ID), "partitions": r.NumPartitions, "replicationFactor": r.ReplicationFactor}, line)
+		return refusedConfig(name, err, r.ErrMessage)
 	})
+	return r, err
+}
+
+func (f *topicFlags) create(ctx context.Context, name string) error {
+	r, err := Create(ctx, f.Flags, name, f.partitions, f.replication, f.configs)
+	if err != nil {
+		return err
+	}
+	line := fmt.Sprintf("created topic %s with %s", name, output.Counted(int64(r.NumPartitions), "partition"))
+	if r.ReplicationFactor > 1 {
+		line += fmt.Sprintf(" and replication factor %d", r.ReplicationFactor)
+	}
+	return f.Print(map[string]any{"topic": name, "id": idText(r.ID), "partitions": r.NumPartitions, "replicationFactor": r.ReplicationFactor}, line)
 }
 
 // idText is a topic id as Kafka writes it.
@@ -180,13 +189,24 @@ func (f *topicFlags) waitLimit(ctx context.Context) (context.Context, context.Ca
 // id by its hash over the partitions of their topic, so either change loses their state.
 // The broker allows both, as Apache Kafka does.
 func (f *topicFlags) guardInternal(name string) error {
-	switch {
+	switch loss := InternalLoss(name); {
 	case name == cluster.TransactionsTopic && !f.force:
-		return usage.Errorf("after this change of %s, the coordinators lose track of transactional ids and open transactions hang; add --force to do it anyway", name)
+		return usage.Errorf("after this change of %s, %s; add --force to do it anyway", name, loss)
 	case name == "__consumer_offsets":
-		f.Notef("warning: after this change of %s, groups lose their committed offsets", name)
+		f.Notef("warning: after this change of %s, %s", name, loss)
 	}
 	return nil
+}
+
+// InternalLoss says what else is lost if a topic is deleted or gets partitions, or returns "".
+func InternalLoss(name string) string {
+	switch name {
+	case cluster.TransactionsTopic:
+		return "the coordinators lose track of transactional ids and open transactions hang"
+	case "__consumer_offsets":
+		return "groups lose their committed offsets"
+	}
+	return ""
 }
 
 func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
@@ -246,19 +266,12 @@ func (f *topicFlags) checkDeleted(ctx context.Context, adm *kadm.Client, name st
 	if len(f.delete) == 0 {
 		return nil
 	}
-	described, err := adm.DescribeTopicConfigs(ctx, name)
+	settings, err := readSettings(ctx, adm, name)
 	if err != nil {
 		return err
 	}
-	r, err := described.On(name, nil)
-	if err == nil {
-		err = r.Err
-	}
-	if err != nil {
-		return withMessage(name, err, r.ErrMessage)
-	}
 	for _, key := range f.delete {
-		if !slices.ContainsFunc(r.Configs, func(c kadm.Config) bool { return c.Key == key }) {
+		if !slices.ContainsFunc(settings, func(c kadm.Config) bool { return c.Key == key }) {
 			hint := ""
 			if near := config.Nearest(key, config.TopicScope); near != "" {
 				hint = " (did you mean " + near + "?)"

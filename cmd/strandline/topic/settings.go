@@ -1,0 +1,116 @@
+package topic
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/metadata/config"
+)
+
+// Settings are a topic's configs as a broker describes them, sorted by key.
+type Settings []kadm.Config
+
+// ReadSettings reads all configs of a topic with their sources.
+func ReadSettings(ctx context.Context, c *client.Flags, name string) (s Settings, err error) {
+	err = c.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
+		s, err = readSettings(ctx, adm, name)
+		return err
+	})
+	return s, err
+}
+
+func readSettings(ctx context.Context, adm *kadm.Client, name string) (Settings, error) {
+	described, err := adm.DescribeTopicConfigs(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	r, err := described.On(name, nil)
+	if err == nil {
+		err = r.Err
+	}
+	slices.SortFunc(r.Configs, func(a, b kadm.Config) int { return strings.Compare(a.Key, b.Key) })
+	return r.Configs, withMessage(name, err, r.ErrMessage)
+}
+
+// Change is what `topic alter` does to a topic, apart from its replicas.
+type Change struct {
+	Partitions int32    // -1 keeps the number
+	Set        []string // KEY=VALUE
+	Reset      []string // keys
+}
+
+// Alter applies a change. It never forces one.
+func Alter(ctx context.Context, c *client.Flags, name string, change Change) error {
+	return (&topicFlags{Flags: c, partitions: change.Partitions, configs: change.Set, delete: change.Reset}).alterSettings(ctx, name)
+}
+
+// Delete deletes a topic. It never forces that, and does not wait for the objects.
+func Delete(ctx context.Context, c *client.Flags, name string) error {
+	_, err := (&topicFlags{Flags: c}).deleteTopic(ctx, name)
+	return err
+}
+
+// Status reads the page behind `topic describe`.
+func Status(ctx context.Context, c *client.Flags, name string) (report.Topic, error) {
+	return (&topicFlags{Flags: c}).status(ctx, name)
+}
+
+// layers rebuilds the places that the values come from.
+func (s Settings) layers() config.Layers {
+	l := config.Layers{Topic: map[string]string{}, Broker: map[string]string{}, Cluster: map[string]string{}, Static: map[string]string{}}
+	places := map[config.Source]map[string]string{config.SourceDynamicBroker: l.Broker, config.SourceDynamicAll: l.Cluster, config.SourceStatic: l.Static}
+	for _, c := range s {
+		if config.Source(c.Source) == config.SourceTopic {
+			l.Topic[c.Key] = c.MaybeValue()
+		} else if c.Key == "remote.storage.enable" {
+			// An override hides this default. Its removal then counts as turning the tier off.
+			l.TieredByDefault = c.MaybeValue() == "true"
+		}
+		for _, synonym := range c.Synonyms {
+			if place := places[config.Source(synonym.Source)]; place != nil && synonym.Value != nil {
+				place[synonym.Key] = *synonym.Value
+			}
+		}
+	}
+	return l
+}
+
+// Losses returns a sentence for each way in which a change discards data that the present
+// settings keep. Local retention is none: it removes only copies of uploaded records.
+func (s Settings) Losses(name string, change Change) (losses []string) {
+	l := s.layers()
+	before := config.EffectiveTopic(l)
+	l.Topic = maps.Clone(l.Topic)
+	for _, pair := range change.Set {
+		key, value, _ := strings.Cut(pair, "=")
+		l.Topic[key] = value
+	}
+	for _, key := range change.Reset {
+		delete(l.Topic, key)
+	}
+	after := config.EffectiveTopic(l)
+	if !before.CleanupPolicy.Delete() {
+		before.RetentionTime, before.RetentionBytes = config.Forever, config.Unlimited
+	}
+	compacts := func(t config.Topic) bool { return t.CleanupPolicy.Compact() && (!t.Tiered || t.TierCompacted) }
+	add := func(happens bool, sentence string) {
+		if happens {
+			losses = append(losses, sentence)
+		}
+	}
+	add(after.CleanupPolicy.Delete() && after.RetentionTime < before.RetentionTime, "Retention gets shorter: records older than retention.ms are deleted.")
+	add(after.CleanupPolicy.Delete() && after.RetentionBytes < before.RetentionBytes, "Retention gets smaller: the oldest records beyond retention.bytes are deleted.")
+	add(compacts(after) && !compacts(before), "Compaction starts: it keeps only the last record of each key.")
+	add(compacts(after) && after.MinCompactionLag < before.MinCompactionLag, "Compaction removes the older records of a key sooner.")
+	add(compacts(after) && after.DeleteRetention < before.DeleteRetention, "Compaction removes tombstones sooner.")
+	add(before.Tiered && !after.Tiered, "The tier is turned off: records that are only in the bucket are deleted.")
+	add(change.Partitions >= 0 && InternalLoss(name) != "", "With more partitions, "+InternalLoss(name)+".")
+	return losses
+}
+
