@@ -149,6 +149,8 @@ summary() {
   [ -z "$secure" ] || setting=$(printf 'STRANDLINE_COMMAND_CONFIG=%q' "$root/security/admin/client.properties")
   say "" "three brokers are ready, with data and tier in $dir"
   for id in $nodes; do say "  broker $id  localhost:$(client_port "$id")  pid ${pids[$id]}"; done
+  say "  console   $(sed 's/.*"admin":"\([^"]*\)".*/\1/' "$dir/1/ready.json")"
+  [ -z "$secure" ] || say "            log in as admin, with the password in $dir/security/ca/cluster.properties"
   cat <<EOF
 
 Try, in another terminal:

@@ -1,5 +1,5 @@
 // Package admin is the HTTP side of a node: liveness, readiness, metrics,
-// profiles, and whatever status handlers it is given.
+// profiles, and whatever status handlers and console it is given.
 //
 // Owns: the admin listeners and the paths /livez, /readyz, /metrics and
 // /debug/pprof/. May not touch: any other package of this project. The caller

@@ -35,7 +35,7 @@ func brokerKeys() []Key {
 		null("inter.broker.listener.name", String, nil,
 			"Listener for traffic between brokers. If clients have other listeners, it is exempt from max.connections. If not set, it is PLAINTEXT or else the first listener."),
 		def("admin.listeners", List, "http://localhost:9644", nil,
-			"HTTP or HTTPS addresses that serve health, metrics and status. An empty value turns them off.").ours(),
+			"HTTP or HTTPS addresses that serve health, metrics, status and the console. An empty value turns them off.").ours(),
 		def("log.format", String, "text", oneOf{"text", "json"}, "Format of the server log on standard error.").ours(),
 		def("log.level", String, "info", oneOf{"debug", "info", "warn", "error"}, "Lowest severity that the server logs.").ours(),
 		null("ready.file", String, nil, "File to which the broker writes the ready line, as JSON, once it serves clients.").ours(),

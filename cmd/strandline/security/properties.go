@@ -42,6 +42,7 @@ super.users=User:` + adminName + `;User:CN=` + adminName + `
 node.principals=User:CN=` + nodeName + `
 
 # Metrics and status pages need a listed certificate. /livez and /readyz need none.
+# The console at this address takes the password or the certificate of any user.
 admin.listeners=https://127.0.0.1:%[10]d
 listener.name.admin.ssl.client.auth=requested
 admin.principals=User:CN=` + adminName + `;User:CN=prometheus
