@@ -85,13 +85,20 @@ func backUp(f *farm, elections int, all ...*restorable) {
 	}
 }
 
-// requireOneState checks that the machines have the same image.
+// requireOneState checks that the machines have the same image, and refused no command.
 func requireOneState(t *testing.T, all ...*restorable) {
+	t.Helper()
+	requireOneImage(t, all...)
+	for _, r := range all {
+		require.Zero(t, r.Status().Counts.Refused, r.name)
+	}
+}
+
+func requireOneImage(t *testing.T, all ...*restorable) {
 	t.Helper()
 	var first []string
 	for _, r := range all {
 		require.NoError(t, r.ask(nil))
-		require.Zero(t, r.Status().Counts.Refused)
 		var entries []string
 		for e := range r.Image().Entries() {
 			entries = append(entries, fmt.Sprintf("%q=%q", e.Key, e.Value))
@@ -265,7 +272,9 @@ func TestRestoredNodesStartInAnyOrder(t *testing.T) {
 					all[i].requireRejoin(errs[i])
 				}
 				create(t, c.Node, "after")
-				requireOneState(t, all...)
+				// Two older backups can elect a leader for a term that the newest has used.
+				// Every node then refuses the second start of that tenure.
+				requireOneImage(t, all...)
 			})
 		})
 	}
