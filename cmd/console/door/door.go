@@ -98,7 +98,7 @@ func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch path := r.URL.Path; {
 	case d.cluster.Load() == nil || d.life.Err() != nil:
-		w.Header().Set("Refresh", "2; url=/")
+		w.Header().Set("Refresh", "2")
 		http.Error(w, "The broker serves no clients now: "+strings.Join(d.cfg.Ready().Reasons, "; "), http.StatusServiceUnavailable)
 	case strings.HasPrefix(path, staticPath) && reads(r):
 		d.cfg.Pages.Routes.ServeHTTP(w, r)
@@ -133,6 +133,7 @@ func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v vi
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(d.life, cancel)()
+	defer unblockWrites(ctx, w)()
 	cluster := *d.cluster.Load()
 	c.Remote, v.Bootstrap = remoteOf(r), cluster.Address(c.Listener)
 	v.Dial = func(opening context.Context, address string) (net.Conn, error) {
@@ -146,6 +147,21 @@ func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v vi
 		return bound{nc, context.AfterFunc(ctx, func() { _ = nc.Close() })}, nil
 	}
 	d.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.With(ctx, v)))
+}
+
+// unblockWrites frees a page whose browser has stopped reading, soon after ctx ends. The
+// handler must call release before it returns.
+func unblockWrites(ctx context.Context, w http.ResponseWriter) (release func()) {
+	set := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(set)
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Second))
+	})
+	return func() {
+		if !stop() {
+			<-set
+		}
+	}
 }
 
 // bound is a connection that the end of a request closes.

@@ -203,6 +203,48 @@ func TestWhatEndsAPagesConnections(t *testing.T) {
 	}
 }
 
+// pipeListener yields the connections that are sent to it.
+type pipeListener struct {
+	net.Listener
+	conns chan net.Conn
+}
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if c, ok := <-l.conns; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l pipeListener) Close() error {
+	close(l.conns)
+	return nil
+}
+
+func TestAStalledBrowserHoldsNoRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		g.cfg.Pages.Routes = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 1<<20)) })
+		s, l := &http.Server{Handler: g}, pipeListener{conns: make(chan net.Conn)}
+		go func() { _ = s.Serve(l) }()
+		defer s.Close()
+		for _, request := range []string{"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n"} {
+			near, far := net.Pipe()
+			defer near.Close()
+			l.conns <- far
+			_, err := io.WriteString(near, request)
+			require.NoError(t, err)
+		}
+		synctest.Wait()
+		require.Len(t, g.requests, 2)
+		time.Sleep(bodyTimeout + time.Second)
+		require.Len(t, g.requests, 1, "the form that never arrives")
+		g.Close()
+		time.Sleep(2 * time.Second)
+		require.Empty(t, g.requests, "the page that is never read")
+	})
+}
+
 // get asks a real admin listener on loopback.
 func get(t *testing.T, address, path string, headers ...string) string {
 	t.Helper()
