@@ -18,6 +18,8 @@ type Conn struct {
 	// Principal is the caller, such as User:alice. It is fixed before the first request
 	// that needs a right.
 	Principal string
+	// Console says that the client is a page of the console, behind an admin listener.
+	Console bool
 	// Quota counts the connection's use and holds its delay. It may be nil.
 	Quota *quota.Client
 	// Draining is closed when the server stops. Waiting fetches then return the

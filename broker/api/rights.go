@@ -73,6 +73,7 @@ func (r rule) String() string {
 func (h *Handler) rights(c call) authorizer.Rights {
 	return authorizer.Rights{
 		Caller: audit.Caller{Principal: c.Principal, Remote: c.Remote, Listener: c.Listener}, Authorizer: h.cfg.Authorizer, API: byKey[c.Key].Name,
+		Console: c.Console,
 	}
 }
 

@@ -70,6 +70,7 @@ type Rights struct {
 	audit.Caller
 	Authorizer *Authorizer
 	API        string
+	Console    bool // the caller came through the console; no ACL depends on it
 }
 
 // Host returns the caller's address.

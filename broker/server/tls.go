@@ -26,7 +26,7 @@ func socketOf(nc net.Conn) net.Conn {
 // handshake starts TLS if the listener has it, and takes the certificate's principal.
 func (c *conn) handshake() error {
 	if a, ok := c.nc.(adopted); ok {
-		c.info.Principal = a.principal
+		c.info.Principal, c.info.Console = a.principal, true
 		return nil
 	}
 	if s, ok := c.nc.(secured); ok {

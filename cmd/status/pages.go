@@ -131,7 +131,7 @@ func (r *Reporter) servePage(w http.ResponseWriter, req *http.Request) {
 
 // PageForClient returns a status page for a Kafka listener, or nil. A lone broker
 // offers only the cluster's status, its clients and its traffic there:
-// admin.listeners decides about the others.
+// admin.listeners decides about the others, so the console gets them too.
 func (r *Reporter) PageForClient(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	u, err := url.Parse(path)
 	if err != nil {
@@ -139,7 +139,8 @@ func (r *Reporter) PageForClient(ctx context.Context, caller authorizer.Rights, 
 	}
 	build := kafkaPages[u.Path]
 	if build == nil {
-		if build = pages[u.Path]; build == nil || u.Path != report.ClusterPath && u.Path != report.ClientsPath && u.Path != report.TrafficPath && !r.Meta.Image().Clustered() {
+		always := u.Path == report.ClusterPath || u.Path == report.ClientsPath || u.Path == report.TrafficPath
+		if build = pages[u.Path]; build == nil || !always && !caller.Console && !r.Meta.Image().Clustered() {
 			return nil
 		}
 	}

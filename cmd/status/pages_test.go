@@ -44,6 +44,7 @@ func TestPagesAnswerWithHTTPStatuses(t *testing.T) {
 func TestALoneBrokerOffersClientsOnlyTheClusterPage(t *testing.T) {
 	r := &Reporter{Meta: lone{}, Serving: func() bool { return false }}
 	require.Nil(t, r.PageForClient(t.Context(), authorizer.Rights{}, report.TierPath))
+	require.NotNil(t, r.PageForClient(t.Context(), authorizer.Rights{Console: true}, report.TierPath))
 	require.Nil(t, r.PageForClient(t.Context(), authorizer.Rights{}, "/other"))
 	var page report.Page
 	require.NoError(t, json.Unmarshal(r.PageForClient(t.Context(), authorizer.Rights{}, report.ClusterPath), &page))
