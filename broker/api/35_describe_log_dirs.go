@@ -13,7 +13,7 @@ import (
 // remote-only data.
 //
 // Versions: 3 has a code for the whole, 4 the size of the file systems, 5 whether
-// a directory takes new replicas, which all of ours do.
+// a directory is cordoned.
 func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	asked := map[string][]int32{}
@@ -26,6 +26,7 @@ func (h *Handler) describeLogDirs(_ context.Context, _ call, req *kmsg.DescribeL
 	for _, d := range h.cfg.LogDirs.Describe() {
 		out := kmsg.NewDescribeLogDirsResponseDir()
 		out.Dir, out.TotalBytes, out.UsableBytes = d.Path, d.TotalBytes, d.UsableBytes
+		out.IsCordoned = d.Cordoned
 		if d.Offline {
 			out.ErrorCode = codeKafkaStorageError
 		}

@@ -83,6 +83,9 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 		if c.bad.code == codeNone {
 			c.bad = h.checkConfig(from, access.AlterConfigs, c.resource.kind, c.resource.name)
 		}
+		if c.bad.code == codeNone {
+			c.bad = h.checkCordons(c.AlterConfig)
+		}
 		if c.bad.code == codeNone && h.cfg.KeyStores != nil {
 			if err := h.cfg.KeyStores.Check(c.AlterConfig); err != nil {
 				c.bad = refused(codeInvalidRequest, err.Error())
@@ -106,6 +109,9 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 			if err := h.cfg.KeyStores.Apply(asked[i]); err != nil {
 				o = refused(codeInvalidRequest, "The change is stored but not in effect; repeat it: "+err.Error())
 			}
+		}
+		if o.code == codeNone && !validateOnly {
+			h.reportCordons(ctx, asked[i])
 		}
 		out[at[i]] = o
 	}

@@ -44,6 +44,8 @@ type Config struct {
 	LogDirs  LogDirs
 	// KeyStores may be nil.
 	KeyStores KeyStores
+	// ReportCordons returns once the controller knows this broker's cordoned directories. It may be nil.
+	ReportCordons func(context.Context)
 	// Verifier is asked about transactional batches.
 	Verifier Verifier
 	// Leadership is nil for a lone broker.

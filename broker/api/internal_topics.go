@@ -51,13 +51,19 @@ func internalTopic(name string, partitions, segmentBytes int32) request.NewTopic
 }
 
 // internalReplication caps a default replication factor at the size of the cluster,
-// including voters that have yet to start.
+// including voters that have yet to start, without drained and cordoned brokers.
 func internalReplication(img *image.Image, b config.Broker, factor int16, set bool) int16 {
 	if set {
 		return factor
 	}
 	voters := b.TopicDefaults(img.WithDefaults(b.Static)).Voters
-	return int16(min(int(factor), max(voters, len(img.Brokers()))))
+	size := max(voters, len(img.Brokers()))
+	for _, broker := range img.Brokers() {
+		if !img.TakesReplicas(broker.ID) {
+			size--
+		}
+	}
+	return int16(min(int(factor), max(1, size)))
 }
 
 // awaitInternalTopic returns an internal topic, and creates it first if necessary.

@@ -34,7 +34,7 @@ type LogDirs interface {
 // LogDir is a log directory; Offline ones hold nothing.
 type LogDir struct {
 	Path                    string
-	Offline                 bool
+	Offline, Cordoned       bool
 	TotalBytes, UsableBytes int64 // of the file system; -1 unknown
 	Replicas                []LogDirReplica
 }

@@ -53,6 +53,9 @@ type move struct {
 // ErrNoSuchDir: log.dirs does not list the directory.
 var ErrNoSuchDir = errors.New("no such log directory")
 
+// ErrCordoned refuses a move to a directory in cordoned.log.dirs.
+var ErrCordoned = errors.New("the log directory is cordoned")
+
 // Move begins to move a replica to another directory, or ends the move under way
 // where it is in that one. The copy goes on in the background, while the replica
 // is written and read, and takes its place at once when it has caught up.
@@ -63,6 +66,8 @@ func (m *Manager) Move(tp cluster.TopicPartition, to string) error {
 		return fmt.Errorf("%w: %s", ErrNoSuchDir, to)
 	case d.offlineErr() != nil:
 		return fmt.Errorf("%w: log directory %s: %w", ErrOffline, d.Path, d.offlineErr())
+	case m.cordoned(d):
+		return fmt.Errorf("%w: %s", ErrCordoned, to)
 	}
 	if _, err := m.Get(tp); err != nil {
 		return err

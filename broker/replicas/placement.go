@@ -70,7 +70,7 @@ func (m *Manager) wrongDirs() map[cluster.TopicPartition]cluster.DirectoryID {
 }
 
 // chooseDir takes the directory for a replica that has no folder, and counts it
-// there: the one that the controller placed it in, else the one with fewest
+// there: the one that the controller placed it in, else the uncordoned one with fewest
 // replicas. One that is known but not listed any more may hold the replica, which
 // is then not made anew. Nil where all have failed.
 func (m *Manager) chooseDir(p *image.Partition) *dir {
@@ -90,7 +90,7 @@ func (m *Manager) chooseDir(p *image.Partition) *dir {
 			best = d
 			break
 		}
-		if best == nil || d.replicas.Load() < best.replicas.Load() {
+		if best == nil || m.suitsBetter(d, best) {
 			best = d
 		}
 	}
@@ -113,7 +113,8 @@ type ReplicaSize struct {
 type DirSizes struct {
 	Path                    string // absolute
 	Offline                 error  // why it holds nothing
-	TotalBytes, UsableBytes int64  // of the file system
+	Cordoned                bool
+	TotalBytes, UsableBytes int64 // of the file system
 	Replicas                []ReplicaSize
 }
 
@@ -127,7 +128,7 @@ func (m *Manager) DirSizes() []DirSizes {
 	m.moves.mu.Unlock()
 	var out []DirSizes
 	for _, d := range m.dirs {
-		s := DirSizes{Path: logdir.Absolute(d.Path), Offline: d.offlineErr(), TotalBytes: -1, UsableBytes: -1}
+		s := DirSizes{Path: logdir.Absolute(d.Path), Offline: d.offlineErr(), Cordoned: m.cordoned(d), TotalBytes: -1, UsableBytes: -1}
 		if s.Offline == nil {
 			if usage, err := m.measure(d); err != nil {
 				s.Offline = err

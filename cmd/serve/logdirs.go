@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"strandline/broker/api"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/metadata/cluster"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
@@ -27,6 +29,8 @@ func moveError(err error) error {
 	switch {
 	case errors.Is(err, replicas.ErrOffline):
 		return fmt.Errorf("%w: %w", partition.ErrStorage, err)
+	case errors.Is(err, replicas.ErrCordoned):
+		return fmt.Errorf("%w: %w", request.ErrInvalidAssignment, err)
 	case errors.Is(err, replicas.ErrUnknownPartition), errors.Is(err, replicas.ErrClosed):
 		return fmt.Errorf("%w: %w", api.ErrReplicaNotAvailable, err)
 	}
@@ -36,7 +40,7 @@ func moveError(err error) error {
 func (l logDirs) Describe() []api.LogDir {
 	var out []api.LogDir
 	for _, d := range l.m.DirSizes() {
-		one := api.LogDir{Path: d.Path, Offline: d.Offline != nil, TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes}
+		one := api.LogDir{Path: d.Path, Offline: d.Offline != nil, Cordoned: d.Cordoned, TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes}
 		for _, r := range d.Replicas {
 			one.Replicas = append(one.Replicas, api.LogDirReplica(r))
 		}
@@ -53,4 +57,21 @@ func (n *Node) assignDirs(ctx context.Context, dirs map[cluster.TopicPartition]c
 	}
 	_, err := n.meta.Submit(ctx, request.AssignDirs{Broker: cluster.BrokerID(n.cfg.Broker.NodeID), Epoch: l.Epoch(), Dirs: dirs})
 	return err
+}
+
+// reportCordons sends a heartbeat, and waits until the image shows this broker's cordons.
+func (n *Node) reportCordons(ctx context.Context) {
+	ctx, shown := context.WithCancel(ctx)
+	defer shown()
+	defer n.meta.Subscribe(func(img *image.Image, _ *image.Delta) {
+		want := n.replicas.Cordoned()
+		differs := func(dir cluster.DirectoryID) bool { return img.Cordoned(dir) != slices.Contains(want, dir) }
+		if img.MovementObstacle() != "" || !slices.ContainsFunc(n.dirs.IDs(), differs) {
+			shown()
+		}
+	})()
+	if l := n.registered.Load(); l != nil {
+		l.Poke()
+		<-ctx.Done()
+	}
 }

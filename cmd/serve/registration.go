@@ -32,7 +32,7 @@ func (n *Node) register(ctx context.Context) error {
 		Cluster: peers, Ping: n.pingBroker, Failed: n.failed,
 		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
 		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
-		OfflineDirs: n.replicas.OfflineDirs, Disks: n.disks.Condition, Logger: n.cfg.Logger,
+		OfflineDirs: n.replicas.OfflineDirs, Cordoned: n.replicas.Cordoned, Disks: n.disks.Condition, Logger: n.cfg.Logger,
 	})
 	n.registered.Store(n.lifecycle)
 	unfollow := func() {}

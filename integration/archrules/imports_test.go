@@ -45,7 +45,7 @@ var table = map[string][]string{
 	"metadata/state":      {"metadata/image", "metadata/request", "metadata/command", "metadata/catalog", "metadata/store", "metadata/disk"},
 	"metadata/quorum":     {"metadata/store", "metadata/disk"},
 	"metadata/watch":      {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
-	"metadata/node":       {"metadata/..."},
+	"metadata/node":       {"metadata/moves", "metadata/..."},
 
 	"broker/recordbatch":    {},
 	"broker/leaderepoch":    {},

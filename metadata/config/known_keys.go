@@ -236,9 +236,6 @@ create.topic.policy.class.name CLASS -
 	{"Java classes cannot be loaded; set quotas with `strandline quota set`", `
 client.quota.callback.class CLASS -
 `},
-	{"log directories cannot be cordoned", `
-cordoned.log.dirs LIST "" broker
-`},
 }
 
 // foreignKeys appear in the files of older Kafka versions, distributions and

@@ -227,7 +227,7 @@ func directories(b *Broker, v values) error {
 		}
 		seen[clean] = d
 	}
-	return nil
+	return b.CheckCordons(v[CordonKey])
 }
 
 func store(b *Broker, v values) error {

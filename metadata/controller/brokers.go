@@ -8,6 +8,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
+	"strandline/metadata/moves"
 	"strandline/metadata/request"
 )
 
@@ -32,7 +33,7 @@ func (c *Controller) registerBroker(r request.RegisterBroker) Output {
 	}
 	if !known || old.Incarnation != r.Incarnation {
 		clean := known && r.PreviousEpoch >= 0 && r.PreviousEpoch == old.Epoch
-		unclean := !clean && (known || c.hosts(r.Broker))
+		unclean := !clean && (known || moves.Hosted(c.img, r.Broker) > 0) // then it lacks data that it should have
 		if err := c.endIncarnation(old, r); err != nil {
 			return c.answer(nil, err)
 		}
@@ -131,6 +132,11 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 	}
 	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
 	s.condition, s.unreached, s.reported = r.Condition, r.Unreached, c.now
+	if caughtUp { // its dynamic settings are current
+		if err := c.cordon(b, r.Cordoned); err != nil {
+			return nil, err
+		}
+	}
 
 	want := *b
 	if !slices.Equal(r.OfflineDirs, b.OfflineDirs) && len(r.OfflineDirs) > 0 {

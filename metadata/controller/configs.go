@@ -221,6 +221,9 @@ func (c *Controller) alterBroker(a request.AlterConfig) ([]command.Record, error
 		if slices.Contains(changed, minISRKey) {
 			return nil, request.Refuse(request.ErrInvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.")
 		}
+		if why := c.img.MovementObstacle(); why != "" && after[config.CordonKey] != "" && slices.Contains(changed, config.CordonKey) {
+			return nil, request.Refuse(request.ErrInvalidConfig, "%s", why)
+		}
 		if _, ok := c.img.Broker(id); !ok {
 			return nil, request.Refuse(request.ErrUnknownBroker, "No broker with id %d found.", id)
 		}

@@ -64,6 +64,9 @@ type Output struct {
 	// Reply gives the answer once every command is applied, at once where there
 	// are none. It is nil if no request caused the output.
 	Reply func(img *image.Image) (request.Result, error)
+	// Plan, if set, plans moves. That can take seconds, so the node calls it on another
+	// goroutine and gives the result to Planned.
+	Plan func() *Plan
 }
 
 // Controller holds one node's controller. See the package comment.
@@ -86,6 +89,7 @@ type Controller struct {
 	balanced   time.Time                      // when leaders last returned to their preferred replicas
 	joining    map[cluster.BrokerID]time.Time // first registrations that are still fenced
 	stranded   int                            // partitions that need an operator's election
+	mover      mover
 
 	out  Output // of the call in progress
 	now  time.Time
@@ -115,6 +119,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 	c.img, c.inflight, c.partitions = img, nil, map[cluster.TopicPartition]*overlay{}
 	c.sessions, c.lastTick, c.suspectAt, c.dirty = map[cluster.BrokerID]*session{}, now, time.Time{}, true
 	c.balanced, c.joining, c.stranded = now, map[cluster.BrokerID]time.Time{}, 0
+	c.mover = mover{down: map[cluster.BrokerID]outage{}, recovered: now}
 	records := []command.Record{command.ControllerStarted{Node: c.cfg.Node}}
 	if img.ClusterID() == "" {
 		records = append(records, command.ClusterCreated{ClusterID: c.cfg.ClusterID})
@@ -155,6 +160,7 @@ func (c *Controller) Reset(img *image.Image, now time.Time) {
 		return
 	}
 	c.img, c.inflight, c.dirty = img, nil, true
+	c.mover.plan, c.mover.ordered = nil, nil
 	c.partitions, c.sequence = map[cluster.TopicPartition]*overlay{}, img.Meta().Sequence
 	for _, b := range img.Brokers() {
 		if s := c.sessions[b.ID]; !b.Fenced && (s == nil || s.epoch != b.Epoch) {
@@ -237,6 +243,12 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(nil, c.registerNode(r.Node))
 	case request.Reassign:
 		return c.answer(c.reassign(r))
+	case request.Rebalance:
+		return c.answer(nil, c.rebalance(r))
+	case request.Drain:
+		return c.answer(nil, c.drain(r))
+	case request.DescribeMoves:
+		return c.answer(c.describeMoves(), nil)
 	case request.ElectLeaders:
 		return c.answer(c.electLeaders(r))
 	case request.AssignDirs:
@@ -262,7 +274,7 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 }
 
 // Tick fences brokers whose session is over, sidelines unfit ones, continues unfinished
-// work and balances leaders. The output has no Reply.
+// work, balances leaders and moves replicas. The output has no Reply.
 func (c *Controller) Tick(now time.Time) Output {
 	if !c.active {
 		return Output{}
@@ -272,6 +284,7 @@ func (c *Controller) Tick(now time.Time) Output {
 	c.sidelineUnfit()
 	c.reconcile()
 	c.balanceLeaders()
+	c.moveReplicas()
 	return c.end(nil)
 }
 

@@ -3,8 +3,8 @@
 // time. They return commands and a response.
 //
 // Owns: validation and outcomes of every request of package request, replica
-// placement, elections, reassignments, sessions and fencing. May not touch:
-// files, sockets, Raft, timers. Goroutines: none; one goroutine of the node
+// placement, elections, reassignments, rebalances, drains, sessions and fencing. May
+// not touch: files, sockets, Raft, timers. Goroutines: none; one goroutine of the node
 // drives a Controller, which is not safe for concurrent use.
 //
 // # How it is driven
@@ -35,8 +35,8 @@
 //   - N4 A leader epoch rises whenever the leader changes, to none included.
 //   - N5 Validate-only runs the same checks as the real request.
 //   - N6 A command has the finalised level. It rises when a second node joins, and
-//     with the first use of transactions, compaction in the tier, users, ACLs, quotas or
-//     a recovery.
+//     with the first use of transactions, compaction in the tier, users, ACLs, quotas, a
+//     recovery, a rebalance, a drain or a cordon.
 //   - N7 In a cluster, a replica counts in an election only with the directory in
 //     which it was last in sync, unless no replica has that or an operator names it.
 //   - N8 In a cluster, ISR, ELR and min ISR of a partition change in one record. The
@@ -44,6 +44,10 @@
 //   - N9 A topic's catalog changes before the configuration that switches its tier.
 //     A topic that is compacted when it becomes tiered is therefore importing already.
 //   - N10 A topic with cluster.HoldOffline gets no leader.
+//   - N11 The controller changes or cancels only the reassignments that it has started. It
+//     records each as its own in the command that starts it.
+//   - N12 Its moves end with at least as many racks and in-sync replicas as the old replicas
+//     have. It takes no move back whose added replica stands in for one that is out of sync.
 //
 // Errors: *request.Error with one of that package's sentinels.
 package controller

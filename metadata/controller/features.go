@@ -48,7 +48,7 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	}
 	purpose := "transactions; releases without them"
 	if level == image.CompactionLevel {
-		purpose = "compaction in the tier, overlapping uploads, users, ACLs and quotas; releases without them"
+		purpose = "compaction in the tier, overlapping uploads, moves, users, ACLs and quotas; releases without them"
 	}
 	c.log.Info("metadata level raised for "+purpose+" are refused from now on",
 		image.VersionFeature, level, image.TransactionFeature, transactionVersion)

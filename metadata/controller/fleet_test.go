@@ -66,6 +66,7 @@ func (f *fleet) newController() {
 	require.Equal(f.t, slices.Collect(f.img.Topics()), slices.Collect(img.Topics()))
 	require.Equal(f.t, f.img.Brokers(), img.Brokers())
 	require.Equal(f.t, f.img.Nodes(), img.Nodes())
+	require.Equal(f.t, f.img.Movement(), img.Movement())
 	f.img, f.term = img, f.term+1
 	f.controller()
 	f.play(f.c.Start(f.img, cluster.ControllerEpoch(f.term), f.now))

@@ -67,21 +67,30 @@ func (c *Controller) balanceLeaders() {
 		return
 	}
 	pass := c.newPass()
-	for t := range c.img.Topics() {
-		for n, p := range t.Partitions {
-			if p.Leader == p.Replicas[0] || p.Reassigning() || len(pass.changed) >= balanceMax {
-				continue
-			}
-			if d := pass.draft(t, int32(n)); d.electPreferred() {
-				pass.add(d)
-			}
-		}
-	}
-	moved := len(pass.changed)
+	moved, _ := pass.preferLeaders(func() bool { return len(pass.changed) >= balanceMax })
 	if moved < balanceMax {
 		c.balanced = c.now
 	}
 	if pass.propose() == nil && moved > 0 {
 		c.log.Info("leaders moved back to their preferred replicas", "partitions", moved)
 	}
+}
+
+// preferLeaders elects preferred replicas until the pass is full. behind counts those that
+// run but are not in sync.
+func (p *pass) preferLeaders(full func() bool) (moved, behind int) {
+	for t := range p.c.img.Topics() {
+		for n, part := range t.Partitions {
+			if part.Leader == part.Replicas[0] || part.Reassigning() || full() {
+				continue
+			}
+			if d := p.draft(t, int32(n)); d.electPreferred() {
+				p.add(d)
+				moved++
+			} else if d.Leader != cluster.NoBroker && d.available(d.Replicas[0]) {
+				behind++
+			}
+		}
+	}
+	return moved, behind
 }

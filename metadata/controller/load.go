@@ -27,7 +27,9 @@ func (l *load) planner() *placement.Planner {
 	}
 	var brokers []placement.Broker
 	for _, b := range l.img.Brokers() {
-		brokers = append(brokers, placement.Broker{ID: b.ID, Rack: b.Rack, Running: b.Active()})
+		if l.img.TakesReplicas(b.ID) {
+			brokers = append(brokers, placement.Broker{ID: b.ID, Rack: b.Rack, Running: b.Active()})
+		}
 	}
 	l.planned = placement.New(brokers, l.rand)
 	if len(brokers) > 1 {
@@ -40,11 +42,15 @@ func (l *load) planner() *placement.Planner {
 	return l.planned
 }
 
-// pickDir chooses the broker's log directory with the fewest replicas.
+// pickDir chooses the broker's log directory with the fewest replicas. It takes a cordoned
+// one only if no other works.
 func (l *load) pickDir(b *image.Broker) cluster.DirectoryID {
 	usable := slices.DeleteFunc(slices.Clone(b.LogDirs), func(d cluster.DirectoryID) bool {
 		return slices.Contains(b.OfflineDirs, d)
 	})
+	if open := slices.DeleteFunc(slices.Clone(usable), l.img.Cordoned); len(open) > 0 {
+		usable = open
+	}
 	switch len(usable) {
 	case 0:
 		return cluster.DirectoryID{}

@@ -24,7 +24,7 @@ func (c *Controller) assigned(
 			return nil, request.Refuse(request.ErrBrokersPending,
 				"The manual partition assignment includes broker %d, which has not started yet.", replicas[at])
 		}
-		if err := c.checkReplicas(replicas); err != nil {
+		if err := c.checkReplicas(replicas, nil); err != nil {
 			return nil, err
 		}
 		if replication >= 0 && len(replicas) != replication {
@@ -60,8 +60,9 @@ func (c *Controller) newPartition(replicas []cluster.BrokerID, load *load) (comm
 	return p, true
 }
 
-// checkReplicas checks a list of replicas that a client has named.
-func (c *Controller) checkReplicas(replicas []cluster.BrokerID) error {
+// checkReplicas checks a list of replicas that a client has named. A drained or cordoned
+// broker may only keep the replica that it has.
+func (c *Controller) checkReplicas(replicas, current []cluster.BrokerID) error {
 	const includes = "The manual partition assignment includes "
 	if len(replicas) == 0 {
 		return request.Refuse(request.ErrInvalidAssignment, includes+"an empty replica list.")
@@ -70,6 +71,13 @@ func (c *Controller) checkReplicas(replicas []cluster.BrokerID) error {
 	for i, id := range sorted {
 		if _, ok := c.img.Broker(id); !ok {
 			return request.Refuse(request.ErrInvalidAssignment, includes+"broker %d, but no such broker is registered.", id)
+		}
+		switch {
+		case c.img.TakesReplicas(id) || slices.Contains(current, id):
+		case c.img.Movement().IsDrained(id):
+			return request.Refuse(request.ErrInvalidAssignment, includes+"broker %d, but it is drained. Run `strandline cluster drain %d --cancel` to use it again.", id, id)
+		default:
+			return request.Refuse(request.ErrInvalidAssignment, includes+"broker %d, but all its log directories are cordoned.", id)
 		}
 		if i > 0 && id == sorted[i-1] {
 			return request.Refuse(request.ErrInvalidAssignment, includes+"the broker %d more than once.", id)
@@ -82,6 +90,7 @@ func (c *Controller) checkReplicas(replicas []cluster.BrokerID) error {
 // too, as in Kafka, but lead none.
 func (c *Controller) placed(topic string, partitions, replication int, load *load) ([]command.NewPartition, error) {
 	brokers := c.img.Brokers()
+	open := slices.DeleteFunc(slices.Clone(brokers), func(b *image.Broker) bool { return !c.img.TakesReplicas(b.ID) })
 	started, expected := c.brokerCounts()
 	switch {
 	case replication > started && replication <= expected:
@@ -92,6 +101,11 @@ func (c *Controller) placed(topic string, partitions, replication int, load *loa
 	case replication > len(brokers):
 		return nil, request.Refuse(request.ErrInvalidReplicas,
 			"The target replication factor of %d cannot be reached because only %d broker(s) are registered.", replication, len(brokers))
+	case !slices.ContainsFunc(open, (*image.Broker).Active):
+		return nil, request.Refuse(request.ErrInvalidReplicas, "All brokers are currently fenced, are drained, or have all their log directories cordoned.")
+	case replication > len(open):
+		return nil, request.Refuse(request.ErrInvalidReplicas, "The target replication factor of %d cannot be reached because only %d broker(s) "+
+			"take new replicas. The others are drained, or have all their log directories cordoned.", replication, len(open))
 	}
 	parts := make([]command.NewPartition, partitions)
 	for n, replicas := range load.planner().Place(topic, partitions, replication) {

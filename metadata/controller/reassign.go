@@ -33,7 +33,7 @@ func (c *Controller) reassign(r request.Reassign) (request.Result, error) {
 }
 
 func (d *draft) reassign(target []cluster.BrokerID, keepReplication bool) error {
-	if err := d.pass.c.checkReplicas(target); err != nil {
+	if err := d.pass.c.checkReplicas(target, d.Replicas); err != nil {
 		return err
 	}
 	now := len(d.Replicas) - len(d.Removing)

@@ -1,9 +1,6 @@
 package controller
 
 import (
-	"slices"
-
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
@@ -31,21 +28,13 @@ func (c *Controller) unregisterBroker(r request.UnregisterBroker) error {
 	if err := c.propose(records); err != nil {
 		return err
 	}
+	m := c.img.Movement()
+	m.Drained = filter(m.Drained, c.known) // a new machine may take the id
+	if err := c.setMovement(m, nil); err != nil {
+		return err
+	}
 	c.log.Info("broker unregistered", "broker", r.Broker)
 	c.dirty = true // elections stop waiting for it
 	c.reconcile()
 	return nil
-}
-
-// hosts reports whether any partition is assigned to a broker. If so, a broker
-// with no previous registration lacks data that it should have.
-func (c *Controller) hosts(id cluster.BrokerID) bool {
-	for t := range c.img.Topics() {
-		for _, p := range t.Partitions {
-			if slices.Contains(p.Replicas, id) {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -39,11 +39,12 @@ func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Size
 		for n, p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
 			placed := placement.Placed{Topic: t.Name, Index: tp.Partition, Replicas: p.Target(), Bytes: sizes[tp]}
+			stays := !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return slices.Contains(placed.Replicas, id) })
+			placed.Pinned = p.Leader == cluster.NoBroker || stays && len(p.ISR) < int(p.MinISR)
 			if p.Reassigning() {
 				_, own := img.OwnMove(tp)
-				placed.Pinned = !own || !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return slices.Contains(placed.Replicas, id) })
+				placed.Pinned = placed.Pinned || !own || stays
 			}
-			placed.Pinned = placed.Pinned || p.Leader == cluster.NoBroker
 			all = append(all, placed)
 		}
 	}

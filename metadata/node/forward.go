@@ -99,7 +99,8 @@ func repeatable(req request.Request) bool {
 	switch req := req.(type) {
 	case request.ChangeAccess:
 		return req.Seed
-	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs, request.AdvanceLogStart:
+	case nil, request.RegisterBroker, request.Heartbeat, request.AllocateProducerIDs, request.AssignDirs, request.AdvanceLogStart,
+		request.Rebalance, request.Drain, request.DescribeMoves:
 		return true
 	}
 	return false
@@ -203,6 +204,9 @@ func (n *Node) control(ctx context.Context, req request.Request) (request.Result
 	if handled, err := n.changeMembers(ctx, req); handled {
 		return nil, err
 	}
+	if _, ok := req.(request.DescribeMoves); ok {
+		return n.describeMoves(ctx)
+	}
 	return n.loop.submit(ctx, req, n.gone)
 }
 
@@ -218,6 +222,7 @@ func (n *Node) serveForwarded() {
 	n.live.wg.Go(n.live.run)
 	if n.reachable() {
 		n.live.wg.Go(func() { n.watchOwnOffice(n.live.ctx) })
+		n.live.wg.Go(func() { n.passVotes(n.live.ctx) })
 	}
 }
 

@@ -63,6 +63,7 @@ type loop struct {
 	queue    chan *item // to wait
 	done     chan *item // from wait
 	began    chan begin
+	planned  chan *controller.Plan
 	stop     chan struct{}
 	stopped  chan struct{}
 	led      chan struct{} // closed once a tenure has started
@@ -95,7 +96,8 @@ func startLoop(
 	l := &loop{
 		ctrl: ctrl, q: q, state: s, live: live, now: now, log: log,
 		requests: make(chan *call), queue: make(chan *item, queueItems), done: make(chan *item, queueItems),
-		began: make(chan begin), stop: make(chan struct{}), stopped: make(chan struct{}), led: make(chan struct{}),
+		planned: make(chan *controller.Plan),
+		began:   make(chan begin), stop: make(chan struct{}), stopped: make(chan struct{}), led: make(chan struct{}),
 	}
 	l.barriers = &barriers{q: q, wanted: make(chan struct{}, 1), slowAfter: live.n.cfg.Broker.SessionTimeout / 4}
 	l.wg.Go(func() { l.barriers.run(l.stopped) })
@@ -140,6 +142,8 @@ func (l *loop) run() {
 			l.finish(it)
 		case b := <-l.began:
 			l.start(b)
+		case p := <-l.planned:
+			l.ctrl.Planned(p)
 		case <-ticker.C:
 			l.tick()
 		case <-died:
@@ -230,6 +234,14 @@ func (l *loop) tick() {
 
 // emit puts an output in flight.
 func (l *loop) emit(out controller.Output, c *call) {
+	if out.Plan != nil {
+		l.wg.Go(func() {
+			select {
+			case l.planned <- out.Plan():
+			case <-l.stopped:
+			}
+		})
+	}
 	last := &item{generation: l.generation, reply: out.Reply, call: c, first: len(out.Commands) <= 1}
 	for n, cmd := range out.Commands {
 		data, err := command.Encode(cmd)

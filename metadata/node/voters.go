@@ -92,6 +92,8 @@ func (n *Node) changeMembers(ctx context.Context, req request.Request) (bool, er
 		return true, n.addVoter(ctx, r)
 	case request.RemoveVoter:
 		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.removeVoter(ctx, r) })
+	case request.Drain:
+		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.drain(ctx, r) })
 	case request.UnregisterBroker:
 		return true, n.inTurn(ctx, func(ctx context.Context) error { return n.unregister(ctx, r) })
 	}

@@ -1,0 +1,31 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+)
+
+// checkCordons checks the directories that a change cordons. The controller cannot, because
+// it knows no paths.
+func (h *Handler) checkCordons(c request.AlterConfig) outcome {
+	for _, op := range c.Ops {
+		adds := op.Op == request.ConfigSet || op.Op == request.ConfigAppend
+		if c.Kind == request.BrokerResource && c.Name != "" && op.Key == config.CordonKey && adds {
+			if err := h.cfg.Broker.CheckCordons(op.Value); err != nil {
+				return refused(codeInvalidRequest, err.Error())
+			}
+		}
+	}
+	return outcome{}
+}
+
+// reportCordons delays the answer to a stored change until the controller acts on it.
+func (h *Handler) reportCordons(ctx context.Context, c request.AlterConfig) {
+	named := slices.ContainsFunc(c.Ops, func(op request.ConfigOp) bool { return op.Key == config.CordonKey })
+	if h.cfg.ReportCordons != nil && c.Kind == request.BrokerResource && (named || c.Replace) {
+		h.cfg.ReportCordons(ctx)
+	}
+}

@@ -1,0 +1,28 @@
+package replicas
+
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+)
+
+// Cordoned returns the directories in cordoned.log.dirs.
+func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
+	for _, d := range m.dirs {
+		if m.cordoned(d) {
+			ids = append(ids, d.ID)
+		}
+	}
+	return ids
+}
+
+func (m *Manager) cordoned(d *dir) bool {
+	return config.Layers{Broker: m.cfg.Watch.Image().BrokerConfig(m.self), Static: m.cfg.Broker.Static}.Cordons(d.Path)
+}
+
+// suitsBetter compares two directories for a new replica.
+func (m *Manager) suitsBetter(d, than *dir) bool {
+	if cordoned := m.cordoned(d); cordoned != m.cordoned(than) {
+		return !cordoned
+	}
+	return d.replicas.Load() < than.replicas.Load()
+}

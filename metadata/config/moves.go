@@ -1,0 +1,70 @@
+package config
+
+import (
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// CordonKey names the log directories that get no new replicas.
+const CordonKey = "cordoned.log.dirs"
+
+const (
+	autoRebalanceKey = "auto.rebalance.enable"
+	replaceAfterKey  = "auto.rebalance.replace.after.ms"
+)
+
+// movementKeys returns the broker keys that steer where replicas go.
+func movementKeys() []Key {
+	return []Key{
+		perBroker(def(CordonKey, List, "", nil,
+			"Entries of log.dirs that get no new replicas, or * for all. A broker whose directories are all cordoned gets none.")),
+		clusterWide(def(autoRebalanceKey, Bool, "false", nil,
+			"Whether the controller rebalances after a broker has joined, and replaces the replicas of a broker that is gone.")).ours(),
+		clusterWide(def(replaceAfterKey, Long, "1800000", atLeast(-1),
+			"How long a broker must be fenced before auto.rebalance.enable replaces its replicas. -1: never.")).ours(),
+	}
+}
+
+// AutoRebalance holds the settings of the automatic mode.
+type AutoRebalance struct {
+	Enabled      bool
+	ReplaceAfter time.Duration // Forever if replicas are not replaced
+}
+
+// EffectiveAutoRebalance returns the settings with dynamic overrides applied.
+func EffectiveAutoRebalance(l Layers) AutoRebalance {
+	a := AutoRebalance{ReplaceAfter: Forever}
+	a.Enabled, _ = l.brokerValue(autoRebalanceKey).(bool)
+	if ms := l.BrokerInt(replaceAfterKey); a.Enabled && ms >= 0 {
+		a.ReplaceAfter = duration(ms)
+	}
+	return a
+}
+
+// Cordons reports whether cordoned.log.dirs covers a log directory.
+func (l Layers) Cordons(dir string) bool {
+	list, _ := l.brokerValue(CordonKey).([]string)
+	return slices.ContainsFunc(list, func(entry string) bool { return entry == "*" || sameDirectory(entry, dir) })
+}
+
+// CheckCordons checks a value of cordoned.log.dirs against this broker's log directories.
+func (b *Broker) CheckCordons(value string) error {
+	list := splitList(value)
+	for _, entry := range list {
+		switch {
+		case entry == "*" && len(list) > 1:
+			return keyErr(CordonKey, "When %s is set to *, it must not contain other values", CordonKey)
+		case entry != "*" && entry != "" && !slices.ContainsFunc(b.LogDirs, func(dir string) bool { return sameDirectory(entry, dir) }):
+			return keyErr(CordonKey, "Invalid entry in %s: %s. All cordoned log dirs must be entries of log.dirs or log.dir.", CordonKey, entry)
+		}
+	}
+	return nil
+}
+
+// sameDirectory lets an absolute path, as DescribeLogDirs gives it, stand for a relative one.
+func sameDirectory(a, b string) bool {
+	absA, errA := filepath.Abs(a)
+	absB, errB := filepath.Abs(b)
+	return a == b || a != "" && errA == nil && errB == nil && absA == absB
+}

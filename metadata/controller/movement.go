@@ -1,0 +1,142 @@
+package controller
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/moves"
+	"strandline/metadata/request"
+)
+
+// rebalance changes the goal. The next tick acts on it; see mover.go.
+func (c *Controller) rebalance(r request.Rebalance) error {
+	m := c.img.Movement()
+	switch {
+	case r.Cancel && m.Rebalancing:
+		m.Rebalancing, m.Balanced = false, nil
+		for _, b := range c.img.Brokers() { // or the automatic mode would start it again
+			m.Balanced = append(m.Balanced, b.ID)
+		}
+		return c.setGoal(m, 0, nil, "rebalance cancelled")
+	case r.Cancel, !c.img.Clustered():
+		return nil
+	}
+	m.Rebalancing = true
+	return c.setGoal(m, r.Rate, r.Sizes, "rebalance started")
+}
+
+func (c *Controller) drain(r request.Drain) error {
+	m, id := c.img.Movement(), r.Broker
+	switch {
+	case r.Cancel && m.IsDrained(id):
+		m.Drained = without(m.Drained, []cluster.BrokerID{id})
+		return c.setGoal(m, 0, nil, "drain cancelled", "broker", id)
+	case m.IsDrained(id):
+	case !c.known(id):
+		return request.Refuse(request.ErrUnknownBroker, "Broker %d is not in this cluster.", id)
+	case r.Cancel:
+		return nil
+	default:
+		if err := moves.CheckRoom(c.img, id); err != nil {
+			return err
+		}
+	}
+	m.Drained, m.Voters = union(m.Drained, []cluster.BrokerID{id}), cmp.Or(r.Voters, m.Voters)
+	return c.setGoal(m, r.Rate, r.Sizes, "drain started", "broker", id)
+}
+
+// known reports a node that is registered or still has replicas.
+func (c *Controller) known(id cluster.BrokerID) bool {
+	_, broker := c.img.Broker(id)
+	_, node := c.img.Node(id)
+	return broker || node || moves.Hosted(c.img, id) > 0
+}
+
+// setGoal stores an operator's goal. A rate of 0 keeps that of the running moves.
+func (c *Controller) setGoal(m request.Movement, rate int64, sizes request.Sizes, event string, attrs ...any) error {
+	m.Rate = cmp.Or(rate, m.Rate)
+	if err := c.setMovement(m, nil); err != nil {
+		return err
+	}
+	c.log.Info(event, attrs...)
+	c.dirty = true // an internal topic may have room to grow
+	c.noteOutages()
+	c.mover.restart(sizes)
+	return nil
+}
+
+// setMovement proposes the state together with the partitions' changes, in one command (N11).
+func (c *Controller) setMovement(m request.Movement, changes []command.Record) error {
+	if m.Equal(c.img.Movement()) {
+		return c.propose(changes)
+	}
+	if c.img.Level() < image.MovementLevel {
+		if why := c.img.MovementObstacle(); why != "" {
+			return request.Refuse(request.ErrUnsupportedFeatureLevel, "%s", why)
+		}
+		version, _ := c.img.Transactions()
+		if err := c.raiseLevel(image.MovementLevel, version); err != nil {
+			return err
+		}
+	}
+	return c.commit(c.sequence+1, append(changes, command.MovementSet{Movement: m}))
+}
+
+// cordon records the cordoned directories that a broker reports. They have no effect until
+// every node supports the level.
+func (c *Controller) cordon(b *image.Broker, dirs []cluster.DirectoryID) error {
+	changed := slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return slices.Contains(dirs, dir) != c.img.Cordoned(dir) })
+	if !changed || c.img.MovementObstacle() != "" {
+		return nil
+	}
+	m := c.img.Movement()
+	m.Cordoned = nil
+	for _, other := range c.img.Brokers() {
+		for _, dir := range other.LogDirs {
+			if other.ID == b.ID && slices.Contains(dirs, dir) || other.ID != b.ID && c.img.Cordoned(dir) {
+				m.Cordoned = append(m.Cordoned, dir)
+			}
+		}
+	}
+	slices.SortFunc(m.Cordoned, func(a, b cluster.DirectoryID) int { return bytes.Compare(a[:], b[:]) })
+	c.log.Info("cordoned log directories changed", "broker", b.ID, "cordoned", len(dirs))
+	c.dirty = true // as in setGoal
+	return c.setMovement(m, nil)
+}
+
+func (c *Controller) describeMoves() request.MovesStatus {
+	m, v := c.img.Movement(), &c.mover
+	leaving := c.leaving(c.autoRebalance())
+	s := request.MovesStatus{
+		Rebalancing: m.Rebalancing, Rate: cmp.Or(m.Rate, request.DefaultMoveRate),
+		Planning: v.plan == nil && (m.Rebalancing || len(leaving) > 0),
+	}
+	for _, move := range m.Moving {
+		if _, own := c.img.OwnMove(move.Partition); own {
+			s.Moving = append(s.Moving, move)
+		}
+	}
+	var plan Plan
+	if v.plan != nil {
+		plan = *v.plan
+	}
+	for _, move := range plan.moves {
+		if t, ok := c.img.Topic(move.Topic); ok {
+			s.Pending = append(s.Pending, cluster.TopicPartition{Topic: t.ID, Partition: move.Index})
+		}
+	}
+	for _, id := range leaving {
+		s.Drains = append(s.Drains, request.DrainStatus{Broker: id, Automatic: !m.IsDrained(id), Replicas: moves.Hosted(c.img, id)})
+	}
+	s.Waits = moves.Waits(c.img, leaving, plan.stuck)
+	if id, held := c.heldBy(leaving); held && m.Rebalancing {
+		s.Waits = append(s.Waits, request.Wait{Cause: request.WaitBroker, Broker: id, Message: fmt.Sprintf(
+			"Broker %d is down. The rebalance goes on without it after %v.", id, brokerPatience)})
+	}
+	return s
+}

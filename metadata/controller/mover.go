@@ -1,0 +1,192 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/moves"
+	"strandline/metadata/placement"
+	"strandline/metadata/request"
+)
+
+const (
+	// brokerPatience is how long moves wait for a broker that is down. A restart then
+	// changes no plan.
+	brokerPatience = 30 * time.Second
+	// replanEvery is the pause between plans that find nothing to move.
+	replanEvery = time.Second
+)
+
+// mover is this tenure's knowledge about rebalances and drains. The goal is in the image.
+type mover struct {
+	plan    *Plan // nil: one is needed
+	ordered *Plan // being made
+	sizes   request.Sizes
+	down    map[cluster.BrokerID]outage
+	// recovered is when a broker last came back.
+	recovered time.Time
+}
+
+type outage struct {
+	since time.Time
+	// accepted says that an operator has set a goal during it, so nothing waits for its end.
+	accepted bool
+}
+
+// Plan holds the moves that have not begun. See Output.Plan.
+type Plan struct {
+	members     []placement.Member
+	rebalancing bool
+	made        time.Time
+	// quiet says that none of the controller's moves ran when the plan was made.
+	quiet bool
+
+	moves []placement.Move
+	stuck []placement.Stuck
+	// empty says that the plan has never had a move.
+	empty bool
+	// idle says that there is no rebalance, and that the leaving brokers have no replicas.
+	idle bool
+}
+
+// restart drops the plan after a change of the goal.
+func (v *mover) restart(sizes request.Sizes) {
+	v.plan, v.ordered = nil, nil
+	if sizes != nil {
+		v.sizes = sizes
+	}
+	for id, o := range v.down {
+		v.down[id] = outage{since: o.since, accepted: true}
+	}
+}
+
+// Planned receives the result of Output.Plan. The next tick acts on it.
+func (c *Controller) Planned(p *Plan) {
+	if v := &c.mover; c.active && v.ordered == p {
+		v.plan, v.ordered = p, nil
+	}
+}
+
+func (c *Controller) autoRebalance() config.AutoRebalance {
+	return config.EffectiveAutoRebalance(config.Layers{
+		Broker: c.img.BrokerConfig(c.cfg.Node), Cluster: c.img.BrokerConfig(cluster.NoBroker), Static: c.cfg.Broker.Static,
+	})
+}
+
+func (c *Controller) noteOutages() {
+	v := &c.mover
+	for id := range v.down {
+		if b, ok := c.img.Broker(id); !ok || b.Active() {
+			delete(v.down, id)
+			v.recovered = c.now
+		}
+	}
+	for _, b := range c.img.Brokers() {
+		if _, known := v.down[b.ID]; !known && !b.Active() {
+			v.down[b.ID] = outage{since: c.now}
+		}
+	}
+}
+
+// leaving returns the drained brokers, and those that the automatic mode counts as gone.
+func (c *Controller) leaving(auto config.AutoRebalance) []cluster.BrokerID {
+	var gone []cluster.BrokerID
+	for _, b := range c.img.Brokers() {
+		if o, down := c.mover.down[b.ID]; down && b.Fenced && c.now.Sub(o.since) >= auto.ReplaceAfter {
+			gone = append(gone, b.ID)
+		}
+	}
+	return union(c.img.Movement().Drained, gone)
+}
+
+// expected reports a broker that is down, and that moves still wait for.
+func (c *Controller) expected(id cluster.BrokerID) bool {
+	o, down := c.mover.down[id]
+	return down && !o.accepted && c.now.Sub(o.since) < brokerPatience
+}
+
+// heldBy finds a broker that a rebalance waits for before it plans again.
+func (c *Controller) heldBy(leaving []cluster.BrokerID) (cluster.BrokerID, bool) {
+	for _, b := range c.img.Brokers() {
+		if c.expected(b.ID) && !slices.Contains(leaving, b.ID) {
+			return b.ID, true
+		}
+	}
+	return cluster.NoBroker, false
+}
+
+// moveReplicas takes one step towards the goal.
+func (c *Controller) moveReplicas() {
+	if !c.img.Clustered() {
+		return
+	}
+	c.noteOutages()
+	m, auto := c.img.Movement(), c.autoRebalance()
+	leaving := c.leaving(auto)
+	if c.dirty || !auto.Enabled && !m.Rebalancing && len(leaving)+len(m.Moving) == 0 && m.Rate == 0 || c.img.MovementObstacle() != "" {
+		return
+	}
+	m.Balanced = filter(m.Balanced, func(id cluster.BrokerID) bool { return c.img.TakesReplicas(id) && !slices.Contains(leaving, id) })
+	if joined := without(c.openBrokers(), m.Balanced); auto.Enabled && !m.Rebalancing && len(joined) > 0 {
+		c.log.Info("rebalance started by auto.rebalance.enable", "brokers", joined)
+		m.Rebalancing = true
+	}
+	s := &step{Movement: m, c: c, leaving: leaving, replacing: auto.ReplaceAfter != config.Forever}
+	s.review()
+	_, held := c.heldBy(leaving)
+	held = held && m.Rebalancing
+	if !held {
+		c.replan(s.Movement, leaving)
+	}
+	if plan := c.mover.plan; plan != nil {
+		plan.moves = s.begin(plan.moves)
+		if plan.empty && plan.quiet && len(s.Moving) == 0 && !held {
+			s.finish(plan)
+		}
+	}
+	s.propose()
+}
+
+func (c *Controller) openBrokers() (ids []cluster.BrokerID) {
+	for _, b := range c.img.Brokers() {
+		if b.Active() && c.img.TakesReplicas(b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// replan orders a plan if the brokers have changed, or if the last one is used up.
+func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
+	v, members := &c.mover, moves.Members(c.img, leaving)
+	if p := v.plan; p != nil && (p.rebalancing != m.Rebalancing || !slices.Equal(p.members, members)) {
+		v.plan = nil
+	}
+	if v.ordered != nil {
+		return
+	}
+	if p := v.plan; p != nil {
+		ended := len(m.Moving) == 0 && (!p.empty || !p.quiet)
+		if len(p.moves) > 0 || !ended && c.now.Sub(p.made) < replanEvery {
+			return
+		}
+	}
+	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, quiet: len(m.Moving) == 0}
+	img, sizes := c.img, v.sizes
+	v.ordered = p
+	c.out.Plan = func() *Plan {
+		var made placement.Plan
+		switch {
+		case p.rebalancing:
+			made = placement.Rebalance(members, moves.Partitions(img, leaving, sizes))
+		case slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.Hosted(img, id) > 0 }):
+			made = placement.Drain(members, moves.Partitions(img, leaving, sizes))
+		default:
+			p.idle = true
+		}
+		p.moves, p.stuck, p.empty = made.Moves, made.Stuck, len(made.Moves) == 0
+		return p
+	}
+}

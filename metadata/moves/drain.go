@@ -1,0 +1,46 @@
+package moves
+
+import (
+	"fmt"
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/placement"
+	"strandline/metadata/request"
+)
+
+// Hosted counts a broker's replicas, with those that are being added or removed.
+func Hosted(img *image.Image, id cluster.BrokerID) (n int32) {
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			if slices.Contains(p.Replicas, id) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// CheckRoom refuses a drain if the other brokers cannot hold the replicas. Partitions that
+// cannot move yet need their place too.
+func CheckRoom(img *image.Image, id cluster.BrokerID) error {
+	leaving := append(slices.Clone(img.Movement().Drained), id)
+	all := Partitions(img, leaving, nil)
+	for n := range all {
+		all[n].Pinned = false
+	}
+	stuck := placement.Drain(Members(img, leaving), all).Stuck
+	if !slices.ContainsFunc(stuck, func(s placement.Stuck) bool { return s.Broker == id }) {
+		return nil
+	}
+	var w waits
+	w.addStuck(img, stuck)
+	text := fmt.Sprintf("Broker %d cannot be drained.", id)
+	for _, wait := range w.list() {
+		if wait.Broker == id {
+			text += " " + wait.Message
+		}
+	}
+	return request.Refuse(request.ErrInvalidAssignment, "%s", text)
+}
