@@ -8,6 +8,7 @@ import (
 
 	"strandline/cmd/console/door"
 	"strandline/cmd/console/page"
+	"strandline/cmd/console/topics"
 	"strandline/cmd/console/visit"
 )
 
@@ -20,6 +21,7 @@ var views = page.NewViews(files, nil)
 func Pages() *door.Pages {
 	mux := http.NewServeMux()
 	page.Mount(mux)
+	topics.Routes(mux)
 	mux.HandleFunc("GET /", notFound)
 	return &door.Pages{Routes: withVisitor(mux), Login: login}
 }

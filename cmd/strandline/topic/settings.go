@@ -2,7 +2,6 @@ package topic
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -81,12 +80,24 @@ func (s Settings) layers() config.Layers {
 	return l
 }
 
+// Inherited returns the value that each key has once the topic no longer sets it. It lacks
+// the keys whose default depends on the topic.
+func (s Settings) Inherited() map[string]string {
+	l, values := s.layers(), map[string]string{}
+	l.Topic = nil
+	for _, v := range config.DescribeTopic(l) {
+		if v.Name != "remote.storage.enable" && v.Name != "min.insync.replicas" && v.Name != "local.retention.bytes" {
+			values[v.Name] = v.Value
+		}
+	}
+	return values
+}
+
 // Losses returns a sentence for each way in which a change discards data that the present
 // settings keep. Local retention is none: it removes only copies of uploaded records.
 func (s Settings) Losses(name string, change Change) (losses []string) {
 	l := s.layers()
 	before := config.EffectiveTopic(l)
-	l.Topic = maps.Clone(l.Topic)
 	for _, pair := range change.Set {
 		key, value, _ := strings.Cut(pair, "=")
 		l.Topic[key] = value
@@ -113,4 +124,3 @@ func (s Settings) Losses(name string, change Change) (losses []string) {
 	add(change.Partitions >= 0 && InternalLoss(name) != "", "With more partitions, "+InternalLoss(name)+".")
 	return losses
 }
-

@@ -1,0 +1,10 @@
+// Package topics is the console's list of topics, a topic's page with a strip for each
+// partition, and the forms that create, configure and delete a topic. It reads and acts
+// through cmd/strandline/topic.
+//
+// A strip's horizontal axis is the partition's offsets, from log start to log end. It has a
+// lane for the bucket, the disk and compaction, so position and pattern carry the meaning
+// without colour.
+//
+// Goroutines: one for each part of a page, ended before the page is sent.
+package topics
