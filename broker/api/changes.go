@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"net/url"
 	"reflect"
 	"slices"
 	"strings"
@@ -90,7 +91,10 @@ func clusterChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 		}
 	case *kmsg.ElectLeadersResponse:
 		if req := req.(*kmsg.ElectLeadersRequest); req.ElectionType == Action {
-			path, _, _ := strings.Cut(string(OwnTagOf(&req.UnknownTags)), "?")
+			path, query, _ := strings.Cut(string(OwnTagOf(&req.UnknownTags)), "?")
+			if values, _ := url.ParseQuery(query); values.Has("broker") {
+				path += fmt.Sprintf(", broker %q", values.Get("broker"))
+			}
 			log(resp.ErrorCode, "action %s", path)
 		}
 	case *kmsg.UnregisterBrokerResponse:

@@ -26,6 +26,8 @@ type Cluster struct {
 	Partitions []Partition `json:"partitions"`
 	// MissingVoters are in the reporting node's controller.quorum.voters, and have no vote yet.
 	MissingVoters []cluster.BrokerID `json:"missingVoters,omitempty"`
+	// Moves is nil unless a rebalance or a drain is running.
+	Moves *Moves `json:"moves,omitempty"`
 }
 
 // States of a Node.
@@ -64,6 +66,10 @@ type Node struct {
 	Unreached []cluster.BrokerID `json:"unreached,omitempty"`
 	// Recovery says why the object store needs `tier recover`, or may need it.
 	Recovery string `json:"recovery,omitempty"`
+	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
+	Drain string `json:"drain,omitempty"`
+	// Cordoned says that all its log directories are in cordoned.log.dirs.
+	Cordoned bool `json:"cordoned,omitempty"`
 	// Note tells a reader why the node does not answer or is not ready.
 	Note string `json:"note,omitempty"`
 }

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 
+	"strandline/cmd/report"
 	"strandline/cmd/status"
 	"strandline/tiering/backup"
 	"strandline/tiering/recovery"
@@ -17,5 +18,10 @@ func (n *Node) act(ctx context.Context, path string) []byte {
 		backup.FlushPath:     n.flushes.Flush,
 		recovery.RecoverPath: n.recoveries.Recover,
 		recovery.ResumePath:  n.recoveries.Resume,
+
+		report.RebalancePath:       n.status.Rebalance,
+		report.CancelRebalancePath: n.status.CancelRebalance,
+		report.DrainPath:           n.status.Drain,
+		report.CancelDrainPath:     n.status.CancelDrain,
 	}, path)
 }

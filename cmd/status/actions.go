@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 
@@ -31,6 +32,9 @@ func act(ctx context.Context, actions map[string]Action, path string) report.Pag
 	body, err := actions[u.Path](ctx, u.Query())
 	if err == nil {
 		page.Body, err = json.Marshal(body)
+	}
+	if errors.Is(err, ErrNotReady) {
+		return report.Page{Status: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	if err != nil {
 		return report.Page{Status: http.StatusInternalServerError, Error: err.Error()}

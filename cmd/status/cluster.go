@@ -30,6 +30,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 		c.Controller = q.img.Controller()
 	}
 	c.MissingVoters = r.missingVoters(q.img, c.Nodes)
+	r.addMoves(ctx, q, &c)
 	offline := map[cluster.BrokerID]*offlineCopies{}
 	for _, node := range c.Nodes {
 		offline[node.ID] = &offlineCopies{}

@@ -43,6 +43,7 @@ func (r *Reporter) Offer() {
 	tierShare.offer(r)
 	topicShare.offer(r)
 	sizesShare.offer(r)
+	replicaSizesShare.offer(r)
 	trafficShare.offer(r)
 	missingShare.offer(r)
 	clientsShare.offer(r)

@@ -15,6 +15,7 @@ import (
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/peer"
+	"strandline/metadata/request"
 	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
@@ -38,6 +39,7 @@ type Metadata interface {
 	Catalog() watch.Catalog
 	Quorum() (watch.Quorum, error)
 	CatchUp(ctx context.Context) error
+	Submit(ctx context.Context, req request.Request) (request.Result, error)
 	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())
 }
 

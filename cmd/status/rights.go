@@ -31,6 +31,9 @@ var pageRights = map[string]access.Operation{
 	report.ClientsPath:      access.DescribeConfigs, // as DescribeClientQuotas
 	verify.Path:             access.Describe,
 	report.WhoamiPath:       everyCaller,
+
+	report.MovesPath:         access.Describe, // as ListPartitionReassignments
+	report.RebalancePlanPath: access.Describe,
 }
 
 const everyCaller = access.AnyOperation
@@ -42,6 +45,9 @@ var kafkaPages = map[string]page{
 	report.ExplainPath:      encoded((*Reporter).explain),
 	report.MissingPath:      encoded((*Reporter).missingRights),
 	verify.Path:             encoded((*Reporter).verifyStore),
+
+	report.MovesPath:         encoded((*Reporter).movesInBytes),
+	report.RebalancePlanPath: encoded((*Reporter).rebalancePlan),
 }
 
 var errDenied = errors.New("not authorized")

@@ -129,6 +129,7 @@ var table = map[string][]string{
 		"broker/quota",
 		"broker/admin", "broker/cleaner", "broker/lifecycle", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
 		"metadata/catalog", "metadata/cluster", "metadata/config", "metadata/disk", "metadata/image", "metadata/peer",
+		"metadata/moves", "metadata/placement",
 		"metadata/request", "metadata/throttle", "metadata/watch", "tiering/archive", "tiering/billing", "tiering/compaction",
 		"tiering/backup", "tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},
@@ -154,7 +155,7 @@ var table = map[string][]string{
 	"cmd/strandline/quota":    family,
 	"cmd/strandline/txn":      family,
 	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/backup", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/verify", "tiering/objstore"}, family...),
-	"cmd/strandline/cluster":  append([]string{"broker/api"}, family...),
+	"cmd/strandline/cluster":  append([]string{"broker/api", "metadata/request"}, family...),
 	"cmd/strandline/produce":  family,
 	"cmd/strandline/consume":  family,
 }

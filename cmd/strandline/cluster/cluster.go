@@ -16,9 +16,9 @@ import (
 )
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders and change its members"})
+	cmd := usage.ParentOf(&cobra.Command{Use: "cluster", Short: "Show the cluster's state, elect leaders, move replicas and change its members"})
 	c.AddTo(cmd)
-	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newAddVoter(c), newRemoveVoter(c), newForget(c))
+	cmd.AddCommand(newClusterStatus(c), newClusterElect(c), newRebalance(c), newDrain(c), newAddVoter(c), newRemoveVoter(c), newForget(c))
 	return cmd
 }
 
@@ -41,7 +41,7 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is in sync and the object store needs no recovery")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is in sync, none is moving and the object store needs no recovery")
 	return cmd
 }
 
@@ -70,6 +70,9 @@ func unhealthy(s *report.Cluster) error {
 	}
 	if len(s.Partitions) > 0 {
 		return fmt.Errorf("not healthy: %s not in sync or moving", output.Counted(int64(len(s.Partitions)), "partition"))
+	}
+	if s.Moves != nil {
+		return errors.New("not healthy: " + movesText(s.Moves))
 	}
 	if note := output.FullDisk(s); note != "" {
 		return errors.New("not healthy: " + note)

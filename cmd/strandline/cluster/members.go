@@ -60,7 +60,8 @@ func findMember(ctx context.Context, c *client.Flags, number string, missing *ke
 	if m.status, err = confirmedStatus(ctx, c); err != nil {
 		return m, err
 	}
-	i := slices.IndexFunc(m.status.Nodes, func(n report.Node) bool { return n.ID == cluster.BrokerID(id) })
+	m.ID = cluster.BrokerID(id)
+	i := slices.IndexFunc(m.status.Nodes, func(n report.Node) bool { return n.ID == m.ID })
 	if i < 0 {
 		return m, &client.KafkaError{Kafka: missing, Sentence: fmt.Sprintf("the cluster has no node %d; a node joins when it is started, and `strandline cluster status` lists those that have", id)}
 	}
@@ -131,8 +132,8 @@ func forget(ctx context.Context, c *client.Flags, number string, force bool) err
 	case m.Voter:
 		return refuse("node %d is a voter; run `%s` first", m.ID, c.Command("cluster remove-voter "+number))
 	case m.Replicas > 0 && !force:
-		return refuse("node %d still has %s; start a new machine under its node.id, or move them with kafka-reassign-partitions. With --force their partitions stay a replica short",
-			m.ID, output.Counted(int64(m.Replicas), "replica"))
+		return refuse("node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short",
+			m.ID, output.Counted(int64(m.Replicas), "replica"), c.Command("cluster drain "+number))
 	}
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
 		resp, err := (&kmsg.UnregisterBrokerRequest{BrokerID: int32(m.ID)}).RequestWith(ctx, conn)

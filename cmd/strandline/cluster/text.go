@@ -32,6 +32,9 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 		fmt.Fprintf(w, "\t%s\n", missingVoters(s))
 	}
 	fmt.Fprintf(w, "partitions\t%d under-replicated, %d below min ISR, %d offline, %d moving\n", s.UnderReplicated, s.UnderMinISR, s.Offline, s.Moving)
+	if s.Moves != nil {
+		fmt.Fprintf(w, "moves\t%s\n", movesText(s.Moves))
+	}
 	printNodes(w, s)
 	var offline, led []report.Partition
 	var recovering int64
@@ -73,6 +76,38 @@ func votersText(s *report.Cluster) string {
 	return fmt.Sprintf("%d of %s reachable, %d needed", answering, output.Counted(int64(voters), "voter"), voters/2+1)
 }
 
+func movesText(m *report.Moves) string {
+	var parts []string
+	if m.Rebalancing {
+		parts = append(parts, "rebalancing")
+	}
+	if len(m.Draining) > 0 {
+		parts = append(parts, "draining node "+output.IDList(m.Draining))
+	}
+	rate := "at up to " + output.SizeText(m.Rate) + "/s"
+	if m.Rate == 0 {
+		rate = "unthrottled"
+	}
+	text := strings.Join(append(parts, output.Counted(int64(m.Left), "partition")+" left", rate), ", ")
+	if m.Waiting != "" {
+		text += "; waiting: " + output.Shown(m.Waiting)
+	}
+	return text
+}
+
+// placementNotes says which nodes take no new replicas.
+func placementNotes(n report.Node) string {
+	switch {
+	case n.Drain == report.Drained:
+		return fmt.Sprintf("node %d: drained; its machine may go, and `strandline cluster forget %[1]d` then removes it\n", n.ID)
+	case n.Drain == report.Draining:
+		return fmt.Sprintf("node %d: draining; it gets no new replicas\n", n.ID)
+	case n.Cordoned:
+		return fmt.Sprintf("node %d: cordoned by cordoned.log.dirs; it gets no new replicas\n", n.ID)
+	}
+	return ""
+}
+
 func missingVoters(s *report.Cluster) string {
 	return fmt.Sprintf("voters that have not joined the quorum: %s; start them and read their logs, or correct controller.quorum.voters on node %d",
 		output.IDList(s.MissingVoters), s.ReportedBy)
@@ -100,7 +135,7 @@ func printNodes(w io.Writer, s *report.Cluster) {
 		}
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")), seat, n.State,
 			output.OrDash(output.Shown(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
-		if n.Note != "" {
+		if notes += placementNotes(n); n.Note != "" {
 			notes += fmt.Sprintf("node %d: %s\n", n.ID, output.Shown(n.Note))
 		}
 	}

@@ -1,0 +1,108 @@
+package report
+
+import (
+	"slices"
+
+	"strandline/metadata/cluster"
+)
+
+// Paths of the pages about moving replicas. Only Kafka listeners offer them.
+const (
+	MovesPath         = "/cluster/moves"
+	RebalancePlanPath = "/cluster/rebalance-plan"
+)
+
+// Paths of the actions that move replicas. Those of a drain take the query parameter
+// "broker". Those that start moves may take "rate", in bytes per second; 0 is no limit.
+const (
+	RebalancePath       = "/cluster/rebalance"
+	CancelRebalancePath = "/cluster/rebalance/cancel"
+	DrainPath           = "/cluster/drain"
+	CancelDrainPath     = "/cluster/drain/cancel"
+)
+
+// Values of Node.Drain.
+const (
+	Draining = "draining"
+	Drained  = "drained" // its machine may go
+)
+
+// Moves is the progress of the controller's rebalance and drains.
+type Moves struct {
+	Rebalancing bool `json:"rebalancing"`
+	// Draining lists the nodes that still have to give up replicas or a vote.
+	Draining []cluster.BrokerID `json:"draining"`
+	Drains   []Drain            `json:"drains,omitempty"`
+	// Left counts the partitions whose moves have not ended.
+	Left int   `json:"partitionsLeft"`
+	Rate int64 `json:"bytesPerSecond"` // 0: no limit
+	// Waiting says what holds moves up.
+	Waiting string `json:"waiting,omitempty"`
+	Running []Move `json:"running,omitempty"`
+
+	// Only the page at MovesPath has these two. BytesLeft is an upper limit, and
+	// BytesCopied is what the new replicas of the running moves have.
+	BytesLeft   int64 `json:"bytesLeft,omitempty"`
+	BytesCopied int64 `json:"bytesCopied,omitempty"`
+}
+
+// Drain is the progress of one drain.
+type Drain struct {
+	Node cluster.BrokerID `json:"node"`
+	// Automatic says that the node is gone, and auto.rebalance.enable replaces its replicas.
+	Automatic bool `json:"automatic,omitempty"`
+	Replicas  int  `json:"replicas"` // that it still has
+	Voter     bool `json:"voter"`
+}
+
+// Move gives a partition other replicas. Both lists begin with the preferred leader.
+type Move struct {
+	Topic     string             `json:"topic"` // empty if the caller may not describe it
+	Partition int32              `json:"partition"`
+	From      []cluster.BrokerID `json:"from"`
+	To        []cluster.BrokerID `json:"to"`
+	// Only a plan has these two. Bytes sums what all new replicas must copy.
+	Bytes  int64  `json:"bytes"`
+	Reason Reason `json:"reason,omitempty"`
+}
+
+// Leaves reports whether the move takes a replica off a broker.
+func (m Move) Leaves(id cluster.BrokerID) bool {
+	return slices.Contains(m.From, id) && !slices.Contains(m.To, id)
+}
+
+// Reason says why a partition moves.
+type Reason string
+
+// The reasons.
+const (
+	BrokerLeaves  Reason = "drain"
+	RackSpread    Reason = "racks"
+	TopicBalance  Reason = "topic"
+	BrokerBalance Reason = "brokers"
+	LeaderBalance Reason = "leaders"
+)
+
+// RebalancePlan is what a rebalance would do now.
+type RebalancePlan struct {
+	Moves   []Move        `json:"moves"`
+	Bytes   int64         `json:"bytes"`
+	Brokers []BrokerShare `json:"brokers"`
+	// Skipped counts the partitions that stay because they are offline or already moving.
+	Skipped int `json:"skipped"`
+	// Stuck counts the replicas of drained brokers that no other broker can take.
+	Stuck      int          `json:"stuck"`
+	Unanswered []Unanswered `json:"unanswered,omitempty"`
+}
+
+// BrokerShare is a broker before and after a rebalance. It counts preferred leaders.
+type BrokerShare struct {
+	ID            cluster.BrokerID `json:"id"`
+	Rack          string           `json:"rack"`
+	Replicas      int              `json:"replicas"`
+	ReplicasAfter int              `json:"replicasAfter"`
+	Leaders       int              `json:"leaders"`
+	LeadersAfter  int              `json:"leadersAfter"`
+	// Excluded says why it gets no replicas: "drained", "down" or "cordoned".
+	Excluded string `json:"excluded,omitempty"`
+}

@@ -1,0 +1,84 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/request"
+)
+
+// submitMax is how long an action waits for the controller. The command then tries again.
+const submitMax = 10 * time.Second
+
+// Rebalance is the action at report.RebalancePath.
+func (r *Reporter) Rebalance(ctx context.Context, query url.Values) (any, error) {
+	rate, err := rateIn(query)
+	if err != nil {
+		return nil, err
+	}
+	return r.submit(ctx, request.Rebalance{Rate: rate, Sizes: r.sizeHints(ctx)})
+}
+
+// CancelRebalance is the action at report.CancelRebalancePath.
+func (r *Reporter) CancelRebalance(ctx context.Context, _ url.Values) (any, error) {
+	return r.submit(ctx, request.Rebalance{Cancel: true})
+}
+
+// Drain is the action at report.DrainPath.
+func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
+	id, idErr := brokerIn(query)
+	rate, err := rateIn(query)
+	if err = errors.Join(idErr, err); err != nil {
+		return nil, err
+	}
+	return r.submit(ctx, request.Drain{Broker: id, Rate: rate, Sizes: r.sizeHints(ctx)})
+}
+
+// CancelDrain is the action at report.CancelDrainPath.
+func (r *Reporter) CancelDrain(ctx context.Context, query url.Values) (any, error) {
+	id, err := brokerIn(query)
+	if err != nil {
+		return nil, err
+	}
+	return r.submit(ctx, request.Drain{Broker: id, Cancel: true})
+}
+
+func brokerIn(query url.Values) (cluster.BrokerID, error) {
+	id, err := strconv.ParseUint(query.Get("broker"), 10, 31)
+	if err != nil {
+		return 0, fmt.Errorf("broker %q: want a node id", query.Get("broker"))
+	}
+	return cluster.BrokerID(id), nil
+}
+
+// rateIn reads the rate of an action. Without one, moves that run keep theirs.
+func rateIn(query url.Values) (int64, error) {
+	if !query.Has("rate") {
+		return 0, nil
+	}
+	switch rate, err := strconv.ParseUint(query.Get("rate"), 10, 63); {
+	case err != nil:
+		return 0, fmt.Errorf("rate %q: want bytes per second", query.Get("rate"))
+	case rate == 0:
+		return request.NoMoveLimit, nil
+	default:
+		return int64(rate), nil
+	}
+}
+
+// submit sends a request that may be repeated, so a command retries all but a refusal.
+func (r *Reporter) submit(ctx context.Context, req request.Request) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, submitMax)
+	defer cancel()
+	_, err := r.Meta.Submit(ctx, req)
+	refused := errors.As(err, new(*request.Error)) && !errors.Is(err, request.ErrNotController) && !errors.Is(err, request.ErrOutcomeUnknown)
+	if err != nil && !refused {
+		err = fmt.Errorf("%w: the controller has not answered: %w", ErrNotReady, err)
+	}
+	return struct{}{}, err
+}

@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/cluster"
+)
+
+func newDrain(c *client.Flags) *cobra.Command {
+	m := &mover{Flags: c}
+	cmd := &cobra.Command{
+		Use: "drain ID", Short: "Move all replicas and the vote off a node, so that its machine may go", Args: usage.ExactArgs(1, "one node id"),
+		Long: "Move all replicas and the vote off a node, so that its machine may go.\n\n" +
+			"The node may be running or dead. It gets no new replicas until --cancel or `cluster forget`.\n" +
+			"The command refuses at once if the other nodes cannot hold the replicas or take the vote.\n" + waitHelp,
+		Example: "  strandline cluster drain 4\n  strandline cluster drain 4 --rate 200MiB\n  strandline cluster drain 4 --cancel",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := m.readFlags(cmd); err != nil {
+				return err
+			}
+			node, err := findMember(cmd.Context(), c, args[0], kerr.BrokerIDNotRegistered)
+			if errors.Is(err, kerr.BrokerIDNotRegistered) && replicasOf(node.ID, node.status) > 0 { // after `forget --force`
+				node.Replicas, err = replicasOf(node.ID, node.status), nil
+			}
+			if err != nil {
+				return err
+			}
+			if m.query.Set("broker", fmt.Sprint(node.ID)); m.cancel {
+				return m.cancelDrain(cmd.Context(), node.Node)
+			}
+			return m.drain(cmd.Context(), node.Node)
+		},
+	}
+	m.addFlags(cmd, "stop the drain, and let the node take replicas again")
+	return cmd
+}
+
+// drained is the JSON of the command.
+type drained struct {
+	Node     cluster.BrokerID `json:"node"`
+	Replicas int              `json:"replicas"` // that it had
+	Complete bool             `json:"complete"`
+	// Voters is the new controller.quorum.voters, if the node had a vote.
+	Voters string `json:"voters,omitempty"`
+}
+
+func (m *mover) drain(ctx context.Context, node report.Node) error {
+	if err := m.act(ctx, report.DrainPath); err != nil {
+		return err
+	}
+	result := drained{Node: node.ID, Replicas: node.Replicas}
+	if m.noWait {
+		return m.Print(result, fmt.Sprintf("Node %d is being drained. To wait until its machine may go, run:\n  %s", node.ID, m.Command(fmt.Sprint("cluster drain ", node.ID))))
+	}
+	asked := func(s report.Moves) bool {
+		return slices.ContainsFunc(s.Drains, func(d report.Drain) bool { return d.Node == node.ID && !d.Automatic })
+	}
+	last, err := m.await(ctx, "the drain", 0, func(s report.Moves) bool { return !asked(s) || !slices.Contains(s.Draining, node.ID) })
+	if err != nil {
+		return err
+	}
+	status, err := statusFrom(ctx, m.Flags, m.GetPage)
+	if err != nil {
+		return err
+	}
+	// The drain of a forgotten node leaves no mark when it ends.
+	forgotten := !slices.ContainsFunc(status.Nodes, func(n report.Node) bool { return n.ID == node.ID })
+	if !asked(last) && (!forgotten || replicasOf(node.ID, status) > 0) {
+		return fmt.Errorf("the drain of node %d was cancelled; keep its machine", node.ID)
+	}
+	text := fmt.Sprintf("Node %d is drained: it has no replicas and no vote. Its machine may go.", node.ID)
+	if !forgotten {
+		m.avoid(node, status)
+		text += " Once the node has stopped, run:\n  " + m.Command(fmt.Sprint("cluster forget ", node.ID))
+	}
+	if result.Complete = true; node.Voter {
+		result.Voters = votersSetting(status)
+		text += "\nThe voters have changed. Put this into the nodes' files, so that new nodes find them. It needs no restart:\n  controller.quorum.voters=" + result.Voters
+	}
+	return m.Print(result, text)
+}
+
+// replicasOf counts the replicas of a node that is not registered. None of them is in sync.
+func replicasOf(id cluster.BrokerID, s *report.Cluster) (n int) {
+	for _, p := range s.Partitions {
+		if slices.Contains(p.Replicas, id) {
+			n++
+		}
+	}
+	return n
+}
+
+// avoid replaces a bootstrap server that is about to stop, for the commands that are suggested.
+func (m *mover) avoid(leaving report.Node, s *report.Cluster) {
+	for _, n := range s.Nodes {
+		if m.Bootstrap == leaving.Host && n.State == report.Active && n.Drain == "" && slices.Contains(n.Roles, "broker") {
+			m.Bootstrap = n.Host
+		}
+	}
+}
+
+func votersSetting(s *report.Cluster) string {
+	var voters []string
+	for _, n := range s.Nodes {
+		if n.Voter {
+			voters = append(voters, fmt.Sprintf("%d@%s", n.ID, n.QuorumAddress))
+		}
+	}
+	return strings.Join(voters, ",")
+}
+
+func (m *mover) cancelDrain(ctx context.Context, node report.Node) error {
+	err := m.act(ctx, report.CancelDrainPath)
+	if err == nil && !m.noWait && node.Drain != "" {
+		_, err = m.await(ctx, "the cancellation", 0, func(s report.Moves) bool { // a rebalance may take replicas off it too
+			return s.Rebalancing || !slices.ContainsFunc(s.Running, func(move report.Move) bool { return move.Leaves(node.ID) })
+		})
+	}
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("Node %d takes replicas again. To give it its share, run:\n  %s", node.ID, m.Command("cluster rebalance --execute"))
+	if node.Drain == "" {
+		text = fmt.Sprintf("Node %d is not drained.", node.ID)
+	}
+	return m.Print(map[string]any{"node": node.ID, "cancelled": node.Drain != ""}, text)
+}

@@ -1,0 +1,189 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+func newRebalance(c *client.Flags) *cobra.Command {
+	m, execute := &mover{Flags: c}, false
+	cmd := &cobra.Command{
+		Use: "rebalance", Short: "Even out replicas and leaders over the brokers", Args: usage.ExactArgs(0, "no argument"),
+		Long: "Even out replicas and leaders over the brokers.\n\n" +
+			"Without --execute, the command only prints what would move, how many bytes and why.\n" + waitHelp,
+		Example: "  strandline cluster rebalance\n  strandline cluster rebalance --execute --rate 20MiB\n  strandline cluster rebalance --cancel",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch err := m.readFlags(cmd); {
+			case err != nil:
+				return err
+			case m.cancel && execute:
+				return usage.Errorf("give --execute or --cancel, not both")
+			case m.cancel:
+				return m.cancelRebalance(cmd.Context())
+			}
+			return m.rebalance(cmd.Context(), execute)
+		},
+	}
+	cmd.Flags().BoolVar(&execute, "execute", false, "carry the plan out")
+	m.addFlags(cmd, "stop the rebalance and take its unfinished moves back")
+	return cmd
+}
+
+// rebalanced is the JSON of the command.
+type rebalanced struct {
+	report.RebalancePlan
+	Executed bool `json:"executed"`
+	Complete bool `json:"complete"`
+}
+
+func (m *mover) rebalance(ctx context.Context, execute bool) error {
+	r := rebalanced{Executed: execute}
+	if err := m.page(ctx, report.RebalancePlanPath, &r.RebalancePlan); err != nil {
+		return err
+	}
+	if !m.JSON() {
+		if err := printPlan(os.Stdout, &r.RebalancePlan); err != nil {
+			return err
+		}
+	}
+	for _, u := range r.Unanswered {
+		m.Notef("warning: broker %d did not answer, so the sizes of its partitions are missing: %s", u.Broker, u.Error)
+	}
+	switch {
+	case len(r.Brokers) == 1:
+		r.Complete = execute
+		return m.Print(r, "A lone broker has nothing to even out.")
+	case !execute && len(r.Moves) == 0:
+		return m.Print(r, "Nothing to move.")
+	case !execute:
+		args := "cluster rebalance --execute"
+		if m.rate != "" {
+			args += " --rate " + output.ShellWord(m.rate)
+		}
+		return m.Print(r, "Nothing was changed. To carry the plan out, run:\n  "+m.Command(args))
+	}
+	if err := m.act(ctx, report.RebalancePath); err != nil {
+		return err
+	}
+	if m.noWait {
+		return m.Print(r, "The rebalance has begun. `"+m.Command("cluster status")+"` shows its progress.")
+	}
+	if err := m.awaitBalance(ctx, r.Bytes); err != nil {
+		return err
+	}
+	r.Complete = true
+	return m.Print(r, "The rebalance is complete.")
+}
+
+// awaitBalance plans again at the end, because a cancelled rebalance ends too.
+func (m *mover) awaitBalance(ctx context.Context, bytes int64) error {
+	if _, err := m.await(ctx, "the rebalance", bytes, func(s report.Moves) bool { return !s.Rebalancing }); err != nil {
+		return err
+	}
+	var rest report.RebalancePlan
+	if err := m.page(ctx, report.RebalancePlanPath, &rest); err != nil {
+		return err
+	}
+	if len(rest.Moves) > 0 {
+		return fmt.Errorf("the rebalance has ended with %s still to move: it was cancelled, or the cluster has changed. The same command starts it again",
+			output.Counted(int64(len(rest.Moves)), "partition"))
+	}
+	for _, b := range rest.Brokers {
+		if b.Excluded == "down" {
+			m.Notef("warning: broker %d is down and was left out; rebalance again once it runs", b.ID)
+		}
+	}
+	return nil
+}
+
+func (m *mover) cancelRebalance(ctx context.Context) error {
+	var before report.Moves
+	if err := m.page(ctx, report.MovesPath, &before); err != nil {
+		return err
+	}
+	err := m.act(ctx, report.CancelRebalancePath)
+	if err == nil && !m.noWait {
+		_, err = m.await(ctx, "the cancellation", 0, func(s report.Moves) bool { // drains go on
+			return !slices.ContainsFunc(s.Running, func(move report.Move) bool { return !slices.ContainsFunc(s.Draining, move.Leaves) })
+		})
+	}
+	if err != nil {
+		return err
+	}
+	text := "The rebalance is cancelled. Partitions that have moved stay where they are."
+	if !before.Rebalancing {
+		text = "No rebalance is running."
+	}
+	return m.Print(map[string]any{"cancelled": before.Rebalancing}, text)
+}
+
+// why explains the reasons, in the order in which the planner takes them.
+var why = []struct {
+	reason report.Reason
+	text   string
+}{
+	{report.BrokerLeaves, "to empty a drained broker"},
+	{report.RackSpread, "to spread replicas over racks"},
+	{report.TopicBalance, "to even out a topic's replicas"},
+	{report.BrokerBalance, "to even out the brokers' totals"},
+	{report.LeaderBalance, "to even out the leaders"},
+}
+
+func printPlan(out io.Writer, p *report.RebalancePlan) error {
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	fmt.Fprintln(w, "broker\track\treplicas\tleaders\tnote")
+	for _, b := range p.Brokers {
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", b.ID, output.OrDash(output.Shown(b.Rack)), change(b.Replicas, b.ReplicasAfter), change(b.Leaders, b.LeadersAfter), output.OrDash(b.Excluded))
+	}
+	if len(p.Moves) > 0 {
+		printMoves(w, p)
+	}
+	fmt.Fprintln(w)
+	if p.Skipped > 0 {
+		fmt.Fprintf(w, "The plan leaves out %s: offline or already moving.\n", output.Counted(int64(p.Skipped), "partition"))
+	}
+	if p.Stuck > 0 {
+		fmt.Fprintf(w, "No broker can take %s of the drained brokers.\n", output.Counted(int64(p.Stuck), "replica"))
+	}
+	return w.Flush()
+}
+
+func printMoves(w io.Writer, p *report.RebalancePlan) {
+	fmt.Fprintln(w, "\ntopic\tpartition\tfrom\tto\tto copy\treason")
+	for _, m := range p.Moves[:min(len(p.Moves), listedMax)] {
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.OrDash(m.Topic), m.Partition, output.IDList(m.From), output.IDList(m.To), output.SizeText(m.Bytes), m.Reason)
+	}
+	if more := len(p.Moves) - listedMax; more > 0 {
+		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)
+	}
+	fmt.Fprintf(w, "\nThe plan moves %s and copies %s:\n", output.Counted(int64(len(p.Moves)), "partition"), output.SizeText(p.Bytes))
+	for _, r := range why {
+		var count, bytes int64
+		for _, m := range p.Moves {
+			if m.Reason == r.reason {
+				count, bytes = count+1, bytes+m.Bytes
+			}
+		}
+		if count > 0 {
+			fmt.Fprintf(w, "  %s\t%s\t%s\n", output.Counted(count, "partition"), output.SizeText(bytes), r.text)
+		}
+	}
+}
+
+func change(before, after int) string {
+	if before == after {
+		return fmt.Sprint(before)
+	}
+	return fmt.Sprintf("%d -> %d", before, after)
+}
