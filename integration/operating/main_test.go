@@ -1,0 +1,9 @@
+package operating
+
+import (
+	"testing"
+
+	"strandline/integration/kit"
+)
+
+func TestMain(m *testing.M) { kit.MainInMemory(m) }
