@@ -12,7 +12,7 @@ PREFIX ?= /usr/local
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
 .PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint bench bench-tier docs clean \
-  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
+  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -91,12 +91,12 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
+test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted ./integration/simulation
 	$(LONG) -tags planted ./tiering/compaction -seeds 300
-	$(LONG) -timeout 60m -parallel=4 ./integration/cluster ./integration/samples
+	$(LONG) -timeout 60m -parallel=4 -skip TestChaosWhileResizing ./integration/cluster ./integration/samples
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
 
 test-long-transactions: tools ## exactly once through 200 kills; seven client libraries, Streams and Connect through failovers
@@ -135,6 +135,10 @@ test-long-security: tools ## secured brokers beside Apache Kafka, with its tools
 
 test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects and of one under load, and a store of 100,000 objects
 	$(LONG) -timeout 60m ./integration/recovery
+
+test-long-operating: tools ## adding, rebalancing and draining brokers under load and through kills, many seeds
+	$(LONG) -timeout 30m ./integration/operating
+	$(LONG) -timeout 30m -run TestChaosWhileResizing ./integration/cluster
 
 test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
 	$(GO) test -count=1 -race -timeout 60m ./broker/... ./metadata/... ./tiering/...

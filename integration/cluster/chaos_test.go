@@ -17,10 +17,21 @@ import (
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	if !kit.Long() {
-		runChaos(t, chaos.Seeds(t, 2), false)
+		runChaos(t, chaos.Seeds(t, 2), chaos.NewPlan, false)
 		return
 	}
-	runChaos(t, chaos.Seeds(t, 40), false)
+	runChaos(t, chaos.Seeds(t, 40), chaos.NewPlan, false)
+}
+
+// TestChaosWhileResizing adds two brokers, rebalances and drains a voter with the command
+// line, while the controller and a broker are killed.
+func TestChaosWhileResizing(t *testing.T) {
+	t.Parallel()
+	count := uint64(1)
+	if kit.Long() {
+		count = 8
+	}
+	runChaos(t, chaos.Seeds(t, count), chaos.NewResizePlan, false)
 }
 
 // TestChaosOnMachines gives each process a network namespace and a file system that
@@ -33,7 +44,7 @@ func TestChaosOnMachines(t *testing.T) {
 		seeds = seeds[40:]
 	}
 	if kit.Isolated(t) {
-		runChaos(t, seeds, true)
+		runChaos(t, seeds, chaos.NewPlan, true)
 	}
 }
 
@@ -41,15 +52,15 @@ func TestChaosOnMachines(t *testing.T) {
 // which a failure prints reaches the failing episode.
 func fullChaos() bool { return kit.Long() || os.Getenv("STRANDLINE_SEED") != "" }
 
-func runChaos(t *testing.T, seeds []uint64, machines bool) {
+func runChaos(t *testing.T, seeds []uint64, planOf func(uint64) chaos.Plan, machines bool) {
 	store := kit.StartMinIO(t, "chaos")
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			plan := chaos.NewPlan(seed)
+			plan := planOf(seed)
 			plan.Blackouts = false // a process cannot lose power
 			if !fullChaos() {
-				plan.Episodes = 3
+				plan.Episodes = min(plan.Episodes, 3)
 			}
 			evidence, err := os.MkdirTemp("", "strandline-chaos-")
 			require.NoError(t, err)

@@ -39,6 +39,7 @@ type processes struct {
 	stores   map[int32]*kit.Proxy
 	disks    map[int32]*kit.Disk // of the logs; empty without root
 	tls      *tls.Config         // of the workload; nil: the cluster is not secured
+	login    []string            // the flags that the command line needs then
 	evidence string
 	logs     int
 	repairs  []func()
@@ -76,7 +77,13 @@ func newProcesses(t *testing.T, plan chaos.Plan, store *kit.MinIO, evidence stri
 // secure gives the brokers mutual TLS, and the controllers SCRAM over it.
 func (p *processes) secure() {
 	ca := kit.NewCA(p.t)
-	p.tls = ca.Client(ca.Issue("workload"))
+	workload, config := ca.Issue("workload"), filepath.Join(p.t.TempDir(), "client.properties")
+	p.tls, p.login = ca.Client(workload), []string{"--command-config", config}
+	text := "security.protocol=SSL\n"
+	for key, value := range ca.Stores(workload) {
+		text += key + "=" + value + "\n"
+	}
+	require.NoError(p.t, os.WriteFile(config, []byte(text), 0o600))
 	var principals []string
 	for id := range p.stores {
 		principals = append(principals, "User:CN="+kit.LinkedName(id))
@@ -125,6 +132,14 @@ func (p *processes) Dial(ctx context.Context, address string) (net.Conn, error) 
 		return (&tls.Dialer{Config: p.tls}).DialContext(ctx, "tcp", address)
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+func (p *processes) Command(args ...string) (string, error) {
+	out, stderr, code := kit.Run(kit.Binary(p.t), slices.Concat(args, p.login, []string{"-b", strings.Join(p.cluster.Addrs(), ",")})...)
+	if code != 0 {
+		return out, fmt.Errorf("%v: exit code %d: %s", args, code, stderr)
+	}
+	return out, nil
 }
 
 func (p *processes) Files(node int32) (disk.FS, []string) { return disk.OS(), []string{p.logDir(node)} }

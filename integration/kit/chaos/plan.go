@@ -20,6 +20,8 @@ type Plan struct {
 	Nodes, Voters int32
 	// Grows starts node 1 as a lone broker, and adds the others under load.
 	Grows bool
+	// Resizes starts only the voters. Under load it adds the others, rebalances, and retires a voter.
+	Resizes bool
 	// Flushed gives every topic flush.messages=1, so any number of machines may lose power.
 	Flushed bool
 	// Blackouts lets any number of machines lose power although topics are not flushed.

@@ -72,9 +72,12 @@ func newRun(plan Plan, cluster Cluster, recorder *history.Recorder) *run {
 // prepare starts the cluster and creates the topics.
 func (r *run) prepare() bool {
 	plan := r.plan
-	if plan.Grows {
+	switch {
+	case plan.Grows:
 		r.addNodes(1)
-	} else {
+	case plan.Resizes:
+		r.addNodes(plan.Voters)
+	default:
 		r.addNodes(plan.Nodes)
 	}
 	episode{run: r, rng: plan.rand(5)}.form()
@@ -118,6 +121,9 @@ func (r *run) underLoad() {
 	r.startWorkload(ctx)
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
+	}
+	if r.plan.Resizes && !r.stuck {
+		r.resize()
 	}
 	if r.plan.importsUnevenly() {
 		episode{run: r, rng: r.plan.rand(10)}.importUnevenly()
@@ -233,7 +239,9 @@ func (r *run) checkQuorum() error {
 			s.directory, voters = v.ReplicaDirectoryID, append(voters, v.ReplicaID)
 		}
 	}
-	if slices.Sort(voters); !slices.Equal(voters, r.nodes[:min(len(r.nodes), int(r.plan.Voters))]) {
+	want := r.nodes[:min(len(r.nodes), int(r.plan.Voters))]
+	// A drain passes a vote to any node.
+	if slices.Sort(voters); len(voters) != len(want) || !r.plan.Resizes && !slices.Equal(voters, want) {
 		return fmt.Errorf("the voters that still have their disk are %v", voters)
 	}
 	return nil
