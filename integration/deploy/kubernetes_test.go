@@ -175,6 +175,11 @@ func TestKubernetes(t *testing.T) {
 	k.kubectl("scale", "statefulset/strandline", "--replicas=4")
 	k.until("a fourth broker has joined", func() bool { return k.ready() == 4 })
 	require.Contains(t, members()[3], "3 strandline-3.strandline.logs.svc:9092 false")
+	first = k.pods["strandline-0"]
+	first.box.cli("", "cluster rebalance --execute")
+	require.NotContains(t, members()[3], " false 0 ")
+	require.Contains(t, first.box.cli("", "cluster drain 3"), "cluster forget 3")
+	require.Contains(t, members()[3], " false 0 ")
 
 	// The steps of docs/deploy.md secure the cluster, which stops for it.
 	k.kubectl("scale", "statefulset/strandline", "--replicas=0")

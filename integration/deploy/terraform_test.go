@@ -112,7 +112,7 @@ func TestTerraformStyle(t *testing.T) {
 	r.run("fmt", "-check", "-diff", "-recursive")
 	out, err := r.try(deployTool(t, "tflint"), "--recursive", "--no-color", "--config", filepath.Join(r.dir, ".tflint.hcl"))
 	require.NoError(t, err, out)
-	out, err = r.try(deployTool(t, "shellcheck"), "modules/machines/install.sh", "modules/aws/roll.sh")
+	out, err = r.try(deployTool(t, "shellcheck"), "modules/machines/install.sh", "modules/aws/roll.sh", "modules/aws/resize.sh")
 	require.NoError(t, err, out)
 }
 

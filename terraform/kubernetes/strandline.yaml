@@ -66,7 +66,8 @@ metadata:
   name: strandline
   labels: {app.kubernetes.io/name: strandline}
 spec:
-  # Pods beyond the third join as brokers without a vote.
+  # Pods beyond the third join as brokers without a vote. After raising this, run
+  # `strandline cluster rebalance --execute`; before lowering it, `strandline cluster drain`.
   replicas: 3
   serviceName: strandline
   # No pod is ready without the others. Updates still replace one pod at a time.

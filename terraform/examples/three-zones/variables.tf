@@ -33,7 +33,7 @@ variable "zone_letters" {
 }
 
 variable "broker_count" {
-  description = "Number of brokers."
+  description = "Number of brokers. Apply a change with ../../modules/aws/resize.sh."
   type        = number
   default     = 3
 }

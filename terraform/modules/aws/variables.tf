@@ -139,7 +139,7 @@ variable "ssh_endpoint" {
 # Brokers. The modules layout and machines validate the inputs that they are passed.
 
 variable "broker_count" {
-  description = "Number of brokers, which the zones take in turn. The default is one per zone."
+  description = "Number of brokers, which the zones take in turn. The default is one per zone. resize.sh applies a change and moves the replicas."
   type        = number
   default     = null
 }
