@@ -106,6 +106,7 @@ type Offset struct {
 	ClientID    *string      `json:"clientId"`
 	Host        *string      `json:"host"`
 	Error       string       `json:"error,omitempty"`
+	Unread      Unread       `json:"-"` // set by AddAges
 }
 
 func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {

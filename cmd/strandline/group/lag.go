@@ -75,7 +75,7 @@ func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 	}
 	listing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	ends, lost := listEnds(listing, conn, partitions)
+	ends, lost := listOffsets(listing, conn, partitions, logEnd)
 	for i := range groups {
 		if g := &groups[i]; g.OffsetsErr == nil {
 			g.addOffsets(commits[g.Group].Fetched, ends)
@@ -92,9 +92,15 @@ func unanswered(err error, role string) error {
 	return err
 }
 
-// listEnds returns an end offset or an error for each partition. Unlike the library's
+// The timestamps with which ListOffsets asks for the two ends of a log.
+const (
+	logEnd   = -1
+	logStart = -2
+)
+
+// listOffsets returns an offset or an error for each partition. Unlike the library's
 // call, it keeps the other answers when a topic is denied or a leader is down.
-func listEnds(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet) (ends kadm.ListedOffsets, lost error) {
+func listOffsets(ctx context.Context, conn *client.Connection, partitions kadm.TopicsSet, timestamp int64) (ends kadm.ListedOffsets, lost error) {
 	ends = kadm.ListedOffsets{}
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.TimeoutMillis = conn.Flags.TimeoutMillis()
@@ -102,7 +108,7 @@ func listEnds(ctx context.Context, conn *client.Connection, partitions kadm.Topi
 		ends[topic] = map[int32]kadm.ListedOffset{}
 		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
 		for p := range numbers {
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: -1})
+			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p, CurrentLeaderEpoch: -1, Timestamp: timestamp})
 		}
 		req.Topics = append(req.Topics, t)
 	}

@@ -1,12 +1,13 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"os"
-	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -39,21 +40,25 @@ JSON works too: the output of -o json, or
 An offset outside the log is moved to the nearest end, with a note. The group
 must have no members. A group that does not exist is created.`
 
-type groupResetFlags struct {
+// Reset holds the flags of group reset-offsets that choose the partitions and their new
+// offsets. Exactly one target is set.
+type Reset struct {
 	*client.Flags
-	topics     []string
-	allTopics  bool
-	to         string
-	shiftBy    int64
-	byDuration string
-	toCurrent  bool
-	fromFile   string
-	execute    bool
-	dryRun     bool
+	Topics    []string
+	AllTopics bool
+
+	To         string
+	Shift      bool // by ShiftBy, which may be 0
+	ShiftBy    int64
+	ByDuration string
+	ToCurrent  bool
+	FromFile   string
+	File       io.Reader // if set, it is read in place of the file named by FromFile
 }
 
 func newGroupReset(c *client.Flags) *cobra.Command {
-	f := &groupResetFlags{Flags: c}
+	f := &Reset{Flags: c}
+	var execute, dryRun bool
 	cmd := &cobra.Command{
 		Use: "reset-offsets GROUP", Short: "Set a group's offsets (a dry run without --execute)",
 		Long: resetHelp, Args: oneGroup,
@@ -67,19 +72,27 @@ func newGroupReset(c *client.Flags) *cobra.Command {
 			if given != 1 {
 				return usage.Errorf("give one of --to, --shift-by, --by-duration, --to-current and --from-file")
 			}
-			return f.run(cmd.Context(), args[0], cmd.Flags().Changed("shift-by"))
+			if execute && dryRun {
+				return usage.Errorf("give --execute or --dry-run, not both")
+			}
+			f.Shift = cmd.Flags().Changed("shift-by")
+			result, err := f.run(cmd.Context(), args[0], execute)
+			if err != nil {
+				return err
+			}
+			return errors.Join(f.print(args[0], execute, result), result.Failed)
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringArrayVar(&f.topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
-	fl.BoolVar(&f.allTopics, "all-topics", false, "all partitions that the group has committed")
-	fl.StringVar(&f.to, "to", "", client.PositionHelp)
-	fl.Int64Var(&f.shiftBy, "shift-by", 0, "move by this many offsets, back if negative")
-	fl.StringVar(&f.byDuration, "by-duration", "", "the first record of that age or younger, as in 90m, 7d or PT36H")
-	fl.BoolVar(&f.toCurrent, "to-current", false, "the committed offset, or the end of the log if there is none")
-	fl.StringVar(&f.fromFile, "from-file", "", "read the offsets from this file (-: standard input)")
-	fl.BoolVar(&f.execute, "execute", false, "commit the new offsets")
-	fl.BoolVar(&f.dryRun, "dry-run", false, "only show the new offsets (the default)")
+	fl.StringArrayVar(&f.Topics, "topic", nil, "TOPIC, or TOPIC:0,1 for some partitions; repeatable")
+	fl.BoolVar(&f.AllTopics, "all-topics", false, "all partitions that the group has committed")
+	fl.StringVar(&f.To, "to", "", client.PositionHelp)
+	fl.Int64Var(&f.ShiftBy, "shift-by", 0, "move by this many offsets, back if negative")
+	fl.StringVar(&f.ByDuration, "by-duration", "", "the first record of that age or younger, as in 90m, 7d or PT36H")
+	fl.BoolVar(&f.ToCurrent, "to-current", false, "the committed offset, or the end of the log if there is none")
+	fl.StringVar(&f.FromFile, "from-file", "", "read the offsets from this file (-: standard input)")
+	fl.BoolVar(&execute, "execute", false, "commit the new offsets")
+	fl.BoolVar(&dryRun, "dry-run", false, "only show the new offsets (the default)")
 	usage.CompleteWith(cmd, "to", "earliest", "beginning", "latest", "end")
 	return cmd
 }
@@ -94,7 +107,8 @@ type partitionBounds struct {
 	byTime     output.Known
 }
 
-// resetRule computes the new offsets. partitions is set only by --from-file.
+// resetRule computes the new offsets. Without partitions, it covers all that the group
+// has committed.
 type resetRule struct {
 	partitions kadm.TopicsSet
 	millis     output.Known // records of this time or later are asked for
@@ -102,32 +116,32 @@ type resetRule struct {
 }
 
 // rule builds the reset rule from the flags.
-func (f *groupResetFlags) rule(group string, shift bool) (r resetRule, err error) {
+func (f *Reset) rule(group string) (r resetRule, err error) {
 	switch {
-	case f.fromFile != "":
+	case f.FromFile != "":
 		return f.fileRule(group)
-	case f.toCurrent:
+	case f.ToCurrent:
 		r.offset = func(b partitionBounds) (int64, string, error) {
 			if !b.committed.OK {
 				return b.end, "nothing is committed: the end of the log", nil
 			}
 			return b.committed.N, "", nil
 		}
-	case shift:
+	case f.Shift:
 		r.offset = func(b partitionBounds) (int64, string, error) {
 			if !b.committed.OK {
 				return 0, "", fmt.Errorf("group %s has committed nothing of topic %s partition %d that could be shifted; --to sets an offset", group, b.topic, b.partition)
 			}
-			return b.clamp(addOffset(b.committed.N, f.shiftBy))
+			return b.clamp(addOffset(b.committed.N, f.ShiftBy))
 		}
-	case f.byDuration != "":
-		age, err := usage.ParseAge(f.byDuration)
+	case f.ByDuration != "":
+		age, err := usage.ParseAge(f.ByDuration)
 		if err != nil {
-			return r, usage.Errorf("--by-duration %s: %w", f.byDuration, err)
+			return r, usage.Errorf("--by-duration %s: %w", f.ByDuration, err)
 		}
 		r.toTime(max(time.Now().Add(-age).UnixMilli(), 0))
 	default:
-		to, err := f.ParsePosition("--to", f.to)
+		to, err := f.ParsePosition("--to", f.To)
 		if err != nil {
 			return r, err
 		}
@@ -179,24 +193,26 @@ func addOffset(n, by int64) int64 {
 }
 
 // fileRule reads --from-file.
-func (f *groupResetFlags) fileRule(group string) (r resetRule, err error) {
-	in := os.Stdin
-	if f.fromFile != "-" {
-		if in, err = os.Open(f.fromFile); err != nil {
+func (f *Reset) fileRule(group string) (r resetRule, err error) {
+	in := cmp.Or(f.File, io.Reader(os.Stdin))
+	if f.File == nil && f.FromFile != "-" {
+		file, err := os.Open(f.FromFile)
+		if err != nil {
 			return r, usage.Errorf("--from-file: %w", err)
 		}
-		defer in.Close()
+		defer file.Close()
+		in = file
 	}
 	plan, others, err := readPlan(in, group)
 	switch {
 	case err != nil:
-		return r, usage.Errorf("--from-file %s: %w", f.fromFile, err)
+		return r, usage.Errorf("--from-file %s: %w", f.FromFile, err)
 	case len(plan) == 0 && others > 0:
-		return r, usage.Errorf("--from-file %s: it has other groups' offsets, and none of group %s", f.fromFile, group)
+		return r, usage.Errorf("--from-file %s: it has other groups' offsets, and none of group %s", f.FromFile, group)
 	case len(plan) == 0:
-		return r, usage.Errorf("--from-file %s: it has no offsets", f.fromFile)
+		return r, usage.Errorf("--from-file %s: it has no offsets", f.FromFile)
 	case others > 0:
-		f.Notef("%s: skipped %s of other groups", f.fromFile, output.Counted(int64(others), "offset"))
+		f.Notef("%s: skipped %s of other groups", f.FromFile, output.Counted(int64(others), "offset"))
 	}
 	for topic, partitions := range plan {
 		for p := range partitions {
@@ -207,8 +223,8 @@ func (f *groupResetFlags) fileRule(group string) (r resetRule, err error) {
 	return r, nil
 }
 
-// resetOffset is one line of group reset-offsets.
-type resetOffset struct {
+// ResetOffset is one line of group reset-offsets.
+type ResetOffset struct {
 	Group     string       `json:"group"`
 	Topic     string       `json:"topic"`
 	Partition int32        `json:"partition"`
@@ -218,67 +234,84 @@ type resetOffset struct {
 	Note      string       `json:"note,omitempty"`
 }
 
-func (f *groupResetFlags) run(ctx context.Context, group string, shift bool) error {
-	if f.execute && f.dryRun {
-		return usage.Errorf("give --execute or --dry-run, not both")
+// ResetResult holds the planned offsets, or those that were committed.
+type ResetResult struct {
+	Offsets []ResetOffset
+	IsNew   bool  // the group did not exist
+	Failed  error // of the partitions that were not committed
+}
+
+// Preview returns the new offsets and changes nothing.
+func (f *Reset) Preview(ctx context.Context, group string) (ResetResult, error) {
+	return f.run(ctx, group, false)
+}
+
+// Apply commits exactly the offsets of a preview. It commits none if the group has
+// committed since, or if one of them has left the log.
+func Apply(ctx context.Context, c *client.Flags, group string, previewed []ResetOffset) (ResetResult, error) {
+	if len(previewed) == 0 {
+		return ResetResult{}, usage.Errorf("the preview has no offsets")
 	}
-	rule, err := f.rule(group, shift)
+	var rule resetRule
+	rows := map[place]ResetOffset{}
+	for _, r := range previewed {
+		rule.partitions.Add(r.Topic, r.Partition)
+		rows[place{r.Topic, r.Partition}] = r
+	}
+	rule.offset = func(b partitionBounds) (int64, string, error) {
+		r := rows[place{b.topic, b.partition}]
+		_, outside, _ := b.clamp(r.New)
+		if r.Old != b.committed {
+			outside = fmt.Sprintf("the committed offset is now %s", b.committed)
+		}
+		if outside != "" {
+			return 0, "", fmt.Errorf("topic %s partition %d has changed since the preview: %s. Nothing was reset; preview again", b.topic, b.partition, outside)
+		}
+		return r.New, "", nil
+	}
+	return rule.run(ctx, c, group, true)
+}
+
+func (f *Reset) run(ctx context.Context, group string, commit bool) (result ResetResult, err error) {
+	rule, err := f.rule(group)
 	if err != nil {
-		return err
+		return result, err
 	}
-	set, err := topicPartitions(f.topics)
+	set, err := topicPartitions(f.Topics)
 	switch {
 	case err != nil:
-		return err
-	case len(set) > 0 && f.allTopics:
-		return usage.Errorf("give --topic or --all-topics, not both")
-	case rule.partitions != nil && (len(set) > 0 || f.allTopics):
-		return usage.Errorf("--from-file says which partitions; leave --topic and --all-topics out")
-	case rule.partitions != nil:
-		set = rule.partitions
-	case len(set) == 0 && !f.allTopics:
-		return usage.Errorf("give --topic or --all-topics")
+		return result, err
+	case len(set) > 0 && f.AllTopics:
+		return result, usage.Errorf("give --topic or --all-topics, not both")
+	case rule.partitions != nil && (len(set) > 0 || f.AllTopics):
+		return result, usage.Errorf("--from-file says which partitions; leave --topic and --all-topics out")
+	case len(set) > 0:
+		rule.partitions = set
+	case rule.partitions == nil && !f.AllTopics:
+		return result, usage.Errorf("give --topic or --all-topics")
 	}
-	var planned, resets []resetOffset
-	var failed error
-	var isNew bool
-	err = f.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) error {
+	return rule.run(ctx, f.Flags, group, commit)
+}
+
+func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, commit bool) (result ResetResult, err error) {
+	var planned []ResetOffset
+	err = c.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) (err error) {
 		adm := conn.Admin()
-		var err error
-		if isNew, err = resettable(ctx, adm, group); err != nil {
+		if result.IsNew, err = resettable(ctx, adm, group); err != nil {
 			return err
-		}
-		committed, err := adm.FetchOffsets(ctx, group)
-		if err != nil {
-			return client.GroupError(group, err, "")
-		}
-		if f.allTopics {
-			committed.Each(func(o kadm.OffsetResponse) {
-				if o.Err == nil && o.At >= 0 {
-					set.Add(o.Topic, o.Partition)
-				}
-			})
-			if len(set) == 0 {
-				return fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.Shown(group))
-			}
 		}
 		// A retry keeps the plan, or --shift-by could apply twice.
 		if planned == nil {
-			plan, err := rule.plan(ctx, adm, group, set, committed)
-			if err != nil {
+			if planned, err = r.plan(ctx, adm, group); err != nil {
 				return err
 			}
-			planned = plan
 		}
-		if resets = slices.Clone(planned); f.execute {
-			resets, failed, err = execute(ctx, adm, group, resets)
+		if result.Offsets = planned; commit {
+			result.Offsets, result.Failed, err = execute(ctx, adm, group, planned)
 		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.print(group, isNew, resets), failed)
+	return result, err
 }
 
 // resettable rejects a group that has members or is not a consumer group. isNew
@@ -303,7 +336,17 @@ func resettable(ctx context.Context, adm *kadm.Client, group string) (isNew bool
 }
 
 // plan finds the new offset of each partition.
-func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string, set kadm.TopicsSet, committed kadm.OffsetResponses) (resets []resetOffset, err error) {
+func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (resets []ResetOffset, err error) {
+	committed, err := adm.FetchOffsets(ctx, group)
+	if err != nil {
+		return nil, client.GroupError(group, err, "")
+	}
+	set := r.partitions
+	if set == nil {
+		if set = committedPartitions(committed); len(set) == 0 {
+			return nil, fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.Shown(group))
+		}
+	}
 	if err := allPartitions(ctx, adm, set); err != nil {
 		return nil, err
 	}
@@ -347,15 +390,24 @@ func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string, se
 			if err != nil {
 				return nil, err
 			}
-			resets = append(resets, resetOffset{Group: group, Topic: t.Topic, Partition: p, Old: b.committed, New: offset, Note: note})
+			resets = append(resets, ResetOffset{Group: group, Topic: t.Topic, Partition: p, Old: b.committed, New: offset, Note: note})
 		}
 	}
 	return resets, nil
 }
 
+func committedPartitions(committed kadm.OffsetResponses) (set kadm.TopicsSet) {
+	committed.Each(func(o kadm.OffsetResponse) {
+		if o.Err == nil && o.At >= 0 {
+			set.Add(o.Topic, o.Partition)
+		}
+	})
+	return set
+}
+
 // execute commits the offsets. It returns those that succeeded, and the errors of
 // the rest in failed.
-func execute(ctx context.Context, adm *kadm.Client, group string, resets []resetOffset) (done []resetOffset, failed, err error) {
+func execute(ctx context.Context, adm *kadm.Client, group string, resets []ResetOffset) (done []ResetOffset, failed, err error) {
 	offsets := kadm.Offsets{}
 	for _, r := range resets {
 		offsets.AddOffset(r.Topic, r.Partition, r.New, -1)
@@ -380,7 +432,8 @@ func execute(ctx context.Context, adm *kadm.Client, group string, resets []reset
 	return done, why.Err(), nil
 }
 
-func (f *groupResetFlags) print(group string, isNew bool, resets []resetOffset) error {
+func (f *Reset) print(group string, executed bool, result ResetResult) error {
+	resets := result.Offsets
 	if f.JSON() {
 		return output.PrintJSON(resets)
 	}
@@ -388,9 +441,9 @@ func (f *groupResetFlags) print(group string, isNew bool, resets []resetOffset) 
 		return nil
 	}
 	switch {
-	case f.execute:
+	case executed:
 		fmt.Printf("group %s is reset:\n\n", output.Shown(group))
-	case isNew:
+	case result.IsNew:
 		fmt.Printf("there is no group %s yet; --execute creates it with these offsets:\n\n", output.Shown(group))
 	default:
 		fmt.Printf("group %s; nothing is changed until --execute is given:\n\n", output.Shown(group))

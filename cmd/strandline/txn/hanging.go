@@ -144,8 +144,8 @@ func newTxnFindHanging(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// hangingRow is one line of txn find-hanging.
-type hangingRow struct {
+// Hanging is one line of txn find-hanging.
+type Hanging struct {
 	txnPartition
 	StartOffset      int64  `json:"startOffset"`
 	ProducerID       int64  `json:"producerId"`
@@ -155,6 +155,36 @@ type hangingRow struct {
 	ID               string `json:"transactionalId"` // empty if unknown
 }
 
+// AbortArgs returns the command that aborts the transaction, without the program's name.
+func (r Hanging) AbortArgs() string {
+	return fmt.Sprintf("txn abort --topic %s --partition %d --start-offset %d", output.ShellWord(r.Topic), r.Partition, r.StartOffset)
+}
+
+// FindHanging searches all partitions for hanging transactions.
+func FindHanging(ctx context.Context, c *client.Flags) ([]Hanging, error) {
+	return partitionChoice{partition: -1, leader: -1}.hanging(ctx, c)
+}
+
+func (c partitionChoice) hanging(ctx context.Context, flags *client.Flags) (rows []Hanging, err error) {
+	var open []openTxn
+	err = withTxns(ctx, flags, func(ctx context.Context, conn *client.Connection) (err error) {
+		open, err = c.openTxns(ctx, conn)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range open {
+		if t.hanging() {
+			rows = append(rows, Hanging{
+				txnPartition: txnPartition{t.Topic, t.Partition}, StartOffset: t.CurrentTxnStartOffset, ProducerID: t.ProducerID,
+				ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.CoordinatorEpoch, LastTimestamp: t.LastTimestamp, ID: t.owner.TxnID,
+			})
+		}
+	}
+	return rows, nil
+}
+
 func (f *txnHangingFlags) run(ctx context.Context) error {
 	if f.partition >= 0 && f.topic == "" {
 		return usage.Errorf("--partition %d: name its topic with --topic", f.partition)
@@ -162,30 +192,20 @@ func (f *txnHangingFlags) run(ctx context.Context) error {
 	if err := usage.CheckPartition(f.partition); err != nil {
 		return err
 	}
-	var open []openTxn
-	err := withTxns(ctx, f.Flags, func(ctx context.Context, conn *client.Connection) (err error) {
-		open, err = f.openTxns(ctx, conn)
-		return err
-	})
+	rows, err := f.hanging(ctx, f.Flags)
 	if err != nil {
 		return err
 	}
-	var rows []hangingRow
-	for _, t := range open {
-		if t.hanging() && (f.olderThan == 0 || time.Since(time.UnixMilli(t.LastTimestamp)) > f.olderThan) {
-			rows = append(rows, hangingRow{
-				txnPartition: txnPartition{t.Topic, t.Partition}, StartOffset: t.CurrentTxnStartOffset, ProducerID: t.ProducerID,
-				ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: t.CoordinatorEpoch, LastTimestamp: t.LastTimestamp, ID: t.owner.TxnID,
-			})
-		}
-	}
+	rows = slices.DeleteFunc(rows, func(r Hanging) bool {
+		return f.olderThan != 0 && time.Since(time.UnixMilli(r.LastTimestamp)) <= f.olderThan
+	})
 	if err := f.print(rows); err != nil || !f.check || len(rows) == 0 {
 		return err
 	}
 	return fmt.Errorf("found %s", output.Counted(int64(len(rows)), "hanging transaction"))
 }
 
-func (f *txnHangingFlags) print(rows []hangingRow) error {
+func (f *txnHangingFlags) print(rows []Hanging) error {
 	if f.JSON() {
 		return output.PrintJSON(rows)
 	}

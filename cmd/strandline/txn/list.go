@@ -24,8 +24,8 @@ import (
 // txnIDWidthMax keeps one huge id from widening every row of the table.
 const txnIDWidthMax = 160
 
-// txnRow is one transactional id in txn list and txn describe.
-type txnRow struct {
+// Row is one transactional id in txn list and txn describe.
+type Row struct {
 	ID            string `json:"transactionalId"`
 	State         string `json:"state"`
 	Coordinator   int32  `json:"coordinator"`
@@ -43,8 +43,8 @@ type txnPartition struct {
 	Partition int32  `json:"partition"`
 }
 
-func txnRowOf(d kadm.DescribedTransaction) txnRow {
-	row := txnRow{
+func txnRowOf(d kadm.DescribedTransaction) Row {
+	row := Row{
 		ID: d.TxnID, State: d.State, Coordinator: d.Coordinator, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch,
 		TimeoutMs: d.TimeoutMillis, Partitions: []txnPartition{},
 	}
@@ -59,7 +59,7 @@ func txnRowOf(d kadm.DescribedTransaction) txnRow {
 	return row
 }
 
-func (r txnRow) openFor() string {
+func (r Row) openFor() string {
 	if !r.DurationMs.OK {
 		return "-"
 	}
@@ -108,26 +108,38 @@ func (f *txnListFlags) filter() (kmsg.ListTransactionsRequest, error) {
 	return req, err
 }
 
+// Open returns the transactions that their coordinators hold open. With an error, it
+// returns those of the coordinators that answered.
+func Open(ctx context.Context, c *client.Flags) ([]Row, error) {
+	filter := kmsg.NewListTransactionsRequest()
+	filter.StateFilters = txnOpenStates
+	return list(ctx, c, filter)
+}
+
+func list(ctx context.Context, c *client.Flags, filter kmsg.ListTransactionsRequest) (rows []Row, err error) {
+	var found []kadm.DescribedTransaction
+	err = withTxns(ctx, c, func(ctx context.Context, conn *client.Connection) (err error) {
+		found, err = findTxns(ctx, conn, filter)
+		return err
+	})
+	for _, d := range found {
+		// The state may have changed since the id was listed.
+		if len(filter.StateFilters) == 0 || slices.Contains(filter.StateFilters, d.State) {
+			rows = append(rows, txnRowOf(d))
+		}
+	}
+	return rows, err
+}
+
 // run prints the ids of the coordinators that answer, and fails if any does not.
 func (f *txnListFlags) run(ctx context.Context) error {
 	filter, err := f.filter()
 	if err != nil {
 		return err
 	}
-	var found []kadm.DescribedTransaction
-	err = withTxns(ctx, f.Flags, func(ctx context.Context, conn *client.Connection) (err error) {
-		found, err = findTxns(ctx, conn, filter)
+	rows, err := list(ctx, f.Flags, filter)
+	if err != nil && len(rows) == 0 {
 		return err
-	})
-	if err != nil && len(found) == 0 {
-		return err
-	}
-	var rows []txnRow
-	for _, d := range found {
-		// The state may have changed since the id was listed.
-		if len(filter.StateFilters) == 0 || slices.Contains(filter.StateFilters, d.State) {
-			rows = append(rows, txnRowOf(d))
-		}
 	}
 	if f.JSON() {
 		return cmp.Or(output.PrintJSON(rows), err)
@@ -162,7 +174,7 @@ func newTxnDescribe(c *client.Flags) *cobra.Command {
 func printTxn(c *client.Flags, d kadm.DescribedTransaction) error {
 	r := txnRowOf(d)
 	if c.JSON() {
-		return output.PrintJSON([]txnRow{r})
+		return output.PrintJSON([]Row{r})
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",

@@ -1,0 +1,208 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+)
+
+// These limits bound the cost of AddAges. A record in the bucket costs two GETs if the
+// broker's cache is cold.
+const (
+	// AgesMax is how many records AddAges looks for.
+	AgesMax = 100
+	// ageBytesMax is how many bytes it reads from one leader, and the last batch.
+	ageBytesMax = 16 << 20
+	// agePartitionBytes is what it asks of one partition. A larger batch comes in a
+	// later fetch, since a broker sends the first batch of a response whole.
+	agePartitionBytes = 32 << 10
+	ageFetchWait      = 200 * time.Millisecond
+)
+
+// Unread describes the first record that a group has not read in a partition.
+type Unread struct {
+	// AgeMs is the time since the record's timestamp, or 0 if there is no such record.
+	AgeMs output.Known
+	// Deleted counts the offsets that left the log before the group read them.
+	Deleted int64
+	Err     error // nil also if the limits left no room for this partition
+}
+
+// Age returns the greatest age that AddAges has found. whole is false if a partition with
+// an unknown age may be further behind.
+func (d *Group) Age() (ms output.Known, whole bool) {
+	whole = true
+	for _, o := range d.Offsets {
+		if age := o.Unread.AgeMs; age.OK {
+			ms = output.KnownTo(max(ms.N, age.N))
+		} else if o.Committed.OK {
+			whole = false
+		}
+	}
+	return output.Known{N: ms.N, OK: ms.OK && (whole || ms.N > 0)}, whole
+}
+
+type place struct {
+	topic     string
+	partition int32
+}
+
+// probe is the search for the first record at or after a committed offset.
+type probe struct {
+	place
+	next, end int64
+	Unread
+	offsets []*Offset // of the groups that stand here
+}
+
+func (p *probe) done() bool { return p.AgeMs.OK || p.Err != nil }
+
+// AddAges sets Unread in the offsets of groups, within wait. It needs the right to read
+// the topics.
+func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	probes := chooseProbes(groups)
+	if len(probes) == 0 {
+		return
+	}
+	partitions := kadm.TopicsSet{}
+	for _, p := range probes {
+		partitions.Add(p.topic, p.partition)
+	}
+	meta, err := conn.Admin().Metadata(ctx, partitions.Topics()...)
+	starts, _ := listOffsets(ctx, conn, partitions, logStart) // each partition has its error
+	byLeader := map[int32][]*probe{}
+	for _, p := range probes {
+		start, _ := starts.Lookup(p.topic, p.partition)
+		if p.Err = cmp.Or(start.Err, unanswered(err, "a broker")); p.Err == nil {
+			p.Deleted, p.next = max(start.Offset-p.next, 0), max(start.Offset, p.next)
+			p.AgeMs.OK = p.next >= p.end
+			leader := meta.Topics[p.topic].Partitions[p.partition].Leader
+			byLeader[leader] = append(byLeader[leader], p)
+		}
+	}
+	var reading sync.WaitGroup
+	for leader, probes := range byLeader {
+		reading.Go(func() { readProbes(ctx, conn.Broker(int(leader)), meta.Topics, probes) })
+	}
+	reading.Wait()
+	for _, p := range probes {
+		for _, o := range p.offsets {
+			o.Unread = p.Unread
+		}
+	}
+}
+
+// chooseProbes takes the partition with the most lag of each group, then the second, and
+// so on. A partition without lag needs no probe.
+func chooseProbes(groups []Group) (probes []*probe) {
+	type ranked struct {
+		*Offset
+		rank int
+	}
+	var all []ranked
+	for _, g := range groups {
+		var behind []*Offset
+		for i := range g.Offsets {
+			if o := &g.Offsets[i]; o.Lag.N > 0 {
+				behind = append(behind, o)
+			} else {
+				o.Unread.AgeMs.OK = o.Lag.OK
+			}
+		}
+		slices.SortStableFunc(behind, func(a, b *Offset) int { return cmp.Compare(b.Lag.N, a.Lag.N) })
+		for rank, o := range behind {
+			all = append(all, ranked{o, rank})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b ranked) int { return a.rank - b.rank })
+	for _, o := range all {
+		at := place{o.Topic, o.Partition}
+		if i := slices.IndexFunc(probes, func(p *probe) bool { return p.next == o.Committed.N && p.place == at }); i >= 0 {
+			probes[i].offsets = append(probes[i].offsets, o.Offset)
+		} else if len(probes) < AgesMax {
+			probes = append(probes, &probe{place: at, next: o.Committed.N, end: o.LogEnd.N, offsets: []*Offset{o.Offset}})
+		}
+	}
+	return probes
+}
+
+// readProbes fetches from one leader until its probes are done or a limit is reached.
+func readProbes(ctx context.Context, leader kmsg.Requestor, topics kadm.TopicDetails, probes []*probe) {
+	for bytes := 0; bytes < ageBytesMax; {
+		if probes = slices.DeleteFunc(probes, (*probe).done); len(probes) == 0 {
+			return
+		}
+		req, asked := probeFetch(topics, probes)
+		resp, err := req.RequestWith(ctx, leader)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			if ctx.Err() != nil {
+				err = client.KafkaErrorf(kerr.RequestTimedOut, "the record did not arrive in time; the broker may still be reading it from the bucket")
+			}
+			for _, p := range probes {
+				p.Err = unanswered(err, "its leader")
+			}
+			return
+		}
+		for _, t := range resp.Topics {
+			// Version 13 and later answer with ids.
+			if i := slices.IndexFunc(req.Topics, func(r kmsg.FetchRequestTopic) bool { return r.TopicID == t.TopicID }); t.Topic == "" && i >= 0 {
+				t.Topic = req.Topics[i].Topic
+			}
+			for _, part := range t.Partitions {
+				if p := asked[place{t.Topic, part.Partition}]; p != nil {
+					bytes += len(part.RecordBatches)
+					p.take(&part, time.Now())
+				}
+			}
+		}
+	}
+}
+
+// probeFetch asks for one probe of each partition, as a fetch names a partition once.
+func probeFetch(topics kadm.TopicDetails, probes []*probe) (*kmsg.FetchRequest, map[place]*probe) {
+	req, asked := kmsg.NewPtrFetchRequest(), map[place]*probe{}
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, AgesMax*agePartitionBytes, int32(ageFetchWait.Milliseconds())
+	for _, p := range probes {
+		if asked[p.place] != nil {
+			continue
+		}
+		asked[p.place] = p
+		part := kmsg.NewFetchRequestTopicPartition()
+		part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.partition, p.next, agePartitionBytes
+		i := slices.IndexFunc(req.Topics, func(t kmsg.FetchRequestTopic) bool { return t.Topic == p.topic })
+		if i < 0 {
+			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic, TopicID: topics[p.topic].ID})
+		}
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
+	}
+	return req, asked
+}
+
+// take reads a partition of a response. The markers of transactions are passed over: a
+// group that has read every record of a transactional topic still has a lag of 1.
+func (p *probe) take(part *kmsg.FetchResponseTopicPartition, now time.Time) {
+	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: p.next, Topic: p.topic, Partition: p.partition}, part, kgo.DefaultDecompressor(), nil)
+	switch p.next = max(p.next, next); {
+	case len(got.Records) == 0:
+		p.Err, p.AgeMs.OK = got.Err, got.Err == nil && p.next >= p.end
+	case got.Records[0].Timestamp.UnixMilli() < 0:
+		p.Err = client.KafkaErrorf(kerr.InvalidTimestamp, "the first unread record has no timestamp")
+	default:
+		p.AgeMs = output.KnownTo(max(now.UnixMilli()-got.Records[0].Timestamp.UnixMilli(), 0))
+	}
+}
