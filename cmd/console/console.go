@@ -7,8 +7,10 @@ import (
 	"net/http"
 
 	"strandline/cmd/console/door"
+	"strandline/cmd/console/groups"
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/topics"
+	"strandline/cmd/console/txns"
 	"strandline/cmd/console/visit"
 )
 
@@ -22,6 +24,8 @@ func Pages() *door.Pages {
 	mux := http.NewServeMux()
 	page.Mount(mux)
 	topics.Routes(mux)
+	groups.Routes(mux)
+	txns.Routes(mux)
 	mux.HandleFunc("GET /", notFound)
 	return &door.Pages{Routes: withVisitor(mux), Login: login}
 }

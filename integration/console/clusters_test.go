@@ -37,9 +37,9 @@ func newCluster(t testing.TB, more map[string]string) *kit.Cluster {
 	return c
 }
 
-// plain has no logins and no ACLs.
+// plain has no logins and no ACLs. A transaction can be made to hang on it.
 var plain = kit.Shared(func(t testing.TB) *kit.Cluster {
-	c := newCluster(t, nil)
+	c := newCluster(t, map[string]string{"transaction.partition.verification.enable": "false"})
 	c.Start()
 	return c
 })

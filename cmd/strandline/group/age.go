@@ -32,24 +32,29 @@ const (
 // Unread describes the first record that a group has not read in a partition.
 type Unread struct {
 	// AgeMs is the time since the record's timestamp, or 0 if there is no such record.
-	AgeMs output.Known
+	AgeMs  output.Known
+	Offset int64 // of that record
 	// Deleted counts the offsets that left the log before the group read them.
 	Deleted int64
 	Err     error // nil also if the limits left no room for this partition
 }
 
-// Age returns the greatest age that AddAges has found. whole is false if a partition with
-// an unknown age may be further behind.
-func (d *Group) Age() (ms output.Known, whole bool) {
-	whole = true
+// Age is a group's lag in time: the greatest age that AddAges has found.
+type Age struct {
+	Ms      output.Known
+	AtLeast bool // a partition with an unknown age may be further behind
+}
+
+func (d *Group) Age() (a Age) {
 	for _, o := range d.Offsets {
 		if age := o.Unread.AgeMs; age.OK {
-			ms = output.KnownTo(max(ms.N, age.N))
+			a.Ms = output.KnownTo(max(a.Ms.N, age.N))
 		} else if o.Committed.OK {
-			whole = false
+			a.AtLeast = true
 		}
 	}
-	return output.Known{N: ms.N, OK: ms.OK && (whole || ms.N > 0)}, whole
+	a.Ms.OK = a.Ms.OK && (a.Ms.N > 0 || !a.AtLeast)
+	return a
 }
 
 type place struct {
@@ -203,6 +208,6 @@ func (p *probe) take(part *kmsg.FetchResponseTopicPartition, now time.Time) {
 	case got.Records[0].Timestamp.UnixMilli() < 0:
 		p.Err = client.KafkaErrorf(kerr.InvalidTimestamp, "the first unread record has no timestamp")
 	default:
-		p.AgeMs = output.KnownTo(max(now.UnixMilli()-got.Records[0].Timestamp.UnixMilli(), 0))
+		p.Offset, p.AgeMs = got.Records[0].Offset, output.KnownTo(max(now.UnixMilli()-got.Records[0].Timestamp.UnixMilli(), 1))
 	}
 }

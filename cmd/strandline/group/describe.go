@@ -159,7 +159,7 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []Group, failed, err error) {
 	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []Group) []Group {
 		listed = slices.DeleteFunc(listed, func(g Group) bool { return !g.OfConsumers() })
-		listed = addMembers(ctx, conn, lagWait(f.Flags), listed)
+		listed = WithMembers(ctx, conn, lagWait(f.Flags), listed)
 		if f.showsOffsets() {
 			_ = addLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
 		}
@@ -178,9 +178,9 @@ func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, 
 	return groups[0], nil
 }
 
-// addMembers replaces listed groups with their descriptions. It drops those that have
+// WithMembers returns the descriptions of listed groups. It drops those that have
 // been deleted since.
-func addMembers(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
+func WithMembers(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	// One denied group would fail the library's whole request, so those are left out.

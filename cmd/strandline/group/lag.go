@@ -186,6 +186,8 @@ func (o *Offset) setEnd(e kadm.ListedOffset, ok bool) {
 	switch {
 	case !ok:
 		o.Error = cmp.Or(o.Error, client.Explain(kerr.UnknownTopicOrPartition))
+	case errors.Is(e.Err, kerr.LeaderNotAvailable):
+		o.Error = cmp.Or(o.Error, kerr.LeaderNotAvailable.Message+": it has no leader; see `strandline cluster status`")
 	case e.Err != nil:
 		o.Error = cmp.Or(o.Error, client.Explain(e.Err))
 	default:

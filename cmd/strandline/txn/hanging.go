@@ -161,16 +161,12 @@ func (r Hanging) AbortArgs() string {
 }
 
 // FindHanging searches all partitions for hanging transactions.
-func FindHanging(ctx context.Context, c *client.Flags) ([]Hanging, error) {
-	return partitionChoice{partition: -1, leader: -1}.hanging(ctx, c)
+func FindHanging(ctx context.Context, conn *client.Connection) ([]Hanging, error) {
+	return partitionChoice{partition: -1, leader: -1}.hanging(ctx, conn)
 }
 
-func (c partitionChoice) hanging(ctx context.Context, flags *client.Flags) (rows []Hanging, err error) {
-	var open []openTxn
-	err = withTxns(ctx, flags, func(ctx context.Context, conn *client.Connection) (err error) {
-		open, err = c.openTxns(ctx, conn)
-		return err
-	})
+func (c partitionChoice) hanging(ctx context.Context, conn *client.Connection) (rows []Hanging, err error) {
+	open, err := c.openTxns(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +188,11 @@ func (f *txnHangingFlags) run(ctx context.Context) error {
 	if err := usage.CheckPartition(f.partition); err != nil {
 		return err
 	}
-	rows, err := f.hanging(ctx, f.Flags)
+	var rows []Hanging
+	err := withTxns(ctx, f.Flags, func(ctx context.Context, conn *client.Connection) (err error) {
+		rows, err = f.hanging(ctx, conn)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,124 @@
+package groups
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"strandline/cmd/console/page"
+	"strandline/cmd/console/visit"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/group"
+	"strandline/cmd/strandline/output"
+)
+
+// detailWait is how long a page waits for the ages and member counts that it shows.
+const detailWait = 1500 * time.Millisecond
+
+// summary is a group with what the list and its page show at a glance.
+type summary struct {
+	*group.Group
+	Topics      []string
+	MemberCount output.Known
+}
+
+func summarize(g *group.Group) *summary {
+	s := &summary{Group: g, MemberCount: output.Known{N: int64(len(g.Members)), OK: g.Members != nil}}
+	for _, o := range g.Offsets {
+		s.Topics = append(s.Topics, o.Topic)
+	}
+	s.Topics = slices.Compact(s.Topics)
+	return s
+}
+
+func (s *summary) Name() string { return s.Group.Group }
+
+// AgeErr returns one reason why an age is unknown, or nil.
+func (s *summary) AgeErr() error {
+	for _, o := range s.Offsets {
+		if o.Unread.Err != nil {
+			return client.TopicError(o.Topic, o.Unread.Err)
+		}
+	}
+	return nil
+}
+
+var groupListing = page.Listing[*summary]{
+	Noun: "group", Sort: "name",
+	Text: func(s *summary) string { return s.Name() + " " + s.State + " " + strings.Join(s.Topics, " ") },
+	Columns: []page.Column[*summary]{
+		{Key: "name", Title: "Group", Compare: page.By((*summary).Name)},
+		{Key: "state", Title: "State", Compare: page.By(func(s *summary) string { return s.State })},
+		{Key: "type", Title: "Protocol", Wide: true, Compare: page.By(func(s *summary) string { return s.Type })},
+		{Title: "Topics", Wide: true},
+		{Title: "Members", Number: true, Wide: true},
+		{Key: "lag", Title: "Lag", Number: true, Compare: page.By(func(s *summary) int64 { return known(s.Lag()) })},
+		{Title: "Behind", Number: true},
+	},
+}
+
+type listView struct {
+	Table   page.Table[*summary]
+	Missing error // groups may be missing
+
+	Stable, Rebalancing, Empty int
+	Lag                        int64
+	Unknown                    []*summary // their lag is unknown in whole or in part
+}
+
+func list(w http.ResponseWriter, r *http.Request) {
+	var v listView
+	c := visit.Client(r)
+	c.Timeout = 3*group.PageWait + detailWait
+	err := c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
+		groups, missing := group.Survey(ctx, conn, group.PageWait)
+		var rows []*summary
+		for i := range groups {
+			rows = append(rows, summarize(&groups[i]))
+			v.count(rows[i])
+		}
+		v.Table, v.Missing = page.List(r, rows, groupListing), missing
+		addDetails(ctx, conn, v.Table.Rows)
+		return nil
+	})
+	if err != nil {
+		page.Fail(w, r, page.Groups, err)
+		return
+	}
+	views.Render(w, r, "list.html", page.View{Title: "Groups", Section: page.Groups, Data: v})
+}
+
+func (v *listView) count(s *summary) {
+	switch tone(s.State) {
+	case "ok":
+		v.Stable++
+	case "warn":
+		v.Rebalancing++
+	default:
+		v.Empty++
+	}
+	if v.Lag += s.TotalLag; s.LagProblem() != "" {
+		v.Unknown = append(v.Unknown, s)
+	}
+}
+
+// addDetails reads what costs too much to read for every group.
+func addDetails(ctx context.Context, conn *client.Connection, rows []*summary) {
+	var shown, active []group.Group
+	byName := map[string]*summary{}
+	for _, s := range rows {
+		shown, byName[s.Name()] = append(shown, *s.Group), s
+		if s.MemberCount.OK = s.State == "Empty"; !s.MemberCount.OK && s.OfConsumers() {
+			active = append(active, *s.Group)
+		}
+	}
+	var reading sync.WaitGroup
+	reading.Go(func() { group.AddAges(ctx, conn, detailWait, shown) }) // the copies share their offsets
+	for _, g := range group.WithMembers(ctx, conn, detailWait, active) {
+		byName[g.Group].MemberCount = output.Known{N: int64(len(g.Members)), OK: g.Members != nil}
+	}
+	reading.Wait()
+}
