@@ -8,7 +8,9 @@ import (
 
 	"strandline/cmd/console/door"
 	"strandline/cmd/console/groups"
+	"strandline/cmd/console/overview"
 	"strandline/cmd/console/page"
+	"strandline/cmd/console/tier"
 	"strandline/cmd/console/topics"
 	"strandline/cmd/console/txns"
 	"strandline/cmd/console/visit"
@@ -23,9 +25,11 @@ var views = page.NewViews(files, nil)
 func Pages() *door.Pages {
 	mux := http.NewServeMux()
 	page.Mount(mux)
+	overview.Routes(mux)
 	topics.Routes(mux)
 	groups.Routes(mux)
 	txns.Routes(mux)
+	tier.Routes(mux)
 	mux.HandleFunc("GET /", notFound)
 	return &door.Pages{Routes: withVisitor(mux), Login: login}
 }

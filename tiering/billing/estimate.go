@@ -60,6 +60,16 @@ func NewEstimate(storedBytes int64, readings map[cluster.BrokerID]*Reading, pric
 	return e
 }
 
+// StorageCost returns the dollars a month that some of the stored bytes cost.
+func (e *Estimate) StorageCost(bytes int64) float64 {
+	for _, l := range e.Items {
+		if l.Item == Storage {
+			return float64(bytes) / pricedPer(Storage) * l.Price
+		}
+	}
+	return 0
+}
+
 // Reprice applies other prices. An item that they lack keeps its price.
 func (e *Estimate) Reprice(prices config.Prices) {
 	e.DollarsPerMonth = 0

@@ -4,6 +4,7 @@
   // The server has escaped the fetched page, and a parsed document runs no script.
   async function load(url, signal) {
     const response = await fetch(url, {signal});
+    if (response.status === 401) location.assign(url); // the login has ended
     if (response.redirected || !response.headers.get('Content-Type')?.startsWith('text/html')) throw new Error(response.statusText);
     return new DOMParser().parseFromString(await response.text(), 'text/html');
   }

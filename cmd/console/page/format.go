@@ -26,7 +26,7 @@ var funcs = template.FuncMap{
 	"millis":   numeric(func(n float64) string { return units.Millis(int64(n)) }),
 	"seconds":  numeric(func(n float64) string { return duration(time.Duration(n * float64(time.Second))) }),
 	"percent":  numeric(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
-	"money":    numeric(money),
+	"money":    numeric(output.Dollars),
 	"width":    func(share float64) string { return fmt.Sprintf("%.1f", 100*min(max(share, 0), 1)) },
 	"duration": duration,
 	"time":     timeElement,
@@ -106,17 +106,10 @@ func counted(v any, noun string) string {
 	return n + " " + noun
 }
 
-func money(n float64) string {
-	if n > 0 && n < 0.005 {
-		return "< $0.01"
-	}
-	return "$" + humanize.FormatFloat("#,###.##", n)
-}
-
 // duration drops the milliseconds from a second on.
 func duration(d time.Duration) string {
 	if d >= time.Second {
-		d = d.Round(time.Second)
+		d = d.Truncate(time.Second)
 	}
 	return units.Millis(d.Milliseconds())
 }

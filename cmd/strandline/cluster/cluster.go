@@ -45,41 +45,6 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// unhealthy returns the first reason not to stop a node now, or nil. The note of an
-// active node is no reason: it may be momentary, as after a topic is created.
-func unhealthy(s *report.Cluster) error {
-	if !s.Quorum {
-		return errors.New("not healthy: there is no quorum")
-	}
-	for _, n := range s.Nodes {
-		if n.Recovery != "" {
-			return fmt.Errorf("not healthy: node %d: %s", n.ID, n.Recovery)
-		}
-		if n.State != report.Active {
-			return fmt.Errorf("not healthy: node %d is %s", n.ID, n.State)
-		}
-		if n.VoteLost {
-			return fmt.Errorf("not healthy: node %d cannot vote yet", n.ID)
-		}
-		if len(n.Unreached) > 0 {
-			return fmt.Errorf("not healthy: node %d: %s", n.ID, report.BrokenLinks(n.Unreached))
-		}
-	}
-	if len(s.MissingVoters) > 0 {
-		return errors.New("not healthy: " + missingVoters(s))
-	}
-	if len(s.Partitions) > 0 {
-		return fmt.Errorf("not healthy: %s not in sync or moving", output.Counted(int64(len(s.Partitions)), "partition"))
-	}
-	if s.Moves != nil {
-		return errors.New("not healthy: " + movesText(s.Moves))
-	}
-	if note := output.FullDisk(s); note != "" {
-		return errors.New("not healthy: " + note)
-	}
-	return nil
-}
-
 func clusterStatus(ctx context.Context, c *client.Flags) (*report.Cluster, error) {
 	get := c.GetPage
 	if c.Admin != "" {

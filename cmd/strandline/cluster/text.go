@@ -24,7 +24,7 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "cluster\t%s\n", s.ClusterID)
 	if s.Quorum {
-		fmt.Fprintf(w, "controller\t%d\nquorum\t%s\n", s.Controller, votersText(s))
+		fmt.Fprintf(w, "controller\t%d\nquorum\t%s\n", s.Controller, VotersText(s))
 	} else {
 		fmt.Fprintf(w, "controller\tnone\nquorum\t%s\n\tLeaders and replicas below are as node %d last knew them.\n", noQuorum(s), s.ReportedBy)
 	}
@@ -55,7 +55,7 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	}
 	if len(offline) > 0 {
 		printCopies(w, offline)
-		fmt.Fprintln(w, "\nAn offline partition recovers by itself when a replica that was in sync returns with its disk.")
+		fmt.Fprintln(w, "\n"+offlineRemedy)
 		if args := electArgs(offline); args != "" {
 			fmt.Fprintf(w, "If none will, elect the longest survivor. Records beyond its end offset are then lost:\n  %s\n", c.Command(args))
 		}
@@ -63,7 +63,7 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	return w.Flush()
 }
 
-func votersText(s *report.Cluster) string {
+func VotersText(s *report.Cluster) string {
 	voters, answering := 0, 0
 	for _, n := range s.Nodes {
 		if n.Voter {
@@ -116,13 +116,13 @@ func missingVoters(s *report.Cluster) string {
 func noQuorum(s *report.Cluster) string {
 	for _, n := range s.Nodes {
 		if n.Voter && n.State == report.Hung {
-			return fmt.Sprintf("no quorum: node %d reaches no controller (%s), and a disk of voter %d hangs; check the volumes", s.ReportedBy, votersText(s), n.ID)
+			return fmt.Sprintf("no quorum: node %d reaches no controller (%s), and a disk of voter %d hangs; check the volumes", s.ReportedBy, VotersText(s), n.ID)
 		}
 	}
 	if !slices.ContainsFunc(s.Nodes, func(n report.Node) bool { return n.Voter && (!n.Answers || n.VoteLost) }) {
-		return fmt.Sprintf("no quorum: node %d reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", s.ReportedBy, votersText(s))
+		return fmt.Sprintf("no quorum: node %d reaches no controller (%s); if this lasts, check the voters' logs, disks and controller listeners", s.ReportedBy, VotersText(s))
 	}
-	return fmt.Sprintf("no quorum: node %d reaches no controller (%s); start the missing voters or mend the network", s.ReportedBy, votersText(s))
+	return fmt.Sprintf("no quorum: node %d reaches no controller (%s); start the missing voters or mend the network", s.ReportedBy, VotersText(s))
 }
 
 func printNodes(w io.Writer, s *report.Cluster) {
@@ -149,33 +149,14 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 	if len(partitions) == 0 {
 		return
 	}
-	rank := func(p report.Partition) (n int) {
-		if !p.UnderMinISR {
-			n += 2
-		}
-		if cluster.InternalTopic(p.Topic) {
-			n++
-		}
-		return n
-	}
-	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(partitions, func(a, b report.Partition) int { return Urgency(a) - Urgency(b) })
 	listed := min(len(partitions), listedMax)
 	if i := slices.IndexFunc(partitions, func(p report.Partition) bool { return cluster.InternalTopic(p.Topic) && !p.UnderMinISR }); i >= 0 {
 		listed = min(listed, i+listedInternalMax)
 	}
 	fmt.Fprintln(w, "\ntopic\tpartition\tleader\treplicas\tin sync\tstate")
 	for _, p := range partitions[:listed] {
-		var states []string
-		switch {
-		case p.UnderMinISR:
-			states = append(states, fmt.Sprintf("below min ISR of %d, refuses acks=all", p.MinISR))
-		case p.UnderReplicated:
-			states = append(states, "under-replicated")
-		}
-		if p.Moving() {
-			states = append(states, fmt.Sprintf("moving (adding %s, removing %s)", output.IDList(p.Adding), output.IDList(p.Removing)))
-		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, output.IDList(p.Replicas), output.IDList(p.ISR), strings.Join(states, "; "))
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", p.Topic, p.Partition, p.Leader, output.IDList(p.Replicas), output.IDList(p.ISR), PartitionState(p))
 	}
 	if more := len(partitions) - listed; more > 0 {
 		fmt.Fprintf(w, "and %d more; -o json lists all\n", more)

@@ -87,6 +87,14 @@ func OrDash(s string) string {
 // SizeText formats a number of bytes with a binary unit.
 func SizeText(bytes int64) string { return units.Bytes(bytes) }
 
+// Dollars formats a cost. A cost below half a cent does not show as zero.
+func Dollars(v float64) string {
+	if v > 0 && v < 0.005 {
+		return "<$0.01"
+	}
+	return fmt.Sprintf("$%.2f", v)
+}
+
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 func Counted(n int64, what string) string {

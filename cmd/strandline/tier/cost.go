@@ -43,8 +43,8 @@ func withCost(page json.RawMessage, e *billing.Estimate) (_ json.RawMessage, err
 	return json.Marshal(fields)
 }
 
-// whyNoCost explains a status page without an estimate.
-func whyNoCost(storeURL string) string {
+// WhyNoCost explains a status page without an estimate.
+func WhyNoCost(storeURL string) string {
 	if strings.HasPrefix(storeURL, "s3:") {
 		return "no cost estimate: the broker runs a release without one"
 	}
@@ -56,27 +56,47 @@ var costLabels = map[string]string{
 	billing.Get: "GET, HEAD requests", billing.Delete: "DELETE requests", billing.Download: "downloads",
 }
 
-func printCost(w io.Writer, e *billing.Estimate) {
+// Bill is an estimate in words.
+type Bill struct {
+	Total string // as in "about $1.50"
+	Items []BillItem
+	Notes []string
+}
+
+// BillItem is one line of a Bill.
+type BillItem struct{ Item, SinceStart, PerMonth, Price, Cost string }
+
+func BillOf(e *billing.Estimate) Bill {
 	total := "about"
 	if len(e.Starting)+len(e.Missing) > 0 {
 		total = "at least"
 	}
-	fmt.Fprintf(w, "\nestimated cost of the whole store: %s $%.2f a month\n", total, e.DollarsPerMonth)
-	fmt.Fprintln(w, "item\tsince start\ta month\tprice\tcost a month")
+	bill := Bill{Total: fmt.Sprintf("%s $%.2f", total, e.DollarsPerMonth), Notes: costNotes(e)}
 	for _, l := range e.Items {
 		amount, per := humanize.Comma, "1,000"
 		if billing.InBytes(l.Item) {
 			amount, per = output.SizeText, "GiB"
 		}
-		counted, projected, cost := amount(int64(l.SinceStart)), amount(threeDigits(l.PerMonth)), dollars(l.DollarsPerMonth)
+		counted, projected, cost := amount(int64(l.SinceStart)), amount(threeDigits(l.PerMonth)), output.Dollars(l.DollarsPerMonth)
 		if l.Item == billing.Storage {
 			counted, projected = "-", amount(int64(l.PerMonth))
 		} else if e.ObservedSeconds == 0 {
 			projected, cost = "-", "-"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t$%s per %s\t%s\n", costLabels[l.Item], counted, projected, strconv.FormatFloat(l.Price, 'f', -1, 64), per, cost)
+		price := fmt.Sprintf("$%s per %s", strconv.FormatFloat(l.Price, 'f', -1, 64), per)
+		bill.Items = append(bill.Items, BillItem{costLabels[l.Item], counted, projected, price, cost})
 	}
-	fmt.Fprintf(w, "\n%s\n", strings.Join(costNotes(e), "\n"))
+	return bill
+}
+
+func printCost(w io.Writer, e *billing.Estimate) {
+	bill := BillOf(e)
+	fmt.Fprintf(w, "\nestimated cost of the whole store: %s a month\n", bill.Total)
+	fmt.Fprintln(w, "item\tsince start\ta month\tprice\tcost a month")
+	for _, l := range bill.Items {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", l.Item, l.SinceStart, l.PerMonth, l.Price, l.Cost)
+	}
+	fmt.Fprintf(w, "\n%s\n", strings.Join(bill.Notes, "\n"))
 }
 
 // costNotes say what an estimate rests on and what it lacks.
@@ -106,11 +126,4 @@ func costNotes(e *billing.Estimate) []string {
 func threeDigits(v float64) int64 {
 	step := max(1, math.Pow(10, math.Floor(math.Log10(max(v, 1)))-2))
 	return int64(math.Round(v/step) * step)
-}
-
-func dollars(v float64) string {
-	if v > 0 && v < 0.005 {
-		return "<$0.01"
-	}
-	return fmt.Sprintf("$%.2f", v)
 }

@@ -89,6 +89,17 @@ func printBackup(w io.Writer, b *report.Backup) {
 	if b == nil {
 		return
 	}
+	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", LossText(b))
+	if b.MetadataError != "" {
+		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
+	}
+	for _, t := range b.NotCovered {
+		fmt.Fprintf(w, "not covered: %s: %s\n", t.Topic, t.Reason)
+	}
+}
+
+// LossText says what tiered topics would lose with all disks.
+func LossText(b *report.Backup) string {
 	lost := "no record"
 	if b.UnsavedRecords > 0 {
 		lost = fmt.Sprintf("%s, up to %s old", output.Counted(b.UnsavedRecords, "record"), units.Millis(1000*max(1, int64(b.UnsavedSeconds))))
@@ -96,11 +107,5 @@ func printBackup(w io.Writer, b *report.Backup) {
 	if b.UnknownPartitions > 0 {
 		lost += ", and an unknown number in " + output.Counted(int64(b.UnknownPartitions), "partition")
 	}
-	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", lost)
-	if b.MetadataError != "" {
-		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
-	}
-	for _, t := range b.NotCovered {
-		fmt.Fprintf(w, "not covered: %s: %s\n", t.Topic, t.Reason)
-	}
+	return lost
 }

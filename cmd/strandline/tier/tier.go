@@ -112,7 +112,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	if status.Cost != nil {
 		printCost(w, status.Cost)
 	} else {
-		fmt.Fprintf(w, "\n%s\n", whyNoCost(status.Store.URL))
+		fmt.Fprintf(w, "\n%s\n", WhyNoCost(status.Store.URL))
 	}
 	return w.Flush()
 }

@@ -1,0 +1,3 @@
+// Package overview is the console's first page: the cluster's health, its nodes and their
+// disks, moves in progress, and graphs of traffic. The browser keeps the graphs' history.
+package overview

@@ -1,0 +1,136 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/output"
+	"strandline/metadata/cluster"
+)
+
+// Trouble is a reason not to stop a node now.
+type Trouble struct {
+	Cause   string
+	Remedy  string // whole sentences, with commands in backquotes
+	Planned bool   // nothing has failed: replicas are moving
+}
+
+// stateRemedies complete "node N is STATE".
+var stateRemedies = map[string]string{
+	report.Starting:    "Wait for it. If this lasts, read its log.",
+	report.Stopping:    "Wait until it has stopped, and start it again.",
+	report.Fenced:      "Start it. If it runs, read its log and check its network.",
+	report.Unreachable: "Check that it runs, and that the other nodes can reach it.",
+	report.Hung:        "Check its volumes. It returns by itself when its disks answer.",
+	report.Sidelined:   "Check its inter-broker listener and the speed of its disks. It returns by itself when the fault ends.",
+}
+
+func unhealthy(s *report.Cluster) error {
+	if t := firstTrouble(s); t != nil {
+		return errors.New("not healthy: " + t.Cause)
+	}
+	return nil
+}
+
+// TroubleOf returns the verdict of `cluster status --check`, or nil if the cluster is healthy.
+// command turns arguments into a command line.
+func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
+	t := firstTrouble(s)
+	offline := slices.DeleteFunc(slices.Clone(s.Partitions), func(p report.Partition) bool { return !p.Offline() || p.Recovering })
+	if t == nil || len(offline) == 0 {
+		return t
+	}
+	t.Remedy += " " + offlineRemedy
+	if args := electArgs(offline); args != "" {
+		t.Remedy += fmt.Sprintf(" If none will, `%s` elects the longest survivor, and records beyond its end are lost.", command(args))
+	}
+	return t
+}
+
+const offlineRemedy = "An offline partition recovers by itself when a replica that was in sync returns with its disk."
+
+// firstTrouble ignores the note of an active node: it may be momentary, as after a topic is created.
+func firstTrouble(s *report.Cluster) *Trouble {
+	if !s.Quorum {
+		why := strings.TrimPrefix(noQuorum(s), "no quorum: n")
+		return &Trouble{Cause: "there is no quorum", Remedy: "N" + why + "."}
+	}
+	for _, n := range s.Nodes {
+		if t := nodeTrouble(n); t != nil {
+			return t
+		}
+	}
+	if len(s.MissingVoters) > 0 {
+		return &Trouble{Cause: missingVoters(s)}
+	}
+	t := Trouble{Cause: output.FullDisk(s)}
+	switch {
+	case t.Cause != "":
+		t.Remedy = "A log directory is full. Grow its disk, or shorten the retention of its topics."
+	case s.UnderReplicated+s.UnderMinISR > 0:
+		t.Remedy = "Replicas catch up by themselves. If this lasts, check the disks and links of their brokers."
+	default:
+		t.Remedy, t.Planned = "Wait until the moves have ended before you stop a node.", true
+	}
+	switch {
+	case len(s.Partitions) > 0:
+		t.Cause = output.Counted(int64(len(s.Partitions)), "partition") + " not in sync or moving"
+	case s.Moves != nil:
+		t.Cause = movesText(s.Moves)
+	case t.Cause == "":
+		return nil
+	}
+	return &t
+}
+
+func nodeTrouble(n report.Node) *Trouble {
+	switch {
+	case n.Recovery != "":
+		return &Trouble{Cause: fmt.Sprintf("node %d: %s", n.ID, n.Recovery)}
+	case n.State != report.Active && n.Drain == report.Drained:
+		return &Trouble{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: fmt.Sprintf("It is drained, so `strandline cluster forget %d` can remove it.", n.ID)}
+	case n.State != report.Active:
+		return &Trouble{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: stateRemedies[n.State]}
+	case n.VoteLost:
+		return &Trouble{Cause: fmt.Sprintf("node %d cannot vote yet", n.ID), Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log."}
+	case len(n.Unreached) > 0:
+		return &Trouble{Cause: fmt.Sprintf("node %d: %s", n.ID, report.BrokenLinks(n.Unreached)), Remedy: "Check that link, and the broker's `advertised.listeners`."}
+	}
+	return nil
+}
+
+// Urgency ranks a partition that needs attention. The most urgent has the lowest rank.
+func Urgency(p report.Partition) (rank int) {
+	if !p.Offline() {
+		rank += 4
+	}
+	if !p.UnderMinISR {
+		rank += 2
+	}
+	if cluster.InternalTopic(p.Topic) {
+		rank++
+	}
+	return rank
+}
+
+// PartitionState says why a partition needs attention.
+func PartitionState(p report.Partition) string {
+	var states []string
+	switch {
+	case p.Recovering:
+		states = append(states, "offline until the recovery ends")
+	case p.Offline():
+		states = append(states, "offline")
+	case p.UnderMinISR:
+		states = append(states, fmt.Sprintf("below min ISR of %d, refuses acks=all", p.MinISR))
+	case p.UnderReplicated:
+		states = append(states, "under-replicated")
+	}
+	if p.Moving() {
+		states = append(states, fmt.Sprintf("moving (adding %s, removing %s)", output.IDList(p.Adding), output.IDList(p.Removing)))
+	}
+	return strings.Join(states, "; ")
+}

@@ -1,0 +1,89 @@
+package console_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+func TestClusterPageShowsHealthNodesAndTraffic(t *testing.T) {
+	t.Parallel()
+	c, topic := plain(t), unique(t, "traffic")
+	c.CreateTopic(topic, 3, 3)
+	b := browse(t, c.Node(1))
+	require.Equal(t, http.StatusOK, b.Open("/"))
+	b.See("#health", "Healthy.", "3 of 3", "in 3 racks")
+	b.See("#nodes", "zone-a", "zone-c", c.Node(2).Addr, "controller")
+	b.Await(`document.querySelectorAll('#nodes .dir .meter').length === 3`)
+
+	b.until("both graphs show traffic", func() bool {
+		for p := range int32(3) {
+			c.Write(topic, p, strings.Repeat("x", 10_000))
+		}
+		c.Read(topic, 0, 1)
+		return b.holds(`[...document.querySelectorAll('.graph output')].every(o => parseFloat(o.textContent) > 0)`)
+	})
+	b.See(".graph .legend", "Broker 1", "Broker 3")
+	require.GreaterOrEqual(t, b.Count(".graph polygon"), 6)
+	b.Shoot("cluster")
+}
+
+func TestClusterPageNamesTheCauseAndTheRemedy(t *testing.T) {
+	t.Parallel()
+	b := browse(t, degraded(t).Node(1))
+	b.Open("/")
+	b.See("#health .notice.bad", "Not healthy: node 3 is fenced.", "Start it.", "An offline partition recovers")
+	b.See("#nodes tbody tr:nth-child(3)", "fenced", "refuses connections")
+	b.See("#attention tbody tr:first-child", "stranded", "offline")
+	b.See("#attention", "replicated", "under-replicated")
+	b.See("#traffic-gap", "lack the traffic of broker", "3")
+	b.Shoot("cluster-degraded")
+}
+
+func TestClusterAndTierNeedDescribeOnTheCluster(t *testing.T) {
+	t.Parallel()
+	c := secured(t)
+	guest := browse(t, c.Node(1))
+	guest.LogIn("guest")
+	guest.See(".denied", "needs Describe on the cluster")
+	guest.See("#nodes", "zone-b", c.Node(3).Addr)
+	guest.Shoot("cluster-denied")
+	require.Equal(t, http.StatusForbidden, eval[int](guest, `fetch('/console/traffic').then(r => r.status)`))
+	require.Equal(t, http.StatusForbidden, guest.Open("/console/tier"))
+	guest.See(".denied", "needs Describe on the cluster")
+	guest.Shoot("tier-denied")
+
+	admin := browse(t, c.Node(2))
+	admin.LogIn("admin")
+	admin.See("#health", "3 of 3")
+	admin.See(".graph .legend", "Broker 3")
+	admin.Follow(".top nav a", "Tier")
+	admin.See("#loss", "If all disks were lost now")
+}
+
+func TestALoneBrokerByKeyboardUntilItStops(t *testing.T) {
+	t.Parallel()
+	s := kit.Start(t, map[string]string{"broker.rack": markup})
+	b := browse(t, s)
+	b.Open("/")
+	b.See("#health", "Healthy.", "1 of 1")
+	b.See("#nodes", markup, "free")
+	b.See(".graph output", "0 B/s")
+	b.Shoot("cluster-empty")
+
+	b.Press(kb.Tab)
+	b.See(":focus-visible", "Skip to the content")
+	b.Press(strings.Repeat(kb.Tab, 6))
+	b.Navigating(func() { b.Press(kb.Enter) })
+	b.See("#tier-topics", "No topic is tiered")
+	b.Shoot("tier-empty")
+
+	b.Open("/")
+	s.Kill()
+	b.See("#stale", "may be out of date")
+}

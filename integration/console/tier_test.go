@@ -1,0 +1,63 @@
+package console_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+func TestTierPageShowsBacklogLossAndBill(t *testing.T) {
+	t.Parallel()
+	store := kit.StartMinIO(t, "console")
+	set := store.Properties("tier")
+	set["remote.price.storage.per.gib.month"] = "1024" // a dollar for each MiB
+	c := newCluster(t, set)
+	c.Start()
+	for topic, count := range map[string]int{"large": 40, "small": 10} {
+		c.CreateTopic(topic, 1, 3)
+		c.Write(topic, 0, slices.Repeat([]string{strings.Repeat("x", 100<<10)}, count)...)
+	}
+	c.CreateTopic("local", 1, 3, "remote.storage.enable=false")
+	cli(t, c, "tier", "flush", "--timeout", "1m")
+
+	b := browse(t, c.Node(1))
+	b.Open("/console/tier")
+	b.Reloading("#tier-topics tbody tr:first-child", "large", "3.9 MiB", "$3.9")
+	b.Reloading("#loss", "would lose no record", "does not cover 1 topic")
+	b.See("#bill", "storage", "$1024 per GiB")
+	b.See("#uncovered tbody", "local")
+
+	b.Follow("th a", "In the store")
+	b.See("#tier-topics tbody tr:first-child", "small")
+	b.Press("/")
+	b.Fill("[type=search]:focus", "LAR")
+	b.See("#tier-topics .pager", "1 topic, filtered from 2")
+	require.Contains(t, b.Location(), "q=LAR")
+	b.Fill("[type=search]", markup)
+	b.See("#tier-topics .empty", markup)
+
+	store.Kill()
+	cli(t, c, "topic", "alter", "small", "--config", "segment.bytes=1048576")
+	for range 3 {
+		c.Write("small", 0, strings.Repeat("x", 600<<10))
+	}
+	b.Open("/console/tier")
+	b.Reloading("#tier", "would lose 3 records", "segments, up to")
+	b.Reloading("#tier-topics .trouble", "1 partition with a problem")
+	b.Shoot("tier")
+}
+
+func TestTierPageNamesABrokerThatIsDown(t *testing.T) {
+	t.Parallel()
+	b := browse(t, degraded(t).Node(1))
+	b.Open("/console/tier")
+	b.Reloading("#tier", "Broker 3 did not answer", "an unknown number in 1 partition", "the store is not a bucket")
+	b.See("#tier-topics", "replicated", "stranded")
+	b.Click("#tier-topics summary")
+	b.See("#tier-topics .trouble", "it has no leader")
+	b.Shoot("tier-degraded")
+}
