@@ -36,6 +36,10 @@ const (
 	wide, narrow, screenDepth = 1280, 390, 800
 )
 
+// needless are features that start further processes for each window, which doubles its cost.
+const needless = "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,InitialWebUI,WebUIReloadButton," +
+	"PreloadTopChromeWebUI,SpareRendererForSitePerProcess,RenderDocument,BackForwardCache"
+
 var chromium struct {
 	sync.Once
 	ctx context.Context
@@ -51,7 +55,7 @@ func browser(t testing.TB) context.Context {
 		allocator, release := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
 			chromedp.ExecPath(path), chromedp.StartTimeout(2*patience), chromedp.DisableGPU,
 			chromedp.Env("HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_CACHE_HOME="+home),
-			chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
+			chromedp.Flag("disable-features", needless), chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
 			chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"))...)
 		lasting.Cleanup(release)
 		ctx, stop := chromedp.NewContext(allocator)
