@@ -11,12 +11,14 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
+	"strandline/broker/throttles"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
@@ -137,6 +139,8 @@ type node struct {
 	log      logText
 	compacts []bool // arguments of OnCompaction
 	catchUp  func(context.Context) error
+
+	throttles *throttles.Set
 }
 
 // logText collects the node's log output.
@@ -191,7 +195,9 @@ func tryNode(t testing.TB, fs disk.FS, ctl *controller, props map[string]string,
 	if err := n.dirs.Init(clusterID); err != nil {
 		return nil, closing(err, n.dirs)
 	}
-	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Hook: hook, Logger: slog.New(slog.NewTextHandler(&n.log, nil))})
+	logger := slog.New(slog.NewTextHandler(&n.log, nil))
+	n.throttles = throttles.New(throttles.Config{Self: self, Image: ctl.Image, Logger: logger, Registry: prometheus.NewRegistry()})
+	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, props), Watch: ctl, ImageComplete: true, Hook: hook, Logger: logger, Throttles: n.throttles})
 	return n, n.m.Start(context.Background())
 }
 

@@ -14,6 +14,7 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
+	"strandline/broker/throttles"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
@@ -58,6 +59,8 @@ type Config struct {
 	// Replication and ISR connect the replicas to other brokers. Both may be nil.
 	Replication Replication
 	ISR         partition.ISRChanger
+	// Throttles limits the copying between log directories. Nil: no limit.
+	Throttles *throttles.Set
 	// CatchUp, if set, returns once the image holds all that the controller has committed.
 	CatchUp func(ctx context.Context) error
 	// Index is the key index of compaction. Nil: nothing is compacted.

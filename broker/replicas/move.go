@@ -218,12 +218,22 @@ func (m *Manager) copyAll(ctx context.Context, r *replica, mv *move, log *locall
 		return 0, err
 	}
 	mv.copy.Store(log)
+	pace := m.cfg.Throttles.BetweenDirs()
 	for synced := false; ; {
-		var copied int64
+		step, err := pace.Await(ctx, moveBytes)
+		if err != nil {
+			return 0, err
+		}
+		var (
+			copied int64
+			end    cluster.Offset
+		)
 		now, err := r.p.Copying(func(source *locallog.Log) (err error) {
-			copied, err = source.CopyOn(log, moveBytes)
+			end = source.EndOffset()
+			copied, err = source.CopyOn(log, step)
 			return err
 		})
+		pace.Charge(int(copied), 0, 0)
 		switch {
 		case err != nil:
 			return 0, err
@@ -231,9 +241,9 @@ func (m *Manager) copyAll(ctx context.Context, r *replica, mv *move, log *locall
 			return 0, locallog.ErrOvertaken
 		case ctx.Err() != nil:
 			return 0, ctx.Err()
-		case copied < moveBytes/2 && synced:
+		case log.EndOffset() >= end && synced:
 			return changes, nil
-		case copied < moveBytes/2:
+		case log.EndOffset() >= end:
 			if err := log.Flush(ctx); err != nil {
 				return 0, err
 			}

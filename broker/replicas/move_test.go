@@ -17,7 +17,9 @@ import (
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
+	"strandline/metadata/command"
 	"strandline/metadata/disk"
+	"strandline/metadata/request"
 )
 
 // otherDir is the directory of twoDirs that the replica is not in.
@@ -41,6 +43,41 @@ func (n *node) moved(tp cluster.TopicPartition, to string) bool {
 		time.Sleep(100 * time.Millisecond)
 	}
 	return false
+}
+
+func TestAMoveKeepsToItsRateUntilThatIsLifted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctl := newController(t)
+		n := startNode(t, disk.NewCrash(1), ctl, nil, twoDirs...)
+		defer n.stop()
+		ctl.Subscribe(n.throttles.Observe)
+		n.activate()
+		tp := cluster.TopicPartition{Topic: ctl.create("t", 1, nil)}
+		synctest.Wait()
+		for range 40 {
+			n.produce(tp.Topic, 0, 3)
+		}
+		limit := func(c command.ConfigChange) {
+			c.Key = "replica.alter.log.dirs.io.max.bytes.per.second"
+			ctl.apply(command.ConfigsChanged{Kind: request.BrokerResource, Broker: self, Changes: []command.ConfigChange{c}})
+		}
+		limit(command.ConfigChange{Value: fmt.Sprint(len(records(3)) / 2)}) // two seconds for each batch
+		to := n.otherDir(tp)
+		require.NoError(t, n.m.Move(tp, to))
+		time.Sleep(70 * time.Second)
+		require.False(t, n.moved(tp, to))
+		n.produce(tp.Topic, 0, 3)
+		time.Sleep(10 * time.Second)
+		require.True(t, n.moved(tp, to))
+
+		to = n.otherDir(tp)
+		require.NoError(t, n.m.Move(tp, to))
+		require.False(t, n.moved(tp, to))
+		limit(command.ConfigChange{Delete: true})
+		synctest.Wait()
+		require.NotEqual(t, to, n.otherDir(tp))
+		require.EqualValues(t, 123, n.get(tp.Topic, 0).LogEndOffset())
+	})
 }
 
 // TestMove moves a replica there and back while it is written to. No append

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/partition"
+	"strandline/broker/throttles"
 	"strandline/metadata/cluster"
 	"strandline/metadata/peer"
 	"strandline/metadata/watch"
@@ -25,6 +26,7 @@ type Partition interface {
 	Read(req partition.ReadRequest) (partition.ReadResult, error)
 	AddWaiter(w *partition.Waiter)
 	RemoveWaiter(w *partition.Waiter)
+	HighWatermark() cluster.Offset
 
 	// As a follower:
 	FetchPosition() (partition.FetchPosition, bool)
@@ -51,6 +53,7 @@ type Config struct {
 	Source     func(cluster.BrokerID) Source
 	Controller watch.Submitter
 	LogDirs    []string
+	Throttles  *throttles.Set
 
 	PartitionBytes int32         // replica.fetch.max.bytes
 	ResponseBytes  int32         // replica.fetch.response.max.bytes

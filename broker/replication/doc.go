@@ -16,7 +16,8 @@
 //
 // A fetcher has its loop and a watcher of stuck appends. A session has one goroutine.
 // Each connection has a watcher of silence. A follower has a goroutine only while it
-// syncs, repairs its log, appends slowly or waits to retry. One goroutine sends
+// syncs, repairs its log, appends slowly, or waits to retry or for its throttle. So has
+// a session's partition while it waits for its throttle. One goroutine sends
 // proposals. Manager.Close ends them all.
 //
 // # Errors
@@ -34,4 +35,6 @@
 //	    is room, a partition yields at least one batch of any size.
 //	R4  A position acknowledges the records before it. It is sent only once they are as
 //	    durable as the topic demands.
+//	R5  Only a follower below the leader's high watermark waits for a throttle. The high
+//	    watermark does not wait for such a follower, so no acknowledgement is delayed.
 package replication

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"strandline/broker/partition"
+	"strandline/broker/throttles"
 	"strandline/metadata/cluster"
 )
 
@@ -49,6 +50,10 @@ type follower struct {
 	position partition.FetchPosition
 	slow     bool // its last append took longer than slowAppend
 	retry    retry
+
+	copy       throttles.Copy
+	maxBytes   int            // to ask for at position
+	leaderMark cluster.Offset // the high watermark in the last answer; NoOffset before the first
 }
 
 // start finds the first position.
@@ -65,6 +70,7 @@ func (p *follower) start() {
 func (p *follower) apply(a *answer) (err error) {
 	p.turn <- struct{}{}
 	defer func() { <-p.turn }()
+	defer p.charge(a)
 	switch {
 	case p.ctx.Err() != nil:
 		err = errNotFollowing
@@ -134,11 +140,14 @@ func (p *follower) rejoin(err error) {
 			if err = p.replica.AwaitSynced(p.ctx); err == nil {
 				err = p.locate()
 			}
-		default:
+		case p.admit():
 			p.fetcher.post(p)
 			return
+		default:
+			_, _ = p.copy.Await(p.ctx, int(p.fetcher.m.cfg.PartitionBytes))
 		}
 	}
+	p.copy.Release()
 }
 
 func (p *follower) backOff(cause error) {

@@ -97,7 +97,11 @@ func (f *fetcher) runInline(j job) bool {
 		f.setAside = true
 		f.m.wg.Go(func() { p.rejoin(err) })
 	case j.answer.final() || p.position.Offset != j.answer.Offset || p.position.LogStartOffset != start:
-		f.makeDue(p)
+		if p.admit() {
+			f.makeDue(p)
+		} else {
+			f.m.wg.Go(func() { p.rejoin(nil) })
+		}
 	default:
 		p.state = asked
 	}

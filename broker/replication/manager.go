@@ -83,7 +83,7 @@ func (m *Manager) RoleChanged(replica Partition) {
 		m.followLocked(replica, at.Leader, at.LeaderEpoch, make(chan struct{}, 1))
 	}
 	for _, s := range m.sessions {
-		s.roleChanged(tp)
+		s.reread(tp)
 	}
 }
 
@@ -130,7 +130,8 @@ func (m *Manager) followLocked(replica Partition, leader cluster.BrokerID, epoch
 		m.fetchers[leader] = f
 	}
 	f.assigned++
-	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f, turn: turn}
+	p := &follower{replica: replica, tp: replica.TopicPartition(), epoch: epoch, fetcher: f, turn: turn, leaderMark: cluster.NoOffset}
+	p.copy = m.cfg.Throttles.Receiving(p.tp)
 	p.ctx, p.cancel = context.WithCancel(f.ctx)
 	m.followers[p.tp] = p
 	m.wg.Go(p.start)

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
+	"strandline/broker/throttles"
 	"strandline/broker/wire"
 	"strandline/metadata/cluster"
 )
@@ -64,6 +66,10 @@ type served struct {
 
 	replica             Partition // nil: not hosted
 	appends, watermarks *partition.Waiter
+
+	copy    throttles.Copy
+	wait    throttles.Wait     // what a goroutine watches for
+	unwatch context.CancelFunc // ends that goroutine
 
 	result partition.ReadResult
 	code   int16
@@ -147,7 +153,7 @@ func (s *session) ask(topic cluster.TopicID, a *kmsg.FetchRequestTopicPartition)
 	tp := cluster.TopicPartition{Topic: topic, Partition: a.Partition}
 	p := s.parts[tp]
 	if p == nil {
-		p = &served{tp: tp}
+		p = &served{tp: tp, copy: s.m.cfg.Throttles.Sending(tp, s.follower)}
 		s.parts[tp] = p
 	}
 	p.asked, p.read = true, readOf(a, s.follower)
@@ -171,6 +177,8 @@ func (s *session) attach(p *served, replica Partition) {
 		return
 	}
 	if p.replica != nil {
+		p.copy.Release()
+		s.watch(p, throttles.Wait{})
 		p.replica.RemoveWaiter(p.appends)
 		p.replica.RemoveWaiter(p.watermarks)
 	}
@@ -195,8 +203,8 @@ func (s *session) attach(p *served, replica Partition) {
 	replica.AddWaiter(p.watermarks)
 }
 
-// roleChanged reads a partition again, if the follower has asked for it.
-func (s *session) roleChanged(tp cluster.TopicPartition) {
+// reread reads a partition again, if the follower has asked for it.
+func (s *session) reread(tp cluster.TopicPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.parts[tp]; p != nil {
@@ -317,14 +325,20 @@ func (s *session) serveFirst(parts []*served) {
 
 // read reads a partition. Without room it still reports the follower's position. It
 // returns false if this broker has yet to take the role that the follower knows of.
-// roleChanged then repeats the read, so the follower needs no retry.
+// RoleChanged then repeats the read, so the follower needs no retry.
 func (s *session) read(p *served, room int) bool {
 	if s.attach(p, s.m.replica(p.tp)); p.replica == nil {
 		return false
 	}
 	req := p.read
-	req.ReplicaEpoch, req.MaxBytes, req.MinOneBatch = s.epoch, max(min(req.MaxBytes, room), 0), room > 0
+	if room > 0 {
+		room = s.admitted(p, min(req.MaxBytes, room))
+	}
+	req.ReplicaEpoch, req.MaxBytes, req.MinOneBatch = s.epoch, max(room, 0), room > 0
 	result, err := p.replica.Read(req)
+	if room > 0 {
+		p.copy.Charge(result.Bytes, result.NextOffset-req.Offset, result.HighWatermark)
+	}
 	if errors.Is(err, partition.ErrUnknownLeaderEpoch) || errors.Is(err, partition.ErrNotLeader) {
 		return false
 	}

@@ -29,6 +29,7 @@ import (
 	"strandline/broker/replication"
 	"strandline/broker/sasl"
 	"strandline/broker/server"
+	"strandline/broker/throttles"
 	"strandline/broker/transactions"
 	"strandline/broker/txnroute"
 	"strandline/cmd/console/door"
@@ -127,6 +128,7 @@ type Node struct {
 	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
 	quotas     *quota.Quotas
 	tierLimits struct{ fetch, copy throttle.Limiter } // in bytes per second
+	throttles  *throttles.Set
 	sweeper    *sweep.Sweeper
 	backup     *backup.Keeper
 	flushes    *backup.Flushes

@@ -21,7 +21,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 				l.Poke()
 			}
 		},
-		Replication: replicated{n.replication}, ISR: n.replication,
+		Replication: replicated{n.replication}, ISR: n.replication, Throttles: n.throttles,
 		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.Compacting,
 		OnOffer: n.offer,
 	})

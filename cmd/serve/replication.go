@@ -5,6 +5,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/replication"
+	"strandline/broker/throttles"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
@@ -15,6 +16,9 @@ func (n *Node) startReplication(context.Context) error {
 	if class := b.Static["replica.selector.class"]; class != "" && !b.RackAwareReads {
 		n.cfg.Logger.Warn("replica.selector.class is ignored: only Kafka's RackAwareReplicaSelector is built in", "class", class)
 	}
+	n.throttles = throttles.New(throttles.Config{
+		Self: cluster.BrokerID(b.NodeID), Static: b.Static, Image: n.meta.Image, Logger: n.cfg.Logger, Registry: n.registry,
+	})
 	n.replication = replication.Start(replication.Config{
 		Self: cluster.BrokerID(b.NodeID), Mesh: n.mesh, Source: n.replicationSource, Controller: n.meta, LogDirs: b.LogDirs,
 		BrokerEpoch: func() cluster.BrokerEpoch {
@@ -25,9 +29,10 @@ func (n *Node) startReplication(context.Context) error {
 		},
 		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
 		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
-		Logger: n.cfg.Logger, Registry: n.registry, LimitHit: n.metrics.LimitHit,
+		Logger: n.cfg.Logger, Throttles: n.throttles, Registry: n.registry, LimitHit: n.metrics.LimitHit,
 	})
-	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
+	unsubscribe := n.meta.Subscribe(func(img *image.Image, d *image.Delta) {
+		n.throttles.Observe(img, d)
 		if len(d.Brokers) > 0 {
 			n.replication.BrokersChanged()
 		}

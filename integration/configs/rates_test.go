@@ -1,10 +1,12 @@
 package configs
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
@@ -48,4 +50,31 @@ var rateRows = map[string]func(t *testing.T){
 		n.eventually("the others follow", func() bool { return n.uploaded(topic) >= 4 })
 		require.Zero(t, n.Metric("strandline_remote_copy_failures_total"))
 	},
+}
+
+// throttledCopy adds a replica under a throttle of 1 byte per second, which lets one batch
+// through. It then deletes the topic's key, and the copy completes.
+func throttledCopy(side, value string, brokerChanges ...string) func(way) {
+	return func(w way) {
+		c := kit.NewCluster(w.t, 1, nil)
+		c.Start()
+		w.running = &running{Server: c.Node(1), t: w.t}
+		c.CreateTopic("t", 1, 1)
+		w.write("t", 3, 1000, time.Now())
+		w.mustAlter(ofBroker, "", brokerChanges...)
+		w.mustAlter(ofTopic, "t", w.key+"="+value)
+		c.Add(nil).MustStart()
+		var move kadm.AlterPartitionAssignmentsReq
+		move.Assign("t", 0, []int32{1, 2})
+		_, err := kadm.NewClient(c.Client()).AlterPartitionAssignments(w.t.Context(), move)
+		require.NoError(w.t, err)
+		limited := c.Node(1)
+		if side == "follower" {
+			limited = c.Node(2)
+		}
+		awaitCount(w.t, limited, 1000, "strandline_replication_throttled_bytes_total", `side="`+cmp.Or(side, "leader")+`"`)
+		require.Less(w.t, c.Node(2).Metric("strandline_replication_received_bytes_total"), 2000.0)
+		w.mustAlter(ofTopic, "t", w.key)
+		c.AwaitInSync("t")
+	}
 }

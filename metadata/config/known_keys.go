@@ -193,7 +193,7 @@ metrics.recording.level STRING INFO
 metrics.sample.window.ms LONG 30000
 telemetry.max.bytes INT 1048576
 `},
-	{"it sets the window of replication throttles, which are not implemented yet", `
+	{"replication throttles pace the copying evenly and have no window", `
 alter.log.dirs.replication.quota.window.num INT 11
 alter.log.dirs.replication.quota.window.size.seconds INT 1
 replication.quota.window.num INT 11
@@ -266,16 +266,7 @@ func foreignReason(key string) string {
 	return ""
 }
 
-func ignoredKeys() []Key {
-	throttle := func(name, reason string) Key {
-		return internal(clusterWide(null(name, Long, atLeast(0), "Throttle in bytes per second.").ignored(reason)))
-	}
-	return append(readGroups(ignoredGroups, Ignored),
-		throttle("leader.replication.throttled.rate", "replication is not throttled yet"),
-		throttle("follower.replication.throttled.rate", "replication is not throttled yet"),
-		throttle("replica.alter.log.dirs.io.max.bytes.per.second", "moves between log directories are not throttled"),
-	)
-}
+func ignoredKeys() []Key { return readGroups(ignoredGroups, Ignored) }
 
 func unsafeKeys() []Key { return readGroups(unsafeGroups, Unsafe) }
 

@@ -66,14 +66,14 @@ func topicKeys() []Key {
 			synonyms("log.flush.interval.messages"),
 		def("flush.ms", Long, maxInt64, atLeast(0), "Force the log to disk once a record has waited so long. With 0, every record is on disk before it is acknowledged.").
 			synonyms("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
-		def("follower.replication.throttled.replicas", List, "", throttled{}, "Replicas whose follower traffic is throttled.").
-			ignored("replication is not throttled yet"),
+		def(FollowerThrottledKey, List, "", throttled{},
+			"Replicas that fetch within follower.replication.throttled.rate while they are not in sync: a list of PARTITION:BROKER, or * for all."),
 		def("index.interval.bytes", Int, "4096", atLeast(0), "Number of log bytes between two entries of the offset index.").
 			synonyms("log.index.interval.bytes"),
 		internal(null("internal.segment.bytes", Int, nil,
 			"Segment size below the floor of segment.bytes, for tests and demonstrations.")),
-		def("leader.replication.throttled.replicas", List, "", throttled{}, "Replicas whose leader traffic is throttled.").
-			ignored("replication is not throttled yet"),
+		def(LeaderThrottledKey, List, "", throttled{},
+			"Replicas that, as leaders, send within leader.replication.throttled.rate to followers that are not in sync: a list of PARTITION:BROKER, or * for all."),
 		def("local.retention.bytes", Long, "-2", atLeast(-2),
 			"Bytes of a tiered partition to keep on the local disk. Older data is read from the tier. -2 uses retention.bytes. If neither this key nor local.retention.ms is set at any level, 1 GiB is kept.").
 			synonyms("log.local.retention.bytes"),
@@ -104,6 +104,9 @@ func topicKeys() []Key {
 			synonyms("min.insync.replicas"),
 		def("preallocate", Bool, "false", nil, "Whether a new segment file is allocated in full.").
 			synonyms("log.preallocate").ignored("segment files grow as they are written"),
+		internal(null(ReassignmentRateKey, Long, atLeast(1),
+			"Bytes per second that each broker sends, and receives, for the replicas that reassignments add to the topic. "+
+				"`topic alter --rate` sets it. The controller deletes it when the topic's last reassignment ends.").ours()),
 		def("remote.copy.lag.bytes", Long, "-1", atLeast(-1), "A waiting segment is uploaded once this many bytes follow it in the log. -1 turns this trigger off.").
 			synonyms("log.remote.copy.lag.bytes"),
 		def("remote.copy.lag.ms", Long, "0", atLeast(-1), "How long a sealed segment waits for its upload. 0 uploads it at once, and -1 turns this trigger off.").

@@ -22,6 +22,7 @@ type pass struct {
 
 	pack    packer
 	changed map[cluster.TopicPartition]*image.Partition // not in the image yet
+	rated   []*image.Topic                              // topics with a reassignment rate, in which a reassignment has ended
 }
 
 func (c *Controller) newPass() *pass {
@@ -72,6 +73,7 @@ func (p *pass) add(d *draft) {
 	}
 	p.pack.add(d.topic.ID, change)
 	p.changed[cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number}] = &d.Partition
+	p.noteRate(d)
 	if d.uncleanly {
 		p.c.log.Warn("unclean leader election: records that the new leader lacks are lost",
 			"topic", d.topic.Name, "partition", d.number, "leader", d.Leader)
@@ -79,7 +81,7 @@ func (p *pass) add(d *draft) {
 }
 
 // propose ends the pass.
-func (p *pass) propose() error { return p.c.propose(p.pack.records()) }
+func (p *pass) propose() error { return p.c.propose(append(p.pack.records(), p.spentRates()...)) }
 
 // reconcile proposes every change that partitions need because of the state of
 // brokers, as far as one call may go. The work follows from the image alone, so a

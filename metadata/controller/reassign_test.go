@@ -142,6 +142,22 @@ func TestLevelRisesOnce(t *testing.T) {
 	require.True(t, f.img.Clustered())
 }
 
+func TestTheRateOfAReassignmentEndsWithIt(t *testing.T) {
+	f := newFleet(t, 3).on(1)
+	for name, end := range map[string]func(){
+		"cancelled": func() { f.must(move()) },
+		"complete":  func() { f.inSync(1, 2) },
+		"replaced":  func() { f.must(move(1)) },
+	} {
+		f.must(move(1))
+		f.must(setting(config.ReassignmentRateKey, "1000"))
+		f.must(move(1, 2))
+		require.EqualValues(t, 1000, config.ReassignmentRate(f.topic("t").Configs), name)
+		end()
+		require.NotContains(t, f.topic("t").Configs, config.ReassignmentRateKey, name)
+	}
+}
+
 // kafka-reassign-partitions --verify deletes the throttles, whether or not they are set.
 func TestThrottlesCanBeDeleted(t *testing.T) {
 	f := newFleet(t, 2).on(1)

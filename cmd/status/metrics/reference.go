@@ -15,6 +15,7 @@ import (
 	"strandline/broker/replication"
 	"strandline/broker/sasl"
 	"strandline/broker/server"
+	"strandline/broker/throttles"
 	"strandline/metadata/keystore"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
@@ -51,6 +52,7 @@ func describeMetrics() ([]metricDesc, error) {
 	_, _ = sasl.New(sasl.Config{Registry: r})
 	objstore.NewMetrics(r)
 	replication.DescribeMetrics(r)
+	throttles.New(throttles.Config{Registry: r})
 	api.NewConversions(r)
 	api.NewErrorCounts(r)
 	api.NewRefusals(r)

@@ -7,14 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"strandline/cmd/strandline/client"
@@ -37,9 +35,9 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 		Example: "  strandline tier verify\n  strandline tier verify orders --rate 20MiB -o json",
 		Args:    atMostOneTopic,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bytes, err := humanize.ParseBytes(strings.TrimSuffix(rate, "/s"))
-			if err != nil || bytes > math.MaxInt64 {
-				return usage.Errorf("--rate %s: want bytes a second, such as 20MiB, or 0 for no limit", output.ShellWord(rate))
+			bytes, err := usage.Rate(rate)
+			if err != nil {
+				return err
 			}
 			return tierVerify(cmd.Context(), c, url.Values{"topic": args, "rate": {fmt.Sprint(bytes)}, "run": {cluster.NewUUID().String()}})
 		},

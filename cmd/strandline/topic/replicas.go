@@ -124,7 +124,8 @@ func convertIDs[To, From ~int32](ids []From) []To {
 // resize is one run of topic alter --replication-factor.
 type resize struct {
 	*topicFlags
-	name string // "" with --all
+	name           string // "" with --all
+	bytesPerSecond int64  // of --rate; 0: no limit
 	// moved holds the partitions that this run has changed or found moving.
 	moved  map[partitionName]bool
 	failed output.Failures
@@ -138,8 +139,8 @@ func (r *resize) fits(p *placed) bool {
 	return len(p.replicas) == int(r.replication) || r.all && cluster.InternalTopic(p.topic) && len(p.replicas) > int(r.replication)
 }
 
-func (f *topicFlags) alterReplication(ctx context.Context, name string) error {
-	r := &resize{topicFlags: f, name: name, moved: map[partitionName]bool{}}
+func (f *topicFlags) alterReplication(ctx context.Context, name string, rate int64) error {
+	r := &resize{topicFlags: f, name: name, bytesPerSecond: rate, moved: map[partitionName]bool{}}
 	err := f.WithConn(ctx, r.start)
 	if err != nil {
 		return errors.Join(err, r.failed.Err())
@@ -162,8 +163,18 @@ func (r *resize) start(ctx context.Context, conn *client.Connection) (err error)
 		return err
 	}
 	change, err := r.plan()
-	if err != nil || len(change) == 0 {
+	if err != nil {
 		return err
+	}
+	if r.rate != "" {
+		topics := r.topicsToCopy(change)
+		defer func() { err = cmp.Or(err, dropUnusedRate(ctx, conn, topics)) }()
+		if err := setRate(ctx, conn, topics, r.bytesPerSecond); err != nil {
+			return err
+		}
+	}
+	if len(change) == 0 {
+		return nil
 	}
 	var req kadm.AlterPartitionAssignmentsReq
 	for _, p := range change {

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type topicFlags struct {
 	delete      []string
 	wait        bool
 	noWait      bool
+	rate        string
 	all         bool
 	force       bool
 	forever     bool // --timeout was not given, so a wait has no limit
@@ -67,6 +69,7 @@ func Command(c *client.Flags) *cobra.Command {
 	alter.Flags().Int16Var(&f.replication, "replication-factor", -1, "new number of replicas; the command waits while the copies make progress, or for an explicit --timeout at most")
 	alter.Flags().BoolVar(&f.all, "all", false, "change the replication factor of every topic")
 	alter.Flags().BoolVar(&f.noWait, "no-wait", false, "return once the copying of replicas has started")
+	alter.Flags().StringVar(&f.rate, "rate", "", "the most `BYTES` a second, such as 20MiB, that each broker copies for the new replicas; 0 lifts the limit of running copies (default: no limit)")
 	alter.Flags().Int32Var(&f.partitions, "partitions", -1, "new number of partitions; it can only grow")
 	alter.Flags().StringArrayVar(&f.configs, "config", nil, "topic setting as `KEY=VALUE`; repeatable")
 	alter.Flags().StringArrayVar(&f.delete, "delete-config", nil, "reset this `KEY` to its default; repeatable")
@@ -159,7 +162,12 @@ func idText(id kadm.TopicID) string { return cluster.TopicID(id).String() }
 
 func (f *topicFlags) alter(ctx context.Context, name string, replicas bool) error {
 	settings := f.partitions >= 0 || len(f.configs)+len(f.delete) > 0
+	rate, err := usage.Rate(cmp.Or(f.rate, "0"))
 	switch {
+	case err != nil:
+		return err
+	case f.rate != "" && !replicas:
+		return usage.Errorf("--rate goes with --replication-factor")
 	case !settings && !replicas:
 		return usage.Errorf("nothing to change: give --partitions, --replication-factor, --config or --delete-config")
 	case replicas && f.replication < 1:
@@ -172,7 +180,7 @@ func (f *topicFlags) alter(ctx context.Context, name string, replicas bool) erro
 		}
 	}
 	if replicas {
-		return f.alterReplication(ctx, name)
+		return f.alterReplication(ctx, name, rate)
 	}
 	return f.Print(map[string]any{"topic": name}, "altered topic "+name)
 }

@@ -1,0 +1,77 @@
+package replication
+
+import (
+	"context"
+
+	"strandline/broker/partition"
+	"strandline/broker/throttles"
+	"strandline/metadata/cluster"
+)
+
+// A leader throttles a partition by reading no records of it. A follower throttles one by
+// keeping its position back. The connection goes on for the other partitions in both cases.
+
+// admitted returns how many bytes of a partition may be sent now, up to most (R5).
+// With 0, the partition is read again when its turn has come.
+func (s *session) admitted(p *served, most int) int {
+	bytes, wait := max(most, 1), throttles.Wait{}
+	if p.read.Offset < p.replica.HighWatermark() {
+		bytes, wait = p.copy.Admit(most)
+	} else {
+		p.copy.Release()
+	}
+	s.watch(p, wait)
+	return bytes
+}
+
+// watch has a partition read again after a wait, in place of its previous wait.
+func (s *session) watch(p *served, wait throttles.Wait) {
+	if wait == p.wait {
+		return
+	}
+	if p.unwatch != nil {
+		p.unwatch()
+	}
+	if p.wait, p.unwatch = wait, nil; wait == (throttles.Wait{}) {
+		return
+	}
+	ctx, cancel := context.WithCancel(s.link.ctx)
+	p.unwatch = cancel
+	s.m.wg.Go(func() {
+		if wait.Sleep(ctx) == nil {
+			s.reread(p.tp)
+		}
+	})
+}
+
+// admit reports whether the follower's position may be sent now (R5), and sets maxBytes.
+func (p *follower) admit() bool {
+	p.maxBytes = int(p.fetcher.m.cfg.PartitionBytes)
+	if p.leaderMark != cluster.NoOffset && p.position.Offset >= p.leaderMark {
+		p.copy.Release()
+		return true
+	}
+	p.maxBytes, _ = p.copy.Admit(p.maxBytes)
+	return p.maxBytes > 0
+}
+
+// positionToSend hides the high watermark in a throttled follower's first position. The
+// leader then answers even if it has no records, and the admission passes on at once.
+func (p *follower) positionToSend() partition.FetchPosition {
+	at := p.position
+	if p.leaderMark == cluster.NoOffset && p.copy.Throttled() {
+		at.HighWatermark = cluster.NoOffset
+	}
+	return at
+}
+
+// charge accounts for an answer that has been applied. An empty answer to a follower that
+// is behind comes from the leader's own throttle, and the admission still stands.
+func (p *follower) charge(a *answer) {
+	if a.refusal == nil {
+		p.leaderMark = a.HighWatermark
+	}
+	if a.final() || p.position.Offset >= p.leaderMark {
+		p.copy.Charge(len(a.Records), p.position.Offset-a.Offset, p.leaderMark)
+	}
+}

@@ -1,0 +1,38 @@
+package controller
+
+import (
+	"slices"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+)
+
+// noteRate remembers the topic of a changed draft, if its reassignment has ended under a rate.
+func (p *pass) noteRate(d *draft) {
+	ended := !d.Reassigning() && (d.old.Reassigning() || !slices.Equal(d.Replicas, d.old.Replicas))
+	if ended && d.topic.Configs[config.ReassignmentRateKey] != "" && !slices.Contains(p.rated, d.topic) {
+		p.rated = append(p.rated, d.topic)
+	}
+}
+
+// spentRates deletes the rate of each topic whose last reassignment the pass has ended.
+// The client that set the rate may be gone by then.
+func (p *pass) spentRates() (records []command.Record) {
+	for _, t := range p.rated {
+		moving := false
+		for n, part := range t.Partitions {
+			if changed := p.changed[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; changed != nil {
+				part = changed
+			}
+			moving = moving || part.Reassigning()
+		}
+		if !moving {
+			records = append(records, command.ConfigsChanged{
+				Kind: request.TopicResource, Topic: t.ID, Changes: []command.ConfigChange{{Key: config.ReassignmentRateKey, Delete: true}},
+			})
+		}
+	}
+	return records
+}
