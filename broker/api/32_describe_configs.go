@@ -13,8 +13,8 @@ import (
 	"strandline/metadata/image"
 )
 
-// describeConfigs lists the keys of topics, consumer groups and brokers with their
-// values and where these come from.
+// describeConfigs lists the keys of topics, consumer groups, brokers and loggers with
+// their values and where these come from.
 //
 // Versions: 1 has synonyms, 3 types and documentation.
 func (h *Handler) describeConfigs(_ context.Context, c call, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
@@ -70,6 +70,8 @@ func (h *Handler) valuesOf(c call, img *image.Image, asked *kmsg.DescribeConfigs
 			return nil, refused(codeInvalidRequest, fmt.Sprintf("Unexpected broker id, expected %d or empty string, but received %d", h.cfg.Broker.NodeID, id))
 		}
 		return config.DescribeBroker(layers), outcome{}
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		return h.describeLoggers(asked.ResourceName)
 	case groupResource:
 		if asked.ResourceName == "" {
 			return nil, refused(codeInvalidRequest, "Group name must not be empty")

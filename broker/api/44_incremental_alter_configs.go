@@ -30,6 +30,9 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, c call, req *kmsg
 // configEdit converts a requested change and validates its form.
 func (h *Handler) configEdit(r *kmsg.IncrementalAlterConfigsRequestResource) configChange {
 	c := h.configResource(r.ResourceType, r.ResourceName)
+	if r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
+		c.bad = outcome{} // only this API knows loggers
+	}
 	seen := map[string]bool{}
 	for i := range r.Configs {
 		k := &r.Configs[i]

@@ -9,7 +9,7 @@ import (
 )
 
 // resourceKinds are the kinds of config resources that Apache Kafka lists, in
-// its order. Here client metrics and loggers have none.
+// its order. Here client metrics have none.
 var resourceKinds = []int8{int8(request.GroupResource), 16, 8, int8(kmsg.ConfigResourceTypeBroker), int8(kmsg.ConfigResourceTypeTopic)}
 
 // listConfigResources lists the resources that have configurations.
@@ -38,9 +38,9 @@ func (h *Handler) listConfigResources(_ context.Context, _ call, req *kmsg.ListC
 		}
 		delete(asked, kind)
 		switch kmsg.ConfigResourceType(kind) {
-		case kmsg.ConfigResourceTypeBroker:
+		case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
 			for _, b := range img.Brokers() {
-				add(kmsg.ConfigResourceTypeBroker, itoa(int(b.ID)))
+				add(kmsg.ConfigResourceType(kind), itoa(int(b.ID)))
 			}
 		case groupResource:
 			for id := range img.ConfiguredGroups() {

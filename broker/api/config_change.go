@@ -86,6 +86,10 @@ func (h *Handler) changeConfigs(ctx context.Context, from call, changes []config
 		if c.bad.code == codeNone {
 			c.bad = h.checkCordons(c.AlterConfig)
 		}
+		if c.bad.code == codeNone && c.resource.kind == kmsg.ConfigResourceTypeBrokerLogger {
+			out[i] = h.changeLoggers(c.AlterConfig, validateOnly)
+			continue
+		}
 		if c.bad.code == codeNone && h.cfg.KeyStores != nil {
 			if err := h.cfg.KeyStores.Check(c.AlterConfig); err != nil {
 				c.bad = refused(codeInvalidRequest, err.Error())

@@ -42,6 +42,8 @@ type Config struct {
 	Cluster  Cluster
 	Replicas Replicas
 	LogDirs  LogDirs
+	// LogLevel is the level of Logger, which the broker loggers change. It may be nil.
+	LogLevel *slog.LevelVar
 	// KeyStores may be nil.
 	KeyStores KeyStores
 	// ReportCordons returns once the controller knows this broker's cordoned directories. It may be nil.
@@ -102,6 +104,9 @@ type Handler struct {
 
 // New returns a handler; Close ends its goroutines.
 func New(cfg Config) *Handler {
+	if cfg.LogLevel == nil {
+		cfg.LogLevel = new(slog.LevelVar)
+	}
 	if cfg.LogDirs == nil {
 		cfg.LogDirs = noLogDirs{}
 	}

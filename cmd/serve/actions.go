@@ -15,6 +15,7 @@ func (n *Node) act(ctx context.Context, path string) []byte {
 		return status.Act(ctx, nil, path)
 	}
 	return status.Act(ctx, map[string]status.Action{
+		report.LogLevelPath:  n.status.LogLevels,
 		backup.FlushPath:     n.flushes.Flush,
 		recovery.RecoverPath: n.recoveries.Recover,
 		recovery.ResumePath:  n.recoveries.Resume,

@@ -32,7 +32,7 @@ func TestErrorsInTheLogAreTheirText(t *testing.T) {
 		"json": `"err":"no space left","wrapped":"writing: no space left","none":null,"n":1}` + "\n",
 	} {
 		var out bytes.Buffer
-		log := newLogger(config.Broker{LogLevel: "info", LogFormat: format}, &out)
+		log := newLogger(config.Broker{LogLevel: "info", LogFormat: format}, new(slog.LevelVar), &out)
 		log.Info("failed", "err", traced{}, "wrapped", fmt.Errorf("writing: %w", traced{}), "none", error(nil), "n", 1)
 		require.True(t, bytes.HasSuffix(out.Bytes(), []byte(want)), out.String())
 		out.Reset()
@@ -53,7 +53,7 @@ func TestAWarningIsLoggedByItsKind(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, warnings, 1)
 		var out bytes.Buffer
-		logWarning(newLogger(config.Broker{}, &out), warnings[0])
+		logWarning(newLogger(config.Broker{}, new(slog.LevelVar), &out), warnings[0])
 		require.Contains(t, out.String(), fmt.Sprintf("msg=%q", want))
 	}
 }

@@ -66,6 +66,8 @@ type Config struct {
 	Network peer.Network     // nil: TCP
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger
+	// LogLevel is the level that Logger follows. Nil: changes of the level have no effect.
+	LogLevel *slog.LevelVar
 	// Console has the pages of the web console. Nil: the node serves none.
 	Console *door.Pages
 	// Store replaces the one that Broker.Store names, for tests.
@@ -166,6 +168,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.LogLevel == nil {
+		cfg.LogLevel = new(slog.LevelVar)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

@@ -41,7 +41,8 @@ func Run(src configfile.Sources, p Process) error {
 			return &ExitError{Code: ExitConfig, Err: err}
 		}
 	}
-	logger := newLogger(broker, p.Stderr)
+	level := new(slog.LevelVar)
+	logger := newLogger(broker, level, p.Stderr)
 	for _, w := range warnings {
 		logWarning(logger, w)
 	}
@@ -55,7 +56,7 @@ func Run(src configfile.Sources, p Process) error {
 		}
 	}()
 	n, err := Start(ctx, Config{
-		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, Hook: stepHook(), Console: p.Console,
+		Broker: broker, Version: p.Version, Commit: p.Commit, Logger: logger, LogLevel: level, Hook: stepHook(), Console: p.Console,
 		Listening: func() { tellSystemd(logger) }, Failed: func(err error) { cancel(err) },
 	})
 	if err != nil {
@@ -131,10 +132,9 @@ func (stopError) Error() string { return "stopped by a signal" }
 // errStopped is the cause of an orderly stop.
 var errStopped error = stopError{}
 
-func newLogger(b config.Broker, out io.Writer) *slog.Logger {
-	var level slog.Level
+func newLogger(b config.Broker, level *slog.LevelVar, out io.Writer) *slog.Logger {
 	if err := level.UnmarshalText([]byte(b.LogLevel)); err != nil {
-		level = slog.LevelInfo
+		level.Set(slog.LevelInfo)
 	}
 	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: errorText}
 	if b.LogFormat == "json" {

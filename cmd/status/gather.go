@@ -51,6 +51,7 @@ func (r *Reporter) Offer() {
 	peer.Handle(r.Mesh, report.ProbeMethod, peer.InterBroker|peer.Controller, func(_ context.Context, _ peer.Identity, p report.Probe) (report.Probed, error) {
 		return r.probed(p), nil
 	})
+	peer.Handle(r.Mesh, logLevelMethod, peer.InterBroker|peer.Controller, r.ownLogLevel)
 	peer.Handle(r.Mesh, watermarksMethod, peer.InterBroker, r.ledWatermarks)
 }
 

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"log/slog"
 	"net/url"
 	"sync"
 	"time"
@@ -46,14 +47,16 @@ type Metadata interface {
 // Reporter describes one node and its cluster. A node answers probes while it starts, so
 // the fields are set in steps. None changes after Serving has returned true.
 type Reporter struct {
-	Self    cluster.BrokerID
-	Broker  *config.Broker
-	Version string
-	Admin   string // URL of the admin listener
-	Now     func() time.Time
-	Meta    Metadata
-	Mesh    *peer.Mesh
-	Disks   *disk.Watchdog
+	Self     cluster.BrokerID
+	Broker   *config.Broker
+	Version  string
+	Admin    string // URL of the admin listener
+	Now      func() time.Time
+	Meta     Metadata
+	Mesh     *peer.Mesh
+	Disks    *disk.Watchdog
+	Logger   *slog.Logger
+	LogLevel *slog.LevelVar // of Logger
 	// Authorizer is nil without authorizer.class.name.
 	Authorizer *authorizer.Authorizer
 	// Endpoint returns the inter-broker listener that a broker registered.

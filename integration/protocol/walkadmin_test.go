@@ -26,7 +26,6 @@ var walk = map[int16]walkRow{
 var walkDiffers = map[string]string{
 	"Fetch 1[678] a broker that is no replica, who leads": "it is told where the leader is",
 	"CreateTopics 7 validated only":                       "a topic that is not made has no id",
-	"ListConfigResources 1 all":                           "broker loggers are not served",
 }
 
 var apiVersionsRow = walkRow{scenarios: []scenario{

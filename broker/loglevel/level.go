@@ -1,0 +1,49 @@
+package loglevel
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+)
+
+var levels = map[string]slog.Level{
+	"TRACE": slog.LevelDebug - 4, // adds the Raft library's debug lines
+	"DEBUG": slog.LevelDebug,
+	"INFO":  slog.LevelInfo,
+	"WARN":  slog.LevelWarn,
+	"ERROR": slog.LevelError,
+	"FATAL": slog.LevelError + 4, // no line has it
+}
+
+// Parse returns the level of a name in upper case.
+func Parse(name string) (slog.Level, error) {
+	level, ok := levels[name]
+	if !ok {
+		return 0, fmt.Errorf("%q is not a log level; use one of %s", name, strings.Join(slices.Sorted(maps.Keys(levels)), ", "))
+	}
+	return level, nil
+}
+
+// Name is the reverse of Parse.
+func Name(level slog.Level) string {
+	for name, l := range levels {
+		if l == level {
+			return name
+		}
+	}
+	return level.String()
+}
+
+// Change sets the level of a logger. It logs the change under the more verbose of the
+// two levels.
+func Change(logger *slog.Logger, current *slog.LevelVar, to slog.Level) {
+	from := current.Level()
+	if from == to {
+		return
+	}
+	current.Set(min(from, to))
+	logger.Warn("the log level is changed until the next start", "from", Name(from), "to", Name(to))
+	current.Set(to)
+}
