@@ -9,10 +9,12 @@ import (
 	"strandline/metadata/backoff"
 )
 
-// The pause between two searches for replicas to backfill doubles while copies fail.
+// The pause between two searches for replicas to backfill doubles while copies fail. It
+// also grows with the number of replicas, so that many idle ones cost little.
 const (
-	backfillPauseMin = time.Second
-	backfillPauseMax = time.Minute
+	backfillPauseMin        = time.Second
+	backfillPauseMax        = time.Minute
+	backfillPausePerReplica = time.Millisecond
 )
 
 // runBackfill completes the local logs of topics whose tier is off, one at a time.
@@ -21,7 +23,7 @@ func (m *Manager) runBackfill() {
 		select {
 		case <-m.ctx.Done():
 			return
-		case <-time.After(backoff.Pause(failures, backfillPauseMin, backfillPauseMax)):
+		case <-time.After(max(backoff.Pause(failures, backfillPauseMin, backfillPauseMax), time.Duration(m.count())*backfillPausePerReplica)):
 		}
 		next := 0
 		for tp, r := range m.replicas() {

@@ -48,6 +48,13 @@ const (
 	isrCheckMax = 250 * time.Millisecond
 )
 
+// isrCheckPause is the time between two checks. With thousands of replicas a check is
+// costly, so the pause grows with their number, up to a tenth of the lag time.
+func isrCheckPause(lagMax time.Duration, replicas int) time.Duration {
+	const perReplica = 250 * time.Microsecond
+	return max(min(max(lagMax/4, isrCheckMin), isrCheckMax), min(time.Duration(replicas)*perReplica, lagMax/10))
+}
+
 // awaitReplicated spares a lone broker the work of replication. It returns false if
 // the manager closes first.
 func (m *Manager) awaitReplicated() bool {
@@ -65,7 +72,7 @@ func (m *Manager) runISRChecks() {
 		return
 	}
 	lagMax := m.cfg.Broker.ReplicaLagMax
-	tick := time.NewTicker(min(max(lagMax/4, isrCheckMin), isrCheckMax))
+	tick := time.NewTicker(isrCheckPause(lagMax, 0))
 	defer tick.Stop()
 	for {
 		select {
@@ -77,6 +84,7 @@ func (m *Manager) runISRChecks() {
 		for p := range m.All() {
 			p.CheckISR(now, lagMax)
 		}
+		tick.Reset(isrCheckPause(lagMax, m.count()))
 	}
 }
 

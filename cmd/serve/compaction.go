@@ -49,6 +49,9 @@ func (n *Node) compactable() iter.Seq[tiercompaction.Replica] {
 	return func(yield func(tiercompaction.Replica) bool) {
 		img := n.meta.Image()
 		for p := range n.replicas.All() {
+			if !p.Settings().TierCompacted {
+				continue
+			}
 			if t, ok := img.TopicByID(p.TopicPartition().Topic); ok && t.Hold != cluster.NoHold || p.Withheld() != nil {
 				continue
 			}
