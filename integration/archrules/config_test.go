@@ -52,6 +52,13 @@ var usedWhileParsing = map[string]string{
 	"remote.log.manager.copy.max.bytes.per.second":  "config.EffectiveTierRates passes it to the archiver",
 	"remote.log.manager.fetch.max.bytes.per.second": "config.EffectiveTierRates passes it to the request handler",
 
+	"leader.replication.throttled.rate":              "config.EffectiveThrottles passes it to broker/throttles",
+	"follower.replication.throttled.rate":            "config.EffectiveThrottles passes it to broker/throttles",
+	"replica.alter.log.dirs.io.max.bytes.per.second": "config.EffectiveThrottles passes it to broker/throttles",
+	"leader.replication.throttled.replicas":          "broker/throttles reads it with config.ListsReplica",
+	"follower.replication.throttled.replicas":        "broker/throttles reads it with config.ListsReplica",
+	"reassignment.throttled.rate":                    "config.ReassignmentRate passes it to broker/throttles",
+
 	"quota.window.num":                     "broker/quota reads it from a config.QuotaWindow",
 	"quota.window.size.seconds":            "broker/quota reads it from a config.QuotaWindow",
 	"controller.quota.window.num":          "broker/quota reads it from a config.QuotaWindow",
