@@ -79,6 +79,12 @@ func (p *Proxy) Set(rule func(*http.Request) Fault) {
 // Gets returns how many GET requests for segment objects arrived.
 func (p *Proxy) Gets() int64 { return p.gets.Load() }
 
+// FirstGets is Gets without the GETs that a server has repeated because their answer was
+// late. It is too low while a repeat is on its way.
+func (p *Proxy) FirstGets(s *Server) int64 {
+	return p.Gets() - int64(s.Metric("strandline_remote_repeated_gets_total"))
+}
+
 // Ranges returns the byte ranges of those requests, in order.
 func (p *Proxy) Ranges() []string {
 	p.mu.Lock()

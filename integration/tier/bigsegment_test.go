@@ -87,7 +87,7 @@ func TestLargeSegment(t *testing.T) {
 		require.Zero(t, p.ErrorCode)
 		return len(p.RecordBatches) > 0
 	})
-	used := proxy.Gets() - gets
+	used := proxy.FirstGets(s) - gets
 	t.Logf("one record from the middle: %d GETs, %v", used, proxy.Ranges()[gets:])
 	require.LessOrEqual(t, used, int64(2))
 

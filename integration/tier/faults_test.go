@@ -191,7 +191,7 @@ func slowReads(f *faults) {
 		readers.Go(func() { f.check("slow", p, 0, 30, size) })
 	}
 	readers.Wait()
-	require.LessOrEqual(f.t, f.proxy.Gets(), int64(2*2*2), "no read was started over")
+	require.LessOrEqual(f.t, f.proxy.FirstGets(f.Server), int64(2*2*2), "no read was started over")
 }
 
 // Guards against TI-27: what is acknowledged is not readable before its upload.

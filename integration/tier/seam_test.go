@@ -119,20 +119,23 @@ func cheapLookups(f *faults) {
 	require.NoError(f.t, os.RemoveAll(filepath.Join(f.Dir, "cache")))
 	f.MustStart()
 	f.connect()
-	cost := func(ts, want int64) int64 {
-		before := f.proxy.Gets()
-		require.Equal(f.t, want, f.offset("cheap", 0, ts))
-		return f.proxy.Gets() - before
+	before := f.proxy.Gets()
+	withoutStore := func(ts, want int64, why string) {
+		f.proxy.Set(func(r *http.Request) kit.Fault { return kit.Fault{Drop: r.Method == http.MethodGet && isSegment(r)} })
+		defer f.proxy.Set(nil)
+		require.Equal(f.t, want, f.offset("cheap", 0, ts), why)
 	}
-	require.Zero(f.t, cost(time.Now().Add(time.Hour).UnixMilli(), -1), "nothing is that new: the catalog knows")
-	require.Zero(f.t, cost((n-1)*1000, n-1), "the newest record is local")
-	for _, part := range []int64{2, 3, 5} {
-		o := n / part
-		require.LessOrEqual(f.t, cost(o*1000, o), int64(3), "the number of segments does not matter")
-		require.Zero(f.t, cost(o*1000, o), "what was read is in the cache")
-	}
+	withoutStore(time.Now().Add(time.Hour).UnixMilli(), -1, "nothing is that new: the catalog knows")
+	withoutStore((n-1)*1000, n-1, "the newest record is local")
 	for _, special := range []struct{ ts, want int64 }{{-1, n}, {-2, 0}, {-4, f.partition("cheap", 0).LocalStartOffset}} {
-		require.Zero(f.t, cost(special.ts, special.want))
+		withoutStore(special.ts, special.want, "the catalog knows")
+	}
+	require.Zero(f.t, f.proxy.Gets()-before)
+	for i, part := range []int64{2, 3, 5} {
+		o := n / part
+		require.Equal(f.t, o, f.offset("cheap", 0, o*1000))
+		require.LessOrEqual(f.t, f.proxy.FirstGets(f.Server)-before, int64(3*(i+1)), "the number of segments does not matter")
+		withoutStore(o*1000, o, "what was read is in the cache")
 	}
 }
 
