@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/cmd/report"
 	"strandline/integration/kit"
 )
 
@@ -26,8 +27,12 @@ func commitIn(t *testing.T, c *kit.Cluster, group, topic string, offsets ...int6
 	kit.Eventually(t, patience, "the group has committed", func() bool { return kadm.NewClient(client).CommitAllOffsets(t.Context(), group, read) == nil })
 }
 
-// overridesOf returns the lines of `topic describe`, or none if the topic does not exist.
-func overridesOf(c *kit.Cluster, topic string) string {
+// describedTopic returns the words of `topic describe`, or none if the topic does not exist. It
+// asks each broker first, which makes that broker catch up with the controller.
+func describedTopic(c *kit.Cluster, topic string) string {
+	for _, node := range c.Nodes {
+		node.Get(report.TopicPath + "?topic=" + topic)
+	}
 	stdout, _, _ := c.Node(1).CLI("", "topic", "describe", topic)
 	return strings.Join(strings.Fields(stdout), " ")
 }
@@ -46,12 +51,12 @@ func TestTopicListSortsAndFilters(t *testing.T) {
 	b.Open("/console/topics")
 	b.Fill("input[type=search]", family)
 	b.Await(`document.querySelectorAll('#topics tbody tr').length === 2 && location.search.includes('q=')`)
-	b.See("#topics tbody tr:first-child", small)
+	b.Reloading("#topics tbody tr:first-child", small)
 	b.Follow("th a", "Size")
-	b.See("#topics tbody tr:first-child", large, "KiB", markup, family+"-billing")
-	b.See("#topics tbody tr:first-child td:last-child", "70")
+	b.Reloading("#topics tbody tr:first-child", large, "KiB", markup, family+"-billing")
+	b.Reloading("#topics tbody tr:first-child td:last-child", "70")
 	b.Follow("th a", "Size")
-	b.See("#topics tbody tr:first-child", small)
+	b.Reloading("#topics tbody tr:first-child", small)
 
 	writer := c.Client(kgo.DefaultProduceTopic(small))
 	b.until("the topic shows traffic", func() bool {
@@ -60,10 +65,10 @@ func TestTopicListSortsAndFilters(t *testing.T) {
 	})
 	b.Shoot("topics")
 	b.Follow("td a", large)
-	b.See("h1", large)
+	b.Reloading("h1", large)
 
 	b.Open("/console/topics?q=" + url.QueryEscape(markup))
-	b.See(".empty", "No topic matches", markup)
+	b.Reloading(".empty", "No topic matches", markup)
 	require.Equal(t, http.StatusNotFound, b.Open("/console/topic?name="+family))
 	b.Open("/console/topic?name=" + url.QueryEscape(markup))
 	b.See(".problem", markup)
@@ -95,12 +100,12 @@ func TestStripsShowWhereTheRecordsAre(t *testing.T) {
 	reloadUntil("the oldest records are only in the bucket", `.span-disk:not([x="0%"])`, func() {})
 	cli(t, c, "topic", "alter", name, "--config", "local.retention.bytes=1000000000", "--config", "remote.copy.lag.ms=1800000")
 	reloadUntil("a sealed segment is held back", ".span-waiting", func() { write(5) })
-	b.See(".legend", "In the bucket", "Waits for upload", "On disk", "reads here")
-	b.See(".strips tbody tr:nth-child(3)", "Empty")
-	b.See("#readers", markup, name+"-search")
-	require.Equal(t, "A\nB", b.Text(".strips tbody tr:first-child .tick text"))
-	require.Equal(t, "B A", b.Text(".strips tbody tr:nth-child(2) .tick text"))
-	require.Equal(t, fmt.Sprintf("/console/records?topic=%s&partition=0&offset=3", name), b.Attr(".tick", "href"))
+	b.Reloading(".legend", "In the bucket", "Waits for upload", "On disk", "reads here")
+	b.Reloading(".strips tbody tr:nth-child(3)", "Empty")
+	b.Reloading("#readers", markup, name+"-search")
+	b.Reloading(".strips tbody tr:first-child .tick text", "A\nB")
+	b.Reloading(".strips tbody tr:nth-child(2) .tick text", "B A")
+	b.Reloading(fmt.Sprintf(`.tick[href="/console/records?topic=%s&partition=0&offset=3"]`, name))
 
 	// A point of a strip links to its offset.
 	require.Contains(t, eval[string](b, `(a => {
@@ -146,9 +151,9 @@ func TestManyPartitionsArePaged(t *testing.T) {
 	require.NotContains(t, b.Text("#partitions .legend"), "bucket")
 	require.Equal(t, 50, b.Count(".strips tbody tr"))
 	b.Follow("a[rel=next]")
-	b.See(".strips tbody th", "50\n51")
+	b.Reloading(".strips tbody th", "50\n51")
 	b.Follow("th a", "Offsets")
-	b.See(".strips tbody tr:first-child th", "51")
+	b.Reloading(".strips tbody tr:first-child th", "51")
 }
 
 func TestCreateConfigureAndDeleteATopic(t *testing.T) {
@@ -166,7 +171,7 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Fill("[name=name]", name)
 	b.See(".command", "strandline topic create "+name+" --partitions 2 --config 'retention.ms=86400000' --config 'max.message.bytes=2048'")
 	b.Shoot("topic-create")
-	require.Empty(t, overridesOf(c, name), "the preview creates nothing")
+	require.Empty(t, describedTopic(c, name), "the preview creates nothing")
 	b.Navigating(func() { b.Press(kb.Enter) })
 	b.See(".notice.ok", name)
 	c.AwaitInSync(name)
@@ -193,11 +198,11 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.See(".command", "strandline topic alter "+name+" --config 'retention.ms=-1' --delete-config max.message.bytes --partitions 3")
 	b.Follow("button", "Apply")
 	b.See(".notice.ok", name)
-	described := overridesOf(c, name)
-	require.Contains(t, described, "retention.ms -1 (topic)")
-	require.Contains(t, described, "flush.ms 5000 (topic)")
-	require.Contains(t, described, "partition 2 ")
-	require.NotContains(t, described, "max.message.bytes")
+	text := describedTopic(c, name)
+	require.Contains(t, text, "retention.ms -1 (topic)")
+	require.Contains(t, text, "flush.ms 5000 (topic)")
+	require.Contains(t, text, "partition 2 ")
+	require.NotContains(t, text, "max.message.bytes")
 
 	// The server asks for the name too, not only the script.
 	sendUnconfirmed := func() {
@@ -205,7 +210,7 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 		b.Await(`document.querySelector('button.danger').disabled`)
 		b.Navigating(func() { eval[bool](b, `document.querySelector('[name=confirm]').form.submit(), true`) })
 		b.See(".problem", "nothing was changed")
-		require.Contains(t, overridesOf(c, name), "topic "+name)
+		require.Contains(t, describedTopic(c, name), "topic "+name)
 	}
 	b.Follow("a", "Back to the configs")
 	b.Reloading(".configs tbody tr:nth-child(3)", "retention.ms", "unlimited")
@@ -214,10 +219,10 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.See("form", "Retention gets shorter", "--delete-config retention.ms")
 	b.Shoot("topic-alter")
 	sendUnconfirmed()
-	require.Contains(t, overridesOf(c, name), "retention.ms -1 (topic)")
+	require.Contains(t, describedTopic(c, name), "retention.ms -1 (topic)")
 	b.Fill("[name=confirm]", name)
 	b.Follow("button", "Apply")
-	require.Contains(t, overridesOf(c, name), "retention.ms 604800000 (default)")
+	require.Contains(t, describedTopic(c, name), "retention.ms 604800000 (default)")
 
 	b.Follow(".crumbs a", name)
 	b.Follow("a", "Delete")
@@ -227,7 +232,7 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Fill("[name=confirm]", name)
 	b.Navigating(func() { b.Press(kb.Enter) })
 	b.See(".notice.ok", "Deleted topic "+name)
-	require.Empty(t, overridesOf(c, name))
+	require.Empty(t, describedTopic(c, name))
 }
 
 func TestTopicsFollowTheACLs(t *testing.T) {
@@ -237,6 +242,7 @@ func TestTopicsFollowTheACLs(t *testing.T) {
 	c.CreateTopic(seen, 1, 3)
 	c.CreateTopic(hidden, 1, 3)
 	cli(t, c, "acl", "grant", "--principal", "alice", "--operation", "Describe", "--topic", seen)
+	require.NotEmpty(t, describedTopic(c, seen))
 
 	b := browse(t, c.Node(1))
 	b.LogIn("alice")
@@ -245,7 +251,8 @@ func TestTopicsFollowTheACLs(t *testing.T) {
 	require.NotContains(t, b.Text("main"), hidden)
 	b.Shoot("topics-denied")
 	b.Follow("td a", seen)
-	b.See("#readers", "No group")
+	b.Reloading("#readers", "No group")
+	b.See("#partitions .denied", "Describe on the cluster")
 	b.Shoot("topic-denied")
 	b.Follow(".tabs a", "Configs")
 	b.See(".denied", "TOPIC_AUTHORIZATION_FAILED")
@@ -261,7 +268,7 @@ func TestTopicsFollowTheACLs(t *testing.T) {
 	b = browse(t, c.Node(2))
 	b.LogIn("admin")
 	b.Open("/console/topic?name=" + seen)
-	b.See("#partitions", "Empty")
+	b.Reloading("#partitions", "Empty")
 	b.Follow("a", "Delete")
 	b.Fill("[name=confirm]", seen)
 	b.Follow("button", "Delete")
@@ -272,11 +279,11 @@ func TestTopicsWithABrokerDown(t *testing.T) {
 	t.Parallel()
 	b := browse(t, degraded(t).Node(1))
 	b.Open("/console/topics")
-	b.See("#topics", "Broker 3 did not answer", "1 offline", "3 under-replicated", "readers")
+	b.Reloading("#topics", "Broker 3 did not answer", "1 offline", "3 under-replicated", "readers")
 	b.Shoot("topics-degraded")
 	b.Follow("td a", "stranded")
-	b.See("#readers", "readers", "at least 12")
-	b.See("#partitions", "Offsets unknown")
+	b.Reloading("#readers", "readers", "at least 12")
+	b.Reloading("#partitions", "Offsets unknown")
 	b.Shoot("topic-degraded")
 	b.Follow(".notice a", "1 partition is offline")
 	require.Equal(t, 1, b.Count(".strips tbody tr"))

@@ -38,7 +38,7 @@ func configRows(settings topic.Settings) []configRow {
 		source := config.Source(c.Source)
 		key, _ := config.TopicKey(c.Key)
 		row := configRow{Key: c.Key, Value: c.MaybeValue(), Meaning: meaning(c.Key, c.MaybeValue()), Doc: key.Doc, Source: source.Place(), Own: source == config.SourceTopic}
-		if row.Doc == "" {
+		if key.Effect == config.Ignored {
 			row.Doc = "No effect: " + key.Reason + "."
 		}
 		if row.Own {

@@ -9,6 +9,7 @@ import (
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/visit"
 	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/topic"
 )
@@ -66,6 +67,11 @@ type gaps struct {
 	Stale      bool
 	Unanswered []report.Unanswered
 	Parts      []gap
+}
+
+// Live reports whether the page refreshes itself. Each denial would be a line in the audit log.
+func (g gaps) Live() bool {
+	return !slices.ContainsFunc(g.Parts, func(p gap) bool { return client.Denied(p.Err) })
 }
 
 type gap struct {

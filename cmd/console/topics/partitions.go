@@ -87,9 +87,7 @@ func partitions(w http.ResponseWriter, r *http.Request, h heading) {
 	v.Gaps, v.Tiered = gaps{Stale: c.Stale, Unanswered: status.Unanswered}, status.Tiered
 	if v.Err == nil {
 		v.Gaps.add("traffic", a.TrafficErr)
-		if len(status.Unanswered) == 0 {
-			v.Gaps.Unanswered = a.traffic.Unanswered
-		}
+		v.Gaps.Unanswered = topic.WithTrafficGaps(status.Unanswered, a.traffic)
 	}
 	v.Gaps.add("some groups", a.Groups.Err)
 	if a.TrafficErr == nil {

@@ -15,7 +15,7 @@ import (
 const (
 	spanWidthMin = 0.6 // keeps a few records visible among millions
 	tickGap      = 0.4 // groups that are closer share a line
-	labelGap     = 12  // groups that are closer share a label
+	markWidth    = 4.0 // of a mark in a label; groups that are closer share a label
 	labelMarks   = 2   // marks in a label; further groups are counted
 	labelHeight  = 14
 	laneHeight   = 13
@@ -163,7 +163,7 @@ func (s *strip) addTicks(positions []position) {
 	for len(positions) > 0 {
 		first, x := len(s.Ticks), s.at(positions[0].Offset)
 		var marks []string
-		for ; len(positions) > 0 && s.at(positions[0].Offset) < x+labelGap; positions = positions[1:] {
+		for ; len(positions) > 0 && s.at(positions[0].Offset) < x+markWidth*float64(min(max(len(marks), 1), labelMarks+1)); positions = positions[1:] {
 			marks = append(marks, positions[0].Mark)
 			if at := s.at(positions[0].Offset); len(s.Ticks) == first || at >= s.Ticks[len(s.Ticks)-1].X+tickGap {
 				s.Ticks = append(s.Ticks, tick{position: positions[0], X: rounded(at)})
@@ -174,9 +174,9 @@ func (s *strip) addTicks(positions []position) {
 		}
 		t := &s.Ticks[first]
 		t.Label, t.Anchor = strings.Join(marks, " "), "middle"
-		if x < labelGap/2 {
+		if x < markWidth {
 			t.Anchor = "start"
-		} else if x > 100-labelGap/2 {
+		} else if x > 100-markWidth {
 			t.Anchor = "end"
 		}
 	}

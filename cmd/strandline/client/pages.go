@@ -87,8 +87,13 @@ func (conn *Connection) FirstPage(ctx context.Context, path string) (*report.Pag
 		}
 		select {
 		case r := <-results:
-			if errors.Is(r.err, ErrNoPage) || r.err == nil && !r.page.Stale {
+			// During an upgrade only some brokers offer the traffic, and measuring outlasts hedgeDelay.
+			lacks := errors.Is(r.err, ErrNoPage)
+			if lacks && path != report.TrafficPath || r.err == nil && !r.page.Stale {
 				return r.page, r.err
+			}
+			if lacks {
+				failed = r.err
 			}
 			answered, stale, failed = answered+1, cmp.Or(stale, r.page), cmp.Or(failed, r.err)
 		case <-time.After(hedgeDelay):

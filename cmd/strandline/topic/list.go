@@ -108,11 +108,17 @@ func (l *Listing) SetTraffic(t report.Traffic) {
 		row := &l.Topics[i]
 		row.In, row.Out = output.KnownTo(int64(math.Ceil(t.Topics[row.ID].In))), output.KnownTo(int64(math.Ceil(t.Topics[row.ID].Out)))
 	}
+	l.Unanswered = WithTrafficGaps(l.Unanswered, t)
+}
+
+// WithTrafficGaps adds the brokers of which only the traffic is missing.
+func WithTrafficGaps(gaps []report.Unanswered, t report.Traffic) []report.Unanswered {
 	for _, u := range t.Unanswered {
-		if !slices.ContainsFunc(l.Unanswered, func(known report.Unanswered) bool { return known.Broker == u.Broker }) {
-			l.Unanswered = append(l.Unanswered, report.Unanswered{Broker: u.Broker, Error: "its traffic is unknown: " + u.Error})
+		if !slices.ContainsFunc(gaps, func(known report.Unanswered) bool { return known.Broker == u.Broker }) {
+			gaps = append(gaps, report.Unanswered{Broker: u.Broker, Error: "this concerns only traffic; " + u.Error})
 		}
 	}
+	return gaps
 }
 
 // list prints the topics. Sizes that cannot be read are a warning, unless they decide the order.
