@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -325,11 +326,12 @@ func assignment(set kadm.TopicsSet) []Assignment {
 }
 
 func (f *groupDescribeFlags) printText(groups []Group) error {
+	out := bufio.NewWriter(os.Stdout)
 	for i, g := range groups {
 		if i > 0 {
-			fmt.Println()
+			fmt.Fprintln(out)
 		}
-		w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+		w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 		fmt.Fprintf(w, "group\t%s\ntype\t%s\nstate\t%s\n", output.Shown(g.Group), g.Type, g.State)
 		if g.Epoch != nil {
 			fmt.Fprintf(w, "epoch\t%d, assignment %d\n", *g.Epoch, *g.AssignmentEpoch)
@@ -348,7 +350,7 @@ func (f *groupDescribeFlags) printText(groups []Group) error {
 		if f.members && g.Members != nil {
 			g.printMembers(w)
 		}
-		if err := w.Flush(); err != nil {
+		if err := cmp.Or(w.Flush(), out.Flush()); err != nil {
 			return fmt.Errorf("writing standard output: %w", err)
 		}
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -84,7 +85,8 @@ func (f *groupListFlags) run(ctx context.Context) error {
 }
 
 func (f *groupListFlags) print(rows []listedGroup) error {
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	out := bufio.NewWriter(os.Stdout)
+	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "group\ttype\tprotocol\tstate\tcoordinator\tlag")
 	var unknown []listedGroup
 	for _, g := range rows {
@@ -97,7 +99,7 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", output.Shown(g.Group), output.OrDash(g.Type), output.OrDash(output.Shown(g.ProtocolType)), output.OrDash(g.State), g.Coordinator, lag)
 	}
-	err := w.Flush()
+	err := cmp.Or(w.Flush(), out.Flush())
 	if len(unknown) > 0 {
 		f.Notef("the lag of %s is unknown or incomplete; for %s: %s", output.Counted(int64(len(unknown)), "group"), output.Shown(unknown[0].Group), unknown[0].LagError)
 	}
@@ -110,7 +112,8 @@ func withListed(ctx context.Context, c *client.Flags, types, states []string, co
 	var gap error
 	err = c.WithGroups(ctx, "", func(ctx context.Context, conn *client.Connection) error {
 		listed, leaderless, err := listGroups(ctx, conn, types, states)
-		if gap = leaderless; err == nil || len(listed) > 0 {
+		// Only the first partial list is completed, so that retries stay quick.
+		if gap = leaderless; err == nil || len(groups) == 0 {
 			groups = complete(ctx, conn, listed)
 		}
 		return err
