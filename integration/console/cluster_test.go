@@ -21,12 +21,13 @@ func TestClusterPageShowsHealthNodesAndTraffic(t *testing.T) {
 	b.See("#nodes", "zone-a", "zone-c", c.Node(2).Addr, "controller")
 	b.Await(`document.querySelectorAll('#nodes .dir .meter').length === 3`)
 
-	b.until("both graphs show traffic", func() bool {
+	b.until("both graphs have left the zero line", func() bool {
 		for p := range int32(3) {
 			c.Write(topic, p, strings.Repeat("x", 10_000))
 		}
 		c.Read(topic, 0, 1)
-		return b.holds(`[...document.querySelectorAll('.graph output')].every(o => parseFloat(o.textContent) > 0)`)
+		return b.holds(`[...document.querySelectorAll('.graph')].every(g =>
+			[...g.querySelectorAll('polyline')].some(l => l.getBBox().y < g.querySelector('line').getBBox().y - 1))`)
 	})
 	b.See(".graph .legend", "Broker 1", "Broker 3")
 	require.GreaterOrEqual(t, b.Count(".graph polygon"), 6)
@@ -50,12 +51,13 @@ func TestClusterAndTierNeedDescribeOnTheCluster(t *testing.T) {
 	c := secured(t)
 	guest := browse(t, c.Node(1))
 	guest.LogIn("guest")
-	guest.See(".denied", "needs Describe on the cluster")
-	guest.See("#nodes", "zone-b", c.Node(3).Addr)
+	guest.Reloading(".denied", "needs Describe on the cluster")
+	guest.Reloading("#nodes", "zone-b", c.Node(3).Addr)
 	guest.Shoot("cluster-denied")
-	require.Equal(t, http.StatusForbidden, eval[int](guest, `fetch('/console/traffic').then(r => r.status)`))
-	require.Equal(t, http.StatusForbidden, guest.Open("/console/tier"))
+	guest.until("the traffic is denied", func() bool { return eval[int](guest, `fetch('/console/traffic').then(r => r.status)`) == http.StatusForbidden })
+	guest.Open("/console/tier")
 	guest.See(".denied", "needs Describe on the cluster")
+	require.Equal(t, http.StatusForbidden, guest.Status())
 	guest.Shoot("tier-denied")
 
 	admin := browse(t, c.Node(2))
@@ -84,6 +86,7 @@ func TestALoneBrokerByKeyboardUntilItStops(t *testing.T) {
 	b.Shoot("tier-empty")
 
 	b.Open("/")
+	b.See("#health", "Healthy.")
 	s.Kill()
 	b.See("#stale", "may be out of date")
 }

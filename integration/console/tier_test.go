@@ -18,7 +18,7 @@ func TestTierPageShowsBacklogLossAndBill(t *testing.T) {
 	c := newCluster(t, set)
 	c.Start()
 	for topic, count := range map[string]int{"large": 40, "small": 10} {
-		c.CreateTopic(topic, 1, 3)
+		c.CreateTopic(topic, 1, 3, "segment.bytes=1048576")
 		c.Write(topic, 0, slices.Repeat([]string{strings.Repeat("x", 100<<10)}, count)...)
 	}
 	c.CreateTopic("local", 1, 3, "remote.storage.enable=false")
@@ -41,7 +41,6 @@ func TestTierPageShowsBacklogLossAndBill(t *testing.T) {
 	b.See("#tier-topics .empty", markup)
 
 	store.Kill()
-	cli(t, c, "topic", "alter", "small", "--config", "segment.bytes=1048576")
 	for range 3 {
 		c.Write("small", 0, strings.Repeat("x", 600<<10))
 	}

@@ -51,15 +51,6 @@ func URL(path string, pairs ...any) string {
 	return path
 }
 
-// Command returns a command line that can be pasted into a shell.
-func Command(words ...string) string {
-	line := "strandline"
-	for _, word := range words {
-		line += " " + output.ShellWord(word)
-	}
-	return line
-}
-
 // numberIn unwraps a pointer or an output.Known. The result is not valid if the number is missing.
 func numberIn(v any) reflect.Value {
 	n := reflect.Indirect(reflect.ValueOf(v))

@@ -19,7 +19,7 @@ import (
 
 func execute(t *testing.T, text string, data any) string {
 	t.Helper()
-	html, err := NewViews(fstest.MapFS{"t.html": {Data: []byte(text)}}, nil).HTML("t.html", data)
+	html, err := NewViews(fstest.MapFS{"t.html": {Data: []byte(text)}}, nil).execute("t.html", data)
 	require.NoError(t, err)
 	return string(html)
 }
@@ -49,7 +49,6 @@ func TestFormats(t *testing.T) {
 	} {
 		require.Equal(t, c.want, execute(t, c.text, c.data), c.text)
 	}
-	require.Equal(t, `strandline group delete 'a; b'`, Command("group", "delete", "a; b"))
 }
 
 func TestListFiltersSortsAndPages(t *testing.T) {
@@ -88,6 +87,7 @@ func TestFailGivesTheStatusOfTheError(t *testing.T) {
 		w := httptest.NewRecorder()
 		Fail(w, With(httptest.NewRequest(http.MethodGet, "/", nil), Visitor{User: "<b>"}), Topics, fmt.Errorf("<b>: %w", err))
 		require.Equal(t, status, w.Code)
+		require.Equal(t, status == http.StatusServiceUnavailable, w.Header().Get("Refresh") != "")
 		require.Contains(t, w.Body.String(), `aria-current="page">Topics`)
 		require.NotContains(t, w.Body.String(), "<b>")
 	}

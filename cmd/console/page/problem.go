@@ -25,10 +25,17 @@ func StatusOf(err error) int {
 		return http.StatusNotFound
 	case exit != nil && exit.Code == usage.ExitUsage:
 		return http.StatusBadRequest
-	case kafka != nil && kafka.Retriable, errors.Is(err, context.DeadlineExceeded), errors.As(err, new(*net.OpError)):
+	case kafka != nil && kafka.Retriable, timedOut(err), errors.As(err, new(*net.OpError)):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusBadGateway
+}
+
+func timedOut(err error) bool {
+	if explained, ok := errors.AsType[*client.ExplainedError](err); ok {
+		return explained.TimedOut
+	}
+	return errors.Is(err, context.DeadlineExceeded)
 }
 
 // problem is an error as a page shows it.
@@ -41,7 +48,7 @@ func problemOf(err error) problem {
 	p := problem{Title: "Failed", Text: client.Explain(err)}
 	switch StatusOf(err) {
 	case http.StatusForbidden:
-		p.Title, p.Denied = "Denied", true
+		p.Title, p.Text, p.Denied = "Denied", client.Describe(err), true
 	case http.StatusNotFound:
 		p.Title = "Not found"
 	case http.StatusBadRequest:
@@ -49,14 +56,18 @@ func problemOf(err error) problem {
 	case http.StatusServiceUnavailable:
 		p.Title = "Not available"
 	}
-	if errors.Is(err, context.DeadlineExceeded) && !errors.As(err, new(*client.ExplainedError)) {
+	if timedOut(err) { // the commands would suggest a flag
 		p.Text = "A broker did not answer in time. The Cluster page shows which brokers are down."
 	}
 	return p
 }
 
-// Fail answers with a page that holds only an error.
+// Fail answers with a page that holds only an error. While a broker is missing, the browser
+// tries a GET again by itself.
 func Fail(w http.ResponseWriter, r *http.Request, section Section, err error) {
+	if r.Method == http.MethodGet && StatusOf(err) == http.StatusServiceUnavailable {
+		w.Header().Set("Refresh", "5")
+	}
 	frame.Render(w, r, "failure", View{Title: problemOf(err).Title, Section: section, Status: StatusOf(err), Data: struct {
 		Section Section
 		Err     error

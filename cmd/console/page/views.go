@@ -36,7 +36,6 @@ var (
 // Visitor is what the frame shows about the person behind a request.
 type Visitor struct {
 	User      string
-	Cluster   string
 	ReadOnly  bool
 	Anonymous bool // has yet to log in, and gets no navigation
 	CanLogOut bool
@@ -80,8 +79,7 @@ func NewViews(own fs.FS, more template.FuncMap) *Views {
 	})}
 }
 
-// HTML executes one template.
-func (v *Views) HTML(name string, data any) (template.HTML, error) {
+func (v *Views) execute(name string, data any) (template.HTML, error) {
 	templates, err := v.templates()
 	if err != nil {
 		return "", err
@@ -91,14 +89,9 @@ func (v *Views) HTML(name string, data any) (template.HTML, error) {
 	return template.HTML(out.String()), err
 }
 
-// Part answers with one template, without the frame.
-func (v *Views) Part(w http.ResponseWriter, name string, data any) {
-	v.write(w, 0, name, data)
-}
-
 // Render answers with one template inside the frame.
 func (v *Views) Render(w http.ResponseWriter, r *http.Request, name string, view View) {
-	main, err := v.HTML(name, view.Data)
+	main, err := v.execute(name, view.Data)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
@@ -112,7 +105,7 @@ func (v *Views) Render(w http.ResponseWriter, r *http.Request, name string, view
 }
 
 func (v *Views) write(w http.ResponseWriter, status int, name string, data any) {
-	html, err := v.HTML(name, data)
+	html, err := v.execute(name, data)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

@@ -194,7 +194,7 @@ func (c *Flags) attempt(ctx context.Context, deadline time.Time, do func(context
 	defer conn.Shutdown()
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	late := &ExplainedError{Err: fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
+	late := &ExplainedError{TimedOut: true, Err: fmt.Errorf("%s: %s gave no answer within %s; check that the broker runs and that this is its Kafka listener, or raise --timeout",
 		kerr.RequestTimedOut.Message, c.Bootstrap, c.Timeout)}
 	// The client library ignores the request's context during its handshake.
 	defer time.AfterFunc(time.Until(deadline)+lateAnswerMax, func() { conn.Abort(cmp.Or(c.brokers.stillDown(), error(late))) }).Stop()

@@ -14,7 +14,10 @@ import (
 
 // ExplainedError marks an error whose text already names the remedy. Explain leaves
 // it unchanged.
-type ExplainedError struct{ Err error }
+type ExplainedError struct {
+	Err      error
+	TimedOut bool // no broker answered within Flags.Timeout
+}
 
 func (e *ExplainedError) Error() string { return e.Err.Error() }
 
@@ -25,7 +28,7 @@ func Explain(err error) string {
 	if refused, ok := errors.AsType[*refusal](err); ok {
 		return refused.Error()
 	}
-	text := explain(err)
+	text := Describe(err)
 	if Denied(err) {
 		return strings.TrimSuffix(text, ".") + "; the ACLs do not allow this. `strandline whoami` prints your principal. With it, an administrator's `strandline acl explain` names the deciding rule"
 	}
@@ -40,7 +43,8 @@ func Denied(err error) bool {
 
 var denials = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
 
-func explain(err error) string {
+// Describe is Explain without the advice about rights.
+func Describe(err error) string {
 	if said := (*ExplainedError)(nil); errors.As(err, &said) {
 		return err.Error()
 	}
