@@ -43,7 +43,7 @@ func TroubleOf(s *report.Cluster, command func(args string) string) *Trouble {
 	if t == nil || len(offline) == 0 {
 		return t
 	}
-	t.Remedy += " " + offlineRemedy
+	t.Remedy = strings.TrimSpace(t.Remedy + " " + offlineRemedy)
 	if args := electArgs(offline); args != "" {
 		t.Remedy += fmt.Sprintf(" If none will, `%s` elects the longest survivor, and records beyond its end are lost.", command(args))
 	}
@@ -70,6 +70,7 @@ func firstTrouble(s *report.Cluster) *Trouble {
 	switch {
 	case t.Cause != "":
 		t.Remedy = "A log directory is full. Grow its disk, or shorten the retention of its topics."
+	case s.Offline > 0: // TroubleOf adds that remedy
 	case s.UnderReplicated+s.UnderMinISR > 0:
 		t.Remedy = "Replicas catch up by themselves. If this lasts, check the disks and links of their brokers."
 	default:

@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/report"
+)
+
+func TestTroubleNamesARemedy(t *testing.T) {
+	active := []report.Node{{ID: 1, State: report.Active}}
+	moving := []report.Partition{{Topic: "t", Leader: 1}}
+	offline := []report.Partition{{Topic: "t", Leader: -1, Copies: []report.Copy{{Broker: 1, EndOffset: 5}}}}
+	for _, c := range []struct {
+		status  report.Cluster
+		remedy  string
+		planned bool
+	}{
+		{report.Cluster{Nodes: []report.Node{{ID: 2, Voter: true}}}, "start the missing voters", false},
+		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 2, State: report.Hung}}}, "Check its volumes", false},
+		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 2, State: report.Fenced, Drain: report.Drained}}}, "cluster forget 2", false},
+		{report.Cluster{Quorum: true, Nodes: []report.Node{{ID: 1, State: report.Active, Full: []string{"/data"}}}, Partitions: moving}, "Grow its disk", false},
+		{report.Cluster{Quorum: true, Nodes: active, Partitions: moving, UnderReplicated: 1}, "catch up", false},
+		{report.Cluster{Quorum: true, Nodes: active, Partitions: offline, UnderReplicated: 1, Offline: 1}, "`run cluster elect t --partition 0`", false},
+		{report.Cluster{Quorum: true, Nodes: active, Partitions: moving}, "until the moves have ended", true},
+		{report.Cluster{Quorum: true, Nodes: active, Moves: &report.Moves{Rebalancing: true}}, "until the moves have ended", true},
+	} {
+		trouble := TroubleOf(&c.status, func(args string) string { return "run " + args })
+		require.Contains(t, trouble.Remedy, c.remedy)
+		require.Equal(t, c.planned, trouble.Planned, c.remedy)
+	}
+	require.Nil(t, TroubleOf(&report.Cluster{Quorum: true, Nodes: active}, nil))
+}
