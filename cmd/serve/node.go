@@ -308,6 +308,9 @@ func (n *Node) Admin() string { return n.line.Admin }
 // Image is the cluster as this node sees it.
 func (n *Node) Image() *image.Image { return n.meta.Image() }
 
+// Metadata takes requests for the controller, and reports changes of the image.
+func (n *Node) Metadata() watch.Watch { return n.meta }
+
 // Catalog reads the remote segments of every partition.
 func (n *Node) Catalog() watch.Catalog {
 	return location.Relocated(n.meta.Catalog(), n.store.Location())

@@ -55,6 +55,9 @@ func TestTables(t *testing.T) {
 	})
 }
 
+// TestMoves adds nodes, and interrupts rebalances and drains with faults and cancels.
+func TestMoves(t *testing.T) { runSeeds(t, 2, 100, chaos.NewMovePlan) }
+
 // TestTotalLoss loses every disk under load, and recovers from the store into a cluster of another size.
 func TestTotalLoss(t *testing.T) { runSeeds(t, 3, 100, chaos.NewLossPlan) }
 

@@ -35,6 +35,8 @@ type Plan struct {
 	Tables bool
 	// Lost replaces the topics with tiered ones, for RunLoss.
 	Lost bool
+	// Moves starts only the voters. Its episodes add the others, rebalance and drain.
+	Moves bool
 	// SteadyClocks rules out clock jumps, so that waits can be checked.
 	SteadyClocks bool
 	// Episodes is the number of rounds of faults, of about four seconds each.

@@ -75,7 +75,7 @@ func (r *run) prepare() bool {
 	switch {
 	case plan.Grows:
 		r.addNodes(1)
-	case plan.Resizes:
+	case plan.Resizes, plan.Moves:
 		r.addNodes(plan.Voters)
 	default:
 		r.addNodes(plan.Nodes)
@@ -129,7 +129,11 @@ func (r *run) underLoad() {
 		episode{run: r, rng: r.plan.rand(10)}.importUnevenly()
 	}
 	for i := 0; i < r.plan.Episodes && !r.stuck; i++ {
-		r.runEpisode(r.plan.rand(100 + i))
+		if r.plan.Moves {
+			r.moveEpisode(i)
+		} else {
+			r.runEpisode(r.plan.rand(100 + i))
+		}
 	}
 	r.finishSwitches()
 	if r.stuck || !r.settle() || !r.awaitWrites() {
@@ -241,7 +245,7 @@ func (r *run) checkQuorum() error {
 	}
 	want := r.nodes[:min(len(r.nodes), int(r.plan.Voters))]
 	// A drain passes a vote to any node.
-	if slices.Sort(voters); len(voters) != len(want) || !r.plan.Resizes && !slices.Equal(voters, want) {
+	if slices.Sort(voters); len(voters) != len(want) || !r.plan.Resizes && !r.plan.Moves && !slices.Equal(voters, want) {
 		return fmt.Errorf("the voters that still have their disk are %v", voters)
 	}
 	return nil

@@ -38,6 +38,7 @@ const (
 	StaysFenced       Rule = "a fenced producer writes nothing"
 	NothingHangs      Rule = "every transaction ends"
 	RidesOut          Rule = "the cluster rides out a partial failure"
+	MovesDoNoHarm     Rule = "a rebalance or drain does no harm"
 	Liveness          Rule = "the cluster recovers"
 )
 
@@ -99,7 +100,7 @@ func (c *checker) allowLosses() {
 	first := c.of(TierOnly, Sent)
 	inTier := len(first) > 0 && first[0].Kind == TierOnly
 	c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging,
-		Imported, Swapped, Scanned, EpochEnd, NotErased, StoreDiffers)
+		Imported, Swapped, Scanned, EpochEnd, NotErased, StoreDiffers, Harmed)
 	if inTier {
 		return
 	}
@@ -135,6 +136,9 @@ func (c *checker) check() {
 	}
 	for _, e := range c.of(Outage) {
 		c.fail(RidesOut, "%s", e.Text)
+	}
+	for _, e := range c.of(Harmed) {
+		c.fail(MovesDoNoHarm, "%s", e.Text)
 	}
 	for _, e := range c.of(Stuck) {
 		c.fail(Liveness, "%s", e.Text)

@@ -132,12 +132,13 @@ func TestEachRuleCanFail(t *testing.T) {
 			"a value just served":  slices.Concat(deletion(TierOnly), []Event{span(Read, 0, "m"), span(Read, 1, ".")}),
 			"a value that is back": slices.Concat(deletion(TierOnly), []Event{span(Read, 1, "."), span(Read, 0, "m")}),
 		},
-		CurrentSwaps: {"a deposed leader": {{Kind: TierEnd, Epoch: 2, Generation: 4}, {Kind: Swapped, Epoch: 1, Generation: 5}}},
-		EpochsKept:   {"too early": {span(Read, 0, "km"), {Kind: EpochEnd, End: 1}}},
-		Atomic:       {"a marker goes first": {table(0), span(Read, 0, "v+m"), span(Final, 0, "v.m")}},
-		Erased:       {"an old value": {{Kind: NotErased}}},
-		StoreMatches: {"an orphan": {{Kind: StoreDiffers}}},
-		Liveness:     {"stuck": {{Kind: Stuck}}},
+		CurrentSwaps:  {"a deposed leader": {{Kind: TierEnd, Epoch: 2, Generation: 4}, {Kind: Swapped, Epoch: 1, Generation: 5}}},
+		EpochsKept:    {"too early": {span(Read, 0, "km"), {Kind: EpochEnd, End: 1}}},
+		Atomic:        {"a marker goes first": {table(0), span(Read, 0, "v+m"), span(Final, 0, "v.m")}},
+		Erased:        {"an old value": {{Kind: NotErased}}},
+		StoreMatches:  {"an orphan": {{Kind: StoreDiffers}}},
+		MovesDoNoHarm: {"harmed": {{Kind: Harmed}}},
+		Liveness:      {"stuck": {{Kind: Stuck}}},
 	} {
 		for name, events := range cases {
 			require.Equal(t, []Rule{rule}, rulesBrokenBy(events), name)

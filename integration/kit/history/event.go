@@ -108,6 +108,8 @@ const (
 	Stored Kind = "stored"
 	// Recovered: after a recovery from the store, the log is [Offset, End) and a consumer reads Records.
 	Recovered Kind = "recovered"
+	// Harmed: a move of the controller broke a promise. Text says which.
+	Harmed Kind = "harmed"
 	// Stuck: the cluster did not recover, or the run did too little. Text says how.
 	Stuck Kind = "stuck"
 	// Outage: a fault did more harm while it lasted than the product allows. Text says how.

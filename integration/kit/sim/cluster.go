@@ -17,6 +17,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"strings"
@@ -125,6 +126,7 @@ func (c *Cluster) settings(node int32, alone bool) map[string]string {
 	set["node.id"], set["listeners"], set["admin.listeners"] = fmt.Sprint(node), "PLAINTEXT://"+c.Address(node), ""
 	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","), metadataDir, "/cache"
 	set["remote.store.url"] = "mem:"
+	maps.Copy(set, c.plan.MoveSettings(node))
 	if alone {
 		return set
 	}

@@ -81,6 +81,9 @@ func (p *process) run(settings map[string]string) error {
 		return err
 	}
 	p.node.Store(node)
+	if p.cluster.plan.Moves {
+		defer node.Metadata().Subscribe(p.cluster.observeMoves)()
+	}
 	<-p.ctx.Done()
 	limit := closeMax
 	if p.isDead() {
