@@ -67,7 +67,7 @@ func (c *Controller) balanceLeaders() {
 		return
 	}
 	pass := c.newPass()
-	moved, _ := pass.preferLeaders(func() bool { return len(pass.changed) >= balanceMax })
+	moved := pass.preferLeaders(func() bool { return len(pass.changed) >= balanceMax })
 	if moved < balanceMax {
 		c.balanced = c.now
 	}
@@ -76,9 +76,8 @@ func (c *Controller) balanceLeaders() {
 	}
 }
 
-// preferLeaders elects preferred replicas until the pass is full. behind counts those that
-// run but are not in sync.
-func (p *pass) preferLeaders(full func() bool) (moved, behind int) {
+// preferLeaders elects preferred replicas until the pass is full. It returns how many.
+func (p *pass) preferLeaders(full func() bool) (moved int) {
 	for t := range p.c.img.Topics() {
 		for n, part := range t.Partitions {
 			if part.Leader == part.Replicas[0] || part.Reassigning() || full() {
@@ -87,10 +86,8 @@ func (p *pass) preferLeaders(full func() bool) (moved, behind int) {
 			if d := p.draft(t, int32(n)); d.electPreferred() {
 				p.add(d)
 				moved++
-			} else if d.Leader != cluster.NoBroker && d.available(d.Replicas[0]) {
-				behind++
 			}
 		}
 	}
-	return moved, behind
+	return moved
 }

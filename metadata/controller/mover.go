@@ -47,6 +47,8 @@ type Plan struct {
 	stuck []placement.Stuck
 	// empty says that the plan has never had a move.
 	empty bool
+	// early says that replicas were still catching up when it was made.
+	early bool
 	// idle says that there is no rebalance, and that the leaving brokers have no replicas.
 	idle bool
 }
@@ -180,7 +182,7 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 		var made placement.Plan
 		switch {
 		case p.rebalancing:
-			made = placement.Rebalance(members, moves.Partitions(img, leaving, sizes))
+			made, p.early = placement.Rebalance(members, moves.Partitions(img, leaving, sizes)), moves.CatchingUp(img)
 		case slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.Hosted(img, id) > 0 }):
 			made = placement.Drain(members, moves.Partitions(img, leaving, sizes))
 		default:

@@ -158,9 +158,8 @@ func (s *step) finish(plan *Plan) {
 	if !s.Rebalancing {
 		return
 	}
-	// A broker that has just returned gets time to catch up, so that it can lead its share.
-	moved, behind := s.pass().preferLeaders(s.full)
-	if moved > 0 || behind > 0 && c.now.Sub(c.mover.recovered) < brokerPatience {
+	// A broker that has just returned gets time to catch up, so that it gets its full share.
+	if s.pass().preferLeaders(s.full) > 0 || plan.early && c.now.Sub(c.mover.recovered) < brokerPatience {
 		return
 	}
 	s.Rebalancing, s.Balanced = false, union(s.Balanced, c.openBrokers())

@@ -115,6 +115,20 @@ func TestRebalance(t *testing.T) {
 	require.Zero(t, f.img.Movement().Rate)
 }
 
+// Partitions below their min ISR are not planned, but these are about to recover.
+func TestRebalanceWaitsForReturningReplicas(t *testing.T) {
+	f := grown(t)
+	f.fence(2, 3)
+	f.boot(2)
+	f.boot(3)
+	f.must(request.Rebalance{})
+	f.wait(brokerPatience / 2)
+	require.True(t, f.status().Rebalancing)
+	f.finishMoves()
+	require.Equal(t, []int32{18, 18, 18, 18}, f.hosted())
+	require.Equal(t, []int{6, 6, 6, 6}, f.leaders())
+}
+
 func TestMovesAreTakenBack(t *testing.T) {
 	for name, stop := range map[string]func(*fleet){
 		"cancel":      func(f *fleet) { f.must(request.Rebalance{Cancel: true}) },

@@ -50,3 +50,17 @@ func Partitions(img *image.Image, leaving []cluster.BrokerID, sizes request.Size
 	}
 	return all
 }
+
+// CatchingUp reports whether a running replica is out of sync. It can then neither lead
+// nor count for the min ISR, so a later plan may differ.
+func CatchingUp(img *image.Image) bool {
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			if len(p.ISR) < len(p.Replicas) && !p.Reassigning() && p.Leader != cluster.NoBroker &&
+				slices.ContainsFunc(p.Replicas, func(id cluster.BrokerID) bool { return running(img, id) && !slices.Contains(p.ISR, id) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
