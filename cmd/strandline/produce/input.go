@@ -51,6 +51,17 @@ func (u *notedLines) add(number int, line []byte) {
 
 // lines calls send with a record for each line, until the input or ctx ends.
 func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
+	if p.whole {
+		all, err := io.ReadAll(io.LimitReader(in, client.MaxLineBytes+1))
+		switch {
+		case err != nil:
+			return fmt.Errorf("reading standard input: %w", err)
+		case len(all) > client.MaxLineBytes:
+			return fmt.Errorf("standard input is longer than the limit of %s", output.SizeText(client.MaxLineBytes))
+		}
+		send(p.record(ctx, topic, 1, all))
+		return nil
+	}
 	if !p.raw {
 		in = configfile.NewReader(in)
 	}

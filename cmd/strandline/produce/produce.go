@@ -42,7 +42,7 @@ type produceFlags struct {
 	acks         string
 	compression  string
 	headerPairs  []string
-	raw          bool
+	raw, whole   bool
 
 	headers     []kgo.RecordHeader // parsed from headerPairs
 	unsplit     notedLines         // lines that lack --key-separator
@@ -73,6 +73,7 @@ func Command(c *client.Flags) *cobra.Command {
 	f.StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	f.StringArrayVarP(&p.headerPairs, "header", "H", nil, "add the header `KEY=VALUE` to every record; repeatable")
 	f.BoolVar(&p.raw, "raw", false, `send the bytes before each \n unchanged`)
+	f.BoolVar(&p.whole, "whole", false, "send all of standard input as one record, unchanged")
 	usage.CompleteWith(cmd, "acks", "all", "1", "0")
 	usage.CompleteWith(cmd, "compression", client.CodecNames...)
 	return cmd
@@ -96,7 +97,7 @@ func (p *produceFlags) options(refuse func(error)) ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
 		kgo.WithHooks(p),
 		kgo.ProducerBatchCompression(codec),
-		kgo.UnknownTopicRetries(10), kgo.AllowAutoTopicCreation(), kgo.MaxBufferedBytes(2 * client.MaxLineBytes),
+		kgo.UnknownTopicRetries(10), kgo.MaxBufferedBytes(2 * client.MaxLineBytes),
 		// The watchdog fires first, unless one partition is stuck while others advance.
 		kgo.RecordDeliveryTimeout(p.Timeout + time.Second),
 	}
@@ -155,7 +156,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	if err != nil {
 		return err
 	}
-	opts = append(opts, kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))
+	opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))
 	ctx, conn, err := p.Connect(ctx, opts...)
 	if err != nil {
 		return err
@@ -202,7 +203,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	if errors.Is(context.Cause(ctx), kgo.ErrRecordTimeout) {
 		return dog.TimedOut()
 	}
-	return cmp.Or(conn.Failure(), p.withRemedy(topic, limits, context.Cause(ctx)), err)
+	return cmp.Or(conn.Failure(), p.withRemedy(topic, limits, "a batch", context.Cause(ctx)), err)
 }
 
 func (p *produceFlags) newWatchdog(conn *client.Connection, topic string, exists bool) *client.Watchdog {
@@ -265,9 +266,9 @@ func (p *produceFlags) summarize() {
 	fmt.Fprintln(p.Stderr, "produced", output.Counted(p.acked.Load(), "record"))
 }
 
-// withRemedy adds advice to the error of a record.
-func (p *produceFlags) withRemedy(topic string, limits topicLimits, cause error) error {
-	large := "a batch"
+// withRemedy adds advice to the error of a record. large names what was sent, for an
+// error that has no line.
+func (p *produceFlags) withRemedy(topic string, limits topicLimits, large string, cause error) error {
 	if failed, ok := errors.AsType[*lineError](cause); ok {
 		large = fmt.Sprintf("line %d", failed.line.number)
 		if !limits.mayRefuse(&failed.line.record) {

@@ -1,0 +1,98 @@
+package produce
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+)
+
+// Single is one record for a topic that exists.
+type Single struct {
+	Topic      string
+	Partition  int32    // -1: choose by key
+	Key, Value []byte   // nil is null
+	Headers    []string // KEY=VALUE
+}
+
+// Write stores the record as the command does, and returns it with its partition and offset.
+func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	p := &produceFlags{Flags: c, partition: s.Partition, acks: "all", compression: "none", headerPairs: s.Headers}
+	opts, err := p.options(fail)
+	if err := cmp.Or(err, p.parseRecordFlags()); err != nil {
+		return nil, err
+	}
+	if _, err := c.FindTopic(ctx, s.Topic); err != nil {
+		return nil, err
+	}
+	limits, err := p.askLimits(ctx, s.Topic)
+	if err != nil {
+		return nil, err
+	}
+	ctx, conn, err := c.Connect(ctx, append(opts, kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))...)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Shutdown()
+	late := client.KafkaErrorf(kerr.RequestTimedOut, "no acknowledgement came within %s, so the record may or may not be stored; see `strandline cluster status`", c.Timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, late)
+	defer cancel()
+	r := &kgo.Record{Topic: s.Topic, Partition: s.Partition, Key: s.Key, Value: s.Value, Headers: p.headers}
+	// ProduceSync would outlast ctx while a request is in flight.
+	answer := make(chan error, 1)
+	conn.Produce(ctx, r, func(_ *kgo.Record, err error) { answer <- err })
+	select {
+	case err = <-answer:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	switch {
+	case err == nil:
+		return r, nil
+	case errors.Is(err, kerr.InvalidRecord) && s.Key == nil && limits.compacted:
+		return nil, client.KafkaErrorf(kerr.InvalidRecord, "a compacted topic takes no record without a key")
+	}
+	return nil, cmp.Or(conn.Failure(), p.withRemedy(s.Topic, limits, "the record", cmp.Or(context.Cause(ctx), err)))
+}
+
+// Arguments returns the standard input and the arguments, quoted for a shell, with which
+// the command writes the record.
+func (s Single) Arguments() (input, args string) {
+	words, value := []string{"produce", s.Topic, "--whole"}, string(s.Value)
+	if s.Partition >= 0 {
+		words = append(words, "--partition", strconv.Itoa(int(s.Partition)))
+	}
+	if s.Value == nil {
+		for value = "NULL"; value == string(s.Key); {
+			value += "_"
+		}
+		words = append(words, "--null-marker", value)
+	}
+	if s.Key != nil {
+		// This separator occurs nowhere in the key, and cannot begin at the key's end.
+		separator := ":"
+		if bytes.Contains(s.Key, []byte(separator)) {
+			for separator = "|>"; bytes.Contains(s.Key, []byte(separator)); {
+				separator += ">"
+			}
+		}
+		words, value = append(words, "--key-separator", separator), string(s.Key)+separator+value
+	}
+	for _, h := range s.Headers {
+		words = append(words, "--header", h)
+	}
+	for i, word := range words {
+		words[i] = output.ShellWord(word)
+	}
+	return output.ShellWord(value), strings.Join(words, " ")
+}
