@@ -10,6 +10,7 @@ import (
 	"strandline/cmd/console/groups"
 	"strandline/cmd/console/overview"
 	"strandline/cmd/console/page"
+	"strandline/cmd/console/records"
 	"strandline/cmd/console/tier"
 	"strandline/cmd/console/topics"
 	"strandline/cmd/console/txns"
@@ -30,6 +31,7 @@ func Pages() *door.Pages {
 	groups.Routes(mux)
 	txns.Routes(mux)
 	tier.Routes(mux)
+	records.Routes(mux)
 	mux.HandleFunc("GET /", notFound)
 	return &door.Pages{Routes: withVisitor(mux), Login: login}
 }

@@ -118,7 +118,7 @@ var table = map[string][]string{
 	},
 
 	"cmd/console": append([]string{
-		"broker/api", "tiering/billing", "cmd/strandline/cluster", "cmd/strandline/consume", "cmd/strandline/group",
+		"broker/api", "broker/recordbatch", "tiering/billing", "cmd/strandline/cluster", "cmd/strandline/consume", "cmd/strandline/group",
 		"cmd/strandline/produce", "cmd/strandline/tier", "cmd/strandline/topic", "cmd/strandline/txn",
 	}, family...),
 	"cmd/console/page":  append([]string{"cmd/console/visit"}, family...),

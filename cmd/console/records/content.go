@@ -1,0 +1,133 @@
+package records
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"strandline/cmd/console/records/scan"
+)
+
+// lineBytes is how much of a field a table's cell gets.
+const lineBytes = 240
+
+// content is a key, a value or a part of a header as a page shows it.
+type content struct {
+	scan.Field
+	Kind string // null, empty, JSON, text or hex
+}
+
+func contentOf(f scan.Field) content {
+	text := f.Bytes
+	if f.Cut() {
+		text = wholeRunes(text)
+	}
+	switch {
+	case f.Bytes == nil:
+		return content{f, "null"}
+	case f.Size == 0:
+		return content{f, "empty"}
+	case !utf8.Valid(text) || bytes.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\n\r\x1b", r) }):
+		return content{f, "hex"}
+	case !f.Cut() && isDocument(text):
+		return content{f, "JSON"}
+	}
+	return content{scan.Field{Bytes: text, Size: f.Size}, "text"}
+}
+
+// wholeRunes removes a character that a cut has split.
+func wholeRunes(b []byte) []byte {
+	for i := len(b) - 1; i >= max(0, len(b)-utf8.UTFMax); i-- {
+		if utf8.RuneStart(b[i]) && !utf8.FullRune(b[i:]) {
+			return b[:i]
+		}
+	}
+	return b
+}
+
+// isDocument reports whether b is a JSON object or array that can be indented. Deep
+// nesting makes the indentation grow with the square of the size.
+func isDocument(b []byte) bool {
+	if b = bytes.TrimSpace(b); len(b) == 0 || b[0] != '{' && b[0] != '[' || !json.Valid(b) {
+		return false
+	}
+	depth, spaces, quoted := 0, 0, false
+	for i := 0; i < len(b); i++ {
+		switch c := b[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{' || c == '[':
+			depth++
+			spaces += 4 * depth // also of the closing line
+		case c == '}' || c == ']':
+			depth--
+		case c == ',':
+			spaces += 2 * depth
+		}
+	}
+	return spaces <= 8*len(b)+4096
+}
+
+// Line returns the beginning, on one line.
+func (c content) Line() string {
+	b, line := c.Bytes[:min(len(c.Bytes), lineBytes)], ""
+	switch c.Kind {
+	case "hex":
+		b = b[:min(len(b), lineBytes/3)]
+		line = fmt.Sprintf("% x", b)
+	case "JSON":
+		var compact bytes.Buffer
+		_ = json.Compact(&compact, c.Bytes) // it is valid
+		return content{scan.Field{Bytes: compact.Bytes(), Size: compact.Len()}, "text"}.Line()
+	default:
+		line = visible(wholeRunes(b), "")
+	}
+	if len(b) < c.Size {
+		line += "…"
+	}
+	return line
+}
+
+// Block returns all that was kept, formatted. Indenting JSON changes only its white space.
+func (c content) Block() string {
+	switch c.Kind {
+	case "hex":
+		return hex.Dump(c.Bytes)
+	case "JSON":
+		var indented bytes.Buffer
+		_ = json.Indent(&indented, bytes.TrimSpace(c.Bytes), "", "  ") // it is valid
+		return visible(indented.Bytes(), "\n")
+	}
+	return visible(c.Bytes, "\n\t")
+}
+
+// visible replaces control, bidirectional and other invisible characters by their
+// escapes, apart from those in kept.
+func visible(text []byte, kept string) string {
+	var out strings.Builder
+	for _, r := range string(text) {
+		if unicode.IsGraphic(r) || strings.ContainsRune(kept, r) {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return out.String()
+}
+
+// instant formats a record's timestamp.
+func instant(millis int64) string {
+	if millis < 0 {
+		return "none"
+	}
+	return time.UnixMilli(millis).UTC().Format("2006-01-02 15:04:05.000")
+}

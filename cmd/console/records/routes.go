@@ -1,0 +1,29 @@
+package records
+
+import (
+	"embed"
+	"html/template"
+	"net/http"
+
+	"strandline/cmd/console/page"
+)
+
+const listPath = "/console/records"
+
+//go:embed *.html *.js
+var files embed.FS
+
+var views = page.NewViews(files, template.FuncMap{
+	"content": contentOf, "instant": instant,
+	"mebibytes": func(n int64) int64 { return n << 20 },
+	"previous":  func(n int64) int64 { return n - 1 },
+})
+
+// Routes registers the pages.
+func Routes(mux *http.ServeMux) {
+	views.Mount(mux)
+	mux.HandleFunc("GET "+listPath, serveList)
+	mux.HandleFunc("GET /console/record", serveRecord)
+	mux.HandleFunc("GET /console/produce", serveWrite)
+	mux.HandleFunc("POST /console/produce", serveWrite)
+}

@@ -1,0 +1,186 @@
+package scan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/recordbatch"
+)
+
+var errTooLarge = fmt.Errorf("it decompresses to more than %d MiB; `strandline consume` prints it", BatchBytesMax>>20)
+
+// batch is a fetched batch. Markers and aborted batches are hidden.
+type batch struct {
+	recordbatch.Batch
+	first, next int64
+	hidden      bool
+}
+
+// batchesOf returns the whole batches of an answer. Only the answer to a read_committed
+// Fetch lists aborted transactions.
+func batchesOf(answer *kmsg.FetchResponseTopicPartition) (batches []batch, err error) {
+	aborted := answer.AbortedTransactions
+	slices.SortFunc(aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	aborting := map[int64]bool{}
+	for rest := answer.RecordBatches; ; {
+		var b recordbatch.Batch
+		if b, rest, err = recordbatch.First(rest); errors.Is(err, recordbatch.ErrTruncated) {
+			return batches, nil
+		} else if err != nil {
+			return nil, err
+		}
+		for ; len(aborted) > 0 && aborted[0].FirstOffset <= int64(b.LastOffset()); aborted = aborted[1:] {
+			aborting[aborted[0].ProducerID] = true
+		}
+		producer := int64(b.ProducerID())
+		if marker, ok, _ := b.Marker(); ok && marker.Type == recordbatch.ControlAbort {
+			delete(aborting, producer)
+		}
+		hidden := b.IsControl() || b.RecordCount() == 0 || b.IsTransactional() && aborting[producer]
+		batches = append(batches, batch{b, int64(b.BaseOffset()), int64(b.NextOffset()), hidden})
+	}
+}
+
+// take passes over the batches of an answer, as far as the page needs them.
+func (s *scanner) take(ctx context.Context, r *reader, answer *kmsg.FetchResponseTopicPartition) {
+	batches, err := batchesOf(answer)
+	if r.Err = cmp.Or(kerr.ErrorForCode(answer.ErrorCode), err); r.Err != nil {
+		if errors.Is(r.Err, kerr.OffsetOutOfRange) && answer.LogStartOffset > r.Start { // retention has overtaken the scan
+			r.Err, r.Start = nil, min(answer.LogStartOffset, r.End)
+			r.from, r.at = max(r.from, r.Start), max(r.at, r.Start)
+		}
+		return
+	}
+	s.bytes += int64(len(answer.RecordBatches))
+	r.bytes = min(2*r.bytes, partBytesMax)
+	if len(batches) == 0 {
+		return
+	}
+	offset := s.fetchOffset(r)
+	if s.Backward {
+		if !r.aim(batches, len(answer.RecordBatches)) {
+			return
+		}
+		slices.Reverse(batches)
+	}
+	for _, b := range batches {
+		if s.Backward && b.first >= r.at {
+			continue
+		}
+		if !s.needs(r) || ctx.Err() != nil {
+			return
+		}
+		if !b.hidden {
+			s.takeBatch(r, b)
+		}
+		if s.moved = true; r.dropped {
+			return
+		}
+		if r.at = min(b.next, r.End); s.Backward {
+			r.at = max(b.first, r.Start)
+		}
+		// The fetched bytes are counted already, so only decompression ends this loop.
+		if b.Compression() != recordbatch.None && s.bytes >= s.Bytes {
+			return
+		}
+	}
+	if s.Backward && !r.dropped {
+		// A gap may lie before the first batch. Passing it does not count as a move, since
+		// the next page would start with a small window again.
+		r.at = min(r.at, offset)
+	}
+}
+
+// aim chooses the next window of a backward scan, and reports whether the batches reach
+// r.at. Kafka only reads forwards, so batches that end earlier are of no use yet. The
+// window then shrinks, and a window of one offset always reaches.
+func (r *reader) aim(batches []batch, bytes int) bool {
+	first, next := batches[0].first, batches[len(batches)-1].next
+	fitting := max(1, int64(0.9*float64(next-first)*float64(r.bytes)/float64(max(bytes, int(r.bytes)/16))))
+	switch {
+	case next < r.at:
+		r.window = min(fitting, r.at-next)
+		return false
+	case first >= r.at: // the whole window is a gap
+		r.window = min(r.window, r.at/4+1) * 4
+	default:
+		r.window = fitting
+	}
+	return true
+}
+
+// takeBatch offers the matching records of a batch to the page.
+func (s *scanner) takeBatch(r *reader, b batch) {
+	first, next := max(b.first, r.at), min(b.next, r.End)
+	if s.Backward {
+		first, next = max(b.first, r.Start), min(b.next, r.at)
+	}
+	if first >= next {
+		return
+	}
+	matches, err := s.matches(b, first, next)
+	if errors.Is(err, recordbatch.ErrTooLarge) {
+		err = errTooLarge
+	}
+	if err != nil {
+		if s.admits(r, b.MaxTimestamp(), first, next-1) {
+			s.add(r, Record{Offset: first, Last: next - 1, Timestamp: b.MaxTimestamp(), Err: err})
+		}
+		return
+	}
+	for _, v := range matches {
+		if !s.admits(r, v.Timestamp, int64(v.Offset), int64(v.Offset)) {
+			return
+		}
+		record := s.Keep.copyOf(v)
+		record.Codec, record.Transactional = b.Compression(), b.IsTransactional()
+		s.add(r, record)
+	}
+	r.rank = max(r.rank, s.signed(b.MaxTimestamp()))
+}
+
+// admits ranks the next record of r, and drops it unless the page has room.
+func (s *scanner) admits(r *reader, timestamp, first, last int64) bool {
+	if r.rank = max(r.rank, s.signed(timestamp)); !s.hasRoom(r) {
+		s.drop(r, first, last)
+	}
+	return !r.dropped
+}
+
+// matches returns the matching records in a range of a batch, in the direction of the
+// scan. It leaves some out only if it returns more than a page holds.
+func (s *scanner) matches(b batch, first, next int64) (views []recordbatch.View, err error) {
+	if err := b.Verify(); err != nil {
+		return nil, err
+	}
+	enough, size := s.Count+1, 0
+	defer func() { s.bytes += int64(max(0, size-b.Bytes())) }()
+	for v, err := range s.decoder.Views(b.Batch) {
+		if errors.Is(err, recordbatch.ErrTooLarge) {
+			size = BatchBytesMax
+		}
+		if err != nil {
+			return nil, err
+		}
+		size += v.Bytes
+		if int64(v.Offset) < first || int64(v.Offset) >= next || !s.Backward && len(views) == enough || s.Filter != nil && !s.Filter(v) {
+			continue
+		}
+		if len(views) == 2*enough {
+			views = slices.Delete(views, 0, enough)
+		}
+		views = append(views, v)
+	}
+	if s.Backward {
+		slices.Reverse(views)
+	}
+	return views, nil
+}

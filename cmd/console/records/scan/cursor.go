@@ -1,0 +1,51 @@
+package scan
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+)
+
+// Cursor has an offset for each partition that is read, in the order of their numbers.
+// It points between that offset and the one before it. A partition that was added later
+// is at its start.
+type Cursor []int64
+
+// unknown is the place of a partition that did not answer the lookup of a time.
+const unknown = -1
+
+func (c Cursor) at(i int) int64 {
+	if i < len(c) {
+		return c[i]
+	}
+	return 0
+}
+
+// String returns a form that fits into a URL. Partitions tend to have similar offsets,
+// so it stores their differences.
+func (c Cursor) String() string {
+	var b []byte
+	previous := int64(0)
+	for _, offset := range c {
+		b, previous = binary.AppendVarint(b, offset-previous), offset
+	}
+	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+var errCursor = errors.New("the link's position is damaged")
+
+// ParseCursor undoes String. It returns nil for the empty string.
+func ParseCursor(text string) (c Cursor, err error) {
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil {
+		return nil, errCursor
+	}
+	for offset := int64(0); len(b) > 0; {
+		difference, n := binary.Varint(b)
+		if offset += difference; n <= 0 || offset < unknown {
+			return nil, errCursor
+		}
+		c, b = append(c, offset), b[n:]
+	}
+	return c, nil
+}
