@@ -105,10 +105,10 @@ func TestListConfigResources(t *testing.T) {
 		names   []string
 	}{
 		{0, nil, 0, nil},
-		{1, nil, 0, []string{"BROKER 1", "TOPIC a", "TOPIC b"}},
+		{1, nil, 0, []string{"BROKER_LOGGER 1", "BROKER 1", "TOPIC a", "TOPIC b"}},
 		{1, []int8{2, 2}, 0, []string{"TOPIC a", "TOPIC b"}},
 		{1, []int8{4}, 0, []string{"BROKER 1"}},
-		{1, []int8{16, 32, 8}, 0, nil},
+		{1, []int8{16, 32, 8}, 0, []string{"BROKER_LOGGER 1"}},
 		{1, []int8{2, 99}, 35, nil},
 	} {
 		code, names := list(test.version, test.kinds...)
