@@ -2,11 +2,13 @@ package console_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit"
 )
@@ -46,6 +48,37 @@ func TestClusterPageNamesTheCauseAndTheRemedy(t *testing.T) {
 	b.Shoot("cluster-degraded")
 }
 
+func TestClusterPageFollowsMovesAndTheLossOfTheQuorum(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, nil)
+	c.Start()
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: "crowded", NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Partition: 0, Replicas: []int32{1}}, {Partition: 1, Replicas: []int32{1}}},
+		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("false")}},
+	}}
+	_, err := create.RequestWith(t.Context(), c.Client())
+	require.NoError(t, err)
+	c.AwaitInSync("crowded")
+	for p := range int32(2) {
+		c.Write("crowded", p, slices.Repeat([]string{strings.Repeat("x", 100<<10)}, 120)...)
+	}
+	b := browse(t, c.Node(1))
+	b.Open("/")
+
+	cli(t, c, "cluster", "rebalance", "--execute", "--no-wait", "--rate", "1KiB") // takes hours
+	b.See("#health", "Moving replicas", "before you stop a node")
+	b.See("#moves", "Rebalance", "1 partition", "1.0 KiB/s")
+	b.See("#attention", "crowded", "moving (adding")
+	b.Shoot("cluster-moving")
+
+	c.Node(2).Kill()
+	c.Node(3).Kill()
+	b.See("#health .notice.bad", "there is no quorum", "start the missing voters")
+	b.Shoot("cluster-without-quorum")
+}
+
 func TestClusterAndTierNeedDescribeOnTheCluster(t *testing.T) {
 	t.Parallel()
 	c := secured(t)
@@ -54,7 +87,9 @@ func TestClusterAndTierNeedDescribeOnTheCluster(t *testing.T) {
 	guest.Reloading(".denied", "needs Describe on the cluster")
 	guest.Reloading("#nodes", "zone-b", c.Node(3).Addr)
 	guest.Shoot("cluster-denied")
-	guest.until("the traffic is denied", func() bool { return eval[int](guest, `fetch('/console/traffic').then(r => r.status)`) == http.StatusForbidden })
+	guest.until("the traffic is denied", func() bool {
+		return eval[int](guest, `fetch('/console/traffic').then(r => r.status)`) == http.StatusForbidden
+	})
 	guest.Open("/console/tier")
 	guest.See(".denied", "needs Describe on the cluster")
 	require.Equal(t, http.StatusForbidden, guest.Status())

@@ -72,7 +72,7 @@
     const {total, brokers, unanswered} = await response.json(), at = Date.now();
     samples = [...samples.filter(s => at - s.at <= keptMs), {at, total, brokers: brokers ?? {}}];
     drawAll();
-    return unanswered ? `The graphs lack the traffic of broker ${unanswered.map(u => u.broker).join(', ')}.` : '';
+    return unanswered ? `The graphs lack the traffic of ${new Intl.ListFormat('en').format(unanswered.map(u => `broker ${u.broker}`))}.` : '';
   }
 
   async function follow() {

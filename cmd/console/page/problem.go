@@ -21,7 +21,7 @@ func StatusOf(err error) int {
 		return http.StatusOK
 	case client.Denied(err):
 		return http.StatusForbidden
-	case kafka == kerr.UnknownTopicOrPartition, kafka == kerr.GroupIDNotFound, kafka == kerr.TransactionalIDNotFound:
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.TransactionalIDNotFound):
 		return http.StatusNotFound
 	case exit != nil && exit.Code == usage.ExitUsage:
 		return http.StatusBadRequest
