@@ -60,6 +60,11 @@ func browser(t testing.TB) context.Context {
 		lasting.Cleanup(release)
 		ctx, stop := chromedp.NewContext(allocator)
 		lasting.Cleanup(stop)
+		lasting.Cleanup(func() { // a killed Chromium leaves a temporary folder behind
+			ctx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
+			_ = chromedp.Cancel(ctx)
+		})
 		chromium.ctx, chromium.err = ctx, chromedp.Do(ctx)
 	})
 	require.NoError(t, chromium.err)
