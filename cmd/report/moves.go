@@ -88,7 +88,7 @@ type RebalancePlan struct {
 	Moves   []Move        `json:"moves"`
 	Bytes   int64         `json:"bytes"`
 	Brokers []BrokerShare `json:"brokers"`
-	// Skipped counts the partitions that stay because they are offline or already moving.
+	// Skipped counts the partitions that stay because they are offline, below min ISR or already moving.
 	Skipped int `json:"skipped"`
 	// Stuck counts the replicas of drained brokers that no other broker can take.
 	Stuck      int          `json:"stuck"`

@@ -66,6 +66,10 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 		return report.RebalancePlan{}, errNoController
 	}
 	answers, unanswered := replicaSizesShare.gather(ctx, r, Query{img: q.img})
+	unanswered = slices.DeleteFunc(unanswered, func(u report.Unanswered) bool {
+		b, _ := q.img.Broker(u.Broker)
+		return b.Fenced // it leads nothing
+	})
 	planned := moves.Rebalance(q.img, copySizes(q.img, answers))
 	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
 	var before, change tally
@@ -147,7 +151,7 @@ func describeMoves(q Query, s request.MovesStatus) report.Moves {
 	for _, d := range s.Drains {
 		m.Drains = append(m.Drains, report.Drain{Node: d.Broker, Automatic: d.Automatic, Replicas: int(d.Replicas), Voter: d.Voter})
 		if !d.Done() {
-			m.Draining = append(m.Draining, d.Broker)
+			m.Draining, m.Left = append(m.Draining, d.Broker), max(m.Left, int(d.Replicas)) // some may be unable to move
 		}
 	}
 	for _, move := range s.Moving {

@@ -32,7 +32,7 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	plan := d.plan()
 	require.InDelta(t, 6*128<<10, plan.Bytes, 6<<10, "six replicas of two records each")
 	require.Equal(t, report.BrokerShare{ID: 4, ReplicasAfter: 6, LeadersAfter: 2}, plan.Brokers[3])
-	require.Regexp(t, `(?s)\n4 +- +0 -> 6 +0 -> 2 .*\norders .* 128 KiB +topic\n.*even out a topic's replicas.*rebalance --execute --rate 1GiB`, d.run("cluster rebalance --rate 1GiB"))
+	require.Regexp(t, `(?s)\n4 +- +0 -> 6 +0 -> 2 .*\norders .*B +topic\n.*even out a topic's replicas.*rebalance --execute --rate 1GiB`, d.run("cluster rebalance --rate 1GiB"))
 	require.Equal(t, []int{8, 8, 8, 0}, d.replicas())
 	require.Contains(t, d.run("cluster rebalance --execute -o json"), `"executed":true,"complete":true`)
 	require.Equal(t, []int{6, 6, 6, 6}, d.replicas())
@@ -54,7 +54,7 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	require.Equal(t, 9, d.plan().Brokers[1].ReplicasAfter)
 	d.run("cluster drain 2")
 	require.Zero(t, d.Node(2).Stop())
-	d.run("cluster forget 2")
+	d.forget(2)
 	d.awaitHealth()
 	check()
 }

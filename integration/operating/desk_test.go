@@ -72,8 +72,19 @@ func (d desk) status() (s report.Cluster) {
 
 func (d desk) plan() (p report.RebalancePlan) {
 	d.t.Helper()
-	require.NoError(d.t, json.Unmarshal([]byte(d.run("cluster rebalance -o json")), &p))
+	kit.Eventually(d.t, kit.ClusterPatience, "all brokers give their sizes", func() bool {
+		p = report.RebalancePlan{}
+		require.NoError(d.t, json.Unmarshal([]byte(d.run("cluster rebalance -o json")), &p))
+		return len(p.Unanswered) == 0
+	})
 	return p
+}
+
+// forget removes a node that has stopped.
+func (d desk) forget(id int32) {
+	d.t.Helper()
+	d.awaitStatus("the node is fenced", func(s report.Cluster) bool { return s.Quorum && s.Nodes[id-1].State == report.Fenced })
+	d.run(fmt.Sprint("cluster forget ", id))
 }
 
 func (d desk) awaitStatus(what string, ok func(report.Cluster) bool) {

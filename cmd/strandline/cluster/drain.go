@@ -28,7 +28,11 @@ func newDrain(c *client.Flags) *cobra.Command {
 			if err := m.readFlags(cmd); err != nil {
 				return err
 			}
-			node, err := findMember(cmd.Context(), c, args[0], kerr.BrokerIDNotRegistered)
+			var node member
+			err := m.persist(cmd.Context(), func() (err error) {
+				node, err = findMember(cmd.Context(), c, args[0], kerr.BrokerIDNotRegistered)
+				return err
+			})
 			if errors.Is(err, kerr.BrokerIDNotRegistered) && replicasOf(node.ID, node.status) > 0 { // after `forget --force`
 				node.Replicas, err = replicasOf(node.ID, node.status), nil
 			}
@@ -69,7 +73,13 @@ func (m *mover) drain(ctx context.Context, node report.Node) error {
 	if err != nil {
 		return err
 	}
-	status, err := statusFrom(ctx, m.Flags, m.GetPage)
+	var status *report.Cluster
+	err = m.persist(ctx, func() (err error) {
+		if status, err = statusFrom(ctx, m.Flags, m.GetPage); err == nil && !status.Quorum {
+			err = &client.KafkaError{Kafka: kerr.NotController, Sentence: "the end of the drain is not confirmed: " + noQuorum(status)}
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -59,14 +60,28 @@ func (m *mover) readFlags(cmd *cobra.Command) error {
 	return err
 }
 
+// persist repeats try for up to --timeout while the cluster has no controller. A drain
+// often follows the death of a node, and so meets an election.
+func (m *mover) persist(ctx context.Context, try func() error) error {
+	for began := time.Now(); ; {
+		err := try()
+		passing := errors.Is(err, kerr.NotController) || errors.Is(err, kerr.BrokerNotAvailable)
+		if !passing || time.Since(began) > m.Timeout || !client.Pause(ctx, client.RetryPause) {
+			return err
+		}
+	}
+}
+
 func (m *mover) act(ctx context.Context, path string) error {
-	return m.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		return conn.Act(ctx, conn.SeedBrokers()[0], path+"?"+m.query.Encode(), new(struct{}))
+	return m.persist(ctx, func() error {
+		return m.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+			return conn.Act(ctx, conn.SeedBrokers()[0], path+"?"+m.query.Encode(), new(struct{}))
+		})
 	})
 }
 
 func (m *mover) page(ctx context.Context, path string, into any) error {
-	err := m.GetPage(ctx, path, into)
+	err := m.persist(ctx, func() error { return m.GetPage(ctx, path, into) })
 	if errors.Is(err, client.ErrNoPage) {
 		return fmt.Errorf("%s cannot move replicas by itself: it is an older Strandline or another kind of broker", m.Bootstrap)
 	}
@@ -138,7 +153,7 @@ func (w *watched) show(bar *progress.Bar, planned int64) {
 func (w *watched) incomplete(what, why string) error {
 	text := fmt.Sprintf("%s; %s is NOT complete, with %s left", why, what, output.Counted(int64(w.last.Left), "partition"))
 	if w.obstacle != "" {
-		text += " (" + w.obstacle + ")"
+		text += ": " + strings.TrimSuffix(w.obstacle, ".")
 	}
 	return &client.ExplainedError{Err: errors.New(text + ". The cluster keeps at it, and the same command waits again")}
 }

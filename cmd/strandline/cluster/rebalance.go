@@ -86,9 +86,15 @@ func (m *mover) rebalance(ctx context.Context, execute bool) error {
 	return m.Print(r, "The rebalance is complete.")
 }
 
+// rebalanceEnded reports whether only drains still move replicas. After a cancellation,
+// moves take a moment to be taken back, and until then a plan counts them as done.
+func rebalanceEnded(s report.Moves) bool {
+	return !s.Rebalancing && !slices.ContainsFunc(s.Running, func(move report.Move) bool { return !slices.ContainsFunc(s.Draining, move.Leaves) })
+}
+
 // awaitBalance plans again at the end, because a cancelled rebalance ends too.
 func (m *mover) awaitBalance(ctx context.Context, bytes int64) error {
-	if _, err := m.await(ctx, "the rebalance", bytes, func(s report.Moves) bool { return !s.Rebalancing }); err != nil {
+	if _, err := m.await(ctx, "the rebalance", bytes, rebalanceEnded); err != nil {
 		return err
 	}
 	var rest report.RebalancePlan
@@ -98,6 +104,9 @@ func (m *mover) awaitBalance(ctx context.Context, bytes int64) error {
 	if len(rest.Moves) > 0 {
 		return fmt.Errorf("the rebalance has ended with %s still to move: it was cancelled, or the cluster has changed. The same command starts it again",
 			output.Counted(int64(len(rest.Moves)), "partition"))
+	}
+	if rest.Skipped > 0 {
+		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`", output.Counted(int64(rest.Skipped), "partition"))
 	}
 	for _, b := range rest.Brokers {
 		if b.Excluded == "down" {
@@ -114,9 +123,7 @@ func (m *mover) cancelRebalance(ctx context.Context) error {
 	}
 	err := m.act(ctx, report.CancelRebalancePath)
 	if err == nil && !m.noWait {
-		_, err = m.await(ctx, "the cancellation", 0, func(s report.Moves) bool { // drains go on
-			return !slices.ContainsFunc(s.Running, func(move report.Move) bool { return !slices.ContainsFunc(s.Draining, move.Leaves) })
-		})
+		_, err = m.await(ctx, "the cancellation", 0, rebalanceEnded)
 	}
 	if err != nil {
 		return err
@@ -151,7 +158,7 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	}
 	fmt.Fprintln(w)
 	if p.Skipped > 0 {
-		fmt.Fprintf(w, "The plan leaves out %s: offline or already moving.\n", output.Counted(int64(p.Skipped), "partition"))
+		fmt.Fprintf(w, "The plan leaves out %s: offline, below min ISR or already moving.\n", output.Counted(int64(p.Skipped), "partition"))
 	}
 	if p.Stuck > 0 {
 		fmt.Fprintf(w, "No broker can take %s of the drained brokers.\n", output.Counted(int64(p.Stuck), "replica"))

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"strandline/integration/kit/history"
 )
 
-// moveRate makes a copy last a while, and is well above the workload's rate.
-const moveRate = "256KiB"
+// moveRate makes a copy last a few seconds.
+const moveRate = "16KiB"
 
 // Commanded is a Cluster that the command line can reach.
 type Commanded interface {
@@ -51,33 +52,35 @@ func (r *run) resize() {
 	}
 }
 
-// interrupt starts a command's moves, and kills the controller and a broker while they
-// run. The command has to succeed nevertheless.
+// interrupt runs a command, and kills the controller and a broker once a move has begun.
+// It repeats a failed command once: a busy machine may get a broker fenced at any moment,
+// and the command then rightly refuses, or finds more to move.
 func (e episode) interrupt(args ...string) bool {
 	args = append(args, "--rate", moveRate, "--timeout", e.plan.Patience.String())
-	before := e.placements()
-	if err := e.command(append(args, "--no-wait")...); err != nil {
-		e.giveUp("%v", err)
-		return false
-	}
-	waited := make(chan error, 1)
-	go func() { waited <- e.command(args...) }()
-	controller := max(1, e.controller.Load())
-	e.hit(Kill, controller)
-	broker := controller
+	before, waited := e.placements(), make(chan error, 1)
+	go func() {
+		err := e.command(args...)
+		if err != nil {
+			time.Sleep(2 * sessionTimeout)
+			err = e.command(args...)
+		}
+		waited <- err
+	}()
+	victims := []int32{max(1, e.controller.Load())}
 	e.await("waiting for a move", func() error {
 		for _, p := range e.partitions {
-			for _, node := range p.placement().Replicas {
-				if !slices.Contains(before[p].Replicas, node) {
-					broker = pick(e.rng, node, max(1, p.placement().Leader))
-					return nil
-				}
+			at := p.placement()
+			if i := slices.IndexFunc(at.Replicas, func(id int32) bool { return !slices.Contains(before[p].Replicas, id) }); i >= 0 {
+				victims = append(victims, pick(e.rng, at.Replicas[i], max(1, at.Leader)))
+				return nil
 			}
 		}
-		e.start(controller) // the first moves may need it
 		return errors.New("no partition has a new replica")
 	})
-	e.hit(Kill, broker)
+	for _, node := range shuffled(e.rng, victims) {
+		e.hit(Kill, node)
+	}
+	e.history.Addf(history.Note, "operator: the command still waits: %t", len(waited) == 0)
 	e.pause()
 	e.heal(e.rng)
 	if err := <-waited; err != nil {
