@@ -96,7 +96,7 @@ func (p *Partition) AppendFetched(f Fetched) error {
 	if f.Records, err = verifyFetched(f); err != nil {
 		return p.wrap(ErrCorruptBatch, err)
 	}
-	if p.needsAlignment(f) {
+	if p.needsAlignment(f) || p.uncompared(f) {
 		return p.restructure(f.LeaderEpoch, func() error { return p.alignAndAppend(f) })
 	}
 	p.writeMu.Lock()
@@ -144,11 +144,29 @@ func (p *Partition) needsAlignment(f Fetched) bool {
 		max(f.Offset, f.TombstonesBelow) != max(f.Offset, p.log.CompactedTombstonesBelow())
 }
 
-// alignAndAppend handles removed tombstones (P10) and a first batch that begins below
-// the log's end. The locks of restructure are held.
+// uncompared reports whether the log ends with uncommitted records of an earlier epoch, which
+// the leader could not compare because it has deleted their offsets. They may differ from
+// the leader's, and so may their producer state: no marker would end such a transaction.
+func (p *Partition) uncompared(f Fetched) bool {
+	if f.LogStartOffset < f.Offset || p.HighWatermark() >= f.Offset {
+		return false
+	}
+	epoch, ok := p.log.EpochAt(f.Offset - 1)
+	return ok && epoch < f.LeaderEpoch
+}
+
+// alignAndAppend handles uncompared records, removed tombstones (P10) and a first batch
+// that begins below the log's end. The locks of restructure are held.
 func (p *Partition) alignAndAppend(f Fetched) error {
 	if f.Offset != p.log.EndOffset() {
 		return nil
+	}
+	if p.uncompared(f) {
+		p.cfg.Logger.Info("follower starts again at its log end offset: the leader has deleted all that it has", "partition", p.name, "log_end_offset", f.Offset)
+		return p.emptyAt(f.Offset)
+	}
+	if len(f.Records) == 0 {
+		return p.writeFetched(f)
 	}
 	start, base := p.log.StartOffset(), recordbatch.Batch(f.Records).BaseOffset()
 	empty := max(start, f.LogStartOffset) >= f.Offset

@@ -92,6 +92,29 @@ func TestDeletionInsideATransactionMovesTheStableOffsetOnceReplicated(t *testing
 	})
 }
 
+// The new leader deletes the offsets at which the two logs differ, and with them the epochs
+// that would show the difference. No marker would ever end the old leader's transaction.
+func TestDivergentTransactionEndsWithTheLeadersDeletion(t *testing.T) {
+	for _, divergent := range []int{2, 3, 4} { // below, at and past the new log start
+		withTrio(t, testSettings(), func(t *testing.T, c *trio, a, b, z *member) {
+			require.NoError(t, verified(t, a.Partition, txnWrite{})())
+			c.write(a, divergent-1)
+			c.elect(b.id, b.id, z.id)
+			c.tell(b)
+			c.tell(z)
+			c.write(b, 3)
+			c.write(b, 2)
+			c.fetch(3, z)
+			_, err := b.AdvanceLogStart(t.Context(), 3)
+			require.NoError(t, err)
+			c.settle()
+			require.Zero(t, a.Status().OpenTxns, "%d divergent records", divergent)
+			require.EqualValues(t, 5, a.LastStableOffset())
+			require.Equal(t, c.content(b, 3), c.content(a, 3))
+		})
+	}
+}
+
 func TestDeletionNeverUncoversAnOpenTransaction(t *testing.T) {
 	const records = 2000
 	f := leadAlone(t, testSettings())
