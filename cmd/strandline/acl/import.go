@@ -90,9 +90,13 @@ func (r aclRow) acl() (access.ACL, error) {
 		name, text string
 		bad        bool
 	}{
-		{"resourceType", r.Resource, a.Resource == 0}, {"patternType", r.Pattern, a.Pattern == 0},
-		{"operation", r.Operation, a.Operation == 0}, {"permission", r.Permission, a.Permission == 0},
-		{"name", r.Name, r.Name == ""}, {"principal", r.Principal, !strings.Contains(r.Principal, ":")}, {"host", r.Host, r.Host == ""},
+		{"resourceType", r.Resource, a.Resource == 0},
+		{"patternType", r.Pattern, a.Pattern == 0},
+		{"operation", r.Operation, a.Operation == 0},
+		{"permission", r.Permission, a.Permission == 0},
+		{"name", r.Name, r.Name == ""},
+		{"principal", r.Principal, !strings.Contains(r.Principal, ":")},
+		{"host", r.Host, r.Host == ""},
 	} {
 		if field.bad {
 			return a, fmt.Errorf("%q is not a valid %s", field.text, field.name)
