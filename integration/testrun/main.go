@@ -56,7 +56,7 @@ func sequential(pkg string) bool {
 // processes would starve the other tests, and their elections need a processor within
 // a quarter of a second.
 func startsClusters(pkg string) bool {
-	return pkg == "strandline/integration/cluster" || pkg == "strandline/integration/transactions"
+	return slices.Contains([]string{"cluster", "transactions", "operating", "console"}, strings.TrimPrefix(pkg, module+"integration/"))
 }
 
 func main() {
