@@ -56,7 +56,8 @@ func (w *waits) addPartition(img *image.Image, leaving []cluster.BrokerID, t *im
 	switch {
 	case !own && left == cluster.NoBroker:
 	case p.Leader == cluster.NoBroker:
-		add(request.WaitOffline, left, "is offline, so it cannot be copied. Start one of the brokers %v, or see `strandline cluster status`.", p.Replicas)
+		add(request.WaitOffline, left, "is offline, so it cannot be copied. Start one of the brokers %v, with an empty disk if its own is lost. "+
+			"If the partition stays offline, `strandline cluster status` shows how to elect a leader.", p.Replicas)
 	case !own:
 		add(request.WaitReassignment, left, "is in a reassignment that a client has started. Wait for it, or cancel it.")
 	case down != cluster.NoBroker:

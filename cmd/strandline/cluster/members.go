@@ -130,7 +130,8 @@ func forget(ctx context.Context, c *client.Flags, number string, force bool) err
 	case m.Answers:
 		return refuse("node %d is running; stop it first", m.ID)
 	case m.Voter:
-		return refuse("node %d is a voter; run `%s` first", m.ID, c.Command("cluster remove-voter "+number))
+		return refuse("node %d is a voter; first hand its vote to another node with `%s`, or drop the vote with `%s`",
+			m.ID, c.Command("cluster drain "+number), c.Command("cluster remove-voter "+number))
 	case m.Replicas > 0 && !force:
 		return refuse("node %d still has %s; start a new machine under its node.id, or move them with `%s`. With --force their partitions stay a replica short",
 			m.ID, output.Counted(int64(m.Replicas), "replica"), c.Command("cluster drain "+number))

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -166,9 +167,11 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	return w.Flush()
 }
 
+// printMoves lists the largest moves first, so that those of empty partitions do not hide them.
 func printMoves(w io.Writer, p *report.RebalancePlan) {
 	fmt.Fprintln(w, "\ntopic\tpartition\tfrom\tto\tto copy\treason")
-	for _, m := range p.Moves[:min(len(p.Moves), listedMax)] {
+	largest := slices.SortedStableFunc(slices.Values(p.Moves), func(a, b report.Move) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	for _, m := range largest[:min(len(largest), listedMax)] {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", output.OrDash(m.Topic), m.Partition, output.IDList(m.From), output.IDList(m.To), output.SizeText(m.Bytes), m.Reason)
 	}
 	if more := len(p.Moves) - listedMax; more > 0 {

@@ -25,6 +25,15 @@ func TestStatusListsFewInternalPartitions(t *testing.T) {
 	require.Contains(t, out.String(), "and 42 more")
 }
 
+func TestPlanListsTheLargestMovesFirst(t *testing.T) {
+	var out strings.Builder
+	moves := append(slices.Repeat([]report.Move{{Topic: "__consumer_offsets"}}, listedMax),
+		report.Move{Topic: "clicks", Bytes: 1}, report.Move{Topic: "orders", Bytes: 2})
+	require.NoError(t, printPlan(&out, &report.RebalancePlan{Moves: moves}))
+	require.Regexp(t, `reason\norders .*\nclicks .*\n__consumer_offsets `, out.String())
+	require.Contains(t, out.String(), "and 2 more")
+}
+
 func TestCheckReadsTheFieldForAFullDisk(t *testing.T) {
 	const phrase = "log directory /a is full, writes are refused: no space"
 	for fields, want := range map[string]string{
