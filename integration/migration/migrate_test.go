@@ -231,7 +231,7 @@ func TestToStrandlineAndBack(t *testing.T) {
 	require.Equal(t, kafka.read("", "b2")[6:], strandline.read("billing", "b2"))
 
 	t.Log("the mirror turns round, and the producers move")
-	last := []string{"consume", "orders", "--partition", "1", "--last", "1", "--isolation-level", "read_committed", "-f", `%T %k %v\n`}
+	last := []string{"consume", "orders", "--partition", "1", "--last", "1", "--isolation-level", "read_committed", "-f", `%d %k %v\n`}
 	require.Equal(t, kafka.command("", last...), strandline.command("", last...))
 	forward.stop()
 	back := startMirror(t, "back-to-kafka.properties", kafka, strandline)

@@ -96,13 +96,15 @@ func codes(names []string) string {
 func typeWord(t Type) string { return strings.ToLower(t.String()) }
 
 // dynamicWord states whether AlterConfigs can change a key that has an effect. The
-// per-broker ones describe listeners and accept only their current value.
+// per-broker ones, except for the cordon, describe listeners and accept only their current value.
 func dynamicWord(k Key) string {
 	switch {
 	case k.NextStart:
 		return "stored for the next start"
 	case k.Dynamic == ClusterWide:
 		return "one broker or all"
+	case k.Name == CordonKey:
+		return "one broker"
 	}
 	return "no"
 }
