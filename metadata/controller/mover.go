@@ -40,7 +40,8 @@ type Plan struct {
 	members     []placement.Member
 	rebalancing bool
 	made        time.Time
-	// quiet says that none of the controller's moves ran when the plan was made.
+	// quiet says that the planned image had none of the controller's moves. It still has
+	// those that the same tick takes back.
 	quiet bool
 
 	moves []placement.Move
@@ -175,7 +176,7 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 			return
 		}
 	}
-	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, quiet: len(m.Moving) == 0}
+	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, quiet: len(c.img.Movement().Moving) == 0}
 	img, sizes := c.img, v.sizes
 	v.ordered = p
 	c.out.Plan = func() *Plan {

@@ -376,3 +376,16 @@ func (f *fleet) harmless(act func()) {
 		}
 	}
 }
+
+// The plan of the tick that takes moves back still counts them as done, so it ends nothing.
+func TestRebalanceGoesOnWithoutADeadTarget(t *testing.T) {
+	f := newFleet(t, 3)
+	f.must(creation("t", -1, -1, ids{1}, ids{1}))
+	f.must(request.Rebalance{})
+	f.wait(2 * time.Second)
+	f.fence(f.status().Moving[0].To[0])
+	f.wait(brokerPatience + 3*time.Second)
+	f.finishMoves()
+	require.EqualValues(t, 1, moves.Hosted(f.img, 1))
+	require.Empty(t, moves.Rebalance(f.img, nil).Moves)
+}
