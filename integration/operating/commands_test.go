@@ -50,8 +50,14 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	require.Contains(t, d.run("cluster status"), "node 2: drained")
 	require.JSONEq(t, `{"node":2,"replicas":0,"complete":true}`, d.run("cluster drain 2 -o json"))
 
+	// The drained broker has the fewest replicas, and gets none.
+	d.CreateTopic("single", 4, 1)
+	d.run("topic alter single --replication-factor 3 --timeout 2m")
+	d.fails(1, "topic alter single --replication-factor 4", "4 replicas need as many brokers")
+	require.Equal(t, []int{16, 0, 16, 16}, d.replicas())
+
 	require.JSONEq(t, `{"node":2,"cancelled":true}`, d.run("cluster drain 2 --cancel -o json"))
-	require.Equal(t, 9, d.plan().Brokers[1].ReplicasAfter)
+	require.Equal(t, 12, d.plan().Brokers[1].ReplicasAfter)
 	d.run("cluster drain 2")
 	require.Zero(t, d.Node(2).Stop())
 	d.forget(2)

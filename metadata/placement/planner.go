@@ -22,7 +22,8 @@ type share struct{ replicas, leaders int }
 type member struct {
 	Broker
 	share
-	index int // into a topic's shares
+	index  int // into a topic's shares
+	closed bool
 }
 
 // Planner places replicas where there are fewest. It counts its own choices, so it
@@ -49,6 +50,13 @@ func (pl *Planner) Count(topic string, replicas []cluster.BrokerID) {
 	shares := pl.shares(topic)
 	pl.add(shares, share{leaders: 1}, replicas[0])
 	pl.add(shares, share{replicas: 1}, replicas...)
+}
+
+// Close keeps Grow and Resize from adding replicas to a broker.
+func (pl *Planner) Close(id cluster.BrokerID) {
+	if m := pl.byID[id]; m != nil {
+		m.closed = true
+	}
 }
 
 func (pl *Planner) shares(topic string) []share {
@@ -131,7 +139,7 @@ func (pl *Planner) Grow(topic string, replicas []cluster.BrokerID, factor int) [
 func (pl *Planner) grow(topic []share, replicas []cluster.BrokerID, factor int, downToo bool) []cluster.BrokerID {
 	for len(replicas) < factor {
 		best := pl.cheapest(func(m *member) (cost, bool) {
-			return pl.replicaCost(topic, replicas, m), (m.Running || downToo) && !slices.Contains(replicas, m.ID)
+			return pl.replicaCost(topic, replicas, m), (m.Running || downToo) && !m.closed && !slices.Contains(replicas, m.ID)
 		})
 		if best == nil {
 			break

@@ -3,6 +3,7 @@ package topic
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/metadata/cluster"
@@ -92,14 +94,17 @@ func readLayout(ctx context.Context, conn *client.Connection) (layout, error) {
 	return l, nil
 }
 
-// resize gives factor replicas to some of the layout's partitions. The seed is fixed, so
-// the same layout gives the same plan.
-func (l layout) resize(change []*placed, factor int) {
+// resize gives factor replicas to some of the layout's partitions, and adds none to a closed
+// broker. The seed is fixed, so the same layout gives the same plan.
+func (l layout) resize(change []*placed, factor int, closed []int32) {
 	var brokers []placement.Broker
 	for _, id := range slices.Sorted(maps.Keys(l.racks)) {
 		brokers = append(brokers, placement.Broker{ID: cluster.BrokerID(id), Rack: l.racks[id], Running: true})
 	}
 	planner := placement.New(brokers, rand.New(rand.NewPCG(0, 0)))
+	for _, id := range closed {
+		planner.Close(cluster.BrokerID(id))
+	}
 	for _, p := range l.partitions {
 		planner.Count(p.topic, convertIDs[cluster.BrokerID](p.replicas))
 	}
@@ -130,6 +135,8 @@ type resize struct {
 	moved  map[partitionName]bool
 	failed output.Failures
 	last   layout
+	// closed holds the brokers that take no new replicas. It is read after a refusal.
+	closed []int32
 }
 
 func (r *resize) covers(p *placed) bool { return r.all || p.topic == r.name }
@@ -189,14 +196,35 @@ func (r *resize) start(ctx context.Context, conn *client.Connection) (err error)
 	if err != nil {
 		return err
 	}
+	refused := false
 	for _, p := range results.Sorted() {
 		if p.Err != nil {
+			refused = refused || errors.Is(p.Err, kerr.InvalidReplicaAssignment)
 			r.failed.Add(p.Topic, p.Partition, errors.New(client.Explain(withMessage(p.Topic, p.Err, p.ErrMessage))))
 			delete(r.moved, partitionName{p.Topic, p.Partition})
 		}
 	}
+	if refused && r.closed == nil {
+		if r.closed = closedBrokers(ctx, conn); r.closed != nil {
+			return r.start(ctx, conn)
+		}
+	}
 	r.last, err = readLayout(ctx, conn)
 	return err
+}
+
+// closedBrokers returns the drained and the cordoned brokers, or nil if the cluster does not say.
+func closedBrokers(ctx context.Context, conn *client.Connection) (ids []int32) {
+	var status report.Cluster
+	if page, err := conn.FirstPage(ctx, report.ClusterPath); err != nil || json.Unmarshal(page.Body, &status) != nil {
+		return nil
+	}
+	for _, n := range status.Nodes {
+		if n.Drain != "" || n.Cordoned {
+			ids = append(ids, int32(n.ID))
+		}
+	}
+	return ids
 }
 
 // plan returns the partitions to change, with their new replicas.
@@ -222,7 +250,11 @@ func (r *resize) plan() (change []*placed, err error) {
 			change = append(change, p)
 		}
 	}
-	r.last.resize(change, factor)
+	r.last.resize(change, factor, r.closed)
+	if slices.ContainsFunc(change, func(p *placed) bool { return len(p.replicas) < factor }) {
+		return nil, &client.KafkaError{Kafka: kerr.InvalidReplicationFactor, Sentence: fmt.Sprintf(
+			"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`", factor, r.closed)}
+	}
 	return change, nil
 }
 
