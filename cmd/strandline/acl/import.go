@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"strings"
 
@@ -86,6 +87,7 @@ func (r aclRow) acl() (access.ACL, error) {
 		Operation: named(r.Operation, access.All, access.TwoPhaseCommit), Permission: named(r.Permission, access.Deny, access.Allow),
 		Name: r.Name, Principal: r.Principal, Host: r.Host,
 	}
+	_, notRange := netip.ParsePrefix(r.Host)
 	for _, field := range []struct {
 		name, text string
 		bad        bool
@@ -94,9 +96,9 @@ func (r aclRow) acl() (access.ACL, error) {
 		{"patternType", r.Pattern, a.Pattern == 0},
 		{"operation", r.Operation, a.Operation == 0},
 		{"permission", r.Permission, a.Permission == 0},
-		{"name", r.Name, r.Name == ""},
+		{"name", r.Name, r.Name == "" || a.Resource == access.Cluster && r.Name != access.ClusterName},
 		{"principal", r.Principal, !strings.Contains(r.Principal, ":")},
-		{"host", r.Host, r.Host == ""},
+		{"host", r.Host, r.Host == "" || strings.Contains(r.Host, "/") && notRange != nil},
 	} {
 		if field.bad {
 			return a, fmt.Errorf("%q is not a valid %s", field.text, field.name)

@@ -29,6 +29,8 @@ func TestListIsReadBack(t *testing.T) {
 		`ACL 1: "Any" is not a valid permission`:    strings.Replace(list, "Deny", "Any", 1),
 		`ACL 1: "Match" is not a valid patternType`: strings.Replace(list, "Prefixed", "Match", 1),
 		`ACL 1: "" is not a valid host`:             strings.Replace(list, `"host"`, `"hosts"`, 1),
+		`"10.0.0.0/88" is not a valid host`:         strings.Replace(list, "/8", "/88", 1),
+		`"pay-" is not a valid name`:                strings.Replace(list, access.TransactionalID.String(), "Cluster", 1),
 		`ACL 2: "" is not a valid resourceType`:     list + "\n{}",
 	} {
 		_, err := readList(strings.NewReader(saved))
