@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"strandline/cmd/report"
 	"strandline/metadata/cluster"
@@ -166,7 +167,7 @@ func describeMoves(q Query, s request.MovesStatus) report.Moves {
 		if hidden { // the message names a topic
 			w.Message = string(w.Cause)
 		}
-		m.Waiting = join(m.Waiting, w.Message)
+		m.Waiting = join(strings.TrimSuffix(m.Waiting, "."), w.Message)
 	}
 	return m
 }

@@ -80,8 +80,12 @@ func (w *waits) addStuck(img *image.Image, stuck []placement.Stuck) {
 			continue
 		}
 		w.add(request.WaitRoom, s.Broker, func() string {
-			return fmt.Sprintf("%s-%d has a replication factor of %d, and no other broker can take its replica. "+
-				"Add a broker, or lower the replication factor.%s", s.Topic, s.Index, len(s.Replicas), unusable(img, s))
+			remedy := "Add a broker"
+			if len(s.Replicas) > 1 {
+				remedy += ", or lower the replication factor"
+			}
+			return fmt.Sprintf("%s-%d has a replication factor of %d, and no other broker can take its replica. %s.%s",
+				s.Topic, s.Index, len(s.Replicas), remedy, unusable(img, s))
 		})
 	}
 }

@@ -129,12 +129,18 @@ func votersSetting(s *report.Cluster) string {
 	return strings.Join(voters, ",")
 }
 
+// takenBack reports whether a cancelled drain has no move left. A move off the node goes on
+// if a rebalance or another drain needs it.
+func takenBack(s report.Moves, id cluster.BrokerID) bool {
+	return s.Rebalancing || !slices.ContainsFunc(s.Running, func(move report.Move) bool {
+		return move.Leaves(id) && !slices.ContainsFunc(s.Draining, move.Leaves)
+	})
+}
+
 func (m *mover) cancelDrain(ctx context.Context, node report.Node) error {
 	err := m.act(ctx, report.CancelDrainPath)
 	if err == nil && !m.noWait && node.Drain != "" {
-		_, err = m.await(ctx, "the cancellation", 0, func(s report.Moves) bool { // a rebalance may take replicas off it too
-			return s.Rebalancing || !slices.ContainsFunc(s.Running, func(move report.Move) bool { return move.Leaves(node.ID) })
-		})
+		_, err = m.await(ctx, "the cancellation", 0, func(s report.Moves) bool { return takenBack(s, node.ID) })
 	}
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,9 @@ import (
 // stallMax bounds a wait without progress, unless --timeout is given. It outlasts the
 // controller's own wait for a dead broker.
 const stallMax = time.Minute
+
+// unknownObstacle is for copies that stall although the controller sees no cause.
+const unknownObstacle = "see the logs of the receiving brokers, and `strandline tier status`: a new replica of a tiered topic needs the store"
 
 const waitHelp = "The controller carries the moves out, so they continue after Ctrl-C and after a failover.\n" +
 	"The same command waits for them again. It exits with 1 after a minute without progress, or after --timeout."
@@ -111,6 +115,7 @@ func (m *mover) await(ctx context.Context, what string, bytes int64, done func(r
 			w.obstacle = client.Explain(err)
 		}
 		if idle := time.Since(w.advanced); idle > m.stall {
+			w.obstacle = cmp.Or(w.obstacle, unknownObstacle)
 			return now, w.incomplete(what, fmt.Sprintf("%s: no progress for %s", kerr.RequestTimedOut.Message, m.stall))
 		} else if idle > m.Patience() && w.obstacle != "" && !w.noted {
 			w.noted = true
