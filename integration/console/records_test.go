@@ -220,23 +220,24 @@ func TestWritingARecord(t *testing.T) {
 	b.Reloading("#none", "no records")
 	b.Follow(".actions a", "Write a record")
 	b.Fill("[name=value]", "\n"+markup+"\n")
-	b.Follow(".fields button")
+	b.Follow(".fields .primary")
 	b.See(".problem", "without a key")
 
 	b.Fill("[name=key]", markup+":")
 	b.Fill("[name=headers]", "a=1\nb="+markup)
 	b.Fill("[name=partition]", "2")
-	b.Follow(".fields button")
+	b.Follow(".fields .primary")
 	b.See(".problem", "no partition 2")
 	b.Fill("[name=partition]", "1")
-	b.Follow(".fields button")
+	b.See(".command", "--partition 1") // the preview writes nothing, so the record gets offset 0
+	b.Follow(".fields .primary")
 	b.See(".notice.ok", "partition 1, offset 0")
 	b.Shoot("record-write")
 	runShownCommand(t, b)
 
 	b.Fill("[name=value]", "")
 	b.Click("[name=tombstone]")
-	b.Follow(".fields button")
+	b.Follow(".fields .primary")
 	runShownCommand(t, b)
 	b.Follow(".notice.ok a", "offset 2")
 	b.See("#value", "null", "a tombstone")
@@ -265,7 +266,7 @@ func TestRecordsNeedTheirRights(t *testing.T) {
 	writing := func(b *tab) {
 		b.Open("/console/produce?topic=" + topic)
 		b.Reloading("h1", "Write a record")
-		b.Follow(".fields button")
+		b.Follow(".fields .primary")
 	}
 	reader, writer := browse(t, c.Node(2)), browse(t, c.Node(3))
 	reader.LogIn("alice")

@@ -52,10 +52,10 @@ func TestTopicListSortsAndFilters(t *testing.T) {
 	b.Fill("input[type=search]", family)
 	b.Await(`document.querySelectorAll('#topics tbody tr').length === 2 && location.search.includes('q=')`)
 	b.Reloading("#topics tbody tr:first-child", small)
-	b.Follow("th a", "Size")
+	b.Follow("th a", "Stored")
 	b.Reloading("#topics tbody tr:first-child", large, "KiB", markup, family+"-billing")
 	b.Reloading("#topics tbody tr:first-child td:last-child", "70")
-	b.Follow("th a", "Size")
+	b.Follow("th a", "Stored")
 	b.Reloading("#topics tbody tr:first-child", small)
 
 	writer := c.Client(kgo.DefaultProduceTopic(small))

@@ -16,7 +16,7 @@ import (
 //go:embed *.html
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"tone": tone, "age": age, "text": text})
+var views = page.NewViews(files, template.FuncMap{"age": age, "text": text})
 
 // Routes registers the pages.
 func Routes(mux *http.ServeMux) {
@@ -24,17 +24,6 @@ func Routes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /console/group", show)
 	mux.HandleFunc("GET /console/group/reset", preview)
 	mux.HandleFunc("POST /console/group/reset", apply)
-}
-
-// tone returns the colour class of a group's state.
-func tone(state string) string {
-	switch state {
-	case "Stable":
-		return "ok"
-	case "Empty", "Dead":
-		return ""
-	}
-	return "warn"
 }
 
 // age drops the milliseconds from a second on.

@@ -92,7 +92,7 @@ func list(w http.ResponseWriter, r *http.Request) {
 }
 
 func (v *listView) count(s *summary) {
-	switch tone(s.State) {
+	switch page.GroupTone(s.State) {
 	case "ok":
 		v.Stable++
 	case "warn":

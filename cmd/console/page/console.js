@@ -1,4 +1,4 @@
-// What every page shares: live parts, filtering while typing, copying, and confirmation by name.
+// What every page shares: live parts, filtering while typing, commands, and confirmation by name.
 'use strict';
 (() => {
   // The server has escaped the fetched page, and a parsed document runs no script.
@@ -58,6 +58,22 @@
     history.replaceState(null, '', url);
   }
 
+  // A form with data-command="METHOD URL" gets the command for its fields from there, while they are typed.
+  let asking;
+  async function updateCommand(form) {
+    asking?.abort();
+    const {signal} = asking = new AbortController();
+    await new Promise(resolve => setTimeout(resolve, 150));
+    const [method, url] = form.dataset.command.split(' '), body = new URLSearchParams(new FormData(form));
+    const request = method === 'GET' ? fetch(`${url}?${body}`, {signal}) : fetch(url, {method, body, signal});
+    const html = await request.then(response => response.text()).catch(() => '');
+    if (signal.aborted) return;
+    const fresh = new DOMParser().parseFromString(html, 'text/html').querySelector('.command');
+    const old = form.querySelector('.command');
+    if (old) old.replaceWith(fresh ?? '');
+    else if (fresh) form.querySelector('.actions').before(fresh);
+  }
+
   function confirmName(input) {
     for (const button of input.form.querySelectorAll('button:not([type=button], [formnovalidate])')) {
       button.disabled = input.value !== input.dataset.confirm;
@@ -75,6 +91,7 @@
   document.addEventListener('input', ({target}) => {
     if (target.matches('form.filter input[type=search]')) filter(target.form);
     if (target.matches('[data-confirm]')) confirmName(target);
+    if (target.form?.dataset.command) updateCommand(target.form);
   });
   document.addEventListener('click', ({target}) => {
     if (target.matches('[data-copy]')) copy(target);

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/url"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 var funcs = template.FuncMap{
 	"shown":    func(v any) string { return output.Shown(fmt.Sprint(v)) },
 	"prose":    prose,
+	"command":  command,
+	"tone":     GroupTone,
 	"problem":  problemOf,
 	"count":    count,
 	"counted":  counted,
@@ -138,4 +141,22 @@ func prose(message string) template.HTML {
 		lines = append(lines, html)
 	}
 	return template.HTML(strings.Join(lines, "<br>"))
+}
+
+var flagWord = regexp.MustCompile(` (--?[a-z][a-z-]{0,23})`)
+
+// command shows a command line. A browser would otherwise break a line after a flag's hyphen.
+func command(line string) template.HTML {
+	return template.HTML(flagWord.ReplaceAllString(template.HTMLEscapeString(line), ` <span class="nowrap">$1</span>`))
+}
+
+// GroupTone returns the colour class of a group's state.
+func GroupTone(state string) string {
+	switch state {
+	case "Stable":
+		return "ok"
+	case "Empty", "Dead":
+		return ""
+	}
+	return "warn"
 }

@@ -39,6 +39,7 @@ func TestFormats(t *testing.T) {
 		{"{{money .}}", 1234.5, "$1234.50"},
 		{"{{money .}}", 0.001, "&lt;$0.01"},
 		{`{{counted . "topic"}}`, 1, "1 topic"},
+		{"{{command .}}", "a-b --to-x '<b>'", `a-b <span class="nowrap">--to-x</span> &#39;&lt;b&gt;&#39;`},
 		{"{{ids .}}", []int32{1, 2}, "1, 2"},
 		{"{{time .}}", int64(-1), "-"},
 		{"{{time .}}", time.UnixMilli(1500), `<time datetime="1970-01-01T00:00:01.500Z">1970-01-01 00:00:01 UTC</time>`},

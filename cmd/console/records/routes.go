@@ -24,6 +24,7 @@ func Routes(mux *http.ServeMux) {
 	views.Mount(mux)
 	mux.HandleFunc("GET "+listPath, serveList)
 	mux.HandleFunc("GET /console/record", serveRecord)
-	mux.HandleFunc("GET /console/produce", serveWrite)
-	mux.HandleFunc("POST /console/produce", serveWrite)
+	mux.HandleFunc("GET "+writePath, serveWrite)
+	mux.HandleFunc("POST "+writePath, serveWrite)
+	mux.HandleFunc("POST "+writePath+"/command", serveWrite) // a POST keeps the record out of URLs
 }

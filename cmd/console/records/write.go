@@ -14,6 +14,8 @@ import (
 	"strandline/cmd/strandline/usage"
 )
 
+const writePath = "/console/produce"
+
 // writing is the data of write.html: the form as it was sent, and the outcome.
 type writing struct {
 	Topic, Partition, Key, Value, Headers string
@@ -24,6 +26,7 @@ type writing struct {
 	Command string
 }
 
+// serveWrite writes only for a POST to writePath. Any other request shows the form and its command.
 func serveWrite(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
 		page.Fail(w, r, page.Topics, usage.Errorf("the form cannot be read: %w; `strandline produce --whole` writes larger records", err))
@@ -35,26 +38,22 @@ func serveWrite(w http.ResponseWriter, r *http.Request) {
 		Topic: r.FormValue("topic"), Partition: r.FormValue("partition"), Key: r.PostFormValue("key"), Value: area("value"), Headers: area("headers"),
 		Tombstone: r.PostFormValue("tombstone") != "", ReadOnly: visit.Of(r).ReadOnly,
 	}
+	record, invalid := f.record()
+	if invalid == nil {
+		input, args := record.Arguments()
+		f.Command = "printf %s " + input + " | " + visit.Of(r).Command(args)
+	}
 	if r.Method == http.MethodPost {
-		f.Err = f.write(r)
+		if f.Err = invalid; f.Err == nil && r.URL.Path == writePath {
+			c := visit.Client(r)
+			c.Timeout *= 3 // a write that times out leaves its outcome unknown
+			f.Written, f.Err = record.Write(r.Context(), c)
+		}
 	} else if _, err := visit.Client(r).FindTopic(r.Context(), f.Topic); err != nil {
 		page.Fail(w, r, page.Topics, err)
 		return
 	}
 	views.Render(w, r, "write.html", page.View{Title: "Write to " + output.Shown(f.Topic), Section: page.Topics, Status: page.StatusOf(f.Err), Data: f})
-}
-
-func (f *writing) write(r *http.Request) error {
-	record, err := f.record()
-	if err != nil {
-		return err
-	}
-	input, args := record.Arguments()
-	f.Command = "printf %s " + input + " | " + visit.Of(r).Command(args)
-	c := visit.Client(r)
-	c.Timeout *= 3 // a write that times out leaves its outcome unknown
-	f.Written, err = record.Write(r.Context(), c)
-	return err
 }
 
 func (f *writing) record() (produce.Single, error) {
