@@ -77,6 +77,18 @@ func TestListFiltersSortsAndPages(t *testing.T) {
 	}
 }
 
+func TestRefusedInputIsNotValid(t *testing.T) {
+	for _, err := range []error{kerr.InvalidTopicException, kerr.InvalidConfig} {
+		require.Equal(t, "Not valid", problemOf(err).Title)
+	}
+}
+
+func TestStorageErrorNamesTheStore(t *testing.T) {
+	for _, err := range []error{kerr.KafkaStorageError, fmt.Errorf("partition 0: %w", kerr.KafkaStorageError)} {
+		require.Regexp(t, "KAFKA_STORAGE_ERROR: .* or the object store", problemOf(err).Text)
+	}
+}
+
 func TestFailGivesTheStatusOfTheError(t *testing.T) {
 	for status, err := range map[int]error{
 		http.StatusForbidden:          kerr.GroupAuthorizationFailed,

@@ -23,7 +23,7 @@ func StatusOf(err error) int {
 		return http.StatusForbidden
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.TransactionalIDNotFound):
 		return http.StatusNotFound
-	case exit != nil && exit.Code == usage.ExitUsage:
+	case exit != nil && exit.Code == usage.ExitUsage, errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.InvalidConfig):
 		return http.StatusBadRequest
 	case kafka != nil && kafka.Retriable, timedOut(err), errors.As(err, new(*net.OpError)):
 		return http.StatusServiceUnavailable

@@ -43,6 +43,9 @@ func Denied(err error) bool {
 
 var denials = []*kerr.Error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed}
 
+// storageFailed replaces Kafka's description of KAFKA_STORAGE_ERROR, which blames only the disk.
+const storageFailed = "the broker cannot use its disk or the object store; see `strandline cluster status` and `strandline tier status`"
+
 // Describe is Explain without the advice about rights.
 func Describe(err error) string {
 	if said := (*ExplainedError)(nil); errors.As(err, &said) {
@@ -54,7 +57,7 @@ func Describe(err error) string {
 	var k *kerr.Error
 	if errors.As(err, &k) {
 		// The text names the error once, however it was wrapped.
-		text := err.Error()
+		text := strings.Replace(err.Error(), kerr.KafkaStorageError.Description, storageFailed, 1)
 		if text == k.Error() || text == "" {
 			return fmt.Sprintf("%s: %s", k.Message, strings.TrimSuffix(k.Description, ".")+".")
 		}
