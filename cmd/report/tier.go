@@ -64,6 +64,8 @@ type TierPartition struct {
 	Unsaved
 
 	ReportedBy cluster.BrokerID `json:"reportedBy"` // the leader, if it answers
+	// LeaderMissing says that the leader did not report, so the backlog and Unsaved are unknown.
+	LeaderMissing bool `json:"leaderMissing,omitempty"`
 
 	OpenTransaction *OpenTransaction `json:"openTransaction,omitempty"`
 	TierCompaction  *TierCompaction  `json:"tierCompaction,omitempty"`

@@ -75,7 +75,7 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 		}
 	}
 	if note := standIn(p, row.ReportedBy); note != "" {
-		row.LastError, row.Upload = join(note, row.LastError), report.Upload{}
+		row.LastError, row.Upload, row.LeaderMissing = join(note, row.LastError), report.Upload{}, true
 	}
 	return row
 }

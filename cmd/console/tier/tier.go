@@ -34,9 +34,11 @@ type usage struct {
 
 	Trouble  string // of the first partition that has any
 	Troubled int    // partitions
+	Partial  bool   // a leader did not report
 }
 
 func (u *usage) add(p *report.TierPartition) {
+	u.Partial = u.Partial || p.LeaderMissing
 	u.LocalBytes += p.LocalBytes
 	u.RemoteBytes += p.RemoteBytes
 	u.PendingBytes += p.PendingBytes
