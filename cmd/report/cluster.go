@@ -66,6 +66,8 @@ type Node struct {
 	Unreached []cluster.BrokerID `json:"unreached,omitempty"`
 	// Recovery says why the object store needs `tier recover`, or may need it.
 	Recovery string `json:"recovery,omitempty"`
+	// StoreError says why the broker cannot use the object store.
+	StoreError string `json:"storeError,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
 	Drain string `json:"drain,omitempty"`
 	// Cordoned says that all its log directories are in cordoned.log.dirs.

@@ -60,13 +60,14 @@ type Probe struct {
 
 // Probed is a node's answer to a Probe.
 type Probed struct {
-	Node      cluster.BrokerID   `json:"node"`
-	Directory string             `json:"directoryId"` // of metadata.log.dir
-	Serving   bool               `json:"serving"`
-	Reasons   []string           `json:"reasons"` // why it is not ready
-	Full      []string           `json:"full"`    // as in Node
-	Hung      bool               `json:"hung,omitempty"`
-	Unreached []cluster.BrokerID `json:"unreached,omitempty"` // as in Node
-	Recovery  string             `json:"recovery,omitempty"`  // as in Node
-	Copies    []Copy             `json:"copies"`              // in the order asked; none unless Serving
+	Node       cluster.BrokerID   `json:"node"`
+	Directory  string             `json:"directoryId"` // of metadata.log.dir
+	Serving    bool               `json:"serving"`
+	Reasons    []string           `json:"reasons"` // why it is not ready
+	Full       []string           `json:"full"`    // as in Node
+	Hung       bool               `json:"hung,omitempty"`
+	Unreached  []cluster.BrokerID `json:"unreached,omitempty"`  // as in Node
+	Recovery   string             `json:"recovery,omitempty"`   // as in Node
+	Copies     []Copy             `json:"copies"`               // in the order asked; none unless Serving
+	StoreError string             `json:"storeError,omitempty"` // as in Node
 }

@@ -179,7 +179,7 @@ func (r *Reporter) probeNode(ctx context.Context, img *image.Image, node *report
 	if node.Unreached = answer.Unreached; len(node.Unreached) > 0 {
 		node.Note = join(report.BrokenLinks(node.Unreached), node.Note)
 	}
-	node.Recovery, node.Note = answer.Recovery, join(node.Note, answer.Recovery)
+	node.Recovery, node.StoreError, node.Note = answer.Recovery, answer.StoreError, join(node.Note, answer.Recovery)
 	if node.VoteLost = node.Voter && node.Answers && answer.Directory != node.Directory; node.VoteLost {
 		node.Note = join("it cannot vote yet: its disk is new or not open", node.Note)
 	}
@@ -222,6 +222,9 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 		answer.Recovery = err.Error()
 	} else if img := r.Meta.Image(); img.Recovering() || len(img.Held(cluster.HoldOffline)) > 0 {
 		answer.Recovery = holdWarnings(img)[0]
+	}
+	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
+		answer.StoreError = store.LastError
 	}
 	answer.Unreached = r.Parts.Lifecycle.Unreached()
 	if writable, reasons := r.Replicas.Writable(); !writable {

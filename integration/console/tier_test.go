@@ -48,6 +48,9 @@ func TestTierPageShowsBacklogLossAndBill(t *testing.T) {
 	b.Reloading("#tier", "would lose 3 records", "segments, up to")
 	b.Reloading("#tier-topics .trouble", "1 partition with a problem")
 	b.Shoot("tier")
+
+	b.Open("/")
+	b.Reloading("#health", "cannot use the object store")
 }
 
 func TestTierPageNamesABrokerThatIsDown(t *testing.T) {
@@ -56,6 +59,8 @@ func TestTierPageNamesABrokerThatIsDown(t *testing.T) {
 	b.Open("/console/tier")
 	b.Reloading("#tier", "Broker 3 did not answer", "an unknown number in 1 partition", "the store is not a bucket")
 	b.See("#tier-topics", "replicated", "stranded")
+	b.See("#tier", "≥")
+	b.See("#tier-topics tr:has(.trouble) .num", "unknown")
 	b.Click("#tier-topics summary")
 	b.See("#tier-topics .trouble", "it has no leader")
 	b.Shoot("tier-degraded")

@@ -41,6 +41,7 @@ type view struct {
 	Disks         map[metadata.BrokerID]disks
 	Active, Racks int
 	Leaders       int
+	NoStore       *report.Node // the first broker that cannot use the object store
 	Attention     page.Table[report.Partition]
 }
 
@@ -75,6 +76,9 @@ func (v *view) count() {
 	for _, n := range v.Nodes {
 		if v.Leaders += n.Leaders; n.State == report.Active {
 			v.Active++
+		}
+		if n.StoreError != "" && v.NoStore == nil {
+			v.NoStore = &n
 		}
 		if n.Rack != "" && !slices.Contains(racks, n.Rack) {
 			racks = append(racks, n.Rack)
