@@ -103,6 +103,15 @@ type BrokerShare struct {
 	ReplicasAfter int              `json:"replicasAfter"`
 	Leaders       int              `json:"leaders"`
 	LeadersAfter  int              `json:"leadersAfter"`
-	// Excluded says why it gets no replicas: "drained", "down" or "cordoned".
-	Excluded string `json:"excluded,omitempty"`
+	Excluded      Exclusion        `json:"excluded,omitempty"`
 }
+
+// Exclusion says why a rebalance gives a broker no replicas.
+type Exclusion string
+
+// The exclusions.
+const (
+	ExcludedDrained  Exclusion = "drained"
+	ExcludedDown     Exclusion = "down"
+	ExcludedCordoned Exclusion = "cordoned"
+)

@@ -91,11 +91,11 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 		b.ReplicasAfter, b.LeadersAfter = b.Replicas+change.replicas[m.ID], b.Leaders+change.leaders[m.ID]
 		switch {
 		case m.Leaving:
-			b.Excluded = "drained"
+			b.Excluded = report.ExcludedDrained
 		case !m.Running:
-			b.Excluded = "down"
+			b.Excluded = report.ExcludedDown
 		case m.Cordoned:
-			b.Excluded = "cordoned"
+			b.Excluded = report.ExcludedCordoned
 		}
 		plan.Brokers = append(plan.Brokers, b)
 	}

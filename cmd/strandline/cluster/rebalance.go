@@ -110,7 +110,7 @@ func (m *mover) awaitBalance(ctx context.Context, bytes int64) error {
 		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`", output.Counted(int64(rest.Skipped), "partition"))
 	}
 	for _, b := range rest.Brokers {
-		if b.Excluded == "down" {
+		if b.Excluded == report.ExcludedDown {
 			m.Notef("warning: broker %d is down and was left out; rebalance again once it runs", b.ID)
 		}
 	}
@@ -152,7 +152,7 @@ func printPlan(out io.Writer, p *report.RebalancePlan) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "broker\track\treplicas\tleaders\tnote")
 	for _, b := range p.Brokers {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", b.ID, output.OrDash(output.Shown(b.Rack)), change(b.Replicas, b.ReplicasAfter), change(b.Leaders, b.LeadersAfter), output.OrDash(b.Excluded))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", b.ID, output.OrDash(output.Shown(b.Rack)), change(b.Replicas, b.ReplicasAfter), change(b.Leaders, b.LeadersAfter), output.OrDash(string(b.Excluded)))
 	}
 	if len(p.Moves) > 0 {
 		printMoves(w, p)
