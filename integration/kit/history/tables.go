@@ -94,6 +94,8 @@ type write struct {
 	offset int64
 	// served is when the last fetch was sent that returned the record. A node that is
 	// cut off and has missed a switch keeps the promises of before, so it does not count.
+	// Nor does a recovered cluster: its manifest may be older than the last rewrites, and
+	// then it has both the value and the tombstone again.
 	served time.Time
 }
 
@@ -101,7 +103,10 @@ type write struct {
 func (c *checker) writes() map[string][]*write {
 	byKey, byID := map[string][]*write{}, map[ID]*write{}
 	unaware := map[int32]bool{}
-	for _, e := range c.of(Sent, Read, ReadCommitted, Unaware, Aware) {
+	for _, e := range c.of(Sent, Read, ReadCommitted, Unaware, Aware, Recovered) {
+		if e.Kind == Recovered {
+			break
+		}
 		if e.Kind == Unaware || e.Kind == Aware {
 			unaware[e.Node] = e.Kind == Unaware
 		}
@@ -124,10 +129,14 @@ func (c *checker) writes() map[string][]*write {
 
 // checkRemovals asks for each record that a fetch lacks whether it could be gone by then.
 func (c *checker) checkRemovals(retention time.Duration) {
-	writes, tierOnly := c.writes(), c.of(TierOnly)
+	writes, tierOnly, deletions := c.writes(), c.of(TierOnly), c.of(DeleteSent)
 	for _, read := range c.of(Read, ReadCommitted) {
 		for _, r := range c.between(read.Offset, read.End) {
 			if _, shown := search(read.Records, r.Offset); shown || !c.ledger.counts(r) {
+				continue
+			}
+			// A rewrite can apply a deletion before the leader shows the new log start.
+			if slices.ContainsFunc(deletions, func(d Event) bool { return r.Offset < d.Offset && d.At.Before(read.At) }) {
 				continue
 			}
 			others := writes[r.Key]
