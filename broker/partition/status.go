@@ -18,6 +18,21 @@ func (p *Partition) Leading() (cluster.LeaderEpoch, bool) {
 // LocalBytes is the size of the local segments together.
 func (p *Partition) LocalBytes() int64 { return p.log.Bytes() }
 
+// CopyBytes is about what a new replica copies from this one. It leaves out the segments
+// that are in the tier, because an empty replica starts after them (see PrefersTier).
+func (p *Partition) CopyBytes() (bytes int64) {
+	if !p.continuesTier() {
+		return p.log.Bytes()
+	}
+	end := p.remoteEnd()
+	for _, segment := range p.log.Segments() {
+		if segment.Next > end {
+			bytes += segment.Bytes
+		}
+	}
+	return bytes
+}
+
 // Status describes the replica.
 func (p *Partition) Status() Status {
 	r, b := p.role.Load(), p.bounds()

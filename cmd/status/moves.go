@@ -15,8 +15,8 @@ import (
 	"strandline/metadata/request"
 )
 
-// replicaSizes holds the local bytes of one broker's replicas, by topic id and partition.
-// It leaves out the empty ones.
+// replicaSizes holds the bytes of one broker's replicas that the tier lacks, by topic id and
+// partition. It leaves out the empty ones.
 type replicaSizes map[string]map[int32]int64
 
 func (s replicaSizes) of(tp cluster.TopicPartition) int64 { return s[tp.Topic.String()][tp.Partition] }
@@ -24,7 +24,7 @@ func (s replicaSizes) of(tp cluster.TopicPartition) int64 { return s[tp.Topic.St
 var replicaSizesShare = share[replicaSizes]{"status.replica-sizes", func(r *Reporter, _ cluster.TopicID) replicaSizes {
 	sizes := replicaSizes{}
 	for p := range r.Replicas.All() {
-		if bytes, topic := p.LocalBytes(), p.TopicPartition().Topic.String(); bytes > 0 {
+		if bytes, topic := p.CopyBytes(), p.TopicPartition().Topic.String(); bytes > 0 {
 			if sizes[topic] == nil {
 				sizes[topic] = map[int32]int64{}
 			}
@@ -34,7 +34,7 @@ var replicaSizesShare = share[replicaSizes]{"status.replica-sizes", func(r *Repo
 	return sizes
 }}
 
-// copySizes returns what a new replica of each partition has to copy: the leader's local bytes.
+// copySizes returns what a new replica of each partition has to copy from its leader.
 func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) request.Sizes {
 	sizes := request.Sizes{}
 	for t := range img.Topics() {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/cmd/report"
@@ -63,6 +64,23 @@ func TestAddingAndRetiringABroker(t *testing.T) {
 	d.forget(2)
 	d.awaitHealth()
 	check()
+}
+
+func TestAPlanCountsOnlyWhatTheTierLacks(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, map[string]string{"remote.store.url": "file://" + t.TempDir(), "remote.log.manager.task.interval.ms": "200"}, "", "", "", "")
+	d.Start(1, 2, 3)
+	d.CreateTopic("orders", 4, 3)
+	d.fill("orders", 4, 4)
+	d.run("tier flush orders --timeout 2m")
+	d.fill("orders", 4, 1)
+	d.Start(4)
+	d.awaitHealth()
+	kit.Eventually(t, kit.ClusterPatience, "the plan has three replicas of one record", func() bool { return d.plan().Bytes>>16 == 3 })
+	d.run("cluster rebalance --execute")
+	dirs, err := kadm.NewClient(d.Client()).DescribeBrokerLogDirs(t.Context(), 4, nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 3, dirs.Size()>>16, "that is what was copied")
 }
 
 func TestMovesKeepTheSpreadOverRacks(t *testing.T) {

@@ -12,7 +12,7 @@ const (
 	NoMoveLimit     int64 = -1
 )
 
-// Sizes holds the local bytes of partitions. They only break ties, so any may be missing.
+// Sizes holds the bytes that moves would copy. They only break ties, so any may be missing.
 type Sizes map[cluster.TopicPartition]int64
 
 // Rebalance starts to even out replicas and leaders, or changes the rate of a running
