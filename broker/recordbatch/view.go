@@ -6,7 +6,7 @@ import (
 	"strandline/metadata/cluster"
 )
 
-// View is a record whose headers are decoded on demand. Its slices are valid until the
+// View is a record that decodes its headers on demand. Its slices are valid until the
 // Decoder's next call.
 type View struct {
 	Offset     cluster.Offset

@@ -73,7 +73,7 @@ func (p *paced) set(key, value string) {
 	p.apply(r)
 }
 
-// behind returns a partition whose new follower lacks some batches of 1,000 bytes.
+// behind returns a leader with batches of 1,000 bytes, and a new follower that lacks them.
 func (p *paced) behind(index int32, batches int) (leader, follower *replica) {
 	leader, follower = p.one.open(index), p.two.open(index)
 	leader.become(1, 0, 1)

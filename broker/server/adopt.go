@@ -12,7 +12,7 @@ var (
 	ErrFull       = errors.New("the broker is at max.connections or max.connections.per.ip")
 )
 
-// adopted is a connection whose client was authenticated elsewhere.
+// adopted is a connection from Adopt. It carries a principal, and has no TLS or SASL exchange.
 type adopted struct {
 	net.Conn
 	principal string

@@ -33,7 +33,7 @@ type Moves struct {
 	// Draining lists the nodes that still have to give up replicas or a vote.
 	Draining []cluster.BrokerID `json:"draining"`
 	Drains   []Drain            `json:"drains,omitempty"`
-	// Left counts the partitions whose moves have not ended.
+	// Left counts the partitions with a planned or running move.
 	Left int   `json:"partitionsLeft"`
 	Rate int64 `json:"bytesPerSecond"` // 0: no limit
 	// Waiting says what holds moves up.

@@ -149,8 +149,8 @@ func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v vi
 	d.cfg.Pages.Routes.ServeHTTP(w, r.WithContext(visit.With(ctx, v)))
 }
 
-// unblockWrites frees a page whose browser has stopped reading, soon after ctx ends. The
-// handler must call release before it returns.
+// unblockWrites sets a write deadline when ctx ends, so a stalled response cannot block the
+// handler. The handler must call release before it returns.
 func unblockWrites(ctx context.Context, w http.ResponseWriter) (release func()) {
 	set := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {

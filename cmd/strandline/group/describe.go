@@ -61,7 +61,7 @@ type Group struct {
 	Coordinator     Coordinator `json:"coordinator"`
 	Members         []Member    `json:"members"`
 	Offsets         []Offset    `json:"offsets"`
-	TotalLag        int64       `json:"totalLag"` // of the partitions whose lag is known
+	TotalLag        int64       `json:"totalLag"` // of the partitions with a known lag
 	// Error says why the members or the offsets of a listed group are unknown.
 	Error string `json:"error,omitempty"`
 	// OffsetsErr is set if the committed offsets are unknown.

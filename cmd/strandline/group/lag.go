@@ -22,7 +22,7 @@ const PageWait = 2 * time.Second
 // lagWait is how long a list of groups waits for each step of their lag: 5 s by default.
 func lagWait(c *client.Flags) time.Duration { return c.Timeout / 6 }
 
-// Lag returns the sum over the partitions whose lag is known, if there are any.
+// Lag returns the sum over the partitions with a known lag, if there are any.
 func (d *Group) Lag() output.Known {
 	return output.Known{N: d.TotalLag, OK: slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Lag.OK })}
 }

@@ -53,7 +53,7 @@ type listedGroup struct {
 	ProtocolType string `json:"protocolType"`
 	State        string `json:"state"`
 	Coordinator  int32  `json:"coordinator"`
-	// TotalLag is the sum over the partitions whose lag is known. LagError says why any is not.
+	// TotalLag sums the partitions with a known lag. LagError says why a lag is unknown.
 	TotalLag output.Known `json:"totalLag"`
 	LagError string       `json:"lagError,omitempty"`
 }

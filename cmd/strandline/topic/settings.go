@@ -81,7 +81,7 @@ func (s Settings) layers() config.Layers {
 }
 
 // Inherited returns the value that each key has once the topic no longer sets it. It lacks
-// the keys whose default depends on the topic.
+// the keys with a default that depends on the topic.
 func (s Settings) Inherited() map[string]string {
 	l, values := s.layers(), map[string]string{}
 	l.Topic = nil

@@ -36,8 +36,8 @@ type Topic struct {
 	name   string
 }
 
-// Open lists the range of one partition, or of all for -1. A partition whose leader does
-// not answer has an error of its own.
+// Open lists the range of one partition, or of all for -1. If a leader does not answer,
+// only its partitions have an error.
 func Open(ctx context.Context, conn *client.Connection, name string, partition int32, isolation string) (*Topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, conn.Flags.Timeout)
 	defer cancel()
