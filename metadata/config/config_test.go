@@ -284,14 +284,26 @@ func TestTopicWarnings(t *testing.T) {
 	require.Equal(t, "preallocate", ws[0].Key)
 }
 
-func TestReference(t *testing.T) {
-	r := Reference()
-	for _, k := range append(slices.Clone(TopicKeys()), BrokerKeys()...) {
-		if !k.Internal {
-			require.Contains(t, r, "`"+k.Name+"`")
+func TestEveryAcceptedKeyIsInTheReference(t *testing.T) {
+	topics, rest, _ := strings.Cut(Reference(), "\n## Group keys\n")
+	groups, brokers, _ := strings.Cut(rest, "\n## Broker keys specific")
+	// A mention in the text of another key does not count.
+	listed := func(section, name string, effect Effect) bool {
+		return slices.ContainsFunc(strings.Split(section, "\n"), func(line string) bool {
+			cells := strings.Split(line, " | ")
+			return cells[0] == "| `"+name+"`" || effect != Effective && len(cells) == 2 && strings.Contains(cells[1], "`"+name+"`")
+		})
+	}
+	for section, keys := range map[string][]Key{topics: TopicKeys(), groups: groupTable.sorted, brokers: BrokerKeys()} {
+		for _, k := range keys {
+			require.True(t, listed(section, k.Name, k.Effect), k.Name)
 		}
 	}
-	require.NotContains(t, r, "internal.segment.bytes")
+	for _, group := range foreignKeys {
+		for name := range strings.FieldsSeq(group.names) {
+			require.True(t, listed(brokers, name, Ignored), name)
+		}
+	}
 }
 
 func TestGroupKeys(t *testing.T) {

@@ -70,7 +70,7 @@ type Key struct {
 	Type       Type
 	Default    string // canonical; see HasDefault
 	HasDefault bool   // false: the default is null
-	Internal   bool   // listed only where set, and not in the reference
+	Internal   bool   // DescribeConfigs lists it only where it is set
 	Ours       bool   // not a key of Kafka
 	Dynamic    Dynamic
 	NextStart  bool // a dynamic change takes effect at the next start

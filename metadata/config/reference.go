@@ -14,7 +14,7 @@ func Reference() string {
 		"That value comes from this broker's dynamic setting, the cluster default, the server configuration or the built-in default, in this order.\n\n" +
 		"| key | type | default | values | broker key | what it does |\n|---|---|---|---|---|---|\n")
 	for _, k := range topicTable.sorted {
-		if k.Effect == Effective && !k.Internal {
+		if k.Effect == Effective {
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n",
 				k.Name, typeWord(k.Type), shownDefault(k), allowed(k), codes(k.Synonyms), k.Doc)
 		}
@@ -35,7 +35,7 @@ func Reference() string {
 		}
 		b.WriteString("| key | type | default | values | while running | what it does |\n|---|---|---|---|---|---|\n")
 		for _, k := range brokerTable.sorted {
-			if k.Effect == Effective && !k.Internal && k.Ours == ours {
+			if k.Effect == Effective && k.Ours == ours {
 				fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s |\n",
 					k.Name, typeWord(k.Type), shownDefault(k), allowed(k), dynamicWord(k), k.Doc)
 			}
@@ -43,6 +43,10 @@ func Reference() string {
 	}
 	b.WriteString("\n## Kafka keys without effect\n\nSetting one logs a warning.\n\n| why | keys |\n|---|---|\n")
 	reasons(&b, Ignored)
+	b.WriteString("\nThese keys of other releases and distributions have no effect either. A name that ends in a dot is a prefix.\n\n| why | keys |\n|---|---|\n")
+	for _, group := range foreignKeys {
+		fmt.Fprintf(&b, "| %s | %s |\n", group.reason, codes(strings.Fields(group.names)))
+	}
 	b.WriteString("\n## Kafka keys that are refused at startup\n\n" +
 		"Ignoring them would weaken safety, so setting one to anything but its default is an error. " +
 		"AlterConfigs stores those that Kafka changes at run time, and the broker logs that they have no effect.\n\n| why | keys |\n|---|---|\n")
