@@ -3,12 +3,12 @@ package sasl
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"strandline/metadata/config"
 	"strandline/metadata/jaas"
+	"strandline/metadata/textfile"
 )
 
 const (
@@ -52,11 +52,11 @@ func isStock(class string) bool {
 }
 
 func serverSection(file, listener string) ([]jaas.Module, error) {
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}
-	sections, err := jaas.ParseFile(string(text))
+	sections, err := jaas.ParseFile(text)
 	if own, ok := sections[strings.ToLower(listener)+".KafkaServer"]; ok {
 		return own, nil
 	}

@@ -1,6 +1,6 @@
 // Package configfile reads what an operator writes: the server's properties and YAML
 // files, its environment and --set flags, price files, and a client's --command-config
-// files. It accepts the encodings that editors, spreadsheets and PowerShell save.
+// files. Package textfile decodes them.
 //
 // Owns: the syntax of these sources, their order of precedence, and the warnings about
 // a value that is probably a mistake. May not touch: the meaning of a key, which
@@ -8,6 +8,6 @@
 //
 // Goroutines: none. Files: it reads those that the caller names.
 //
-// Errors: ErrEncoding for text that cannot be decoded. Any other error names the line
-// or key to correct.
+// Errors: textfile.ErrEncoding for text that cannot be decoded. Any other error names
+// the line or key to correct.
 package configfile

@@ -3,13 +3,12 @@ package configfile
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/magiconair/properties"
-	"golang.org/x/text/encoding/charmap"
+
+	"strandline/metadata/textfile"
 )
 
 // setting is one key of a configuration file.
@@ -60,14 +59,7 @@ func parseFile(name string) ([]setting, error) {
 
 // readSettings decodes a file and parses its text.
 func readSettings(name string, parse func(string) ([]setting, error)) ([]setting, error) {
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	text, err := Text(data)
-	if err == nil && !utf8.ValidString(text) {
-		text, err = charmap.Windows1252.NewDecoder().String(text) // covers Latin-1, which Kafka reads
-	}
+	text, err := textfile.Read(name)
 	if err != nil {
 		return nil, err
 	}

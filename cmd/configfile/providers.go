@@ -3,16 +3,15 @@ package configfile
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/magiconair/properties"
-
 	"strandline/metadata/config"
+	"strandline/metadata/textfile"
 )
 
 const (
@@ -71,8 +70,8 @@ func (p provider) get(path, key string) (string, error) {
 		if !p.allows(path) || filepath.Base(key) != key {
 			return "", fmt.Errorf("%s is not within param.allowed.paths, or %s is not a file's name", path, key)
 		}
-		data, err := os.ReadFile(filepath.Join(path, key))
-		return string(data), err
+		text, err := textfile.Read(filepath.Join(path, key))
+		return textfile.Value(text), err
 	case providerPackage + "FileConfigProvider":
 		if !p.allows(path) {
 			return "", fmt.Errorf("%s is not within param.allowed.paths", path)
@@ -109,17 +108,16 @@ func (p provider) allows(path string) bool {
 
 // property reads one key of a properties file. Its errors never quote the file.
 func property(path, key string) (string, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
+	settings, err := readSettings(path, parseProperties)
+	if errors.As(err, new(*fs.PathError)) {
 		return "", err
+	} else if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
 	}
-	file, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(data)
-	if err != nil {
-		return "", fmt.Errorf("%s is not a properties file", path)
+	for _, s := range slices.Backward(settings) {
+		if s.key == key {
+			return s.value, nil
+		}
 	}
-	value, ok := file.Get(key)
-	if !ok {
-		return "", fmt.Errorf("%s has no key %s", path, key)
-	}
-	return value, nil
+	return "", fmt.Errorf("%s has no key %s", path, key)
 }

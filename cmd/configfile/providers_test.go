@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
 )
 
 func TestProvidersFillInPlaceholdersOrFail(t *testing.T) {
@@ -34,5 +35,19 @@ func TestProvidersFillInPlaceholdersOrFail(t *testing.T) {
 	} {
 		_, err := expand(value)
 		require.ErrorContains(t, err, why)
+	}
+}
+
+func TestProvidersReadFilesAsTheConfigurationIsRead(t *testing.T) {
+	utf16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String("k=pä\r\n")
+	for _, content := range []string{"k=pä", "k=pä\n\n", "\xef\xbb\xbfk=pä\r\n", "k=p\xe4\r", utf16} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "secret"), []byte(content), 0o600))
+		props := map[string]string{
+			"file": "${file:" + dir + "/secret:k}", "dir": "${dir:" + dir + ":secret}", "config.providers": "file,dir",
+			"config.providers.file.class": providerPackage + "FileConfigProvider", "config.providers.dir.class": providerPackage + "DirectoryConfigProvider",
+		}
+		require.NoError(t, Expand(props, nil), "%q", content)
+		require.Equal(t, []string{"pä", "k=pä"}, []string{props["file"], props["dir"]}, "%q", content)
 	}
 }

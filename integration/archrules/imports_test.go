@@ -16,7 +16,7 @@ import (
 const module = "strandline/"
 
 // universal lists the value-only packages that every package may import.
-var universal = []string{"metadata/access", "metadata/backoff", "metadata/cluster", "metadata/config", "metadata/jaas", "metadata/planted"}
+var universal = []string{"metadata/access", "metadata/backoff", "metadata/cluster", "metadata/config", "metadata/jaas", "metadata/planted", "metadata/textfile"}
 
 // table says which of our packages each package may import, besides universal and
 // the packages in its own folder's subfolders. A package that is not listed fails
@@ -34,6 +34,7 @@ var table = map[string][]string{
 	"metadata/keystore":   {},
 	"metadata/peer":       {},
 	"metadata/planted":    {},
+	"metadata/textfile":   {},
 	"metadata/varint":     {},
 	"metadata/image":      {"metadata/command", "metadata/request", "metadata/varint"},
 	"metadata/catalog":    {"metadata/request", "metadata/varint"},

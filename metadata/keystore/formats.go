@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 	"software.sslmate.com/src/go-pkcs12"
 
 	"strandline/metadata/config"
+	"strandline/metadata/textfile"
 )
 
 // contents is what a store holds, in any format.
@@ -32,11 +34,13 @@ func decode(data []byte, s config.KeyStore, withKey bool) (c contents, err error
 			err = errors.New("it is damaged, or the password is wrong")
 		}
 	}()
-	switch {
+	switch text, err := textfile.Text(data); {
 	case bytes.HasPrefix(data, []byte(jksMagic)):
 		return decodeJKS(data, s, withKey)
-	case bytes.Contains(data, []byte("-----BEGIN ")):
-		return decodePEM(data, s.KeyPassword, withKey)
+	case err != nil:
+		return c, err
+	case strings.Contains(text, "-----BEGIN "):
+		return decodePEM([]byte(text), s.KeyPassword, withKey)
 	case bytes.HasPrefix(data, []byte{0x30}): // an ASN.1 sequence
 		return decodePKCS12(data, s.Password, withKey)
 	}

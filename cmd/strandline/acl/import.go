@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/cmd/configfile"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
 	"strandline/metadata/access"
+	"strandline/metadata/textfile"
 )
 
 const importHelp = `Create the ACLs in a file that "acl list -o json" wrote; - is standard input.
@@ -54,7 +54,7 @@ func newImport(c *client.Flags) *cobra.Command {
 // readList reads the JSON lines that printACLs writes. One bad entry refuses the whole list,
 // because the entry could be a Deny.
 func readList(in io.Reader) ([]access.ACL, error) {
-	data, err := io.ReadAll(io.LimitReader(configfile.NewReader(in), maxImportBytes+1))
+	data, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), maxImportBytes+1))
 	if err != nil {
 		return nil, err
 	}

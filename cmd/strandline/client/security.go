@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
@@ -21,6 +20,7 @@ import (
 	"strandline/metadata/jaas"
 	"strandline/metadata/keystore"
 	"strandline/metadata/peer"
+	"strandline/metadata/textfile"
 )
 
 var protocols = []string{config.Plaintext, config.SSL, config.SASLPlaintext, config.SASLSSL}
@@ -110,7 +110,7 @@ func inJavaNames(given map[string]string) (map[string]string, error) {
 			continue
 		}
 		if librdkafkaFiles[key] != "" && !unusedKey(key, given) {
-			content, err := os.ReadFile(value)
+			content, err := textfile.Read(value)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", key, err)
 			}
@@ -130,14 +130,14 @@ func inJavaNames(given map[string]string) (map[string]string, error) {
 
 // pemBlocks returns either the certificates of a file or its other blocks. librdkafka
 // lets one file hold both the key and the certificates.
-func pemBlocks(content []byte, certificates bool) string {
+func pemBlocks(content string, certificates bool) string {
 	var kept []byte
-	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode([]byte(content)); block != nil; block, rest = pem.Decode(rest) {
 		if (block.Type == "CERTIFICATE") == certificates {
 			kept = append(kept, pem.EncodeToMemory(block)...)
 		}
 	}
-	return cmp.Or(string(kept), string(content)) // the key store explains a file without any
+	return cmp.Or(string(kept), content) // the key store explains a file without any
 }
 
 func openKeys(values map[string]string) (*keystore.Store, error) {

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"unicode"
 
-	"strandline/cmd/configfile"
 	"strandline/cmd/strandline/output"
+	"strandline/metadata/textfile"
 )
 
 const maxPlanBytes = 64 << 20
@@ -47,7 +47,7 @@ func readPlan(in io.Reader, group string) (plan resetPlan, others int, err error
 		return nil, 0, fmt.Errorf("the file is larger than %s", output.SizeText(maxPlanBytes))
 	}
 	var entries []planEntry
-	text, err := configfile.Text(data)
+	text, err := textfile.Text(data)
 	text = slashComment.ReplaceAllString(text, "")
 	switch {
 	case err != nil:

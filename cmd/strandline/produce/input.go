@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/cmd/configfile"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/progress"
+	"strandline/metadata/textfile"
 )
 
 const (
@@ -63,7 +63,7 @@ func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, se
 		return nil
 	}
 	if !p.raw {
-		in = configfile.NewReader(in)
+		in = textfile.NewReader(in)
 	}
 	reader := bufio.NewReaderSize(in, 64<<10)
 	for n := 1; ctx.Err() == nil; n++ {

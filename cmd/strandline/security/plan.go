@@ -16,6 +16,7 @@ import (
 
 	"strandline/cmd/authority"
 	"strandline/cmd/configfile"
+	"strandline/metadata/textfile"
 )
 
 const (
@@ -82,7 +83,7 @@ func plan(o options, now time.Time) ([]file, error) {
 // which the new authority would not match.
 func (s *site) loadAuthority() (err error) {
 	name := filepath.Join(s.dir, authorityFile)
-	store, err := os.ReadFile(name)
+	store, err := textfile.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		if others, _ := fs.Glob(os.DirFS(s.dir), "*/"+trustFile); len(others) > 0 {
 			return fmt.Errorf("%s is missing, but %s exists; put the authority back, or name a new folder", name, others[0])
@@ -91,9 +92,10 @@ func (s *site) loadAuthority() (err error) {
 		return err
 	}
 	if err == nil {
-		if s.ca, err = authority.ParseKeyStore(store); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
+		s.ca, err = authority.ParseKeyStore([]byte(store))
+	}
+	if err != nil && !errors.As(err, new(*fs.PathError)) {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	return err
 }
@@ -144,8 +146,8 @@ func (s *site) nodeFiles(n node) ([]file, error) {
 // that does not fit.
 func (s *site) identity(folder, keyFile, name string, hosts []string) ([]file, error) {
 	path := filepath.Join(s.dir, folder, keyFile)
-	if store, err := os.ReadFile(path); err == nil {
-		kept, err := tls.X509KeyPair(store, store)
+	if store, err := textfile.Read(path); err == nil {
+		kept, err := tls.X509KeyPair([]byte(store), []byte(store))
 		if err == nil && s.now.After(kept.Leaf.NotAfter) {
 			err = errors.New("the certificate has expired")
 		}

@@ -9,9 +9,14 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+
+	"strandline/metadata/textfile"
 )
 
-const passwordMaxBytes = 4096
+const (
+	passwordMaxBytes = 4096
+	fileMaxBytes     = 4 * passwordMaxBytes // room for UTF-16 and blank lines
+)
 
 // readPassword reads a file, else standard input. It prompts if that is a terminal. A
 // signal ends the wait and restores the terminal's echo.
@@ -39,6 +44,9 @@ func readPassword(ctx context.Context, file string) (string, error) {
 	}()
 	select {
 	case err := <-done:
+		if password != strings.TrimSpace(password) {
+			fmt.Fprintln(os.Stderr, "warning: the password begins or ends with a blank, which counts as part of it")
+		}
 		return password, err
 	case <-ctx.Done():
 		return "", errors.New("interrupted; the password is unchanged")
@@ -62,14 +70,27 @@ func prompt() (string, error) {
 	return passwordFrom(strings.NewReader(typed[0]))
 }
 
+// passwordFrom decodes r as a configuration file is decoded, and returns its one line.
 func passwordFrom(r io.Reader) (string, error) {
-	b, err := io.ReadAll(io.LimitReader(r, passwordMaxBytes+1))
-	password := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
+	data, err := io.ReadAll(io.LimitReader(r, fileMaxBytes+1))
+	text := ""
+	if err == nil && len(data) <= fileMaxBytes {
+		text, err = textfile.Decode(data)
+	}
+	password, cause := textfile.Value(text), ""
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("reading the password: %w", err)
-	case password == "" || len(b) > passwordMaxBytes || strings.ContainsAny(password, "\n\x00"):
-		return "", fmt.Errorf("want a password of one line with 1 to %d bytes", passwordMaxBytes)
+	case len(data) > fileMaxBytes || len(password) > passwordMaxBytes:
+		cause = "this one is longer"
+	case password == "":
+		cause = "this one is empty"
+	case strings.Contains(password, "\x00"):
+		cause = "this one has a NUL character; save the file as UTF-8"
+	case strings.Contains(password, "\n"):
+		cause = fmt.Sprintf("this one has %d lines", strings.Count(password, "\n")+1)
+	default:
+		return password, nil
 	}
-	return password, nil
+	return "", fmt.Errorf("want a password of one line with 1 to %d bytes, but %s", passwordMaxBytes, cause)
 }

@@ -1,4 +1,4 @@
-package configfile
+package textfile
 
 import (
 	"bufio"
@@ -6,8 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"regexp"
 	"strings"
+	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -24,6 +28,31 @@ const (
 	markUTF32LE = "\xff\xfe\x00\x00"
 	markUTF32BE = "\x00\x00\xfe\xff"
 )
+
+// Read returns the text of a file, as Decode does.
+func Read(name string) (string, error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return "", err
+	}
+	return Decode(data)
+}
+
+// Decode is Text for settings and secrets. It reads what is not UTF-8 as Windows-1252,
+// which covers Latin-1, the encoding of Kafka's files.
+func Decode(data []byte) (string, error) {
+	text, err := Text(data)
+	if err == nil && !utf8.ValidString(text) {
+		return charmap.Windows1252.NewDecoder().String(text)
+	}
+	return text, err
+}
+
+var blankLines = regexp.MustCompile(`\A(?:[ \t]*\n)+|(?:\n[ \t]*)+\z`)
+
+// Value returns the text of a file that holds one value, without the blank lines around
+// it. Blanks in the value's own lines stay.
+func Value(text string) string { return blankLines.ReplaceAllString(text, "") }
 
 // Text decodes a text file to UTF-8 with \n as the line end. It also drops the
 // byte order marks that joining files leaves in the middle, and a final Ctrl-Z.
