@@ -201,6 +201,40 @@ func TestDrainKeepsRacks(t *testing.T) {
 	f.has("replicas=[1 2 5]")
 }
 
+func TestADrainAsksOnlyForItsTargetToBeStarted(t *testing.T) {
+	f := newFleet(t, 3)
+	f.must(creation("t", 12, 3))
+	f.join(4)
+	f.must(request.Drain{Broker: 3})
+	f.wait(time.Second)
+	f.fence(4)
+	for _, pause := range []time.Duration{2 * time.Second, time.Minute} { // before and after its moves are taken back
+		f.wait(pause)
+		waits := f.status().Waits
+		require.Len(t, waits, 1)
+		require.Equal(t, request.WaitBroker, waits[0].Cause)
+		require.Regexp(t, `Broker 4 is down\. Start it\. This concerns 12 partitions\.$`, waits[0].Message)
+	}
+	f.boot(4)
+	f.finishMoves()
+}
+
+func TestADrainNamesNoBrokerThatWouldNotHelp(t *testing.T) {
+	f := newFleet(t, 0)
+	for id, rack := range []string{"a", "b", "c", "a", "c"} {
+		f.machine(cluster.BrokerID(id + 1)).Rack = rack
+	}
+	for id := range cluster.BrokerID(4) {
+		f.join(id + 1)
+	}
+	f.on(1, 2, 3)
+	f.fence(4)
+	require.ErrorContains(t, f.ask(request.Drain{Broker: 3}), "Add a broker")
+	f.join(5)
+	f.fence(5)
+	require.Regexp(t, `drained\. \S+ has no running broker to move to\. Broker 5 is down\. Start it\.$`, f.ask(request.Drain{Broker: 3}).Error())
+}
+
 func TestDrainWaitsForTheLastReplica(t *testing.T) {
 	f := newFleet(t, 3).on(3, 2)
 	f.fence(2, 3)

@@ -30,17 +30,15 @@ func CheckRoom(img *image.Image, id cluster.BrokerID) error {
 	for n := range all {
 		all[n].Pinned = false
 	}
-	stuck := placement.Drain(Members(img, leaving), all).Stuck
-	if !slices.ContainsFunc(stuck, func(s placement.Stuck) bool { return s.Broker == id }) {
+	stuck := slices.DeleteFunc(placement.Drain(Members(img, leaving), all).Stuck, func(s placement.Stuck) bool { return s.Broker != id })
+	if len(stuck) == 0 {
 		return nil
 	}
 	var w waits
-	w.addStuck(img, stuck)
+	w.addStuck(img, leaving, stuck)
 	text := fmt.Sprintf("Broker %d cannot be drained.", id)
 	for _, wait := range w.list() {
-		if wait.Broker == id {
-			text += " " + wait.Message
-		}
+		text += " " + wait.Message
 	}
 	return request.Refuse(request.ErrInvalidAssignment, "%s", text)
 }

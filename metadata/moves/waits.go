@@ -3,7 +3,6 @@ package moves
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
@@ -14,7 +13,7 @@ import (
 // Waits lists what holds up the running moves and the drains. stuck comes from the latest plan.
 func Waits(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck) []request.Wait {
 	var w waits
-	w.addStuck(img, stuck)
+	w.addStuck(img, leaving, stuck)
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			if p.Reassigning() || p.Leader == cluster.NoBroker {
@@ -25,24 +24,44 @@ func Waits(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck
 	return w.list()
 }
 
-// waits has one entry for each cause and broker. Its message names the first partition.
-type waits []request.Wait
+// waits has each obstacle once.
+type waits []wait
 
-func (w *waits) add(cause request.WaitCause, id cluster.BrokerID, message func() string) {
-	at := slices.IndexFunc(*w, func(o request.Wait) bool { return o.Cause == cause && o.Broker == id })
-	if at < 0 {
-		at, *w = len(*w), append(*w, request.Wait{Cause: cause, Broker: id, Message: message()})
-	}
-	(*w)[at].Partitions++
+type wait struct {
+	request.Wait
+	text string // the message without the name of its first partition
+	last partition
 }
 
-func (w waits) list() []request.Wait {
-	for n := range w {
-		if w[n].Partitions > 1 {
-			w[n].Message += fmt.Sprintf(" This concerns %d partitions.", w[n].Partitions)
+type partition struct {
+	topic string
+	index int32
+}
+
+// add counts a partition for the entry of its cause and broker, or for one with the same text.
+func (w *waits) add(cause request.WaitCause, id cluster.BrokerID, p partition, describe func() string) {
+	at := slices.IndexFunc(*w, func(o wait) bool { return o.Cause == cause && o.Broker == id })
+	if at < 0 {
+		text := describe()
+		if at = slices.IndexFunc(*w, func(o wait) bool { return o.text == text }); at < 0 {
+			first := request.Wait{Cause: cause, Broker: id, Message: fmt.Sprintf("%s-%d %s", p.topic, p.index, text)}
+			at, *w = len(*w), append(*w, wait{Wait: first, text: text})
 		}
 	}
-	return w
+	if entry := &(*w)[at]; entry.last != p {
+		entry.last = p
+		entry.Partitions++
+	}
+}
+
+func (w waits) list() (all []request.Wait) {
+	for _, entry := range w {
+		if entry.Partitions > 1 {
+			entry.Message += fmt.Sprintf(" This concerns %d partitions.", entry.Partitions)
+		}
+		all = append(all, entry.Wait)
+	}
+	return all
 }
 
 func (w *waits) addPartition(img *image.Image, leaving []cluster.BrokerID, t *image.Topic, number int32) {
@@ -51,7 +70,7 @@ func (w *waits) addPartition(img *image.Image, leaving []cluster.BrokerID, t *im
 	left := first(p.Replicas, func(id cluster.BrokerID) bool { return slices.Contains(leaving, id) })
 	down := first(p.Adding, func(id cluster.BrokerID) bool { return !running(img, id) })
 	add := func(cause request.WaitCause, id cluster.BrokerID, format string, args ...any) {
-		w.add(cause, id, func() string { return fmt.Sprintf("%s-%d ", t.Name, number) + fmt.Sprintf(format, args...) })
+		w.add(cause, id, partition{t.Name, number}, func() string { return fmt.Sprintf(format, args...) })
 	}
 	switch {
 	case !own && left == cluster.NoBroker:
@@ -65,46 +84,6 @@ func (w *waits) addPartition(img *image.Image, leaving []cluster.BrokerID, t *im
 	case first(p.Adding, func(id cluster.BrokerID) bool { return !slices.Contains(p.ISR, id) }) == cluster.NoBroker:
 		add(request.WaitInSync, left, "would have too few in-sync replicas. Start or drain those of the brokers %v that are down.", p.Target())
 	}
-}
-
-func (w *waits) addStuck(img *image.Image, stuck []placement.Stuck) {
-	for _, s := range stuck {
-		if s.Racks {
-			w.add(request.WaitRack, s.Broker, func() string {
-				rack := "a rack that it does not use yet"
-				if b, ok := img.Broker(s.Broker); ok && b.Rack != "" {
-					rack = "rack " + b.Rack
-				}
-				return fmt.Sprintf("%s-%d would lose its spread over racks. Add a broker in %s.%s", s.Topic, s.Index, rack, unusable(img, s))
-			})
-			continue
-		}
-		w.add(request.WaitRoom, s.Broker, func() string {
-			remedy := "Add a broker"
-			if len(s.Replicas) > 1 {
-				remedy += ", or lower the replication factor"
-			}
-			return fmt.Sprintf("%s-%d has a replication factor of %d, and no other broker can take its replica. %s.%s",
-				s.Topic, s.Index, len(s.Replicas), remedy, unusable(img, s))
-		})
-	}
-}
-
-// unusable says why the brokers without a replica of the partition take none.
-func unusable(img *image.Image, s placement.Stuck) string {
-	var text strings.Builder
-	for _, m := range Members(img, img.Movement().Drained) {
-		switch {
-		case slices.Contains(s.Replicas, m.ID):
-		case m.Leaving:
-			fmt.Fprintf(&text, " Broker %d is drained.", m.ID)
-		case !m.Running:
-			fmt.Fprintf(&text, " Broker %d is down.", m.ID)
-		case m.Cordoned:
-			fmt.Fprintf(&text, " The log directories of broker %d are cordoned or have failed.", m.ID)
-		}
-	}
-	return text.String()
 }
 
 func running(img *image.Image, id cluster.BrokerID) bool {

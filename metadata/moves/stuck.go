@@ -1,0 +1,93 @@
+package moves
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/placement"
+	"strandline/metadata/request"
+)
+
+// addStuck names the least remedy for each replica that no broker can take.
+func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck) {
+	toStart := brokersToStart(img, leaving, stuck)
+	for _, s := range stuck {
+		p := partition{s.Topic, s.Index}
+		switch down := toStart[stuckReplica{p, s.Broker}]; {
+		case len(down) > 0:
+			for _, id := range down {
+				w.add(request.WaitBroker, id, p, func() string {
+					return fmt.Sprintf("has no running broker to move to. Broker %d is down. Start it.", id)
+				})
+			}
+		case s.Racks:
+			w.add(request.WaitRack, s.Broker, p, func() string {
+				rack := "a rack that it does not use yet"
+				if b, ok := img.Broker(s.Broker); ok && b.Rack != "" {
+					rack = "rack " + b.Rack
+				}
+				return fmt.Sprintf("would lose its spread over racks. Add a broker in %s.%s", rack, unusable(img, s))
+			})
+		default:
+			w.add(request.WaitRoom, s.Broker, p, func() string {
+				remedy := "Add a broker"
+				if len(s.Replicas) > 1 {
+					remedy += ", or lower the replication factor"
+				}
+				return fmt.Sprintf("has a replication factor of %d, and no other broker can take its replica. %s.%s", len(s.Replicas), remedy, unusable(img, s))
+			})
+		}
+	}
+}
+
+type stuckReplica struct {
+	partition
+	broker cluster.BrokerID
+}
+
+// brokersToStart plans the stuck partitions again as if every broker ran. It returns the
+// brokers that are down and would then take a replica.
+func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck) map[stuckReplica][]cluster.BrokerID {
+	if len(stuck) == 0 {
+		return nil
+	}
+	members := Members(img, leaving)
+	for i := range members {
+		members[i].Running = true
+	}
+	var partitions []placement.Placed
+	for _, s := range stuck {
+		partitions = append(partitions, s.Placed)
+	}
+	partitions = slices.CompactFunc(partitions, func(a, b placement.Placed) bool { return a.Topic == b.Topic && a.Index == b.Index })
+	toStart := map[stuckReplica][]cluster.BrokerID{}
+	for _, m := range placement.Drain(members, partitions).Moves {
+		down := slices.DeleteFunc(m.Added(), func(id cluster.BrokerID) bool { return running(img, id) })
+		for _, from := range m.Replicas {
+			if !slices.Contains(m.Target, from) {
+				toStart[stuckReplica{partition{m.Topic, m.Index}, from}] = down
+			}
+		}
+	}
+	return toStart
+}
+
+// unusable says why the brokers without a replica of the partition take none.
+func unusable(img *image.Image, s placement.Stuck) string {
+	var text strings.Builder
+	for _, m := range Members(img, img.Movement().Drained) {
+		switch {
+		case slices.Contains(s.Replicas, m.ID):
+		case m.Leaving:
+			fmt.Fprintf(&text, " Broker %d is drained.", m.ID)
+		case !m.Running:
+			fmt.Fprintf(&text, " Broker %d is down.", m.ID)
+		case m.Cordoned:
+			fmt.Fprintf(&text, " The log directories of broker %d are cordoned or have failed.", m.ID)
+		}
+	}
+	return text.String()
+}
