@@ -31,8 +31,9 @@ type Store interface {
 	// it is safe to repeat the whole call.
 	Delete(ctx context.Context, keys ...string) error
 	// List yields the objects whose keys start with prefix and are greater
-	// than after, in byte order of the keys. It ends after an error. Objects
-	// put or deleted meanwhile may or may not appear.
+	// than after, in byte order of the keys. It ends after an error, and
+	// without one it is whole. Objects put or deleted meanwhile may or may
+	// not appear.
 	List(ctx context.Context, prefix, after string) iter.Seq2[Info, error]
 	// Location says where the objects are.
 	Location() Location

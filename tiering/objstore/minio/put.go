@@ -172,6 +172,7 @@ func (s *Store) AbortUpload(ctx context.Context, u objstore.Upload) error {
 // ListUploads implements objstore.PartUploader.
 func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objstore.Upload, error] {
 	return func(yield func(objstore.Upload, error) bool) {
+		ctx := s3proto.Listing(ctx)
 		var keyMarker, idMarker string
 		for {
 			if err := s.Check(ctx, objstore.VerbListUploads); err != nil {
@@ -188,7 +189,7 @@ func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objsto
 					return
 				}
 			}
-			if !out.IsTruncated || out.NextKeyMarker == "" {
+			if !out.IsTruncated {
 				return
 			}
 			keyMarker, idMarker = out.NextKeyMarker, out.NextUploadIDMarker

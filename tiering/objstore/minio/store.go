@@ -106,7 +106,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 			yield(objstore.Info{}, err)
 			return
 		}
-		for out := range s.client.ListObjectsIter(ctx, s.Config.Bucket, o) {
+		for out := range s.client.ListObjectsIter(s3proto.Listing(ctx), s.Config.Bucket, o) {
 			if err := s.fail(ctx, objstore.VerbList, prefix, out.Err); err != nil {
 				yield(objstore.Info{}, err)
 				return

@@ -156,6 +156,7 @@ func (s *Store) AbortUpload(ctx context.Context, u objstore.Upload) error {
 // ListUploads implements objstore.PartUploader.
 func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objstore.Upload, error] {
 	return func(yield func(objstore.Upload, error) bool) {
+		ctx := s3proto.Listing(ctx)
 		in := &s3.ListMultipartUploadsInput{Bucket: &s.Config.Bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
 		for {
 			if err := s.Check(ctx, objstore.VerbListUploads); err != nil {
@@ -177,10 +178,15 @@ func (s *Store) ListUploads(ctx context.Context, prefix string) iter.Seq2[objsto
 					return
 				}
 			}
-			if !aws.ToBool(out.IsTruncated) || out.NextKeyMarker == nil {
+			if !aws.ToBool(out.IsTruncated) {
 				return
 			}
-			in.KeyMarker, in.UploadIdMarker = out.NextKeyMarker, out.NextUploadIdMarker
+			next, err := s3proto.DecodeKey(aws.ToString(out.NextKeyMarker), out.EncodingType == types.EncodingTypeUrl)
+			if err != nil {
+				yield(objstore.Upload{}, s.Classed(objstore.VerbListUploads, prefix, objstore.ErrUnavailable, err))
+				return
+			}
+			in.KeyMarker, in.UploadIdMarker = &next, out.NextUploadIdMarker
 		}
 	}
 }

@@ -81,6 +81,7 @@ func (s *Store) versioned(ctx context.Context) (bool, error) {
 // List implements objstore.Store.
 func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {
+		ctx := s3proto.Listing(ctx)
 		in := &s3.ListObjectsV2Input{Bucket: &s.Config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(int32(s.Config.PageKeys)), EncodingType: types.EncodingTypeUrl}
 		in.StartAfter = maybe(s3proto.StartAfter(prefix, after))
 		for {
@@ -106,7 +107,7 @@ func (s *Store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 					return
 				}
 			}
-			if !aws.ToBool(out.IsTruncated) || out.NextContinuationToken == nil {
+			if !aws.ToBool(out.IsTruncated) {
 				return
 			}
 			in.ContinuationToken = out.NextContinuationToken

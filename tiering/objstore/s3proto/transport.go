@@ -65,7 +65,10 @@ func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if answered := o.session.Config.Answered; answered != nil {
 		answered(r, resp)
 	}
-	if err := foreign(r, resp); err != nil {
+	if err = foreign(r, resp); err == nil {
+		err = checkListing(r, resp)
+	}
+	if err != nil {
 		_ = resp.Body.Close()
 		return nil, err
 	}

@@ -1,0 +1,100 @@
+package s3proto
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// pageBytesMax is several times what 10,000 entries with the longest keys take.
+const pageBytesMax = 128 << 20
+
+type listingKey struct{}
+
+// listing checks the pages of one listing of objects or uploads. The client libraries take
+// some pages that are cut short for the last one, and follow a token that repeats for ever.
+type listing struct {
+	// followed holds the tokens and markers of the pages so far, and ends holds their last entries.
+	followed, ends map[position]bool
+}
+
+// position is a place in a listing. Only uploads have an UploadId.
+type position struct{ Key, UploadId string }
+
+// Listing returns the context for the requests of one listing, which are sent one at a time.
+// A request fails with it unless its page is whole, and is the last or leads further.
+func Listing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, listingKey{}, &listing{followed: map[position]bool{}, ends: map[position]bool{}})
+}
+
+// page has the fields of ListObjectsV2 and ListMultipartUploads that tell whether a listing is whole.
+type page struct {
+	XMLName                           xml.Name
+	IsTruncated                       *bool
+	KeyCount                          int
+	NextContinuationToken             string
+	NextKeyMarker, NextUploadIdMarker string
+	Contents, Upload                  []position
+	CommonPrefixes                    []struct{ Prefix string }
+}
+
+// checkListing returns a foreignError for a page of a Listing that may hide entries. The body stays readable.
+func checkListing(r *http.Request, resp *http.Response) error {
+	l, _ := r.Context().Value(listingKey{}).(*listing)
+	query := r.URL.Query()
+	if l == nil || resp.StatusCode/100 != 2 || !query.Has("list-type") && !query.Has("uploads") {
+		return nil
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, pageBytesMax))
+	if err != nil {
+		return err
+	}
+	_ = resp.Body.Close()
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	var p page
+	if err := xml.Unmarshal(body, &p); err != nil || !strings.HasPrefix(p.XMLName.Local, "List") {
+		return foreignError{resp.StatusCode, fmt.Sprintf("it is no whole listing: %.80q", bytes.TrimSpace(body))}
+	}
+	if fault := l.take(&p, query.Has("uploads")); fault != "" {
+		return foreignError{resp.StatusCode, "the listing " + fault}
+	}
+	return nil
+}
+
+// take notes a page, and returns its fault or "".
+func (l *listing) take(p *page, ofUploads bool) string {
+	next, entries := position{Key: p.NextContinuationToken}, p.Contents
+	if ofUploads {
+		next, entries = position{p.NextKeyMarker, p.NextUploadIdMarker}, p.Upload
+	}
+	for _, folder := range p.CommonPrefixes {
+		if folder.Prefix != "" { // no request has a delimiter
+			return fmt.Sprintf("has the folder %q in place of its keys", folder.Prefix)
+		}
+	}
+	if len(entries) > 0 {
+		end := entries[len(entries)-1]
+		if l.ends[end] {
+			return "repeats a page"
+		}
+		l.ends[end] = true
+	}
+	switch truncated := p.IsTruncated != nil && *p.IsTruncated; {
+	case p.IsTruncated == nil && next.Key != "":
+		return "has a next page, and does not say that it is truncated"
+	case !truncated && !ofUploads && p.KeyCount > len(entries):
+		return fmt.Sprintf("announces %d keys, and has %d", p.KeyCount, len(entries))
+	case !truncated:
+		return ""
+	case next.Key == "":
+		return "is truncated, and does not say where it goes on"
+	case l.followed[next]:
+		return "is truncated, and goes on at an earlier page"
+	}
+	l.followed[next] = true
+	return ""
+}
