@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -44,8 +46,18 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	require.Contains(t, status, "would lose 8 records")
 	require.Contains(t, status, "not covered: delayed: remote.copy.lag.ms")
 
+	require.NoError(t, s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "open"}).FirstErr())
 	var flushed backup.Flushed
-	require.NoError(t, json.Unmarshal([]byte(s.run("tier", "flush", "-o", "json")), &flushed))
+	var named sync.WaitGroup
+	named.Go(func() {
+		out, stderr, code := s.try("tier", "flush", "open")
+		assert.Equal(t, 1, code, stderr)
+		assert.Contains(t, out, "not covered: open-0: an open transaction")
+	})
+	out, stderr, code := s.try("tier", "flush", "-o", "json")
+	named.Wait()
+	require.Equal(t, 1, code, stderr)
+	require.NoError(t, json.Unmarshal([]byte(out), &flushed))
 	require.EqualValues(t, 4, flushed.Partitions)
 	require.Len(t, flushed.NotCovered, 2)
 	require.Equal(t, "local", flushed.NotCovered[0].Topic)
@@ -55,6 +67,9 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	require.Contains(t, s.run("tier", "status"), "would lose no record")
 	s.refused("incomplete", "tier", "flush", "local")
 	s.refused("no topic", "tier", "flush", "absent")
+
+	require.NoError(t, txn.EndTransaction(t.Context(), kgo.TryAbort))
+	require.Contains(t, s.run("tier", "flush"), "not covered: local", "an untiered topic is no failure")
 
 	before := filesIn(t, dir, "offsets-0-")
 	s.run("tier", "flush", "orders")

@@ -171,12 +171,13 @@ func (s *site) flush(topics ...string) {
 	s.t.Helper()
 	var flushed backup.Flushed
 	kit.Eventually(s.t, kit.ClusterPatience, "a flush succeeds", func() bool {
-		out, stderr, code := s.try("tier", "flush", "-o", "json")
-		if code != 0 { // a partition may have no leader yet
+		out, stderr, _ := s.try("tier", "flush", "-o", "json")
+		flushed = backup.Flushed{}
+		// A partition may have no leader yet. An open transaction fails the command too, and is left to the caller.
+		if json.Unmarshal([]byte(out), &flushed) != nil || !flushed.Done || slices.ContainsFunc(flushed.NotCovered, func(g backup.Gap) bool { return g.Offline }) {
 			s.t.Log(stderr)
 			return false
 		}
-		require.NoError(s.t, json.Unmarshal([]byte(out), &flushed))
 		return true
 	})
 	for _, left := range flushed.NotCovered {

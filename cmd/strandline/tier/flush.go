@@ -28,8 +28,9 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 		Use: "flush [TOPIC]", Short: "Write all records, the metadata and the group offsets to the object store now", Args: atMostOneTopic,
 		Long: "Write all records, the metadata and the group offsets to the object store now.\n\n" +
 			"The command returns once the store has every record that was decided before it, or those of TOPIC.\n" +
-			"It names what it could not cover, such as untiered topics and open transactions. It exits with 1\n" +
-			"if a partition has no leader, or if TOPIC uploads nothing. --timeout bounds a wait without progress.",
+			"It names what it could not cover. It exits with 1 if a partition has no leader, if an open transaction\n" +
+			"holds records of a tiered partition back, or if TOPIC uploads nothing. Other topics that upload\n" +
+			"nothing are only named. --timeout bounds a wait without progress.",
 		Example: "  strandline tier flush\n  strandline tier flush orders",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			flushed, err := followFlush(cmd.Context(), c, args)
@@ -39,7 +40,7 @@ func newTierFlush(c *client.Flags) *cobra.Command {
 			if err := c.Print(flushed, flushedText(flushed)); err != nil {
 				return err
 			}
-			if slices.ContainsFunc(flushed.NotCovered, func(g backup.Gap) bool { return g.Offline || len(args) > 0 && g.Partition < 0 }) {
+			if slices.ContainsFunc(flushed.NotCovered, func(g backup.Gap) bool { return g.Partition >= 0 || len(args) > 0 }) {
 				return errors.New("the flush is incomplete; mend what is not covered, and run it again")
 			}
 			return nil
