@@ -68,6 +68,8 @@ type Node struct {
 	Recovery string `json:"recovery,omitempty"`
 	// StoreError says why the broker cannot use the object store.
 	StoreError string `json:"storeError,omitempty"`
+	// BadObjects counts the damaged and missing objects that the broker knows of. Others may know the same ones.
+	BadObjects int `json:"badObjects,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.
 	Drain string `json:"drain,omitempty"`
 	// Cordoned says that all its log directories are in cordoned.log.dirs.

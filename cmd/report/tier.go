@@ -15,12 +15,25 @@ type Tier struct {
 	Deleting   []string        `json:"deleting"` // ids of deleted topics that still have objects
 	// DeletionErrors say, with the topic's name, what keeps them.
 	DeletionErrors []string `json:"deletionErrors,omitempty"`
+	// Damage is also described in its partition's LastError, or else in the store's warnings.
+	Damage []Damage `json:"damage,omitempty"`
 	// In a cluster, Store and Cache sum up Brokers.
 	Brokers    []BrokerTier `json:"brokers,omitempty"`
 	Unanswered []Unanswered `json:"unanswered,omitempty"`
 	// Brokers send each other Usage, and the page has Cost. Both need a bucket.
 	Usage *StoreUsage       `json:"usage,omitempty"`
 	Cost  *billing.Estimate `json:"cost,omitempty"`
+}
+
+// Damage sums up the objects of one partition that a reader or `tier verify` could not read.
+type Damage struct {
+	// Topic is "" and Partition -1 for snapshots, group offsets and the objects of deleted topics.
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Objects   int    `json:"objects"`
+	// Key and Error are those of the first object. Error ends with the remedy.
+	Key   string `json:"key"`
+	Error string `json:"error"`
 }
 
 // BrokerTier is one broker's view of the store, and its cache.

@@ -165,6 +165,7 @@ func (r *Reporter) probeNode(ctx context.Context, img *image.Image, node *report
 	}
 	node.Admin = adminOnHost(node.Admin, node.Host)
 	found := report.Active
+	node.BadObjects = answer.BadObjects
 	node.Answers, node.Full, node.Note = err == nil, answer.Full, strings.Join(answer.Reasons, "; ")
 	switch {
 	case err != nil:
@@ -226,7 +227,7 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 	if store := r.storeStatus(); !store.OK && !r.Parts.Gate.TierIsOff() {
 		answer.StoreError = store.LastError
 	}
-	answer.Unreached = r.Parts.Lifecycle.Unreached()
+	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.Unreached(), r.lastingDamage()
 	if writable, reasons := r.Replicas.Writable(); !writable {
 		answer.Full = reasons
 	}

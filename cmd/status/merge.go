@@ -20,6 +20,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 		r.addCost(&own, q.img, answers)
 		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hides(p.Topic) })
 		own.Backup = r.backupOf(q, own.Partitions, answers)
+		mergeDamage(&own, answers, q.hides)
 		return own, nil
 	}
 	status := mergeStores(answers)
@@ -54,6 +55,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 		}
 	}
 	status.Backup = r.backupOf(q, status.Partitions, answers)
+	mergeDamage(&status, answers, q.hides)
 	return status, nil
 }
 

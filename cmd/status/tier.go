@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -39,7 +38,11 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 		uploads[u.Partition] = u
 	}
 	now := r.Now()
-	bad := r.badObjects()
+	bad := map[place]string{}
+	status.Damage = r.localDamage(topic)
+	for _, d := range status.Damage {
+		bad[place{d.Topic, d.Partition}] = damageText(d)
+	}
 	if _, err := r.Parts.Backup.Behind(); err != nil {
 		status.Backup = &report.Backup{MetadataError: err.Error()}
 	}
@@ -75,7 +78,7 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 			_, waiting := r.Parts.CopyLimit.State()
 			t.Upload = predictUpload(o, t.LastError != "" || !store.OK, waiting > 0, now)
 		}
-		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[s.Partition])
+		t.LastError = join(join(t.LastError, sweeping[s.Partition]), bad[place{t.Topic, t.Partition}])
 		status.Partitions = append(status.Partitions, t)
 	}
 	slices.SortFunc(status.Partitions, func(a, b report.TierPartition) int {
@@ -88,23 +91,6 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 		}
 	}
 	return status
-}
-
-// badObjects says, for each partition that has any, which remote object cannot be
-// read and how many more.
-func (r *Reporter) badObjects() map[cluster.TopicPartition]string {
-	counts, texts := map[cluster.TopicPartition]int{}, map[cluster.TopicPartition]string{}
-	for _, o := range r.Parts.Remote.BadObjects() {
-		if counts[o.Partition]++; counts[o.Partition] == 1 {
-			texts[o.Partition] = o.Err.Error() + "; " + o.Remedy()
-		}
-	}
-	for tp, count := range counts {
-		if count > 1 {
-			texts[tp] += fmt.Sprintf(" (and %d more objects)", count-1)
-		}
-	}
-	return texts
 }
 
 // join combines two messages. Either may be empty.

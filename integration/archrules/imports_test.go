@@ -94,7 +94,7 @@ var table = map[string][]string{
 	"tiering/archive":       append([]string{"metadata/throttle"}, archive...),
 	"tiering/compaction":    append([]string{"metadata/background", "broker/keyindex"}, archive...),
 	"tiering/backup":        append([]string{"broker/group"}, archive...),
-	"tiering/verify":        append([]string{"metadata/throttle", "tiering/backup", "tiering/sweep"}, archive...),
+	"tiering/verify":        append([]string{"metadata/throttle", "tiering/backup", "tiering/remotelog", "tiering/sweep"}, archive...),
 	"tiering/move":          archive,
 	"tiering/recovery":      append([]string{"broker/logdir", "broker/group", "metadata/peer", "tiering/backup"}, archive...),
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},

@@ -1,6 +1,8 @@
 package console_test
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -64,4 +66,27 @@ func TestTierPageNamesABrokerThatIsDown(t *testing.T) {
 	b.Click("#tier-topics summary")
 	b.See("#tier-topics .trouble", "it has no leader")
 	b.Shoot("tier-degraded")
+}
+
+func TestPagesShowWhatVerifyFound(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := newCluster(t, map[string]string{"remote.store.url": "file://" + dir})
+	c.Start()
+	c.CreateTopic("orders", 1, 3)
+	c.Write("orders", 0, "a")
+	cli(t, c, "tier", "flush", "--timeout", "1m")
+	objects, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*", "0", "*.seg"))
+	require.Len(t, objects, 1)
+	require.NoError(t, os.Remove(objects[0]))
+	_, stderr, code := c.Node(2).CLI("", "tier", "verify")
+	require.Equal(t, 1, code, stderr)
+
+	b := browse(t, c.Node(1))
+	b.Open("/console/tier")
+	b.See("#damage", "1 object in the store cannot be read")
+	b.Click("#tier-topics summary")
+	b.See("#tier-topics .trouble", filepath.Base(objects[0]))
+	b.Open("/")
+	b.Reloading("#health", "at least 1 bad object")
 }

@@ -16,14 +16,18 @@ import (
 	"strandline/tiering/segmentobject"
 )
 
-// BadObject is the object of a live segment that could not be read: it is damaged,
+// BadObject is an object that a reader or a verification could not read: it is damaged,
 // missing, archived or denied, or the store failed.
 type BadObject struct {
+	Key string
+	// Partition and Segment are zero where they are in a Finding.
 	Partition cluster.TopicPartition
 	Segment   catalog.Segment
 	Err       error
-	// until is when it is read again.
-	until time.Time
+	// noted is when it last failed, and until when it is read again.
+	noted, until time.Time
+	// verified: it is a Finding.
+	verified bool
 	// withheld: the store did not hand the object out, but it may be intact.
 	withheld bool
 	// onlyCompacted: the topic refuses DeleteRecords.
@@ -39,13 +43,20 @@ func (b BadObject) position() int64 {
 	return -1
 }
 
+// Lasting is false where only one read was refused or failed, which may pass by itself.
+func (b BadObject) Lasting() bool { return b.verified || !b.withheld }
+
 // Remedy returns the operator's remedy.
 func (b BadObject) Remedy() string {
-	if b.withheld { // Err carries the store's own remedy
+	const restore = "put the object back from a copy of the bucket; it is read again by itself, and `strandline tier verify` confirms that. "
+	switch noRecords := b.Segment.ID == (cluster.SegmentID{}); {
+	case noRecords && b.withheld:
+		return "it holds no records, but a recovery may need it"
+	case noRecords:
+		return "it holds no records, but a recovery may need it. Put it back from a copy of the bucket, or delete it once the cluster has written a later one"
+	case b.withheld: // Err carries the store's own remedy
 		return fmt.Sprintf("offsets %d to %d are served again as soon as the store hands this object out", b.Segment.Base, b.Segment.End-1)
-	}
-	const restore = "put the object back from a copy of the bucket; it is read again by itself. "
-	if b.onlyCompacted {
+	case b.onlyCompacted:
 		return fmt.Sprintf(restore+"If there is none, offsets %d to %d are lost. To go on after them, set retention.ms=-1, retention.bytes=-1 and "+
 			"cleanup.policy=compact,delete, and run kafka-delete-records with offset %d. That also deletes every key whose latest value is below that offset",
 			b.Segment.Base, b.Segment.End-1, b.Segment.End)
@@ -62,15 +73,16 @@ const (
 	failureLasts = time.Minute
 )
 
-// badLimit bounds the objects remembered as bad; past it the one nearest to its
-// end is forgotten early.
-const badLimit = 1000
+// BadLimit bounds the findings, and the objects that readers found bad. Of those, the one
+// nearest to its end is forgotten early.
+const BadLimit = 1000
 
 // badObjects remembers which objects not to read for a while, and which were not
 // read well since.
 type badObjects struct {
-	mu      sync.Mutex
-	objects map[cluster.SegmentID]BadObject
+	mu       sync.Mutex
+	objects  map[cluster.SegmentID]BadObject
+	findings map[string]*finding // by key
 }
 
 // get is why an object is not to be read now.
@@ -94,8 +106,9 @@ func (b *badObjects) add(bad BadObject) bool {
 	if known && objstore.IsRetriable(bad.Err) && !objstore.IsRetriable(before.Err) {
 		return false // an outage does not replace a lasting cause
 	}
+	bad.Key, bad.noted = bad.Segment.Key, time.Now()
 	b.objects[bad.Segment.ID] = bad
-	if len(b.objects) > badLimit {
+	if len(b.objects) > BadLimit {
 		var first cluster.SegmentID
 		for id, o := range b.objects {
 			if f, ok := b.objects[first]; !ok || o.until.Before(f.until) {
@@ -108,9 +121,12 @@ func (b *badObjects) add(bad BadObject) bool {
 }
 
 // well forgets an object if the damage was in [from, to), which was read well.
-func (b *badObjects) well(id cluster.SegmentID, from, to int64) bool {
+func (b *badObjects) well(id cluster.SegmentID, key string, from, to int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if f := b.findings[key]; f != nil {
+		f.read = true
+	}
 	o, ok := b.objects[id]
 	if at := o.position(); !ok || at >= 0 && (at < from || at >= to) {
 		return false
@@ -177,13 +193,13 @@ func (l *Log) noteWithheld(tp cluster.TopicPartition, seg catalog.Segment, err e
 
 // well records a range that was read and checked.
 func (l *Log) well(seg catalog.Segment, from, to int64) {
-	if l.bad.well(seg.ID, from, to) {
+	if l.bad.well(seg.ID, seg.Key, from, to) {
 		l.cfg.Logger.Info("a remote object can be read again", "key", seg.Key)
 	}
 }
 
-// BadObjects returns the objects of live segments whose last read failed, in the
-// order of their keys.
+// BadObjects returns the objects of live segments whose last read failed, and the
+// findings, in the order of their keys.
 func (l *Log) BadObjects() []BadObject {
 	all := slices.DeleteFunc(l.bad.all(), func(o BadObject) bool {
 		seg, ok, err := l.cfg.Catalog.Find(o.Partition, o.Segment.ID)
@@ -193,6 +209,7 @@ func (l *Log) BadObjects() []BadObject {
 		}
 		return gone
 	})
-	slices.SortFunc(all, func(a, b BadObject) int { return strings.Compare(a.Segment.Key, b.Segment.Key) })
-	return all
+	all = append(l.verified(), all...) // of two with one key, the finding stays
+	slices.SortStableFunc(all, func(a, b BadObject) int { return strings.Compare(a.Key, b.Key) })
+	return slices.CompactFunc(all, func(a, b BadObject) bool { return a.Key == b.Key })
 }

@@ -36,6 +36,8 @@
 //     reader waits for the store, and holds at most four seconds of its reading. All
 //     windows share half of the cache, so no range is evicted before it is read.
 //   - R11 Nothing is read ahead past the start of the local log.
+//   - R12 A finding of `tier verify` ends with a verdict that covers it, or when its
+//     segment is no longer live. It refuses no read.
 //
 // Goroutines: up to four that load indexes for EpochEnd, up to eight that look for objects (R7), and one for R8. Close
 // cancels them and waits. Fills are the cache's own.

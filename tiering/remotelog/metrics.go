@@ -48,7 +48,7 @@ func (l *Log) Collectors() []prometheus.Collector {
 		counter("strandline_remote_read_errors_total", "Reads of the remote part that failed.", &c.readErrors),
 		counter("strandline_remote_bad_objects_total", "Times that a remote object was found damaged or missing.", &c.badObjects),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "strandline_remote_bad_objects", Help: "Remote objects that were found damaged or missing and have not been read successfully since.",
+			Name: "strandline_remote_bad_objects", Help: "Remote objects that a reader or tier verify found damaged or missing, and that have not been read successfully since. Several brokers may count the same object.",
 		}, func() float64 { return float64(len(l.BadObjects())) }),
 		counter("strandline_remote_read_ahead_chunks_total", "Chunks prefetched for sequential readers.", &c.aheadChunks),
 		counter("strandline_remote_read_ahead_denied_total", "Chunks that were read while the broker's budget kept the reader's read-ahead small.", &c.aheadDenied),

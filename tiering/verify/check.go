@@ -57,7 +57,9 @@ func (r *run) checkSegment(ctx context.Context, store objstore.Store, tp cluster
 	} else if problem != Missing {
 		detail += "; " + failure.Error()
 	}
-	return []Finding{r.finding(s.Key, problem, detail)}, nil
+	f := r.finding(s.Key, problem, detail)
+	f.of, f.segment = tp, s.ID
+	return []Finding{f}, nil
 }
 
 func readSegment(ctx context.Context, store objstore.Store, s catalog.Segment) error {

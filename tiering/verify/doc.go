@@ -10,8 +10,10 @@
 //     failed read. Retention and compaction may go on during a run.
 //   - Y2 An outage of the store fails the run. It makes no object bad.
 //   - Y3 A run ends when its command stops asking for it.
+//   - Y4 Every broker that answers has a run's verdict before the command ends. So the findings
+//     outlive a restart of this broker, and any leader's reads can lead to another check.
 //
-// Goroutines: one for each run, and its readers; Close cancels them and waits.
+// Goroutines: one for each run, its readers, and one that checks findings again; Close cancels them and waits.
 //
 // Errors: Follow refuses a run beyond the limit. A run's own error is in its Report.
 package verify

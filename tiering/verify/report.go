@@ -1,5 +1,7 @@
 package verify
 
+import "strandline/metadata/cluster"
+
 // Path is the page that begins or follows a run.
 const Path = "/tier/verify"
 
@@ -24,6 +26,10 @@ type Finding struct {
 	Topic     string  `json:"topic,omitempty"`
 	Partition *int32  `json:"partition,omitempty"`
 	Detail    string  `json:"detail,omitempty"`
+
+	// These are zero for an object without a partition, or without records.
+	of      cluster.TopicPartition
+	segment cluster.SegmentID
 }
 
 // Report is the result of a run.

@@ -120,8 +120,12 @@ func (r *run) noteUnknown(ctx context.Context, key string) {
 
 func (r *run) finding(key string, problem Problem, detail string) Finding {
 	f := Finding{Key: key, Problem: problem, Detail: detail}
-	if tp, _, ok := r.layout.ParseKey(key); ok && r.names[tp.Topic] != "" {
-		f.Topic, f.Partition = r.names[tp.Topic], &tp.Partition
+	tp, _, ok := r.layout.ParseKey(key)
+	if ok {
+		f.of = tp
+	}
+	if name := r.names[f.of.Topic]; name != "" {
+		f.Topic, f.Partition = name, &tp.Partition
 	}
 	return f
 }
@@ -152,6 +156,9 @@ func (r *run) readAll(ctx context.Context, partitions []cluster.TopicPartition) 
 		readers.Go(func() error {
 			store := &pacedStore{Store: r.Store, run: r, uncounted: bytes}
 			bad, err := check(store)
+			for _, f := range bad {
+				r.Remote.Found(f.kept())
+			}
 			if err == nil {
 				r.update(func(p *Progress) {
 					p.Objects, p.Bytes, p.Bad = p.Objects+1, p.Bytes+store.uncounted, append(p.Bad, bad...)

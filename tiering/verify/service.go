@@ -12,6 +12,7 @@ import (
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
+	"strandline/tiering/remotelog"
 	"strandline/tiering/sweep"
 )
 
@@ -36,6 +37,10 @@ type Config struct {
 	// CatchUp returns once the metadata has all that the controller has committed.
 	CatchUp func(context.Context) error
 	Sweeper *sweep.Sweeper
+	// Remote remembers the findings.
+	Remote *remotelog.Log
+	// Tell calls Remote.Accept on the other brokers that answer.
+	Tell func(context.Context, remotelog.Verdict)
 }
 
 // Request says what a run checks.
@@ -66,6 +71,7 @@ type Service struct {
 func NewService(cfg Config) *Service {
 	s := &Service{cfg: cfg, runs: map[string]*run{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.done.Go(s.settleDoubts)
 	return s
 }
 
@@ -130,7 +136,9 @@ func (s *Service) runOf(req Request) (*run, error) {
 	s.reading++
 	s.done.Go(func() {
 		defer close(r.ended)
+		began := time.Now()
 		err := r.verify(ctx)
+		s.announce(r.verdict(err == nil), began)
 		s.mu.Lock()
 		s.reading--
 		s.mu.Unlock()

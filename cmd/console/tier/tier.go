@@ -96,10 +96,11 @@ var uncoveredListing = page.Listing[report.UncoveredTopic]{
 
 type view struct {
 	report.Tier
-	Stale     bool
-	Total     usage
-	Topics    page.Table[*usage]
-	Uncovered page.Table[report.UncoveredTopic]
+	Stale      bool
+	BadObjects int
+	Total      usage
+	Topics     page.Table[*usage]
+	Uncovered  page.Table[report.UncoveredTopic]
 }
 
 func show(w http.ResponseWriter, r *http.Request) {
@@ -111,6 +112,9 @@ func show(w http.ResponseWriter, r *http.Request) {
 	}
 	topics, total := byTopic(&v.Tier)
 	v.Stale, v.Total, v.Topics = c.Stale, total, page.List(r, topics, listing(v.Cost != nil))
+	for _, d := range v.Damage {
+		v.BadObjects += d.Objects
+	}
 	if v.Backup != nil {
 		v.Uncovered = page.List(r, v.Backup.NotCovered, uncoveredListing)
 	}

@@ -23,7 +23,7 @@ func Command(c *client.Flags) *cobra.Command {
 }
 
 func newClusterStatus(c *client.Flags) *cobra.Command {
-	var check bool
+	var check, ignoreBad bool
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the nodes, the controller and the partitions that need attention", Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -35,13 +35,19 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 			default:
 				err = printCluster(c, os.Stdout, status)
 			}
-			if err == nil && check {
-				err = unhealthy(status)
+			if err != nil || !check {
+				return err
 			}
-			return err
+			if ignoreBad {
+				for i := range status.Nodes {
+					status.Nodes[i].BadObjects = 0
+				}
+			}
+			return unhealthy(status)
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is in sync, none is moving and the object store needs no recovery")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 unless there is a quorum, every voter has joined, every node is active, no log directory is full, every replica is in sync, none is moving and the object store needs no recovery and has no known bad object")
+	cmd.Flags().BoolVar(&ignoreBad, "ignore-bad-objects", false, "let --check pass although objects in the store are damaged or missing, as for a rolling restart")
 	return cmd
 }
 

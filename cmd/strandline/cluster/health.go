@@ -82,9 +82,24 @@ func firstTrouble(s *report.Cluster) *Trouble {
 	case s.Moves != nil:
 		t.Cause = movesText(s.Moves)
 	case t.Cause == "":
-		return nil
+		return damageTrouble(s)
 	}
 	return &t
+}
+
+// damageTrouble comes last, because bad objects do not keep a node from stopping.
+func damageTrouble(s *report.Cluster) *Trouble {
+	objects := 0
+	for _, n := range s.Nodes {
+		objects = max(objects, n.BadObjects)
+	}
+	if objects == 0 {
+		return nil
+	}
+	return &Trouble{
+		Cause:  "the object store has at least " + output.Counted(int64(objects), "bad object"),
+		Remedy: "`strandline tier status` has the remedy. After a repair, run `strandline tier verify`.",
+	}
 }
 
 func nodeTrouble(n report.Node) *Trouble {

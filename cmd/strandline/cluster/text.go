@@ -35,6 +35,9 @@ func printCluster(c *client.Flags, out io.Writer, s *report.Cluster) error {
 	if s.Moves != nil {
 		fmt.Fprintf(w, "moves\t%s\n", movesText(s.Moves))
 	}
+	if t := damageTrouble(s); t != nil {
+		fmt.Fprintf(w, "tier\t%s\n\t%s\n", t.Cause, t.Remedy)
+	}
 	printNodes(w, s)
 	var offline, led []report.Partition
 	var recovering int64

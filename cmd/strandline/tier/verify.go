@@ -29,9 +29,10 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 		Use:   "verify [TOPIC]",
 		Short: "Check the object store against the catalog, and every object against its checksums",
 		Long: "Check the object store against the catalog, and every object against its checksums.\n\n" +
-			"One broker reads the objects, past its cache, and changes nothing. The command names each missing\n" +
-			"or damaged object, and then exits with 1. Objects that the catalog does not know are named too,\n" +
-			"and are no failure. --timeout bounds a wait without progress.",
+			"One broker reads the objects, past its cache, and changes none. The command names each missing\n" +
+			"or damaged object, and then exits with 1. `tier status` and `cluster status` show the damage until\n" +
+			"it is mended. Objects that the catalog does not know are named too, and are no failure.\n" +
+			"--timeout bounds a wait without progress.",
 		Example: "  strandline tier verify\n  strandline tier verify orders --rate 20MiB -o json",
 		Args:    atMostOneTopic,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -1,0 +1,82 @@
+package recovery
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+func TestDamageThatVerifyFoundShowsUntilItIsMended(t *testing.T) {
+	t.Parallel()
+	dir, set := folderStore(t)
+	set["offsets.topic.num.partitions"] = "1"
+	s := startSite(t, 3, set)
+	s.CreateTopic("t", 1, 1, "internal.segment.bytes=2048", "local.retention.bytes=1")
+	s.fill("t", 1, 4, "first")
+	s.commit("readers", "t", 0, 1)
+	s.flush("t")
+	kit.Eventually(t, kit.ClusterPatience, "the records are only in the store", func() bool { return s.tier("t").Partitions[0].LocalStartOffset >= 3 })
+	require.Len(t, s.records("t")["t-0"], 4) // which fills the cache
+
+	// Neither of the brokers that verify has a replica.
+	leader := int32(s.tier("t").Partitions[0].ReportedBy)
+	first, second := leader%3+1, (leader+1)%3+1
+	verifyOn := func(id int32, want int) {
+		t.Helper()
+		_, stderr, code := s.Node(id).CLI("", "tier", "verify")
+		require.Equal(t, want, code, stderr)
+	}
+	damage := func(file string) (mend func()) {
+		intact, err := os.ReadFile(file)
+		require.NoError(t, err)
+		rewriteFile(t, file, flipOneBit)
+		return func() { rewriteFile(t, file, func([]byte) []byte { return intact }) }
+	}
+	awaitNone := func(why string) {
+		t.Helper()
+		kit.Eventually(t, kit.ClusterPatience, why, func() bool {
+			_, _, code := s.try("cluster", "status", "--check")
+			return code == 0 && len(s.tier("").Damage) == 0
+		})
+	}
+	segments := filesIn(t, dir, ".seg")
+
+	mend := damage(segments[0])
+	verifyOn(first, 1)
+	require.Len(t, s.records("t")["t-0"], 4, "the cache still serves the object")
+	require.Contains(t, s.tier("t").Partitions[0].LastError, filepath.Base(segments[0]))
+	require.EqualValues(t, 1, s.Node(leader).Metric("strandline_remote_bad_objects"))
+	s.awaitCheck("at least 1 bad object")
+	s.run("cluster", "status", "--check", "--ignore-bad-objects")
+	mend()
+	verifyOn(second, 0)
+	require.Empty(t, s.tier("").Damage)
+
+	mend = damage(segments[1])
+	verifyOn(first, 1)
+	mend()
+	s.records("t")
+	awaitNone("a read from the leader ends the finding on all brokers")
+
+	var mends []func()
+	for _, files := range [][]string{filesIn(t, filepath.Dir(segments[0]), "manifest-"), filesIn(t, dir, "cluster-"), filesIn(t, dir, "offsets-0-")} {
+		mends = append(mends, damage(files[len(files)-1]))
+	}
+	verifyOn(second, 1)
+	require.Regexp(t, `warning: .*cluster-.*a recovery may need it.*and 1 more`, s.run("tier", "status"))
+	require.Contains(t, s.tier("t").Partitions[0].LastError, "manifest-")
+	s.awaitCheck("at least 3 bad objects")
+	for _, mend := range mends {
+		mend()
+	}
+	awaitNone("the brokers check objects without records by themselves")
+
+	require.NoError(t, os.Remove(segments[2]))
+	verifyOn(first, 1)
+	s.run("topic", "delete", "t")
+	awaitNone("the object has left the catalog")
+}

@@ -1,0 +1,138 @@
+package remotelog
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+)
+
+// Finding is an object that `tier verify` found bad, on any broker.
+type Finding struct {
+	Key string `json:"key"`
+	// Partition has a zero topic for a snapshot and for group offsets.
+	Partition cluster.TopicPartition `json:"partition"`
+	// Segment is zero unless the object holds records.
+	Segment cluster.SegmentID `json:"segment"`
+	// Withheld says that the object may be intact, but cannot be read.
+	Withheld bool   `json:"withheld,omitempty"`
+	Problem  string `json:"problem"`
+}
+
+// Verdict is the result of a verification. Everything that it covers is intact or out of use, apart from Bad.
+type Verdict struct {
+	// It covers the whole store, or else the objects of Topics and those in Keys.
+	WholeStore bool              `json:"wholeStore,omitempty"`
+	Topics     []cluster.TopicID `json:"topics,omitempty"`
+	Keys       []string          `json:"keys,omitempty"`
+	// Took is the time since it began. It says nothing of damage that was noted later.
+	Took time.Duration `json:"took"`
+	Bad  []Finding     `json:"bad,omitempty"`
+}
+
+// The pause between two checks of a finding is a tenth of its age, within these bounds.
+const (
+	recheckMin = 2 * time.Second
+	recheckMax = 10 * time.Minute
+)
+
+// finding keeps no reader away: the other parts of its object may be intact, or cached. For
+// the same reason a good read does not end it, and only asks for another check (R12).
+type finding struct {
+	Finding
+	noted, due time.Time
+	read       bool // since the last check
+}
+
+// Found logs and remembers what a verification on this broker has found.
+func (l *Log) Found(f Finding) {
+	l.counts.badObjects.Add(1)
+	if o, inUse := l.describe(f); inUse && l.bad.note(f) {
+		l.cfg.Logger.Error("a verification has found a bad object", "key", f.Key, "error", o.Err, "remedy", o.Remedy())
+	}
+}
+
+// Accept brings the bad objects up to date with a verdict, also those that readers found.
+func (l *Log) Accept(v Verdict) {
+	began, bad, topics := time.Now().Add(-v.Took), map[string]bool{}, map[cluster.TopicID]bool{}
+	for _, f := range v.Bad {
+		bad[f.Key] = true
+	}
+	for _, id := range v.Topics {
+		topics[id] = true
+	}
+	mended := func(key string, topic cluster.TopicID, noted time.Time) bool {
+		return !bad[key] && !noted.After(began) && (v.WholeStore || topics[topic] || slices.Contains(v.Keys, key))
+	}
+	l.bad.mu.Lock()
+	maps.DeleteFunc(l.bad.objects, func(_ cluster.SegmentID, o BadObject) bool { return mended(o.Key, o.Partition.Topic, o.noted) })
+	maps.DeleteFunc(l.bad.findings, func(key string, f *finding) bool { return mended(key, f.Partition.Topic, f.noted) })
+	l.bad.mu.Unlock()
+	for _, f := range v.Bad {
+		l.bad.note(f)
+	}
+}
+
+// Doubts returns the findings that are due for another check. A segment is due only after
+// a good read. Consumers read no other objects, so those are always checked again.
+func (l *Log) Doubts() (due []Finding) {
+	l.bad.mu.Lock()
+	defer l.bad.mu.Unlock()
+	now := time.Now()
+	for _, f := range l.bad.findings {
+		if (f.read || f.Segment == cluster.SegmentID{}) && !now.Before(f.due) {
+			f.read, f.due = false, now.Add(min(max(now.Sub(f.noted)/10, recheckMin), recheckMax))
+			due = append(due, f.Finding)
+		}
+	}
+	return due
+}
+
+// describe returns false for a segment that is no longer live.
+func (l *Log) describe(f Finding) (BadObject, bool) {
+	o := BadObject{Key: f.Key, Partition: f.Partition, Err: errors.New(f.Problem), withheld: f.Withheld, verified: true}
+	if f.Segment == (cluster.SegmentID{}) {
+		return o, true
+	}
+	seg, ok, err := l.cfg.Catalog.Find(f.Partition, f.Segment)
+	o.Segment, o.onlyCompacted = seg, l.cfg.OnlyCompacted != nil && l.cfg.OnlyCompacted(f.Partition.Topic)
+	return o, err != nil || ok && seg.State == catalog.Live
+}
+
+// verified returns the findings whose objects are still in use, and forgets the others.
+func (l *Log) verified() (all []BadObject) {
+	var findings []Finding
+	l.bad.mu.Lock()
+	for _, f := range l.bad.findings {
+		findings = append(findings, f.Finding)
+	}
+	l.bad.mu.Unlock()
+	for _, f := range findings {
+		if o, inUse := l.describe(f); inUse {
+			all = append(all, o)
+			continue
+		}
+		l.bad.mu.Lock()
+		delete(l.bad.findings, f.Key)
+		l.bad.mu.Unlock()
+	}
+	return all
+}
+
+// note remembers a finding if there is room, and reports whether it is new.
+func (b *badObjects) note(f Finding) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.findings == nil {
+		b.findings = map[string]*finding{}
+	}
+	_, known := b.findings[f.Key]
+	if !known && len(b.findings) >= BadLimit {
+		return false
+	}
+	b.findings[f.Key] = &finding{Finding: f, noted: time.Now()}
+	return !known
+}

@@ -1,0 +1,70 @@
+package remotelog_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/objstore"
+	"strandline/tiering/remotelog"
+)
+
+func TestAGoodReadOnlyAsksForAnotherCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 2, 2, 16)
+		seg := w.live(r)[0]
+		found := remotelog.Finding{Key: seg.Key, Partition: r.TopicPartition(), Segment: seg.ID, Problem: "damaged"}
+		retired := remotelog.Finding{Key: "retired", Partition: r.TopicPartition(), Segment: cluster.SegmentID{1}}
+		w.log.Accept(remotelog.Verdict{Bad: []remotelog.Finding{found, retired}})
+		require.Len(t, w.log.BadObjects(), 1)
+		require.Empty(t, w.log.Doubts())
+
+		for range 2 {
+			require.Equal(t, local(r, seg.Base), w.readAll(r, seg.Base, 1<<20))
+			require.True(t, w.log.BadObjects()[0].Lasting())
+			require.Equal(t, []remotelog.Finding{found}, w.log.Doubts())
+			w.readAll(r, seg.Base, 1<<20)
+			require.Empty(t, w.log.Doubts(), "checks keep their distance")
+			time.Sleep(time.Minute) // on the fake clock
+		}
+		w.log.Accept(remotelog.Verdict{Keys: []string{seg.Key}})
+		require.Empty(t, w.log.BadObjects())
+	})
+}
+
+func TestAVerdictEndsOnlyWhatItCovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 16<<20)
+		r := w.replica(0, 2, 2, 16)
+		seg := w.live(r)[0]
+		var mended atomic.Bool
+		w.store.before = func(key string, _, _ int64) error {
+			if key == seg.Key && !mended.Load() {
+				return &objstore.Error{Op: objstore.VerbGet, Key: key, Class: objstore.ErrRange}
+			}
+			return nil
+		}
+		_, err := w.read(r, seg.Base, 1<<20)
+		require.Error(t, err)
+		snapshot := remotelog.Finding{Key: "snapshot", Problem: "damaged"}
+		w.log.Accept(remotelog.Verdict{Bad: []remotelog.Finding{snapshot, {Key: seg.Key, Partition: r.TopicPartition(), Segment: seg.ID}}})
+		require.Equal(t, []remotelog.Finding{snapshot}, w.log.Doubts())
+
+		time.Sleep(time.Second) // on the fake clock
+		w.log.Accept(remotelog.Verdict{WholeStore: true, Took: 2 * time.Second})
+		w.log.Accept(remotelog.Verdict{Topics: []cluster.TopicID{{0xff}}})
+		require.Len(t, w.log.BadObjects(), 2, "one verdict began earlier, and one is of another topic")
+
+		mended.Store(true)
+		w.log.Accept(remotelog.Verdict{Topics: []cluster.TopicID{r.TopicPartition().Topic}})
+		require.Len(t, w.log.BadObjects(), 1)
+		require.Equal(t, local(r, seg.Base), w.readAll(r, seg.Base, 1<<20), "the pause after the failed read has ended")
+		w.log.Accept(remotelog.Verdict{WholeStore: true})
+		require.Empty(t, w.log.BadObjects())
+	})
+}

@@ -1,0 +1,98 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/remotelog"
+)
+
+const (
+	// announceMax bounds the wait for the other brokers to take a verdict.
+	announceMax = 2 * time.Second
+	// doubtsEvery is how often the broker looks for findings that are due for another check.
+	doubtsEvery = 500 * time.Millisecond
+	// recheckRate is the most bytes a second that such a check reads.
+	recheckRate = 20 << 20
+)
+
+// kept is the finding as the brokers remember it.
+func (f Finding) kept() remotelog.Finding {
+	return remotelog.Finding{
+		Key: f.Key, Partition: f.of, Segment: f.segment, Withheld: f.Problem == Unreadable,
+		Problem: fmt.Sprintf("`tier verify` has found a bad object, %q: %s (%s)", f.Key, f.Problem, f.Detail),
+	}
+}
+
+// verdict says what a run has found. An incomplete run calls nothing intact.
+func (r *run) verdict(complete bool) (v remotelog.Verdict) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range r.progress.Bad[:min(len(r.progress.Bad), remotelog.BadLimit)] {
+		v.Bad = append(v.Bad, f.kept())
+	}
+	if v.WholeStore = complete && r.WholeStore; complete && !r.WholeStore {
+		for _, t := range r.Topics {
+			v.Topics = append(v.Topics, t.ID)
+		}
+	}
+	return v
+}
+
+// announce gives a verdict to all brokers (Y4).
+func (s *Service) announce(v remotelog.Verdict, began time.Time) {
+	v.Took = time.Since(began)
+	s.cfg.Remote.Accept(v)
+	ctx, cancel := context.WithTimeout(s.ctx, announceMax)
+	defer cancel()
+	s.cfg.Tell(ctx, v)
+}
+
+// settleDoubts ends the findings whose objects have been mended, until the service closes.
+func (s *Service) settleDoubts() {
+	r := &run{Config: s.cfg}
+	r.limit.SetRate(recheckRate)
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-time.After(doubtsEvery):
+		}
+		for _, f := range s.cfg.Remote.Doubts() {
+			began := time.Now()
+			bad, err := r.recheck(s.ctx, f)
+			if err == nil && !slices.ContainsFunc(bad, func(b Finding) bool { return b.Key == f.Key }) {
+				s.announce(remotelog.Verdict{Keys: []string{f.Key}}, began)
+			}
+		}
+	}
+}
+
+// recheck reads the object of a finding as a run does.
+func (r *run) recheck(ctx context.Context, f remotelog.Finding) (bad []Finding, err error) {
+	if r.layout, err = r.Layout(ctx); err != nil {
+		return nil, err
+	}
+	store := &pacedStore{Store: r.Store, run: r}
+	if f.Segment != (cluster.SegmentID{}) {
+		segment, found, err := r.Catalog.Find(f.Partition, f.Segment)
+		if !found {
+			return nil, err
+		}
+		return r.checkSegment(ctx, store, f.Partition, segment)
+	}
+	bad, err = r.checkDescription(ctx, store, f.Key)
+	if _, kind, _ := r.layout.ParseKey(f.Key); err != nil || len(bad) > 0 || kind != manifest.RunObject {
+		return bad, err
+	}
+	// Only the latest manifest tells whether a run is missing.
+	stored, err := manifest.Writer{Store: r.Store, Layout: r.layout}.List(ctx, f.Partition)
+	if err != nil || len(stored) == 0 {
+		return nil, err
+	}
+	return r.checkDescription(ctx, store, stored[len(stored)-1].Key)
+}
