@@ -151,7 +151,7 @@ var table = map[string][]string{
 	"cmd/strandline/client":   {"cmd/strandline/output", "cmd/strandline/usage", "cmd/configfile", "cmd/report", "broker/api", "broker/sasl", "metadata/jaas", "metadata/keystore", "metadata/peer"},
 	"cmd/strandline/security": append([]string{"cmd/authority", "cmd/configfile"}, family...),
 	"cmd/strandline/server":   append([]string{"cmd/console/door", "cmd/serve", "metadata/background"}, family...),
-	"cmd/strandline/topic":    append([]string{"metadata/placement"}, family...),
+	"cmd/strandline/topic":    append([]string{"metadata/placement", "tiering/backup"}, family...),
 	"cmd/strandline/acl":      append([]string{"broker/authorizer"}, family...),
 	"cmd/strandline/user":     family,
 	"cmd/strandline/group":    family,

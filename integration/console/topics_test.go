@@ -288,3 +288,13 @@ func TestTopicsWithABrokerDown(t *testing.T) {
 	b.Follow(".notice a", "1 partition is offline")
 	require.Equal(t, 1, b.Count(".strips tbody tr"))
 }
+
+func TestCreatingATopicWithoutABackupWarns(t *testing.T) {
+	t.Parallel()
+	c, name := plain(t), unique(t, "local")
+	b := browse(t, c.Node(1))
+	b.Open("/console/topics/create?remote.storage.enable=false&name=" + name)
+	b.Follow("button", "Create")
+	b.See("#no-backup", name, "is not covered by the backup")
+	c.AwaitInSync(name)
+}

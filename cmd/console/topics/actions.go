@@ -99,17 +99,20 @@ func create(w http.ResponseWriter, r *http.Request) {
 		heading: heading{Name: name, ReadOnly: visit.Of(r).ReadOnly}, Err: cmp.Or(formErr, partitionsErr, replicasErr),
 		Command: command(r, "create", cmp.Or(name, "NAME"), append(flags, repeated("--config", settings)...)...),
 	}
+	var gap string
 	if a.Err == nil {
 		a.run(r, func() error {
-			_, err := topic.Create(r.Context(), actor(r), name, int32(partitions), int16(replicas), settings)
+			created, err := topic.Create(r.Context(), actor(r), name, int32(partitions), int16(replicas), settings)
+			gap = topic.BackupGap(created, visit.Of(r).Command)
 			return err
 		})
 	}
 	render(w, r, "create.html", "Create a topic", a.Err, struct {
 		action
-		Form    url.Values
-		Choices []choice
-	}{a, form, choices})
+		Form      url.Values
+		Choices   []choice
+		BackupGap string
+	}{a, form, choices, gap})
 }
 
 // remove asks for a topic's name, and deletes the topic on POST.

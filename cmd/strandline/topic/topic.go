@@ -150,6 +150,9 @@ func (f *topicFlags) create(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if gap := BackupGap(r, f.Command); gap != "" {
+		defer f.Notef("warning: %s", gap)
+	}
 	line := fmt.Sprintf("created topic %s with %s", name, output.Counted(int64(r.NumPartitions), "partition"))
 	if r.ReplicationFactor > 1 {
 		line += fmt.Sprintf(" and replication factor %d", r.ReplicationFactor)
