@@ -29,6 +29,7 @@ func TestAWSThreeZones(t *testing.T) {
 	r.run("apply", "-parallelism=30", "plan")
 	r.expectEmptyPlan()
 	bucket, brokers := tfOutput[string](r.tfRoot, "bucket"), r.brokers()
+	assert.Contains(t, r.run("state", "show", `module.strandline.aws_instance.broker["1"]`), tierCompacted+"=true")
 	assert.Equal(t, "internal", r.aws("LoadBalancers[].Scheme", "elbv2 describe-load-balancers"))
 	assert.Equal(t, "required required required", r.aws("Reservations[].Instances[].MetadataOptions.HttpTokens", "ec2 describe-instances"))
 	assert.Equal(t, "tier/ 1 None None tier/owner/ None 1 None tier/ None 1 None", r.aws(

@@ -129,7 +129,8 @@ spec:
               value: PLAINTEXT://$(POD_NAME).$(DOMAIN):9092
             - name: STRANDLINE_CONTROLLER_QUORUM_VOTERS
               value: 0@strandline-0.$(DOMAIN):9093,1@strandline-1.$(DOMAIN):9093,2@strandline-2.$(DOMAIN):9093
-          # The STRANDLINE_REMOTE_STORE_* variables. Without them the tier is off.
+          # The STRANDLINE_REMOTE_STORE_* variables. Without them the tier is off. For a new cluster,
+          # the Secret also has STRANDLINE_LOG_REMOTE_STORAGE_COMPACTED_ENABLE=true.
           envFrom:
             - secretRef: {name: strandline-store, optional: true}
           ports:

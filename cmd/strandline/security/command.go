@@ -163,7 +163,8 @@ func (o options) nextSteps(written int) string {
 	if o.nodeDir != "" {
 		server = o.nodeDir
 	}
-	return fmt.Sprintf("\nPut each node's folder at %s on its machine, and start it there:\n  strandline server --config %s\nThen, as the administrator:\n  strandline cluster status --command-config %s\n"+
+	return fmt.Sprintf("\nPut each node's folder at %s on its machine, and start it there:\n  strandline server --config %s\n"+
+		"For a backup, first add remote.store.url and log.remote.storage.compacted.enable=true to that file.\nThen, as the administrator:\n  strandline cluster status --command-config %s\n"+
 		"The banner names each node's console. Let your browser trust %s, and log in as %s with the password in %s.\n",
 		server, output.ShellWord(filepath.Join(server, serverFile)), output.ShellWord(filepath.Join(o.dir, adminName, clientFile)),
 		filepath.Join(o.dir, "ca", trustFile), adminName, filepath.Join(o.dir, clusterFile))

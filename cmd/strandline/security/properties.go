@@ -14,6 +14,7 @@ func (s *site) clusterProperties() []byte {
 }
 
 const serverTemplate = `# Put your own settings, such as log.dirs, here or in a second --config file.
+# For a backup, set remote.store.url and log.remote.storage.compacted.enable=true.
 node.id=%[1]d
 process.roles=%[2]s
 controller.quorum.voters=%[3]s

@@ -7,6 +7,7 @@ module "strandline" {
   store  = { endpoint = var.endpoint, bucket = var.bucket }
   binary = { url = var.binary_url, sha256 = var.binary_sha256 }
 
+  settings    = var.settings
   voter_count = var.voter_count
   security    = var.secure ? {} : null
 }

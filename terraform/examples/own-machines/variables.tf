@@ -30,6 +30,12 @@ variable "voter_count" {
   default     = null
 }
 
+variable "settings" {
+  description = "Further keys of server.properties. Give a new cluster log.remote.storage.compacted.enable=true, so that its backup covers compacted topics."
+  type        = map(string)
+  default     = {}
+}
+
 variable "secure" {
   description = "Whether to use TLS, logins and ACLs, with the files of `strandline security init`."
   type        = bool

@@ -44,7 +44,5 @@ module "machines" {
   ports       = local.ports
   security    = local.secure ? { url = var.security_url, port = local.certificate_port } : null
   store       = { bucket = aws_s3_bucket.tier.bucket, prefix = local.prefix, region = local.region }
-
-  # Consumers that set client.rack read in their own zone, where traffic is free.
-  settings = merge({ "replica.selector.class" = "org.apache.kafka.common.replica.RackAwareReplicaSelector" }, var.settings)
+  settings    = local.settings
 }

@@ -1,21 +1,3 @@
-locals {
-  identity = { name = var.name, region = local.region, vpc = local.own_vpc ? var.vpc_cidr : var.existing_vpc.id }
-}
-
-# Remembers the inputs whose change would replace the bucket or every broker, and fails such a plan.
-resource "terraform_data" "identity" {
-  input = local.identity
-
-  lifecycle {
-    ignore_changes = [input]
-
-    postcondition {
-      condition     = self.input == local.identity
-      error_message = "A cluster cannot change its name, region or VPC. Restore ${jsonencode(self.input)}, or create a second cluster."
-    }
-  }
-}
-
 # A running cluster refuses a new voter that its own list of voters lacks.
 resource "terraform_data" "first_voter_count" {
   input = length(module.machines.voters)

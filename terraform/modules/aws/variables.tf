@@ -151,7 +151,7 @@ variable "voter_count" {
 }
 
 variable "instance_type" {
-  description = "A Nitro instance type of the binary's architecture. A change reaches a broker when its instance is replaced."
+  description = "A Nitro instance type of the binary's architecture. A change reaches a broker when its instance is replaced. A new cluster begins with log.remote.storage.compacted.enable=true."
   type        = string
   default     = "m7g.large"
   nullable    = false

@@ -141,7 +141,7 @@ variable "security" {
 }
 
 variable "settings" {
-  description = "Further keys of server.properties, as in docs/configuration.md."
+  description = "Further keys of server.properties, as in docs/configuration.md. Give a new cluster log.remote.storage.compacted.enable=true, so that its backup covers compacted topics."
   type        = map(string)
   default     = {}
   nullable    = false

@@ -1,0 +1,135 @@
+//go:build deploy
+
+package deploy
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A new cluster tiers its compacted topics. An existing one must not begin to do so because
+// it takes new files: that raises its level of formats, and moves its tables to the store.
+
+const (
+	tierCompacted         = "log.remote.storage.compacted.enable"
+	tierCompactedVariable = "STRANDLINE_LOG_REMOTE_STORAGE_COMPACTED_ENABLE"
+)
+
+func repoText(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(repoPath(t, name))
+	require.NoError(t, err)
+	return string(text)
+}
+
+func TestRecipesMakeABackup(t *testing.T) {
+	t.Parallel()
+	store := regexp.MustCompile(`remote\.store\.url=|REMOTE_STORE_URL=`)
+	compacted := regexp.MustCompile(`(` + tierCompacted + `|` + tierCompactedVariable + `)=true`)
+	for name, want := range map[string]int{
+		"README.md": 2, "docs/cluster.md": 1, "docs/security.md": 1, "docs/object-stores.md": 1, "docs/deploy.md": 3,
+		"Makefile": 1, "terraform/packages/server.properties": 1,
+	} {
+		recipes := 0
+		for block := range strings.SplitSeq(repoText(t, name), "\n\n") {
+			if store.MatchString(block) {
+				require.Regexp(t, compacted, block, name)
+				recipes++
+			}
+		}
+		require.GreaterOrEqual(t, recipes, want, name)
+	}
+	require.Regexp(t, store, repoText(t, "cmd/cluster.sh"))
+	require.Regexp(t, compacted, repoText(t, "cmd/cluster.sh"))
+}
+
+// An upgrade replaces these files, also a package's configuration if it was never edited.
+func TestShippedFilesLeaveTheTierAlone(t *testing.T) {
+	t.Parallel()
+	comment := regexp.MustCompile(`(?m)^\s*#.*`)
+	for _, pattern := range []string{"packages/*", "container/Dockerfile", "container/*.properties", "kubernetes*/*.yaml", "modules/machines/install.sh"} {
+		files, _ := filepath.Glob(repoPath(t, "terraform", pattern))
+		require.NotEmpty(t, files, pattern)
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			require.NotRegexp(t, `(?i)remote[._]stor(e[._]url|age)`, comment.ReplaceAllString(string(text), ""), file)
+		}
+	}
+}
+
+func TestComposeTiersCompactedTopicsByItsRecipe(t *testing.T) {
+	t.Parallel()
+	compose, dir := deployTool(t, "docker-compose"), t.TempDir()
+	for _, name := range []string{"compose.yaml", "compose.secure.yaml"} {
+		tfWrite(t, filepath.Join(dir, "terraform/container", name), repoText(t, "terraform/container/"+name))
+	}
+	expect := func(want string) {
+		t.Helper()
+		for _, more := range []string{"", "-f terraform/container/compose.secure.yaml"} {
+			var file struct{ Services map[string]composeService }
+			text := boxShell(t, dir, `"$1" -f terraform/container/compose.yaml $2 config --format json`, compose, more)
+			require.NoError(t, json.Unmarshal([]byte(text), &file), text)
+			for _, broker := range []string{"broker1", "broker2", "broker3"} {
+				require.Equal(t, want, file.Services[broker].Environment[tierCompactedVariable])
+			}
+		}
+	}
+	expect("false")
+	boxShell(t, dir, regexp.MustCompile(`echo .* terraform/container/\.env`).FindString(repoText(t, "docs/deploy.md")))
+	expect("true")
+}
+
+func TestOwnMachinesTierCompactedTopicsByTheirRecipe(t *testing.T) {
+	t.Parallel()
+	r := tfRender(t, "examples/own-machines", map[string]any{
+		"hosts": []string{"a"}, "endpoint": "http://minio:9000", "binary_url": "file:///strandline", "binary_sha256": strings.Repeat("0", 64),
+	})
+	require.NotContains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "remote.storage")
+	tfWrite(t, filepath.Join(r.dir, "terraform.tfvars"), regexp.MustCompile(`settings += \{.*`).FindString(repoText(t, "docs/deploy.md"))+"\n")
+	r.run("apply", "-auto-approve")
+	require.Contains(t, tfOutput[map[string]string](r, "install_scripts")["1"], "\n"+tierCompacted+"=true\n")
+}
+
+// The part of the AWS module that knows a cluster's age needs no provider.
+func TestOnlyANewAWSClusterTiersCompactedTopics(t *testing.T) {
+	t.Parallel()
+	const inputs = `
+variable "name" { default = "strandline" }
+variable "vpc_cidr" { default = "10.0.0.0/16" }
+variable "existing_vpc" { default = null }
+variable "settings" {
+  type    = map(string)
+  default = {}
+}
+locals {
+  region  = "us-east-1"
+  own_vpc = true
+}
+`
+	const earlier = `resource "terraform_data" "identity" { input = { name = var.name, region = local.region, vpc = var.vpc_cidr } }`
+	present := repoText(t, "terraform/modules/aws/identity.tf") + `output "settings" { value = local.settings }`
+	apply := func(r *tfRoot, module string, args ...string) string {
+		tfWrite(t, filepath.Join(r.dir, "main.tf"), inputs+module+"\n")
+		r.run("init")
+		return r.run(append([]string{"apply", "-auto-approve"}, args...)...)
+	}
+
+	existing := tfOpen(t, "existing")
+	apply(existing, earlier)
+	require.Contains(t, apply(existing, present), "0 added, 0 changed, 0 destroyed")
+	require.Equal(t, map[string]string{"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}, tfOutput[map[string]string](existing, "settings"))
+
+	fresh := tfOpen(t, "fresh")
+	apply(fresh, present)
+	fresh.run("plan", "-detailed-exitcode")
+	require.Equal(t, "true", tfOutput[map[string]string](fresh, "settings")[tierCompacted])
+	apply(fresh, present, `-var=settings={"`+tierCompacted+`"="false"}`)
+	require.Equal(t, "false", tfOutput[map[string]string](fresh, "settings")[tierCompacted])
+}
