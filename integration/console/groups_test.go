@@ -127,6 +127,28 @@ func TestGroupBehindInTheBucket(t *testing.T) {
 	b.Reloading("#behind", "8 days 1 h")
 }
 
+func TestPagesNamePartitionsWithoutACommit(t *testing.T) {
+	t.Parallel()
+	c := plain(t)
+	topic, name := agedTopic(t, c), unique(t, "partial")
+	commitOffsets(t, c, name, topic, 10)
+	leftOut := "topic " + topic + " partition 1 (10 records)"
+	b := browse(t, c.Node(1))
+	b.Open("/console/groups?q=" + name)
+	b.Reloading("#groups tbody tr", name, "≥ 0\tunknown")
+	b.See("#uncommitted", "without a committed offset")
+	b.Open("/console/topic?name=" + topic)
+	b.Reloading("#readers", leftOut, "at least 0")
+	b.Open(groupPath(name))
+	b.Reloading("#uncommitted", leftOut)
+	b.Open("/console/group/reset?to=earliest&name=" + name)
+	b.Reloading("#skipped", leftOut)
+	b.Fill("[name=confirm]", name)
+	b.Navigating(func() { b.Press(kb.Enter) })
+	b.See("#done", "Reset 1 partition")
+	b.See("#skipped", leftOut)
+}
+
 func TestGroupReset(t *testing.T) {
 	t.Parallel()
 	c := plain(t)

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"strandline/cmd/console/page"
@@ -15,7 +14,7 @@ import (
 	"strandline/cmd/strandline/output"
 )
 
-// detailWait is how long a page waits for the ages and member counts that it shows.
+// detailWait is how long a page waits for the ages that it shows.
 const detailWait = 1500 * time.Millisecond
 
 // summary is a group with what the list and its page show at a glance.
@@ -26,7 +25,7 @@ type summary struct {
 }
 
 func summarize(g *group.Group) *summary {
-	s := &summary{Group: g, MemberCount: output.Known{N: int64(len(g.Members)), OK: g.Members != nil}}
+	s := &summary{Group: g, MemberCount: output.Known{N: int64(len(g.Members)), OK: g.Members != nil || g.State == "Empty"}}
 	for _, o := range g.Offsets {
 		s.Topics = append(s.Topics, o.Topic)
 	}
@@ -67,6 +66,7 @@ type listView struct {
 	Stable, Rebalancing, Empty int
 	Lag                        int64
 	Unknown                    []*summary // their lag is unknown in whole or in part
+	Partial                    []*summary // their lag leaves out partitions without a commit
 }
 
 func list(w http.ResponseWriter, r *http.Request) {
@@ -81,7 +81,7 @@ func list(w http.ResponseWriter, r *http.Request) {
 			v.count(rows[i])
 		}
 		v.Table, v.Missing = page.List(r, rows, groupListing), missing
-		addDetails(ctx, conn, v.Table.Rows)
+		addAges(ctx, conn, v.Table.Rows)
 		return nil
 	})
 	if err != nil {
@@ -103,22 +103,16 @@ func (v *listView) count(s *summary) {
 	if v.Lag += s.TotalLag; s.LagProblem() != "" {
 		v.Unknown = append(v.Unknown, s)
 	}
+	if s.LeftOut() != "" {
+		v.Partial = append(v.Partial, s)
+	}
 }
 
-// addDetails reads what costs too much to read for every group.
-func addDetails(ctx context.Context, conn *client.Connection, rows []*summary) {
-	var shown, active []group.Group
-	byName := map[string]*summary{}
+// addAges reads what costs too much to read for every group.
+func addAges(ctx context.Context, conn *client.Connection, rows []*summary) {
+	var shown []group.Group
 	for _, s := range rows {
-		shown, byName[s.Name()] = append(shown, *s.Group), s
-		if s.MemberCount.OK = s.State == "Empty"; !s.MemberCount.OK && s.OfConsumers() {
-			active = append(active, *s.Group)
-		}
+		shown = append(shown, *s.Group)
 	}
-	var reading sync.WaitGroup
-	reading.Go(func() { group.AddAges(ctx, conn, detailWait, shown) }) // the copies share their offsets
-	for _, g := range group.WithMembers(ctx, conn, detailWait, active) {
-		byName[g.Group].MemberCount = output.Known{N: int64(len(g.Members)), OK: g.Members != nil}
-	}
-	reading.Wait()
+	group.AddAges(ctx, conn, detailWait, shown) // the copies share their offsets
 }

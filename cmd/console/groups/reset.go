@@ -215,7 +215,10 @@ func (v *resetView) apply(r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, flags, err := resetOf(v.Form); err == nil {
+	if reset, flags, err := resetOf(v.Form); err == nil {
+		if len(reset.Topics) > 0 {
+			result.Skipped = nil // the form has chosen the partitions
+		}
 		v.Command = command(r, "reset-offsets", v.Name, append(flags, "--execute")...)
 	}
 	v.ResetResult = result

@@ -17,7 +17,8 @@ type reader struct {
 	Group, State string
 	Mark         string // stands for the group in the strips
 	Lag          output.Known
-	Partial      bool // the lag of some partitions is unknown
+	Partial      bool   // the lag of some partitions is unknown
+	LeftOut      string // the partitions that have records and no commit
 	Offsets      []group.Offset
 }
 
@@ -54,6 +55,11 @@ func byTopic(groups []group.Group) survey {
 			}
 			if in == nil || in.Offsets[0].Topic != o.Topic {
 				in = &reader{Group: g.Group, State: g.State, Mark: mark(len(s.readers[o.Topic]))}
+				for _, u := range g.Uncommitted {
+					if u.Topic == o.Topic && u.MayHaveRecords() {
+						in.Partial, in.LeftOut = true, u.String()
+					}
+				}
 				s.readers[o.Topic] = append(s.readers[o.Topic], in)
 			}
 			in.Offsets = append(in.Offsets, o)

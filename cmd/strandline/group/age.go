@@ -53,6 +53,7 @@ func (d *Group) Age() (a Age) {
 			a.AtLeast = true
 		}
 	}
+	a.AtLeast = a.AtLeast || slices.ContainsFunc(d.Uncommitted, Uncommitted.MayHaveRecords)
 	a.Ms.OK = a.Ms.OK && (a.Ms.N > 0 || !a.AtLeast)
 	return a
 }

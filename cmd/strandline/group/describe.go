@@ -39,6 +39,7 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 		},
 		Long: "Show a group's state and, for each partition that it has committed or reads, the\n" +
 			"committed offset, the end of the log, the lag and the member that reads it.\n" +
+			"Partitions without a committed offset have no lag, and are named below the table.\n" +
 			"-o json has the members as well, one object a group.",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args) },
 	}
@@ -62,10 +63,14 @@ type Group struct {
 	Members         []Member    `json:"members"`
 	Offsets         []Offset    `json:"offsets"`
 	TotalLag        int64       `json:"totalLag"` // of the partitions with a known lag
+	// Uncommitted has what TotalLag leaves out of the topics that the group has committed or reads.
+	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
 	// Error says why the members or the offsets of a listed group are unknown.
 	Error string `json:"error,omitempty"`
 	// OffsetsErr is set if the committed offsets are unknown.
 	OffsetsErr error `json:"-"`
+	// uncommittedErr is set if Uncommitted is unknown.
+	uncommittedErr error
 }
 
 // OfConsumers is false for share and streams groups, which other requests describe.
@@ -160,7 +165,7 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []Group, failed, err error) {
 	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []Group) []Group {
 		listed = slices.DeleteFunc(listed, func(g Group) bool { return !g.OfConsumers() })
-		listed = WithMembers(ctx, conn, lagWait(f.Flags), listed)
+		listed = withMembers(ctx, conn, lagWait(f.Flags), listed)
 		if f.showsOffsets() {
 			_ = addLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
 		}
@@ -179,9 +184,9 @@ func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, 
 	return groups[0], nil
 }
 
-// WithMembers returns the descriptions of listed groups. It drops those that have
+// withMembers returns the descriptions of listed groups. It drops those that have
 // been deleted since.
-func WithMembers(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
+func withMembers(ctx context.Context, conn *client.Connection, wait time.Duration, listed []Group) (groups []Group) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	// One denied group would fail the library's whole request, so those are left out.
@@ -374,20 +379,31 @@ func (d *Group) printOffsets(w *tabwriter.Writer) {
 		notes.Note(o.Topic, o.Partition, o.Error)
 	}
 	notes.Print(w)
+	if d.uncommittedErr != nil {
+		fmt.Fprintf(w, "\nthe total lag may leave out partitions: %s\n", client.Explain(d.uncommittedErr))
+	} else if len(d.Uncommitted) > 0 {
+		fmt.Fprintf(w, "\nno offset is committed, so the total lag leaves out %s\n", d.WithoutCommit())
+	}
 }
 
 // lagText formats the total lag and counts the partitions whose lag is unknown.
 func (d *Group) lagText() string {
-	unknown := int64(0)
+	without := map[place]bool{}
 	for _, o := range d.Offsets {
 		if !o.Lag.OK {
-			unknown++
+			without[place{o.Topic, o.Partition}] = true
 		}
 	}
+	for _, u := range d.Uncommitted {
+		for _, p := range u.Partitions {
+			without[place{u.Topic, p}] = true
+		}
+	}
+	unknown := int64(len(without))
 	switch {
 	case unknown == 0:
 		return strconv.FormatInt(d.TotalLag, 10)
-	case unknown == int64(len(d.Offsets)):
+	case !d.Lag().OK:
 		return "-"
 	}
 	return fmt.Sprintf("%d, without %s whose lag is not known", d.TotalLag, output.Counted(unknown, "partition"))

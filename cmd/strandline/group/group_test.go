@@ -97,7 +97,7 @@ func TestErrorsOfGroups(t *testing.T) {
 	f.Add("a", 2, kerr.UnknownTopicOrPartition)
 	f.Add("a", 3, errors.New("else"))
 	require.Equal(t, []string{
-		"topic a partition 0, 2: " + kerr.UnknownTopicOrPartition.Error(), "topic b partition 0: " + kerr.UnknownTopicOrPartition.Error(), "topic a partition 3: else",
+		"topic a partition 0, 2; topic b partition 0: " + kerr.UnknownTopicOrPartition.Error(), "topic a partition 3: else",
 	}, strings.Split(f.Err().Error(), "\n"))
 }
 

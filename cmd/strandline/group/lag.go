@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -37,6 +38,9 @@ func (d *Group) LagProblem() string {
 			return fmt.Sprintf("topic %s partition %d: %s", output.Shown(o.Topic), o.Partition, o.Error)
 		}
 	}
+	if d.uncommittedErr != nil {
+		return client.Explain(d.uncommittedErr)
+	}
 	return ""
 }
 
@@ -47,14 +51,23 @@ func namesOf(groups []Group) (names []string) {
 	return names
 }
 
-// addLag fills in the committed offsets and the lag, with one request to each coordinator
-// and then one to each leader. wait bounds each of the two steps. Groups and their offsets
-// say what is unknown. lost is also set if a leader gave no answer.
+// addLag fills in the committed offsets, the lag and the partitions without a commit. It
+// asks the coordinators and then the leaders, and wait bounds each of the two steps. Groups
+// and their offsets say what is unknown. lost is also set if a leader gave no answer.
+//
+// A group that was only listed also gets its members, since they may read a topic in which
+// it has committed nothing.
 func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) (lost error) {
 	fetching, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	var (
+		asking  sync.WaitGroup
+		members map[string][]Member
+	)
+	asking.Go(func() { members = membersOf(ctx, conn, wait, groups) })
 	commits := conn.Admin().FetchManyOffsets(fetching, namesOf(groups)...)
-	partitions := kadm.TopicsSet{}
+	asking.Wait()
+	partitions, reads := kadm.TopicsSet{}, map[string]kadm.TopicsSet{}
 	for i := range groups {
 		g := &groups[i]
 		c, ok := commits[g.Group]
@@ -72,16 +85,55 @@ func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 				partitions.Add(t.Topic, t.Partitions...)
 			}
 		}
+		reads[g.Group] = topicsRead(c.Fetched, members[g.Group])
 	}
 	listing, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	var (
+		uncommitted map[string][]Uncommitted
+		unknown     error
+	)
+	asking.Go(func() { uncommitted, unknown = findUncommitted(listing, conn, reads, commits) })
 	ends, lost := listOffsets(listing, conn, partitions, logEnd)
+	asking.Wait()
 	for i := range groups {
-		if g := &groups[i]; g.OffsetsErr == nil {
+		g := &groups[i]
+		if g.OffsetsErr == nil {
 			g.addOffsets(commits[g.Group].Fetched, ends)
+		}
+		if g.Members = members[g.Group]; len(reads[g.Group]) > 0 {
+			g.Uncommitted, g.uncommittedErr = uncommitted[g.Group], unknown
 		}
 	}
 	return lost
+}
+
+// membersOf returns the members of the groups for which they are known or can be read.
+func membersOf(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) map[string][]Member {
+	members := map[string][]Member{}
+	var listed []Group
+	for _, g := range groups {
+		if members[g.Group] = g.Members; g.Members == nil && g.Error == "" && g.State != "Empty" && g.OfConsumers() {
+			listed = append(listed, g)
+		}
+	}
+	if len(listed) > 0 {
+		for _, g := range withMembers(ctx, conn, wait, listed) {
+			members[g.Group] = g.Members
+		}
+	}
+	return members
+}
+
+// topicsRead returns the topics that a group has committed, or that its members are assigned.
+func topicsRead(commits kadm.OffsetResponses, members []Member) kadm.TopicsSet {
+	set := committedPartitions(commits)
+	for _, m := range members {
+		for _, t := range m.Assignment {
+			set.Add(t.Topic, t.Partitions...)
+		}
+	}
+	return set
 }
 
 // unanswered names the broker's role in place of a timeout or an error of the socket.

@@ -30,6 +30,9 @@ var (
 // offsetsTopic keeps the groups. The leaders of its partitions are the coordinators.
 const offsetsTopic = "__consumer_offsets"
 
+// namedMax bounds the groups whose partitions without a commit the text names.
+const namedMax = 10
+
 type groupListFlags struct {
 	*client.Flags
 	states, types []string
@@ -56,6 +59,9 @@ type listedGroup struct {
 	// TotalLag sums the partitions with a known lag. LagError says why a lag is unknown.
 	TotalLag output.Known `json:"totalLag"`
 	LagError string       `json:"lagError,omitempty"`
+	// Uncommitted is as in Group.
+	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
+	leftOut     string
 }
 
 func (f *groupListFlags) run(ctx context.Context) error {
@@ -76,7 +82,7 @@ func (f *groupListFlags) run(ctx context.Context) error {
 	}
 	rows := []listedGroup{}
 	for _, g := range groups {
-		rows = append(rows, listedGroup{g.Group, g.Type, g.ProtocolType, g.State, g.Coordinator.ID, g.Lag(), g.LagProblem()})
+		rows = append(rows, listedGroup{g.Group, g.Type, g.ProtocolType, g.State, g.Coordinator.ID, g.Lag(), g.LagProblem(), g.Uncommitted, g.LeftOut()})
 	}
 	if f.JSON() {
 		return errors.Join(output.PrintJSON(rows), failed)
@@ -88,7 +94,7 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 	out := bufio.NewWriter(os.Stdout)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "group\ttype\tprotocol\tstate\tcoordinator\tlag")
-	var unknown []listedGroup
+	var unknown, partial []listedGroup
 	for _, g := range rows {
 		lag := g.TotalLag.String()
 		if g.LagError != "" {
@@ -96,12 +102,26 @@ func (f *groupListFlags) print(rows []listedGroup) error {
 			if lag += "+"; !g.TotalLag.OK {
 				lag = "unknown"
 			}
+		} else if g.leftOut != "" && g.TotalLag.OK {
+			lag += "+"
+		}
+		if g.leftOut != "" {
+			partial = append(partial, g)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", output.Shown(g.Group), output.OrDash(g.Type), output.OrDash(output.Shown(g.ProtocolType)), output.OrDash(g.State), g.Coordinator, lag)
 	}
 	err := cmp.Or(w.Flush(), out.Flush())
 	if len(unknown) > 0 {
 		f.Notef("the lag of %s is unknown or incomplete; for %s: %s", output.Counted(int64(len(unknown)), "group"), output.Shown(unknown[0].Group), unknown[0].LagError)
+	}
+	if len(partial) > 0 {
+		f.Notef("the lag of %s leaves out partitions without a committed offset:", output.Counted(int64(len(partial)), "group"))
+	}
+	for _, g := range partial[:min(len(partial), namedMax)] {
+		f.Notef("  %s: %s", output.Shown(g.Group), g.leftOut)
+	}
+	if more := len(partial) - namedMax; more > 0 {
+		f.Notef("  and %d more; -o json lists all", more)
 	}
 	return err
 }
@@ -124,8 +144,8 @@ func withListed(ctx context.Context, c *client.Flags, types, states []string, co
 	return groups, err
 }
 
-// Survey returns the groups that the user may see, sorted by name, with their lag but
-// without members. wait bounds each of its three steps. An error means that groups may be
+// Survey returns the groups that the user may see, sorted by name, with their lag and
+// members. wait bounds each of its three steps. An error means that groups may be
 // missing.
 func Survey(ctx context.Context, conn *client.Connection, wait time.Duration) ([]Group, error) {
 	listing, cancel := context.WithTimeout(ctx, wait)

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -239,7 +241,12 @@ type ResetResult struct {
 	Offsets []ResetOffset
 	IsNew   bool  // the group did not exist
 	Failed  error // of the partitions that were not committed
+	// Skipped has the partitions of these topics that have no offset and get none.
+	Skipped []Uncommitted
 }
+
+// SkippedText names the partitions in Skipped.
+func (r ResetResult) SkippedText() string { return listUncommitted(r.Skipped) }
 
 // Preview returns the new offsets and changes nothing.
 func (f *Reset) Preview(ctx context.Context, group string) (ResetResult, error) {
@@ -290,7 +297,10 @@ func (f *Reset) run(ctx context.Context, group string, commit bool) (result Rese
 	case rule.partitions == nil && !f.AllTopics:
 		return result, usage.Errorf("give --topic or --all-topics")
 	}
-	return rule.run(ctx, f.Flags, group, commit)
+	if result, err = rule.run(ctx, f.Flags, group, commit); len(set) > 0 {
+		result.Skipped = nil // --topic has chosen the partitions
+	}
+	return result, err
 }
 
 func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, commit bool) (result ResetResult, err error) {
@@ -302,7 +312,7 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 		}
 		// A retry keeps the plan, or --shift-by could apply twice.
 		if planned == nil {
-			if planned, err = r.plan(ctx, adm, group); err != nil {
+			if planned, result.Skipped, err = r.plan(ctx, adm, group); err != nil {
 				return err
 			}
 		}
@@ -335,34 +345,34 @@ func resettable(ctx context.Context, adm *kadm.Client, group string) (isNew bool
 	return false, nil
 }
 
-// plan finds the new offset of each partition.
-func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (resets []ResetOffset, err error) {
+// plan finds the new offset of each partition, and the partitions that stay without one.
+func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (resets []ResetOffset, skipped []Uncommitted, err error) {
 	committed, err := adm.FetchOffsets(ctx, group)
 	if err != nil {
-		return nil, client.GroupError(group, err, "")
+		return nil, nil, client.GroupError(group, err, "")
 	}
 	set := r.partitions
 	if set == nil {
 		if set = committedPartitions(committed); len(set) == 0 {
-			return nil, fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.Shown(group))
+			return nil, nil, fmt.Errorf("group %s has committed nothing that could be reset; --topic names topics", output.Shown(group))
 		}
 	}
 	if err := allPartitions(ctx, adm, set); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	topics := set.Topics()
 	starts, err := adm.ListStartOffsets(ctx, topics...)
 	if err != nil {
-		return nil, fmt.Errorf("listing the starts of logs: %w", err)
+		return nil, nil, fmt.Errorf("listing the starts of logs: %w", err)
 	}
 	ends, err := adm.ListEndOffsets(ctx, topics...)
 	if err != nil {
-		return nil, fmt.Errorf("listing the ends of logs: %w", err)
+		return nil, nil, fmt.Errorf("listing the ends of logs: %w", err)
 	}
 	byTime := kadm.ListedOffsets{}
 	if r.millis.OK {
 		if byTime, err = adm.ListOffsetsAfterMilli(ctx, r.millis.N, topics...); err != nil {
-			return nil, fmt.Errorf("listing offsets by time: %w", err)
+			return nil, nil, fmt.Errorf("listing offsets by time: %w", err)
 		}
 	}
 	for _, t := range set.Sorted() {
@@ -371,7 +381,7 @@ func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (r
 			start, err1 := client.ListedOffset(starts, t.Topic, p)
 			end, err2 := client.ListedOffset(ends, t.Topic, p)
 			if err := errors.Join(err1, err2); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			b.start, b.end = start.Offset, end.Offset
 			if c, ok := committed.Lookup(t.Topic, p); ok && c.Err == nil && c.At >= 0 {
@@ -380,7 +390,7 @@ func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (r
 			if r.millis.OK {
 				at, err := client.ListedOffset(byTime, t.Topic, p)
 				if err != nil {
-					return nil, err
+					return nil, nil, err
 				}
 				if at.Timestamp >= 0 { // else it is the end of the log
 					b.byTime = output.KnownTo(at.Offset)
@@ -388,12 +398,17 @@ func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (r
 			}
 			offset, note, err := r.offset(b)
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 			resets = append(resets, ResetOffset{Group: group, Topic: t.Topic, Partition: p, Old: b.committed, New: offset, Note: note})
 		}
+		others := slices.DeleteFunc(slices.Collect(maps.Keys(ends[t.Topic])), func(p int32) bool { return set.Lookup(t.Topic, p) })
+		if u, ok := uncommittedIn(t.Topic, others, committed); ok {
+			u.count(starts, ends)
+			skipped = append(skipped, u)
+		}
 	}
-	return resets, nil
+	return resets, skipped, nil
 }
 
 func committedPartitions(committed kadm.OffsetResponses) (set kadm.TopicsSet) {
@@ -434,6 +449,10 @@ func execute(ctx context.Context, adm *kadm.Client, group string, resets []Reset
 
 func (f *Reset) print(group string, executed bool, result ResetResult) error {
 	resets := result.Offsets
+	if len(result.Skipped) > 0 {
+		defer f.Notef("no offset is committed, so the reset leaves out %s; --topic %s covers every partition of that topic",
+			result.SkippedText(), output.ShellWord(result.Skipped[0].Topic))
+	}
 	if f.JSON() {
 		return output.PrintJSON(resets)
 	}

@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// Failures collects errors by partition. Partitions of one topic with the same error
-// share a line.
+// Failures collects errors by partition. Partitions with the same error share a line.
 type Failures struct {
 	topics []topicFailure
 }
@@ -33,8 +32,17 @@ func (f *Failures) Add(topic string, partition int32, err error) {
 
 // Err returns the collected errors, or nil.
 func (f *Failures) Err() (joined error) {
+	var causes []error
+	places := map[string][]string{}
 	for _, t := range f.topics {
-		joined = errors.Join(joined, fmt.Errorf("topic %s partition %s: %w", t.topic, strings.Join(t.partitions, ", "), t.err))
+		text := t.err.Error()
+		if places[text] == nil {
+			causes = append(causes, t.err)
+		}
+		places[text] = append(places[text], fmt.Sprintf("topic %s partition %s", t.topic, strings.Join(t.partitions, ", ")))
+	}
+	for _, err := range causes {
+		joined = errors.Join(joined, fmt.Errorf("%s: %w", strings.Join(places[err.Error()], "; "), err))
 	}
 	return joined
 }
