@@ -133,7 +133,7 @@ func (q Query) hidesAny() bool {
 	return false
 }
 
-// askMoves asks the controller for the state of its moves.
+// askMoves asks the controller for the state of its moves, and adds what it cannot know.
 func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, error) {
 	if q.Stale {
 		return request.MovesStatus{}, errNoController
@@ -144,7 +144,9 @@ func (r *Reporter) askMoves(ctx context.Context, q Query) (request.MovesStatus, 
 	if err != nil {
 		return request.MovesStatus{}, fmt.Errorf("%w: asking the controller: %w", ErrNotReady, err)
 	}
-	return result.(request.MovesStatus), nil
+	s := result.(request.MovesStatus)
+	s.Waits = slices.Concat(s.Waits, r.storeWait(ctx, q.img, s.Moving))
+	return s, nil
 }
 
 func describeMoves(q Query, s request.MovesStatus) report.Moves {
@@ -164,7 +166,7 @@ func describeMoves(q Query, s request.MovesStatus) report.Moves {
 	}
 	hidden := len(s.Waits) > 0 && q.hidesAny()
 	for _, w := range s.Waits {
-		if hidden { // the message names a topic
+		if hidden && w.Cause != waitStore { // the message names a topic
 			w.Message = string(w.Cause)
 		}
 		m.Waiting = join(strings.TrimSuffix(m.Waiting, "."), w.Message)

@@ -97,6 +97,9 @@ type Config struct {
 	UploadDeadline time.Duration
 	// ProbeInterval is how often the store is probed while no request fails.
 	ProbeInterval time.Duration
+	// ReadFailures counts failed reads that hold up a replica. A rise brings the next probe
+	// forward, since a broker that leads nothing has no upload to show it an outage. It may be nil.
+	ReadFailures func() int64
 	// Hook is called at named steps; nil in production.
 	Hook   func(step string)
 	Logger *slog.Logger

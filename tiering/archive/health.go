@@ -19,14 +19,15 @@ const uploadFailureLasts = time.Minute
 // at once when an upload or a renewal of the claim fails. The renewals never pause,
 // so they show an outage to an idle broker. monitor.go adds what the guard observes.
 type health struct {
-	ownership *location.Ownership
-	store     objstore.Store
-	every     time.Duration
-	logger    *slog.Logger
-	recovered func()
-	again     chan struct{}   // probe now
-	guard     *objstore.Guard // the store; nil if it is a bare driver
-	usable    chan struct{}   // signalled by a probe that succeeds
+	ownership    *location.Ownership
+	store        objstore.Store
+	every        time.Duration
+	logger       *slog.Logger
+	recovered    func()
+	readFailures func() int64
+	again        chan struct{}   // probe now
+	guard        *objstore.Guard // the store; nil if it is a bare driver
+	usable       chan struct{}   // signalled by a probe that succeeds
 
 	mu       sync.Mutex
 	probed   bool
@@ -43,7 +44,7 @@ type health struct {
 func newHealth(cfg Config, recovered func()) *health {
 	h := &health{
 		ownership: cfg.Ownership, store: cfg.Store, every: cfg.ProbeInterval, logger: cfg.Logger,
-		recovered: recovered, again: make(chan struct{}, 1), usable: make(chan struct{}, 1),
+		recovered: recovered, readFailures: cfg.ReadFailures, again: make(chan struct{}, 1), usable: make(chan struct{}, 1),
 	}
 	if guard, ok := cfg.Store.(*objstore.Guard); ok {
 		h.guard, h.logged.Checksum = guard, guard.Traits().Checksum

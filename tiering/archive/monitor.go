@@ -11,6 +11,9 @@ import (
 // watchEvery is how often the guard's findings are read. No request is sent.
 const watchEvery = 500 * time.Millisecond
 
+// doubtEvery bounds the probes that failed reads cause. A lost object fails every read.
+const doubtEvery = 30 * time.Second
+
 // sleep waits, and reports false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
@@ -46,7 +49,15 @@ func (h *health) inspect(ctx context.Context) {
 
 // watch carries the guard's findings into the status and the log.
 func (h *health) watch(ctx context.Context) {
+	var (
+		failures int64
+		doubted  time.Time
+	)
 	for sleep(ctx, watchEvery) {
+		if h.readFailures != nil && h.readFailures() != failures && time.Since(doubted) >= doubtEvery {
+			failures, doubted = h.readFailures(), time.Now()
+			signal(h.again)
+		}
 		err := h.guard.Hanging()
 		h.mu.Lock()
 		if err != nil || h.hanging {

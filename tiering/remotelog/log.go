@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"strandline/broker/partition"
@@ -112,6 +113,8 @@ type Log struct {
 	reach   reach
 	owners  owners
 	counts  counts
+
+	stateFailures atomic.Int64
 
 	mu      sync.Mutex // guards closed against jobs, and loading
 	closed  bool

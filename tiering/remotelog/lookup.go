@@ -105,8 +105,14 @@ func (l *Log) State(ctx context.Context, tp cluster.TopicPartition) (partition.R
 		}
 		return err
 	})
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		l.stateFailures.Add(1)
+	}
 	return state, remoteError(ctx, err)
 }
+
+// StateFailures counts the calls of State that failed. Each holds up a replica.
+func (l *Log) StateFailures() int64 { return l.stateFailures.Load() }
 
 // EpochEnd implements partition.RemoteLog. Where an epoch begins inside an
 // object whose index is not in memory, the answer is not known; the index is

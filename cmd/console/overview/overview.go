@@ -4,11 +4,13 @@ import (
 	"context"
 	"embed"
 	"encoding/json"
+	"fmt"
 	"html/template"
 	"net"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -65,6 +67,7 @@ func show(w http.ResponseWriter, r *http.Request) {
 		v.Trouble, v.Disks = cluster.TroubleOf(&v.Cluster, visit.Of(r).Command), disksOf(r, v.Nodes)
 		v.Attention = page.List(r, v.Partitions, attention)
 		v.count()
+		v.shareNotes()
 	} else if v.Denied = client.Denied(v.Err); v.Denied {
 		_ = c.WithAdmin(r.Context(), v.listBrokers) // the page already shows an error
 	}
@@ -85,6 +88,22 @@ func (v *view) count() {
 		}
 	}
 	v.Racks = len(racks)
+}
+
+// shareNotes leaves each cause in the row of the first node that reports it.
+func (v *view) shareNotes() {
+	notes := cluster.NotesOf(v.Nodes)
+	for i := range v.Nodes {
+		var own []string
+		for _, note := range notes {
+			if at := slices.Index(note.Nodes, v.Nodes[i].ID); at == 0 {
+				own = append(own, note.Text)
+			} else if at > 0 {
+				own = append(own, fmt.Sprint("see the note of node ", note.Nodes[0]))
+			}
+		}
+		v.Nodes[i].Note = strings.Join(slices.Compact(own), "; ")
+	}
 }
 
 func (v *view) Status() *report.Cluster { return &v.Cluster }

@@ -22,7 +22,8 @@ func newRebalance(c *client.Flags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rebalance", Short: "Even out replicas and leaders over the brokers", Args: usage.ExactArgs(0, "no argument"),
 		Long: "Even out replicas and leaders over the brokers.\n\n" +
-			"Without --execute, the command only prints what would move, how many bytes and why.\n" + waitHelp,
+			"Without --execute, the command only prints what would move, how many bytes and why.\n" +
+			"It first waits briefly for a broker that is starting.\n" + waitHelp,
 		Example: "  strandline cluster rebalance\n  strandline cluster rebalance --execute --rate 20MiB\n  strandline cluster rebalance --cancel",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch err := m.readFlags(cmd); {
@@ -49,17 +50,25 @@ type rebalanced struct {
 }
 
 func (m *mover) rebalance(ctx context.Context, execute bool) error {
-	r := rebalanced{Executed: execute}
-	if err := m.page(ctx, report.RebalancePlanPath, &r.RebalancePlan); err != nil {
+	plan, late, err := m.planWithJoiners(ctx)
+	if err != nil {
 		return err
 	}
+	r := rebalanced{RebalancePlan: plan, Executed: execute}
 	if !m.JSON() {
 		if err := printPlan(os.Stdout, &r.RebalancePlan); err != nil {
 			return err
 		}
 	}
+	var silent Notes
 	for _, u := range r.Unanswered {
-		m.Notef("warning: broker %d did not answer, so the sizes of its partitions are missing: %s", u.Broker, u.Error)
+		silent.add(u.Broker, u.Error)
+	}
+	for _, n := range silent {
+		m.Notef("warning: broker %s did not answer, so the sizes of its partitions are missing: %s", output.IDList(n.Nodes), n.Text)
+	}
+	if !execute || m.noWait || len(r.Brokers) == 1 { // else the end of the rebalance counts
+		m.warnOfAbsent(&plan, late)
 	}
 	switch {
 	case len(r.Brokers) == 1:
@@ -109,11 +118,7 @@ func (m *mover) awaitBalance(ctx context.Context, bytes int64) error {
 	if rest.Skipped > 0 {
 		m.Notef("warning: the rebalance has left out %s; see `strandline cluster status`", output.Counted(int64(rest.Skipped), "partition"))
 	}
-	for _, b := range rest.Brokers {
-		if b.Excluded == report.ExcludedDown {
-			m.Notef("warning: broker %d is down and was left out; rebalance again once it runs", b.ID)
-		}
-	}
+	m.warnOfAbsent(&rest, nil)
 	return nil
 }
 

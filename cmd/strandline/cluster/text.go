@@ -138,9 +138,10 @@ func printNodes(w io.Writer, s *report.Cluster) {
 		}
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", n.ID, output.OrDash(strings.Join(n.Roles, ",")), seat, n.State,
 			output.OrDash(output.Shown(n.Rack)), output.OrDash(n.Host), n.Replicas, n.Leaders, output.OrDash(n.Admin), output.OrDash(n.Version))
-		if notes += placementNotes(n); n.Note != "" {
-			notes += fmt.Sprintf("node %d: %s\n", n.ID, output.Shown(n.Note))
-		}
+		notes += placementNotes(n)
+	}
+	for _, note := range slices.Concat(NotesOf(s.Nodes), storeNote(s.Nodes)) {
+		notes += note.String() + "\n"
 	}
 	if notes != "" {
 		fmt.Fprint(w, "\n", notes)
@@ -169,18 +170,26 @@ func printDegraded(w io.Writer, partitions []report.Partition) {
 // printCopies shows what each broker has of offline partitions.
 func printCopies(w io.Writer, offline []report.Partition) {
 	fmt.Fprintln(w, "\noffline partition\tbroker\tlast epoch\tend offset\tnote")
+	said := map[[2]string]bool{}
+	once := func(brokers, cause string) string {
+		if cause != "" && said[[2]string{brokers, cause}] {
+			return "as above"
+		}
+		said[[2]string{brokers, cause}] = true
+		return cause
+	}
 	for _, p := range offline {
 		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 		best, _ := p.Longest()
 		for _, c := range p.Copies {
-			note := output.Shown(c.Error)
+			note := once(fmt.Sprint(c.Broker), output.Shown(c.Error))
 			if best != nil && best.Broker == c.Broker {
 				note = "longest"
 			}
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", name, c.Broker, output.UnlessNegative(int64(c.LastEpoch)), output.UnlessNegative(int64(c.EndOffset)), note)
 		}
-		if len(p.Copies) == 0 {
-			fmt.Fprintf(w, "%s\t%s\t-\t-\tnot registered; start a node under this id\n", name, output.IDList(p.Replicas))
+		if ids := output.IDList(p.Replicas); len(p.Copies) == 0 {
+			fmt.Fprintf(w, "%s\t%s\t-\t-\t%s\n", name, ids, once(ids, "not registered; start a node under this id"))
 		}
 		if p.RemoteEndOffset > 0 {
 			fmt.Fprintf(w, "%s\ttier\t-\t%d\tkept in any case\n", name, p.RemoteEndOffset)

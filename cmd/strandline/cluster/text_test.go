@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -58,4 +59,39 @@ func TestStatusAdvisesNoElectionDuringARecovery(t *testing.T) {
 	require.NoError(t, printCluster(&client.Flags{}, &out, &report.Cluster{Quorum: true, Partitions: []report.Partition{held}}))
 	require.Contains(t, out.String(), "tier recover --execute")
 	require.NotContains(t, out.String(), "elect")
+}
+
+func TestStatusPrintsEachCauseOnce(t *testing.T) {
+	const recovery = "run `strandline tier recover`; or else"
+	status := report.Cluster{Quorum: true, Nodes: []report.Node{
+		{ID: 1, Note: recovery, Recovery: recovery, StoreError: "PUT a: no route"},
+		{ID: 2, Note: "a disk is slow; " + recovery, Recovery: recovery, StoreError: "GET b: no route"},
+		{ID: 3, Note: "a disk is slow"},
+	}}
+	for i := range int32(5) {
+		status.Partitions = append(status.Partitions, report.Partition{Topic: "t", Partition: i, Leader: -1, Copies: []report.Copy{{Broker: 4, Error: "it refuses connections"}}})
+	}
+	var out strings.Builder
+	require.NoError(t, printCluster(&client.Flags{}, &out, &status))
+	require.Contains(t, out.String(), "\nnodes 1,2: "+recovery+"\nnodes 2,3: a disk is slow\nnodes 1,2: the object store cannot be used: PUT a: no route\n")
+	for _, cause := range []string{"tier recover", "is slow", "no route", "refuses connections"} {
+		require.Equal(t, 1, strings.Count(out.String(), cause), cause)
+	}
+}
+
+func TestARebalanceWaitsOnlyForBrokersThatRun(t *testing.T) {
+	broker := []string{"broker"}
+	plan := report.RebalancePlan{Brokers: []report.BrokerShare{
+		{ID: 1}, {ID: 2, Excluded: report.ExcludedDown}, {ID: 3, Excluded: report.ExcludedDown}, {ID: 4, Excluded: report.ExcludedDown}, {ID: 5, Excluded: report.ExcludedDrained},
+	}}
+	status := report.Cluster{Nodes: []report.Node{
+		{ID: 1, Roles: broker, State: report.Active, Answers: true},
+		{ID: 2, Roles: broker, State: report.Fenced, Answers: true},
+		{ID: 3, Roles: broker, State: report.Fenced},
+		{ID: 4, Roles: broker, State: report.Stopping, Answers: true},
+		{ID: 5, Roles: broker, State: report.Fenced, Answers: true, Drain: report.Drained},
+		{ID: 6, Roles: broker, State: report.Starting, Answers: true},
+		{ID: 7, Roles: []string{"controller"}, State: report.Active, Answers: true},
+	}}
+	require.Equal(t, "[2 6]", fmt.Sprint(joining(&plan, &status)))
 }

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/metadata/cluster"
+)
+
+const (
+	// joinMax bounds the wait for a broker that runs but takes no replicas yet.
+	joinMax = 15 * time.Second
+	// arrivalMax is how long an empty plan is held back. The cluster does not know of a
+	// broker in the first moments of its process.
+	arrivalMax = 3 * time.Second
+	joinPoll   = 250 * time.Millisecond
+)
+
+// planWithJoiners reads the plan once the brokers that are starting have joined. late lists
+// those that have not.
+func (m *mover) planWithJoiners(ctx context.Context) (plan report.RebalancePlan, late []cluster.BrokerID, err error) {
+	for began, noted := time.Now(), false; ; {
+		plan = report.RebalancePlan{}
+		if err := m.page(ctx, report.RebalancePlanPath, &plan); err != nil {
+			return plan, nil, err
+		}
+		var status report.Cluster
+		_ = m.GetPage(ctx, report.ClusterPath, &status) // without it, no broker is known to start
+		limit := joinMax
+		if late = joining(&plan, &status); len(late) == 0 {
+			if limit = arrivalMax; len(plan.Moves) > 0 {
+				return plan, nil, nil
+			}
+		} else if !noted {
+			noted = true
+			m.Notef("waiting for broker %s, which is starting", output.IDList(late))
+		}
+		if time.Since(began) >= min(limit, m.Timeout) {
+			return plan, late, nil
+		}
+		if !client.Pause(ctx, joinPoll) {
+			return plan, nil, ctx.Err()
+		}
+	}
+}
+
+// joining lists the brokers that run, and that the plan lacks or counts as down.
+func joining(plan *report.RebalancePlan, status *report.Cluster) (ids []cluster.BrokerID) {
+	for _, n := range status.Nodes {
+		at := slices.IndexFunc(plan.Brokers, func(b report.BrokerShare) bool { return b.ID == n.ID })
+		leftOut := at < 0 && slices.Contains(n.Roles, "broker") || at >= 0 && plan.Brokers[at].Excluded == report.ExcludedDown
+		if leftOut && n.Answers && n.Drain == "" && slices.Contains([]string{report.Starting, report.Fenced, report.Active}, n.State) {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// warnOfAbsent names the brokers that get no share, although they should have one.
+func (m *mover) warnOfAbsent(plan *report.RebalancePlan, late []cluster.BrokerID) {
+	var down []cluster.BrokerID
+	for _, b := range plan.Brokers {
+		if b.Excluded == report.ExcludedDown && !slices.Contains(late, b.ID) {
+			down = append(down, b.ID)
+		}
+	}
+	if len(late) > 0 {
+		m.Notef("warning: broker %s is still starting and was left out; rebalance again once `strandline cluster status` shows it as active", output.IDList(late))
+	}
+	if len(down) > 0 {
+		m.Notef("warning: broker %s is down and was left out; rebalance again once it runs", output.IDList(down))
+	}
+}

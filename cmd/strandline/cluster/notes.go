@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/output"
+	"strandline/metadata/cluster"
+)
+
+// Note is one cause, with the nodes that report it.
+type Note struct {
+	Nodes []cluster.BrokerID
+	Text  string
+}
+
+// Notes has each cause once.
+type Notes []Note
+
+// NotesOf collects the nodes' notes. The need for a recovery counts as a cause of its own,
+// since nodes that share it may differ in the rest.
+func NotesOf(nodes []report.Node) (all Notes) {
+	for _, n := range nodes {
+		if rest, found := strings.CutSuffix(n.Note, n.Recovery); found && n.Recovery != "" {
+			all.add(n.ID, strings.TrimSuffix(rest, "; "))
+			all.add(n.ID, n.Recovery)
+		} else {
+			all.add(n.ID, n.Note)
+		}
+	}
+	return all
+}
+
+func (all *Notes) add(id cluster.BrokerID, text string) {
+	if at := slices.IndexFunc(*all, func(n Note) bool { return n.Text == text }); at >= 0 {
+		(*all)[at].Nodes = append((*all)[at].Nodes, id)
+	} else if text != "" {
+		*all = append(*all, Note{[]cluster.BrokerID{id}, text})
+	}
+}
+
+// storeNote names the brokers that cannot use the store, with the first one's error. Their
+// errors differ in the request that failed, even where the cause is the same.
+func storeNote(nodes []report.Node) (all Notes) {
+	text := ""
+	for _, n := range nodes {
+		if n.StoreError != "" && n.StoreError != n.Recovery {
+			if text == "" {
+				text = "the object store cannot be used: " + n.StoreError
+			}
+			all.add(n.ID, text)
+		}
+	}
+	return all
+}
+
+func (n Note) String() string {
+	noun := "node "
+	if len(n.Nodes) > 1 {
+		noun = "nodes "
+	}
+	return noun + output.IDList(n.Nodes) + ": " + output.Shown(n.Text)
+}
