@@ -1,9 +1,11 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -30,8 +32,8 @@ const (
 
 // Log is the audit log. Nil logs nothing.
 type Log struct {
-	logger                                        *slog.Logger
-	login, loginFailed, change, denied, wouldDeny event
+	logger                                                *slog.Logger
+	login, loginFailed, change, verify, denied, wouldDeny event
 }
 
 // event is one kind of line with its budget.
@@ -55,7 +57,7 @@ type repeat struct{ principal, host, what, name string }
 func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
 	total := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strandline_audit_events_total",
-		Help: "Audited events, including those that the rate limit kept out of the log: login, login_failed, change, denied and would_deny.",
+		Help: "Audited events, including those that the rate limit kept out of the log: login, login_failed, change, verify, denied and would_deny.",
 	}, []string{"event"})
 	reg.MustRegister(total)
 	of := func(name, message string, level slog.Level, budget int) event {
@@ -66,6 +68,7 @@ func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
 		login:       of("login", "client logged in", slog.LevelInfo, linesMax),
 		loginFailed: of("login_failed", "login failed", slog.LevelWarn, linesMax),
 		change:      of("change", "client requested a change", slog.LevelInfo, changeMax),
+		verify:      of("verify", "client began a verification of the object store", slog.LevelInfo, linesMax),
 		denied:      of("denied", "request denied", slog.LevelWarn, linesMax),
 		wouldDeny:   of("would_deny", "request allowed only because of authorizer.report.only", slog.LevelWarn, linesMax),
 	}
@@ -87,6 +90,13 @@ func (l *Log) Login(c Caller, mechanism string, err error) {
 func (l *Log) Change(c Caller, api, item, result string) {
 	if l != nil {
 		l.write(&l.change, c, repeat{}, "api", api, "item", item, "result", result)
+	}
+}
+
+// Verify records the start of `tier verify`. topic is "" for all, and rate is 0 for no limit.
+func (l *Log) Verify(c Caller, topic string, rate int64) {
+	if l != nil {
+		l.write(&l.verify, c, repeat{}, "topic", cmp.Or(topic, "*"), "bytes_per_second", strconv.FormatInt(rate, 10))
 	}
 }
 

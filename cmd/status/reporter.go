@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/broker/audit"
 	"strandline/broker/authorizer"
 	"strandline/broker/lifecycle"
 	"strandline/broker/quota"
@@ -59,6 +60,7 @@ type Reporter struct {
 	LogLevel *slog.LevelVar // of Logger
 	// Authorizer is nil without authorizer.class.name.
 	Authorizer *authorizer.Authorizer
+	Audit      *audit.Log
 	// Endpoint returns the inter-broker listener that a broker registered.
 	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 	Serving  func() bool // false while the node starts or stops

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"strandline/metadata/access"
 	"strandline/tiering/verify"
 )
 
@@ -27,5 +28,8 @@ func (r *Reporter) verifyStore(ctx context.Context, q Query) (verify.Progress, e
 			req.WholeStore = false
 		}
 	}
+	// Reading the store costs money and bandwidth, which Describe alone must not use up.
+	req.Capped = !q.caller.Shows(access.Alter, access.Cluster, access.ClusterName)
+	req.Began = func() { r.Audit.Verify(q.caller.Caller, asked.Get("topic"), req.Rate()) }
 	return r.Parts.Verifier.Follow(ctx, req)
 }

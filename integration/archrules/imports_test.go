@@ -128,7 +128,7 @@ var table = map[string][]string{
 
 	"cmd/report": {"broker/authorizer", "metadata/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
-		"broker/authorizer",
+		"broker/audit", "broker/authorizer",
 		"broker/quota",
 		"broker/admin", "broker/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
 		"metadata/catalog", "metadata/cluster", "metadata/config", "metadata/disk", "metadata/image", "metadata/peer",

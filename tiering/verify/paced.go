@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"strandline/metadata/throttle"
 	"strandline/tiering/objstore"
 )
 
@@ -31,9 +32,18 @@ type pacedBody struct {
 
 func (b pacedBody) Read(p []byte) (int, error) {
 	s := b.store
-	n, err := b.ReadCloser.Read(p[:min(int64(len(p)), s.run.limit.Slice())])
-	if err := s.run.limit.Take(int64(n)).Wait(b.ctx); err != nil {
-		return n, err
+	limits := []*throttle.Limiter{&s.run.limit}
+	if s.run.shared != nil {
+		limits = append(limits, s.run.shared)
+	}
+	for _, limit := range limits {
+		p = p[:min(int64(len(p)), limit.Slice())]
+	}
+	n, err := b.ReadCloser.Read(p)
+	for _, limit := range limits {
+		if err := limit.Take(int64(n)).Wait(b.ctx); err != nil {
+			return n, err
+		}
 	}
 	counted := min(int64(n), s.uncounted)
 	s.uncounted -= counted

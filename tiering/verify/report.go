@@ -45,6 +45,8 @@ type Report struct {
 	// Unknown has the first of UnknownObjects.
 	Unknown        []Finding `json:"unknown"`
 	UnknownObjects int64     `json:"unknownObjects"`
+	// CappedAt is CappedRate if the run is capped.
+	CappedAt int64 `json:"cappedBytesPerSecond,omitempty"`
 	// Error says why the run ended before it had checked everything.
 	Error string `json:"error,omitempty"`
 }

@@ -30,6 +30,8 @@ type run struct {
 	idle  *time.Timer
 	ended chan struct{}
 	limit throttle.Limiter
+	// shared is the limiter of the broker's capped runs, if this is one.
+	shared *throttle.Limiter
 
 	// These are set before the first object is read.
 	layout manifest.Layout

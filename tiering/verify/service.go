@@ -9,6 +9,7 @@ import (
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
+	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -21,10 +22,13 @@ const (
 	pollMax = 500 * time.Millisecond
 	// idleMax is how long a run outlives the last request for it (Y3).
 	idleMax = 30 * time.Second
-	// runsMax bounds the runs that read at once.
+	// runsMax bounds the runs that read at once. Capped runs are counted apart, so that they
+	// cannot keep the others out.
 	runsMax = 4
 	// pageMax bounds the bad objects in one answer, and the unknown objects that a run names.
 	pageMax = 1000
+	// CappedRate is the bytes per second that all capped runs of a broker share.
+	CappedRate = 50 << 20
 )
 
 // Config is what a Service is made of.
@@ -51,8 +55,20 @@ type Request struct {
 	// WholeStore adds the objects that belong to none of the Topics.
 	WholeStore     bool
 	BytesPerSecond int64 // 0: no limit
+	// Capped also holds the run to its share of CappedRate.
+	Capped bool
+	// Began, if set, is called when the request begins a run.
+	Began func()
 	// Seen is the number of bad objects that the command has received.
 	Seen int
+}
+
+// Rate returns the most bytes per second that the run may read, or 0 for no limit.
+func (r Request) Rate() int64 {
+	if r.Capped && (r.BytesPerSecond <= 0 || r.BytesPerSecond > CappedRate) {
+		return CappedRate
+	}
+	return max(r.BytesPerSecond, 0)
 }
 
 // Service keeps the runs of one broker.
@@ -61,15 +77,17 @@ type Service struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
+	capped throttle.Limiter
 
 	mu      sync.Mutex
 	runs    map[string]*run
-	reading int
+	reading map[bool]int // by Request.Capped
 }
 
 // NewService returns a Service that waits for requests.
 func NewService(cfg Config) *Service {
-	s := &Service{cfg: cfg, runs: map[string]*run{}}
+	s := &Service{cfg: cfg, runs: map[string]*run{}, reading: map[bool]int{}}
+	s.capped.SetRate(CappedRate)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.done.Go(s.settleDoubts)
 	return s
@@ -117,13 +135,19 @@ func (s *Service) runOf(req Request) (*run, error) {
 	case r != nil:
 		r.idle.Reset(idleMax)
 		return r, nil
-	case s.reading >= runsMax:
+	case s.reading[req.Capped] >= runsMax:
 		return nil, errors.New("too many runs of `strandline tier verify` are under way on this broker; try again later, or ask another broker")
 	}
 	r := &run{Config: s.cfg, Request: req, ended: make(chan struct{})}
 	r.progress = Progress{Run: cluster.NewUUID().String(), Report: Report{
 		Store: s.cfg.Store.Location().String(), WholeStore: req.WholeStore, Topics: len(req.Topics), Unknown: []Finding{},
 	}}
+	if req.Capped {
+		r.shared, r.progress.CappedAt = &s.capped, CappedRate
+	}
+	if req.Began != nil {
+		req.Began()
+	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	r.idle = time.AfterFunc(idleMax, func() {
 		s.mu.Lock()
@@ -133,14 +157,14 @@ func (s *Service) runOf(req Request) (*run, error) {
 		}
 	})
 	s.runs[req.ID] = r
-	s.reading++
+	s.reading[req.Capped]++
 	s.done.Go(func() {
 		defer close(r.ended)
 		began := time.Now()
 		err := r.verify(ctx)
 		s.announce(r.verdict(err == nil), began)
 		s.mu.Lock()
-		s.reading--
+		s.reading[req.Capped]--
 		s.mu.Unlock()
 		r.update(func(p *Progress) {
 			if p.Ended = true; err != nil {

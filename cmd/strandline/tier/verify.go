@@ -43,7 +43,7 @@ func newTierVerify(c *client.Flags) *cobra.Command {
 			return tierVerify(cmd.Context(), c, url.Values{"topic": args, "rate": {fmt.Sprint(bytes)}, "run": {cluster.NewUUID().String()}})
 		},
 	}
-	cmd.Flags().StringVar(&rate, "rate", "100MiB", "the most `BYTES` a second that the broker reads from the store; 0: no limit")
+	cmd.Flags().StringVar(&rate, "rate", "100MiB", "the most `BYTES` a second that the broker reads from the store; 0: no limit. Without Alter on the cluster, at most "+output.SizeText(verify.CappedRate))
 	return cmd
 }
 
@@ -91,6 +91,9 @@ func followVerification(ctx context.Context, c *client.Flags, query url.Values) 
 			moved = time.Now()
 		case time.Since(moved) > c.Timeout:
 			return last.Report, fmt.Errorf("no progress for %s; see `%s`", c.Timeout, c.Command("tier status"))
+		}
+		if now.CappedAt > 0 && last.Run == "" {
+			fmt.Fprintf(bar, "Without Alter on the cluster, the runs on a broker share %s/s.\n", output.SizeText(now.CappedAt))
 		}
 		now.Bad = append(append([]verify.Finding{}, last.Bad...), now.Bad...)
 		last = now
