@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -27,10 +26,12 @@ func (r *Reporter) backupOf(q Query, rows []report.TierPartition, answers map[cl
 			b.NotCovered = append(b.NotCovered, report.UncoveredTopic{Topic: t.Name, Reason: why})
 		}
 	}
+	var failures byBroker
 	for _, id := range slices.Sorted(maps.Keys(answers)) {
 		if one := answers[id].Backup; one != nil && one.MetadataError != "" {
-			b.MetadataError = join(b.MetadataError, fmt.Sprintf("broker %d: %s", id, one.MetadataError))
+			failures.add(id, one.MetadataError)
 		}
 	}
+	b.MetadataError = failures.String()
 	return b
 }

@@ -42,7 +42,7 @@ func (r *Reporter) Cluster(ctx context.Context, q Query) (report.Cluster, error)
 	}
 	var asking sync.WaitGroup
 	for i := range c.Nodes {
-		asking.Go(func() { r.probeNode(ctx, q.img, &c.Nodes[i], offline[c.Nodes[i].ID]) })
+		asking.Go(func() { r.probeNode(ctx, q, &c.Nodes[i], offline[c.Nodes[i].ID]) })
 	}
 	asking.Wait()
 	return c, nil
@@ -154,19 +154,19 @@ func (r *Reporter) listCopies(img *image.Image, p *report.Partition, offline map
 }
 
 // probeNode completes a node's row and its copies with the node's own answer.
-func (r *Reporter) probeNode(ctx context.Context, img *image.Image, node *report.Node, offline *offlineCopies) {
+func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, offline *offlineCopies) {
 	var answer report.Probed
 	var err error
 	if node.ID == r.Self {
 		answer = r.probed(offline.probe)
 		node.Roles, node.Admin, node.Version = r.Broker.Roles, r.Admin, r.Version
 	} else {
-		answer, err = askNode[report.Probed](ctx, r, img, node.ID, report.ProbeMethod, offline.probe)
+		answer, err = askNode[report.Probed](ctx, r, q.img, node.ID, report.ProbeMethod, offline.probe)
 	}
 	node.Admin = adminOnHost(node.Admin, node.Host)
 	found := report.Active
 	node.BadObjects = answer.BadObjects
-	node.Answers, node.Full, node.Note = err == nil, answer.Full, strings.Join(answer.Reasons, "; ")
+	node.Answers, node.Full, node.Note = err == nil, answer.Full, strings.Join(q.hideInReasons(answer.Reasons), "; ")
 	switch {
 	case err != nil:
 		found, node.Note = report.Unreachable, err.Error()

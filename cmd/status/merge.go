@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"strandline/cmd/report"
 	"strandline/metadata/access"
@@ -16,6 +17,9 @@ import (
 // Tier merges the brokers' views of the tier, with one row per partition.
 func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	answers, unanswered := tierShare.gather(ctx, r, q)
+	for id, answer := range answers {
+		answers[id] = q.hideInTier(answer)
+	}
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
 		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hides(p.Topic) })
@@ -71,11 +75,13 @@ func (r *Reporter) catalogRow(t *image.Topic, index int32) report.TierPartition 
 // mergeTierRows returns the first row with the errors of all.
 func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierPartition {
 	row := rows[0]
+	var others byBroker
 	for _, other := range rows[1:] {
 		if other.LastError != "" && other.LastError != rows[0].LastError {
-			row.LastError = join(row.LastError, fmt.Sprintf("broker %d: %s", other.ReportedBy, other.LastError))
+			others.add(other.ReportedBy, other.LastError)
 		}
 	}
+	row.LastError = join(row.LastError, others.String())
 	if note := standIn(p, row.ReportedBy); note != "" {
 		row.LastError, row.Upload, row.LeaderMissing = join(note, row.LastError), report.Upload{}, true
 	}
@@ -85,6 +91,7 @@ func mergeTierRows(p *image.Partition, rows []report.TierPartition) report.TierP
 // mergeStores sums the caches. The store is in order if every broker finds it so.
 func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
 	all := report.Tier{Partitions: []report.TierPartition{}}
+	var failures byBroker
 	for i, id := range slices.Sorted(maps.Keys(answers)) {
 		one := answers[id]
 		if i == 0 {
@@ -94,14 +101,39 @@ func mergeStores(answers map[cluster.BrokerID]report.Tier) report.Tier {
 		all.Brokers = append(all.Brokers, report.BrokerTier{Broker: id, Store: one.Store, Cache: one.Cache})
 		all.Store.OK = all.Store.OK && one.Store.OK
 		if !one.Store.OK || one.Store.LastError != "" {
-			all.Store.LastError = join(all.Store.LastError, fmt.Sprintf("broker %d: %s", id, cmp.Or(one.Store.LastError, "the store has not answered yet")))
+			failures.add(id, cmp.Or(one.Store.LastError, "the store has not answered yet"))
 		}
 		all.Store.Warnings = appendMissing(all.Store.Warnings, one.Store.Warnings)
 		all.DeletionErrors = appendMissing(all.DeletionErrors, one.DeletionErrors)
 		all.Cache.Bytes += one.Cache.Bytes
 		all.Cache.LimitBytes += one.Cache.LimitBytes
 	}
+	all.Store.LastError = failures.String()
 	return all
+}
+
+// byBroker collects the errors of brokers, so that each cause is printed once.
+type byBroker struct {
+	causes  []string
+	brokers map[string][]string
+}
+
+func (b *byBroker) add(id cluster.BrokerID, cause string) {
+	if b.brokers == nil {
+		b.brokers = map[string][]string{}
+	}
+	b.causes, b.brokers[cause] = appendMissing(b.causes, []string{cause}), append(b.brokers[cause], fmt.Sprint(id))
+}
+
+func (b *byBroker) String() (text string) {
+	for _, cause := range b.causes {
+		noun := "broker "
+		if len(b.brokers[cause]) > 1 {
+			noun = "brokers "
+		}
+		text = join(text, noun+strings.Join(b.brokers[cause], ",")+": "+cause)
+	}
+	return text
 }
 
 func appendMissing[T comparable](list, more []T) []T {

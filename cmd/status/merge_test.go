@@ -40,4 +40,6 @@ func TestTheStoreIsInOrderOnlyForAllBrokers(t *testing.T) {
 	all = mergeStores(map[cluster.BrokerID]report.Tier{1: good, 2: {}})
 	require.False(t, all.Store.OK)
 	require.Equal(t, "broker 2: the store has not answered yet", all.Store.LastError)
+	down := report.Tier{Store: report.Store{LastError: "no route"}}
+	require.Equal(t, "brokers 1,3: no route", mergeStores(map[cluster.BrokerID]report.Tier{1: down, 2: good, 3: down}).Store.LastError)
 }

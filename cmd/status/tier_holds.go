@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"strandline/metadata/access"
 	"strandline/metadata/cluster"
@@ -14,10 +15,24 @@ func holdWarnings(img *image.Image) (warnings []string) {
 	if offline := img.Held(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
 		warnings = append(warnings, fmt.Sprintf("a recovery has not finished (offline topics: %d); follow or continue it with `strandline tier recover --execute`", len(offline)))
 	}
-	if paused := img.Held(cluster.HoldDeletion); len(paused) > 0 {
-		warnings = append(warnings, fmt.Sprintf("retention, compaction and deletion are paused since a recovery (topics: %d, such as %s); run `strandline tier resume`", len(paused), paused[0]))
+	if paused := pausedWarning(img, func(string) bool { return true }); paused != "" {
+		warnings = append(warnings, paused)
 	}
 	return warnings
+}
+
+const pausedSentence = "retention, compaction and deletion are paused since a recovery"
+
+// pausedWarning counts the paused topics, and names one that is not hidden. It is "" without any.
+func pausedWarning(img *image.Image, hides func(topic string) bool) string {
+	paused, example := img.Held(cluster.HoldDeletion), ""
+	if len(paused) == 0 {
+		return ""
+	}
+	if at := slices.IndexFunc(paused, func(topic string) bool { return !hides(topic) }); at >= 0 {
+		example = ", such as " + paused[at]
+	}
+	return fmt.Sprintf("%s (topics: %d%s); run `strandline tier resume`", pausedSentence, len(paused), example)
 }
 
 // recoveryPlan may name any topic that the store has.
