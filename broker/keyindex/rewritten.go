@@ -45,23 +45,30 @@ func (t *Tally) Base() cluster.Offset { return t.segment.Base }
 func (t *Tally) Segment() Segment { return t.segment }
 
 // Replaced records that the segments with a base offset in [first, next) were
-// replaced by others, which have been filtered with all that the index knew. An
-// index that misses it counts them again.
+// replaced by others, in order, which have been filtered with all that the index
+// knew. An index that misses it counts them again.
 func (p *Partition) Replaced(first, next cluster.Offset, by []Segment) error {
 	b := p.db.NewWriteBatch()
 	defer func() { _ = b.Close() }()
-	b.DeleteRange(store.KeyIndexDead(p.meta.id, first, next))
-	b.DeleteRange(store.KeyIndexSegments(p.meta.id, first, next))
+	// No range is deleted: after each one, the next read sorts all that are in memory.
+	for e, err := range p.db.Scan(store.KeyIndexDead(p.meta.id, first, next)) {
+		if err != nil {
+			return err
+		}
+		b.Delete(e.Key)
+	}
+	from, _ := p.find(first)
+	to, _ := p.find(next)
+	for _, s := range p.segments[from:to] {
+		b.Delete(store.KeyIndexSegmentKey(p.meta.id, s.Base))
+	}
 	for _, s := range by {
 		b.Set(store.KeyIndexSegmentKey(p.meta.id, s.Base), s.encode())
 	}
 	if err := b.Commit(store.NoSync); err != nil {
 		return err
 	}
-	p.segments = slices.DeleteFunc(p.segments, func(s Segment) bool { return s.Base >= first && s.Base < next })
-	for _, s := range by {
-		p.put(s)
-	}
+	p.segments = slices.Replace(p.segments, from, to, by...)
 	return nil
 }
 
