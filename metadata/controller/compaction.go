@@ -48,13 +48,32 @@ func (c *Controller) checkMayCompactInTier(name string, internal bool) error {
 	return nil
 }
 
-// checkStaysTiered refuses to take the tier from a topic that stays compacted in it.
+// checkStaysTiered refuses to take the tier from a topic that stays compacted in it. It
+// lets an import be cancelled as long as the replicas have every record.
 func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]string) error {
 	if now := c.settings(overrides, t); now.Tiered || !now.CleanupPolicy.Compact() || !tierCompacted(t.Configs, t.TieredByDefault) {
 		return nil
 	}
-	return request.Refuse(request.ErrInvalidConfig, "The tier of the compacted topic %s cannot be switched off, because it holds the only copy "+
-		"of many keys. Copy the topic to a local one. To delete those keys instead, set cleanup.policy=delete first.", t.Name)
+	importing, served := false, -1
+	for n := range t.Partitions {
+		remote, err := c.overlayOf(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)})
+		if err != nil {
+			return err
+		}
+		if importing = importing || remote.summary.Importing(); remote.summary.Readable().LiveCount > 0 {
+			served = n
+		}
+	}
+	const remedy = "Copy the topic to a local one. To delete those keys instead, set cleanup.policy=delete first."
+	switch {
+	case !importing:
+		return request.Refuse(request.ErrInvalidConfig, "The tier of the compacted topic %s cannot be switched off, because it holds the only copy "+
+			"of many keys. %s", t.Name, remedy)
+	case served >= 0:
+		return request.Refuse(request.ErrInvalidConfig, "The import of the compacted topic %s cannot be cancelled any more. It has ended for "+
+			"partition %d, so the tier may hold the only copy of keys. %s", t.Name, served, remedy)
+	}
+	return nil
 }
 
 // checkDefaultPolicy refuses overrides of a broker, or of all brokers, that would make a

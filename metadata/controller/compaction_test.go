@@ -230,6 +230,22 @@ func TestSwitchingTheTierOffCancelsAnImport(t *testing.T) {
 	require.ErrorContains(t, f.ask(request.BeginImport{Partition: f.tp(), End: 150}), "not tiered")
 }
 
+func TestImportOfACompactedTopicCanBeCancelledUntilAPartitionHasEndedIt(t *testing.T) {
+	f := tieredFleet(t)
+	f.must(setting(policyKey, "compact"))
+	f.must(request.BeginImport{Partition: f.tp(), End: 150})
+	f.must(f.switchOff())
+	require.False(t, f.summary().Importing() || f.topic("t").Tiered)
+	require.Zero(t, f.logStart())
+
+	f = tieredFleet(t)
+	f.must(setting(policyKey, "compact"))
+	f.must(request.CreatePartitions{Topics: []request.MorePartitions{{Name: "t", Total: 2}}})
+	second := cluster.TopicPartition{Topic: f.tp().Topic, Partition: 1}
+	f.must(request.BeginImport{Partition: second, End: 150})
+	require.ErrorContains(t, f.ask(f.switchOff(0, 0, 0)), "has ended for partition 0")
+}
+
 func (f *fleet) startAhead(name string, base cluster.Offset) request.StartSegment {
 	span := request.SegmentSpan{ID: segmentID(name), Base: base, End: base + 100, Key: name}
 	return request.StartSegment{Partition: f.tp(), Span: span, Deadline: f.now.AddDate(0, 0, 1), Ahead: true}
