@@ -168,6 +168,32 @@ func TestImportHasNoManifestAndNoRetention(t *testing.T) {
 	})
 }
 
+func TestAbandonedImportsLeaveTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newUploaded(t, 2)
+		r, old := w.replicas[0], w.live(w.replicas[0])
+		require.NoError(t, w.a.Close())
+		attempt := func(epoch cluster.LeaderEpoch) (key string) {
+			r.SetLeader(epoch, true)
+			w.submit(request.BeginImport{Partition: r.TP, LeaderEpoch: epoch, End: old[1].End})
+			span, object := w.put(old[0].Base, old[0].End, old[0].Object.ObjectBytes, false), old[0].Object
+			object.Imported = true
+			w.submit(request.PublishSegment{Partition: r.TP, LeaderEpoch: epoch, ID: span.ID, Object: object})
+			w.put(old[1].Base, old[1].End, 10, false) // in flight when the leader stops
+			return span.Key
+		}
+		first := attempt(2)
+		attempt(3)
+		last := attempt(4)
+		w.pass(10 * time.Second)
+		require.Contains(t, w.keys(manifest.SegmentSuffix), first, "the delay has not passed")
+		w.pass(time.Minute)
+		keys := w.keys(manifest.SegmentSuffix)
+		require.Subset(t, keys, []string{old[0].Key, old[1].Key, last}, "the manifest names the earlier tier")
+		require.Len(t, keys, 4, "and the last attempt has an upload in flight")
+	})
+}
+
 func TestRewriteDoesNotPostponeRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)

@@ -33,6 +33,9 @@
 //   - W11 A manifest omits a replaced object once it has reached the generation of
 //     the swap. None is written during an import. A compacted manifest that is ahead
 //     of the catalog is never superseded, and no object of its partition is deleted.
+//   - W12 No manifest names an object of a later leader epoch than its own. So what an
+//     abandoned import uploaded after the last manifest's epoch waits for no manifest,
+//     and for no recovery window.
 //
 // Goroutines: one for retention and deletion, one for manifests, one for the
 // scrubber, one for unfinished uploads; Close cancels them and waits.

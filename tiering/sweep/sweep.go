@@ -229,7 +229,8 @@ func (s *Sweeper) pass(ctx context.Context) {
 				}
 				// One failing does not keep the others from being done.
 				edge, err := s.windowEdge(ctx, tp, epoch)
-				err = errors.Join(err, s.retain(ctx, r), s.deleteDead(ctx, r, epoch, edge), s.dropSuperseded(ctx, tp, epoch, edge))
+				err = errors.Join(err, s.retain(ctx, r), s.deleteAbandonedImports(ctx, tp, epoch),
+					s.deleteDead(ctx, r, epoch, edge), s.dropSuperseded(ctx, tp, epoch, edge))
 				alone = !errors.Is(err, errUnconfirmed)
 				return err
 			})

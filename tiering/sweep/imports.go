@@ -1,0 +1,59 @@
+package sweep
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"strandline/metadata/catalog"
+	"strandline/metadata/cluster"
+	"strandline/tiering/manifest"
+)
+
+// deleteAbandonedImports deletes what earlier attempts of a running import have uploaded.
+// No manifest is written during an import, so deleteDead would wait for its end (W12).
+func (s *Sweeper) deleteAbandonedImports(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
+	if sum, _ := s.cfg.Catalog.Summary(tp); !sum.Importing() || sum.DeadCount+sum.StartedCount == 0 {
+		return nil
+	}
+	var left []catalog.Segment
+	for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
+		if err != nil {
+			return err
+		}
+		if seg.LeaderEpoch < epoch && leftByImport(seg, s.cfg.Now().Add(-s.cfg.DeleteDelay)) {
+			left = append(left, seg)
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	if err := s.CheckCatalog(ctx, tp, epoch); err != nil {
+		return err
+	}
+	layout, err := s.cfg.Ownership.Check(ctx)
+	if err != nil {
+		return err
+	}
+	manifests, err := manifest.Writer{Store: s.cfg.Store, Layout: layout}.List(ctx, tp)
+	if err != nil {
+		return fmt.Errorf("list the partition's manifests: %w", err)
+	}
+	if n := len(manifests); n > 0 {
+		left = slices.DeleteFunc(left, func(seg catalog.Segment) bool { return seg.LeaderEpoch <= manifests[n-1].Version.LeaderEpoch })
+	}
+	if left, err = s.condemn(ctx, tp, epoch, left[:min(len(left), deleteBatch)]); err != nil {
+		return err
+	}
+	return s.deleteObjects(ctx, tp, epoch, left)
+}
+
+// leftByImport reports whether a segment may be from an import that was given up, and was
+// dead by a time.
+func leftByImport(seg catalog.Segment, by time.Time) bool {
+	if seg.State == catalog.Started {
+		return seg.DeadlineMs <= by.UnixMilli()
+	}
+	return seg.State == catalog.Replaced && seg.Object.Imported && seg.ChangedMs <= by.UnixMilli()
+}
