@@ -78,6 +78,21 @@ type Dirt struct {
 	// Ratio is the share of the bytes up to Bound that is dirty, or dead.
 	Ratio float64
 	Due   DueReason
+	// OverdueAt is when a record outlives max.compaction.lag.ms in a segment that is
+	// dirty or has dead records; zero: never.
+	OverdueAt time.Time
+}
+
+// Overdue reports whether max.compaction.lag.ms is exceeded.
+func (d Dirt) Overdue(now time.Time) bool { return !d.OverdueAt.IsZero() && now.After(d.OverdueAt) }
+
+// Before reports whether a log's pass goes before another's: the one that is overdue
+// longer, or else the dirtier one.
+func (d Dirt) Before(other Dirt, now time.Time) bool {
+	if other.Overdue(now) {
+		return d.Overdue(now) && d.OverdueAt.Before(other.OverdueAt)
+	}
+	return d.Overdue(now) || d.Ratio > other.Ratio
 }
 
 // Dirtiness measures the uncompacted part of a log and decides whether a pass is
@@ -90,11 +105,11 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 		if seg.Next > d.Bound || !seg.Sealed {
 			break
 		}
+		if seg.awaitsPass(s.Indexed) && seg.FirstTimestamp > 0 {
+			oldest = min(oldest, seg.FirstTimestamp)
+		}
 		if seg.Next > s.Indexed {
 			d.DirtyBytes += seg.Bytes
-			if seg.FirstTimestamp > 0 {
-				oldest = min(oldest, seg.FirstTimestamp)
-			}
 			continue
 		}
 		d.CleanBytes += seg.Bytes
@@ -106,10 +121,13 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 	if all := d.DirtyBytes + d.CleanBytes; all > 0 {
 		d.Ratio = float64(d.DirtyBytes+d.DeadBytes) / float64(all)
 	}
+	if l.MaxLag < forever && oldest < math.MaxInt64 {
+		d.OverdueAt = time.UnixMilli(oldest).Add(l.MaxLag)
+	}
 	switch {
 	case d.Ratio > l.DirtyRatio:
 		d.Due = DueDirty
-	case d.DirtyBytes > 0 && l.MaxLag < forever && oldest < s.Now.Add(-l.MaxLag).UnixMilli():
+	case d.Overdue(s.Now):
 		d.Due = DueLag
 	case expired:
 		d.Due = DueHorizon
@@ -132,6 +150,12 @@ func (s CompactionState) bound(l CompactionLimits) cluster.Offset {
 		bound = seg.Next
 	}
 	return bound
+}
+
+// awaitsPass reports whether the segment may hold dead records. A pass that was cut short
+// leaves them in indexed segments too.
+func (c CompactionSegment) awaitsPass(indexed cluster.Offset) bool {
+	return c.Next > indexed || c.Known && c.Counts.DeadRecords > 0
 }
 
 // expired reports whether tombstones or markers have expired since the segment

@@ -206,7 +206,7 @@ func (p *pass) state() (CompactionState, error) {
 			c := CompactionSegment{Base: seg.Base, Next: seg.Next, Bytes: seg.Bytes, MaxTimestamp: seg.MaxTimestamp, Sealed: seg.Sealed}
 			c.Counts, c.Known = p.index.Segment(seg.Base)
 			c.Known = c.Known && c.Counts.Next == seg.Next && c.Counts.Bytes == seg.Bytes
-			if p.limits.MaxLag < forever && seg.Sealed && seg.Next > s.Indexed {
+			if p.limits.MaxLag < forever && seg.Sealed && c.awaitsPass(s.Indexed) {
 				if b, err := l.FindBatch(max(seg.Base, start)); err == nil {
 					c.FirstTimestamp = b.MaxTimestamp
 				}

@@ -151,8 +151,9 @@ func (m *Manager) runCompaction() {
 	}
 	timer := time.NewTimer(compactPauseMin)
 	defer timer.Stop()
-	ended := make(chan struct{})
-	running, told := 0, false
+	ended := make(chan bool) // whether the pass was urgent
+	var workers background.Workers
+	told := false
 	tell := func(busy bool) {
 		if busy != told {
 			told = busy
@@ -163,13 +164,13 @@ func (m *Manager) runCompaction() {
 	for {
 		select {
 		case <-m.ctx.Done():
-			for ; running > 0; running-- {
+			for range workers.Running() {
 				<-ended
 			}
 			tell(false)
 			return
-		case <-ended:
-			running--
+		case urgent := <-ended:
+			workers.End(urgent)
 		case <-timer.C:
 			cleaner := m.CleanerConfig()
 			m.compactions.pace.SetRate(cleaner.BytesPerSecond) // for the passes that wait
@@ -188,35 +189,38 @@ func (m *Manager) runCompaction() {
 		each := budget{
 			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), stepBytesMin), backoff: cleaner.Backoff,
 		}
-		for running < int(cleaner.Threads) && m.ctx.Err() == nil {
-			r := m.dirtiest(idleRounds * cleaner.Backoff)
+		for cleaner.Threads > 0 && workers.Free(int(cleaner.Threads), true) && m.ctx.Err() == nil {
+			r, dirt := m.dirtiest(idleRounds*cleaner.Backoff, !workers.Free(int(cleaner.Threads), false))
 			if r == nil {
 				break
 			}
 			tell(true)
-			running++
+			urgent, its := dirt.Overdue(m.cfg.Now()), each
+			workers.Begin(urgent)
 			m.workers.Go(func() {
-				background.Enter()
-				m.compactOne(r, each)
-				ended <- struct{}{}
+				if !urgent {
+					background.Enter()
+					its.until = dirt.OverdueAt
+				}
+				m.compactOne(r, its)
+				ended <- urgent
 			})
 		}
-		tell(running > 0)
+		tell(workers.Running() > 0)
 		timer.Reset(min(max(cleaner.Backoff, compactPauseMin), compactPauseMax))
 	}
 }
 
 // dirtiest picks the replica that needs compaction most, and marks it busy; nil
-// where none does.
-func (m *Manager) dirtiest(idleFor time.Duration) *replica {
+// where none does. The one that is longest overdue goes first.
+func (m *Manager) dirtiest(idleFor time.Duration, onlyOverdue bool) (chosen *replica, most cleaner.Dirt) {
 	c := &m.compactions
-	var chosen *replica
-	most, highest := -1.0, 0.0
+	highest := 0.0
 	for tp, r := range m.replicas() {
 		if m.ctx.Err() != nil {
-			return nil
+			return nil, most
 		}
-		if !m.compactable(tp, r) || m.stillIdle(tp, r, idleFor) {
+		if !m.compactable(tp, r) || m.stillIdle(tp, r, idleFor) || onlyOverdue && r.p.Settings().MaxCompactionLag == config.Forever {
 			continue
 		}
 		d, err := m.compactor(budget{}, r).Examine(source{m, r.p}, CompactionLimits(r.p.Settings()))
@@ -226,17 +230,19 @@ func (m *Manager) dirtiest(idleFor time.Duration) *replica {
 		}
 		highest = max(highest, d.Ratio)
 		m.note(tp, r, d)
-		if d.Due != "" && d.Ratio > most {
-			chosen, most = r, d.Ratio
+		if now := m.cfg.Now(); d.Due != "" && (!onlyOverdue || d.Overdue(now)) && (chosen == nil || d.Before(most, now)) {
+			chosen, most = r, d
 		}
 	}
-	c.maxRatio.Store(math.Float64bits(highest))
+	if !onlyOverdue {
+		c.maxRatio.Store(math.Float64bits(highest))
+	}
 	if chosen != nil {
 		c.mu.Lock()
 		c.mu.busy[chosen.TopicPartition()] = struct{}{}
 		c.mu.Unlock()
 	}
-	return chosen
+	return chosen, most
 }
 
 func (m *Manager) stillIdle(tp cluster.TopicPartition, r *replica, during time.Duration) bool {
@@ -296,6 +302,9 @@ func compacts(t config.Topic) bool { return t.CleanupPolicy.Compact() && !t.Tier
 // errNotCompacted ends a pass whose topic is not compacted any more.
 var errNotCompacted = errors.New("topic is not compacted any more")
 
+// errOverdue ends a pass whose thread has a low priority, which cannot be raised.
+var errOverdue = errors.New("max.compaction.lag.ms is exceeded")
+
 // errUnconfirmed ends a pass that cannot reach the controller.
 var errUnconfirmed = errors.New("tombstones stay until the controller confirms that the topic is not tiered")
 
@@ -337,6 +346,8 @@ type budget struct {
 	memoryBytes int64
 	stepBytes   int
 	backoff     time.Duration
+	// until is when a pass with a low priority ends, to begin again with the usual one; zero: never.
+	until time.Time
 }
 
 func (m *Manager) compactor(b budget, r *replica) *cleaner.Compactor {
@@ -345,6 +356,9 @@ func (m *Manager) compactor(b budget, r *replica) *cleaner.Compactor {
 		Pace: func(ctx context.Context, bytes int) error {
 			if !compacts(r.p.Settings()) {
 				return errNotCompacted
+			}
+			if !b.until.IsZero() && m.cfg.Now().After(b.until) {
+				return errOverdue
 			}
 			if m.copying(r.TopicPartition()) {
 				return cleaner.ErrInterrupted
@@ -407,7 +421,8 @@ func (m *Manager) compactOne(r *replica, b budget) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.mu.busy, r.TopicPartition())
-	if _, stuck := c.mu.stuck[r.TopicPartition()]; !stuck && (result.NoRoom > 0 || err != nil || result.Records == 0 && result.SegmentsBefore == 0) {
+	if _, stuck := c.mu.stuck[r.TopicPartition()]; !stuck && !errors.Is(err, errOverdue) &&
+		(result.NoRoom > 0 || err != nil || result.Records == 0 && result.SegmentsBefore == 0) {
 		c.mu.later[r.TopicPartition()] = m.cfg.Now().Add(max(compactAgain, b.backoff))
 	}
 }
@@ -423,7 +438,7 @@ func (m *Manager) compactionFailed(r *replica, err error) {
 	case errors.Is(err, errUnconfirmed):
 		m.cfg.Logger.Info("compaction is tried again", "partition", r.Key.String(), "err", err)
 		return
-	case errors.Is(err, cleaner.ErrInterrupted):
+	case errors.Is(err, cleaner.ErrInterrupted), errors.Is(err, errOverdue):
 		m.cfg.Logger.Debug("compaction was overtaken and begins again", "partition", r.Key.String(), "err", err)
 		return
 	case errors.Is(err, locallog.ErrNoSpace), errors.Is(err, locallog.ErrNoDescriptor):

@@ -545,6 +545,48 @@ func TestDirtiestFirst(t *testing.T) {
 	})
 }
 
+// TestOverdueLogWaitsForNoOtherPass: its pass begins beside one that holds the only worker.
+func TestOverdueLogWaitsForNoOtherPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, busy, _ := slow(t, disk.NewCrash(1))
+		settings := compacted("compact")
+		settings["max.compaction.lag.ms"] = "1000"
+		lagging, other := n.ctl.create("lagging", 1, settings), n.ctl.create("other", 1, compacted("compact"))
+		synctest.Wait()
+		for range 30 {
+			n.keys(lagging, "key")
+			n.keys(other, "key")
+		}
+		time.Sleep(3 * time.Second)
+		synctest.Wait()
+		require.Equal(t, []bool{true, true, false}, []bool{n.outlook(busy).Running, n.outlook(lagging).Running, n.outlook(other).Running})
+		n.stop()
+	})
+}
+
+// TestPassThatBecomesOverdueBeginsAgain: whatever it had reached, the next one ends its work.
+func TestPassThatBecomesOverdueBeginsAgain(t *testing.T) {
+	for _, lag := range []string{"30000", "150000"} { // while reading, and while writing
+		synctest.Test(t, func(t *testing.T) {
+			ctl := newController(t)
+			n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
+			settings := compacted("compact")
+			settings["internal.segment.bytes"], settings["max.compaction.lag.ms"], settings["min.cleanable.dirty.ratio"] = "20000", lag, "0.9"
+			topic := ctl.create("t", 1, settings)
+			synctest.Wait()
+			for i := range 900 {
+				n.keys(topic, fmt.Sprint("key-", i%600))
+			}
+			time.Sleep(time.Hour)
+			synctest.Wait()
+			require.Len(t, n.offsets(topic), 600)
+			require.Greater(t, n.m.CompactionStats().Passes, int64(1))
+			require.Zero(t, n.m.CompactionStats().Failures)
+			n.stop()
+		})
+	}
+}
+
 // TestOnCompaction: it is told of the first pass and of the last, in turn, and
 // that none runs once the manager is closed, in the middle of one.
 func TestOnCompaction(t *testing.T) {

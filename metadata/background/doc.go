@@ -1,5 +1,5 @@
 // Package background runs non-urgent work on low-priority threads.
 //
-// It owns the priority of those threads, and the spare processors that the Go scheduler
-// has during compaction. May not touch: the priority of any other thread.
+// It owns the priority of those threads, the count of workers, and the spare processors that
+// the Go scheduler has during compaction. May not touch: the priority of any other thread.
 package background
