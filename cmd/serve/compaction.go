@@ -6,6 +6,7 @@ import (
 	"path"
 
 	"strandline/broker/keyindex"
+	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/background"
 	"strandline/metadata/cluster"
@@ -37,6 +38,7 @@ func (n *Node) startCompactor(context.Context) error {
 		Scratch: n.scratch.Create, ScratchRoom: n.scratch.Room, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
 		MakeRoom: func(bytes int64) { n.replicas.MakeRoom(b.Cache.Dir, bytes) },
 		Replicas: n.compactable, Cleaner: n.replicas.CleanerConfig, MayRewrite: n.mayRewrite, Pace: n.replicas.PaceCompaction,
+		Held: n.held, Replicated: n.replicated, Urge: n.archiver.Urge,
 		IndexRoom: n.replicas.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
@@ -47,19 +49,18 @@ func (n *Node) startCompactor(context.Context) error {
 
 func (n *Node) compactable() iter.Seq[tiercompaction.Replica] {
 	return func(yield func(tiercompaction.Replica) bool) {
-		img := n.meta.Image()
-		for p := range n.replicas.All() {
-			if !p.Settings().TierCompacted {
-				continue
-			}
-			if t, ok := img.TopicByID(p.TopicPartition().Topic); ok && t.Hold != cluster.NoHold || p.Withheld() != nil {
-				continue
-			}
-			if !yield(p) {
-				return
-			}
-		}
+		n.replicas.All()(func(p *partition.Partition) bool { return yield(p) })
 	}
+}
+
+func (n *Node) held(tp cluster.TopicPartition) bool {
+	t, ok := n.meta.Image().TopicByID(tp.Topic)
+	return ok && t.Hold != cluster.NoHold
+}
+
+func (n *Node) replicated(tp cluster.TopicPartition) bool {
+	_, p, ok := n.meta.Image().Partition(tp)
+	return !ok || len(p.Replicas) > 1
 }
 
 func (n *Node) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {

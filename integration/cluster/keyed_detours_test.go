@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -104,4 +106,65 @@ func TestTieringAgainRevivesNoKey(t *testing.T) {
 func fileExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
+}
+
+// The followers remove a tombstone that the leader keeps, and a restart makes the leader
+// forget the policy. It then uploads the value without an import, and not the tombstone.
+func TestCompactingAgainInTheTierRevivesNoKey(t *testing.T) {
+	t.Parallel()
+	c := newKeyedCluster(t, 3)
+	c.Start()
+	k := c.topic("t", "cleanup.policy=compact")
+	c.AwaitInSync("t")
+	first, admin := c.Leader("t", 0), kadm.NewClient(c.Client())
+	cleaners := func(threads string) {
+		changed, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.cleaner.threads", Value: &threads}}, first)
+		require.NoError(t, err)
+		require.NoError(t, changed[0].Err)
+	}
+	cleaners("0")
+	k.put("doomed", "value")
+	k.overwrite(5)
+	tombstone := k.end
+	k.put("doomed", "")
+	kit.Eventually(t, kit.ClusterPatience, "the followers have removed the tombstone", func() bool {
+		k.overwrite(1)
+		return !slices.ContainsFunc(c.Nodes, func(n *kit.Server) bool { return n != c.Node(first) && logsHold(t, n, "doomed") })
+	})
+
+	require.Empty(t, k.alter("cleanup.policy=delete"))
+	c.Node(first).Restart(false)
+	kit.Eventually(t, kit.ClusterPatience, "the first leader is back", func() bool {
+		_, err := admin.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{"t": {0: {}}})
+		return err == nil && c.Leader("t", 0) == first
+	})
+	cleaners("1")
+	const recordBytes = 420
+	require.Empty(t, k.alter("remote.storage.enable=true", "remote.copy.lag.ms=-1",
+		fmt.Sprint("remote.copy.lag.bytes=", (k.end-tombstone+keyedKeys)*recordBytes)))
+	kit.Eventually(t, kit.ClusterPatience, "the tier has records that supersede others", func() bool {
+		_, end := k.objects()
+		require.LessOrEqual(t, end, tombstone)
+		return end > 2*keyedKeys
+	})
+	uploaded, _ := k.objects()
+	require.Empty(t, k.alter("cleanup.policy=compact"))
+	kit.Eventually(t, kit.ClusterPatience, "the first object is rewritten", func() bool { return !fileExists(uploaded[0]) })
+
+	c.Node(first).Restart(false)
+	require.NotEqual(t, first, c.Leader("t", 0))
+	require.Empty(t, k.alter("remote.copy.lag.bytes=0"))
+	k.overwrite(2)
+	k.awaitUploaded()
+	k.awaitCompacted() // and the topic has exactly the latest values
+}
+
+// logsHold reports whether a segment on a node's disk has a text.
+func logsHold(t *testing.T, n *kit.Server, text string) bool {
+	for name := range kit.Files(t, filepath.Join(n.Dir, "logs"), ".log") {
+		if data, _ := os.ReadFile(filepath.Join(n.Dir, "logs", name)); bytes.Contains(data, []byte(text)) {
+			return true
+		}
+	}
+	return false
 }

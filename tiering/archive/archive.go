@@ -21,6 +21,7 @@ import (
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
+	"strandline/tiering/upload"
 )
 
 // Replica is the archiver's interface to a hosted partition.
@@ -151,8 +152,7 @@ type task struct {
 	lastErr  error
 	// intents are left from uploads that failed or were cancelled, for the next attempt.
 	intents []*intent
-	// stretch counts the doublings of the upload deadline on a slow link.
-	stretch int
+	stretch upload.Stretch
 	// rechecks counts the looks at a sealed segment that was not replicated yet.
 	rechecks int
 	recheck  *time.Timer

@@ -41,7 +41,7 @@ type action int8
 const (
 	nothing action = iota
 	align          // tell the catalog where the log starts
-	upload         // the first segment offered, from RemoteEndOffset on
+	send           // the first segment offered, from RemoteEndOffset on
 	begin          // an import of this replica's log
 	refuse         // an import is due, and this replica lacks the head of the log
 )
@@ -74,7 +74,7 @@ func decide(s situation) action {
 	if first.Base >= s.urgentBelow && (s.expired(first, later) || s.waits(first, later)) {
 		return nothing
 	}
-	return upload
+	return send
 }
 
 // importDue reports whether the leader must begin an import before it uploads (A8). The

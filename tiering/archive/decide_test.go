@@ -30,16 +30,16 @@ func TestCopyLag(t *testing.T) {
 		tail     int64
 		want     action
 	}{
-		"none":                              {lagging(0, -1), 0, upload},
-		"by time, passed":                   {lagging(50*time.Second, -1), 0, upload},
+		"none":                              {lagging(0, -1), 0, send},
+		"by time, passed":                   {lagging(50*time.Second, -1), 0, send},
 		"by time, not yet":                  {lagging(70*time.Second, -1), 1000, nothing},
-		"by bytes, passed":                  {lagging(config.Forever, 200), 200, upload},
+		"by bytes, passed":                  {lagging(config.Forever, 200), 200, send},
 		"by bytes, not yet":                 {lagging(config.Forever, 200), 199, nothing},
-		"bytes come first":                  {lagging(time.Hour, 200), 200, upload},
-		"time comes first":                  {lagging(time.Minute, 1<<40), 0, upload},
+		"bytes come first":                  {lagging(time.Hour, 200), 200, send},
+		"time comes first":                  {lagging(time.Minute, 1<<40), 0, send},
 		"neither counts":                    {lagging(config.Forever, -1), 1 << 40, nothing},
-		"local retention by time, anyway":   {local, 0, upload},
-		"local retention by bytes, anyway":  {localBytes, 200, upload},
+		"local retention by time, anyway":   {local, 0, send},
+		"local retention by bytes, anyway":  {localBytes, 200, send},
 		"local retention by bytes, not yet": {localBytes, 199, nothing},
 		"disabled":                          {disabled, 0, nothing},
 	} {

@@ -27,8 +27,8 @@
 //     one replica under one leader epoch, in an import.
 //   - A9 Segments of a compacted topic are uploaded as written, with a key block.
 //   - A10 A slow link does not stop uploads. A partition overlaps only as many as the
-//     link has just carried in an eighth of the deadline. An upload that misses the
-//     deadline while it advances gets twice the time, up to 16 times the deadline.
+//     link has just carried in an eighth of the deadline. The deadline stretches, see
+//     tiering/upload.
 //
 // Goroutines: a scheduler, Config.Workers workers, one for each upload, and three that
 // probe, watch and inspect the store; Close cancels them and waits.

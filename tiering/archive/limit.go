@@ -28,5 +28,5 @@ func (a *Archiver) stillDue(tp cluster.TopicPartition, segment locallog.SegmentI
 		return false
 	}
 	s := a.situationOf(r)
-	return decide(s) == upload && s.epoch == epoch && s.summary.RemoteEnd < segment.Next && a.health.Err() == nil && a.cfg.Permit() == nil
+	return decide(s) == send && s.epoch == epoch && s.summary.RemoteEnd < segment.Next && a.health.Err() == nil && a.cfg.Permit() == nil
 }

@@ -18,8 +18,6 @@ const (
 	flightBytesEnough = 1 << 30
 	// deadlineShare is how many times a partition's uploads must fit into the deadline.
 	deadlineShare = 8
-	// stretchMax bounds the doublings of the deadline.
-	stretchMax = 4
 )
 
 // pipeline is the uploads of one turn of a partition. They run at once and are published
@@ -58,9 +56,7 @@ func (p *pipeline) run(ctx context.Context, first locallog.SegmentInfo) error {
 	for len(p.flights) > 0 {
 		f := p.flights[0]
 		if <-f.done; f.err != nil {
-			if f.slow {
-				p.t.stretch = min(p.t.stretch+1, stretchMax)
-			}
+			p.t.stretch.Failed(f.err)
 			return f.err
 		}
 		if err := p.publish(ctx); err != nil {
@@ -98,7 +94,7 @@ func (p *pipeline) fill(ctx context.Context) {
 			s.offered = s.offered[1:]
 		}
 		// An object is marked as imported when it is built, so no turn crosses an import's end.
-		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || decide(s) != upload {
+		if s.summary.RemoteEnd > from || p.importing && from >= s.summary.ImportEnd || decide(s) != send {
 			return
 		}
 		segment, found, _ := firstWithBatches(p.r, s.offered, from)
@@ -120,7 +116,7 @@ func (p *pipeline) launch(ctx context.Context, layout manifest.Layout, segment l
 	p.bytes += segment.Bytes
 	f := &flight{
 		in: p.intentFor(ctx, layout, p.end(), segment.Next), segment: segment, imported: p.importing,
-		deadline: max(p.a.cfg.UploadDeadline, p.a.cfg.UploadDeadline<<p.t.stretch), began: time.Now(), load: p.bytes,
+		deadline: p.t.stretch.Of(p.a.cfg.UploadDeadline), began: time.Now(), load: p.bytes,
 		admitted: make(chan struct{}), done: make(chan struct{}), published: make(chan struct{}),
 	}
 	if n := len(p.flights); n > 0 {
@@ -218,9 +214,7 @@ func (p *pipeline) account(f *flight) {
 	close(f.published)
 	p.published = span.End
 	p.budget = float64(f.load) * a.cfg.UploadDeadline.Seconds() / deadlineShare / max(took, time.Millisecond).Seconds()
-	if p.t.stretch > 0 && took < f.deadline/4 {
-		p.t.stretch--
-	}
+	p.t.stretch.Succeeded(took, f.deadline)
 	a.succeeded(p.t)
 	a.counts.segments.Add(1)
 	a.counts.bytes.Add(f.object.ObjectBytes)

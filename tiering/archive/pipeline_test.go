@@ -18,7 +18,6 @@ import (
 	"strandline/metadata/watch"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/manifest"
-	"strandline/tiering/objstore"
 )
 
 func sleep(ctx context.Context, d time.Duration) error {
@@ -219,25 +218,6 @@ func TestBacklogLeavesRoomForOtherPartitions(t *testing.T) {
 	}
 }
 
-// slowLink is a store whose uploads share a link that moves 100 bytes in each tick.
-type slowLink struct {
-	objstore.Store
-	tick time.Duration
-	wire chan struct{}
-}
-
-func (s slowLink) Put(ctx context.Context, key string, body objstore.Body, o objstore.PutOptions) (objstore.Info, error) {
-	for off := int64(0); off < body.Size(); off += 100 {
-		s.wire <- struct{}{}
-		_, _ = body.ReadAt(make([]byte, 100), off)
-		err := sleep(ctx, s.tick)
-		if <-s.wire; err != nil {
-			return objstore.Info{}, err
-		}
-	}
-	return s.Store.Put(ctx, key, body, o)
-}
-
 // A10: the deadline does not stop uploads that only share a slow link.
 func TestSlowLink(t *testing.T) {
 	for _, partitions := range []int{1, 10} {
@@ -249,7 +229,7 @@ func TestSlowLink(t *testing.T) {
 			// One segment alone takes about a third of the deadline.
 			const alone = 3 * time.Minute
 			w.cfg.Workers, w.cfg.Interval = 10, time.Minute
-			w.cfg.Store = slowLink{w.store, alone * 100 / time.Duration(w.replicas[0].Segments()[0].Bytes+400), make(chan struct{}, 1)}
+			w.cfg.Store = tiertest.SlowLink(w.store, alone*100/time.Duration(w.replicas[0].Segments()[0].Bytes+400))
 			w.start()
 			w.pass(2 * 12 * alone * time.Duration(partitions))
 			for _, r := range w.replicas {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"strandline/broker/locallog"
@@ -15,6 +14,7 @@ import (
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
+	"strandline/tiering/upload"
 )
 
 // submitTimeout bounds the wait for one command.
@@ -76,7 +76,7 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 		return a.beginImport(ctx, t, r, s)
 	case refuse:
 		return false, errShortLeader(s)
-	case upload:
+	case send:
 		if err := a.health.Err(); err != nil {
 			return false, err
 		}
@@ -181,7 +181,6 @@ type flight struct {
 	object request.ObjectSummary
 	err    error
 	spent  bool // the intent is of no use to another attempt
-	slow   bool // the deadline passed while bytes were moving
 }
 
 // uploaded reports whether the flight has ended, and the store has its object.
@@ -230,14 +229,16 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *flight) error {
 	}
 	ctx, cancel := context.WithDeadline(ctx, f.in.giveUp)
 	defer cancel()
-	body, began := &timedBody{Object: object}, time.Now()
-	if err := a.put(ctx, f.in.span.Key, body, compacted); err != nil {
+	options := object.PutOptions()
+	options.DefaultClass = compacted
+	if err := upload.Put(ctx, a.cfg.Store, f.in.span.Key, object, options, f.deadline); err != nil {
+		if ctx.Err() == nil {
+			a.health.putFailed(err)
+		}
 		// An upload left in the store can be aborted only under a key that never
 		// becomes live, so the next attempt takes a new one.
 		late := errors.Is(ctx.Err(), context.DeadlineExceeded)
 		f.spent = late || errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrUploadLeft)
-		halfway := f.in.giveUp.Add(-f.deadline / 2)
-		f.slow = late && began.Before(halfway) && body.advancedSince(halfway)
 		return fmt.Errorf("upload %q: %w", f.in.span.Key, err)
 	}
 	a.health.uploaded()
@@ -256,31 +257,6 @@ func await(ctx context.Context, c <-chan struct{}) error {
 	return ctx.Err()
 }
 
-// timedBody notes when an upload last got further, which tells a slow link from a dead one.
-// A retry that reads the same bytes again does not count.
-type timedBody struct {
-	*segmentobject.Object
-
-	mu       sync.Mutex
-	furthest int64
-	at       time.Time
-}
-
-func (b *timedBody) ReadAt(p []byte, off int64) (int, error) {
-	b.mu.Lock()
-	if off > b.furthest {
-		b.furthest, b.at = off, time.Now()
-	}
-	b.mu.Unlock()
-	return b.Object.ReadAt(p, off)
-}
-
-func (b *timedBody) advancedSince(t time.Time) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.at.After(t)
-}
-
 // retriableOutcome tells whether the same command may be sent again.
 func retriableOutcome(err error) bool {
 	return errors.Is(err, request.ErrOutcomeUnknown) || errors.Is(err, request.ErrNotController) ||
@@ -290,8 +266,7 @@ func retriableOutcome(err error) bool {
 // announce puts a flight's intent into the catalog (A1), and starts its deadline.
 func (a *Archiver) announce(ctx context.Context, tp cluster.TopicPartition, f *flight) error {
 	in, giveUp := f.in, time.Now().Add(f.deadline)
-	// A request that was cancelled may still reach the store for a while.
-	lasts := f.deadline + max(time.Second, f.deadline/10)
+	lasts := upload.IntentLasts(f.deadline)
 	err := a.submit(ctx, request.StartSegment{
 		Partition: tp, LeaderEpoch: in.epoch, Span: in.span, Deadline: a.cfg.Now().Add(lasts), Lasts: lasts, Ahead: f.ahead,
 	})
@@ -388,25 +363,4 @@ func positionOf(file io.ReaderAt, size int64, base cluster.Offset) (int64, error
 		position += int64(b.Bytes())
 	}
 	return 0, errNoBatch
-}
-
-// put uploads an object. An object of the same key is this one, of an attempt
-// whose answer was lost, or it is not ours.
-func (a *Archiver) put(ctx context.Context, key string, object *timedBody, compacted bool) error {
-	options := object.PutOptions()
-	options.DefaultClass = compacted
-	_, err := a.cfg.Store.Put(ctx, key, object, options)
-	if errors.Is(err, objstore.ErrExists) {
-		same, serr := objstore.SameObject(ctx, a.cfg.Store, key, object.Size(), object.Summary().CRC32C)
-		switch {
-		case serr != nil:
-			err = serr
-		case same:
-			return nil
-		}
-	}
-	if err != nil && ctx.Err() == nil {
-		a.health.putFailed(err)
-	}
-	return err
 }

@@ -16,6 +16,7 @@ import (
 	"strandline/metadata/config"
 	"strandline/metadata/planted"
 	"strandline/metadata/request"
+	"strandline/tiering/upload"
 )
 
 // The partitions are scanned every log.cleaner.backoff.ms, but within these bounds.
@@ -32,23 +33,35 @@ type Compactor struct {
 
 	mu      sync.Mutex
 	tasks   map[cluster.TopicPartition]*task
-	running int
+	workers background.Workers
 }
 
-// task is the work on one partition during one leader epoch.
-type task struct {
-	tp      cluster.TopicPartition
-	epoch   cluster.LeaderEpoch
+// tenure is what a task is started for. A change of it ends the task.
+type tenure struct {
 	replica Replica
-	since   time.Time
-	ctx     context.Context
-	cancel  context.CancelFunc
+	epoch   cluster.LeaderEpoch
+	// A held partition is only indexed, and a withheld one gets no turn. Both can be overdue.
+	held, withheld bool
+}
 
-	// unread holds the objects whose last read failed. It belongs to the running turn.
-	unread map[cluster.SegmentID]unread
+// task is the work on one partition during one tenure.
+type task struct {
+	tenure
+	tp    cluster.TopicPartition
+	since time.Time // of the leader epoch
+	// compactedBelow bounds the tombstones that any replica may have removed from its log.
+	compactedBelow cluster.Offset
+	ctx            context.Context
+	cancel         context.CancelFunc
+
+	// These belong to the running turn. unread holds the objects whose last read failed.
+	unread  map[cluster.SegmentID]unread
+	stretch upload.Stretch
 
 	// The rest is guarded by Compactor.mu.
 	running bool
+	// interrupt ends the running turn if that has a low priority. Otherwise it is nil.
+	interrupt context.CancelFunc
 	// summary and settings are those at the start of the last turn. While they stay and
 	// more is false, only outlook.wake starts another.
 	summary  catalog.Summary
@@ -110,67 +123,108 @@ func (c *Compactor) schedule() {
 
 // scan keeps one task for each compacted, tiered partition that this broker leads.
 func (c *Compactor) scan() {
-	type tenure struct {
-		replica Replica
-		epoch   cluster.LeaderEpoch
-	}
 	led := map[cluster.TopicPartition]tenure{}
 	for r := range c.cfg.Replicas() {
 		if epoch, leading := r.Leading(); leading && r.Settings().TierCompacted {
-			led[r.TopicPartition()] = tenure{r, epoch}
+			tp := r.TopicPartition()
+			led[tp] = tenure{r, epoch, c.cfg.Held(tp), r.Withheld() != nil}
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for tp, t := range c.tasks {
-		now, leading := led[tp]
-		if now != (tenure{t.replica, t.epoch}) && (leading || !planted.On(planted.SwapByDeposedLeader)) {
+		if _, leading := led[tp]; !leading && !planted.On(planted.SwapByDeposedLeader) {
 			t.cancel()
 			delete(c.tasks, tp)
 		}
 	}
 	for tp, now := range led {
-		if c.tasks[tp] == nil {
-			t := &task{tp: tp, epoch: now.epoch, replica: now.replica, since: c.cfg.Now(), more: true, unread: map[cluster.SegmentID]unread{}}
-			t.ctx, t.cancel = context.WithCancel(c.ctx)
-			c.tasks[tp] = t
+		if old := c.tasks[tp]; old == nil || old.tenure != now {
+			c.tasks[tp] = c.succeed(old, tp, now)
 		}
 	}
 }
 
+// succeed ends a task, which may be nil, and returns the next one. c.mu is held.
+func (c *Compactor) succeed(old *task, tp cluster.TopicPartition, now tenure) *task {
+	t := &task{tenure: now, tp: tp, since: c.cfg.Now(), more: true, unread: map[cluster.SegmentID]unread{}}
+	t.ctx, t.cancel = context.WithCancel(c.ctx)
+	t.compactedBelow = now.replica.CompactedTombstonesBelow()
+	if c.cfg.Replicated(tp) {
+		t.compactedBelow = now.replica.Status().LogEndOffset // no log is compacted once it is tiered
+	}
+	if old != nil {
+		old.cancel()
+		if old.replica == now.replica && old.epoch == now.epoch {
+			t.since, t.outlook = old.since, old.outlook // an overdue erasure stays overdue
+		}
+	}
+	return t
+}
+
+// due reports whether a task that is not running needs a turn. c.mu is held.
+func (t *task) due(summary catalog.Summary, settings config.Topic, now time.Time) bool {
+	if t.withheld || summary.Importing() || time.Since(t.ended) < t.pause {
+		return false
+	}
+	woken := !t.held && !t.outlook.wake.IsZero() && !t.outlook.wake.After(now)
+	return t.more || summary != t.summary || settings != t.settings || woken
+}
+
 // dispatch starts turns while workers are free, the longest waiting partition first.
-// It returns how many turns run.
+// A partition that erasure presses may take the spare worker, and has its own turn
+// started again if that has a low priority (X9). It returns how many turns run.
 func (c *Compactor) dispatch(ended chan<- struct{}) int {
 	cleaner := c.cfg.Cleaner()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !cleaner.Enabled || c.running >= int(cleaner.Threads) {
-		return c.running
+	threads := int(cleaner.Threads)
+	if !cleaner.Enabled || threads == 0 {
+		return c.workers.Running()
 	}
-	idle := slices.DeleteFunc(slices.Collect(maps.Values(c.tasks)), func(t *task) bool { return t.running || time.Since(t.ended) < t.pause })
-	slices.SortFunc(idle, func(a, b *task) int { return a.ended.Compare(b.ended) })
-	for _, t := range idle {
-		if c.running >= int(cleaner.Threads) {
-			break
-		}
-		summary, _ := c.cfg.Catalog.Summary(t.tp)
-		settings, wake := t.replica.Settings(), t.outlook.wake
-		if summary.Importing() || !t.more && summary == t.summary && settings == t.settings && (wake.IsZero() || wake.After(c.cfg.Now())) {
+	for _, t := range slices.SortedFunc(maps.Values(c.tasks), func(a, b *task) int { return a.ended.Compare(b.ended) }) {
+		if t.interrupt == nil && (t.running || !c.workers.Free(threads, true)) {
 			continue
 		}
-		t.running, t.summary, t.settings = true, summary, settings
-		c.running++
-		c.done.Go(func() {
-			background.Enter()
-			turn := &turn{Compactor: c, task: t, replica: t.replica, memoryBytes: cleaner.DedupeBytes / int64(cleaner.Threads)}
-			c.finish(turn, turn.run(t.ctx), cleaner.Backoff)
-			select {
-			case ended <- struct{}{}:
-			default:
-			}
-		})
+		summary, _ := c.cfg.Catalog.Summary(t.tp)
+		settings := t.replica.Settings()
+		if !t.running && !t.due(summary, settings, c.cfg.Now()) {
+			continue
+		}
+		switch pressed := c.pressed(t, summary, settings); {
+		case t.running && pressed:
+			t.interrupt()
+		case !t.running && c.workers.Free(threads, pressed):
+			t.summary, t.settings = summary, settings
+			c.begin(t, cleaner, pressed, ended)
+		}
 	}
-	return c.running
+	return c.workers.Running()
+}
+
+// begin starts a turn; c.mu is held.
+func (c *Compactor) begin(t *task, cleaner config.Cleaner, pressed bool, ended chan<- struct{}) {
+	ctx, cancel := context.WithCancel(t.ctx)
+	if t.running = true; !pressed {
+		t.interrupt = cancel
+	}
+	c.workers.Begin(pressed)
+	c.done.Go(func() {
+		defer cancel()
+		if !pressed {
+			c.cfg.LowerPriority()
+		}
+		turn := &turn{Compactor: c, task: t, replica: t.replica, memoryBytes: cleaner.DedupeBytes / int64(cleaner.Threads)}
+		err := turn.run(ctx)
+		if err != nil && ctx.Err() != nil {
+			err = errors.Join(errOvertaken, err)
+		}
+		c.finish(turn, err, cleaner.Backoff)
+		select {
+		case ended <- struct{}{}:
+		default:
+		}
+	})
 }
 
 func (c *Compactor) publish(t *task, out outlook) {
@@ -187,22 +241,21 @@ func retryPause(failures int, downloaded int64) time.Duration {
 }
 
 // overtaken reports whether a turn ended because its partition has moved on.
-func overtaken(t *task, err error) bool {
-	return t.ctx.Err() != nil || errors.Is(err, errOvertaken) ||
-		errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
+func overtaken(err error) bool {
+	return errors.Is(err, errOvertaken) || errors.Is(err, request.ErrFencedLeaderEpoch) || errors.Is(err, request.ErrUnknownTopicID)
 }
 
 // finish notes the outcome of a turn, and when the next may start.
 func (c *Compactor) finish(turn *turn, err error, backoff time.Duration) {
 	t := turn.task
-	failed := err != nil && !overtaken(t, err)
+	failed := err != nil && !overtaken(err)
 	if failed {
 		c.cfg.Index.Failed(err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.running--
-	t.running, t.ended, t.more = false, time.Now(), err != nil || turn.worked || turn.cramped
+	c.workers.End(t.interrupt == nil)
+	t.running, t.interrupt, t.ended, t.more = false, nil, time.Now(), err != nil || turn.worked || turn.waits
 	t.pause = max(min(backoff, t.settings.MaxCompactionLag/8), scanMin)
 	switch {
 	case failed:

@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/keyindex"
 	"strandline/broker/partition"
+	"strandline/metadata/background"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/disk"
@@ -23,6 +24,12 @@ type Replica interface {
 	Settings() config.Topic
 	Leading() (cluster.LeaderEpoch, bool)
 	Status() partition.Status
+	// Withheld returns why the catalog may not describe the store, or nil.
+	Withheld() error
+	// CompactedTombstonesBelow bounds the tombstones that local compaction has removed.
+	CompactedTombstonesBelow() cluster.Offset
+	// Roll seals the active segment.
+	Roll() error
 }
 
 // Step names that Config.Hook gets after each step.
@@ -49,7 +56,7 @@ type Config struct {
 	ScratchRoom func() int64
 	// MakeRoom, if set, tries to raise ScratchRoom to so many bytes.
 	MakeRoom func(bytes int64)
-	// UploadDeadline is when an upload is cancelled; its intent lasts longer.
+	// UploadDeadline is when an upload is cancelled, unless the link has proved slow.
 	UploadDeadline time.Duration
 	// DeleteDelay is remote.object.delete.delay.ms.
 	DeleteDelay time.Duration
@@ -60,12 +67,20 @@ type Config struct {
 	Cleaner func() config.Cleaner
 	// MayRewrite returns why a partition's objects may not be rewritten now, or nil.
 	MayRewrite func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
+	// Held reports whether a recovery holds a partition. It is then only indexed.
+	Held func(tp cluster.TopicPartition) bool
+	// Replicated reports whether a partition has further replicas.
+	Replicated func(tp cluster.TopicPartition) bool
+	// Urge has the sealed records below an offset uploaded.
+	Urge func(tp cluster.TopicPartition, below cluster.Offset)
 	// Pace waits until so many more bytes may be transferred.
 	Pace func(ctx context.Context, bytes int64) error
 	// IndexRoom reports whether the key index may grow.
 	IndexRoom func() bool
 	// OnBusy is called when the first worker starts, and when the last one ends.
 	OnBusy func(busy bool)
+	// LowerPriority is called on the goroutine of each turn that no erasure waits for.
+	LowerPriority func()
 	// Hook is called at named steps.
 	Hook   func(step string)
 	Logger *slog.Logger
@@ -75,6 +90,19 @@ type Config struct {
 func (c *Config) setDefaults() {
 	if c.MayRewrite == nil {
 		c.MayRewrite = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error { return nil }
+	}
+	never := func(cluster.TopicPartition) bool { return false }
+	if c.Held == nil {
+		c.Held = never
+	}
+	if c.Replicated == nil {
+		c.Replicated = never
+	}
+	if c.Urge == nil {
+		c.Urge = func(cluster.TopicPartition, cluster.Offset) {}
+	}
+	if c.LowerPriority == nil {
+		c.LowerPriority = background.Enter
 	}
 	if c.Pace == nil {
 		c.Pace = func(context.Context, int64) error { return nil }

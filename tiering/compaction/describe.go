@@ -65,8 +65,8 @@ func (s *situation) wait(st *Status, eraseAt time.Time) (_ Activity, until time.
 	next := s.holder(s.position)
 	purgeAt, purging := s.purgeAt()
 	switch due, _ := s.toRewrite(); {
-	case due.reason != noReason:
-		return Rewriting, until, "a rewrite is next, because " + due.reason.String()
+	case len(due) > 0:
+		return Rewriting, until, "a rewrite is next, because " + due[0].reason.String()
 	case len(s.objects) == 0:
 		return NoObjects, until, "no segment is in the store yet; the active segment is never compacted"
 	case next < len(s.objects) && !s.indexRoom:

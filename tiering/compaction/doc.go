@@ -15,7 +15,7 @@
 //
 //  1. Feed new objects to broker/keyindex, from their key blocks if they have them.
 //  2. Rewrite adjacent objects into one: download, filter into a temporary file,
-//     announce, upload under a new id, and swap.
+//     announce, upload under a new id, and swap. One plan serves many rewrites.
 //  3. Record the clean point in the catalog. No record below it has an older value
 //     in the tier. After delete.retention.ms and the deletion delay it becomes the
 //     purge point, below which tombstones and markers are dead.
@@ -42,8 +42,13 @@
 //   - X7 Above the floor, due objects are rewritten in offset order, and none after one
 //     whose read has failed. The floor would pass it, and replicas would drop what may be
 //     the last good copy.
+//   - X8 No swap sets the floor while a replica may lack a tombstone that the tier lacks
+//     too. Once elected, that replica must replace the objects by an import, and the floor
+//     would forbid it. So the first swap waits until the leader's earlier log is uploaded.
+//   - X9 Work that max.compaction.lag.ms waits for has the usual priority, and waits for
+//     no turn with a low one.
 //
-// Goroutines: a scheduler, and up to log.cleaner.threads low-priority workers; Close
+// Goroutines: a scheduler, and the workers that background.Workers allows; Close
 // cancels them and waits. The local cleaner has its own workers, so that a slow store
 // does not stop it.
 //

@@ -10,6 +10,7 @@ import (
 type merger struct {
 	*situation
 	clean cluster.Offset
+	taken []bool // by object: it is in a job already
 }
 
 // group is adjacent objects that may become one: objects[first:next].
@@ -33,7 +34,7 @@ func (m merger) single(i int) group {
 // with adds the object before or after a group, and reports whether one rewrite may
 // take them all.
 func (m merger) with(g group, i int) (group, bool) {
-	if i < 0 || i >= len(m.objects) || m.objects[i].End > m.position || !m.usable(&m.objects[i]) {
+	if i < 0 || i >= len(m.objects) || m.taken[i] || m.objects[i].End > m.position || !m.usable(&m.objects[i]) {
 		return g, false
 	}
 	n := m.single(i)
@@ -75,12 +76,16 @@ func (m merger) around(seed int, reasons []reason) job {
 	for grown := true; grown; {
 		grown = take(g.first-1) || take(g.next)
 	}
+	for i := g.first; i < g.next; i++ {
+		m.taken[i] = true
+	}
 	return job{g.first, g.next, reasons[seed]}
 }
 
-// smallRun returns the first run of small objects that is worth merging by itself.
-func (m merger) smallRun() (best job) {
-	for i := 0; i < len(m.indexed()) && best.reason == noReason; i++ {
+// smallRuns returns the runs of small objects that are worth merging by themselves.
+func (m merger) smallRuns() (jobs []job) {
+	for i, indexed := 0, len(m.indexed()); i < indexed; i++ {
+		var best job
 		g, ok := m.single(i), m.usable(&m.objects[i])
 		var total, largest int64
 		for ; ok && m.small(m.objects[g.next-1].bytes()); g, ok = m.with(g, g.next) {
@@ -90,6 +95,9 @@ func (m merger) smallRun() (best job) {
 				best = job{g.first, g.next, toMerge}
 			}
 		}
+		if best.reason != noReason {
+			jobs, i = append(jobs, best), best.next-1
+		}
 	}
-	return best
+	return jobs
 }

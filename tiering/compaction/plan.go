@@ -152,37 +152,47 @@ func (s *situation) smallestOutput() int64 {
 	return least
 }
 
-// toRewrite returns the most urgent rewrite. Without one, its reason is noReason, and
-// cramped says whether one is due that does not fit on the disk.
-func (s *situation) toRewrite() (_ job, cramped bool) {
+// toRewrite returns the due rewrites, the most urgent first. No two share an object.
+// Without any, cramped says whether one is due that does not fit on the disk.
+func (s *situation) toRewrite() (jobs []job, cramped bool) {
+	type seed struct {
+		at   int
+		rank float64
+	}
 	reasons := s.reasons()
-	seed, best := -1, 0.0
+	var inOrder []seed
 	for i, r := range reasons {
 		o := &s.objects[i]
-		if r == noReason {
-			continue
-		}
-		if o.bytes()-s.dead(o) > s.outputRoom {
+		switch {
+		case r == noReason:
+		case o.bytes()-s.dead(o) > s.outputRoom:
 			cramped = true
-			continue
-		}
-		rank := float64(s.dead(o)) / float64(o.bytes())
-		if r == toErase {
+		case r == toErase:
 			at, _ := s.eraseAt(o)
-			rank = -float64(at.UnixMilli())
-		}
-		if seed < 0 || r > reasons[seed] || r == reasons[seed] && rank > best {
-			seed, best = i, rank
-		}
-	}
-	m := merger{situation: s, clean: s.cleanPoint()}
-	if seed < 0 {
-		return m.smallRun(), cramped
-	}
-	for i := range seed { // X7
-		if o := &s.objects[i]; o.End > s.summary.Floor && reasons[i] != noReason && o.bytes()-s.dead(o) <= s.outputRoom {
-			return m.around(i, reasons), false
+			inOrder = append(inOrder, seed{i, -float64(at.UnixMilli())})
+		default:
+			inOrder = append(inOrder, seed{i, float64(s.dead(o)) / float64(o.bytes())})
 		}
 	}
-	return m.around(seed, reasons), false
+	m := merger{situation: s, clean: s.cleanPoint(), taken: make([]bool, len(s.objects))}
+	if len(inOrder) == 0 {
+		return m.smallRuns(), cramped
+	}
+	plan := func(i int) {
+		if !m.taken[i] {
+			jobs = append(jobs, m.around(i, reasons))
+		}
+	}
+	byUrgency := slices.SortedStableFunc(slices.Values(inOrder), func(a, b seed) int {
+		return cmp.Or(cmp.Compare(reasons[b.at], reasons[a.at]), cmp.Compare(b.rank, a.rank))
+	})
+	for _, urgent := range byUrgency {
+		for ; len(inOrder) > 0 && inOrder[0].at < urgent.at; inOrder = inOrder[1:] { // X7
+			if i := inOrder[0].at; s.objects[i].End > s.summary.Floor {
+				plan(i)
+			}
+		}
+		plan(urgent.at)
+	}
+	return jobs, false
 }

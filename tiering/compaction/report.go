@@ -19,7 +19,7 @@ func (c *Compactor) Stats() Stats {
 	n := &c.counts
 	return Stats{
 		Rewrites: n.rewrites.Load(), Failures: n.failures.Load(), RecordsRemoved: n.records.Load(), IndexedBytes: n.indexed.Load(),
-		DownloadedBytes: n.downloaded.Load(), UploadedBytes: n.uploaded.Load(), RemovedBytes: n.removed.Load(), Running: c.running,
+		DownloadedBytes: n.downloaded.Load(), UploadedBytes: n.uploaded.Load(), RemovedBytes: n.removed.Load(), Running: c.workers.Running(),
 	}
 }
 
@@ -55,6 +55,10 @@ func (c *Compactor) Status(tp cluster.TopicPartition) (Status, bool) {
 	s.Failure, s.Overdue = failure, c.overdue(t, summary, out)
 	is := func(a Activity, until time.Time, detail string) { s.Activity, s.Until, s.Detail = a, until, detail }
 	switch cleaner := c.cfg.Cleaner(); {
+	case t.withheld:
+		is(Paused, time.Time{}, "paused until the metadata is known to be as new as the store")
+	case t.held:
+		is(Paused, time.Time{}, "paused since a recovery, until `strandline tier resume`")
 	case summary.Importing():
 		is(Importing, time.Time{}, "compaction starts once the existing log is in the store")
 	case !cleaner.Enabled || cleaner.Threads == 0:
@@ -69,6 +73,29 @@ func (c *Compactor) Status(tp cluster.TopicPartition) (Status, bool) {
 	return s, true
 }
 
+// unindexedSince is the upload time of the first object that is not indexed, or zero.
+func (c *Compactor) unindexedSince(t *task, summary catalog.Summary, out outlook) time.Time {
+	if next := max(out.status.Indexed, summary.LogStart); next < summary.RemoteEnd {
+		if s, ok, _ := c.cfg.Catalog.FindOffset(t.tp, next); ok {
+			return time.UnixMilli(s.UploadedMs)
+		}
+	}
+	return time.Time{}
+}
+
+// pressed reports whether the half of max.compaction.lag.ms that is left for the work
+// has begun for a record in the tier. c.mu is held.
+func (c *Compactor) pressed(t *task, summary catalog.Summary, settings config.Topic) bool {
+	if settings.MaxCompactionLag == config.Forever {
+		return false
+	}
+	deadline := t.outlook.eraseBy
+	if since := c.unindexedSince(t, summary, t.outlook); !since.IsZero() {
+		deadline = earlier(deadline, erasureDeadline(settings, since))
+	}
+	return !deadline.IsZero() && deadline.Sub(c.cfg.Now()) <= settings.MaxCompactionLag/2
+}
+
 // overdue is the time since the earliest deadline of erasure. Records that are not
 // indexed yet count as if they superseded others. A new leader gets half the lag to
 // find out.
@@ -77,12 +104,7 @@ func (c *Compactor) overdue(t *task, summary catalog.Summary, out outlook) time.
 	if settings.MaxCompactionLag == config.Forever {
 		return 0
 	}
-	sealed := t.replica.Status().OldestPending
-	if next := max(out.status.Indexed, summary.LogStart); next < summary.RemoteEnd {
-		if s, ok, _ := c.cfg.Catalog.FindOffset(t.tp, next); ok {
-			sealed = earlier(sealed, time.UnixMilli(s.UploadedMs))
-		}
-	}
+	sealed := earlier(t.replica.Status().OldestPending, c.unindexedSince(t, summary, out))
 	deadline := out.eraseBy
 	if !sealed.IsZero() {
 		deadline = earlier(deadline, slices.MaxFunc(

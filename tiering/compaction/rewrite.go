@@ -21,6 +21,7 @@ import (
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
+	"strandline/tiering/upload"
 )
 
 const (
@@ -53,7 +54,7 @@ func (t *turn) rewrite(ctx context.Context, j job) error {
 		return fmt.Errorf("rewrite offsets %d to %d: %w", r.span.Base, r.span.End-1, err)
 	}
 	t.worked = true
-	return t.look()
+	return nil
 }
 
 func (r *rewrite) run(ctx context.Context) error {
@@ -85,7 +86,9 @@ func (r *rewrite) run(ctx context.Context) error {
 		return err
 	}
 	r.cfg.Hook(StepFiltered)
-	if err := r.replace(ctx, output); err != nil {
+	// An announced output that is given up stays in the store for long, so only the end
+	// of the task cancels this.
+	if err := r.replace(r.task.ctx, output); err != nil {
 		return err
 	}
 	r.count(source.Bytes)
@@ -165,7 +168,12 @@ func (r *rewrite) lookBehind(ctx context.Context) error {
 	if r.job.first == 0 || markers == 0 || r.span.Base >= r.filter.purge {
 		return nil
 	}
-	before := &r.s.objects[r.job.first-1]
+	// An earlier rewrite of this turn may have replaced the neighbour.
+	segment, found, err := r.cfg.Catalog.FindOffset(r.task.tp, r.span.Base-1)
+	if err != nil || !found {
+		return err
+	}
+	before := &object{Segment: segment}
 	x, err := segmentobject.ReadIndex(ctx, r.metered(&r.counts.downloaded), before.Key, before.Object)
 	switch {
 	case err == nil:
@@ -216,10 +224,10 @@ func (r *rewrite) replace(ctx context.Context, output *segmentobject.Object) err
 		return err
 	}
 	tp, epoch := r.task.tp, r.task.epoch
-	uploadCtx, cancel := context.WithTimeout(ctx, r.cfg.UploadDeadline)
+	allowed, began := r.task.stretch.Of(r.cfg.UploadDeadline), time.Now()
+	uploadCtx, cancel := context.WithTimeout(ctx, allowed)
 	defer cancel()
-	// A request that was cancelled may still reach the store for a while.
-	lasts := r.cfg.UploadDeadline + max(time.Second, r.cfg.UploadDeadline/10)
+	lasts := upload.IntentLasts(allowed)
 	err := r.submit(ctx, request.StartSegment{
 		Partition: tp, LeaderEpoch: epoch, Span: r.span, Deadline: r.cfg.Now().Add(lasts), Lasts: lasts, Rewrite: true,
 	})
@@ -227,7 +235,12 @@ func (r *rewrite) replace(ctx context.Context, output *segmentobject.Object) err
 		return fmt.Errorf("announce the output: %w", err)
 	}
 	r.cfg.Hook(StepAnnounced)
-	if err = r.put(uploadCtx, output); err == nil {
+	if err = upload.Put(uploadCtx, r.cfg.Store, r.span.Key, output, output.PutOptions(), allowed); err != nil {
+		r.task.stretch.Failed(err)
+		err = fmt.Errorf("upload %q: %w", r.span.Key, err)
+	} else {
+		r.task.stretch.Succeeded(time.Since(began), allowed)
+		r.counts.uploaded.Add(output.Size())
 		r.cfg.Hook(StepUploaded)
 		err = r.swap(ctx, output.Summary())
 	}
@@ -241,21 +254,6 @@ func (r *rewrite) replace(ctx context.Context, output *segmentobject.Object) err
 		return nil
 	}
 	return err
-}
-
-// put uploads the output. An object under its key is from an attempt whose answer was lost.
-func (r *rewrite) put(ctx context.Context, output *segmentobject.Object) error {
-	_, err := r.cfg.Store.Put(ctx, r.span.Key, output, output.PutOptions())
-	if errors.Is(err, objstore.ErrExists) {
-		if same, _ := objstore.SameObject(ctx, r.cfg.Store, r.span.Key, output.Size(), output.Summary().CRC32C); same {
-			err = nil
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("upload %q: %w", r.span.Key, err)
-	}
-	r.counts.uploaded.Add(output.Size())
-	return nil
 }
 
 func (r *rewrite) swap(ctx context.Context, summary request.ObjectSummary) (err error) {

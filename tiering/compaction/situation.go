@@ -49,6 +49,12 @@ func (s *situation) holder(o cluster.Offset) int {
 	return sort.Search(len(s.objects), func(i int) bool { return s.objects[i].End > o })
 }
 
+// mayBeReplaced reports whether a replica that lacks tombstones below an offset would
+// have to import its log, and still could (X8).
+func (s *situation) mayBeReplaced(below cluster.Offset) bool {
+	return s.summary.Floor <= s.summary.LogStart && s.summary.RemoteEnd < below
+}
+
 // indexed returns the objects that the key index has whole.
 func (s *situation) indexed() []object { return s.objects[:s.holder(s.position)] }
 

@@ -20,6 +20,8 @@ const (
 const (
 	Starting          Activity = "starting"            // this leader has not examined the partition yet
 	Disabled          Activity = "disabled"            // log.cleaner.enable is false, or log.cleaner.threads is 0
+	Paused            Activity = "paused"              // a recovery holds the topic, or the store may be ahead
+	WaitingForUpload  Activity = "upload"              // the first rewrite needs more of the log in the store
 	Importing         Activity = "importing"           // the local log is still being uploaded
 	NoObjects         Activity = "no_objects"          // nothing has been uploaded yet
 	WaitingForMinLag  Activity = "min_compaction_lag"  // the next object is too young to index

@@ -21,6 +21,13 @@ import (
 // submitTimeout bounds the wait for one command.
 const submitTimeout = 30 * time.Second
 
+// A turn starts further rewrites for turnMin, or for turnFactor times as long as it
+// took to read and plan all objects. So planning is a small share of a pass of any size.
+const (
+	turnMin    = time.Second
+	turnFactor = 20
+)
+
 // errOvertaken ends a step that has become needless or impossible through no fault.
 var errOvertaken = errors.New("compaction was overtaken")
 
@@ -36,7 +43,7 @@ func (e *objectError) Unwrap() error { return e.err }
 
 func readError(o *object, err error) error { return &objectError{o.ID, o.Key, err} }
 
-// turn is a partition's turn with a worker: at most one feed, one rewrite and one
+// turn is a partition's turn with a worker: at most one feed, some rewrites and one
 // clean point, as the planner chooses them.
 type turn struct {
 	*Compactor
@@ -47,12 +54,15 @@ type turn struct {
 
 	index *keyindex.Partition
 	s     situation
+	// outlook describes s, and looked is how long it took to read both.
+	outlook outlook
+	looked  time.Duration
 	// activity is the step in progress.
 	activity Activity
 	// worked says that a step has changed something, so that more may be due.
 	worked bool
-	// cramped says that a step waits for room on a disk.
-	cramped    bool
+	// waits says that a step waits for something that no change of the catalog may announce.
+	waits      bool
 	downloaded int64
 }
 
@@ -74,26 +84,67 @@ func (t *turn) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	job, cramped := t.s.toRewrite()
+	if t.task.held {
+		t.waits = !t.s.indexRoom
+		return nil
+	}
+	jobs, cramped := t.s.toRewrite()
 	if cramped && t.cfg.MakeRoom != nil {
 		t.cfg.MakeRoom((t.s.smallestOutput()/5 + 1) * 6)
 		t.s.outputRoom = t.outputRoom()
-		job, cramped = t.s.toRewrite()
+		jobs, cramped = t.s.toRewrite()
 	}
-	if job.reason != noReason {
-		if err := t.rewrite(ctx, job); err != nil {
-			return err
-		}
+	if len(jobs) > 0 && t.s.mayBeReplaced(t.task.compactedBelow) {
+		return t.awaitUpload()
+	}
+	if err := t.rewriteSome(ctx, jobs); err != nil {
+		return err
 	}
 	if point, due := t.s.toRecord(); due {
 		if err := t.record(ctx, point); err != nil {
 			return err
 		}
 	}
-	if t.cramped = cramped || !t.s.indexRoom; cramped {
+	if t.waits = cramped || !t.s.indexRoom; cramped {
 		t.show(WaitingForRoom, "remote.cache.dir has no room for the output of a rewrite")
 	}
 	return nil
+}
+
+// awaitUpload has the records uploaded that the first rewrite waits for (X8).
+func (t *turn) awaitUpload() error {
+	below := t.task.compactedBelow
+	t.show(WaitingForUpload, "the first rewrite waits until the records below offset %d are in the store", below)
+	t.activity, t.waits = Rewriting, true
+	if segments := t.replica.Status().Segments; len(segments) > 0 && segments[len(segments)-1].Base < below {
+		if err := t.replica.Roll(); err != nil {
+			return fmt.Errorf("seal the active segment: %w", err)
+		}
+	}
+	t.cfg.Urge(t.task.tp, below)
+	return nil
+}
+
+// rewriteSome carries out jobs in order, until one fails or the turn's time is over.
+// The situation ages meanwhile, which is safe: the key index is claimed, and an older
+// log start or purge point only keeps more.
+func (t *turn) rewriteSome(ctx context.Context, jobs []job) error {
+	if len(jobs) == 0 {
+		return nil
+	}
+	end := time.Now().Add(max(turnMin, turnFactor*t.looked))
+	for i, j := range jobs {
+		if err := t.rewrite(ctx, j); err != nil {
+			if i > 0 {
+				_ = t.look() // for the status; the next turn meets its error again
+			}
+			return err
+		}
+		if time.Now().After(end) {
+			break
+		}
+	}
+	return t.look()
 }
 
 // outputRoom leaves room for a key block, which may add a fifth.
@@ -101,6 +152,7 @@ func (t *turn) outputRoom() int64 { return t.cfg.ScratchRoom() / 6 * 5 }
 
 // look reads the situation from one snapshot of the catalog and from the key index.
 func (t *turn) look() error {
+	began := time.Now()
 	summary, segments, err := t.cfg.Catalog.Snapshot(t.task.tp, 0)
 	if err != nil {
 		return err
@@ -128,7 +180,8 @@ func (t *turn) look() error {
 		}
 		t.s.objects = append(t.s.objects, object{Segment: s, counts: counts, retryAt: retryAt})
 	}
-	t.publish(t.task, t.s.describe())
+	t.outlook, t.looked = t.s.describe(), time.Since(began)
+	t.publish(t.task, t.outlook)
 	return nil
 }
 
@@ -164,7 +217,7 @@ func (t *turn) align(summary catalog.Summary, live []catalog.Segment) error {
 // show names the step that begins.
 func (t *turn) show(a Activity, format string, args ...any) {
 	t.activity = a
-	out := t.s.describe()
+	out := t.outlook
 	out.status.Activity, out.status.Detail = a, fmt.Sprintf(format, args...)
 	out.status.Until = time.Time{}
 	t.publish(t.task, out)

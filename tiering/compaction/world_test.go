@@ -50,7 +50,7 @@ func settings() config.Topic {
 // world is one partition with its compactor, over doubles and on a fake clock. It
 // plays producers and archiver itself, and remembers every record.
 type world struct {
-	t       *testing.T
+	t       testing.TB
 	fs      *disk.Crash
 	bucket  objstore.Store
 	store   *faultstore.Store // the compactor's way to the bucket
@@ -95,26 +95,31 @@ func (r *record) visible() bool { return r.key != nil && (r.txn == nil || !r.txn
 // inWorld runs f with a world whose compactor has not started yet.
 func inWorld(t *testing.T, f func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{
-			t: t, fs: disk.NewCrash(1), bucket: mem.New(), catalog: tiertest.NewCatalog(), producers: producerstate.New(producerstate.Config{}),
-			records: map[cluster.Offset]*record{}, open: map[cluster.ProducerID]*txn{}, uploads: map[cluster.Offset]segmentobject.Source{},
-		}
-		w.store, w.replica = faultstore.New(w.bucket, 1), tiertest.NewReplica(w.fs, w.catalog, "table", 0)
-		w.set(func(s *config.Topic) { *s = settings() })
-		w.room.Store(math.MaxInt64)
-		w.cfg = Config{
-			Store: w.store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: w.bucket, ClusterID: "c"}),
-			Submitter: w.catalog, Catalog: w.catalog, Index: w.newIndex(), Scratch: w.scratch, ScratchRoom: w.room.Load,
-			UploadDeadline: time.Minute, DeleteDelay: deleteDelay,
-			Replicas: func() iter.Seq[Replica] { return slices.Values([]Replica{w.replica}) },
-			// So little memory makes a feed merge several times within an object.
-			Cleaner: func() config.Cleaner {
-				return config.Cleaner{Enabled: true, Threads: 1, Backoff: time.Second, DedupeBytes: 1}
-			},
-		}
+		w := newWorld(t)
 		defer w.stop()
 		f(w)
 	})
+}
+
+func newWorld(t testing.TB) *world {
+	w := &world{
+		t: t, fs: disk.NewCrash(1), bucket: mem.New(), catalog: tiertest.NewCatalog(), producers: producerstate.New(producerstate.Config{}),
+		records: map[cluster.Offset]*record{}, open: map[cluster.ProducerID]*txn{}, uploads: map[cluster.Offset]segmentobject.Source{},
+	}
+	w.store, w.replica = faultstore.New(w.bucket, 1), tiertest.NewReplica(w.fs, w.catalog, "table", 0)
+	w.set(func(s *config.Topic) { *s = settings() })
+	w.room.Store(math.MaxInt64)
+	w.cfg = Config{
+		Store: w.store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: w.bucket, ClusterID: "c"}),
+		Submitter: w.catalog, Catalog: w.catalog, Index: w.newIndex(), Scratch: w.scratch, ScratchRoom: w.room.Load,
+		UploadDeadline: time.Minute, DeleteDelay: deleteDelay,
+		Replicas: func() iter.Seq[Replica] { return slices.Values([]Replica{w.replica}) },
+		// So little memory makes a feed merge several times within an object.
+		Cleaner: func() config.Cleaner {
+			return config.Cleaner{Enabled: true, Threads: 1, Backoff: time.Second, DedupeBytes: 1}
+		},
+	}
+	return w
 }
 
 func (w *world) newIndex() *keyindex.Index {

@@ -52,6 +52,7 @@ type Replica struct {
 	leading  bool
 	start    cluster.Offset
 	stable   cluster.Offset
+	withheld error
 	// compacted and purged are CompactedBelow and CompactedTombstonesBelow.
 	compacted, purged cluster.Offset
 	segments          []*Segment
@@ -230,6 +231,18 @@ func (r *Replica) CompactedTombstonesBelow() cluster.Offset {
 	defer r.mu.Unlock()
 	return r.purged
 }
+
+// Withhold sets the answer of Withheld.
+func (r *Replica) Withhold(why error) { r.set(func() { r.withheld = why }) }
+
+func (r *Replica) Withheld() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.withheld
+}
+
+// Roll does nothing: every segment is sealed.
+func (r *Replica) Roll() error { return nil }
 
 func (r *Replica) SealForImport() (cluster.Offset, cluster.LeaderEpoch, error) {
 	r.mu.Lock()

@@ -1,0 +1,62 @@
+package upload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// ErrSlow marks an upload whose deadline passed while bytes were moving.
+var ErrSlow = errors.New("the link is too slow for the deadline")
+
+// Put uploads an object until the deadline of ctx, which was allowed long when it began.
+// An object under the key is this one, from an attempt whose answer was lost, or the
+// error is objstore.ErrExists.
+func Put(ctx context.Context, store objstore.Store, key string, object *segmentobject.Object, options objstore.PutOptions, allowed time.Duration) error {
+	body, began := &timedBody{Object: object}, time.Now()
+	_, err := store.Put(ctx, key, body, options)
+	if errors.Is(err, objstore.ErrExists) {
+		switch same, serr := objstore.SameObject(ctx, store, key, object.Size(), object.Summary().CRC32C); {
+		case serr != nil:
+			err = serr
+		case same:
+			return nil
+		}
+	}
+	giveUp, _ := ctx.Deadline()
+	halfway := giveUp.Add(-allowed / 2)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && began.Before(halfway) && body.advancedSince(halfway) {
+		return fmt.Errorf("%w of %v: %w", ErrSlow, allowed, err)
+	}
+	return err
+}
+
+// timedBody notes when an upload last got further, which tells a slow link from a dead one.
+// A retry that reads the same bytes again does not count.
+type timedBody struct {
+	*segmentobject.Object
+
+	mu       sync.Mutex
+	furthest int64
+	at       time.Time
+}
+
+func (b *timedBody) ReadAt(p []byte, off int64) (int, error) {
+	b.mu.Lock()
+	if off > b.furthest {
+		b.furthest, b.at = off, time.Now()
+	}
+	b.mu.Unlock()
+	return b.Object.ReadAt(p, off)
+}
+
+func (b *timedBody) advancedSince(t time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.at.After(t)
+}
