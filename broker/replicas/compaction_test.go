@@ -577,7 +577,7 @@ func TestPassThatBecomesOverdueBeginsAgain(t *testing.T) {
 			for i := range 900 {
 				n.keys(topic, fmt.Sprint("key-", i%600))
 			}
-			time.Sleep(time.Hour)
+			time.Sleep(10 * time.Minute)
 			synctest.Wait()
 			require.Len(t, n.offsets(topic), 600)
 			require.Greater(t, n.m.CompactionStats().Passes, int64(1))
