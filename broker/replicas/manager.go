@@ -460,7 +460,9 @@ func (m *Manager) settings(img *image.Image, t *image.Topic) config.Topic {
 	})
 	if t.Hold != cluster.NoHold {
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
-		s.MinCompactionLag, s.MaxCompactionLag = config.Forever, config.Forever
+		if !s.TierCompacted { // the tier's compactor knows of the hold, and measures the lag meanwhile
+			s.MinCompactionLag, s.MaxCompactionLag = config.Forever, config.Forever
+		}
 	}
 	return s
 }
