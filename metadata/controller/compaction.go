@@ -50,15 +50,23 @@ func (c *Controller) checkMayCompactInTier(name string, internal bool) error {
 
 // checkStaysTiered refuses to take the tier from a topic that stays compacted in it. It
 // lets an import be cancelled as long as the replicas have every record.
-func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]string) error {
+func (c *Controller) checkStaysTiered(t *image.Topic, overrides map[string]string, starts localStarts) error {
 	if now := c.settings(overrides, t); now.Tiered || !now.CleanupPolicy.Compact() || !tierCompacted(t.Configs, t.TieredByDefault) {
 		return nil
 	}
 	importing, served := false, -1
 	for n := range t.Partitions {
-		remote, err := c.overlayOf(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)})
+		tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
+		remote, err := c.overlayOf(tp)
 		if err != nil {
 			return err
+		}
+		// An import that replaces earlier objects may find replicas that had freed their disks.
+		for _, id := range t.Partitions[n].Replicas {
+			if local, known := starts.of(tp, t.Partitions[n], id); known && remote.summary.Importing() && local > remote.summary.LogStart {
+				return request.Refuse(request.ErrInvalidConfig, "The import of the compacted topic %s cannot be cancelled: broker %d lacks "+
+					"the first records of partition %d, and needs the tier to serve them. Let the import end.", t.Name, id, n)
+			}
 		}
 		if importing = importing || remote.summary.Importing(); remote.summary.Readable().LiveCount > 0 {
 			served = n

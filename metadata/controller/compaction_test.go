@@ -234,7 +234,8 @@ func TestImportOfACompactedTopicCanBeCancelledUntilAPartitionHasEndedIt(t *testi
 	f := tieredFleet(t)
 	f.must(setting(policyKey, "compact"))
 	f.must(request.BeginImport{Partition: f.tp(), End: 150})
-	f.must(f.switchOff())
+	require.ErrorContains(t, f.ask(f.switchOff(0, 100, 0)), "broker 2 lacks the first records")
+	f.must(f.switchOff(0, 0, 0))
 	require.False(t, f.summary().Importing() || f.topic("t").Tiered)
 	require.Zero(t, f.logStart())
 

@@ -111,7 +111,7 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkStaysTiered(t, after); err != nil {
+	if err := c.checkStaysTiered(t, after, a.LocalStarts); err != nil {
 		return nil, err
 	}
 	if err := c.checkTopicConfigs(after, c.layers(after, t.TieredByDefault), t.Tiered); err != nil {
