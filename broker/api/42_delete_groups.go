@@ -3,10 +3,12 @@ package api
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/metadata/access"
+	"strandline/metadata/request"
 )
 
 // groupsAtOnce bounds the groups of one request that are asked for at once: those of
@@ -49,9 +51,23 @@ func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGrou
 		if g.ErrorCode = h.check(c, access.Delete, access.Group, g.Group); g.ErrorCode != codeNone {
 			return
 		}
-		if err := h.cfg.GroupAdmin.Delete(ctx, g.Group); err != nil {
+		if err := h.deleteGroup(ctx, g.Group); err != nil {
 			g.ErrorCode = h.groupCode(req.Key(), g.Group, err)
 		}
 	})
 	return resp
+}
+
+// noteWait bounds the wait for the controller, because DeleteGroups has no timeout of its own.
+const noteWait = 15 * time.Second
+
+// deleteGroup also keeps a later recovery from bringing back the group's offsets in other topics.
+func (h *Handler) deleteGroup(ctx context.Context, id string) error {
+	if err := h.cfg.GroupAdmin.Delete(ctx, id); err != nil || !h.cfg.Cluster.Image().RestWaits() {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, noteWait)
+	defer cancel()
+	_, err := h.cfg.Cluster.Submit(ctx, request.NoteDeletedGroup{Group: id})
+	return err
 }

@@ -93,6 +93,14 @@ func (c Credential) Row() Row {
 	return Row{Key: string(credentialKey(c.User, c.Mechanism)), Value: string(value)}
 }
 
+// User returns the name in a row that stores or deletes a credential.
+func (r Row) User() (name string, ok bool) {
+	if r.table() != credentialRow {
+		return "", false
+	}
+	return varint.NewReader([]byte(r.Key[1:])).String(), true
+}
+
 func credentialKey(user string, m Mechanism) []byte {
 	return append(varint.String([]byte{credentialRow}, user), byte(m))
 }

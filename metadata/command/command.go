@@ -3,6 +3,8 @@ package command
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"strandline/metadata/access"
 	"strandline/metadata/catalog"
@@ -205,6 +207,22 @@ type ConfigChange struct {
 	Key    string
 	Value  string
 	Delete bool
+}
+
+// ChangesBetween returns the changes that turn one set of overrides into another.
+func ChangesBetween(from, to map[string]string) []ConfigChange {
+	var changes []ConfigChange
+	for _, key := range slices.Sorted(maps.Keys(from)) {
+		if _, kept := to[key]; !kept {
+			changes = append(changes, ConfigChange{Key: key, Delete: true})
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(to)) {
+		if old, ok := from[key]; !ok || old != to[key] {
+			changes = append(changes, ConfigChange{Key: key, Value: to[key]})
+		}
+	}
+	return changes
 }
 
 // ConfigsChanged changes the overrides of one topic, of one broker, or of all

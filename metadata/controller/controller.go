@@ -261,6 +261,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(nil, c.easeHolds(r))
 	case request.MarkRecovery:
 		return c.answer(nil, c.markRecovery(r))
+	case request.NoteDeletedGroup:
+		return c.answer(nil, c.propose(c.img.Note(image.GroupMark(r.Group))))
 	case request.RaiseCounters:
 		return c.answer(nil, c.raiseCounters(r))
 	case request.RestoreSegments:
@@ -325,6 +327,9 @@ func (c *Controller) answer(result request.Result, err error) Output {
 // propose puts records in flight, in order, in as many commands as they need. A
 // record never spans two; see command.RecordsMaxBytes.
 func (c *Controller) propose(records []command.Record) error {
+	if notes := c.img.Settle(records); len(notes) > 0 {
+		records = append(notes, records...)
+	}
 	for len(records) > 0 {
 		n, size := 0, 0
 		for n < len(records) {

@@ -21,13 +21,17 @@ func (c *Controller) allowRecovery() error {
 }
 
 func (c *Controller) markRecovery(r request.MarkRecovery) error {
-	if c.img.Recovering() == r.Running {
+	records := c.img.SetRestWaits(r.RestWaits)
+	if c.img.Recovering() != r.Running {
+		records = append(records, command.RecoveryMarked{Running: r.Running})
+	}
+	if len(records) == 0 {
 		return nil
 	}
 	if err := c.allowRecovery(); err != nil {
 		return err
 	}
-	return c.propose([]command.Record{command.RecoveryMarked{Running: r.Running}})
+	return c.propose(records)
 }
 
 func (c *Controller) recoverTopics(r request.RecoverTopics) error {

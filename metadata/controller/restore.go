@@ -26,7 +26,7 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.Defaults)) {
-		if changes := changesBetween(c.img.BrokerConfig(id), r.Defaults[id]); len(changes) > 0 {
+		if changes := command.ChangesBetween(c.img.BrokerConfig(id), r.Defaults[id]); len(changes) > 0 {
 			records = append(records, command.ConfigsChanged{Kind: request.BrokerResource, Broker: id, Changes: changes})
 		}
 	}
@@ -36,7 +36,7 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 		have := int32(0)
 		if old, ok := c.img.TopicByID(t.ID); ok {
 			have = int32(len(old.Partitions))
-			if changes := changesBetween(old.Configs, t.Configs); len(changes) > 0 {
+			if changes := command.ChangesBetween(old.Configs, t.Configs); len(changes) > 0 {
 				records = append(records, command.ConfigsChanged{Kind: request.TopicResource, Topic: t.ID, Changes: changes})
 			}
 		} else {
@@ -49,22 +49,6 @@ func (c *Controller) restoreTopics(r request.RestoreTopics) error {
 	}
 	c.dirty = c.dirty || c.img.Clustered() // the partitions need their MinISR
 	return c.proposeTopics(records)
-}
-
-// changesBetween returns the changes that turn one set of overrides into another.
-func changesBetween(from, to map[string]string) []command.ConfigChange {
-	var changes []command.ConfigChange
-	for _, key := range slices.Sorted(maps.Keys(from)) {
-		if _, kept := to[key]; !kept {
-			changes = append(changes, command.ConfigChange{Key: key, Delete: true})
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(to)) {
-		if old, ok := from[key]; !ok || old != to[key] {
-			changes = append(changes, command.ConfigChange{Key: key, Value: to[key]})
-		}
-	}
-	return changes
 }
 
 func (c *Controller) raiseCounters(r request.RaiseCounters) error {
@@ -133,12 +117,38 @@ func (c *Controller) restoreCompacted(r request.RestoreSegments, epoch cluster.L
 	if len(r.Segments) > 0 {
 		reset.Base = r.Segments[0].Base
 	}
-	events := []catalog.Event{reset}
+	events, err := retiredBy(reset, remote, r.Replaced)
+	if err != nil {
+		return err
+	}
+	events = append(events, reset)
 	for _, s := range r.Segments {
 		events = append(events, catalog.RestoredEvent{LeaderEpoch: epoch, Segment: s})
 	}
 	_, err = c.segmentEvent(r.Partition, events...)
 	return err
+}
+
+// retiredBy returns the events that have a reset retire some objects too. No event adds a
+// dead segment, so each object becomes live first, with a made-up range that continues the
+// tier. The topic is offline meanwhile, and a repeated request still ends with the reset.
+func retiredBy(reset catalog.ResetEvent, remote *overlay, objects []request.RestoredSegment) (events []catalog.Event, _ error) {
+	sum := remote.summary
+	if reset.Generation <= sum.Generation || sum.Importing() {
+		return nil, nil
+	}
+	end := sum.RemoteEnd
+	for _, s := range objects {
+		if _, known, err := remote.reader.Segment(s.ID); err != nil {
+			return nil, err
+		} else if known {
+			continue
+		}
+		s.Base, s.End = end, max(end, sum.LogStart)+1
+		s.LeaderEpoch, s.Object.FirstEpoch, s.Object.LastEpoch = reset.LeaderEpoch, reset.LeaderEpoch, reset.LeaderEpoch
+		events, end = append(events, catalog.RestoredEvent{LeaderEpoch: reset.LeaderEpoch, Segment: s}), s.End
+	}
+	return events, nil
 }
 
 // dropIntent removes the intent of an upload that turned out to be complete. The

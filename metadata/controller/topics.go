@@ -191,6 +191,7 @@ func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.N
 func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error) {
 	result := request.Outcomes{Errs: make([]error, len(r.Topics))}
 	var records []command.Record
+	var deleted []*image.Topic
 	seen := map[cluster.TopicID]int{}
 	for n, ref := range r.Topics {
 		t, err := c.findTopic(ref)
@@ -213,8 +214,11 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		case seen[t.ID] > 1:
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Duplicate topic id.")
 		default:
-			records = append(records, command.TopicDeleted{Topic: t.ID})
+			records, deleted = append(records, command.TopicDeleted{Topic: t.ID}), append(deleted, t)
 		}
+	}
+	if len(deleted) > 0 {
+		records = append(c.img.NoteDeletions(deleted, c.wall.UnixMilli(), c.cfg.Broker.TierRecoveryWindow.Milliseconds()), records...)
 	}
 	if err := c.propose(records); err != nil {
 		return nil, err

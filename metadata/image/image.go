@@ -68,6 +68,14 @@ type Topic struct {
 	Hold            cluster.Hold
 }
 
+// Replication is the highest replication factor of the topic's partitions.
+func (t *Topic) Replication() (n int) {
+	for _, p := range t.Partitions {
+		n = max(n, p.Replication())
+	}
+	return n
+}
+
 // Partition is one partition of a topic. Dirs is parallel to Replicas.
 type Partition struct {
 	Leader         cluster.BrokerID // NoBroker: none

@@ -21,11 +21,15 @@ const (
 // Transactions returns the transaction.version, and whether transactions have started.
 // Until they have, no transactional record, marker or state may be written.
 func (i *Image) Transactions() (version cluster.FeatureLevel, started bool) {
-	stored := i.meta.Features[TransactionFeature]
-	if i.Level() >= TransactionsLevel {
-		return stored, true
+	return LevelIn(i.meta.Features, TransactionFeature), i.Level() >= TransactionsLevel
+}
+
+// LevelIn returns the level of a feature, from the stored levels that Features gives.
+func LevelIn(stored map[string]cluster.FeatureLevel, name string) cluster.FeatureLevel {
+	if name == TransactionFeature && stored[VersionFeature] < TransactionsLevel {
+		return firstTransactionVersion + min(stored[name], 0)
 	}
-	return firstTransactionVersion + min(stored, 0), false
+	return stored[name]
 }
 
 // SetTransactionVersion returns the record that changes the transaction.version.

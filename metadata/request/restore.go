@@ -42,8 +42,16 @@ type EaseHolds struct {
 	To     cluster.Hold
 }
 
-// MarkRecovery records whether the recovery of a whole cluster is unfinished.
-type MarkRecovery struct{ Running bool }
+// MarkRecovery records what is unfinished of the recovery of a lost cluster.
+type MarkRecovery struct {
+	// Running says that the recovery of the whole cluster has begun.
+	Running bool
+	// RestWaits says that only chosen topics are recovered so far.
+	RestWaits bool
+}
+
+// NoteDeletedGroup keeps a group out of the recovery of the rest, if one waits.
+type NoteDeletedGroup struct{ Group string }
 
 // RaiseCounters raises leader epochs and the next producer id to at least these values.
 type RaiseCounters struct {
@@ -59,6 +67,8 @@ type RestoreSegments struct {
 	// retires every live segment, and moves RemoteEndOffset to the base of Segments.
 	Generation int64
 	Floor      cluster.Offset
+	// Replaced are objects that such a generation retires too, so that the sweeper deletes them.
+	Replaced []RestoredSegment
 }
 
 // RestoredSegment is a segment that was found in the object store.
@@ -71,9 +81,10 @@ type RestoredSegment struct {
 	UploadedMs int64
 }
 
-func (RestoreTopics) isRequest()   {}
-func (RecoverTopics) isRequest()   {}
-func (EaseHolds) isRequest()       {}
-func (MarkRecovery) isRequest()    {}
-func (RaiseCounters) isRequest()   {}
-func (RestoreSegments) isRequest() {}
+func (RestoreTopics) isRequest()    {}
+func (RecoverTopics) isRequest()    {}
+func (EaseHolds) isRequest()        {}
+func (MarkRecovery) isRequest()     {}
+func (NoteDeletedGroup) isRequest() {}
+func (RaiseCounters) isRequest()    {}
+func (RestoreSegments) isRequest()  {}

@@ -25,6 +25,7 @@ var requestTypes = byName(
 	ElectLeaders{},
 	Heartbeat{},
 	MarkRecovery{},
+	NoteDeletedGroup{},
 	PublishSegment{},
 	PublishSegments{},
 	RaiseCounters{},

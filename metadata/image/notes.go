@@ -1,0 +1,201 @@
+package image
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"strandline/metadata/access"
+	"strandline/metadata/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/request"
+)
+
+// Notes are facts that only a later recovery reads. They are stored as the configs of ids
+// that no broker can have. Every release keeps those and none shows them, so notes need no level.
+const (
+	// restNotes has restKey and a key for each Mark, while RestWaits.
+	restNotes cluster.BrokerID = -10
+	// deletedNotes has a DeletedTopic in JSON under each topic id.
+	deletedNotes cluster.BrokerID = -11
+
+	restKey = "rest"
+	// deletedNotesMax bounds the map that each deletion writes again.
+	deletedNotesMax = 5000
+	noteBytesMax    = 4 << 10
+	// recordBytes leaves room for one more note in a record.
+	recordBytes = command.RecordsMaxBytes / 2
+)
+
+// Mark identifies something of a lost cluster. It is a hash, because names may be long.
+type Mark string
+
+func markOf(parts ...string) Mark {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x", parts))
+	return Mark(base64.RawURLEncoding.EncodeToString(sum[:12]))
+}
+
+// TopicMark identifies a topic.
+func TopicMark(id cluster.TopicID) Mark { return markOf("topic", string(id[:])) }
+
+// GroupMark identifies a group with all its offsets.
+func GroupMark(id string) Mark { return markOf("group", id) }
+
+// UserMark identifies all credentials of a user.
+func UserMark(name string) Mark { return markOf("user", name) }
+
+// RowMark identifies an ACL, a quota, or the user of a credential.
+func RowMark(r access.Row) Mark {
+	if name, ok := r.User(); ok {
+		return UserMark(name)
+	}
+	return markOf("row", r.Key)
+}
+
+// ConfigMark identifies a config of a group, or with "" one of all brokers.
+func ConfigMark(group, key string) Mark { return markOf("config", group, key) }
+
+// RestWaits reports whether this cluster has recovered chosen topics of a lost one, and
+// has neither recovered nor given up the rest.
+func (i *Image) RestWaits() bool {
+	_, waits := i.configs[restNotes][restKey]
+	return waits
+}
+
+// Settled returns, in order, what the recovery of the rest must leave out: the topics that
+// were recovered, and the groups and settings that were deleted here since the rest began to wait.
+func (i *Image) Settled() (marks []Mark) {
+	for _, key := range slices.Sorted(maps.Keys(i.configs[restNotes])) {
+		if key != restKey {
+			marks = append(marks, Mark(key))
+		}
+	}
+	return marks
+}
+
+// SetRestWaits returns the records that change RestWaits.
+func (i *Image) SetRestWaits(waits bool) []command.Record {
+	switch {
+	case waits == i.RestWaits():
+		return nil
+	case waits:
+		return noteRecords(restNotes, []command.ConfigChange{{Key: restKey}})
+	}
+	// The marks may take several commands, so the rest stops waiting first.
+	changes := []command.ConfigChange{{Key: restKey, Delete: true}}
+	for _, m := range i.Settled() {
+		changes = append(changes, command.ConfigChange{Key: string(m), Delete: true})
+	}
+	return noteRecords(restNotes, changes)
+}
+
+// Settle returns the notes that must precede some records while RestWaits.
+func (i *Image) Settle(records []command.Record) []command.Record {
+	if !i.RestWaits() {
+		return nil
+	}
+	var marks []Mark
+	for _, r := range records {
+		marks = append(marks, settledBy(r)...)
+	}
+	return i.Note(marks...)
+}
+
+// Note returns the records that add marks to Settled. There are none unless RestWaits.
+func (i *Image) Note(marks ...Mark) []command.Record {
+	var changes []command.ConfigChange
+	for _, m := range marks {
+		if _, noted := i.configs[restNotes][string(m)]; !noted && i.RestWaits() {
+			changes = append(changes, command.ConfigChange{Key: string(m)})
+		}
+	}
+	return noteRecords(restNotes, changes)
+}
+
+func settledBy(record command.Record) (marks []Mark) {
+	deleted := func(group string, changes []command.ConfigChange) {
+		for _, c := range changes {
+			if c.Delete {
+				marks = append(marks, ConfigMark(group, c.Key))
+			}
+		}
+	}
+	switch r := record.(type) {
+	case command.TopicHeld:
+		// An offline topic cannot be deleted, and one that is only begun must be planned again.
+		if r.Hold != cluster.HoldOffline {
+			marks = append(marks, TopicMark(r.Topic))
+		}
+	case command.AccessChanged:
+		for _, row := range r.Rows {
+			if row == row.Deletion() {
+				marks = append(marks, RowMark(row))
+			}
+		}
+	case command.GroupConfigsChanged:
+		deleted(r.Group, r.Changes)
+	case command.ConfigsChanged:
+		if r.Kind == request.BrokerResource && r.Broker == cluster.NoBroker {
+			deleted("", r.Changes)
+		}
+	}
+	return marks
+}
+
+// DeletedTopic has the settings that a tiered topic had at its deletion. No manifest has
+// its replication factor, and the last one may be older than its configs.
+type DeletedTopic struct {
+	DeletedMs       int64             `json:"deletedMs"`
+	Replication     int               `json:"replication"`
+	TieredByDefault bool              `json:"tieredByDefault,omitempty"`
+	Configs         map[string]string `json:"configs,omitempty"`
+}
+
+// DeletedTopics yields the noted topics that do not exist again, in a stable order.
+func (i *Image) DeletedTopics() iter.Seq2[cluster.TopicID, DeletedTopic] {
+	return func(yield func(cluster.TopicID, DeletedTopic) bool) {
+		for _, key := range slices.Sorted(maps.Keys(i.configs[deletedNotes])) {
+			var t DeletedTopic
+			id, err := cluster.ParseUUID(key)
+			if _, exists := i.TopicByID(cluster.TopicID(id)); exists || err != nil || json.Unmarshal([]byte(i.configs[deletedNotes][key]), &t) != nil {
+				continue
+			}
+			if !yield(cluster.TopicID(id), t) {
+				return
+			}
+		}
+	}
+}
+
+// NoteDeletions returns the notes that must precede the deletion of some topics. They
+// also drop the notes of topics that are back, or past the recovery window.
+func (i *Image) NoteDeletions(topics []*Topic, nowMs, windowMs int64) []command.Record {
+	notes := map[string]string{}
+	for id, t := range i.DeletedTopics() {
+		if key := cluster.UUID(id).String(); nowMs-t.DeletedMs < windowMs {
+			notes[key] = i.configs[deletedNotes][key]
+		}
+	}
+	for _, t := range topics {
+		text, _ := json.Marshal(DeletedTopic{nowMs, t.Replication(), t.TieredByDefault, t.Configs}) // the type always encodes
+		if windowMs > 0 && t.Tiered && len(notes) < deletedNotesMax && len(text) <= noteBytesMax {
+			notes[cluster.UUID(t.ID).String()] = string(text)
+		}
+	}
+	return noteRecords(deletedNotes, command.ChangesBetween(i.configs[deletedNotes], notes))
+}
+
+func noteRecords(id cluster.BrokerID, changes []command.ConfigChange) (records []command.Record) {
+	for len(changes) > 0 {
+		n := 0
+		for size := 0; n < len(changes) && size < recordBytes; n++ {
+			size += len(changes[n].Key) + len(changes[n].Value)
+		}
+		records, changes = append(records, command.ConfigsChanged{Kind: request.BrokerResource, Broker: id, Changes: changes[:n:n]}), changes[n:]
+	}
+	return records
+}
