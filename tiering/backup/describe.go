@@ -11,11 +11,13 @@ import (
 	"strandline/metadata/image"
 )
 
-// snapshotOf describes an image. CreatedMs stays 0, so equal images give equal bytes.
-func (k *Keeper) snapshotOf(img *image.Image) *Snapshot {
+// Describe returns the snapshot of an image, with the defaults of one broker. CreatedMs
+// stays 0, so equal images give equal bytes.
+func Describe(img *image.Image, b config.Broker) *Snapshot {
 	s := &Snapshot{
 		ClusterID: img.ClusterID(), Features: img.Features(), NextProducerID: img.NextProducerID(),
 		BrokerConfigs: maps.Clone(img.BrokerConfig(cluster.NoBroker)), GroupConfigs: map[string]map[string]string{},
+		TopicDefaults: map[string]string{}, Deleted: map[TopicID]image.DeletedTopic{}, RestWaits: img.RestWaits(), Settled: img.Settled(),
 	}
 	maps.DeleteFunc(s.BrokerConfigs, func(name, _ string) bool {
 		key, known := config.BrokerKey(name)
@@ -24,14 +26,32 @@ func (k *Keeper) snapshotOf(img *image.Image) *Snapshot {
 	for id := range img.ConfiguredGroups() {
 		s.GroupConfigs[id] = img.GroupConfig(id)
 	}
-	for t := range img.Topics() {
-		if !t.Internal {
-			s.Topics = append(s.Topics, k.topicOf(img, t))
+	inherited := map[string]string{}
+	for _, v := range config.DescribeTopic(config.Layers{
+		Broker: img.BrokerConfig(cluster.BrokerID(b.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: img.WithDefaults(b.Static),
+	}) {
+		if v.Source != config.SourceDefault {
+			s.TopicDefaults[v.Key.Synonyms[0]] = v.Value
+		}
+		switch v.Name {
+		case "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms":
+			inherited[v.Name] = v.Value
 		}
 	}
+	for t := range img.Topics() {
+		if !t.Internal {
+			s.Topics = append(s.Topics, topicOf(t, inherited))
+		}
+	}
+	for id, t := range img.DeletedTopics() {
+		s.Deleted[TopicID(id)] = t
+	}
 	tables := img.Access()
-	if !k.cfg.Broker.BackupCredentials {
-		s.UsersLeftOut = tables.Credentials.Len()
+	if !b.BackupCredentials {
+		for c := range tables.Credentials.All() {
+			s.UsersLeftOut, s.UserNames = s.UsersLeftOut+1, append(s.UserNames, c.User)
+		}
+		s.UserNames = slices.Compact(s.UserNames)
 		tables.Credentials, tables.Seeded = access.Table[access.Credential]{}, false
 	}
 	if len(access.Diff(access.Tables{}, tables)) > 0 {
@@ -40,19 +60,16 @@ func (k *Keeper) snapshotOf(img *image.Image) *Snapshot {
 	return s
 }
 
-func (k *Keeper) topicOf(img *image.Image, t *image.Topic) Topic {
+func topicOf(t *image.Topic, inherited map[string]string) Topic {
 	saved := Topic{
-		ID: TopicID(t.ID), Name: t.Name, Partitions: int32(len(t.Partitions)), Configs: t.Configs,
-		TieredByDefault: t.TieredByDefault, Inherited: map[string]string{},
+		ID: TopicID(t.ID), Name: t.Name, Partitions: int32(len(t.Partitions)), Replication: t.Replication(), Configs: t.Configs,
+		TieredByDefault: t.TieredByDefault, Inherited: maps.Clone(inherited),
+	}
+	for key := range t.Configs {
+		delete(saved.Inherited, key)
 	}
 	for _, p := range t.Partitions {
-		saved.Replication, saved.LeaderEpoch = max(saved.Replication, p.Replication()), max(saved.LeaderEpoch, p.LeaderEpoch)
-	}
-	inherited := InheritedKeys()
-	for _, v := range config.DescribeTopic(k.layers(img, t)) {
-		if v.Source != config.SourceTopic && !v.Null && slices.Contains(inherited, v.Name) {
-			saved.Inherited[v.Name] = v.Value
-		}
+		saved.LeaderEpoch = max(saved.LeaderEpoch, p.LeaderEpoch)
 	}
 	return saved
 }

@@ -14,6 +14,7 @@
 //   - B4 A cluster that was restored from older disks deletes nothing that is ahead of it.
 //     It begins a new epoch, and prunes only within that.
 //   - B5 An object is written only under the claim, and only if its content has changed.
+//     A flush always writes the snapshot.
 //   - B6 A snapshot names a recovered topic only once its generation has all the topic's group
 //     offsets. A later recovery then needs none from earlier generations.
 //

@@ -22,6 +22,8 @@ type Item struct {
 	Sealed bool           `json:"sealed"`
 	Start  cluster.Offset `json:"start"`
 	End    cluster.Offset `json:"end"`
+	// Generation is the catalog's at that moment. An older manifest would bring erased values back.
+	Generation int64 `json:"generation,omitempty"`
 
 	// Bytes is the size of the segments that are still to upload.
 	Bytes int64 `json:"bytes"`
@@ -78,7 +80,7 @@ func (k *Keeper) advanceRecords(it *Item) error {
 	}
 	sum, _ := k.cfg.Catalog.Summary(it.Partition)
 	if !it.Sealed {
-		it.Sealed, it.Start, it.End = true, sum.LogStart, s.LogEndOffset
+		it.Sealed, it.Start, it.End, it.Generation = true, sum.LogStart, s.LogEndOffset, sum.Generation
 	}
 	it.End = min(it.End, s.LogEndOffset) // a new leader may lack records that were not committed
 	if n := len(s.Segments); n > 0 && max(s.Segments[n-1].Base, savedEnd(&s)) < it.End {
@@ -104,7 +106,7 @@ func (k *Keeper) advanceRecords(it *Item) error {
 		return nil
 	}
 	if sum, _ = k.cfg.Catalog.Summary(it.Partition); sum.RemoteEnd > 0 {
-		if written, err := k.cfg.Manifested(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd)); !written {
+		if written, err := k.cfg.Manifested(it.Partition, s.LeaderEpoch, it.Start, min(it.End, sum.RemoteEnd), it.Generation); !written {
 			return err
 		}
 	}

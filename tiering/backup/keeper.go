@@ -47,7 +47,7 @@ type Config struct {
 	// UploadError returns why a partition's last upload failed, or "".
 	UploadError func(cluster.TopicPartition) string
 	// Manifested is that of the sweeper.
-	Manifested func(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset) (bool, error)
+	Manifested func(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error)
 	Logger     *slog.Logger
 	Now        func() time.Time
 }

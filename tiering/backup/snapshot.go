@@ -1,6 +1,9 @@
 package backup
 
-import "strandline/metadata/cluster"
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+)
 
 // Snapshot is the part of a cluster's metadata that outlives its brokers.
 type Snapshot struct {
@@ -17,6 +20,17 @@ type Snapshot struct {
 	Access []byte `json:"access,omitempty"`
 	// UsersLeftOut counts the SCRAM credentials that Access lacks.
 	UsersLeftOut int `json:"usersLeftOut,omitempty"`
+	// UserNames are the users of those credentials.
+	UserNames []string `json:"userNames,omitempty"`
+	// TopicDefaults has every default for topics that the brokers set, under the broker's
+	// key. It is nil only in snapshots of releases that wrote just Topic.Inherited.
+	TopicDefaults map[string]string `json:"topicDefaults"`
+	// Deleted has the settings of topics that may still be undeleted.
+	Deleted map[TopicID]image.DeletedTopic `json:"deleted,omitempty"`
+	// RestWaits says that the previous snapshot's cluster is not wholly recovered. What that
+	// snapshot has still counts, apart from Settled.
+	RestWaits bool         `json:"restWaits,omitempty"`
+	Settled   []image.Mark `json:"settled,omitempty"`
 }
 
 // TopicID is a topic's id, in Kafka's text form in JSON.
@@ -40,16 +54,11 @@ type Topic struct {
 	Replication     int               `json:"replication"`
 	Configs         map[string]string `json:"configs,omitempty"`
 	TieredByDefault bool              `json:"tieredByDefault"`
-	// Inherited holds the values of InheritedKeys that the topic took from the brokers.
+	// Inherited holds some of the values that the topic took from the brokers. It is for
+	// releases that do not read Snapshot.TopicDefaults.
 	Inherited map[string]string `json:"inherited,omitempty"`
 	// LeaderEpoch is the highest of the topic's partitions.
 	LeaderEpoch cluster.LeaderEpoch `json:"leaderEpoch"`
-}
-
-// InheritedKeys returns the topic configs whose defaults decide which records are deleted.
-// A new cluster may have other defaults.
-func InheritedKeys() []string {
-	return []string{"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms"}
 }
 
 // Offsets holds all committed offsets of one partition of __consumer_offsets. Those of

@@ -46,6 +46,10 @@ func (o occasion) premature(img *image.Image, id Series) bool {
 	return o != onRecovery && (img.Recovering() || id == Cluster && len(img.Held(cluster.HoldOffline)) > 0)
 }
 
+// renews reports whether a series is written although it has not changed. A plan shows the
+// snapshot's date, and an old date after a flush would read as a failure.
+func (o occasion) renews(id Series) bool { return o == onFlush && id == Cluster }
+
 type digest [sha256.Size]byte
 
 // content is a Snapshot or an Offsets, read at one position.
@@ -118,7 +122,7 @@ func (k *Keeper) placeOf(id Series) (place, bool) {
 
 func (k *Keeper) read(id Series) (content, error) {
 	if id == Cluster {
-		s := k.snapshotOf(k.cfg.Image())
+		s := Describe(k.cfg.Image(), k.cfg.Broker)
 		return contentOf(s, &s.CreatedMs, false), nil
 	}
 	o, err := k.offsetsOf(int32(id))
@@ -200,7 +204,7 @@ func (k *Keeper) update(ctx context.Context, id Series, s *series, on occasion) 
 		return nil
 	}
 	s.checks++
-	if c, err := k.read(id); err != nil || s.known && c.sum == s.sum || c.empty && at.position == 0 {
+	if c, err := k.read(id); err != nil || s.known && c.sum == s.sum && !on.renews(id) || c.empty && at.position == 0 {
 		return err
 	}
 	layout, err := k.cfg.Ownership.Check(ctx)
@@ -232,7 +236,7 @@ func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s
 	if err != nil {
 		return err
 	}
-	if c.sum == s.sum || c.empty && len(s.names) == 0 {
+	if c.sum == s.sum && !on.renews(id) || c.empty && len(s.names) == 0 {
 		s.known, s.sum = true, c.sum
 		return nil
 	}

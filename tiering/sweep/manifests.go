@@ -79,11 +79,12 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 }
 
 // Manifested reports whether this leader epoch has written a manifest that reaches a log
-// start and an end. If not, the next one is written at once; the error is that of the last attempt.
-func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset) (bool, error) {
+// start, an end and a generation. If not, the next one is written at once; the error is that of the last attempt.
+func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, start, end cluster.Offset, generation int64) (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.manifests[tp]; p != nil && p.epoch == epoch && p.latest != nil && p.latest.LogStart >= start && p.latest.RemoteEnd >= end {
+	if p := s.manifests[tp]; p != nil && p.epoch == epoch && p.latest != nil && p.latest.LogStart >= start && p.latest.RemoteEnd >= end &&
+		p.latest.Generation >= generation {
 		return true, nil
 	}
 	s.dirty[tp] = true
