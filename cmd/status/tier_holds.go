@@ -15,6 +15,9 @@ func holdWarnings(img *image.Image) (warnings []string) {
 	if offline := img.Held(cluster.HoldOffline); len(offline) > 0 || img.Recovering() {
 		warnings = append(warnings, fmt.Sprintf("a recovery has not finished (offline topics: %d); follow or continue it with `strandline tier recover --execute`", len(offline)))
 	}
+	if img.RestWaits() {
+		warnings = append(warnings, "only chosen topics of the lost cluster are recovered; `strandline tier recover` plans the rest, and --leave-rest gives it up")
+	}
 	if paused := pausedWarning(img, func(string) bool { return true }); paused != "" {
 		warnings = append(warnings, paused)
 	}

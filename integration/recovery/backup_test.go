@@ -72,8 +72,10 @@ func TestFlushCoversAllBrokersAndNamesTheRest(t *testing.T) {
 	require.Contains(t, s.run("tier", "flush"), "not covered: local", "an untiered topic is no failure")
 
 	before := filesIn(t, dir, "offsets-0-")
+	began := time.Now().UnixMilli()
 	s.run("tier", "flush", "orders")
 	require.Equal(t, before, filesIn(t, dir, "offsets-0-"), "nothing has changed")
+	require.GreaterOrEqual(t, lastBackupObject[backup.Snapshot](t, dir, "cluster-").CreatedMs, began, "a plan dates the snapshot to the flush")
 	for offset := range int64(4) {
 		s.commit("readers", "orders", 0, offset)
 		s.run("tier", "flush", "orders")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -119,7 +120,8 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 	warnings := strings.Join(plan.Warnings, "\n")
 	require.Contains(t, warnings, made.key(backup.Cluster, 2))
 	require.Contains(t, warnings, "t gets retention.ms=-1")
-	require.NotContains(t, warnings, "cleanup.policy")
+	require.Equal(t, []recovery.Difference{{Key: "retention.ms", Was: "-1", Now: "-1", Own: true}},
+		slices.DeleteFunc(plan.Topics[1].Differences, func(d recovery.Difference) bool { return !d.Own }))
 	command := exec.Command(kit.Binary(t), "tier", "recover", "--execute", "-b", s.Node(1).Addr)
 	require.NoError(t, kit.StartChild(command))
 	kit.Eventually(t, kit.ClusterPatience, "the topic exists", func() bool { return len(kit.PartitionsOf(s.Metadata(1), "t")) == 2 })

@@ -266,7 +266,7 @@ func TestObjectsAfterAGapReturn(t *testing.T) {
 func TestDeletedTopicReturnsWithinTheWindow(t *testing.T) {
 	t.Parallel()
 	dir, store := folderStore(t)
-	store["remote.recovery.window.ms"] = "3600000"
+	store["remote.recovery.window.ms"], store["default.replication.factor"] = "3600000", "1"
 	s := startSite(t, 3, store)
 	s.create("t", 2, "retention.ms=86400000")
 	s.fill("t", 2, 3, "old")
@@ -282,7 +282,12 @@ func TestDeletedTopicReturnsWithinTheWindow(t *testing.T) {
 	_, err = s.admin().DeleteTopic(t.Context(), "t")
 	require.NoError(t, err)
 
-	require.Equal(t, recovery.Undelete, s.recover("--topic", "t", "--execute").Topics[0].Action)
+	back := s.recover("--topic", "t", "--execute").Topics[0]
+	require.Equal(t, recovery.Undelete, back.Action)
+	require.EqualValues(t, 3, back.Partitions[0].Objects)
+	details, err := s.admin().ListTopics(t.Context(), "t")
+	require.NoError(t, err)
+	require.Len(t, details["t"].Partitions[0].Replicas, 3)
 	require.Equal(t, want, s.records("t"))
 	require.Empty(t, s.tier("t").Deleting)
 	s.fill("t", 2, 1, "new")

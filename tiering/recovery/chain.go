@@ -26,6 +26,13 @@ type chain struct {
 	lost      []locallog.Missing
 }
 
+func (c chain) bytes() (n int64) {
+	for _, s := range c.segments {
+		n += s.Object.ObjectBytes
+	}
+	return n
+}
+
 // link picks the candidates that continue the catalog. bases are the base offsets
 // of the local segments. Live ranges must touch (I4), so the range of a segment
 // that follows a hole is widened to cover the hole.

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -20,6 +21,11 @@ type foundTopic struct {
 	// saved is the topic in the latest snapshot that has it, and backup that snapshot's.
 	saved  *backup.Topic
 	backup *backup.Backup
+	// own are the configs that the topic last had, in the cluster clusterID. described says
+	// that more than its objects tells of it.
+	own       map[string]string
+	clusterID string
+	described bool
 	// seenMs is when it was last known to exist, and deletedMs is 0 unless it was deleted.
 	seenMs, deletedMs int64
 	// manifest is the latest of all its partitions, or nil.
@@ -28,7 +34,8 @@ type foundTopic struct {
 }
 
 // findTopics describes every topic that has objects, is in a snapshot or is offline.
-func (v *survey) findTopics() []*foundTopic {
+func (p *planner) findTopics() []*foundTopic {
+	v := p.survey
 	all := map[cluster.TopicID]*foundTopic{}
 	find := func(id cluster.TopicID) *foundTopic {
 		if all[id] == nil {
@@ -37,13 +44,29 @@ func (v *survey) findTopics() []*foundTopic {
 		}
 		return all[id]
 	}
+	for _, d := range v.deleted {
+		find(d.Topic)
+	}
+	for id := range v.topics {
+		find(id)
+	}
+	takeDeleted := func(s *backup.Snapshot) {
+		for id, d := range s.Deleted {
+			if t := all[cluster.TopicID(id)]; t != nil {
+				t.own, t.Replication, t.TieredByDefault = d.Configs, d.Replication, d.TieredByDefault
+				t.clusterID, t.described, t.seenMs = s.ClusterID, true, d.DeletedMs
+			}
+		}
+	}
 	for i := range slices.Backward(v.backups) {
 		if b := &v.backups[i]; b.Snapshot != nil {
 			for n := range b.Snapshot.Topics {
 				find(cluster.TopicID(b.Snapshot.Topics[n].ID)).takeSnapshot(b, &b.Snapshot.Topics[n])
 			}
+			takeDeleted(b.Snapshot)
 		}
 	}
+	takeDeleted(p.current)
 	for id, partitions := range v.topics {
 		find(id).takePartitions(partitions)
 	}
@@ -58,25 +81,27 @@ func (v *survey) findTopics() []*foundTopic {
 	}
 	// Of two topics with one name, the one that comes first keeps it.
 	return slices.SortedFunc(maps.Values(all), func(a, b *foundTopic) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(b.precedence(), a.precedence()),
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(p.precedence(b), p.precedence(a)),
 			cmp.Compare(b.deletedMs, a.deletedMs), cmp.Compare(b.seenMs, a.seenMs), slices.Compare(a.ID[:], b.ID[:]))
 	})
 }
 
-func (t *foundTopic) precedence() int {
+func (p *planner) precedence(t *foundTopic) int {
 	switch {
 	case t.existing != nil:
-		return 2
-	case t.deletedMs == 0:
+		return 3
+	case t.deletedMs != 0:
 		return 1
+	case p.inherits && p.owed(t) || len(p.survey.topics[t.ID]) > 0:
+		return 2
 	}
-	return 0
+	return 0 // only an old snapshot has it
 }
 
 func (t *foundTopic) takeSnapshot(b *backup.Backup, saved *backup.Topic) {
 	t.saved, t.backup, t.seenMs = saved, b, b.Snapshot.CreatedMs
 	t.Name, t.Partitions, t.Replication = saved.Name, saved.Partitions, saved.Replication
-	t.Configs, t.TieredByDefault = saved.Configs, saved.TieredByDefault
+	t.own, t.TieredByDefault, t.clusterID, t.described = saved.Configs, saved.TieredByDefault, b.Snapshot.ClusterID, true
 }
 
 // takePartitions adds what the objects say. A manifest's configs count if it is later than the snapshot.
@@ -84,7 +109,7 @@ func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
 	for n, p := range partitions {
 		t.Name, t.Partitions, t.ahead = cmp.Or(t.Name, p.name), max(t.Partitions, n+1), t.ahead || p.ahead
 		for _, c := range p.found {
-			if c.rank != namedRank && t.saved == nil {
+			if c.rank != namedRank && !t.described {
 				t.seenMs = max(t.seenMs, c.rank)
 			}
 		}
@@ -98,8 +123,8 @@ func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
 			}
 		}
 	}
-	if m := t.manifest; m != nil && (t.saved == nil || m.CreatedMs > t.seenMs) {
-		t.Configs, t.seenMs = m.Configs, max(t.seenMs, m.CreatedMs)
+	if m := t.manifest; m != nil && (!t.described || m.CreatedMs > t.seenMs) {
+		t.own, t.clusterID, t.seenMs = m.Configs, m.ClusterID, max(t.seenMs, m.CreatedMs)
 	}
 }
 
@@ -119,8 +144,8 @@ func (p *planner) choose() {
 		case holder == nil:
 			names[t.Name], chosen = t, true
 		case holder.existing != nil && holder.existing.Hold == cluster.NoHold && !slices.Contains(p.topics, holder):
-			p.obstruct("the name %s is in use by another topic; if that one may go, stop its clients and run `strandline topic delete %[1]s`", t.Name)
-		case holder.existing == nil:
+			p.nameInUse(t)
+		default:
 			p.warn("an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
 		}
 		if chosen {
@@ -134,6 +159,21 @@ func (p *planner) choose() {
 	}
 }
 
+// nameInUse refuses a topic whose name another has. A cluster that serves chosen topics may
+// well need that other topic, and must still be able to recover the rest.
+func (p *planner) nameInUse(t *foundTopic) {
+	remedy := fmt.Sprintf("if that one may go, stop its clients and run `strandline topic delete %s`", t.Name)
+	switch {
+	case !p.everything || p.plan.TakesOverFrom != "" || !p.img.RestWaits():
+		p.obstruct("the name %s is in use by another topic; %s", t.Name, remedy)
+	case len(p.survey.topics[t.ID]) == 0:
+		p.warn("%s stays as it is in this cluster; the lost cluster's topic of that name had no records in the store", t.Name)
+	default:
+		p.lose(nil, "the records of the old %s do not return, because the name is in use by another topic; %s. Once the name is free, --topic %s brings them back",
+			t.Name, remedy, t.ID)
+	}
+}
+
 func (p *planner) named(t *foundTopic) bool { return isNamed(p.Names, t.Name, t.ID) }
 
 func isNamed(names []string, name string, id cluster.TopicID) bool {
@@ -142,17 +182,21 @@ func isNamed(names []string, name string, id cluster.TopicID) bool {
 
 // wanted decides about a topic that the cluster lacks.
 func (p *planner) wanted(t *foundTopic) bool {
-	stored, current := len(p.survey.topics[t.ID]) > 0, t.saved != nil && t.backup == p.latest
+	stored := len(p.survey.topics[t.ID]) > 0
 	switch {
 	case t.deletedMs != 0:
 		return p.named(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
-	case len(p.Names) > 0:
-		return p.named(t) && (stored || current && t.backup.Generation < p.generation)
-	case p.everything && (current || stored && (p.latest == nil || t.seenMs > p.latest.Snapshot.CreatedMs)):
-		return true
-	case stored && p.everything:
+	case p.named(t):
+		return stored || p.listed(t)
+	case p.inherits && p.owed(t):
+		if !p.everything {
+			p.waiting = append(p.waiting, t.Name)
+		}
+		return p.everything
+	case !stored || len(p.Names) > 0:
+	case p.everything:
 		p.warn("%s is left out, because the snapshot is later and lacks it; to bring it back, use --topic %[1]s", t.Name)
-	case stored:
+	default:
 		p.warn("the store has the topic %s, which this cluster lacks; to bring it back, use --topic %[1]s", t.Name)
 	}
 	return false

@@ -109,6 +109,10 @@ type kept struct {
 
 var everything = kept{age: config.Forever, bytes: config.Unlimited, uncompacted: config.Forever, remote: true}
 
+func (k kept) lessThan(other kept) bool {
+	return k.age < other.age || k.bytes < other.bytes || k.uncompacted < other.uncompacted
+}
+
 func keptBy(c config.Topic) kept {
 	k := everything
 	if c.CleanupPolicy.Delete() {
@@ -147,8 +151,7 @@ func (r *Recovery) keepAtLeast(t *topic, want kept, why string) {
 	c := r.effective(t, t.Configs)
 	have := keptBy(c)
 	set := func(key, value string) {
-		configs := map[string]string{} // the old map is shared with the image or a manifest
-		maps.Copy(configs, t.Configs)
+		configs := overlaid(t.Configs, nil) // the old map is shared with the image or a manifest
 		t.overrides = append(t.overrides, override{key, value, cmp.Or(configs[key], "default")})
 		configs[key] = value
 		t.Configs, t.doubt = configs, why

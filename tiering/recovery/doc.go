@@ -2,7 +2,7 @@
 // to read a partition's objects (stored.go) and to link them (chain.go).
 //
 // Service is `strandline tier recover`, on a running broker. It surveys the store,
-// makes a plan without I/O (planner.go, choose.go, linked.go), and carries it out.
+// makes a plan without I/O (planner.go and the files that it calls), and carries it out.
 //
 // Recovery repairs a lone broker's metadata when it is older than the logs,
 // for example after metadata.log.dir was restored from a backup. It runs at start,
@@ -41,6 +41,12 @@
 //   - V10 After a start that gives cause, a cluster's broker changes a tiered partition only
 //     once its store is known not to be ahead. The cause lasts, across restarts, until that
 //     holds for every partition. A broker that finds one ahead gives the others cause.
+//   - V11 A recovery of chosen topics leaves the rest for a later run, also past another loss.
+//     That run brings back nothing that was set, recovered or deleted in between.
+//   - V12 A recovered topic has the configs that it had, own or inherited, or the plan names the
+//     difference. A new topic config is carried unless inherited.go lists it.
+//   - V13 A recovery gives an object to the sweeper only if a later rewrite covers it, that
+//     rewrite was read whole, and the partition has lost nothing.
 //
 // Goroutines: a Checkpointer and a Guard have one until Close. Run has a bounded number that end
 // with it, and so has each run of a Service.

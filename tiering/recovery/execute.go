@@ -55,7 +55,7 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 		}
 	}
 	// After a takeover this plans again: the old cluster may have changed the store until then.
-	p, err := s.plan(ctx, j, owner)
+	p, err := s.plan(ctx, j, owner, j.Execute)
 	if err != nil {
 		return nil, err
 	}
@@ -71,8 +71,9 @@ func (s *Service) run(ctx context.Context, j *job) (*Plan, error) {
 	return &p.plan, nil
 }
 
-func (s *Service) plan(ctx context.Context, j *job, owner location.Owner) (*planner, error) {
-	v, err := s.survey(ctx, j, owner, j.Names)
+// plan surveys the store. final is set for the plan that is carried out.
+func (s *Service) plan(ctx context.Context, j *job, owner location.Owner, final bool) (*planner, error) {
+	v, err := s.survey(ctx, j, owner, final)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 	var silent location.Claims
 	both, bothCtx := errgroup.WithContext(ctx)
 	both.Go(func() error {
-		p, err := s.plan(bothCtx, j, owner)
+		p, err := s.plan(bothCtx, j, owner, false)
 		if err != nil {
 			return err
 		}
@@ -113,10 +114,8 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 	if err := both.Wait(); err != nil {
 		return preview, err
 	}
-	if len(j.Names) == 0 {
-		if _, err := s.submit(ctx, request.MarkRecovery{Running: true}); err != nil {
-			return preview, err
-		}
+	if _, err := s.submit(ctx, request.MarkRecovery{Running: len(j.Names) == 0, RestWaits: len(j.Names) > 0}); err != nil {
+		return preview, err
 	}
 	s.hook("marked")
 	if err := s.cfg.Ownership.TakeOver(ctx, owner, silent); err != nil {
@@ -130,9 +129,9 @@ func (s *Service) takeOver(ctx context.Context, j *job, owner location.Owner) (p
 // apply carries a plan out. Rights come before the topics, and the topics get their leaders last.
 func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 	var total int64
-	for _, t := range p.plan.Topics {
-		for _, part := range t.Partitions {
-			total += part.Bytes
+	for _, t := range p.topics {
+		for _, part := range p.survey.topics[t.ID] {
+			total += part.bytes()
 		}
 	}
 	j.step("restoring", total)
@@ -146,11 +145,13 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 		s.cfg.Logger.Warn("topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
 			"topics", len(p.topics), "groups", len(p.offsets), "losses", len(p.plan.Lost))
 	}
-	if !p.everything {
+	if !p.inherits || p.plan.RestWaits {
 		return nil
 	}
-	_, err := s.submit(ctx, request.MarkRecovery{})
-	return err
+	if _, err := s.submit(ctx, request.MarkRecovery{}); err != nil {
+		return err
+	}
+	return s.cfg.CatchUp(ctx)
 }
 
 func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
@@ -167,6 +168,9 @@ func (s *Service) restoreSettings(ctx context.Context, p *planner) error {
 	for i, refused := range outcomes.Errs {
 		if refused != nil {
 			p.warn("this cluster refuses the saved configs %v of %q: %v", p.configs[i].Ops, p.configs[i].Name, refused)
+		}
+		if refused != nil && p.configs[i].Kind == request.BrokerResource {
+			p.planWithout(p.configs[i].Ops)
 		}
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/metadata/cluster"
+	"strandline/metadata/image"
 	"strandline/tiering/backup"
 )
 
@@ -16,7 +17,7 @@ func TestOffsetsComeFromTheLatestGenerationThatHasThem(t *testing.T) {
 	at := func(id string, offset cluster.Offset) *backup.Offsets {
 		return &backup.Offsets{Groups: []backup.Group{{ID: id, Offsets: []backup.Offset{{Topic: backup.TopicID(topic.ID), Offset: offset}}}}}
 	}
-	v := &survey{topics: map[cluster.TopicID]map[int32]*surveyed{}, backups: []backup.Backup{
+	v := &survey{img: image.Empty(), topics: map[cluster.TopicID]map[int32]*surveyed{}, backups: []backup.Backup{
 		{Generation: 2, Offsets: []*backup.Offsets{at("a", 100)}},
 		{Generation: 1, Offsets: []*backup.Offsets{at("a", 200), at("b", 300)}},
 	}}

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,10 +18,12 @@ import (
 
 // Request is what the operator asks of `tier recover`.
 type Request struct {
-	// Names are the chosen topics. With none, a new cluster takes everything, and the
-	// store's owner mends the topics whose store is ahead.
+	// Names are the chosen topics. With none, a cluster takes all that it has not yet
+	// recovered of a lost one, and mends the topics whose store is ahead.
 	Names               []string
 	Execute, AcceptLoss bool
+	// LeaveRest gives up what a lost cluster had beside the topics that were chosen, now or earlier.
+	LeaveRest bool
 }
 
 // planner turns a survey into a Plan and the changes behind it. It does no I/O.
@@ -30,16 +31,24 @@ type planner struct {
 	Request
 	*survey
 	window time.Duration
-	static map[string]string
-	// everything is set for the recovery of a whole cluster.
-	everything bool
+	// current describes this cluster.
+	current *backup.Snapshot
+	// static and defaults are this cluster's broker configs after the recovery: from its file, and dynamic.
+	static, defaults map[string]string
+	topicDefaults    config.TopicDefaults
+	brokers          int
+	// inherits is set until a lost cluster is wholly recovered, and everything if this plan does that.
+	inherits, everything bool
 	// generation is the owner generation of this cluster, once it has taken over.
 	generation uint64
-	// latest is the last backup with an intact snapshot, or nil.
-	latest *backup.Backup
+	legacies   []legacy
+	// settled is what this cluster and all legacies have settled.
+	settled marks
 
-	plan     Plan
-	topics   []*foundTopic
+	plan   Plan
+	topics []*foundTopic
+	// waiting names the topics that only a recovery of everything would take.
+	waiting  []string
 	counters request.RaiseCounters
 	configs  []request.AlterConfig
 	access   []access.Row
@@ -48,27 +57,43 @@ type planner struct {
 
 func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 	p := &planner{
-		Request: r, survey: v, window: b.TierRecoveryWindow, static: v.img.WithDefaults(b.Static), generation: v.owner.Generation,
+		Request: r, survey: v, window: b.TierRecoveryWindow, current: backup.Describe(v.img, b), generation: v.owner.Generation,
+		static: v.img.WithDefaults(b.Static), defaults: overlaid(v.img.BrokerConfig(cluster.NoBroker), nil),
 		plan:     Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
 		counters: request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
 		offsets:  map[string][]group.CommitPartition{},
 	}
+	p.topicDefaults = b.TopicDefaults(p.static)
+	p.brokers = max(len(v.img.Brokers()), p.topicDefaults.Voters)
 	if v.owner.ClusterID != v.img.ClusterID() {
 		p.plan.TakesOverFrom, p.generation = v.owner.ClusterID, p.generation+1
 	}
-	p.everything = len(r.Names) == 0 && (p.plan.TakesOverFrom != "" || v.img.Recovering())
+	p.inherits = p.plan.TakesOverFrom != "" || v.img.Recovering() || v.img.RestWaits()
+	p.everything = p.inherits && len(r.Names) == 0 && !r.LeaveRest
+	p.plan.Whole = p.everything
 	p.takeBackups()
 	p.choose()
-	if p.everything && p.latest != nil {
-		p.planSettings(p.latest.Snapshot)
+	var owed settings
+	if p.inherits {
+		owed = p.owedSettings()
+	}
+	if p.everything {
+		p.planSettings(owed)
 	}
 	for _, t := range p.topics {
 		p.planTopic(t)
 	}
+	p.nameDifferences()
 	p.planOffsets()
+	if p.inherits && !p.everything {
+		p.nameRest(owed)
+	}
 	p.counters.NextProducerID += producerIDGap
 	if why := v.img.RecoveryObstacle(); why != "" {
 		p.obstruct("%s", why)
+	}
+	if r.LeaveRest && len(r.Names) == 0 && !v.img.RestWaits() {
+		p.obstruct("no rest of a lost cluster waits; --leave-rest belongs to a recovery with --topic, or follows one")
 	}
 	if p.plan.TakesOverFrom != "" && v.img.NextProducerID() > 0 {
 		p.warn("producers have already connected to this cluster; restart them before they write to a recovered topic, or their first records may be taken for duplicates")
@@ -88,75 +113,6 @@ func (p *planner) lose(records *LostRecords, format string, args ...any) {
 	p.plan.Lost = append(p.plan.Lost, Loss{records, fmt.Sprintf(format, args...)})
 }
 
-// takeBackups finds the latest snapshot, and reports damage to the lost cluster's backup.
-func (p *planner) takeBackups() {
-	for i := range p.backups {
-		b := &p.backups[i]
-		if b.Snapshot != nil {
-			p.counters.NextProducerID = max(p.counters.NextProducerID, b.Snapshot.NextProducerID)
-		}
-		if p.latest != nil || b.Generation >= p.generation {
-			continue
-		}
-		if b.Snapshot != nil {
-			p.latest, p.plan.SnapshotMs = b, b.Snapshot.CreatedMs
-		}
-		for _, d := range b.Damaged {
-			what := "the cluster's configs, users, ACLs, quotas and topics without objects"
-			if d.Series != backup.Cluster {
-				what = fmt.Sprintf("the group offsets in partition %d of __consumer_offsets", d.Series)
-			}
-			switch {
-			case !p.everything && p.plan.TakesOverFrom == "":
-			case d.Replaced:
-				p.warn("the last changes to %s are lost, and an earlier object is used: %v", what, d.Err)
-			default:
-				p.lose(nil, "%s are lost: %v", what, d.Err)
-			}
-		}
-	}
-	if p.everything && p.latest == nil {
-		p.warn("the store has no intact snapshot: only topics with objects return, with the default replication factor and the default retention of this cluster")
-	}
-}
-
-// planSettings plans the configs, users, ACLs and quotas. What this cluster has already stays.
-func (p *planner) planSettings(s *backup.Snapshot) {
-	add := func(kind request.ConfigResourceKind, name string, saved, own map[string]string) {
-		change := request.AlterConfig{Kind: kind, Name: name}
-		for _, key := range slices.Sorted(maps.Keys(saved)) {
-			if _, set := own[key]; !set {
-				change.Ops = append(change.Ops, request.ConfigOp{Key: key, Value: saved[key]})
-			}
-		}
-		if len(change.Ops) > 0 {
-			p.configs = append(p.configs, change)
-		}
-	}
-	add(request.BrokerResource, "", s.BrokerConfigs, p.img.BrokerConfig(cluster.NoBroker))
-	for _, id := range slices.Sorted(maps.Keys(s.GroupConfigs)) {
-		add(request.GroupResource, id, s.GroupConfigs[id], p.img.GroupConfig(id))
-	}
-	if s.UsersLeftOut > 0 {
-		p.warn("the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.UsersLeftOut)
-	}
-	if len(s.Access) == 0 {
-		return
-	}
-	rows, err := access.Import(s.Access)
-	p.access = slices.DeleteFunc(rows, func(r access.Row) bool { return p.img.Access().Stored(r).Value != "" })
-	added, applyErr := access.Tables{}.Apply(p.access)
-	if err := cmp.Or(err, applyErr); err != nil {
-		p.access = nil
-		p.lose(nil, "the users, ACLs and quotas are lost: %v", err)
-		return
-	}
-	p.plan.Credentials, p.plan.ACLs, p.plan.Quotas = added.Credentials.Len(), added.ACLs.Len(), added.Quotas.Len()
-	if p.plan.Credentials+p.plan.ACLs > 0 {
-		p.warn("%s", access.RestoreWarning)
-	}
-}
-
 func (p *planner) planTopic(t *foundTopic) {
 	out := PlanTopic{Name: t.Name, ID: t.ID.String(), Action: Create}
 	switch {
@@ -171,48 +127,24 @@ func (p *planner) planTopic(t *foundTopic) {
 	case len(p.survey.topics[t.ID]) == 0:
 		p.warn("%s returns empty: it was not tiered, or nothing of it was uploaded", t.Name)
 	}
-	if t.existing == nil && t.saved != nil {
-		p.keepInherited(t)
-	} else if t.existing == nil && t.manifest == nil {
+	if t.existing == nil {
+		out.Replication, out.Differences = p.planConfigs(t)
+	}
+	if t.existing == nil && !t.described && t.manifest == nil {
 		p.warn("the configs of %s are lost; set them with `strandline topic alter`", t.Name)
-	} else if t.existing == nil && (t.deletedMs == 0 || p.plan.TakesOverFrom != "") {
-		p.warnOfDefaults(t)
 	}
+	var unerased []string
 	for n := range t.Partitions {
-		out.Partitions = append(out.Partitions, p.planPartition(t, p.partition(cluster.TopicPartition{Topic: t.ID, Partition: n})))
-	}
-	p.plan.Topics = append(p.plan.Topics, out)
-}
-
-// warnOfDefaults names the retention settings that a topic took from its old brokers.
-// Only a snapshot has their values.
-func (p *planner) warnOfDefaults(t *foundTopic) {
-	keys := slices.DeleteFunc([]string{"retention.ms", "retention.bytes", "cleanup.policy"}, func(key string) bool { return t.Configs[key] != "" })
-	if len(keys) > 0 {
-		p.warn("%s is in no snapshot, so it gets this cluster's default for %s; check that before `strandline tier resume`", t.Name, strings.Join(keys, ", "))
-	}
-}
-
-// keepInherited gives a topic the defaults of its old brokers as its own, where this
-// cluster's differ.
-func (p *planner) keepInherited(t *foundTopic) {
-	defaults := map[string]string{}
-	if p.everything && p.latest != nil {
-		maps.Copy(defaults, p.latest.Snapshot.BrokerConfigs)
-	}
-	maps.Copy(defaults, p.img.BrokerConfig(cluster.NoBroker))
-	effective := func(configs map[string]string) config.Topic {
-		s := config.EffectiveTopic(config.Layers{Topic: configs, Cluster: defaults, Static: p.static, TieredByDefault: t.TieredByDefault})
-		s.TierCompacted = false // it depends on where the policy is set
-		return s
-	}
-	for _, key := range slices.Sorted(maps.Keys(t.saved.Inherited)) {
-		with := map[string]string{key: t.saved.Inherited[key]}
-		if maps.Copy(with, t.Configs); effective(with) != effective(t.Configs) {
-			t.Configs = with
-			p.warn("%s gets %s=%s, because this cluster has another default", t.Name, key, with[key])
+		part := p.planPartition(t, p.partition(cluster.TopicPartition{Topic: t.ID, Partition: n}))
+		if out.Partitions = append(out.Partitions, part); part.ErasedMayRemain {
+			unerased = append(unerased, fmt.Sprintf("%s-%d", t.Name, n))
 		}
 	}
+	if len(unerased) > 0 {
+		p.warn("erased values may remain in objects of %s that the recovery neither uses nor deletes; `strandline tier verify %s` lists them as unknown",
+			someOf(unerased, ", "), t.Name)
+	}
+	p.plan.Topics = append(p.plan.Topics, out)
 }
 
 func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
@@ -246,44 +178,12 @@ func (p *planner) planPartition(t *foundTopic, part *surveyed) PlanPartition {
 		p.lose(&LostRecords{t.Name, n, gone.From, gone.To}, "offsets %d to %d of %s-%d are lost; %s", gone.From, gone.To-1, t.Name, n, cause)
 	}
 	out := PlanPartition{Partition: n, Start: part.start, End: part.end, Objects: int64(len(part.segments))}
-	for _, s := range part.segments {
-		out.Bytes += s.Object.ObjectBytes
+	out.Bytes = part.bytes()
+	if t.deletedMs != 0 {
+		// A deleted topic's catalog still has its objects.
+		out.Objects, out.Bytes = out.Objects+part.summary.LiveCount, out.Bytes+part.summary.LiveBytes
 	}
+	compacted := part.manifest != nil && part.manifest.Compacted() || strings.Contains(t.Configs[policyKey], "compact")
+	out.ErasedMayRemain = compacted && (part.staying > 0 || len(part.lost) > 0)
 	return out
-}
-
-// planOffsets takes each group's latest offsets, back to the generation whose snapshot last
-// had the topic. None stays past its partition's end, because new records use those offsets again.
-func (p *planner) planOffsets() {
-	byID := map[backup.TopicID]*foundTopic{}
-	for _, t := range p.topics {
-		byID[backup.TopicID(t.ID)] = t
-	}
-	type position struct {
-		group string
-		tp    cluster.TopicPartition
-	}
-	taken := map[position]bool{}
-	for _, b := range p.backups {
-		if b.Generation >= p.generation {
-			continue
-		}
-		for _, offsets := range b.Offsets {
-			for _, g := range offsets.Groups {
-				for _, o := range g.Offsets {
-					t, at := byID[o.Topic], position{g.ID, cluster.TopicPartition{Topic: cluster.TopicID(o.Topic), Partition: o.Partition}}
-					if t == nil || t.deletedMs != 0 || o.Partition >= t.Partitions || taken[at] || t.backup != nil && t.backup.Generation > b.Generation {
-						continue
-					}
-					taken[at] = true
-					end := p.partition(at.tp).end
-					p.plan.OffsetsMs = max(p.plan.OffsetsMs, offsets.CreatedMs)
-					p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
-						Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,
-					})
-				}
-			}
-		}
-	}
-	p.plan.Groups = len(p.offsets)
 }

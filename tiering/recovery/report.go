@@ -39,18 +39,56 @@ type Plan struct {
 	// TakesOverFrom is the id of the cluster that owns the store, unless it is this one.
 	TakesOverFrom string `json:"takesOverFrom,omitempty"`
 	// SnapshotMs is when the snapshot was written, and OffsetsMs the latest group offsets; 0: none.
-	SnapshotMs int64       `json:"snapshotMs"`
-	OffsetsMs  int64       `json:"offsetsMs"`
-	Topics     []PlanTopic `json:"topics"`
-	Groups     int         `json:"groups"`
+	SnapshotMs int64 `json:"snapshotMs"`
+	OffsetsMs  int64 `json:"offsetsMs"`
+	// Whole says that the plan ends the recovery of a lost cluster. RestWaits says that it
+	// leaves a part for a later run without --topic.
+	Whole     bool        `json:"whole"`
+	RestWaits bool        `json:"restWaits"`
+	Topics    []PlanTopic `json:"topics"`
+	Groups    int         `json:"groups"`
 	// Credentials, ACLs and Quotas count the entries that this cluster lacks.
-	Credentials int `json:"credentials"`
-	ACLs        int `json:"acls"`
-	Quotas      int `json:"quotas"`
+	Credentials int     `json:"credentials"`
+	ACLs        int     `json:"acls"`
+	Quotas      int     `json:"quotas"`
+	LeftOut     LeftOut `json:"leftOut"`
+	// Inheritors are topics of this cluster that inherit a restored broker config.
+	Inheritors []Inheritor `json:"inheritors,omitempty"`
 	// Lost stops the recovery unless the operator accepts it. Obstacles stop it in any case.
 	Lost      []Loss   `json:"lost"`
 	Obstacles []string `json:"obstacles"`
 	Warnings  []string `json:"warnings"`
+}
+
+// LeftOut names settings of the lost cluster that a plan does not bring back.
+type LeftOut struct {
+	// ACLs are those that covered the chosen topics or their groups.
+	ACLs  []string `json:"acls,omitempty"`
+	Users []string `json:"users,omitempty"`
+	// Groups were deleted since the loss.
+	Groups        []string `json:"groups,omitempty"`
+	BrokerConfigs []string `json:"brokerConfigs,omitempty"`
+	Features      []string `json:"features,omitempty"`
+}
+
+// ReplicationKey is the Key of a Difference in the replication factor.
+const ReplicationKey = "replication.factor"
+
+// Difference is a setting of a topic whose value or source a recovery changes.
+type Difference struct {
+	Key string `json:"key"`
+	Was string `json:"was"`
+	Now string `json:"now"`
+	// Own says that the topic inherited the setting, and gets Now as its own config.
+	Own bool `json:"own"`
+	// Unknown says that the store does not have Was.
+	Unknown bool `json:"unknown"`
+}
+
+// Inheritor is a topic with the settings that change for it.
+type Inheritor struct {
+	Name        string       `json:"name"`
+	Differences []Difference `json:"differences"`
 }
 
 // Action is what a recovery does to a topic.
@@ -70,6 +108,9 @@ type PlanTopic struct {
 	ID         string          `json:"id"`
 	Action     Action          `json:"action"`
 	Partitions []PlanPartition `json:"partitions"`
+	// Replication and Differences are absent for a topic that exists.
+	Replication int          `json:"replication,omitempty"`
+	Differences []Difference `json:"differences,omitempty"`
 }
 
 // PlanPartition gives the offsets of a partition's remote part after the recovery, and the
@@ -80,6 +121,9 @@ type PlanPartition struct {
 	End       cluster.Offset `json:"endOffset"`
 	Objects   int64          `json:"objects"`
 	Bytes     int64          `json:"bytes"`
+	// ErasedMayRemain says that the partition is compacted, and that objects stay in the
+	// store which compaction does not reach.
+	ErasedMayRemain bool `json:"erasedMayRemain,omitempty"`
 }
 
 // Loss is something that the store should have and has not.

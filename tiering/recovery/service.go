@@ -105,12 +105,17 @@ func (r Request) Query(run string) url.Values {
 	if r.AcceptLoss {
 		q.Set("accept-loss", "true")
 	}
+	if r.LeaveRest {
+		q.Set("leave-rest", "true")
+	}
 	return q
 }
 
 // Recover begins the run that a query asks for, or follows it. It answers with a Progress.
 func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
-	j, err := s.follow(Request{Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true"}, q.Get("run"))
+	j, err := s.follow(Request{
+		Names: q["name"], Execute: q.Get("execute") == "true", AcceptLoss: q.Get("accept-loss") == "true", LeaveRest: q.Get("leave-rest") == "true",
+	}, q.Get("run"))
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +129,7 @@ func (s *Service) Recover(ctx context.Context, q url.Values) (any, error) {
 
 // Plan is Recover for callers that may change nothing.
 func (s *Service) Plan(ctx context.Context, q url.Values) (any, error) {
-	return s.Recover(ctx, url.Values{"name": q["name"], "run": q["run"]})
+	return s.Recover(ctx, url.Values{"name": q["name"], "run": q["run"], "leave-rest": q["leave-rest"]})
 }
 
 func (s *Service) follow(r Request, id string) (*job, error) {
@@ -132,7 +137,7 @@ func (s *Service) follow(r Request, id string) (*job, error) {
 	defer s.mu.Unlock()
 	if j := s.jobs[r.Execute]; j != nil {
 		running := j.report().State == Running
-		same := j.AcceptLoss == r.AcceptLoss && slices.Equal(j.Names, r.Names)
+		same := j.AcceptLoss == r.AcceptLoss && j.LeaveRest == r.LeaveRest && slices.Equal(j.Names, r.Names)
 		if same && (running || j.id == id) {
 			j.id = id
 			return j, nil

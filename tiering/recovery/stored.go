@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
@@ -33,6 +34,7 @@ type stored struct {
 	name string
 	// damaged holds an error for each object that could not be read.
 	damaged []error
+	leftovers
 }
 
 func isDamage(err error) bool {
@@ -125,7 +127,7 @@ func (s *stored) leaderEpoch(segments []request.RestoredSegment) (highest cluste
 
 // requests returns what makes a chain the partition's catalog, in order.
 func (s *stored) requests(c chain, epoch cluster.LeaderEpoch) []request.Request {
-	restore := request.RestoreSegments{Partition: s.tp, Generation: s.summary.Generation, Floor: s.summary.Floor}
+	restore := request.RestoreSegments{Partition: s.tp, Generation: s.summary.Generation, Floor: s.summary.Floor, Replaced: s.replaced}
 	if s.whole {
 		// The floor stays within the segments even if some are lost, because no replica
 		// serves its own records below it.
@@ -134,10 +136,15 @@ func (s *stored) requests(c chain, epoch cluster.LeaderEpoch) []request.Request 
 			restore.Floor = min(s.manifest.Floor, c.segments[n-1].End)
 		}
 	}
+	segments := slices.Clone(c.segments)
+	for i := range segments {
+		// The filter may have seen records that are lost, and new records take their offsets.
+		segments[i].FilteredAt = min(segments[i].FilteredAt, segments[len(segments)-1].End)
+	}
 	var all []request.Request
-	for i := 0; i < len(c.segments) || i == 0 && s.whole; i += segmentsPerRequest {
-		restore.Segments = c.segments[i:min(i+segmentsPerRequest, len(c.segments))]
-		all = append(all, restore)
+	for i := 0; i < len(segments) || i == 0 && s.whole; i += segmentsPerRequest {
+		restore.Segments = segments[i:min(i+segmentsPerRequest, len(segments))]
+		all, restore.Replaced = append(all, restore), nil
 	}
 	advance := request.AdvanceLogStart{Partition: s.tp, LeaderEpoch: epoch, Offset: c.start, BatchBase: c.batchBase}
 	if s.whole {

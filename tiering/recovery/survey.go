@@ -51,8 +51,9 @@ type surveyed struct {
 	producer cluster.ProducerID
 }
 
-// survey reads the location. names are the topics that the operator asks for.
-func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, names []string) (*survey, error) {
+// survey reads the location. thorough is that of readLeftovers.
+func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, thorough bool) (*survey, error) {
+	names := j.Names
 	j.step("listing the store", 0)
 	w := s.writer(owner)
 	v := &survey{owner: owner, topics: map[cluster.TopicID]map[int32]*surveyed{}}
@@ -74,7 +75,7 @@ func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, name
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(surveysMax)
 	for id, partitions := range v.topics {
-		_, exists := v.img.TopicByID(id)
+		own, exists := v.img.TopicByID(id)
 		for _, p := range partitions {
 			reads.Go(func() error {
 				defer j.advance(0, 0)
@@ -87,7 +88,13 @@ func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, name
 				if p.summary.Importing() || p.final != nil && !exists && !isNamed(names, p.final.TopicName, id) {
 					return nil
 				}
-				return p.readObjects(ctx, w, known)
+				if err := p.readObjects(ctx, w, known); err != nil || exists && own.Hold != cluster.HoldOffline && !p.ahead {
+					return err
+				}
+				if p.manifest != nil && len(names) > 0 && !isNamed(names, p.manifest.TopicName, id) && !exists {
+					return nil
+				}
+				return p.readLeftovers(ctx, w, known, thorough, func() { j.advance(0, 0) })
 			})
 		}
 	}

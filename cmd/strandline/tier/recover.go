@@ -32,6 +32,7 @@ func newTierRecover(c *client.Flags) *cobra.Command {
 			"Without --execute, the command prints a plan and changes nothing.\n\n" +
 			"An empty cluster with the old remote.store.url takes the store over, once the old cluster's claims\n" +
 			"have run out. The cluster that owns the store mends the topics whose store is ahead of its metadata.\n" +
+			"After --topic on a new cluster, a run without it restores the rest.\n" +
 			"--topic also brings back a topic that was deleted within remote.recovery.window.ms.\n\n" +
 			"After an interruption, run the command again. Recovered topics lose no records to retention or\n" +
 			"compaction until `strandline tier resume`. --timeout bounds a wait without progress.",
@@ -47,6 +48,7 @@ func newTierRecover(c *client.Flags) *cobra.Command {
 	f.StringArrayVar(&r.Names, "topic", nil, "recover only this `TOPIC`; may be given several times")
 	f.BoolVar(&r.Execute, "execute", false, "carry the plan out")
 	f.BoolVar(&r.AcceptLoss, "accept-loss", false, "go on without what the plan names as lost; consumers skip lost offsets")
+	f.BoolVar(&r.LeaveRest, "leave-rest", false, "give up what the lost cluster had beside the topics of --topic, in this run or earlier ones")
 	return cmd
 }
 
@@ -150,15 +152,18 @@ func executeCommand(c *client.Flags, r recovery.Request) string {
 	if r.AcceptLoss {
 		words = append(words, "--accept-loss")
 	}
+	if r.LeaveRest {
+		words = append(words, "--leave-rest")
+	}
 	return c.Command(strings.Join(append(words, "--execute"), " "))
 }
 
-func writtenText(ms int64) string {
+func dateText(verb string, ms int64) string {
 	if ms == 0 {
 		return "none"
 	}
 	at := time.UnixMilli(ms)
-	return fmt.Sprintf("written %s, %s ago", at.UTC().Format(time.RFC3339), time.Since(at).Round(time.Second))
+	return fmt.Sprintf("%s %s, %s ago", verb, at.UTC().Format(time.RFC3339), time.Since(at).Round(time.Second))
 }
 
 func printPlan(out io.Writer, p *recovery.Plan) error {
@@ -167,10 +172,10 @@ func printPlan(out io.Writer, p *recovery.Plan) error {
 	if p.TakesOverFrom != "" {
 		fmt.Fprintf(w, "owner: cluster %s, which loses the store to this one\n", p.TakesOverFrom)
 	}
-	if p.TakesOverFrom != "" || p.Groups+p.Credentials+p.ACLs+p.Quotas > 0 {
-		fmt.Fprintf(w, "snapshot: %s; %s, %s, %s\n", writtenText(p.SnapshotMs),
+	if p.TakesOverFrom != "" || p.Whole || p.Groups+p.Credentials+p.ACLs+p.Quotas > 0 {
+		fmt.Fprintf(w, "snapshot: %s; %s, %s, %s\n", dateText("written", p.SnapshotMs),
 			output.Counted(int64(p.Credentials), "credential"), output.Counted(int64(p.ACLs), "ACL"), output.Counted(int64(p.Quotas), "quota"))
-		fmt.Fprintf(w, "group offsets: %s; %s\n", writtenText(p.OffsetsMs), output.Counted(int64(p.Groups), "group"))
+		fmt.Fprintf(w, "group offsets: %s; %s\n", dateText("last changed", p.OffsetsMs), output.Counted(int64(p.Groups), "group"))
 	}
 	if len(p.Topics) > 0 {
 		fmt.Fprintln(w, "\ntopic\tpartition\taction\tlog start\tremote end\tobjects\tsize")
@@ -192,10 +197,12 @@ func printPlan(out io.Writer, p *recovery.Plan) error {
 
 // afterPlan says what follows a run that has succeeded.
 func afterPlan(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
-	if len(p.Topics) == 0 && p.TakesOverFrom == "" {
+	switch {
+	case len(p.Topics) == 0 && p.TakesOverFrom == "" && !p.Whole && !r.LeaveRest:
 		return "No topic needs a recovery."
-	}
-	if r.Execute {
+	case r.Execute && len(p.Topics) == 0 && p.TakesOverFrom == "":
+		return "The recovery is complete."
+	case r.Execute:
 		return fmt.Sprintf("Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
 			output.Counted(int64(len(p.Topics)), "topic"), c.Command("tier resume"))
 	}

@@ -1,0 +1,266 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/request"
+	"strandline/tiering/backup"
+)
+
+// A recovery carries every topic config, own or inherited, apart from those below (V12).
+
+// followsBrokers returns why a topic takes the new cluster's default for a key, or "".
+// The topic's own value of such a key still returns.
+func followsBrokers(key string) string {
+	switch key {
+	case "local.retention.bytes", "local.retention.ms":
+		return "it depends on the size of the brokers' disks"
+	case "remote.copy.lag.bytes", "remote.copy.lag.ms":
+		return "it must fit the local retention"
+	case "segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "file.delete.delay.ms", "preallocate":
+		return "it only shapes the brokers' files"
+	}
+	return ""
+}
+
+// neverCarried returns why a topic's own value of a key does not return, or "".
+func neverCarried(key string) string {
+	if key == config.ReassignmentRateKey {
+		return "it belongs to a reassignment of the lost cluster, and only the end of that would delete it"
+	}
+	return ""
+}
+
+const (
+	policyKey = "cleanup.policy"
+	minISRKey = "min.insync.replicas"
+)
+
+// overlaid returns a copy of base with the values of top.
+func overlaid(base, top map[string]string) map[string]string {
+	all := make(map[string]string, len(base)+len(top))
+	maps.Copy(all, base)
+	maps.Copy(all, top)
+	return all
+}
+
+// planConfigs decides the replication factor and the configs of a topic that the cluster lacks.
+func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []Difference) {
+	replication = min(cmp.Or(t.Replication, p.topicDefaults.Replication), p.brokers)
+	if t.Replication == 0 {
+		diffs = append(diffs, Difference{Key: ReplicationKey, Now: strconv.Itoa(replication), Unknown: true})
+	} else if replication != t.Replication {
+		diffs = append(diffs, Difference{Key: ReplicationKey, Was: strconv.Itoa(t.Replication), Now: strconv.Itoa(replication)})
+	}
+	own := overlaid(t.own, nil)
+	maps.DeleteFunc(own, func(key, _ string) bool { return neverCarried(key) != "" })
+	t.Configs = own
+	if t.clusterID == p.img.ClusterID() {
+		return replication, diffs // the topic was deleted here, and inherits as it did
+	}
+	now := config.Layers{Topic: own, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
+	was, known := formerLayers(now, p.snapshotOf(t), t.saved)
+	was.MinISRByDefault, now.MinISRByDefault = config.DefaultMinISR(cmp.Or(t.Replication, replication)), config.DefaultMinISR(replication)
+	inherited := differences(was, now, known, replication, followsBrokers)
+	if !valid(now, inherited) && valid(was, nil) {
+		// The old retention is below the new local retention, and `topic alter` would refuse every change.
+		inherited = differences(was, now, known, replication, func(string) string { return "" })
+	}
+	t.Configs = withOwn(own, inherited)
+	return replication, append(diffs, inherited...)
+}
+
+// snapshotOf returns the last snapshot of the cluster that last had a topic, or nil.
+func (p *planner) snapshotOf(t *foundTopic) *backup.Snapshot {
+	for _, b := range p.backups {
+		if b.Snapshot != nil && b.Snapshot.ClusterID == t.clusterID {
+			return b.Snapshot
+		}
+	}
+	if t.clusterID == "" { // only its objects are left
+		return p.legacyOf(t)
+	}
+	return nil
+}
+
+// nameInheritors lists what the restored broker configs change for the topics that this cluster has.
+func (p *planner) nameInheritors() {
+	if p.plan.Inheritors = nil; !p.everything {
+		return
+	}
+	for t := range p.img.Topics() {
+		was := config.Layers{Topic: t.Configs, Cluster: p.img.BrokerConfig(cluster.NoBroker), Static: p.static, TieredByDefault: t.TieredByDefault}
+		was.MinISRByDefault = config.DefaultMinISR(t.Replication())
+		now := was
+		now.Cluster = p.defaults
+		var diffs []Difference
+		before := valuesOf(was)
+		for _, v := range config.DescribeTopic(now) {
+			if v.Value != before[v.Name] && !t.Internal {
+				diffs = append(diffs, Difference{Key: v.Name, Was: before[v.Name], Now: v.Value})
+			}
+		}
+		if diffs != nil {
+			p.plan.Inheritors = append(p.plan.Inheritors, Inheritor{t.Name, diffs})
+		}
+	}
+	slices.SortFunc(p.plan.Inheritors, func(a, b Inheritor) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// planWithout plans the topics' configs again, because the cluster has refused the saved broker configs.
+func (p *planner) planWithout(refused []request.ConfigOp) {
+	for _, op := range refused {
+		delete(p.defaults, op.Key)
+		p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, op.Key)
+	}
+	for i, t := range p.topics {
+		if t.existing == nil {
+			_, p.plan.Topics[i].Differences = p.planConfigs(t)
+		}
+	}
+	p.nameDifferences()
+}
+
+// formerLayers returns what a topic's configs came from in its lost cluster. known says
+// for which keys the store tells that.
+func formerLayers(now config.Layers, s *backup.Snapshot, t *backup.Topic) (was config.Layers, known func(config.Key) bool) {
+	was = config.Layers{Topic: now.Topic, TieredByDefault: now.TieredByDefault}
+	if s != nil && s.TopicDefaults != nil {
+		was.Static = s.TopicDefaults
+		return was, func(config.Key) bool { return true }
+	}
+	if s != nil {
+		was.Cluster, was.Broker = s.BrokerConfigs, map[string]string{}
+	}
+	if s != nil && t != nil {
+		for name, value := range t.Inherited {
+			if k, ok := config.TopicKey(name); ok && len(k.Synonyms) > 0 {
+				was.Broker[k.Synonyms[0]] = value
+			}
+		}
+	}
+	return was, func(k config.Key) bool {
+		return slices.ContainsFunc(k.Synonyms, func(name string) bool {
+			_, inherited := was.Broker[name]
+			_, set := was.Cluster[name]
+			return inherited || set
+		})
+	}
+}
+
+// differences compares the values that a topic inherits. It makes the old value the topic's
+// own, unless follows gives a reason against that.
+func differences(was, now config.Layers, known func(config.Key) bool, replication int, follows func(key string) string) (diffs []Difference) {
+	values, old := valuesOf(now), config.EffectiveTopic(was)
+	for _, v := range config.DescribeTopic(was) {
+		d := Difference{Key: v.Name, Was: v.Value, Now: v.Value, Own: true}
+		switch offered := values[v.Name]; {
+		case v.Source == config.SourceTopic || len(v.Key.Synonyms) == 0:
+			continue
+		case !known(v.Key) && decidesDeletion(v.Name):
+			d = Difference{Key: v.Name, Now: offered, Unknown: true}
+		case !known(v.Key) || offered == v.Value:
+			continue
+		case v.Name == policyKey && old.Tiered && old.CleanupPolicy.Compact():
+			// Only a topic's own policy starts compaction in the tier, so this one never ran.
+			if d.Now = ""; old.CleanupPolicy.Delete() {
+				d.Now = "delete"
+			}
+			d.Own = d.Now != offered
+		case follows(v.Name) != "", v.Name == minISRKey && old.MinISR(replication) == config.EffectiveTopic(now).MinISR(replication):
+			d.Now, d.Own = offered, false
+		}
+		diffs = append(diffs, d)
+	}
+	return diffs
+}
+
+func valuesOf(l config.Layers) map[string]string {
+	values := map[string]string{}
+	for _, v := range config.DescribeTopic(l) {
+		values[v.Name] = v.Value
+	}
+	return values
+}
+
+func decidesDeletion(key string) bool {
+	return slices.Contains([]string{policyKey, "retention.ms", "retention.bytes", "max.compaction.lag.ms"}, key)
+}
+
+func withOwn(configs map[string]string, diffs []Difference) map[string]string {
+	configs = overlaid(configs, nil)
+	for _, d := range diffs {
+		if d.Own {
+			configs[d.Key] = d.Now
+		}
+	}
+	return configs
+}
+
+func valid(l config.Layers, diffs []Difference) bool {
+	l.Topic = withOwn(l.Topic, diffs)
+	return config.ValidateTopic(config.TopicCheck{Layers: l, TierAvailable: true}) == nil
+}
+
+// nameDifferences warns once of each difference, with the topics that have it.
+func (p *planner) nameDifferences() {
+	topics := map[Difference][]string{}
+	var order []Difference
+	p.nameInheritors()
+	all := slices.Clone(p.plan.Inheritors)
+	for _, t := range p.plan.Topics {
+		all = append(all, Inheritor{t.Name, t.Differences})
+	}
+	for _, t := range all {
+		for _, d := range t.Differences {
+			if topics[d] == nil {
+				order = append(order, d)
+			}
+			topics[d] = append(topics[d], t.Name)
+		}
+	}
+	for _, d := range order {
+		verb := " gets "
+		if len(topics[d]) > 1 {
+			verb = " get "
+		}
+		if text := someOf(topics[d], ", ") + verb + d.text(); !slices.Contains(p.plan.Warnings, text) {
+			p.warn("%s", text)
+		}
+	}
+}
+
+func (d Difference) text() string {
+	setting := d.Key + "=" + cmp.Or(d.Now, `""`)
+	switch {
+	case d.Key == ReplicationKey && d.Unknown:
+		return fmt.Sprintf("this cluster's default replication factor of %s, because the store does not have the old one; "+
+			"`strandline topic alter --replication-factor` changes it", d.Now)
+	case d.Key == ReplicationKey:
+		return fmt.Sprintf("a replication factor of %s in place of %s, because this cluster has no more brokers", d.Now, d.Was)
+	case d.Unknown:
+		return fmt.Sprintf("this cluster's default %s, because the store does not have the old value; check that before `strandline tier resume`", setting)
+	case d.Key == policyKey && d.Was != d.Now:
+		return fmt.Sprintf("%s in place of the old brokers' default %s, because a default never compacted a tiered topic", setting, d.Was)
+	case d.Own:
+		return setting + ", because this cluster has another default"
+	}
+	return fmt.Sprintf("the brokers' default %s in place of %s", setting, d.Was)
+}
+
+// namesMax bounds the names in one warning. The plan's fields have all.
+const namesMax = 20
+
+func someOf(names []string, separator string) string {
+	if len(names) <= namesMax {
+		return strings.Join(names, separator)
+	}
+	return fmt.Sprintf("%s and %d more (see -o json)", strings.Join(names[:namesMax], separator), len(names)-namesMax)
+}

@@ -1,0 +1,102 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+
+	"strandline/metadata/image"
+	"strandline/tiering/backup"
+)
+
+// legacy is the backup of a lost cluster from which this one may still recover. There are
+// several if a cluster was lost after it had recovered only chosen topics.
+type legacy struct {
+	*backup.Backup
+	// settled is what the later clusters have recovered or deleted.
+	settled marks
+}
+
+type marks map[image.Mark]bool
+
+func (m marks) with(more []image.Mark) marks {
+	all := make(marks, len(m)+len(more))
+	for mark := range m {
+		all[mark] = true
+	}
+	for _, mark := range more {
+		all[mark] = true
+	}
+	return all
+}
+
+// takeBackups finds the legacies, the latest first, and reports damage to them.
+func (p *planner) takeBackups() {
+	p.settled = p.settled.with(p.img.Settled())
+	complete := false
+	for i := range p.backups {
+		b := &p.backups[i]
+		if b.Snapshot != nil {
+			p.counters.NextProducerID = max(p.counters.NextProducerID, b.Snapshot.NextProducerID)
+		}
+		if complete || b.Generation >= p.generation {
+			continue
+		}
+		if p.inherits {
+			p.reportDamage(b)
+		}
+		if b.Snapshot != nil {
+			p.legacies = append(p.legacies, legacy{b, p.settled})
+			p.settled, complete = p.settled.with(b.Snapshot.Settled), !b.Snapshot.RestWaits
+		}
+	}
+	if len(p.legacies) > 0 {
+		p.plan.SnapshotMs = p.legacies[0].Snapshot.CreatedMs
+	} else if p.everything {
+		p.warn("the store has no intact snapshot: only topics with objects return, with the default replication factor and the default retention of this cluster")
+	}
+}
+
+func (p *planner) reportDamage(b *backup.Backup) {
+	for _, d := range b.Damaged {
+		what := "the cluster's configs, users, ACLs, quotas and topics without objects"
+		if d.Series != backup.Cluster {
+			what = fmt.Sprintf("the group offsets in partition %d of __consumer_offsets", d.Series)
+		}
+		if d.Replaced {
+			p.warn("the last changes to %s are lost, and an earlier object is used: %v", what, d.Err)
+		} else {
+			p.lose(nil, "%s are lost: %v", what, d.Err)
+		}
+	}
+}
+
+// listed reports whether a legacy's snapshot has a topic that is not settled.
+func (p *planner) listed(t *foundTopic) bool {
+	return slices.ContainsFunc(p.legacies, func(l legacy) bool { return l.Backup == t.backup && !l.settled[image.TopicMark(t.ID)] })
+}
+
+// owed reports whether the recovery of the whole cluster brings back a topic that this one lacks.
+func (p *planner) owed(t *foundTopic) bool {
+	switch {
+	case t.deletedMs != 0:
+		return false
+	case p.listed(t):
+		return true
+	case len(p.survey.topics[t.ID]) == 0 || p.settled[image.TopicMark(t.ID)]:
+		return false
+	}
+	// No snapshot has the topic, so it must be later than that of its cluster.
+	l := p.legacyOf(t)
+	return l == nil || t.seenMs > l.CreatedMs
+}
+
+// legacyOf returns the snapshot of the cluster that last had a topic, or else the earliest
+// legacy's. It returns nil without legacies.
+func (p *planner) legacyOf(t *foundTopic) (s *backup.Snapshot) {
+	for _, l := range p.legacies {
+		if s = l.Snapshot; s.ClusterID == t.clusterID {
+			break
+		}
+	}
+	return s
+}

@@ -1,0 +1,111 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"sort"
+
+	"strandline/broker/leaderepoch"
+	"strandline/metadata/request"
+	"strandline/metadata/watch"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+	"strandline/tiering/segmentobject"
+)
+
+// replacedMax bounds the replaced objects of a partition, which travel in one request.
+const replacedMax = 10_000
+
+// leftovers are the segment objects of a partition that neither the catalog nor the recovery names.
+type leftovers struct {
+	// replaced are those that the lost cluster had rewritten and not yet deleted (V13).
+	replaced []request.RestoredSegment
+	// staying counts the others.
+	staying int
+}
+
+// readLeftovers sorts a linked partition's leftovers. With thorough, it reads each rewrite
+// whole before it gives up the objects that the rewrite covers.
+func (p *surveyed) readLeftovers(ctx context.Context, w manifest.Writer, known watch.Catalog, thorough bool, alive func()) error {
+	unnamed := maps.Clone(p.sizes)
+	for _, s := range p.segments {
+		delete(unnamed, s.Key)
+	}
+	for s, err := range known.Segments(p.tp, 0) {
+		if err != nil {
+			return err
+		}
+		delete(unnamed, s.Key)
+	}
+	under := map[int][]string{} // by the place of the rewrite in p.segments
+	for _, key := range slices.Sorted(maps.Keys(unnamed)) {
+		base, isSegment := manifest.SegmentBase(key)
+		if !isSegment {
+			continue
+		}
+		p.staying++
+		i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].End > base })
+		if p.whole && len(p.lost) == 0 && i < len(p.segments) && p.segments[i].Base <= base && p.segments[i].Object.Rewritten {
+			under[i] = append(under[i], key)
+		}
+	}
+	for _, i := range slices.Sorted(maps.Keys(under)) {
+		rewrite, err := segmentobject.ReadIndex(ctx, w.Store, p.segments[i].Key, p.segments[i].Object)
+		if err == nil && thorough {
+			if err = drain(rewrite.Batches(ctx, w.Store), alive); err == nil && rewrite.HasKeyBlock() {
+				err = drain(rewrite.Keys(ctx, w.Store), alive)
+			}
+		}
+		if err == nil {
+			err = p.takeReplaced(ctx, w, rewrite, under[i], alive)
+		}
+		if !errors.Is(err, objstore.ErrArchived) && p.skipDamage(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func drain[T any](all iter.Seq2[T, error], alive func()) error {
+	for _, err := range all {
+		if alive(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *surveyed) takeReplaced(ctx context.Context, w manifest.Writer, rewrite *segmentobject.Index, keys []string, alive func()) error {
+	epochs := leaderepoch.FromEntries(rewrite.Epochs())
+	for _, key := range keys {
+		if len(p.replaced) == replacedMax {
+			break
+		}
+		x, err := segmentobject.OpenIndex(ctx, w.Store, key, p.sizes[key])
+		if alive(); isDamage(err) || errors.Is(err, objstore.ErrArchived) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		if f := x.Footer(); key == w.Layout.SegmentKey(p.tp, f.Base, f.Segment) && replaces(rewrite.Footer(), epochs, f) {
+			span := request.SegmentSpan{ID: f.Segment, Base: f.Base, End: f.End, LeaderEpoch: f.LeaderEpoch, Location: w.Layout.Location, Key: key}
+			p.replaced, p.staying = append(p.replaced, request.RestoredSegment{SegmentSpan: span, Object: x.Summary()}), p.staying-1
+		}
+	}
+	return nil
+}
+
+// replaces reports whether a rewrite covers an object and is later. The leader epochs must
+// agree, because an earlier recovery may have left other records under the same offsets.
+func replaces(rewrite *segmentobject.Footer, epochs *leaderepoch.List, old *segmentobject.Footer) bool {
+	if epoch, listed := epochs.EpochAt(old.End - 1); listed && epoch != old.LastEpoch {
+		return false
+	}
+	age := cmp.Or(cmp.Compare(rewrite.LeaderEpoch, old.LeaderEpoch), rewrite.Created.Compare(old.Created))
+	return rewrite.Base <= old.Base && old.End <= rewrite.End && rewrite.FirstEpoch <= old.FirstEpoch && old.LastEpoch <= rewrite.LastEpoch &&
+		(age > 0 || age == 0 && !old.Rewritten)
+}

@@ -1,0 +1,196 @@
+package recovery
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"strandline/metadata/access"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// settings are the configs, users, ACLs and quotas that the legacies have and this cluster lacks.
+type settings struct {
+	// configs holds those of each group, and under "" those of all brokers.
+	configs map[string]map[string]string
+	rows    []access.Row
+	tables  access.Tables // of rows
+	// unsaved are the users whose credentials no snapshot has. Older snapshots only count them.
+	unsaved      []string
+	unsavedCount int
+}
+
+// owedSettings merges the legacies. What a later cluster has set or deleted stays so (V11).
+func (p *planner) owedSettings() (s settings) {
+	s.configs = map[string]map[string]string{}
+	taken := marks{}
+	for row := range p.img.Access().Rows() {
+		taken[image.RowMark(row)] = true
+	}
+	for _, l := range p.legacies {
+		s.addConfigs("", l.Snapshot.BrokerConfigs, p.img.BrokerConfig(cluster.NoBroker), l.settled)
+		for id, saved := range l.Snapshot.GroupConfigs {
+			s.addConfigs(id, saved, p.img.GroupConfig(id), l.settled)
+		}
+		found := marks{} // a user's credentials are several rows with one mark
+		lacks := func(m image.Mark) bool {
+			found[m] = true
+			return !taken[m] && !l.settled[m]
+		}
+		for _, row := range p.savedRows(l) {
+			if lacks(image.RowMark(row)) {
+				s.rows = append(s.rows, row)
+			}
+		}
+		for _, name := range l.Snapshot.UserNames {
+			if lacks(image.UserMark(name)) {
+				s.unsaved = append(s.unsaved, name)
+			}
+		}
+		if len(l.Snapshot.UserNames) == 0 {
+			s.unsavedCount += l.Snapshot.UsersLeftOut
+		}
+		maps.Copy(taken, found)
+	}
+	slices.Sort(s.unsaved)
+	s.tables, _ = access.Tables{}.Apply(s.rows) // savedRows has tried each row
+	return s
+}
+
+func (s *settings) addConfigs(group string, saved, own map[string]string, settled marks) {
+	for key, value := range saved {
+		_, later := s.configs[group][key]
+		if _, set := own[key]; set || later || settled[image.ConfigMark(group, key)] {
+			continue
+		}
+		if s.configs[group] == nil {
+			s.configs[group] = map[string]string{}
+		}
+		s.configs[group][key] = value
+	}
+}
+
+func (p *planner) savedRows(l legacy) []access.Row {
+	if len(l.Snapshot.Access) == 0 {
+		return nil
+	}
+	rows, err := access.Import(l.Snapshot.Access)
+	_, applyErr := access.Tables{}.Apply(rows)
+	if err := cmp.Or(err, applyErr); err != nil {
+		p.lose(nil, "the users, ACLs and quotas are lost: %v", err)
+		return nil
+	}
+	return rows
+}
+
+// planSettings has a recovery of the whole cluster restore the settings.
+func (p *planner) planSettings(s settings) {
+	p.protectExistingTopics(s.configs[""])
+	maps.Copy(p.defaults, s.configs[""])
+	for _, name := range slices.Sorted(maps.Keys(s.configs)) {
+		change := request.AlterConfig{Kind: request.GroupResource, Name: name}
+		if name == "" {
+			change.Kind = request.BrokerResource
+		}
+		for _, key := range slices.Sorted(maps.Keys(s.configs[name])) {
+			change.Ops = append(change.Ops, request.ConfigOp{Key: key, Value: s.configs[name][key]})
+		}
+		if len(change.Ops) > 0 {
+			p.configs = append(p.configs, change)
+		}
+	}
+	p.access = s.rows
+	p.plan.Credentials, p.plan.ACLs, p.plan.Quotas = s.tables.Credentials.Len(), s.tables.ACLs.Len(), s.tables.Quotas.Len()
+	if p.plan.Credentials+p.plan.ACLs > 0 {
+		p.warn("%s", access.RestoreWarning)
+	}
+	p.nameUnsavedUsers(s)
+	p.nameFeatures()
+}
+
+// protectExistingTopics drops the broker configs under which a topic of this cluster would
+// keep fewer records. No hold pauses the retention of such a topic.
+func (p *planner) protectExistingTopics(saved map[string]string) {
+	for _, key := range slices.Sorted(maps.Keys(saved)) {
+		for t := range p.img.Topics() {
+			l := config.Layers{Topic: t.Configs, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
+			before := keptBy(config.EffectiveTopic(l))
+			l.Cluster = overlaid(p.defaults, map[string]string{key: saved[key]})
+			if !t.Internal && keptBy(config.EffectiveTopic(l)).lessThan(before) {
+				p.warn("the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], t.Name)
+				p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, key)
+				delete(saved, key)
+				break
+			}
+		}
+	}
+}
+
+func (p *planner) nameUnsavedUsers(s settings) {
+	if len(s.unsaved) > 0 {
+		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, s.unsaved...)
+		p.warn("the snapshot leaves out the SCRAM credentials of %s; set them again with `strandline user set`", someOf(s.unsaved, ", "))
+	}
+	if s.unsavedCount > 0 {
+		p.warn("the snapshot leaves out %d SCRAM credentials; set them again with `strandline user set`", s.unsavedCount)
+	}
+}
+
+func (p *planner) nameFeatures() {
+	if len(p.legacies) == 0 {
+		return
+	}
+	saved := p.legacies[0].Snapshot.Features
+	for _, name := range slices.Sorted(maps.Keys(saved)) {
+		if was, now := image.LevelIn(saved, name), image.LevelIn(p.img.Features(), name); was != now && name != image.VersionFeature {
+			p.plan.LeftOut.Features = append(p.plan.LeftOut.Features, name)
+			p.warn("the feature %s had level %d, and has %d in this cluster; Apache Kafka's kafka-features changes it", name, was, now)
+		}
+	}
+}
+
+// nameRest says what a recovery of chosen topics does not bring back.
+func (p *planner) nameRest(s settings) {
+	remedy := "; `strandline tier recover --execute` restores them"
+	if p.LeaveRest {
+		remedy = ""
+	}
+	chosen := map[access.ResourceType][]string{access.Group: slices.Collect(maps.Keys(p.offsets))}
+	for _, t := range p.topics {
+		chosen[access.Topic] = append(chosen[access.Topic], t.Name)
+	}
+	for a := range s.tables.ACLs.All() {
+		if slices.ContainsFunc(chosen[a.Resource], a.Covers) {
+			p.plan.LeftOut.ACLs = append(p.plan.LeftOut.ACLs, a.String())
+		}
+	}
+	if acls := p.plan.LeftOut.ACLs; len(acls) > 0 {
+		p.warn("these ACLs covered the chosen topics or their groups, and are left out: %s. Without them, "+
+			"allow.everyone.if.no.acl.found=true admits every user%s", someOf(acls, "; "), remedy)
+	}
+	for c := range s.tables.Credentials.All() {
+		p.plan.LeftOut.Users = append(p.plan.LeftOut.Users, c.User)
+	}
+	slices.Sort(p.plan.LeftOut.Users)
+	if p.plan.LeftOut.Users = slices.Compact(p.plan.LeftOut.Users); len(p.plan.LeftOut.Users) > 0 {
+		p.warn("the SCRAM credentials of %s are left out%s", someOf(p.plan.LeftOut.Users, ", "), remedy)
+	}
+	p.nameUnsavedUsers(s)
+	var rest []string
+	if len(p.waiting) > 0 {
+		rest = append(rest, "the topics "+someOf(p.waiting, ", "))
+	}
+	if len(s.rows)+len(s.configs) > 0 {
+		rest = append(rest, "the saved configs, users, ACLs and quotas")
+	}
+	switch p.plan.RestWaits = len(rest) > 0 && !p.LeaveRest; {
+	case p.plan.RestWaits:
+		p.warn("the rest of the lost cluster waits for `strandline tier recover --execute`: %s", strings.Join(rest, ", and "))
+	case len(rest) > 0:
+		p.warn("the rest of the lost cluster is given up: %s. Its topics still return with --topic", strings.Join(rest, ", and "))
+	}
+}
