@@ -133,8 +133,9 @@ test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a ti
 test-long-security: tools ## secured brokers beside Apache Kafka, with its tools, and with Streams and Connect
 	$(LONG) -timeout 60m ./integration/security
 
-test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects and of one under load, and a store of 100,000 objects
+test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects and of one under load, a store of 100,000 objects, and 200 seeds of the seams
 	$(LONG) -timeout 60m ./integration/recovery
+	$(LONG) -timeout 60m ./integration/seams
 
 test-long-operating: tools ## adding, rebalancing and draining brokers under load and through kills, many seeds
 	$(LONG) -timeout 30m ./integration/operating

@@ -54,6 +54,8 @@ type Cluster struct {
 	machines []*machine
 	// successor is set once the cluster is lost.
 	successor *Cluster
+	// configure has the last word on a node's settings. It may be nil.
+	configure func(host string, settings map[string]string)
 
 	stopObserver context.CancelFunc
 	goroutines   sync.WaitGroup

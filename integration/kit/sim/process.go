@@ -62,7 +62,11 @@ func (c *Cluster) Start(node int32, alone bool) {
 	p.logger = slog.New(slog.NewTextHandler(liveLog{p, c.log}, nil)).With("on", node)
 	p.logger.Info("START")
 	m.process.Store(p)
-	c.goroutines.Go(func() { p.die(chaos.Kill, p.run(c.settings(node, alone))) })
+	settings := c.settings(node, alone)
+	if c.configure != nil {
+		c.configure(hostOf(node), settings)
+	}
+	c.goroutines.Go(func() { p.die(chaos.Kill, p.run(settings)) })
 }
 
 func (p *process) run(settings map[string]string) error {

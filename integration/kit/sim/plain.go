@@ -1,0 +1,96 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"strandline/integration/kit/chaos"
+	"strandline/integration/kit/history"
+	"strandline/tiering/objstore"
+)
+
+// Plain describes a cluster for a test that brings its own workload and checks.
+type Plain struct {
+	Seed  uint64
+	Nodes int32
+	Store objstore.Store
+	Log   io.Writer
+	// Ahead is how far the machines' wall clocks are ahead of the bubble's.
+	Ahead time.Duration
+	// Configure may change the settings of the node on a host.
+	Configure func(host string, settings map[string]string)
+}
+
+// Start starts all nodes, and does not wait until they are ready. A single node is a
+// lone broker. Nothing observes the cluster.
+func (p Plain) Start() *Cluster {
+	c := newCluster(chaos.Plan{Seed: p.Seed, Nodes: p.Nodes, Voters: min(p.Nodes, 3)}, new(history.Recorder), p.Log, p.Store)
+	c.stopObserver()
+	c.net.SetLatency(100 * time.Microsecond)
+	c.configure = p.Configure
+	c.SetClocks(p.Ahead)
+	c.startAll()
+	return c
+}
+
+func (c *Cluster) startAll() {
+	for _, m := range c.machines {
+		c.Start(m.id, len(c.machines) == 1)
+	}
+}
+
+// Restart stops all nodes cleanly and starts them again, so that Configure takes effect.
+func (c *Cluster) Restart() {
+	var stopping sync.WaitGroup
+	for _, m := range c.machines {
+		stopping.Go(m.process.Load().stop)
+	}
+	stopping.Wait()
+	c.startAll()
+}
+
+// AwaitReady returns once every node is ready, and knows that the others are.
+func (c *Cluster) AwaitReady(patience time.Duration) error {
+	began := time.Now()
+	for _, m := range c.machines {
+		for ; m.readyNode() == nil; time.Sleep(10 * time.Millisecond) {
+			if err := c.Exited(m.id); err != nil || time.Since(began) > patience {
+				return errors.Join(fmt.Errorf("node %d is not ready", m.id), err)
+			}
+		}
+	}
+	c.AwaitMetadata()
+	return nil
+}
+
+// SetClocks puts every machine's wall clock ahead of the bubble's. Timers do not notice.
+func (c *Cluster) SetClocks(ahead time.Duration) {
+	for _, m := range c.machines {
+		m.clockOffset.Store(int64(ahead))
+	}
+}
+
+// AwaitMetadata returns once every ready node has the metadata that any of them has now.
+func (c *Cluster) AwaitMetadata() {
+	var latest uint64
+	for _, m := range c.machines {
+		if node := m.readyNode(); node != nil {
+			latest = max(latest, node.Image().Index())
+		}
+	}
+	for _, m := range c.machines {
+		for node := m.readyNode(); node != nil && node.Image().Index() < latest; node = m.readyNode() {
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// Destroy cuts the power of every machine at once. Only the store is left.
+func (c *Cluster) Destroy() {
+	for _, m := range c.machines {
+		c.Inject(chaos.Fault{Kind: chaos.PowerLoss, Node: m.id, Abrupt: true})
+	}
+}

@@ -1,0 +1,194 @@
+package seams
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"strandline/broker/api"
+	"strandline/cmd/report"
+	"strandline/integration/kit/sim"
+	"strandline/tiering/backup"
+	"strandline/tiering/recovery"
+)
+
+// The times are those of the fake clock of testing/synctest.
+const (
+	patience = 40 * time.Second
+	pause    = 100 * time.Millisecond
+)
+
+var (
+	ctx = context.Background()
+	// errNotYet marks a state that passes.
+	errNotYet = errors.New("not yet")
+)
+
+// cluster is a simulated cluster with a client that may do everything.
+type cluster struct {
+	*kadm.Client
+	t      *testing.T
+	name   string
+	shape  sim.Plain
+	sim    *sim.Cluster
+	client *kgo.Client
+	runs   int
+	// ids holds the id that each topic got at its creation, here or on a predecessor.
+	ids map[string]kadm.TopicID
+}
+
+func start(t *testing.T, name string, shape sim.Plain) *cluster {
+	c := &cluster{t: t, name: name, shape: shape, sim: shape.Start(), ids: map[string]kadm.TopicID{}}
+	t.Cleanup(c.sim.Close)
+	c.client = c.connect(c.sim.Address(1))
+	t.Cleanup(c.client.Close)
+	c.Client = kadm.NewClient(c.client)
+	require.NoError(t, c.sim.AwaitReady(patience))
+	return c
+}
+
+func (c *cluster) restart() {
+	c.sim.Restart()
+	require.NoError(c.t, c.sim.AwaitReady(patience))
+}
+
+func (c *cluster) connect(address string, more ...kgo.Opt) *kgo.Client {
+	versions := kversion.Stable()
+	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 12, kmsg.Fetch: 12, kmsg.TxnOffsetCommit: 5} { // the last ones with topic names
+		versions.SetMaxKeyVersion(key.Int16(), version)
+	}
+	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(address), kgo.MaxVersions(versions), kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics(),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.sim.Dial(ctx, address) }))...)
+	require.NoError(c.t, err)
+	return client
+}
+
+// await repeats try while its error may pass. Any other error ends the test.
+func (c *cluster) await(what string, try func() error) {
+	c.t.Helper()
+	for began := time.Now(); ; time.Sleep(pause) {
+		err := try()
+		if err == nil {
+			return
+		}
+		passes := errors.Is(err, errNotYet) || kgo.IsRetryableBrokerErr(err) || errors.Is(err, kerr.ConcurrentTransactions) || kerr.IsRetriable(err)
+		if !passes || time.Since(began) > patience {
+			c.t.Fatalf("%s, on %s: %v", what, c.name, err)
+		}
+	}
+}
+
+// get is await for a call of kadm or kmsg. It returns an answer without an error in it.
+func get[T any](c *cluster, call func() (T, error)) (answer T) {
+	c.t.Helper()
+	c.await("a request", func() (err error) {
+		answer, err = call()
+		if err = refusal(answer, err); err != nil {
+			return fmt.Errorf("%w in %T%+[2]v", err, answer)
+		}
+		return nil
+	})
+	return answer
+}
+
+// refusal returns err, or else the first error in an answer of kadm or kmsg.
+func refusal(answer any, err error) error {
+	var search func(name string, v reflect.Value)
+	search = func(name string, v reflect.Value) {
+		switch kind := v.Kind(); {
+		case err != nil:
+		case name == "Err":
+			err, _ = v.Interface().(error)
+		case name == "ErrorCode":
+			err = kerr.ErrorForCode(int16(v.Int()))
+		case kind == reflect.Pointer:
+			search("", v.Elem())
+		case kind == reflect.Struct:
+			for field, inner := range v.Fields() {
+				search(field.Name, inner)
+			}
+		case kind == reflect.Map, kind == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct:
+			for _, inner := range v.Seq2() {
+				search("", inner)
+			}
+		}
+	}
+	search("", reflect.ValueOf(answer))
+	return err
+}
+
+// topics returns all but the internal topics, once each partition has a leader.
+func (c *cluster) topics() kadm.TopicDetails {
+	return get(c, func() (kadm.TopicDetails, error) { return c.ListTopics(kadm.WithAuthorizedOps(ctx)) }) // that bypasses the client's cache
+}
+
+// leader returns the connection to a partition's leader.
+func (c *cluster) leader(topic string, partition int32) *kgo.Broker {
+	return c.client.Broker(int(c.topics()[topic].Partitions[partition].Leader))
+}
+
+// act sends the request of a `strandline tier` command.
+func (c *cluster) act(path string, into any) {
+	c.t.Helper()
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.ElectionType, req.Topics = api.Action, []kmsg.ElectLeadersRequestTopic{}
+	req.UnknownTags.Set(api.OwnTag, []byte(path))
+	resp, err := req.RequestWith(ctx, c.client.SeedBrokers()[0])
+	require.NoError(c.t, err)
+	var page report.Page
+	require.NoError(c.t, json.Unmarshal(api.OwnTagOf(&resp.UnknownTags), &page))
+	require.Empty(c.t, page.Error, "%s on %s", path, c.name)
+	require.NoError(c.t, json.Unmarshal(page.Body, into))
+}
+
+// flush is `tier flush`. It may leave out only whole topics, as it does untiered ones.
+func (c *cluster) flush() {
+	c.runs++
+	c.await("flushing", func() error {
+		var f backup.Flushed
+		if c.act(fmt.Sprintf("%s?run=%d", backup.FlushPath, c.runs), &f); !f.Done {
+			return fmt.Errorf("%w: %s", errNotYet, f.Waiting)
+		}
+		for _, gap := range f.NotCovered {
+			require.Negative(c.t, gap.Partition, "the flush of %s leaves out %+v", c.name, gap)
+		}
+		return nil
+	})
+}
+
+// recover is `tier recover --execute`, of the given topics or of everything.
+func (c *cluster) recover(topics ...string) (plan *recovery.Plan) {
+	c.runs++
+	query := recovery.Request{Execute: true, Names: topics}.Query(fmt.Sprint(c.runs))
+	c.await(fmt.Sprint("recovering ", topics), func() error {
+		var p recovery.Progress
+		switch c.act(recovery.RecoverPath+"?"+query.Encode(), &p); p.State {
+		case recovery.Running:
+			return fmt.Errorf("%w: %s", errNotYet, p.Step)
+		case recovery.Failed:
+			return errors.New(p.Error)
+		}
+		plan = p.Plan
+		return nil
+	})
+	c.sim.AwaitMetadata()
+	return plan
+}
+
+// resume is `tier resume`.
+func (c *cluster) resume() {
+	c.act(recovery.ResumePath, new(recovery.Resumed))
+	c.sim.AwaitMetadata()
+}

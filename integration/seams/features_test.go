@@ -1,0 +1,48 @@
+package seams
+
+import "strandline/tiering/recovery"
+
+// feature is one thing that a cluster can have. Every function may be nil. Those that make
+// random choices take them from the world, outside of world.both.
+type feature struct {
+	name string
+	// always puts the feature into every seed. The others are in four of five.
+	always bool
+	// configure adds to the file of a new cluster's brokers. In a value, $HOST is the
+	// node's host and $WAS the simulation's own value.
+	configure func(w *world, file map[string]string)
+	// prepare changes an empty cluster before it recovers.
+	prepare func(w *world)
+	// change makes a random change with world.both. It runs before and after a loss.
+	change func(w *world)
+	// portray adds what Kafka's APIs show. It returns errNotYet while the cluster owes work.
+	portray func(w *world, c *cluster, p portrait) error
+	// concede gives the twin each difference that the fields of a plan name. The
+	// portrait is the twin's, from before any feature has conceded.
+	concede func(w *world, plan *recovery.Plan, before portrait)
+}
+
+// features returns the table. The entries act in its order.
+func features() []feature {
+	return []feature{
+		{name: "defaults in files", always: true, configure: drawFileDefaults},
+		{name: "dynamic defaults", prepare: presetDefault, change: setDefault, portray: portrayDefaults, concede: concedeDefaults},
+		{name: "topics", always: true, change: createTopics, portray: portrayTopics, concede: concedeTopics},
+		{name: "configs", always: true, change: alterConfig, portray: portrayConfigs, concede: concedeConfigs},
+		{name: "records", always: true, change: writeRecords, portray: portrayRecords},
+		{name: "edited files", change: editFiles},
+		{name: "compaction", change: startCompacting},
+		{name: "transactions", change: transact},
+		{name: "flushes", change: flushSometimes},
+		{name: "deleted records", change: deleteRecords},
+		{name: "groups", always: true, configure: drawOffsetsTopic, change: commitOffsets, portray: portrayOffsets, concede: concedeOffsets},
+		{name: "group configs", change: configureGroup, portray: portrayGroupConfigs},
+		{name: "added partitions", change: addPartition},
+		{name: "moves", change: moveTopic},
+		{name: "deleted and re-created topics", change: deleteTopic},
+		{name: "undelete", configure: openRecoveryWindow, change: deleteOrUndelete},
+		{name: "users", configure: enableLogins, change: changeUser, portray: portrayUsers, concede: concedeUsers},
+		{name: "ACLs", configure: enableAuthorizer, change: changeACL, portray: portrayACLs, concede: checkNamedACLs},
+		{name: "quotas", change: changeQuota, portray: portrayQuotas},
+	}
+}

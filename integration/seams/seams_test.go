@@ -1,0 +1,139 @@
+package seams
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+	"strandline/integration/kit/chaos"
+	"strandline/metadata/disk"
+	"strandline/tiering/objstore/mem"
+)
+
+// logVariable names the file for the nodes' logs. It is set only in a child process.
+const logVariable = "TEST_SEAMS_LOG"
+
+// shortSeeds are those of CI. Between them they have a tiered topic that only inherits compact (9),
+// an inherited max.compaction.lag.ms and the undelete of a replicated topic (18), and one topic
+// before the rest (8), which ACLs cover (9). Keep these cases if you change a feature's choices.
+var shortSeeds = []uint64{8, 9, 18}
+
+// TestSeams runs each seed in a process of its own, because a sync.Pool must not carry a
+// channel from one synctest bubble into the next.
+func TestSeams(t *testing.T) {
+	seeds := shortSeeds
+	if kit.Long() || os.Getenv("STRANDLINE_SEED") != "" {
+		seeds = chaos.Seeds(t, 200)
+	}
+	for _, seed := range seeds {
+		if path := os.Getenv(logVariable); path != "" {
+			runSeed(t, seed, path)
+			return
+		}
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			dir, err := os.MkdirTemp("", fmt.Sprintf("strandline-seams-%d-", seed))
+			require.NoError(t, err)
+			log, chosen := filepath.Join(dir, "nodes.log"), fmt.Sprint("STRANDLINE_SEED=", seed)
+			child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeams$", "-test.timeout=5m")
+			child.Env = append(os.Environ(), logVariable+"="+log, chosen, "GOMAXPROCS=1", "GOGC=400")
+			output, err := child.CombinedOutput()
+			if err != nil {
+				t.Fatalf("%v\n%s\nthe steps and the nodes' logs: %s\nto run it again: %s go test ./integration/seams", err, output, log, chosen)
+			}
+			t.Logf("%.2f CPU seconds", (child.ProcessState.UserTime() + child.ProcessState.SystemTime()).Seconds())
+			require.NoError(t, os.RemoveAll(dir))
+		})
+	}
+}
+
+func runSeed(t *testing.T, seed uint64, logPath string) {
+	disk.DurableLocksForTesting()
+	log, err := os.Create(logPath)
+	require.NoError(t, err)
+	defer log.Close()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // the clock stops with the test, and a library may still sleep
+		newWorld(t, seed, log).live()
+	})
+}
+
+// live is the course of a seed.
+func (w *world) live() {
+	shape := w.shape(pick(w, int32(1), 1, 2, 3, 3), mem.New())
+	w.subject = start(w.t, "the first cluster", shape)
+	shape.Store = mem.New()
+	w.twin = start(w.t, "the twin", shape)
+	w.work(2)
+	w.passADay()
+	w.work(1)
+
+	if w.chance(3) { // the first of two losses; the second may come at any stage
+		w.lose()
+		stages := []func(){w.recoverSomeTopics, w.recoverTheRest, w.resumeAndWork}
+		for _, stage := range stages[w.rng.IntN(2):][:1+w.rng.IntN(2)] {
+			stage()
+		}
+	}
+	if w.lose(); w.chance(2) {
+		w.recoverSomeTopics()
+	}
+	w.recoverTheRest()
+	w.resumeAndWork()
+	w.resumeAndWork()
+
+	w.recover() // this one must bring nothing back
+	w.compare("after more work and a repeated recovery")
+	w.passADay()
+	w.compare("after retention and compaction")
+}
+
+// lose flushes and destroys the subject. An empty cluster of another size, with other
+// defaults, takes its place.
+func (w *world) lose() {
+	w.compare("before the loss")
+	w.both((*cluster).flush)
+	old := w.subject
+	old.sim.Destroy()
+	w.losses++
+	w.partial = true
+	w.waiting = slices.DeleteFunc(w.twin.topics().Names(), func(name string) bool { return name == w.deleted })
+	sizes := slices.DeleteFunc([]int32{1, 1, 2, 3, 3, 4}, func(n int32) bool { return n == old.shape.Nodes })
+	w.subject = start(w.t, fmt.Sprint("the cluster after loss ", w.losses), w.shape(pick(w, sizes...), old.shape.Store))
+	w.subject.ids = old.ids
+	w.eachFeature(func(f feature) {
+		if f.prepare != nil {
+			f.prepare(w)
+		}
+	})
+}
+
+// recoverSomeTopics recovers one, two or all topics by name, and may use them in between.
+func (w *world) recoverSomeTopics() {
+	for range min(len(w.waiting), pick(w, 1, 1, 2, 9)) {
+		name := pick(w, w.waiting...)
+		w.recover(name)
+		if w.compare("after the recovery of " + name); w.chance(2) {
+			w.resumeAndWork()
+		}
+	}
+}
+
+func (w *world) recoverTheRest() {
+	w.waiting, w.partial = nil, false
+	w.recover()
+	w.compare("after the whole recovery")
+}
+
+func (w *world) resumeAndWork() {
+	w.subject.resume()
+	w.work(1)
+}
