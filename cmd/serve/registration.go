@@ -11,6 +11,7 @@ import (
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
+	"strandline/tiering/backup"
 )
 
 // register announces this incarnation and waits until it may lead.
@@ -18,7 +19,7 @@ func (n *Node) register(ctx context.Context) error {
 	b := n.cfg.Broker
 	reg := request.RegisterBroker{
 		Broker: cluster.BrokerID(b.NodeID), Incarnation: n.meta.Incarnation(), Rack: b.Rack, LogDirs: n.dirs.IDs(),
-		Features: image.SupportedFeatures(), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
+		Features: backup.WithConsent(image.SupportedFeatures(), b), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
 		Missing: n.replicas.Missing(), Incomplete: n.replicas.Incomplete(),
 	}
 	for _, a := range b.AdvertisedListeners {

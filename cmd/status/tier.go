@@ -11,6 +11,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/tiering/archive"
+	"strandline/tiering/backup"
 	"strandline/tiering/location"
 )
 
@@ -21,6 +22,9 @@ func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
 	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, r.Parts.Sweeper.Warnings()...)
 	status.Store.Warnings = append(status.Store.Warnings, holdWarnings(r.Meta.Image())...)
+	if warning := backup.CredentialsWarning(r.Meta.Image(), *r.Broker); warning != "" {
+		status.Store.Warnings = append(status.Store.Warnings, warning)
+	}
 	if err := r.Parts.Ownership.RenewalFailure(); err != nil { // not in store.OK, because uploads go on
 		status.Store.OK, status.Store.LastError = false, err.Error()
 		if !store.OK && !strings.Contains(err.Error(), store.LastError) {

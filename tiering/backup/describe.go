@@ -2,7 +2,6 @@ package backup
 
 import (
 	"maps"
-	"slices"
 
 	"strandline/broker/group"
 	"strandline/metadata/access"
@@ -46,16 +45,10 @@ func Describe(img *image.Image, b config.Broker) *Snapshot {
 	for id, t := range img.DeletedTopics() {
 		s.Deleted[TopicID(id)] = t
 	}
-	tables := img.Access()
-	if !b.BackupCredentials {
-		for c := range tables.Credentials.All() {
-			s.UsersLeftOut, s.UserNames = s.UsersLeftOut+1, append(s.UserNames, c.User)
-		}
-		s.UserNames = slices.Compact(s.UserNames)
-		tables.Credentials, tables.Seeded = access.Table[access.Credential]{}, false
-	}
-	if len(access.Diff(access.Tables{}, tables)) > 0 {
-		s.Access = tables.Export()
+	if b.BackupCredentials {
+		s.setAccess(img.Access(), nil)
+	} else {
+		s.setAccess(img.Access(), &access.Tables{})
 	}
 	return s
 }

@@ -17,6 +17,8 @@
 //     A flush always writes the snapshot.
 //   - B6 A snapshot names a recovered topic only once its generation has all the topic's group
 //     offsets. A later recovery then needs none from earlier generations.
+//   - B7 A SCRAM credential enters the store only if every registered broker allows that. While
+//     a broker of an older release is registered, a snapshot repeats those of the last one.
 //
 // Goroutines: one seals segments, and one writes objects; Keeper.Close waits for them.
 //

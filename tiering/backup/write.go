@@ -56,6 +56,7 @@ type digest [sha256.Size]byte
 type content struct {
 	sum    digest
 	empty  bool
+	access []byte // of a Snapshot
 	encode func(now time.Time) ([]byte, error)
 }
 
@@ -78,11 +79,12 @@ type place struct {
 // series is what the writer knows of its objects.
 type series struct {
 	turn chan struct{} // guards the fields up to checks
-	// names and sum describe the store during at.term, if known is set.
-	known bool
-	names []Name
-	sum   digest
-	at    place
+	// names, sum and access describe the store during at.term, if known is set.
+	known  bool
+	names  []Name
+	sum    digest
+	access []byte // of the last snapshot
+	at     place
 	// checks counts the saves at this place. A coordinator's view may trail its log at the first.
 	checks int
 
@@ -120,10 +122,12 @@ func (k *Keeper) placeOf(id Series) (place, bool) {
 	return place{int64(s.LeaderEpoch), uint64(s.HighWatermark)}, s.Leading && s.LeaderEpoch == t.Partitions[id].LeaderEpoch
 }
 
-func (k *Keeper) read(id Series) (content, error) {
+func (k *Keeper) read(id Series, s *series) (content, error) {
 	if id == Cluster {
-		s := Describe(k.cfg.Image(), k.cfg.Broker)
-		return contentOf(s, &s.CreatedMs, false), nil
+		snapshot := describeAgreed(k.cfg.Image(), k.cfg.Broker, s.access)
+		c := contentOf(snapshot, &snapshot.CreatedMs, false)
+		c.access = snapshot.Access
+		return c, nil
 	}
 	o, err := k.offsetsOf(int32(id))
 	return contentOf(o, &o.CreatedMs, len(o.Groups) == 0), err
@@ -204,7 +208,7 @@ func (k *Keeper) update(ctx context.Context, id Series, s *series, on occasion) 
 		return nil
 	}
 	s.checks++
-	if c, err := k.read(id); err != nil || s.known && c.sum == s.sum && !on.renews(id) || c.empty && at.position == 0 {
+	if c, err := k.read(id, s); err != nil || s.known && c.sum == s.sum && !on.renews(id) || c.empty && at.position == 0 {
 		return err
 	}
 	layout, err := k.cfg.Ownership.Check(ctx)
@@ -232,7 +236,7 @@ func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s
 	} else if on.premature(k.cfg.Image(), id) {
 		return errRecovering
 	}
-	c, err := k.read(id)
+	c, err := k.read(id, s)
 	if err != nil {
 		return err
 	}
@@ -258,7 +262,7 @@ func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s
 	if err != nil {
 		return err
 	}
-	s.known, s.sum = true, c.sum
+	s.known, s.sum, s.access = true, c.sum, c.access
 	s.names = append(slices.DeleteFunc(s.names, func(n Name) bool { return n.Epoch != name.Epoch }), name)
 	k.prune(ctx, layout, s)
 	return nil
@@ -286,7 +290,7 @@ func (k *Keeper) prune(ctx context.Context, layout manifest.Layout, s *series) {
 
 // learn lists a series and reads its last object. A damaged one equals no content.
 func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, s *series) error {
-	s.names, s.sum = nil, digest{}
+	s.names, s.sum, s.access = nil, digest{}, nil
 	for info, err := range k.cfg.Store.List(ctx, first.SeriesPrefix(layout), "") {
 		if err != nil {
 			return err
@@ -299,7 +303,7 @@ func (k *Keeper) learn(ctx context.Context, layout manifest.Layout, first Name, 
 	if first.Series == Cluster {
 		c, _, err := lastIntact[Snapshot](ctx, k.cfg.Store, layout, last)
 		if c != nil {
-			s.sum = contentOf(c, &c.CreatedMs, false).sum
+			s.sum, s.access = contentOf(c, &c.CreatedMs, false).sum, c.Access
 		}
 		return err
 	}

@@ -1,0 +1,105 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/metadata/access"
+	"strandline/metadata/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// A broker registers its remote.backup.credentials.enable as one of these two features. The
+// metadata then has the setting of a broker that is down. Their range is empty, so no release
+// shows them to clients or lets them be finalised.
+const (
+	consents = "strandline.backup.credentials.on"
+	declines = "strandline.backup.credentials.off"
+)
+
+// WithConsent adds a broker's setting to the features that it registers.
+func WithConsent(features map[string]request.FeatureRange, b config.Broker) map[string]request.FeatureRange {
+	name := declines
+	if b.BackupCredentials {
+		name = consents
+	}
+	features[name] = request.FeatureRange{}
+	return features
+}
+
+// consent sorts the registered brokers by their setting. An older release registers none.
+type consent struct{ on, off, unknown []cluster.BrokerID }
+
+func consentOf(img *image.Image, self config.Broker) (c consent) {
+	for _, b := range img.Brokers() {
+		features := b.Features
+		if b.ID == cluster.BrokerID(self.NodeID) {
+			features = WithConsent(map[string]request.FeatureRange{}, self)
+		}
+		if _, on := features[consents]; on {
+			c.on = append(c.on, b.ID)
+		} else if _, off := features[declines]; off {
+			c.off = append(c.off, b.ID)
+		} else {
+			c.unknown = append(c.unknown, b.ID)
+		}
+	}
+	return c
+}
+
+// describeAgreed is Describe with only the credentials that may be in the store (B7). last
+// is the Access of the store's last snapshot.
+func describeAgreed(img *image.Image, self config.Broker, last []byte) *Snapshot {
+	s, c := Describe(img, self), consentOf(img, self)
+	if !self.BackupCredentials || len(c.off)+len(c.unknown) == 0 {
+		return s
+	}
+	var stored access.Tables
+	if len(c.off) == 0 { // a rolling upgrade must not empty the backup
+		rows, _ := access.Import(last) // a snapshot without access has none
+		stored, _ = stored.Apply(rows)
+	}
+	s.setAccess(img.Access(), &stored)
+	return s
+}
+
+// setAccess gives the snapshot the tables. Unless only is nil, it leaves out the credentials
+// that only lacks.
+func (s *Snapshot) setAccess(tables access.Tables, only *access.Tables) {
+	s.Access, s.UsersLeftOut, s.UserNames = nil, 0, nil
+	if only != nil {
+		var leftOut []access.Row
+		for c := range tables.Credentials.All() {
+			if row := c.Row(); only.Stored(row) != row {
+				leftOut, s.UserNames = append(leftOut, row.Deletion()), append(s.UserNames, c.User)
+			}
+		}
+		s.UsersLeftOut, s.UserNames = len(leftOut), slices.Compact(s.UserNames)
+		tables, _ = tables.Apply(leftOut) // deletions always apply
+		tables.Seeded = false
+	}
+	if len(access.Diff(access.Tables{}, tables)) > 0 {
+		s.Access = tables.Export()
+	}
+}
+
+// CredentialsWarning says why credentials stay out of the store although a broker asks for
+// them. It is "" if the brokers agree.
+func CredentialsWarning(img *image.Image, self config.Broker) string {
+	list := func(ids []cluster.BrokerID) string {
+		return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
+	}
+	switch c := consentOf(img, self); {
+	case len(c.on) == 0:
+	case len(c.off) > 0:
+		return fmt.Sprintf("SCRAM credentials stay out of the store, because remote.backup.credentials.enable is true on broker %s and false on broker %s; give all brokers the same value",
+			list(c.on), list(c.off))
+	case len(c.unknown) > 0:
+		return fmt.Sprintf("new and changed SCRAM credentials may stay out of the store, because broker %s has an older release that does not report remote.backup.credentials.enable; upgrade or forget it",
+			list(c.unknown))
+	}
+	return ""
+}
