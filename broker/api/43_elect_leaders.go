@@ -15,9 +15,9 @@ import (
 // partitions, and the answer then leaves out those that needed no election.
 //
 // Versions: 1 adds the kind of election and an error code for the whole request.
-func (h *Handler) electLeaders(ctx context.Context, _ call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (h *Handler) electLeaders(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	if req.ElectionType == Action && h.cfg.Act != nil {
-		return h.act(ctx, req)
+		return h.act(ctx, c, req)
 	}
 	ctx, cancel := h.withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()

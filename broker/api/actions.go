@@ -10,9 +10,9 @@ import (
 // holds the path of an action that changes the cluster, and the response's its outcome.
 const Action int8 = 0x41
 
-func (h *Handler) act(ctx context.Context, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
+func (h *Handler) act(ctx context.Context, c call, req *kmsg.ElectLeadersRequest) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
-	resp.UnknownTags.Set(OwnTag, h.cfg.Act(ctx, string(OwnTagOf(&req.UnknownTags))))
+	resp.UnknownTags.Set(OwnTag, h.cfg.Act(ctx, h.rights(c), string(OwnTagOf(&req.UnknownTags))))
 	return resp
 }
 

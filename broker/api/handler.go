@@ -74,7 +74,7 @@ type Config struct {
 	// the caller's rights.
 	Page func(ctx context.Context, caller authorizer.Rights, path string) []byte
 	// Act, if set, carries out the Action at a path and returns its outcome.
-	Act func(ctx context.Context, path string) []byte
+	Act func(ctx context.Context, caller authorizer.Rights, path string) []byte
 	// Conversions, if set, counts converted records.
 	Conversions *Conversions
 	// Errors counts the error codes in responses. It may be nil.

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 
+	"strandline/broker/authorizer"
 	"strandline/cmd/report"
 	"strandline/cmd/status"
 	"strandline/tiering/backup"
@@ -10,11 +11,11 @@ import (
 )
 
 // act implements api.Config.Act. The parts behind the actions exist once the node is ready.
-func (n *Node) act(ctx context.Context, path string) []byte {
+func (n *Node) act(ctx context.Context, caller authorizer.Rights, path string) []byte {
 	if !n.ready.Load() {
-		return status.Act(ctx, nil, path)
+		return status.Act(ctx, caller, nil, path)
 	}
-	return status.Act(ctx, map[string]status.Action{
+	return status.Act(ctx, caller, map[string]status.Action{
 		report.LogLevelPath:  n.status.LogLevels,
 		backup.FlushPath:     n.flushes.Flush,
 		recovery.RecoverPath: n.recoveries.Recover,

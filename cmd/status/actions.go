@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"strandline/broker/authorizer"
 	"strandline/cmd/report"
 )
 
@@ -15,12 +16,12 @@ type Action func(ctx context.Context, query url.Values) (any, error)
 
 // Act carries out the action at a path, and returns its outcome as a report.Page in JSON.
 // actions is nil while the broker is not ready.
-func Act(ctx context.Context, actions map[string]Action, path string) []byte {
-	data, _ := json.Marshal(act(ctx, actions, path)) // its body is valid JSON
+func Act(ctx context.Context, caller authorizer.Rights, actions map[string]Action, path string) []byte {
+	data, _ := json.Marshal(act(ctx, caller, actions, path)) // its body is valid JSON
 	return data
 }
 
-func act(ctx context.Context, actions map[string]Action, path string) report.Page {
+func act(ctx context.Context, caller authorizer.Rights, actions map[string]Action, path string) report.Page {
 	u, err := url.Parse(path)
 	switch {
 	case actions == nil:
@@ -31,7 +32,7 @@ func act(ctx context.Context, actions map[string]Action, path string) report.Pag
 	page := report.Page{Status: http.StatusOK}
 	body, err := actions[u.Path](ctx, u.Query())
 	if err == nil {
-		page.Body, err = json.Marshal(body)
+		page.Body, err = json.Marshal(Query{caller: caller}.hideIn(body))
 	}
 	if errors.Is(err, ErrNotReady) {
 		return report.Page{Status: http.StatusServiceUnavailable, Error: err.Error()}

@@ -7,8 +7,18 @@ import (
 	"strandline/cmd/report"
 )
 
+// hideIn takes the topics that the caller may not describe out of a result that can do so.
+func (q Query) hideIn(result any) any {
+	if r, ok := result.(interface {
+		Hiding(func(topic string) bool) any
+	}); ok {
+		return r.Hiding(q.hides)
+	}
+	return result
+}
+
 // Other nodes answer without knowing the caller, and an older release sends only
-// sentences. So this file finds the names of topics by the fixed parts of those sentences.
+// sentences. So the functions below find the names of topics by the fixed parts of those sentences.
 
 // hideInTier takes the topics that the caller may not describe out of one broker's texts.
 func (q Query) hideInTier(t report.Tier) report.Tier {

@@ -38,10 +38,12 @@ func pausedWarning(img *image.Image, hides func(topic string) bool) string {
 	return fmt.Sprintf("%s (topics: %d%s); run `strandline tier resume`", pausedSentence, len(paused), example)
 }
 
-// recoveryPlan may name any topic that the store has.
+// recoveryPlan reads the whole store, so it is only for callers with rights to all of it. A
+// Deny may still hide single topics from them.
 func (r *Reporter) recoveryPlan(ctx context.Context, q Query) (any, error) {
 	if q.hides(access.Wildcard) && !q.caller.May(access.Alter, access.Cluster, access.ClusterName) {
 		return nil, fmt.Errorf("%w: %s needs Describe on all topics, or Alter on the cluster", errDenied, q.caller.Principal)
 	}
-	return r.Parts.PlanRecovery(ctx, q.url.Query())
+	progress, err := r.Parts.PlanRecovery(ctx, q.url.Query())
+	return q.hideIn(progress), err
 }

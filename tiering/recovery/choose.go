@@ -132,6 +132,7 @@ func (t *foundTopic) takePartitions(partitions map[int32]*surveyed) {
 func (p *planner) choose() {
 	names := map[string]*foundTopic{} // the topic that has each name
 	for _, t := range p.findTopics() {
+		p.plan.known = append(p.plan.known, t.Name)
 		holder, chosen := names[t.Name], false
 		switch {
 		case cluster.InternalTopic(t.Name):

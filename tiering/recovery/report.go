@@ -58,6 +58,11 @@ type Plan struct {
 	Lost      []Loss   `json:"lost"`
 	Obstacles []string `json:"obstacles"`
 	Warnings  []string `json:"warnings"`
+	// HiddenTopics counts those that Topics lacks, because the caller may not describe them.
+	HiddenTopics int `json:"hiddenTopics,omitempty"`
+
+	// known has every topic's name that the texts may contain.
+	known []string
 }
 
 // LeftOut names settings of the lost cluster that a plan does not bring back.

@@ -197,14 +197,14 @@ func printPlan(out io.Writer, p *recovery.Plan) error {
 
 // afterPlan says what follows a run that has succeeded.
 func afterPlan(c *client.Flags, r recovery.Request, p *recovery.Plan) string {
-	switch {
-	case len(p.Topics) == 0 && p.TakesOverFrom == "" && !p.Whole && !r.LeaveRest:
+	switch topics := len(p.Topics) + p.HiddenTopics; {
+	case topics == 0 && p.TakesOverFrom == "" && !p.Whole && !r.LeaveRest:
 		return "No topic needs a recovery."
-	case r.Execute && len(p.Topics) == 0 && p.TakesOverFrom == "":
+	case r.Execute && topics == 0 && p.TakesOverFrom == "":
 		return "The recovery is complete."
 	case r.Execute:
 		return fmt.Sprintf("Recovered %s. Nothing in them is deleted or compacted yet. Check their records and their retention, then run:\n  %s",
-			output.Counted(int64(len(p.Topics)), "topic"), c.Command("tier resume"))
+			output.Counted(int64(topics), "topic"), c.Command("tier resume"))
 	}
 	r.AcceptLoss = len(p.Lost) > 0
 	return "Records that were never uploaded do not return. Partitions may end at different moments, so a transaction\n" +
