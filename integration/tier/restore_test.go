@@ -350,7 +350,7 @@ func TestDisksOlderThanTheStoresLogStart(t *testing.T) {
 	b.check("t", 0, 30, 52, 1000)
 }
 
-// restoreBoth stops the broker and puts both directories back as docs/recovery.md says.
+// restoreBoth stops the broker and puts both directories back as docs/restoring-disks.md says.
 func (b *broker) restoreBoth(logs, metadata func()) {
 	b.t.Helper()
 	require.Zero(b.t, b.Stop())
