@@ -11,8 +11,10 @@ import (
 
 const (
 	// One feed takes at most feedObjects objects, and ends after feedBytes of batches,
-	// so that other partitions and rewrites get their turn.
+	// so that other partitions and rewrites get their turn. Each feed plans all objects,
+	// so a large partition may feed one in feedShare of them instead.
 	feedObjects = 1024
+	feedShare   = 4
 	feedBytes   = 4 << 30
 
 	// maxInputs bounds the objects of one rewrite.
@@ -33,8 +35,9 @@ const (
 // toIndex returns the objects to feed to the key index next.
 func (s *situation) toIndex() []object {
 	rest := s.objects[s.holder(s.position):]
+	most := min(len(rest), max(feedObjects, len(s.objects)/feedShare+1))
 	n, bytes := 0, int64(0)
-	for ; s.indexRoom && n < min(len(rest), feedObjects) && bytes < feedBytes && s.usable(&rest[n]); n++ {
+	for ; s.indexRoom && n < most && bytes < feedBytes && s.usable(&rest[n]); n++ {
 		bytes += rest[n].bytes()
 	}
 	return rest[:n]
