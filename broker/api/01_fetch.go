@@ -337,8 +337,25 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 		}
 	}
 	f.settleRemote()
+	f.dropRevoked()
 	f.write(out)
 	return nil
+}
+
+// dropRevoked denies the parts whose right was revoked while the fetch waited. It follows the
+// last read, so no record that was written after a revocation is returned.
+func (f *fetching) dropRevoked() {
+	if f.h.cfg.Authorizer == nil || f.h.cfg.Cluster.Image().Access().ACLs == f.img.Access().ACLs {
+		return
+	}
+	rights := f.h.rights(f.call)
+	for i := range f.parts {
+		if p := &f.parts[i]; p.code == codeNone && !rights.May(access.Read, access.Topic, p.topic.Name) {
+			f.bytes -= p.result.Bytes
+			p.result.Release()
+			p.result, p.redirect, p.code = partition.ReadResult{}, nil, codeTopicAuthorizationFailed
+		}
+	}
 }
 
 // Abandon frees the fetch. A queued fetch holds no regions.

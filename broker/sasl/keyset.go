@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -72,19 +73,24 @@ func (k *keySet) with(ctx context.Context, id string) jwk.Set {
 // follow reads the keys until ctx ends, and reports each result.
 func (k *keySet) follow(ctx context.Context, report func(error)) {
 	for failures := 0; ; {
-		keys, err := k.read(ctx)
+		text, err := k.download(ctx)
 		if ctx.Err() != nil {
 			return
 		}
+		keys := k.keys // only this goroutine writes them
+		if err == nil {
+			keys, err = nextKeys(keys, text)
+		}
 		report(err)
 		pause := k.cfg.Refresh
-		k.mu.Lock()
 		if err == nil {
-			k.keys, failures = keys, 0
+			failures = 0
 		} else {
 			pause = backoff.Pause(failures, k.cfg.RetryFirst, k.cfg.RetryLongest)
 			failures++
 		}
+		k.mu.Lock()
+		k.keys = keys
 		if k.reading != nil {
 			close(k.reading)
 			k.reading = nil
@@ -102,23 +108,55 @@ func (k *keySet) follow(ctx context.Context, report func(error)) {
 	}
 }
 
-func (k *keySet) read(ctx context.Context) (jwk.Set, error) {
-	text, err := k.download(ctx)
-	if err != nil {
-		return nil, err
+// errNoKeys is how a provider revokes all its keys.
+var errNoKeys = errors.New("the key set is empty")
+
+// nextKeys returns the keys to use after an answer of the provider, also with an error.
+// A key that the answer lists in a form that does not parse keeps its old value.
+func nextKeys(old jwk.Set, answer []byte) (jwk.Set, error) {
+	var set struct {
+		Keys []json.RawMessage `json:"keys"`
 	}
-	all, err := jwk.Parse(text, jwk.WithIgnoreParseError(true))
-	if err != nil {
-		return nil, errors.New("the answer is not a JSON Web Key Set")
+	switch err := json.Unmarshal(answer, &set); {
+	case err != nil:
+		return old, errors.New("the answer is not a JSON Web Key Set")
+	case set.Keys == nil:
+		set.Keys = []json.RawMessage{answer} // it may be a single key
+	case len(set.Keys) == 0:
+		return jwk.NewSet(), errNoKeys
 	}
-	keys := jwk.NewSet()
-	for i := range all.Len() {
-		// A published symmetric key would let every reader sign tokens.
-		if key, _ := all.Key(i); key.KeyType() != jwa.OctetSeq() {
-			_ = keys.AddKey(key) // fails only for a duplicate
+	keys, fresh := jwk.NewSet(), 0
+	var damaged error
+	for _, text := range set.Keys { // AddKey fails only for a duplicate
+		key, err := jwk.ParseKey(text)
+		if err == nil && verifies(key) {
+			_ = keys.AddKey(key)
+			fresh++
+		} else if was, ok := old.LookupKeyID(keyID(text)); ok && err != nil {
+			_ = keys.AddKey(was)
+			damaged = fmt.Errorf("the key %q does not parse", keyID(text))
 		}
 	}
-	return keys, nil
+	if fresh == 0 {
+		return old, errors.New("the answer has no public key for signatures that parses")
+	}
+	return keys, damaged
+}
+
+// verifies reports whether a key may check tokens. A published symmetric key would let
+// every reader sign them.
+func verifies(key jwk.Key) bool {
+	use, _ := key.KeyUsage()
+	return key.KeyType() != jwa.OctetSeq() && (use == "" || use == jwk.ForSignature.String())
+}
+
+// keyID returns the id in the JSON of a key, or "".
+func keyID(text []byte) string {
+	var key struct {
+		ID string `json:"kid"`
+	}
+	_ = json.Unmarshal(text, &key)
+	return key.ID
 }
 
 func (k *keySet) download(ctx context.Context) ([]byte, error) {
@@ -140,10 +178,14 @@ func (k *keySet) download(ctx context.Context) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(resp.Body, keysBytesMax))
 }
 
-// withoutURL drops the URL from an error, because its query may hold a secret.
+// withoutURL drops the URL from an error, because it may hold a secret.
 func withoutURL(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
+	switch e, ok := errors.AsType[*url.Error](err); {
+	case !ok:
+		return err
+	case e.Op == "parse": // the cause quotes a part of the URL
+		return errors.New("the provider's URL is not valid: percent-encode the special characters of a password in it")
+	default:
 		return e.Err
 	}
-	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"regexp"
 	"slices"
 	"time"
@@ -27,7 +28,9 @@ func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) ste
 	s.wg.Go(func() {
 		keys.follow(ctx, func(err error) {
 			s.keyReads.WithLabelValues(resultOf(err)).Inc()
-			if err != nil {
+			if errors.Is(err, errNoKeys) {
+				s.cfg.Logger.Warn("the key set at sasl.oauthbearer.jwks.endpoint.url is empty, so every token is refused until the provider publishes a key")
+			} else if err != nil {
 				s.cfg.Logger.Warn("cannot read the signing keys at sasl.oauthbearer.jwks.endpoint.url; the keys read before stay in use", "error", err)
 			}
 		})

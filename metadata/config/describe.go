@@ -3,8 +3,10 @@ package config
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Source is where a value comes from, with Kafka's numbers.
@@ -107,10 +109,35 @@ func setAt(lv level, names []string) []Synonym {
 		s := Synonym{Name: name, Value: text, Source: lv.source}
 		if k.Sensitive() {
 			s.Value, s.Null = "", true
+		} else if strings.HasSuffix(name, ".endpoint.url") {
+			s.Value = withoutSecrets(text)
 		}
 		out = append(out, s)
 	}
 	return out
+}
+
+var urlScheme = regexp.MustCompile(`^\W*[A-Za-z]+://`)
+
+// withoutSecrets hides the user, the password and the query of an OAuth provider's URL. It
+// does not parse the URL, because a password with special characters would move its parts.
+func withoutSecrets(url string) string {
+	const hidden = "[hidden]"
+	if strings.HasPrefix(url, "file:") {
+		return url
+	}
+	scheme := urlScheme.FindString(url)
+	rest, query, hasQuery := strings.Cut(url[len(scheme):], "?")
+	if strings.Contains(query, "@") { // the question mark may be part of a password
+		return scheme + hidden
+	}
+	if at := strings.LastIndex(rest, "@"); at >= 0 {
+		rest = hidden + rest[at:]
+	}
+	if hasQuery {
+		rest += "?" + hidden
+	}
+	return scheme + rest
 }
 
 // readOnly is the flag in DescribeConfigs. Kafka also sets it for unknown keys and
