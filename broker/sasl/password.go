@@ -39,7 +39,7 @@ func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listen
 // findLogin returns the first success, or else the failure that says most.
 func (s *Service) findLogin(ctx context.Context, listeners []string, user, password string) (login Login, mechanism string, cause error) {
 	cause = ErrMechanism
-	before := s.tables() // read first, so a change during the exchange ends the login
+	before := s.users() // read first, so a change during the exchange ends the login
 	for _, listener := range listeners {
 		for _, name := range s.cfg.Broker.SASL.Listeners[listener].Enabled {
 			if name == config.OAuthBearer {
@@ -49,7 +49,7 @@ func (s *Service) findLogin(ctx context.Context, listeners []string, user, passw
 			if err == nil {
 				was, _ := before.Credential(id.user, id.stored)
 				return Login{Principal: id.principal(), Listener: listener, Current: func() bool {
-					now, ok := s.tables().Credential(id.user, id.stored)
+					now, ok := s.users().Credential(id.user, id.stored)
 					return id.stored == 0 || ok && bytes.Equal(now.StoredKey, was.StoredKey)
 				}}, name, nil
 			}

@@ -1,12 +1,9 @@
 package sasl
 
 import (
-	"bytes"
 	"context"
-	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
 	"fmt"
@@ -42,53 +39,23 @@ type scram struct {
 	header, clientNonce, transcript string
 }
 
-func (s *Service) scramServer(m *mechanism) (func(bool) step, error) {
+func (s *Service) scramServer(m *mechanism) func(bool) step {
 	kind, _ := access.ParseMechanism(m.name)
-	var own access.Credential
-	if user, password := m.module.Options["username"], m.module.Options["password"]; user != "" && password != "" {
-		like := s.decoy(access.Tables{}, user, kind)
-		salted, err := kind.SaltedPassword(password, like.Salt, like.Iterations)
-		if err != nil {
-			return nil, err
-		}
-		own = access.NewCredential(user, kind, like.Iterations, like.Salt, salted)
-	}
+	own := ownLogin{user: m.ownUser(), password: m.module.Options["password"]}
 	return func(node bool) step {
 		x := scram{serverNonce: rand.Text(), find: func(user string) (access.Credential, identity) {
-			tables := s.tables()
-			decoy := s.decoy(tables, user, kind) // made for every user, to take the same time
-			if node && user == own.User {
-				return own, identity{user: user}
+			users := s.users()
+			c, id := s.find(users, user, kind)
+			if node && own.user != "" {
+				like, _ := s.find(users, own.user, kind)
+				if static := own.credential(like); user == own.user { // made for every user, to take the same time
+					return static, identity{user: user}
+				}
 			}
-			if c, ok := tables.Credential(user, kind); ok {
-				return c, identity{user: user, stored: kind}
-			}
-			return decoy, identity{}
+			return c, id
 		}}
 		return x.step
-	}, nil
-}
-
-// decoy makes up the credential of an unknown user. It takes its secret and its form
-// from the first real credential, so it is the same on every broker and after a restart.
-func (s *Service) decoy(tables access.Tables, user string, kind access.Mechanism) access.Credential {
-	model := access.Credential{Iterations: 4096, Salt: make([]byte, 32), ServerKey: s.secret}
-	for model = range tables.Credentials.All() {
-		break
 	}
-	// Key fails only for a length above 8160.
-	salt, _ := hkdf.Key(sha256.New, model.ServerKey, nil, kind.String()+user, min(len(model.Salt), 1024))
-	// Our commands and Kafka's tools make salts of text.
-	for _, alphabet := range []string{"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", "0123456789abcdefghijklmnopqrstuvwxyz"} {
-		if len(bytes.Trim(model.Salt, alphabet)) == 0 {
-			for i, b := range salt {
-				salt[i] = alphabet[int(b)%len(alphabet)]
-			}
-			break
-		}
-	}
-	none := make([]byte, kind.Hash()().Size())
-	return access.Credential{Mechanism: kind, Iterations: model.Iterations, Salt: salt, StoredKey: none, ServerKey: none}
 }
 
 func (x *scram) step(_ context.Context, token []byte) ([]byte, identity, error) {

@@ -31,16 +31,17 @@ type Config struct {
 type Service struct {
 	cfg       Config
 	listeners map[string]map[string]*mechanism // by listener and mechanism name
-	users     atomic.Pointer[func() access.Tables]
-	secret    []byte // for the salts of users that are not in the metadata
+	source    atomic.Pointer[func() Users]
+	decoys    atomic.Pointer[decoys]
+	secret    string // the seed of decoys while the metadata offers none
 	logins    *prometheus.CounterVec
 	keyReads  *prometheus.CounterVec
 
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	mu        sync.Mutex
-	revocable map[*Session]identity // the sessions of SCRAM users
+	mu      sync.Mutex
+	watched map[*watched]struct{}
 }
 
 // mechanism is one mechanism on one listener.
@@ -50,6 +51,14 @@ type mechanism struct {
 	module jaas.Module
 	// start begins an exchange. It is nil if the mechanism only serves the node's own login.
 	start func(node bool) step
+}
+
+// ownUser returns the SCRAM user that this node logs in as, or "".
+func (m *mechanism) ownUser() string {
+	if m.module.Options["password"] == "" {
+		return ""
+	}
+	return m.module.Options["username"]
 }
 
 // identity is a user, as far as an exchange has established it.
@@ -86,7 +95,7 @@ func New(cfg Config) (*Service, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Service{cfg: cfg, stop: stop, secret: []byte(rand.Text()), listeners: map[string]map[string]*mechanism{}, revocable: map[*Session]identity{}}
+	s := &Service{cfg: cfg, stop: stop, secret: rand.Text(), listeners: map[string]map[string]*mechanism{}, watched: map[*watched]struct{}{}}
 	s.registerMetrics()
 	for listener, l := range cfg.Broker.SASL.Listeners {
 		s.listeners[listener] = map[string]*mechanism{}
@@ -113,7 +122,7 @@ func (s *Service) enable(ctx context.Context, m *mechanism) (err error) {
 	case config.OAuthBearer:
 		m.start, err = s.oauthServer(ctx, m)
 	default:
-		m.start, err = s.scramServer(m)
+		m.start = s.scramServer(m)
 	}
 	return err
 }
@@ -147,39 +156,6 @@ func resultOf(err error) string {
 func (s *Service) Close() {
 	s.stop()
 	s.wg.Wait()
-}
-
-// SetUsers names the source of SCRAM users. There are none until then.
-func (s *Service) SetUsers(current func() access.Tables) { s.users.Store(&current) }
-
-func (s *Service) tables() access.Tables {
-	if current := s.users.Load(); current != nil {
-		return (*current)()
-	}
-	return access.Tables{}
-}
-
-// UsersChanged ends the sessions whose SCRAM credential was deleted.
-func (s *Service) UsersChanged() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	tables := s.tables()
-	for session, id := range s.revocable {
-		if _, ok := tables.Credential(id.user, id.stored); !ok {
-			session.revoke()
-		}
-	}
-}
-
-// watch subjects a session to UsersChanged. It fails if the user was deleted during the exchange.
-func (s *Service) watch(session *Session, id identity) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, ok := s.tables().Credential(id.user, id.stored); !ok {
-		return errUnknown
-	}
-	s.revocable[session] = id
-	return nil
 }
 
 // delay slows down the guessing of passwords.

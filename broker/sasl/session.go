@@ -34,6 +34,7 @@ type Session struct {
 	service *Service
 	caller  audit.Caller
 	revoke  func()
+	unwatch func() // nil unless the user is in the metadata
 
 	state     State
 	mechanism *mechanism // of the first handshake
@@ -53,9 +54,9 @@ func (s *Service) Open(listener, remote string, revoke func()) *Session {
 
 // Close must be called when the connection ends.
 func (s *Session) Close() {
-	s.service.mu.Lock()
-	defer s.service.mu.Unlock()
-	delete(s.service.revocable, s)
+	if s.unwatch != nil {
+		s.unwatch()
+	}
 }
 
 // Settings returns the settings of the session's listener.
@@ -109,8 +110,8 @@ func (s *Session) Token(ctx context.Context, token []byte) (reply []byte, lifeti
 		return reply, 0, nil
 	case s.principal != "" && s.principal != id.principal():
 		err = openError("a re-authentication must keep the principal")
-	case id.stored != 0:
-		err = s.service.watch(s, id)
+	case id.stored != 0 && s.unwatch == nil:
+		s.unwatch, err = s.service.watch(id, s.revoke)
 	}
 	s.caller.Principal, s.next = id.principal(), nil
 	s.service.logins.WithLabelValues(s.mechanism.name, resultOf(err)).Inc()

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"strandline/broker/sasl"
-	"strandline/metadata/access"
 	"strandline/metadata/image"
 )
 
@@ -23,7 +22,10 @@ func (n *Node) openLogins(context.Context) (err error) {
 
 // followUsers lets the SCRAM users of the metadata log in, for as long as they exist.
 func (n *Node) followUsers(context.Context) error {
-	n.sasl.SetUsers(func() access.Tables { return n.meta.Image().Access() })
+	n.sasl.SetUsers(func() sasl.Users {
+		img := n.meta.Image()
+		return sasl.Users{Tables: img.Access(), DecoySeed: img.DecoySeed(), ClusterID: img.ClusterID()}
+	})
 	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
 		if len(d.Access) > 0 {
 			n.sasl.UsersChanged()

@@ -1,7 +1,8 @@
 // Package access holds the three tables that rule access to the cluster: ACLs, SCRAM
 // credentials and client quotas. All three are stored, sent and exported as rows.
 //
-// Owns: the entries' types, their rows (FORMAT.md), the immutable tables, ACL filters.
+// Owns: the entries' types, their rows (FORMAT.md), the immutable tables, ACL filters,
+// and the made-up credentials of unknown users.
 // May not touch: files, sockets, the image. Goroutines: none.
 //
 // The package makes no decision about a request: it only stores and finds entries.

@@ -37,6 +37,10 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	if len(rows) == 0 {
 		return result, nil
 	}
+	after, err := tables.Apply(rows)
+	if err != nil {
+		return nil, request.Refuse(request.ErrInvalidRequest, "%v", err)
+	}
 	records, err := c.accessRecords(rows)
 	if err != nil {
 		return nil, err
@@ -51,7 +55,7 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	if r.Restore {
 		c.log.Warn(access.RestoreWarning, "entries", len(rows))
 	}
-	return result, c.propose(records)
+	return result, c.propose(append(c.seedDecoys(after), records...))
 }
 
 // effectiveRows keeps the last row of each key, if it changes the tables. Rows that take
@@ -74,11 +78,8 @@ func effectiveRows(tables access.Tables, wanted []access.Row) []access.Row {
 	return append(first, rest...)
 }
 
-// accessRecords checks all rows and packs them into records that each fit a command.
+// accessRecords packs rows into records that each fit a command.
 func (c *Controller) accessRecords(rows []access.Row) ([]command.Record, error) {
-	if _, err := (access.Tables{}).Apply(rows); err != nil {
-		return nil, request.Refuse(request.ErrInvalidRequest, "%v", err)
-	}
 	var records []command.Record
 	start, filled := 0, 0
 	for n := range rows {

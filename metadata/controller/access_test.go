@@ -62,3 +62,33 @@ func TestInitialUsersAreTakenOnce(t *testing.T) {
 		require.Zero(t, f.img.Access().Credentials.Len())
 	}
 }
+
+func TestTheDecoySeedIsStoredOnceAndRaisesNoLevel(t *testing.T) {
+	user := func(name string) access.Row {
+		return access.Credential{User: name, Mechanism: access.SCRAMSHA256, Salt: access.NewSalt()}.Row()
+	}
+	f := newFleet(t, 2)
+	f.must(request.ChangeAccess{Rows: []access.Row{readACL("t", access.Allow).Row()}})
+	require.Empty(t, f.img.DecoySeed())
+	out := f.c.Handle(request.ChangeAccess{Rows: []access.Row{user("a")}}, f.now)
+	require.Len(t, out.Commands, 1, "no node sees a user without the seed")
+	require.EqualValues(t, 1, command.LevelOf(out.Commands[0].Records[0]))
+	f.play(out)
+	seed := f.img.DecoySeed()
+	require.NotEmpty(t, seed)
+	f.must(request.ChangeAccess{Rows: []access.Row{user("a").Deletion()}})
+	f.must(request.ChangeAccess{Rows: []access.Row{user("b")}})
+	require.Error(t, f.ask(request.AlterConfigs{Resources: []request.AlterConfig{{Kind: request.BrokerResource, Name: "-2"}}}))
+	f.newController()
+	require.Equal(t, seed, f.img.DecoySeed())
+
+	upgraded := newFleet(t, 2)
+	upgraded.must(request.ChangeAccess{Rows: []access.Row{readACL("t", access.Allow).Row()}})
+	upgraded.c.begin(upgraded.now)
+	require.NoError(t, upgraded.c.propose([]command.Record{command.AccessChanged{Rows: []access.Row{user("a")}}}))
+	upgraded.play(upgraded.c.end(nil))
+	require.Empty(t, upgraded.img.DecoySeed())
+	upgraded.newController()
+	require.NotContains(t, []string{"", seed}, upgraded.img.DecoySeed())
+	require.Equal(t, image.AccessLevel, upgraded.img.Level())
+}

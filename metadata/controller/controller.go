@@ -133,6 +133,7 @@ func (c *Controller) Start(img *image.Image, epoch cluster.ControllerEpoch, now 
 			c.sessions[b.ID] = &session{epoch: b.Epoch, last: now}
 		}
 	}
+	records = append(records, c.seedDecoys(img.Access())...) // an earlier release stored users without a seed
 	c.sequence = 0
 	_ = c.commit(0, records) // an older epoch than the image's is refused when it is applied, and logged here
 	c.reconcile()

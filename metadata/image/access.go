@@ -4,6 +4,7 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/request"
 )
 
 // AccessLevel is the level of VersionFeature that holds ACLs, SCRAM credentials and client
@@ -16,6 +17,23 @@ func (i *Image) Access() access.Tables { return i.access }
 // AccessObstacle says why no ACL, credential or quota can be stored yet, or "".
 func (i *Image) AccessObstacle() string {
 	return i.obstacle("Users, ACLs and quotas need", AccessLevel)
+}
+
+// The seed of made-up credentials is stored as a setting of a broker id that no node can have.
+// Every release applies and keeps such a record. No request can name that id, and no backup
+// reads it.
+const (
+	decoyOwner cluster.BrokerID = -2
+	decoyKey                    = "scram.decoy.seed"
+)
+
+// DecoySeed returns the seed for access.NewDecoys, or "". It is a secret of the nodes: no
+// client, log or object store may get it.
+func (i *Image) DecoySeed() string { return i.configs[decoyOwner][decoyKey] }
+
+// DecoySeedRecord returns the record that sets DecoySeed.
+func DecoySeedRecord(seed string) command.Record {
+	return command.ConfigsChanged{Kind: request.BrokerResource, Broker: decoyOwner, Changes: []command.ConfigChange{{Key: decoyKey, Value: seed}}}
 }
 
 func (b *builder) accessChanged(r command.AccessChanged) (err error) {

@@ -1,0 +1,110 @@
+package sasl
+
+import (
+	"bytes"
+	"cmp"
+	"sync"
+
+	"strandline/metadata/access"
+)
+
+// Users is what one state of the metadata holds for SCRAM.
+type Users struct {
+	access.Tables
+	// DecoySeed is empty until a controller has stored one.
+	DecoySeed, ClusterID string
+}
+
+// SetUsers names the source of SCRAM users. There are none until then.
+func (s *Service) SetUsers(current func() Users) { s.source.Store(&current) }
+
+func (s *Service) users() Users {
+	if current := s.source.Load(); current != nil {
+		return (*current)()
+	}
+	return Users{}
+}
+
+// decoys keeps the decoys of one state, because making them reads every credential.
+type decoys struct {
+	access.Decoys
+	seed  string
+	table access.Table[access.Credential]
+}
+
+// find returns a user's credential, or a decoy and an empty identity.
+func (s *Service) find(users Users, user string, kind access.Mechanism) (access.Credential, identity) {
+	seed := users.DecoySeed
+	if seed == "" && users.Credentials.Len() == 0 {
+		seed = users.ClusterID // it is public, but there is no user to hide
+	}
+	seed = cmp.Or(seed, s.secret)
+	d := s.decoys.Load()
+	if d == nil || d.seed != seed || d.table != users.Credentials {
+		d = &decoys{access.NewDecoys(seed, users.Credentials), seed, users.Credentials}
+		s.decoys.Store(d)
+	}
+	decoy := d.Credential(user, kind) // made for every user, to take the same time
+	if c, ok := users.Credential(user, kind); ok {
+		return c, identity{user: user, stored: kind}
+	}
+	return decoy, identity{}
+}
+
+// ownLogin is the SCRAM user of this node's static settings.
+type ownLogin struct {
+	user, password string
+
+	mu   sync.Mutex
+	last access.Credential
+}
+
+// credential returns the login with the salt and the iterations that a client is shown for
+// that name. Other values would give the name away.
+func (o *ownLogin) credential(like access.Credential) access.Credential {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.last.Iterations != like.Iterations || !bytes.Equal(o.last.Salt, like.Salt) {
+		salted, err := like.Mechanism.SaltedPassword(o.password, like.Salt, like.Iterations)
+		if err != nil { // a salt that FIPS mode refuses
+			return access.Credential{Mechanism: like.Mechanism, Iterations: like.Iterations, Salt: like.Salt}
+		}
+		o.last = access.NewCredential(o.user, like.Mechanism, like.Iterations, like.Salt, salted)
+	}
+	return o.last
+}
+
+// UsersChanged ends the connections whose SCRAM credential was deleted.
+func (s *Service) UsersChanged() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	users := s.users()
+	for w := range s.watched {
+		if _, ok := users.Credential(w.id.user, w.id.stored); !ok {
+			w.revoke()
+		}
+	}
+}
+
+// watched is a connection of a user in the metadata.
+type watched struct {
+	id     identity
+	revoke func()
+}
+
+// watch subjects a connection to UsersChanged, until stop. It fails if the user was deleted
+// during the exchange.
+func (s *Service) watch(id identity, revoke func()) (stop func(), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, ok := s.users().Credential(id.user, id.stored); !ok {
+		return nil, errUnknown
+	}
+	w := &watched{id, revoke}
+	s.watched[w] = struct{}{}
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.watched, w)
+	}, nil
+}

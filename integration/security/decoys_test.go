@@ -1,0 +1,139 @@
+package security
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"strandline/integration/kit"
+)
+
+// lastWithoutSeed is the last build that derived the salts of unknown users from a password.
+const lastWithoutSeed = "e3c8fb26"
+
+// saltShown returns the salt and the iterations of SCRAM's first answer.
+func saltShown(t *testing.T, address, user string) string {
+	r := kit.Dial(t, address)
+	r.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "SCRAM-SHA-256"})
+	resp := r.Call(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("n,,n=" + user + ",r=a")}).(*kmsg.SASLAuthenticateResponse)
+	_, shown, _ := strings.Cut(string(resp.SASLAuthBytes), ",")
+	return shown
+}
+
+// contents returns the files below a directory, with the objects of the backup unpacked.
+func contents(t *testing.T, dir string) (all []byte) {
+	require.NoError(t, filepath.WalkDir(dir, func(name string, _ fs.DirEntry, _ error) error {
+		b, _ := os.ReadFile(name) // a running node may remove it
+		if packed, ok := bytes.CutPrefix(b, []byte("SLBK\x01")); ok {
+			r, err := gzip.NewReader(bytes.NewReader(packed))
+			require.NoError(t, err)
+			r.Multistream(false)
+			b, err = io.ReadAll(r)
+			require.NoError(t, err)
+		}
+		all = append(all, b...)
+		return nil
+	}))
+	return all
+}
+
+// The long form starts on lastWithoutSeed, and upgrades node by node.
+func TestTheSaltOfAnUnknownUserRestsOnASecretOfTheNodes(t *testing.T) {
+	t.Parallel()
+	bucket, earlier := t.TempDir(), ""
+	if kit.Long() {
+		earlier, _ = kit.EarlierBuild(t, lastWithoutSeed)
+	}
+	c := kit.NewCluster(t, 3, map[string]string{
+		"sasl.enabled.mechanisms": "SCRAM-SHA-256", "inter.broker.listener.name": "PLAINTEXT",
+		"remote.store.url": "file://" + bucket, "remote.backup.credentials.enable": "true",
+	})
+	var logins []string
+	for n, s := range c.Nodes {
+		site := c.Site(int32(n + 1))
+		logins, s.Build = append(logins, kit.FreeAddr(t)), earlier
+		s.Set("listeners", fmt.Sprintf("PLAINTEXT://%s,SASL_PLAINTEXT://%s,CONTROLLER://%s", site.Client, logins[n], site.Controller))
+	}
+	c.Start()
+	s := c.Node(1)
+	manage(t, s, "first\n", "user set bob --iterations 8192")
+	restart := func(node *kit.Server, build string) {
+		node.Build = build
+		node.Restart(false)
+	}
+	if earlier != "" {
+		for _, node := range c.Nodes {
+			restart(node, "")
+		}
+	}
+	// shown waits until all nodes have the same users, and so give one answer.
+	shown := func() string {
+		c.Controller()
+		for _, node := range c.Nodes {
+			manage(t, node, "", "user list")
+		}
+		answer := saltShown(t, logins[0], "eve")
+		for _, address := range logins {
+			require.Equal(t, answer, saltShown(t, address, "eve"))
+		}
+		return answer
+	}
+	eve := shown()
+	require.Len(t, eve, len(saltShown(t, logins[0], "bob")))
+	require.True(t, strings.HasSuffix(eve, ",i=8192"), eve)
+	require.Equal(t, 4, s.Feature("strandline.version"))
+
+	manage(t, s, "second\n", "user set bob --iterations 8192")
+	require.Equal(t, eve, shown(), "a new password")
+	manage(t, s, "third\n", "user set alice --iterations 8192")
+	manage(t, s, "", "user delete bob")
+	require.Equal(t, eve, shown(), "other users")
+	var secret []byte
+	kit.Eventually(t, time.Minute, "the metadata log has the seed", func() bool {
+		secret = regexp.MustCompile(`scram\.decoy\.seed.[A-Z2-7]{26}`).Find(contents(t, filepath.Join(s.Dir, "metadata")))
+		return secret != nil
+	})
+	secret = secret[len(secret)-26:]
+
+	if earlier != "" { // an old node applies the whole log, and shows nothing either
+		require.Zero(t, c.Node(3).Stop()) // after a kill, the flush would wait for its lease
+		c.Wipe(3)
+		c.Node(3).Build = earlier
+		c.Start(3)
+		restart(c.Node(3), earlier) // it also opens what it has stored
+	}
+	for _, address := range logins {
+		require.Zero(t, kit.Dial(t, address).LogIn(scram.Auth{User: "alice", Pass: "third"}.AsSha256Mechanism()).ErrorCode)
+	}
+	c.CreateTopic("t", 1, 3)
+	c.Write("t", 0, "v")
+	manage(t, s, "", "tier flush")
+	stored := string(contents(t, bucket))
+	require.Contains(t, stored, `"access"`)
+	require.NotContains(t, stored, string(secret))
+	for n, node := range c.Nodes {
+		req := &kmsg.DescribeConfigsRequest{Version: 4, IncludeSynonyms: true}
+		for _, name := range []string{"", "-2", fmt.Sprint(n + 1)} {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: name})
+		}
+		described := string(kit.Dial(t, node.Addr).Call(req).AppendTo(nil))
+		require.Contains(t, described, "sasl.enabled.mechanisms")
+		require.NotRegexp(t, "decoy|"+string(secret), described+node.Log())
+		node.Build = ""
+	}
+	c.KillAll()
+	c.Start()
+	require.Equal(t, eve, shown(), "a restart")
+}

@@ -1,0 +1,145 @@
+package access
+
+import (
+	"bytes"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"math/big"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// saltForm says how a salt looks, and so which tool made it: kafkaForm, or an alphabet and a length.
+type saltForm string
+
+const (
+	// kafkaForm is a number of 130 bits in base 36, as Kafka's tools make it. Its length varies.
+	kafkaForm saltForm = "kafka"
+	ownForm   saltForm = "base32:26" // of NewSalt
+	// saltMax bounds the length of a made-up salt, and formsMax the forms in a seed.
+	saltMax  = 1024
+	formsMax = 64
+)
+
+var kafkaSalt = regexp.MustCompile(`^(1[0-9a-z]{25}|[1-9a-z][0-9a-z]{21,24})$`)
+
+// alphabets lists the narrower ones first. Any other salt consists of "bytes".
+var alphabets = []struct{ name, letters string }{
+	{"hex", "0123456789abcdef"},
+	{"base32", "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"},
+	{"text", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"},
+}
+
+func formOf(salt []byte) saltForm {
+	name := "bytes"
+	for _, a := range slices.Backward(alphabets) {
+		if len(bytes.Trim(salt, a.letters)) == 0 {
+			name = a.name
+		}
+	}
+	if name == "text" && kafkaSalt.Match(salt) {
+		return kafkaForm
+	}
+	return saltForm(fmt.Sprintf("%s:%d", name, min(len(salt), saltMax)))
+}
+
+// salt makes a salt of this form. random returns as many bytes as it is asked for.
+func (f saltForm) salt(random func(n int) []byte) []byte {
+	if f == kafkaForm {
+		number := new(big.Int).SetBytes(random(17))
+		return number.Rsh(number, 17*8-130).Append(nil, 36)
+	}
+	var name string
+	var length uint
+	_, _ = fmt.Sscan(strings.Replace(string(f), ":", " ", 1), &name, &length) // formOf wrote it
+	salt := random(int(min(length, saltMax)))
+	for _, a := range alphabets {
+		if a.name == name {
+			for i, b := range salt {
+				salt[i] = a.letters[int(b)%len(a.letters)]
+			}
+		}
+	}
+	return salt
+}
+
+// NewDecoySeed returns the text that a cluster stores once for NewDecoys: a random secret,
+// then the forms of the present salts. Neither depends on a password.
+func NewDecoySeed(t Table[Credential]) string {
+	words := []string{rand.Text()}
+	forms := NewDecoys("", t).forms
+	for _, f := range forms[:min(len(forms), formsMax)] {
+		words = append(words, string(f))
+	}
+	return strings.Join(words, " ")
+}
+
+// Decoys makes up credentials for unknown users, so that SCRAM's first answer does not tell
+// which users exist. A decoy has the form of salt and the iterations of a real credential.
+//
+// A name keeps its salt while users come and go. Only when no real salt has that form any
+// more does it take another, because the old form would then give the name away.
+type Decoys struct {
+	secret     []byte
+	forms      []saltForm
+	iterations map[saltForm]map[Mechanism][]int32
+}
+
+// NewDecoys reads every credential. Equal arguments give equal decoys.
+func NewDecoys(seed string, t Table[Credential]) Decoys {
+	secret, seeded, _ := strings.Cut(seed, " ")
+	d := Decoys{secret: []byte(secret), iterations: map[saltForm]map[Mechanism][]int32{}}
+	for c := range t.All() {
+		form := formOf(c.Salt)
+		if d.iterations[form] == nil {
+			d.iterations[form] = map[Mechanism][]int32{}
+		}
+		if counts := d.iterations[form]; !slices.Contains(counts[c.Mechanism], c.Iterations) {
+			counts[c.Mechanism] = append(counts[c.Mechanism], c.Iterations)
+		}
+	}
+	for word := range strings.FieldsSeq(seeded) {
+		if form := saltForm(word); d.iterations[form] != nil || t.Len() == 0 {
+			d.forms = append(d.forms, form)
+		}
+	}
+	if d.forms == nil {
+		d.forms = slices.Sorted(maps.Keys(d.iterations))
+	}
+	return d
+}
+
+// Credential returns the decoy of a name. No password matches it.
+func (d Decoys) Credential(user string, m Mechanism) Credential {
+	name := sha256.Sum256([]byte(user))
+	random := func(purpose any, n int) []byte {
+		b, _ := hkdf.Key(sha256.New, d.secret, name[:], fmt.Sprint(purpose), n) // fails only above 8160 bytes
+		return b
+	}
+	form := choose(d.forms, ownForm, random)
+	counts := d.iterations[form][m]
+	if counts == nil {
+		counts = slices.Concat(slices.Collect(maps.Values(d.iterations[form]))...)
+	}
+	none := make([]byte, m.Hash()().Size())
+	return Credential{
+		Mechanism: m, Iterations: choose(counts, MinIterations, random), StoredKey: none, ServerKey: none,
+		Salt: form.salt(func(n int) []byte { return random(m.String()+string(form), n) }),
+	}
+}
+
+// choose returns the option with the highest draw. The order of the options does not count,
+// and the loss of another option changes nothing.
+func choose[T any](options []T, otherwise T, random func(purpose any, n int) []byte) T {
+	var highest []byte
+	for _, o := range options {
+		if draw := random(o, 8); bytes.Compare(draw, highest) > 0 {
+			otherwise, highest = o, draw
+		}
+	}
+	return otherwise
+}

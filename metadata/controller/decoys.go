@@ -1,0 +1,16 @@
+package controller
+
+import (
+	"strandline/metadata/access"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+)
+
+// seedDecoys returns the record that stores the seed of made-up credentials, if the tables
+// have users and the cluster has no seed yet.
+func (c *Controller) seedDecoys(tables access.Tables) []command.Record {
+	if tables.Credentials.Len() == 0 || c.img.DecoySeed() != "" {
+		return nil
+	}
+	return []command.Record{image.DecoySeedRecord(access.NewDecoySeed(tables.Credentials))}
+}
