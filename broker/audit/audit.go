@@ -18,6 +18,7 @@ type Caller struct {
 	Principal string // may be empty for a failed login
 	Remote    string // host:port
 	Listener  string
+	Node      bool // it connected as a node
 }
 
 // Each event has its own budget of lines in a window, so that a flood of one event
@@ -51,7 +52,10 @@ type event struct {
 }
 
 // repeat identifies events that are logged once in a window. The zero value is never a repeat.
-type repeat struct{ principal, host, what, name string }
+type repeat struct {
+	principal, host, what, name string
+	node                        bool
+}
 
 // New returns a log, and registers its counter.
 func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
@@ -123,7 +127,7 @@ func (l *Log) Denied(c Caller, d Denial) {
 
 func (c Caller) repeat(what, name string) repeat {
 	host, _, _ := net.SplitHostPort(c.Remote)
-	return repeat{short(c.Principal), host, short(what), short(name)}
+	return repeat{short(c.Principal), host, short(what), short(name), c.Node}
 }
 
 // short returns a bounded copy, because s may be a view of a request's frame.
@@ -145,10 +149,14 @@ func (l *Log) write(e *event, c Caller, r repeat, pairs ...string) {
 	for i := 0; i < len(pairs); i += 2 {
 		attrs = append(attrs, slog.String(pairs[i], short(pairs[i+1])))
 	}
+	message := e.message
+	if c.Node {
+		attrs, message = append(attrs, slog.Bool("node", true)), strings.Replace(message, "client", "node", 1)
+	}
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Int("suppressed", suppressed))
 	}
-	l.logger.LogAttrs(context.Background(), e.level, e.message, attrs...)
+	l.logger.LogAttrs(context.Background(), e.level, message, attrs...)
 }
 
 // admit reports whether an event gets a line, and how many got none since the last line.

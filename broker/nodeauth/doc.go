@@ -1,8 +1,8 @@
 // Package nodeauth turns a node's settings into the guards and credentials of its
 // connections to other nodes. It plugs TLS and SASL into the ports of metadata/peer.
 //
-// Owns: which listeners take nodes, which principals count as nodes, and the steps of
-// node.security.transition.
+// Owns: which listeners take nodes, which principals count as nodes, the audit lines of
+// their logins, and the steps of node.security.transition.
 // May not touch: sockets, or users and ACLs in the metadata. A new node has no image, so
 // only static settings decide.
 //

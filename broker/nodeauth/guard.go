@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"strandline/broker/audit"
 	"strandline/metadata/config"
 	"strandline/metadata/peer"
 )
@@ -44,6 +45,9 @@ func (a *Auth) guard(listener string) peer.Guard {
 		Listener: listener, Plaintext: b.Nodes.AcceptsPlaintext() && b.IsNodeListener(listener),
 		NodesOnly: b.Secured() && slices.Contains(b.ControllerListeners, listener),
 	}
+	g.Audit = func(at peer.Attempt) {
+		a.cfg.Audit.Login(audit.Caller{Principal: at.Principal, Remote: at.Remote, Listener: listener, Node: true}, at.Mechanism, at.Err)
+	}
 	if store := a.cfg.Keys(listener); store != nil {
 		g.TLS = func(ctx context.Context, raw net.Conn) (net.Conn, string, error) {
 			c, err := store.Accept(ctx, raw)
@@ -55,6 +59,9 @@ func (a *Auth) guard(listener string) peer.Guard {
 	}
 	if b.UsesSASL(listener) {
 		g.Login = func(mechanism string) (peer.Exchange, error) { return a.cfg.Logins.AcceptNode(listener, mechanism) }
+		g.Watch = func(mechanism, principal string, revoke func()) (func(), error) {
+			return a.cfg.Logins.WatchNode(listener, mechanism, principal, revoke)
+		}
 	}
 	if b.Authenticates(listener) {
 		own := a.ownPrincipal(listener)
@@ -94,7 +101,10 @@ func (a *Auth) logInToSelf(ctx context.Context, listener string) string {
 	session, token, err := login.Authenticate(ctx, "")
 	for done := false; err == nil && !done; {
 		reply, principal, refused := exchange(ctx, token)
-		if refused != nil || principal != "" {
+		if refused != nil {
+			return ""
+		}
+		if principal != "" {
 			return principal
 		}
 		done, token, err = session.Challenge(reply)

@@ -12,6 +12,7 @@ import (
 
 	franzsasl "github.com/twmb/franz-go/pkg/sasl"
 
+	"strandline/broker/audit"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/keystore"
@@ -20,8 +21,10 @@ import (
 
 // Logins is the port to SASL.
 type Logins interface {
-	// AcceptNode starts the server's side of a login, which static settings decide.
+	// AcceptNode starts the server's side of a login, as another node.
 	AcceptNode(listener, mechanism string) (peer.Exchange, error)
+	// WatchNode is peer.Guard.Watch for a listener.
+	WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error)
 	// NodeLogin returns this node's own login.
 	NodeLogin(listener, mechanism string) (franzsasl.Mechanism, error)
 }
@@ -33,6 +36,8 @@ type Config struct {
 	// Keys returns the key store of a listener, or nil if it has no TLS.
 	Keys   func(listener string) *keystore.Store
 	Logins Logins
+	// Audit gets the logins of other nodes. It may be nil.
+	Audit *audit.Log
 	// Image returns nil while the node has none.
 	Image  func() *image.Image
 	Logger *slog.Logger

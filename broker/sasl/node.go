@@ -5,15 +5,18 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 
 	franz "github.com/twmb/franz-go/pkg/sasl"
 
+	"strandline/metadata/access"
 	"strandline/metadata/jaas"
 )
 
 // Exchange is the server's side of one login. Call it with each token and send the
-// reply. The login is done once principal is not empty. An error comes after the failure
-// delay, and its text is for this node's log, not for the caller.
+// reply. The login is done once it returns a principal and no error. An error comes after
+// the failure delay, with the principal if that user exists. Both are for this node's log,
+// not for the caller.
 type Exchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
 
 // AcceptNode begins the login of another node. Unlike a client, a node may use this
@@ -35,10 +38,21 @@ func (s *Service) AcceptNode(listener, mechanism string) (Exchange, error) {
 		s.logins.WithLabelValues(m.name, resultOf(err)).Inc()
 		if err != nil {
 			s.delay(ctx)
-			return nil, "", err
+			return nil, id.principal(), err
 		}
 		return reply, id.principal(), nil
 	}, nil
+}
+
+// WatchNode calls revoke if the user of a node's completed login is deleted, until stop. revoke
+// must not block. stop is nil for a login that does not rest on the metadata.
+func (s *Service) WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error) {
+	user := strings.TrimPrefix(principal, "User:")
+	kind, scram := access.ParseMechanism(mechanism)
+	if !scram || user == s.listeners[listener][mechanism].ownUser() {
+		return nil, nil
+	}
+	return s.watch(identity{user: user, stored: kind}, revoke)
 }
 
 // NodeLogin returns this node's own login at a listener of other nodes.

@@ -18,7 +18,7 @@ import (
 // so the node stays reachable until its metadata plane has stopped.
 func (n *Node) openMesh(context.Context) (err error) {
 	n.nodeAuth, err = nodeauth.New(nodeauth.Config{
-		Broker: &n.cfg.Broker, Keys: n.keys.Of, Logins: n.sasl, Logger: n.cfg.Logger,
+		Broker: &n.cfg.Broker, Keys: n.keys.Of, Logins: n.sasl, Audit: n.audit, Logger: n.cfg.Logger,
 		Image: func() *image.Image { return n.meta.ImageIfOpen() },
 	})
 	if err != nil {

@@ -71,7 +71,7 @@ var table = map[string][]string{
 	"broker/txn":            {},
 	"broker/transactions":   {"metadata/image", "broker/coordinator", "broker/partition", "broker/txn", "broker/txnroute"},
 	"broker/relay":          {"metadata/image", "metadata/peer"},
-	"broker/nodeauth":       {"metadata/image", "metadata/keystore", "metadata/peer"},
+	"broker/nodeauth":       {"broker/audit", "metadata/image", "metadata/keystore", "metadata/peer"},
 	"broker/lifecycle":      {"metadata/watch", "metadata/image", "metadata/request", "metadata/peer"},
 	"broker/handover":       {"metadata/image", "broker/partition", "broker/wire"},
 	"broker/creation":       {"metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -173,6 +174,15 @@ func TestPlaintextClusterBecomesSecure(t *testing.T) {
 	}
 	require.ErrorAs(t, callAsNode(t, controller, trust, "", ""), new(*peer.HandshakeError))
 	require.NotRegexp(t, "node-secret|a-wrong-guess", c.Node(1).Log())
+	for _, line := range []string{
+		`audit=login principal="User:CN=node2" .*listener=CONTROLLER mechanism=SSL node=true`,
+		`audit=login principal=User:node .*listener=SECURE mechanism=PLAIN node=true`,
+		`audit=login_failed principal=User:node .*wrong password" node=true`,
+		`audit=login_failed principal="User:CN=alice" .*may not act as a node`,
+		`audit=login_failed principal="" .*listener=CONTROLLER mechanism=SSL .*node=true`,
+	} {
+		kit.Eventually(t, time.Minute, line, func() bool { return regexp.MustCompile(line).MatchString(c.Node(1).Log()) })
+	}
 
 	side := c.Client(kgo.SeedBrokers(controller), kgo.DialTLSConfig(ca.Client(ca.Issue("alice"))), kgo.RequestRetries(0))
 	require.Error(t, side.Ping(t.Context()), "the controller listener takes no clients")

@@ -19,7 +19,7 @@
 // Each login or greeting frame is answered by one frame. A listener's Guard decides before
 // the answer to the greeting, so a refused caller learns no cluster id and reaches no
 // handler. A refusal is answered, never silent, since a close counts as evidence that a
-// process has ended. Guard and Credentials are the ports for TLS and SASL.
+// process has ended. Guard and Credentials are the ports for TLS, SASL and the audit log.
 //
 // # Goroutines
 //

@@ -22,6 +22,12 @@ type Guard struct {
 	TLS func(context.Context, net.Conn) (c net.Conn, principal string, err error)
 	// Login starts the server's side of a SASL exchange. nil: the listener has no SASL.
 	Login func(mechanism string) (Exchange, error)
+	// Watch follows a completed login. It calls revoke if the login ends before stop is called.
+	// It returns no stop for a login that cannot end. Watch may be nil.
+	Watch func(mechanism, principal string, revoke func()) (stop func(), err error)
+	// Audit gets each attempt to act as a node, except one that the listener admits without
+	// credentials. It may be nil.
+	Audit func(Attempt)
 	// Admits reports whether a principal may act as a node. nil: every one may.
 	Admits func(ctx context.Context, principal string) bool
 	// Plaintext also admits nodes that use neither TLS nor SASL.
@@ -30,8 +36,16 @@ type Guard struct {
 	NodesOnly bool
 }
 
-// Exchange takes each token of a SASL login. The login is complete once it returns a principal.
-// It delays a failure, against the guessing of passwords.
+// Attempt is a caller's try to act as a node.
+type Attempt struct {
+	Remote    string
+	Principal string // empty if the caller has shown none
+	Mechanism string // that of SASL, "SSL" for a certificate, or "none"
+	Err       error  // nil: admitted
+}
+
+// Exchange takes each token of a SASL login. The login is complete once it returns a principal
+// and no error. It delays a failure, against the guessing of passwords.
 type Exchange = func(ctx context.Context, token []byte) (reply []byte, principal string, err error)
 
 // Credentials is how a node connects to one kind of listener. The zero value is plaintext.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -138,12 +139,14 @@ type script struct {
 	out bytes.Buffer
 }
 
-func (s *script) Read(p []byte) (int, error)  { return s.in.Read(p) }
-func (s *script) Write(p []byte) (int, error) { return s.out.Write(p) }
-func (*script) Close() error                  { return nil }
-func (*script) RemoteAddr() net.Addr          { return &net.TCPAddr{} }
+func (s *script) Read(p []byte) (int, error)    { return s.in.Read(p) }
+func (s *script) Write(p []byte) (int, error)   { return s.out.Write(p) }
+func (*script) Close() error                    { return nil }
+func (*script) RemoteAddr() net.Addr            { return &net.TCPAddr{} }
+func (*script) SetReadDeadline(time.Time) error { return nil }
 
-// FuzzGreeting checks that only a completed login opens a stream or shows the cluster id.
+// FuzzGreeting covers the first byte, the login and the greeting. Only a completed and
+// audited login may open a stream or show the cluster id.
 func FuzzGreeting(f *testing.F) {
 	hello := greeting{Stream: callStream}
 	token := func(s string) greeting { return greeting{Login: &login{Mechanism: "PLAIN", Token: []byte(s)}} }
@@ -175,7 +178,10 @@ func FuzzGreeting(f *testing.F) {
 			}, err
 		}
 		c := &script{in: bytes.NewReader(input)}
-		serve := m.welcome(t.Context(), caller{conn: c, principal: Anonymous}, Controller, &g)
+		audited := false
+		g.NodesOnly, g.Audit = true, func(at Attempt) { audited = at.Err == nil }
+		serve := (&split{mesh: m, scope: Controller, guard: g}).identify(c)
+		require.True(t, serve == nil || audited)
 		if !admitted {
 			require.Nil(t, serve)
 			require.NotContains(t, c.out.String(), `"clusterId":"hidden-cluster"`)

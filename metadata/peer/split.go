@@ -160,6 +160,9 @@ func (s *split) decrypt(ctx context.Context, raw net.Conn) (caller, byte, error)
 	defer cancel()
 	inner, principal, err := s.guard.TLS(ctx, c)
 	if err != nil {
+		if s.guard.NodesOnly { // elsewhere the caller may be a client
+			s.guard.audit(raw, "", certificate, err)
+		}
 		return caller{}, 0, err
 	}
 	silence := silenceMax

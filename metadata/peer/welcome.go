@@ -22,12 +22,13 @@ type caller struct {
 func (m *Mesh) welcome(ctx context.Context, c caller, scope Scope, g *Guard) (serve func()) {
 	ctx, cancel := context.WithTimeout(ctx, greetingMax)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
+	accepted := c.conn
+	stop := context.AfterFunc(ctx, func() { _ = accepted.Close() })
 	var hello greeting
 	if _, err := c.conn.Read(make([]byte, 1)); err != nil || readFrame(c.conn, greetingMaxBytes, &hello) != nil {
 		return nil
 	}
-	if err := g.admit(ctx, c, &hello); err != nil {
+	if err := g.admit(ctx, &c, &hello); err != nil {
 		m.refuse(c.conn, g, err)
 		return nil
 	}
@@ -47,6 +48,7 @@ func (m *Mesh) welcome(ctx context.Context, c caller, scope Scope, g *Guard) (se
 		m.expectOffers(origin)
 	}
 	if writeFrame(c.conn, answer) != nil || answer.Stream == "" || !stop() {
+		_ = c.conn.Close() // ends its watch
 		return nil
 	}
 	return func() { h.serve(c.conn, hello.Identity) }
@@ -71,12 +73,39 @@ func (m *Mesh) logRefusal(c net.Conn, g *Guard, cause error) {
 	m.warn(m.acceptLog, "refused a connection to a listener for nodes", "listener", g.Listener, "remote", c.RemoteAddr().String(), "cause", cause.Error())
 }
 
-// admit decides whether a caller may act as a node. hello is its first frame, which
-// a login replaces with the frame that follows it.
-func (g *Guard) admit(ctx context.Context, c caller, hello *greeting) (err error) {
-	switch {
-	case g.Plaintext && !c.encrypted && hello.Login == nil:
+// admit decides whether a caller may act as a node, and audits that. hello is its first frame,
+// which a login replaces with the frame that follows it.
+func (g *Guard) admit(ctx context.Context, c *caller, hello *greeting) error {
+	if g.Plaintext && !c.encrypted && hello.Login == nil {
 		return nil
+	}
+	mechanism := "none"
+	if hello.Login != nil {
+		mechanism = hello.Login.Mechanism
+	} else if c.principal != Anonymous {
+		mechanism = certificate
+	}
+	err := g.check(ctx, c, hello)
+	if err == nil && g.Login != nil && g.Watch != nil {
+		err = g.watch(c, mechanism)
+	}
+	if err != nil || c.principal != Anonymous {
+		g.audit(c.conn, c.principal, mechanism, err)
+	}
+	return err
+}
+
+// certificate stands for the mechanism of a caller that TLS identifies.
+const certificate = "SSL"
+
+func (g *Guard) audit(c net.Conn, principal, mechanism string, err error) {
+	if g.Audit != nil {
+		g.Audit(Attempt{Remote: c.RemoteAddr().String(), Principal: principal, Mechanism: mechanism, Err: err})
+	}
+}
+
+func (g *Guard) check(ctx context.Context, c *caller, hello *greeting) (err error) {
+	switch {
 	case g.TLS != nil && !c.encrypted:
 		return errNeedsTLS
 	case g.Login == nil && hello.Login != nil:
@@ -92,6 +121,31 @@ func (g *Guard) admit(ctx context.Context, c caller, hello *greeting) (err error
 		return fmt.Errorf("%s may not act as a node: if it is one, add it to node.principals on every node", c.principal)
 	}
 	return nil
+}
+
+// watch closes the caller's connection when its login ends. Other connections stay unwrapped,
+// since sendfile needs their descriptor.
+func (g *Guard) watch(c *caller, mechanism string) error {
+	conn := c.conn
+	stop, err := g.Watch(mechanism, c.principal, func() { _ = conn.Close() })
+	if err != nil {
+		return failedLogin{fmt.Errorf("the SASL login failed: %w", err)}
+	}
+	if stop != nil {
+		c.conn = watched{conn, stop}
+	}
+	return nil
+}
+
+// watched is a connection whose Close ends a Guard.Watch.
+type watched struct {
+	net.Conn
+	stop func()
+}
+
+func (w watched) Close() error {
+	w.stop()
+	return w.Conn.Close()
 }
 
 func (g *Guard) logIn(ctx context.Context, c net.Conn, frame *greeting) (string, error) {
