@@ -156,7 +156,7 @@ test-long-release: tools-deploy ## make release for all four targets
 	$(LONG) -timeout 60m -tags deploy -run TestRelease ./integration/deploy
 
 fuzz: ## every fuzz target for FUZZTIME, one after the other
-	@grep -rlE '^func Fuzz' --include='*_test.go' broker metadata tiering | xargs -n1 dirname | sort -u | while read -r dir; do \
+	@grep -rlE '^func Fuzz' --include='*_test.go' broker cmd metadata tiering | xargs -n1 dirname | sort -u | while read -r dir; do \
 	  for target in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]+' $$dir/*_test.go | cut -c6-); do \
 	    echo "$$dir $$target"; \
 	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$dir || exit 1; \

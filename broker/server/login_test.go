@@ -18,15 +18,27 @@ import (
 	"strandline/broker/sasl"
 	"strandline/broker/wire"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 )
 
 const goodToken = "\x00alice\x00secret"
 
-// afterLogin fails the test if a request other than ApiVersions arrives without alice's login.
-type afterLogin struct{ t testing.TB }
+// afterLogin passes ApiVersions to the product's handler. It fails the test if another
+// request arrives without alice's login.
+type afterLogin struct {
+	t        testing.TB
+	versions *api.Handler
+}
 
-func (h afterLogin) Serve(_ context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
-	if q.Key != wire.KeyAPIVersions && c.Principal != "User:alice" {
+type emptyCluster struct{ api.Cluster }
+
+func (emptyCluster) Image() *image.Image { return image.Empty() }
+
+func (h afterLogin) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out *wire.Out) (api.Deferred, error) {
+	if q.Key == wire.KeyAPIVersions {
+		return h.versions.Serve(ctx, c, q, out)
+	}
+	if c.Principal != "User:alice" {
 		h.t.Errorf("key %d was served to %s", q.Key, c.Principal)
 	}
 	answer(out, q.CorrelationID)
@@ -35,12 +47,13 @@ func (h afterLogin) Serve(_ context.Context, c *api.Conn, q *wire.Request, out *
 
 func startWithLogins(t testing.TB, sockets int, sessionMax time.Duration) *memory {
 	logins, err := sasl.New(sasl.Config{Broker: config.Broker{SASL: config.SASL{FailureDelay: 100 * time.Millisecond, Listeners: map[string]config.SASLListener{
-		"TEST": {Enabled: []string{config.Plain}, ReceiveBytes: 512 << 10, Mechanisms: map[string]config.SASLMechanism{
-			config.Plain: {JAAS: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=secret;", SessionMax: sessionMax},
+		"TEST": {Enabled: []string{config.Plain, config.SCRAM256}, ReceiveBytes: 512 << 10, Mechanisms: map[string]config.SASLMechanism{
+			config.Plain:    {JAAS: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=secret;", SessionMax: sessionMax},
+			config.SCRAM256: {},
 		}},
 	}}}})
 	require.NoError(t, err)
-	s, m := startMemory(t, Config{Handler: afterLogin{t}, SASL: logins, MaxSockets: sockets})
+	s, m := startMemory(t, Config{Handler: afterLogin{t, api.New(api.Config{Cluster: emptyCluster{}})}, SASL: logins, MaxSockets: sockets})
 	t.Cleanup(func() { closeNow(t, s) })
 	return m
 }
@@ -103,7 +116,7 @@ func TestALoginIsBoundedInTimeAndSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startWithLogins(t, 0, 0)
 		require.False(t, answered(m.dial(), binary.BigEndian.AppendUint32(nil, 512<<10+1)))
-		require.False(t, answered(m.dial(), slices.Repeat([][]byte{request(wire.KeyAPIVersions, 1)}, 100)...))
+		require.False(t, answered(m.dial(), slices.Repeat([][]byte{framed(&kmsg.ApiVersionsRequest{})}, 100)...))
 		began := time.Now()
 		for range largeFramesMax {
 			_, _ = m.dial().Write(binary.BigEndian.AppendUint32(nil, 512<<10))
@@ -133,8 +146,16 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 	}
 }
 
+// FuzzBeforeLogin covers frames, request headers, shapes, ApiVersions, SaslHandshake and
+// SaslAuthenticate. The connection must end, and no request may pass without the login.
 func FuzzBeforeLogin(f *testing.F) {
-	f.Add(slices.Concat(request(wire.KeyAPIVersions, 1), handshake(1), authenticate(goodToken), produce))
+	for version := range int16(7) {
+		versions := kmsg.ApiVersionsRequest{Version: version, ClientSoftwareName: "a", ClientSoftwareVersion: "1.0", ClusterID: new("c")}
+		versions.UnknownTags.Set(7, []byte("tag"))
+		f.Add(slices.Concat(framed(&versions), handshake(1), authenticate(goodToken), produce))
+	}
+	f.Add(slices.Concat(framed(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: config.SCRAM256}), authenticate("n,,n=a,r=b"), authenticate("c=biws,r=b,p=AA=="), produce))
+	f.Add([]byte("\x16\x03\x01\x00\x00"))
 	f.Add(slices.Concat(handshake(1), authenticate("\x00alice\x00wrong"), produce))
 	f.Add(slices.Concat(handshake(0), bare(""), produce))
 	f.Add(slices.Concat(handshake(1), framed(&kmsg.SASLAuthenticateRequest{Version: 2}), handshake(0)))
