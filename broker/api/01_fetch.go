@@ -306,7 +306,9 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 	timer := time.NewTimer(time.Until(f.deadline))
 	defer timer.Stop()
 	for {
+		span := f.call.Quota.Work()
 		f.readLocal()
+		span.End()
 		var turnBegun <-chan struct{}
 		if f.remote && !f.failed {
 			turnBegun = f.readRemoteWithinLimit(ctx)
@@ -336,6 +338,7 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 			return ctx.Err()
 		}
 	}
+	defer f.call.Quota.Work().End()
 	f.settleRemote()
 	f.dropRevoked()
 	f.write(out)

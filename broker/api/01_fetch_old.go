@@ -97,6 +97,7 @@ func (f *fetching) downgrade(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
+	defer f.call.Quota.Work().End()
 	tools := d.tools.Get().(*downgradeTools)
 	defer tools.free(d)
 	first := int(d.turn.Add(1) % uint32(len(f.parts)))

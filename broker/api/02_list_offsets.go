@@ -65,6 +65,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 				lookups.Add(1)
 				go func() {
 					defer func() { <-slots; lookups.Done() }()
+					defer c.Quota.Work().End()
 					h.listOffset(ctx, req, topic, a, p)
 				}()
 			default:

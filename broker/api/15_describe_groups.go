@@ -18,7 +18,7 @@ import (
 func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
-	eachGroup(len(req.Groups), func(i int) {
+	c.eachGroup(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]
 		g.Default()
 		g.Group = id

@@ -16,11 +16,12 @@ import (
 const groupsAtOnce = 64
 
 // eachGroup calls fn for the numbers below n, at most groupsAtOnce at a time.
-func eachGroup(n int, fn func(i int)) {
+func (c *Conn) eachGroup(n int, fn func(i int)) {
 	var workers sync.WaitGroup
 	next := make(chan int)
 	for range min(n, groupsAtOnce) {
 		workers.Go(func() {
+			defer c.Quota.Work().End()
 			for i := range next {
 				fn(i)
 			}
@@ -46,7 +47,7 @@ func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGrou
 		g.Group = id
 		resp.Groups = append(resp.Groups, g)
 	}
-	eachGroup(len(resp.Groups), func(i int) {
+	c.eachGroup(len(resp.Groups), func(i int) {
 		g := &resp.Groups[i]
 		if g.ErrorCode = h.check(c, access.Delete, access.Group, g.Group); g.ErrorCode != codeNone {
 			return

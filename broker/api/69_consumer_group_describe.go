@@ -18,7 +18,7 @@ func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.C
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	served := h.consumerProtocol()
-	eachGroup(len(req.Groups), func(i int) {
+	c.eachGroup(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]
 		g.Default()
 		g.Group = id

@@ -13,6 +13,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
 	"strandline/broker/group/consumer"
+	"strandline/broker/quota"
 )
 
 // deleteMax and deleteBytesMax bound the offsets that one event of a deletion drops,
@@ -210,6 +211,7 @@ func (g *Groups) List(ctx context.Context, filter group.ListFilter) ([]group.Lis
 	var wg sync.WaitGroup
 	for range min(len(loaded), runtime.GOMAXPROCS(0)) {
 		wg.Go(func() {
+			defer quota.Of(ctx).Work().End()
 			for i := next.Add(1) - 1; i < int64(len(loaded)); i = next.Add(1) - 1 {
 				lists[i], errs[i] = g.listPartition(ctx, loaded[i], filter)
 				if errs[i] != nil {

@@ -9,6 +9,7 @@ import (
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
 	"strandline/broker/partition"
+	"strandline/broker/quota"
 )
 
 // call is a caller that waits.
@@ -32,6 +33,7 @@ func (g *Groups) ask(ctx context.Context, groupID string, patience time.Duration
 func (g *Groups) askPartition(ctx context.Context, p int32, patience time.Duration, ev event) (group.Reply, error) {
 	c := &call{done: make(chan group.Reply, 1)}
 	err := g.runtime.Do(p, func(now time.Time, m coordinator.Machine, tx *coordinator.Tx) {
+		defer quota.Of(ctx).Work().End()
 		s, ok := m.(*shard)
 		if !ok {
 			c.done <- group.Reply{Err: fmt.Errorf("coordinator ran %T", m)}

@@ -21,6 +21,10 @@ type account struct {
 	level     float64
 }
 
+// workGrace is a quarter of a second of one core. Less work is no debt under any quota, so
+// a tiny quota delays cheap requests as Kafka does.
+const workGrace = 25
+
 type sample struct {
 	first, last time.Time
 	sum         float64
@@ -41,6 +45,11 @@ func (a *account) advance(now time.Time) {
 
 func (a *account) add(amount float64) {
 	a.level += amount
+	a.record(amount)
+}
+
+// record adds to the samples alone.
+func (a *account) record(amount float64) {
 	if n := len(a.samples); n == 0 || a.now.Sub(a.samples[n-1].first) >= a.window.Sample {
 		a.samples = append(a.samples, sample{first: a.now})
 	}
@@ -78,8 +87,11 @@ func (a *account) timeFor(excess float64) time.Duration {
 // delay is the throttle time that the account would have after a further use.
 func (a *account) delay(k kind, further float64) time.Duration {
 	switch k {
-	case requestTime, connections:
+	case connections:
 		return min(a.timeFor(further-a.room()), a.window.Sample)
+	case requestTime:
+		// Kafka's delay of at most one sample cannot pay for a costly request.
+		return max(min(a.timeFor(further-a.room()), a.window.Sample), a.timeFor(further+min(a.debt(), a.level-workGrace)))
 	case mutations:
 		return a.timeFor(further + a.debt())
 	default:
@@ -97,5 +109,5 @@ func (a *account) arrears(k kind) time.Duration {
 
 // unused reports whether the account equals a new one.
 func (a *account) unused(k kind) bool {
-	return len(a.samples) == 0 && (a.level == 0 || k == requestTime || k == connections)
+	return len(a.samples) == 0 && (a.level == 0 || k == connections)
 }

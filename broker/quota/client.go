@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,9 +15,9 @@ var ErrInDebt = errors.New("the client is too far over its quota")
 // which most clients send the request again.
 const holdMax = 25 * time.Second
 
-// A request's time is measured on the clock, because Go has no CPU time per goroutine.
-// The clock includes waits, such as that of JoinGroup for the other members. So a request
-// is charged at most workMax, plus workPerByte for each of its bytes.
+// A request is charged the CPU time that its Spans measure. Its time on the clock is an
+// estimate of the work that none measures. That time includes waits, such as that of JoinGroup
+// for the other members. So it counts up to workMax, plus workPerByte for each byte.
 const (
 	workMax     = time.Millisecond
 	workPerByte = 20 * time.Nanosecond
@@ -26,13 +27,20 @@ const (
 type Pause func(d time.Duration, wake <-chan struct{}) error
 
 // Client is the state of one connection. Only the connection's reader calls Begin,
-// Mutate and Finish. A nil Client has no quotas.
+// Mutate, Finish, End and Close. A nil Client has no quotas.
 type Client struct {
 	quotas *Quotas
 	pause  Pause
 	// The request between Begin and Finish. began is zero if there is none.
 	began time.Time
 	bytes int
+	span  Span // of the reader, from Begin to End
+	// slow: the last request outlasted its estimate. A produce request is then measured
+	// even without a quota, so that Usage shows a client that needs one.
+	slow bool
+
+	metered atomic.Bool  // a request_percentage applies
+	owed    atomic.Int64 // measured nanoseconds that are not charged yet
 
 	mu        sync.Mutex
 	principal string
@@ -57,13 +65,17 @@ func (q *Quotas) Open(pause Pause) *Client {
 	return c
 }
 
-// Close keeps the connection's recent use for Quotas.Usage.
+// Close charges the remaining work, and keeps the connection's recent use for Quotas.Usage.
 func (c *Client) Close() {
 	if c == nil {
 		return
 	}
+	c.End()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if owed := time.Duration(c.owed.Swap(0)); owed > 0 {
+		c.addWorkLocked(owed, owed, time.Now())
+	}
 	c.departLocked(time.Now())
 	c.quotas.mu.Lock()
 	defer c.quotas.mu.Unlock()
@@ -76,6 +88,8 @@ type Request struct {
 	ClientID  []byte
 	Bytes     int
 	Produce   bool
+	// Parks says that the request waits for other clients, so it must not hold a thread.
+	Parks bool
 }
 
 // Begin returns when a request may start, and charges the bytes of a produce request.
@@ -85,6 +99,7 @@ func (c *Client) Begin(r Request) error {
 	if c == nil {
 		return nil
 	}
+	c.endSpan()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, err := c.awaitLocked(time.Now(), &c.muted)
@@ -97,7 +112,9 @@ func (c *Client) Begin(r Request) error {
 		c.resolveLocked(now)
 	}
 	c.history.at(now).Requests++
-	c.joinLocked(requestTime, now)
+	if now, err = c.enterLocked(requestTime, now); err != nil {
+		return err
+	}
 	if r.Produce {
 		if now, err = c.enterLocked(produced, now); err != nil {
 			return err
@@ -105,23 +122,52 @@ func (c *Client) Begin(r Request) error {
 		c.history.at(now).Produced += int64(r.Bytes)
 		c.chargeLocked(produced, float64(r.Bytes), now)
 	}
-	c.bytes = r.Bytes
-	c.began, err = c.awaitLocked(now, &c.held)
-	return err
+	if now, err = c.awaitLocked(now, &c.held); err != nil {
+		return err
+	}
+	c.began, c.bytes = now, r.Bytes
+	if c.limits[requestTime].applies && !r.Parks || c.slow && r.Produce {
+		c.span = c.start(spansMax)
+	}
+	return nil
 }
 
-// Finish charges the time since Begin. Further calls do nothing.
+// Finish charges the work so far, before the response reports the delay. Further calls do nothing.
 func (c *Client) Finish() {
 	if c == nil || c.began.IsZero() {
 		return
 	}
-	now := time.Now()
-	work := min(now.Sub(c.began), workMax+time.Duration(c.bytes)*workPerByte)
-	c.began = time.Time{}
+	c.span.lap()
+	now, measured := time.Now(), time.Duration(c.owed.Swap(0))
+	took, most := now.Sub(c.began), workMax+time.Duration(c.bytes)*workPerByte
+	c.began, c.slow = time.Time{}, took > most
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.muteLocked(requestTime, c.addWorkLocked(max(measured, min(took, most)), measured, now), now)
+}
+
+// End follows each Begin, once the handler has returned. It also charges a request that failed.
+func (c *Client) End() {
+	if c != nil {
+		c.Finish()
+		c.endSpan()
+	}
+}
+
+func (c *Client) endSpan() {
+	c.span.End()
+	c.span = Span{}
+}
+
+// addWorkLocked returns the resulting delay. Only the measured part of the work can become a debt.
+func (c *Client) addWorkLocked(work, measured time.Duration, now time.Time) (delay time.Duration) {
 	c.history.at(now).Work += work
-	c.chargeLocked(requestTime, 100*work.Seconds(), now)
+	c.quotas.with(c.limits[requestTime], now, func(a *account) {
+		a.record(100 * work.Seconds())
+		a.level += 100 * measured.Seconds()
+		delay = a.delay(requestTime, 0)
+	})
+	return delay
 }
 
 // ThrottleMillis is how long the connection stays muted: a response's throttle_time_ms.
@@ -278,6 +324,7 @@ func (c *Client) awaitLocked(now time.Time, times *[connections]time.Time) (time
 		}
 		wake := c.rules.replaced
 		c.mu.Unlock()
+		c.endSpan()
 		err := c.pause(until.Sub(now), wake)
 		c.mu.Lock()
 		if now = time.Now(); err != nil {
@@ -311,6 +358,7 @@ func (c *Client) resolveLocked(now time.Time) {
 			c.shortenLocked(k, now)
 		}
 	}
+	c.metered.Store(c.limits[requestTime].applies)
 }
 
 // shortenLocked ends the waits for a quota no later than its account now demands.

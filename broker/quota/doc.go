@@ -5,8 +5,8 @@
 // throttle_time_ms. The connection is muted for that time (KIP-219).
 //
 // Owns: the precedence of entities (rules.go), rates and delays (account.go), the
-// accounts (quotas.go), the muting of one connection (client.go), and the recent use by
-// client (usage.go). The first two are pure.
+// accounts (quotas.go), the muting of one connection (client.go), the measuring of CPU
+// time (work.go), and the recent use by client (usage.go). The first two are pure.
 //
 // May not touch: sockets, the meaning of a request, the storing of quotas. Calls between
 // nodes never reach this package, because metadata/peer takes their connections first.
@@ -15,8 +15,8 @@
 //
 // Invariants:
 //
-//	Q1  Over time, an account uses at most its quota of bytes and mutations. A debt
-//	    outlasts the samples and the connection that made it.
+//	Q1  Over time, an account uses at most its quota of bytes, mutations and measured
+//	    CPU time. A debt outlasts the samples and the connection that made it.
 //	Q2  Memory is bounded by the open connections, the stored quotas and tableMax.
 //	Q3  A request without a quota allocates nothing and takes only its connection's
 //	    lock, unless it changes the connection's client id.

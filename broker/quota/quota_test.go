@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,6 +158,41 @@ func TestRequestTime(t *testing.T) {
 		}
 		require.InEpsilon(t, 400, served, 0.2)
 	})
+}
+
+func TestCostlyRequestsAreHeldToTheQuota(t *testing.T) {
+	for _, c := range []struct {
+		cost        time.Duration
+		connections int
+		reconnect   bool
+	}{{3 * time.Millisecond, 1, false}, {400 * time.Millisecond, 1, false}, {400 * time.Millisecond, 1, true}, {20 * time.Millisecond, 50, false}} {
+		limited(t, access.RequestPercentage, 5, func(t *testing.T, q *Quotas) {
+			const period = 1000 * time.Second
+			began, used := time.Now(), make([]time.Duration, c.connections)
+			var wg sync.WaitGroup
+			for n := range used {
+				wg.Go(func() {
+					client := q.Open(sleep)
+					for time.Since(began) < period && client.Begin(other) == nil {
+						time.Sleep(c.cost)
+						client.owed.Add(int64(c.cost)) // a fake clock has no CPU time
+						used[n] += c.cost
+						if client.End(); c.reconnect {
+							client.Close()
+							client = q.Open(sleep)
+						}
+					}
+					client.Close()
+				})
+			}
+			wg.Wait()
+			var sum time.Duration
+			for _, d := range used {
+				sum += d
+			}
+			require.InEpsilon(t, 0.05, sum.Seconds()/period.Seconds(), 0.1, "%+v", c)
+		})
+	}
 }
 
 func TestMutations(t *testing.T) {

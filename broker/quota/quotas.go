@@ -31,6 +31,7 @@ type Quotas struct {
 	cfg                Config
 	rules              atomic.Pointer[rules]
 	throttled, seconds [len(keys)]prometheus.Counter
+	spans              atomic.Int32 // that hold a thread
 
 	mu       sync.Mutex
 	accounts map[accountKey]*account

@@ -42,6 +42,7 @@ type conn struct {
 	ip      string
 	ctx     context.Context
 	cancel  context.CancelFunc
+	charged context.Context // ctx with the client's quotas, for the handler
 	info    api.Conn
 	reader  *wire.Reader
 	q       wire.Request // the request that is being started
@@ -87,6 +88,7 @@ func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
 type source struct{ c *conn }
 
 func (s source) Read(b []byte) (int, error) {
+	defer s.c.info.Quota.Transfer(len(b)).End()
 	n, err := s.c.stream.Read(b)
 	if n > 0 {
 		s.c.activity.Add(1)
@@ -107,6 +109,7 @@ func (c *conn) serve() {
 	}
 	c.out = c.sender.NewOut()
 	c.info.Quota = c.server.cfg.Quotas.Open(c.pause)
+	c.charged = quota.With(c.ctx, c.info.Quota)
 	if err == nil {
 		err = c.read()
 	}
@@ -219,7 +222,8 @@ func (c *conn) handle(frame []byte) error {
 func (c *conn) call(q *wire.Request, out *wire.Out) (api.Deferred, error) {
 	c.executing.Add(1)
 	defer c.executing.Add(-1)
-	return c.server.cfg.Handler.Serve(c.ctx, &c.info, q, out)
+	defer c.info.Quota.End()
+	return c.server.cfg.Handler.Serve(c.charged, &c.info, q, out)
 }
 
 // admit waits until the request may start (S2, S4).
@@ -254,7 +258,7 @@ func (c *conn) flush() error {
 	if c.out.Bytes() == 0 {
 		return nil
 	}
-	return c.sender.Send(c.out)
+	return c.send(c.out)
 }
 
 // write is the second goroutine: it completes and writes queued responses.
@@ -277,7 +281,7 @@ func (c *conn) write() {
 			err = c.complete(e, out)
 		}
 		if err == nil {
-			err = c.sender.Send(out)
+			err = c.send(out)
 		}
 		out.Free()
 		c.queue.taken()

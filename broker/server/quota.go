@@ -5,6 +5,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"strandline/broker/quota"
 	"strandline/broker/wire"
 )
@@ -29,7 +31,16 @@ func (c *conn) awaitQuotas(q *wire.Request) error {
 	if c.login != nil && c.login.Principal() == "" {
 		return nil // no user to charge yet
 	}
-	return c.info.Quota.Begin(quota.Request{Principal: c.info.Principal, ClientID: q.ClientID, Bytes: q.Bytes, Produce: q.Key == wire.KeyProduce})
+	return c.info.Quota.Begin(quota.Request{
+		Principal: c.info.Principal, ClientID: q.ClientID, Bytes: q.Bytes, Produce: q.Key == wire.KeyProduce,
+		Parks: q.Key == kmsg.JoinGroup.Int16() || q.Key == kmsg.SyncGroup.Int16(),
+	})
+}
+
+// send writes responses, at the client's expense.
+func (c *conn) send(out *wire.Out) error {
+	defer c.info.Quota.Transfer(out.Bytes()).End()
+	return c.sender.Send(out)
 }
 
 // pause is the connection's quota.Pause. It first sends the finished responses, which

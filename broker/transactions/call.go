@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/partition"
+	"strandline/broker/quota"
 	"strandline/broker/txn"
 	"strandline/metadata/cluster"
 )
@@ -67,6 +68,7 @@ func (c *Coordinator) submit(ctx context.Context, call *call) txn.Step {
 	if err == nil {
 		err = c.whenLoaded(ctx, tp, func() error {
 			return c.runtime.Do(tp.Partition, func(now time.Time, m coordinator.Machine, tx *coordinator.Tx) {
+				defer quota.Of(ctx).Work().End()
 				m.(*shard).run(now, tx, call)
 			})
 		})

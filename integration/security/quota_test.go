@@ -2,6 +2,7 @@ package security
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/recordbatch"
 	"strandline/cmd/report"
 	"strandline/integration/kit"
 )
@@ -111,6 +113,23 @@ func TestQuotaDelaysOnTheWire(t *testing.T) {
 
 	quotaCLI(t, s, "set", "--client-id", "raw", "request_percentage=0.00000001")
 	require.Positive(t, kit.Dial(t, s.Addr).Call(&kmsg.MetadataRequest{Version: 9}).(*kmsg.MetadataResponse).ThrottleMillis)
+}
+
+func TestCostlyRequestsAreChargedTheirWork(t *testing.T) {
+	t.Parallel()
+	s := kit.Start(t, nil)
+	quotaWrite(t, s.Addr, "free", "t", 0, 1)
+	quotaCLI(t, s, "set", "--client-id", "raw", "request_percentage=1")
+	zeros := kit.Produce(9, "t", 0, oneRecord(recordbatch.Options{Codec: recordbatch.Gzip}, make([]byte, 16<<20)))
+	zeros.Topics[0].Partitions = slices.Repeat(zeros.Topics[0].Partitions, 100)
+	r := kit.Dial(t, s.Addr)
+	wait := kit.Fetch(12, "t", 0, 1, 1<<20)
+	wait.MaxWaitMillis = 500
+	r.Call(wait)
+	require.Zero(t, r.Call(&kmsg.ApiVersionsRequest{Version: 2}).(*kmsg.ApiVersionsResponse).ThrottleMillis, "waiting is no work")
+	resp := r.Call(zeros).(*kmsg.ProduceResponse)
+	require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
+	require.Greater(t, resp.ThrottleMillis, int32(1000))
 }
 
 func TestQuotaTopSumsTheBrokersAndNodesAreNotThrottled(t *testing.T) {

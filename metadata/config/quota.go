@@ -16,7 +16,7 @@ func quotaKeys() []Key {
 		def("quota.window.num", Int, "11", atLeast(1),
 			"Number of samples over which the rates of bytes, request time and connections are measured. More samples allow longer bursts."),
 		def("quota.window.size.seconds", Int, "1", atLeast(1),
-			"Length of each sample of a client quota. It is also the longest delay for request_percentage and connection_creation_rate."),
+			"Length of each sample of a client quota. It is also the longest delay for connection_creation_rate, and for request_percentage unless requests are costly."),
 	}
 }
 

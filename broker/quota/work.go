@@ -1,0 +1,91 @@
+package quota
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Go has no CPU time per goroutine, but the system has one per thread. So a Span keeps its
+// goroutine on one thread. A waiting Span blocks that thread, which is why their number is
+// bounded. Sockets get only a part, because a client decides how long those wait.
+const (
+	spansMax       = 256
+	socketSpansMax = 64
+	// socketBytesMin is the smallest transfer that is worth a Span.
+	socketBytesMin = 72 << 10
+)
+
+// Span measures the CPU time of one goroutine, which must also call End. The client's next
+// Finish charges that time. The zero value measures nothing.
+type Span struct {
+	client *Client
+	began  time.Time
+	used   time.Duration // by the thread, at that time
+}
+
+// Work starts a Span if the client has a request_percentage. Any goroutine may call it.
+func (c *Client) Work() Span {
+	if c == nil || !c.metered.Load() {
+		return Span{}
+	}
+	return c.start(spansMax)
+}
+
+// Transfer is Work for a read or write of the client's socket.
+func (c *Client) Transfer(bytes int) Span {
+	if c == nil || bytes < socketBytesMin || !c.metered.Load() {
+		return Span{}
+	}
+	return c.start(socketSpansMax)
+}
+
+func (c *Client) start(most int32) Span {
+	if c.quotas.spans.Add(1) > most {
+		c.quotas.spans.Add(-1)
+		return Span{}
+	}
+	runtime.LockOSThread()
+	return Span{c, time.Now(), threadTime()}
+}
+
+// End stops the measurement.
+func (s Span) End() {
+	if s.client != nil {
+		s.lap()
+		runtime.UnlockOSThread()
+		s.client.quotas.spans.Add(-1)
+	}
+}
+
+// lap books the time so far, and goes on measuring.
+func (s *Span) lap() {
+	if s.client == nil {
+		return
+	}
+	used, now := threadTime(), time.Now()
+	s.client.owed.Add(int64(min(used-s.used, now.Sub(s.began))))
+	s.began, s.used = now, used
+}
+
+func threadTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // without this clock, requests are charged their estimate
+	return time.Duration(t.Nano())
+}
+
+type clientKey struct{}
+
+// With returns a context for the requests of a client.
+func With(ctx context.Context, c *Client) context.Context {
+	return context.WithValue(ctx, clientKey{}, c)
+}
+
+// Of returns the client of a request's context, or nil. Code that serves the request on
+// another goroutine charges it with Of(ctx).Work().
+func Of(ctx context.Context) *Client {
+	c, _ := ctx.Value(clientKey{}).(*Client)
+	return c
+}
