@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"container/list"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"golang.org/x/net/netutil"
 
 	"strandline/metadata/keystore"
 )
@@ -32,8 +32,8 @@ var (
 // MaxConnections bounds the requests that are answered at once.
 const MaxConnections = 64
 
-// socketsMax bounds the connections to an https address, and so its handshakes.
-const socketsMax = 1024
+// requestTimeout bounds a TLS handshake, and the arrival of a request with its body.
+const requestTimeout = 10 * time.Second
 
 // Readiness is the response of /readyz.
 type Readiness struct {
@@ -51,18 +51,24 @@ type Config struct {
 	// Handlers are further paths, e.g. "/tier/status".
 	Handlers map[string]http.Handler
 	Logger   *slog.Logger
+	// Sockets, if set, lowers the number of open connections. It must return at least 1.
+	Sockets func() int
 
 	// Keys serves https addresses. With Keys or a Token, only health probes are open.
 	Keys  *keystore.Store
 	Token string
 	// Principals limits the client certificates that are admitted. Empty admits every trusted one.
 	Principals []string
+	// Hosts are the names that a loopback address answers to without Keys or a Token.
+	Hosts Hosts
 
 	// Console, if set, serves / and /console/. It is outside the check of the token and the
 	// certificate, unless GuardConsole is set. It bounds its own requests.
 	Console      http.Handler
 	GuardConsole bool
 }
+
+func (c Config) hasCredentials() bool { return c.Token != "" || c.Keys != nil }
 
 // Server serves the admin paths.
 type Server struct {
@@ -83,13 +89,19 @@ func New(cfg Config) *Server {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{log: cfg.Logger, keys: cfg.Keys, slots: make(chan struct{}, MaxConnections)}
+	open := &sockets{limit: func() int { return socketsMax }, byConn: map[net.Conn]*list.Element{}}
+	if cfg.Sockets != nil {
+		open.limit = func() int { return min(socketsMax, cfg.Sockets()) }
+	}
 	s.http = &http.Server{
-		Handler:           withConsole(cfg, guard(cfg, s.limit(routes(cfg)))),
-		BaseContext:       markLoopback,
-		ReadHeaderTimeout: 10 * time.Second,
-		IdleTimeout:       2 * time.Minute,
-		MaxHeaderBytes:    64 << 10,
-		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		Handler:        open.track(checkHost(cfg, withConsole(cfg, guard(cfg, s.limit(routes(cfg)))))),
+		ConnContext:    open.accepted,
+		ConnState:      open.changed,
+		BaseContext:    markLoopback,
+		ReadTimeout:    requestTimeout, // net/http lifts it at the end of the body
+		IdleTimeout:    2 * time.Minute,
+		MaxHeaderBytes: 64 << 10,
+		ErrorLog:       slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	return s
 }
@@ -186,7 +198,7 @@ func (s *Server) Listen(address string) (string, error) {
 		if err == nil {
 			for i, l := range bound {
 				if u.Scheme == "https" {
-					bound[i] = tls.NewListener(netutil.LimitListener(l, socketsMax), s.keys.Server())
+					bound[i] = tls.NewListener(l, s.keys.Server())
 				}
 			}
 			s.mu.Lock()

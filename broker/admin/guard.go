@@ -13,7 +13,7 @@ func isProbe(r *http.Request) bool { return r.URL.Path == "/livez" || r.URL.Path
 // guard admits only callers with the token or a permitted certificate, once either is
 // configured. That holds on every address. Health probes are exempt.
 func guard(cfg Config, next http.Handler) http.Handler {
-	if cfg.Token == "" && cfg.Keys == nil {
+	if !cfg.hasCredentials() {
 		return next
 	}
 	want := sha256.Sum256([]byte(cfg.Token))

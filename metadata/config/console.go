@@ -22,7 +22,7 @@ func consoleKeys() []Key {
 			"Whether the admin listener serves the web console. auto serves it only on the loopback addresses of admin.listeners, and true on all of them.").ours(),
 		def("console.read.only", Bool, "false", nil, "Whether this node's console refuses every action, whatever the user's rights.").ours(),
 		def("console.hosts", List, "", nil,
-			"Further host names under which browsers may open the console. IP addresses, localhost and the hosts of admin.listeners and advertised.listeners need no entry.").ours(),
+			"Further host names for the console, and for all paths of a loopback admin listener without credentials. IP addresses, localhost, the machine's name and the hosts of its listeners need no entry.").ours(),
 	}
 }
 

@@ -31,7 +31,7 @@ func (d *Door) refusal(r *http.Request) (status int, why string) {
 		return off(notOnLoopback)
 	case auto && r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For") != "":
 		return off("this request came through a proxy; set console.enable=true to serve those")
-	case !d.plan.knowsHost(r.Host):
+	case !d.plan.hosts.Match(r.Host):
 		return http.StatusForbidden, "The console does not know this host name. Open it by its IP address, or add the name to console.hosts."
 	case crossOrigin.Check(r) != nil || embedded(r):
 		return http.StatusForbidden, "The console refuses requests from the pages of another origin."

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strings"
 
+	"strandline/broker/admin"
 	"strandline/broker/relay"
 	"strandline/broker/sasl"
 	"strandline/metadata/config"
@@ -18,24 +18,21 @@ type plan struct {
 	// The client listeners, with the inter-broker listener last: all of them, those that take
 	// a password, and those that take a certificate in its place.
 	listeners, passwords, certificates []string
-	hosts                              []string // names that a request's Host may have
+	hosts                              admin.Hosts
 }
 
 const notOnLoopback = "this address of admin.listeners is not on loopback; set console.enable=true to serve the console here"
 
 func planOf(b *config.Broker) plan {
-	p := plan{secured: b.Secured(), hosts: append([]string{"localhost"}, b.Console.Hosts...)}
+	p := plan{secured: b.Secured(), hosts: admin.HostsOf(b)}
 	for _, l := range b.AdvertisedListeners {
-		p.listeners, p.hosts = append(p.listeners, l.Name), append(p.hosts, l.Host)
+		p.listeners = append(p.listeners, l.Name)
 	}
 	if i := slices.Index(p.listeners, b.InterBrokerListener); i >= 0 {
 		p.listeners = append(slices.Delete(p.listeners, i, i+1), b.InterBrokerListener)
 	}
-	for _, address := range b.AdminListeners {
-		p.hosts = append(p.hosts, parsed(address).Hostname())
-	}
-	admin, https := b.TLS[config.AdminListener]
-	seesCertificates := https && admin.ClientAuth != config.ClientAuthNone
+	own, https := b.TLS[config.AdminListener]
+	seesCertificates := https && own.ClientAuth != config.ClientAuthNone
 	for _, name := range p.listeners {
 		switch {
 		case sasl.TakesPasswords(b, name) && (seesCertificates || !needsCertificate(b, name)):
@@ -98,14 +95,4 @@ func onLoopback(address string) bool {
 	host := parsed(address).Hostname()
 	ip, _ := netip.ParseAddr(host)
 	return host == "localhost" || ip.IsLoopback()
-}
-
-// knowsHost reports whether a Host header names this node. A name that another site has
-// pointed at this node's address (DNS rebinding) does not. An IP address cannot be rebound.
-func (p plan) knowsHost(header string) bool {
-	host := (&url.URL{Host: header}).Hostname()
-	if _, err := netip.ParseAddr(host); err == nil {
-		return true
-	}
-	return host != "" && slices.ContainsFunc(p.hosts, func(known string) bool { return strings.EqualFold(known, host) })
 }

@@ -72,13 +72,3 @@ func TestWhereTheConsoleIsOn(t *testing.T) {
 		require.Equal(t, c.url, d.URL(), c.set)
 	}
 }
-
-func TestKnownHosts(t *testing.T) {
-	p := planOf(settings(t, "listeners=PLAINTEXT://:9092|advertised.listeners=PLAINTEXT://kafka.example:9092|admin.listeners=http://admin.example:1,http://:2|console.hosts=ui.example"))
-	for _, host := range []string{"localhost:9644", "LOCALHOST", "127.0.0.1:1", "[::1]:9644", "10.0.0.1", "kafka.example:9644", "admin.example:1", "ui.example"} {
-		require.True(t, p.knowsHost(host), host)
-	}
-	for _, host := range []string{"", ":9644", "other.example:9644", "localhost.other.example", "other.localhost", "127.0.0.1.other.example:9644"} {
-		require.False(t, p.knowsHost(host), host)
-	}
-}

@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"strandline/metadata/config"
+)
+
+// Hosts are the names of this node that a request's Host may have, besides localhost.
+type Hosts []string
+
+// HostsOf returns the machine's name, the hosts of all listeners, and console.hosts.
+func HostsOf(b *config.Broker) Hosts {
+	machine, _ := os.Hostname() // without a name, the others still pass
+	short, _, _ := strings.Cut(machine, ".")
+	hosts := append(Hosts{machine, short, b.AdvertisedController.Host}, b.Console.Hosts...)
+	for _, l := range slices.Concat(b.Listeners, b.AdvertisedListeners) {
+		hosts = append(hosts, l.Host)
+	}
+	for _, address := range b.AdminListeners {
+		if u, err := url.Parse(address); err == nil {
+			hosts = append(hosts, u.Hostname())
+		}
+	}
+	return hosts
+}
+
+// Match reports whether a Host header names this node. A name that another site has
+// pointed at this node's address (DNS rebinding) does not. An IP address cannot be rebound.
+func (h Hosts) Match(header string) bool {
+	host := strings.TrimSuffix((&url.URL{Host: header}).Hostname(), ".")
+	if _, err := netip.ParseAddr(host); err == nil {
+		return true
+	}
+	same := func(known string) bool { return strings.EqualFold(strings.TrimSuffix(known, "."), host) }
+	return host != "" && (same("localhost") || slices.ContainsFunc(h, same))
+}
+
+// checkHost refuses foreign host names where only the loopback address keeps callers out.
+// Health probes are exempt. So is a request without a Host, which no browser sends.
+func checkHost(cfg Config, next http.Handler) http.Handler {
+	if cfg.hasCredentials() {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if OnLoopback(r) && !isProbe(r) && r.Host != "" && !cfg.Hosts.Match(r.Host) {
+			http.Error(w, "This node does not know this host name. Use its IP address, or add the name to console.hosts.", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,91 @@
+package admin
+
+import (
+	"container/list"
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+)
+
+// socketsMax bounds the open connections of all addresses together.
+const socketsMax = 1024
+
+// sockets bounds the open connections without ever making a new one wait, since that
+// one may be a health probe.
+type sockets struct {
+	limit func() int
+
+	mu     sync.Mutex
+	order  list.List // of *socket, by the accept or the end of the last request, oldest first
+	byConn map[net.Conn]*list.Element
+}
+
+type socket struct {
+	conn net.Conn
+	// requests counts those in a handler. A connection in a handshake, or with half a
+	// header, has none and counts as idle.
+	requests int
+}
+
+type socketKey struct{}
+
+// accepted is http.Server.ConnContext. It makes room for the new connection.
+func (s *sockets) accepted(ctx context.Context, c net.Conn) context.Context {
+	limit := s.limit()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.order.Len() >= limit {
+		victim := s.victimLocked().conn
+		s.forgetLocked(victim)
+		if encrypted, ok := victim.(*tls.Conn); ok {
+			victim = encrypted.NetConn() // TLS would wait to send its goodbye
+		}
+		_ = victim.Close()
+	}
+	s.byConn[c] = s.order.PushBack(&socket{conn: c})
+	return context.WithValue(ctx, socketKey{}, s.byConn[c])
+}
+
+// victimLocked returns the oldest idle connection, or the oldest of all if none is idle.
+func (s *sockets) victimLocked() *socket {
+	for e := s.order.Front(); e != nil; e = e.Next() {
+		if c := e.Value.(*socket); c.requests == 0 {
+			return c
+		}
+	}
+	return s.order.Front().Value.(*socket)
+}
+
+// changed is http.Server.ConnState.
+func (s *sockets) changed(c net.Conn, state http.ConnState) {
+	if state == http.StateClosed || state == http.StateHijacked {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.forgetLocked(c)
+	}
+}
+
+func (s *sockets) forgetLocked(c net.Conn) {
+	if e, ok := s.byConn[c]; ok {
+		s.order.Remove(e)
+		delete(s.byConn, c)
+	}
+}
+
+// track marks a connection as busy while next serves one of its requests.
+func (s *sockets) track(next http.Handler) http.Handler {
+	count := func(e *list.Element, n int) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		e.Value.(*socket).requests += n
+		s.order.MoveToBack(e) // does nothing once e is removed
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		e := r.Context().Value(socketKey{}).(*list.Element)
+		count(e, 1)
+		defer count(e, -1)
+		next.ServeHTTP(w, r)
+	})
+}
