@@ -25,7 +25,7 @@ type Cluster interface {
 	Witnesses(ctx context.Context) (vouching []cluster.BrokerID, down map[cluster.BrokerID]time.Time)
 }
 
-// Config configures a Lifecycle. All fields but Cluster, Ping, Cordoned, Disks, Failed and Logger are required.
+// Config configures a Lifecycle. All fields but Cluster, Ping, Cordoned, ReplicaLimit, Disks, Failed and Logger are required.
 type Config struct {
 	Submit       watch.Submitter
 	Registration request.RegisterBroker
@@ -49,6 +49,8 @@ type Config struct {
 	OfflineDirs func() []cluster.DirectoryID
 	// Cordoned are the log directories in cordoned.log.dirs. Nil: none.
 	Cordoned func() []cluster.DirectoryID
+	// ReplicaLimit returns the limit of replicas at present. Nil: none.
+	ReplicaLimit func() int
 	// Disks returns the condition of this node's disks. Nil: always fit.
 	Disks func() cluster.Condition
 	// Failed is called if the broker has lost its registration and must stop.
@@ -127,6 +129,9 @@ func (l *Lifecycle) step() (wait time.Duration, more bool) {
 	beat := request.Heartbeat{CaughtUpTo: l.cfg.AppliedIndex(), OfflineDirs: l.cfg.OfflineDirs(), Condition: l.condition(), Unreached: l.Unreached()}
 	if l.cfg.Cordoned != nil {
 		beat.Cordoned = l.cfg.Cordoned()
+	}
+	if l.cfg.ReplicaLimit != nil {
+		beat.ReplicaLimit = l.cfg.ReplicaLimit()
 	}
 	l.forfeitIfHung()
 	l.mu.Lock()

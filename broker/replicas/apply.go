@@ -18,6 +18,7 @@ import (
 	"strandline/broker/segment"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/descriptors"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
@@ -69,6 +70,9 @@ func (m *Manager) apply(w work) {
 	todo := m.todo(img, w, all)
 	m.removeReplicas(todo.remove)
 	m.hostReplicas(img, todo.host)
+	if m.ownsHand {
+		m.handles.SetLimit(m.cfg.Descriptors.Handles())
+	}
 	for tp := range w.remote {
 		if r := m.lookup(tp); r != nil && r.p != nil {
 			r.p.RemoteAdvanced()
@@ -285,7 +289,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	r.home.Store(f.dir)
 	tp := f.TopicPartition()
 	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail
-	log, err := openLog(cfg)
+	log, err := openCounted(m.cfg.Descriptors, f.Key.Topic, cfg)
 	if err != nil {
 		r.err = err
 		m.cfg.Logger.Error("replica cannot be opened", "partition", f.Key.String(), "dir", f.dir.Path, "err", err, "remedy", openRemedy(f, err))
@@ -324,6 +328,18 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	return r
 }
 
+// openCounted is openLog for a log that counts in the budget until its replica is closed.
+func openCounted(budget *descriptors.Budget, topic string, cfg locallog.Config) (*locallog.Log, error) {
+	if err := budget.OpenReplica(cluster.InternalTopic(topic)); err != nil {
+		return nil, err
+	}
+	log, err := openLog(cfg)
+	if err != nil {
+		budget.CloseReplica()
+	}
+	return log, err
+}
+
 // openLog opens a replica's log. With flush.messages=1 the high watermark cannot pass
 // the flushed offset, and recovery counts records past the checkpoint as unflushed. They
 // are synced here, or a new leader would briefly hide records that it had acknowledged.
@@ -345,7 +361,7 @@ func openRemedy(f folder, err error) string {
 	case noSpace(err):
 		return "free some room; the replica is opened again by itself"
 	case disk.NoDescriptor(err):
-		return "raise the limit of open files (ulimit -n); the replica is opened again by itself"
+		return "delete topics, and the replica is opened by itself; or raise the limit of open files (ulimit -n) and restart"
 	case isDamaged(err):
 		return "restore the file from a copy and restart (strandline segment dump --deep tells what is damaged); or, where the leader, another replica or the object store has the records, move the folder " +
 			f.Path() + " out of the log directory and restart: the replica is then made anew from those, and without them it begins empty"
@@ -389,7 +405,7 @@ func (m *Manager) reportLostHead(settings config.Topic, f folder, cfg locallog.C
 // replica's log.
 func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallog.Config, cluster.Offset) {
 	cfg := locallog.Config{
-		FS: m.fs, Dir: f.Path(), Partition: f.Key.String(), Identity: identity(f.Meta.Topic, f.Key), Settings: partition.LogSettings(settings),
+		FS: m.cfg.Descriptors.Guard(m.fs), Dir: f.Path(), Partition: f.Key.String(), Identity: identity(f.Meta.Topic, f.Key), Settings: partition.LogSettings(settings),
 		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.Sync(m.fs) },
 		Producers: producerstate.Config{Expiration: settings.ProducerIDExpiration},
 		Handles:   m.handles, Recent: m.recent, Now: m.cfg.Now, Logger: m.cfg.Logger, Hook: m.cfg.Hook,

@@ -17,6 +17,7 @@ import (
 	"strandline/broker/throttles"
 	"strandline/metadata/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/descriptors"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -35,8 +36,10 @@ type Config struct {
 	ImageComplete bool
 	Remote        partition.RemoteLog      // nil: no tier
 	Keeper        partition.LogStartKeeper // nil: no tier
-	// Handles keeps descriptors of sealed segments, for all logs. Nil: one of
-	// 1024.
+	// Descriptors bounds the open logs and their files. Nil: no bound.
+	Descriptors *descriptors.Budget
+	// Handles keeps descriptors of sealed segments, for all logs. Nil: one whose size
+	// follows Descriptors.
 	Handles *disk.HandleCache
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger     // nil: none
@@ -104,7 +107,6 @@ const (
 )
 
 const (
-	handlesMax = 1024
 	// earlySyncsMax bounds a directory's syncs that no ack or upload waits for.
 	earlySyncsMax = 2
 	// flushesMax bounds the syncs of one directory that run at once.
@@ -213,12 +215,15 @@ func New(cfg Config) *Manager {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Descriptors == nil {
+		cfg.Descriptors = descriptors.Unlimited()
+	}
 	m := &Manager{
 		cfg: cfg, fs: cfg.FS, self: cluster.BrokerID(cfg.Broker.NodeID), handles: cfg.Handles,
 		recent: locallog.NewRecent(0), retry: map[cluster.TopicPartition]struct{}{}, starved: map[cluster.TopicPartition]time.Time{},
 	}
 	if m.handles == nil {
-		m.handles, m.ownsHand = disk.NewHandleCache(cfg.FS, handlesMax), true
+		m.handles, m.ownsHand = disk.NewHandleCache(cfg.Descriptors.Guard(cfg.FS), cfg.Descriptors.Handles()), true
 	}
 	m.dirs, m.absent = useDirs(cfg.Dirs.Listed), useDirs(cfg.Dirs.Absent)
 	m.compactions.init()

@@ -343,6 +343,9 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		if !ok || r.dir.room.full.Load() || now.Before(at) {
 			continue
 		}
+		if r.p == nil && !cluster.InternalTopic(topic.Name) && m.cfg.Descriptors.ReplicasLeft() <= 0 {
+			continue
+		}
 		if len(p.Replicas) > 1 && p.Dir(m.self) != cluster.LostDirectory {
 			continue // the log may come back shorter, so it leaves the ISR and its epoch first
 		}
@@ -350,6 +353,7 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		from := openAgain
 		if r.p != nil {
 			_ = r.p.Close(false)
+			m.cfg.Descriptors.CloseReplica()
 			last := r.p.Checkpoints()
 			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
 		}

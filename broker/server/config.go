@@ -10,6 +10,7 @@ import (
 	"strandline/broker/quota"
 	"strandline/broker/sasl"
 	"strandline/broker/wire"
+	"strandline/metadata/descriptors"
 	"strandline/metadata/keystore"
 )
 
@@ -46,6 +47,8 @@ type Config struct {
 
 	// MaxSockets caps the connections of all listeners, regardless of SetLimits.
 	MaxSockets int
+	// Descriptors lowers that cap while files need the descriptors. Nil: never.
+	Descriptors Descriptors
 	// ProtectedListener is exempt from the broker-wide limits of SetLimits.
 	ProtectedListener string
 	// IdleMax is connections.max.idle.ms.
@@ -89,6 +92,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Bind == nil {
 		c.Bind = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	}
+	if c.Descriptors == nil {
+		c.Descriptors = descriptors.Unlimited()
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

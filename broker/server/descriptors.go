@@ -1,35 +1,38 @@
 package server
 
-import (
-	"log/slog"
-	"math"
-	"syscall"
+import "time"
+
+const (
+	// spareAfter is how long a connection must be unused before it gives up its descriptor.
+	spareAfter = 2 * time.Second
+	// shareEvery is how often the server looks whether its share of descriptors has changed.
+	shareEvery = time.Second
 )
 
-// fewDescriptors is the limit below which the broker warns at startup.
-const fewDescriptors = 4096
-
-// SocketsMax returns Config.MaxSockets for this process. It warns if that is low.
-func SocketsMax(logger *slog.Logger) int {
-	limit := descriptors()
-	if limit < fewDescriptors {
-		logger.Warn("few file descriptors (ulimit -n): half of them are for connections", "limit", limit, "connections", connections(limit))
-	}
-	return connections(limit)
+// Descriptors is the clients' share of the file descriptors; see descriptors.Budget.
+type Descriptors interface {
+	SetClients(open int)
+	ClientsMax() int
+	AdmitsClient() bool
 }
 
-// connections caps client connections at half of the file descriptors, regardless
-// of max.connections. The other half stays available for segments, metadata and
-// the tier.
-func connections(descriptors uint64) int {
-	return int(min(max(descriptors/2, 1), math.MaxInt32))
+// followShare closes idle connections whose descriptors new replicas need, and wakes the
+// listeners that wait for room.
+func (s *Server) followShare() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closeLeastUsedLocked(len(s.conns)-s.cfg.Descriptors.ClientsMax(), (*conn).isSpare)
+	s.room.Broadcast()
 }
 
-// descriptors is the limit of file descriptors of this process.
-func descriptors() uint64 {
-	var limit syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
-		return fewDescriptors
+// freeDescriptorLocked closes an idle connection if a new one lacks a descriptor. A broker
+// that is full of replicas has few, and idle clients must not lock its operator out.
+func (s *Server) freeDescriptorLocked() {
+	if !s.cfg.Descriptors.AdmitsClient() {
+		s.closeLeastUsedLocked(1, (*conn).isSpare)
 	}
-	return limit.Cur
+}
+
+func (c *conn) isSpare() bool {
+	return c.executing.Load() == 0 && time.Since(time.Unix(0, c.lastUsed.Load())) >= spareAfter
 }

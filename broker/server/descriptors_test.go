@@ -1,15 +1,44 @@
 package server
 
 import (
-	"math"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestConnectionsLeaveDescriptors(t *testing.T) {
-	require.Equal(t, 512, connections(1024))
-	require.Equal(t, 1, connections(1))
-	require.Equal(t, math.MaxInt32, connections(math.MaxUint64), "no limit")
-	require.Positive(t, descriptors())
+// fixedShare is a share of descriptors that a test sets.
+type fixedShare struct{ open, most atomic.Int64 }
+
+func (f *fixedShare) SetClients(open int) { f.open.Store(int64(open)) }
+func (f *fixedShare) ClientsMax() int     { return int(f.most.Load()) }
+func (f *fixedShare) AdmitsClient() bool  { return f.open.Load() < f.most.Load() }
+
+func TestIdleConnectionsGiveUpTheirDescriptors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		share := new(fixedShare)
+		share.most.Store(2)
+		s, m := startMemory(t, Config{Handler: &script{}, Descriptors: share})
+		idle, active := m.dial(), m.dial()
+		began := time.Now()
+		late := m.dial()
+		time.Sleep(spareAfter / 2)
+		requireServed(t, active)
+		requireServed(t, late)
+		require.Equal(t, spareAfter, time.Since(began), "a new client waits until another is idle")
+		ended(t, idle)
+		require.EqualValues(t, 2, share.open.Load())
+
+		share.most.Store(1) // more replicas
+		for range 5 {
+			requireServed(t, active)
+			time.Sleep(spareAfter / 2)
+		}
+		require.EqualValues(t, 1, share.open.Load())
+		ended(t, late)
+		require.NoError(t, active.Close())
+		closeNow(t, s)
+	})
 }

@@ -71,6 +71,7 @@ func (s *Server) open(listener string, nc net.Conn) bool {
 		s.cfg.Metrics.LimitHit(LimitConnections)
 	}
 	for !s.closed && !s.hasRoomLocked(listener) {
+		s.freeDescriptorLocked()
 		s.awaitRoomLocked(listener)
 	}
 	if s.closed {
@@ -92,6 +93,7 @@ func (s *Server) openLocked(listener string, nc net.Conn) bool {
 	}
 	c := newConn(s, listener, ip, nc)
 	s.conns[c] = struct{}{}
+	s.cfg.Descriptors.SetClients(len(s.conns))
 	s.enterLocked(c)
 	s.perIP[ip]++
 	s.perListener[listener]++
@@ -108,7 +110,7 @@ func (s *Server) listenerHasRoomLocked(listener string) bool {
 }
 
 func (s *Server) hasRoomLocked(listener string) bool {
-	if !s.listenerHasRoomLocked(listener) {
+	if !s.listenerHasRoomLocked(listener) || !s.cfg.Descriptors.AdmitsClient() {
 		return false
 	}
 	return len(s.conns) < s.cfg.MaxSockets && (listener == s.cfg.ProtectedListener || len(s.conns) < s.limits.Total.Open)
@@ -117,7 +119,12 @@ func (s *Server) hasRoomLocked(listener string) bool {
 // closeExcessLocked closes the least recently used connections above
 // max.connections. It spares those of the protected listener.
 func (s *Server) closeExcessLocked() {
-	excess := len(s.conns) - s.limits.Total.Open
+	s.closeLeastUsedLocked(len(s.conns)-s.limits.Total.Open, func(c *conn) bool { return c.info.Listener != s.cfg.ProtectedListener })
+}
+
+// closeLeastUsedLocked closes up to excess of the eligible connections. Those that are
+// already closing count.
+func (s *Server) closeLeastUsedLocked(excess int, eligible func(*conn) bool) {
 	if excess <= 0 {
 		return
 	}
@@ -129,7 +136,7 @@ func (s *Server) closeExcessLocked() {
 	for c := range s.conns {
 		if c.ctx.Err() != nil {
 			excess-- // already closing
-		} else if c.info.Listener != s.cfg.ProtectedListener {
+		} else if eligible(c) {
 			candidates = append(candidates, candidate{c, c.lastUsed.Load()})
 		}
 	}
@@ -148,6 +155,7 @@ func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
+	s.cfg.Descriptors.SetClients(len(s.conns))
 	s.leaveLocked(c)
 	s.perListener[c.info.Listener]--
 	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {

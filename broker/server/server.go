@@ -209,10 +209,15 @@ const idleTicks = 8
 func (s *Server) reap() {
 	t := time.NewTicker(max(s.cfg.IdleMax/idleTicks, time.Millisecond))
 	defer t.Stop()
+	share := time.NewTicker(shareEvery)
+	defer share.Stop()
 	for {
 		select {
 		case <-s.draining:
 			return
+		case <-share.C:
+			s.followShare()
+			continue
 		case <-t.C:
 		}
 		s.mu.Lock()

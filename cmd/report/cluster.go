@@ -54,6 +54,10 @@ type Node struct {
 	Answers  bool             `json:"answers"`
 	Replicas int              `json:"replicas"`
 	Leaders  int              `json:"leaders"`
+	// ReplicaLimit bounds ReplicasCounted, which leaves out internal topics. A node without a
+	// limit has neither.
+	ReplicaLimit    int `json:"replicaLimit,omitempty"`
+	ReplicasCounted int `json:"replicasCounted,omitempty"`
 	// QuorumAddress and Directory identify the node in the metadata quorum.
 	QuorumAddress string `json:"quorumAddress"`
 	Directory     string `json:"directoryId"`

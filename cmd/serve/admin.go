@@ -19,8 +19,8 @@ func (n *Node) listenAdmin() error {
 	n.status = n.newReporter()
 	n.admin = admin.New(n.withConsole(admin.Config{
 		Ready: n.status.Readiness, Metrics: metrics.WithHungDisks(n.registry, n.disks, n.watchedDirs()), Logger: n.cfg.Logger,
-		Handlers: n.status.Handlers(),
-		Keys:     n.keys.Of(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
+		Handlers: n.status.Handlers(), Hosts: admin.HostsOf(&n.cfg.Broker), Sockets: n.descriptors.AdminSockets,
+		Keys: n.keys.Of(config.AdminListener), Token: n.cfg.Broker.AdminToken, Principals: n.cfg.Broker.AdminPrincipals,
 	}))
 	n.onClose("admin listener", n.admin.Close)
 	var addresses []string
@@ -77,7 +77,7 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	n.line.Tier = n.tierInUse()
 	n.line.StartMS = time.Since(began).Milliseconds()
 	n.cfg.Logger.Info("broker ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", strings.Join(n.line.Listeners, ","),
-		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "start_ms", n.line.StartMS)
+		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "replica_limit", n.descriptors.StatedLimit(), "start_ms", n.line.StartMS)
 	return nil
 }
 

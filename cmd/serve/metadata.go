@@ -51,7 +51,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 	}
 	n.onClose("log directories", func(context.Context) error { return n.dirs.Close() })
 	n.cache, err = rangecache.Open(rangecache.Config{
-		FS: n.cfg.FS, Dir: b.Cache.Dir, LimitBytes: b.Cache.LimitBytes, Logger: n.cfg.Logger,
+		FS: n.descriptors.Guard(n.cfg.FS), Dir: b.Cache.Dir, LimitBytes: b.Cache.LimitBytes, Logger: n.cfg.Logger,
 		// A quarter of the GETs stays free for fetches that wait.
 		PrefetchLimit: max(1, int(b.TierReaders)*3/4),
 		// Twice the reserve: at one and a half times it local segments begin to

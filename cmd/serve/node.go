@@ -37,6 +37,7 @@ import (
 	"strandline/cmd/status"
 	"strandline/cmd/status/metrics"
 	"strandline/metadata/config"
+	"strandline/metadata/descriptors"
 	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/keystore"
@@ -146,6 +147,8 @@ type Node struct {
 
 	transactions *transactions.Coordinator
 
+	descriptors *descriptors.Budget
+
 	closers []closer
 }
 
@@ -183,6 +186,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.Close(stop))
 		}
 	}()
+	n.descriptors = descriptors.New(descriptors.OfProcess(), &cfg.Broker)
 	n.audit = audit.New(cfg.Logger, n.registry)
 	n.authorizer = n.newAuthorizer()
 	n.watchDisks()
@@ -212,6 +216,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startGroups,
 		n.startTransactions,
 		n.startReplication,
+		n.followPeers,
 		n.startReplicas,
 		n.followLogs,
 		n.serve,
@@ -248,7 +253,7 @@ func (n *Node) listen(context.Context) error {
 	n.server = server.New(server.Config{
 		Handler: handlerOf{n}, Logger: n.cfg.Logger, Metrics: n.metrics, Dirs: append([]string{b.Cache.Dir}, b.LogDirs...),
 		Bind: n.cfg.Network.Listen, Share: n.shareListener, Keys: n.keys, Quotas: n.quotas, SASL: n.sasl,
-		MaxSockets: server.SocketsMax(n.cfg.Logger), ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
+		MaxSockets: n.descriptors.Total() / 2, Descriptors: n.descriptors, ProtectedListener: server.ProtectedListener(b), IdleMax: b.ConnectionsMaxIdle,
 		MaxRequestBytes: int(b.SocketRequestMaxBytes), SendBufferBytes: int(b.SocketSendBytes), ReceiveBufferBytes: int(b.SocketReceiveBytes),
 	})
 	n.onClose("listeners", n.server.Close)

@@ -26,6 +26,7 @@ func (n *Node) openMesh(context.Context) (err error) {
 	}
 	n.mesh = peer.New(n.cfg.Network, peer.Identity{Node: cluster.BrokerID(n.cfg.Broker.NodeID), Version: n.cfg.Version})
 	n.mesh.Secure(n.nodeAuth.Security())
+	n.mesh.LimitStrangers(n.descriptors.Arrivals)
 	n.mesh.AnswerPings()
 	n.onClose("connections to other nodes", func(context.Context) error { return n.mesh.Close() })
 	return nil

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"strandline/broker/handover"
 	"strandline/broker/lifecycle"
 	"strandline/broker/partition"
 	"strandline/metadata/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/backup"
@@ -22,6 +24,7 @@ func (n *Node) register(ctx context.Context) error {
 		Features: backup.WithConsent(image.SupportedFeatures(), b), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
 		Missing: n.replicas.Missing(), Incomplete: n.replicas.Incomplete(),
 	}
+	reg.Defaults[config.ReplicaLimitDefault] = strconv.Itoa(n.descriptors.StatedLimit())
 	for _, a := range b.AdvertisedListeners {
 		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})
 	}
@@ -30,7 +33,7 @@ func (n *Node) register(ctx context.Context) error {
 		peers = n.meta
 	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
-		Cluster: peers, Ping: n.pingBroker, Failed: n.failed,
+		Cluster: peers, Ping: n.pingBroker, Failed: n.failed, ReplicaLimit: n.descriptors.CurrentLimit,
 		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
 		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
 		OfflineDirs: n.replicas.OfflineDirs, Cordoned: n.replicas.Cordoned, Disks: n.disks.Condition, Logger: n.cfg.Logger,

@@ -23,7 +23,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 		},
 		Replication: replicated{n.replication}, ISR: n.replication, Throttles: n.throttles,
 		Withheld: n.guard.Withheld, Hosting: n.coordinated, Index: n.keyIndex, CatchUp: n.catchUpCatalog, OnCompaction: background.Compacting,
-		OnOffer: n.offer,
+		OnOffer: n.offer, Descriptors: n.descriptors,
 	})
 	if err := n.replicas.Start(ctx); err != nil {
 		var dir *logdir.Error

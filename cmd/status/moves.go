@@ -71,7 +71,7 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 		b, _ := q.img.Broker(u.Broker)
 		return b.Fenced // it leads nothing
 	})
-	planned := moves.Rebalance(q.img, copySizes(q.img, answers))
+	planned := moves.Rebalance(q.img, copySizes(q.img, answers), r.ownLimit())
 	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
 	var before, change tally
 	for _, p := range moves.Partitions(q.img, q.img.Movement().Drained, nil) {
@@ -101,6 +101,9 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 	}
 	return plan, nil
 }
+
+// ownLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
+func (r *Reporter) ownLimit() moves.Limits { return moves.Limits{r.Self: r.ReplicaLimit} }
 
 // tally counts replicas and preferred leaders by broker.
 type tally struct{ replicas, leaders map[cluster.BrokerID]int }
@@ -197,16 +200,17 @@ func (r *Reporter) movesInBytes(ctx context.Context, q Query) (report.Moves, err
 	return m, nil
 }
 
-// addMoves marks the drained and cordoned nodes of the cluster's page, and adds the moves
-// that run. Without a controller, it has only what the metadata says.
+// addMoves marks the drained and cordoned nodes of the cluster's page, and adds their limits and
+// the moves that run. Without a controller, it has only what the metadata says.
 func (r *Reporter) addMoves(ctx context.Context, q Query, c *report.Cluster) {
-	movement := q.img.Movement()
+	movement, room := q.img.Movement(), moves.Room(q.img, r.ownLimit())
 	known := request.MovesStatus{Rebalancing: movement.Rebalancing, Rate: cmp.Or(movement.Rate, request.DefaultMoveRate), Moving: movement.Moving}
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
 		if b, ok := q.img.Broker(n.ID); ok {
 			n.Cordoned = len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(dir cluster.DirectoryID) bool { return !q.img.Cordoned(dir) })
 		}
+		n.ReplicaLimit, n.ReplicasCounted = room[n.ID].Limit, room[n.ID].Held
 		if movement.IsDrained(n.ID) {
 			d := request.DrainStatus{Broker: n.ID, Replicas: int32(n.Replicas), Voter: n.Voter}
 			if known.Drains, n.Drain = append(known.Drains, d), report.Draining; d.Done() {

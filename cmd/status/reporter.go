@@ -58,6 +58,8 @@ type Reporter struct {
 	Disks    *disk.Watchdog
 	Logger   *slog.Logger
 	LogLevel *slog.LevelVar // of Logger
+	// ReplicaLimit is this broker's stated limit of replicas.
+	ReplicaLimit int
 	// Authorizer is nil without authorizer.class.name.
 	Authorizer *authorizer.Authorizer
 	Audit      *audit.Log

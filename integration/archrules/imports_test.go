@@ -48,6 +48,8 @@ var table = map[string][]string{
 	"metadata/watch":      {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
 	"metadata/node":       {"metadata/moves", "metadata/..."},
 
+	"metadata/descriptors": {"metadata/disk"},
+
 	"broker/recordbatch":    {},
 	"broker/leaderepoch":    {},
 	"broker/producerstate":  {"broker/recordbatch"},
@@ -59,7 +61,7 @@ var table = map[string][]string{
 	"broker/logdir":         {"metadata/disk", "broker/segment"},
 	"broker/loglevel":       {},
 	"broker/throttles":      {"metadata/image", "metadata/throttle"},
-	"broker/replicas":       {"broker/throttles", "broker/logdir", "metadata/throttle", "metadata/background", "metadata/disk", "metadata/image", "metadata/watch", "broker/locallog", "broker/segment", "broker/producerstate", "broker/partition", "broker/replication", "broker/cleaner", "broker/keyindex", "metadata/store"},
+	"broker/replicas":       {"metadata/descriptors", "broker/throttles", "broker/logdir", "metadata/throttle", "metadata/background", "metadata/disk", "metadata/image", "metadata/watch", "broker/locallog", "broker/segment", "broker/producerstate", "broker/partition", "broker/replication", "broker/cleaner", "broker/keyindex", "metadata/store"},
 	"broker/coordinator":    {"metadata/disk", "metadata/store", "broker/partition", "broker/producerstate", "broker/recordbatch"},
 	"broker/audit":          {},
 	"broker/authorizer":     {"broker/audit"},
@@ -81,7 +83,7 @@ var table = map[string][]string{
 	"broker/wire":           {"metadata/disk"},
 	"broker/security":       {"metadata/image"},
 	"broker/api":            {"broker/audit", "broker/authorizer", "broker/loglevel", "broker/quota", "metadata/throttle", "metadata/disk", "metadata/image", "metadata/request", "broker/wire", "broker/recordbatch", "broker/security", "broker/partition", "broker/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
-	"broker/server":         {"broker/quota", "metadata/keystore", "metadata/disk", "broker/wire", "broker/api", "broker/sasl", "broker/security"},
+	"broker/server":         {"metadata/descriptors", "broker/quota", "metadata/keystore", "metadata/disk", "broker/wire", "broker/api", "broker/sasl", "broker/security"},
 	"broker/admin":          {"metadata/keystore"},
 	"broker/sasl":           {"broker/audit", "metadata/keystore"},
 
@@ -110,7 +112,7 @@ var table = map[string][]string{
 		"broker/group", "cmd/report", "broker/relay", "cmd/console/door",
 		"broker/quota",
 		"cmd/configfile", "cmd/ready", "cmd/report", "broker/group", "broker/dynamic", "metadata/background", "cmd/status",
-		"metadata/command", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
+		"metadata/command", "metadata/descriptors", "metadata/disk", "metadata/image", "metadata/node", "metadata/peer", "metadata/quorum",
 		"metadata/keystore", "metadata/request", "metadata/throttle", "metadata/watch",
 		"broker/admin", "broker/api", "broker/audit", "broker/authorizer", "broker/coordinator", "broker/creation", "broker/groups", "broker/handover",
 		"broker/keyindex", "broker/lifecycle", "broker/logdir", "broker/partition", "broker/recordbatch", "broker/replicas",

@@ -54,6 +54,7 @@ var nodeRows = map[string]func(t *testing.T){
 	"broker.heartbeat.interval.ms":    heartbeats,
 	"broker.id":                       func(t *testing.T) { require.Equal(t, 7, with(t, "broker.id=7").Ready.NodeID) },
 	"broker.rack":                     func(t *testing.T) { require.Equal(t, "r1", *brokers(t, with(t, "broker.rack=r1"))[0].Rack) },
+	"broker.replicas.max":             replicasMax,
 	"broker.session.timeout.ms":       sessionTimeout,
 	"compat.legacy.clients": func(t *testing.T) {
 		lowest := func(n *running) int16 {
@@ -340,6 +341,17 @@ func brokers(t *testing.T, n *running) []kmsg.MetadataResponseBroker {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
 	return ask[*kmsg.MetadataResponse](n, req).Brokers
+}
+
+func replicasMax(t *testing.T) {
+	n := with(t, "broker.replicas.max=3")
+	first := n.create(3)
+	refusal := n.tryCreate("more", 1, 1)
+	require.Equal(t, kerr.PolicyViolation.Code, refusal.ErrorCode)
+	require.Contains(t, said(refusal.ErrorMessage), "holds 3 and its limit is 3")
+	n.eventually("automatic creation is refused too", func() bool { return autoCreate(n) != 0 && strings.Contains(n.Log(), "its limit is 3") })
+	require.Zero(t, n.remove(first))
+	n.eventually("there is room again", func() bool { return autoCreate(n) == 0 })
 }
 
 func autoCreate(n *running) int16 {

@@ -147,6 +147,11 @@ func (s *Server) Set(key, value string) {
 // Env adds environment variables for the next start.
 func (s *Server) Env(kv ...string) { s.env = append(s.env, kv...) }
 
+// LimitOpenFiles sets the hard limit of open files for the next start.
+func (s *Server) LimitOpenFiles(n int) {
+	s.wrapper = append(slices.Clip(s.wrapper), "sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, n), "sh")
+}
+
 // Args returns the command line that Start would run.
 func (s *Server) Args() []string {
 	args := []string{"server"}

@@ -59,6 +59,7 @@ type Broker struct {
 	ReplicaLagMax                time.Duration // replica.lag.time.max.ms
 	DiskReservedBytes            int64
 	DiskHangTimeout              time.Duration
+	ReplicasMax                  int32 // broker.replicas.max; 0: not set
 
 	SocketReceiveBytes    int32 // -1: the system's
 	SocketSendBytes       int32

@@ -44,6 +44,8 @@ func brokerKeys() []Key {
 		def("num.partitions", Int, "1", atLeast(1), "Default number of partitions for a new topic."),
 		def("default.replication.factor", Int, "1", within{1, math.MaxInt16},
 			"Default number of replicas for a new topic. If not set, it is the number of configured voters, at most 3."),
+		null("broker.replicas.max", Int, atLeast(1),
+			"Number of replicas beyond which this broker gets no new ones. Internal topics do not count. If not set, it follows from the limit of open files.").ours(),
 		def("max.request.partition.size.limit", Int, "2000", atLeast(1), "Maximum number of partitions in one DescribeTopicPartitions response."),
 		def("broker.heartbeat.interval.ms", Int, "2000", atLeast(1), "How often a broker sends a heartbeat to the controller."),
 		def("broker.session.timeout.ms", Int, "9000", atLeast(1), "How long the controller waits for a heartbeat before it fences the broker."),

@@ -165,6 +165,7 @@ func scalars(v values) Broker {
 		HighWatermarkCheckpointEvery: v.ms("replica.high.watermark.checkpoint.interval.ms"),
 		ReplicaLagMax:                v.ms("replica.lag.time.max.ms"),
 		DiskReservedBytes:            v.bytes("disk.reserved.bytes"),
+		ReplicasMax:                  v.int32("broker.replicas.max"),
 		DiskHangTimeout:              v.ms("disk.hang.timeout.ms"),
 
 		SocketReceiveBytes:    v.int32("socket.receive.buffer.bytes"),

@@ -13,6 +13,10 @@ const fullReplication = 3
 // votersDefault carries the number of configured voters among the shared defaults.
 const votersDefault = "voters"
 
+// ReplicaLimitDefault carries a broker's limit of replicas among the shared defaults, where
+// releases that do not know it store it too. It is no key, since each broker has its own value.
+const ReplicaLimitDefault = "replica-limit"
+
 // leaderBalanceKeys returns the broker keys that move leaders back to preferred replicas.
 func leaderBalanceKeys() []Key {
 	return []Key{

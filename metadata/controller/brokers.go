@@ -19,11 +19,12 @@ type session struct {
 	last  time.Time
 	heard bool // in this tenure
 	// stopping keeps a heartbeat that arrives late from undoing a controlled shutdown.
-	stopping   bool
-	condition  cluster.Condition
-	unreached  []cluster.BrokerID
-	reported   time.Time // when those two arrived; unlike last, a pause of this node does not move it
-	unfitSince time.Time // see sidelineUnfit
+	stopping     bool
+	condition    cluster.Condition
+	unreached    []cluster.BrokerID
+	reported     time.Time // when those two arrived; unlike last, a pause of this node does not move it
+	unfitSince   time.Time // see sidelineUnfit
+	replicaLimit int       // 0: none was reported
 }
 
 func (c *Controller) registerBroker(r request.RegisterBroker) Output {
@@ -131,7 +132,7 @@ func (c *Controller) heartbeat(r request.Heartbeat) (request.Result, error) {
 		c.dirty = true // it can be elected now
 	}
 	s.last, s.heard, s.stopping = c.now, true, s.stopping || r.WantShutdown
-	s.condition, s.unreached, s.reported = r.Condition, r.Unreached, c.now
+	s.condition, s.unreached, s.reported, s.replicaLimit = r.Condition, r.Unreached, c.now, r.ReplicaLimit
 	if caughtUp { // its dynamic settings are current
 		if err := c.cordon(b, r.Cordoned); err != nil {
 			return nil, err

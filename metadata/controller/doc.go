@@ -48,6 +48,8 @@
 //     records each as its own in the command that starts it.
 //   - N12 Its moves end with at least as many racks and in-sync replicas as the old replicas
 //     have. It takes no move back whose added replica stands in for one that is out of sync.
+//   - N13 No request or move adds a replica to a broker at its limit, except for an internal
+//     topic or a restore of replicas that the broker has on its disk.
 //
 // Errors: *request.Error with one of that package's sentinels.
 package controller

@@ -6,7 +6,9 @@ import (
 
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
+	"strandline/metadata/moves"
 	"strandline/metadata/placement"
+	"strandline/metadata/request"
 )
 
 // load counts what brokers and log directories hold. It includes its own choices, so it
@@ -16,9 +18,46 @@ type load struct {
 	rand    *rand.Rand
 	counts  map[cluster.DirectoryID]int // nil until a broker with several directories is met
 	planned *placement.Planner          // nil until a replica is placed
+	limits  func() moves.Limits
+	counted placement.Room // nil until a replica is added
 }
 
-func (c *Controller) newLoad() *load { return &load{img: c.img, rand: c.cfg.Rand} }
+func (c *Controller) newLoad() *load {
+	return &load{img: c.img, rand: c.cfg.Rand, limits: c.replicaLimits}
+}
+
+// replicaLimits returns the limits in this tenure's heartbeats. The registrations stand in
+// for the brokers that are down or not heard yet.
+func (c *Controller) replicaLimits() moves.Limits {
+	limits := moves.Limits{}
+	for id, s := range c.sessions {
+		limits[id] = s.replicaLimit
+	}
+	return limits
+}
+
+// room counts the image's replicas at its first call.
+func (l *load) room() placement.Room {
+	if l.counted == nil {
+		l.counted = moves.Room(l.img, l.limits())
+	}
+	return l.counted
+}
+
+// take counts new replicas on brokers that are chosen already, or refuses them all (N13).
+func (l *load) take(topic string, brokers []cluster.BrokerID) error {
+	if len(brokers) == 0 {
+		return nil
+	}
+	if short := l.room().Take(topic, brokers); short != nil {
+		return l.noRoom(short)
+	}
+	return nil
+}
+
+func (l *load) noRoom(short []cluster.BrokerID) error {
+	return request.Refuse(request.ErrPolicyViolation, "%s", l.room().Explain(short))
+}
 
 // planner counts the image's partitions at its first call.
 func (l *load) planner() *placement.Planner {
@@ -32,6 +71,7 @@ func (l *load) planner() *placement.Planner {
 		}
 	}
 	l.planned = placement.New(brokers, l.rand)
+	l.planned.Within(l.room())
 	if len(brokers) > 1 {
 		for t := range l.img.Topics() {
 			for _, p := range t.Partitions {

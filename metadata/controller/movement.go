@@ -42,7 +42,7 @@ func (c *Controller) drain(r request.Drain) error {
 	case r.Cancel:
 		return nil
 	default:
-		if err := moves.CheckRoom(c.img, id); err != nil {
+		if err := moves.CheckRoom(c.img, id, c.replicaLimits()); err != nil {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (c *Controller) describeMoves() request.MovesStatus {
 	for _, id := range leaving {
 		s.Drains = append(s.Drains, request.DrainStatus{Broker: id, Automatic: !m.IsDrained(id), Replicas: moves.Hosted(c.img, id)})
 	}
-	s.Waits = moves.Waits(c.img, leaving, plan.stuck)
+	s.Waits = moves.Waits(c.img, leaving, plan.stuck, plan.room)
 	if id, held := c.heldBy(leaving); held && m.Rebalancing {
 		s.Waits = append(s.Waits, request.Wait{Cause: request.WaitBroker, Broker: id, Message: fmt.Sprintf(
 			"Broker %d is down. The rebalance goes on without it after %v.", id, brokerPatience)})

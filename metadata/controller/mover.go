@@ -46,6 +46,7 @@ type Plan struct {
 
 	moves []placement.Move
 	stuck []placement.Stuck
+	room  placement.Room // before the moves
 	// empty says that the plan has never had a move.
 	empty bool
 	// early says that replicas were still catching up when it was made.
@@ -177,15 +178,16 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 		}
 	}
 	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, quiet: len(c.img.Movement().Moving) == 0}
-	img, sizes := c.img, v.sizes
+	img, sizes, limits := c.img, v.sizes, c.replicaLimits()
 	v.ordered = p
 	c.out.Plan = func() *Plan {
 		var made placement.Plan
+		p.room = moves.Room(img, limits)
 		switch {
 		case p.rebalancing:
-			made, p.early = placement.Rebalance(members, moves.Partitions(img, leaving, sizes)), moves.CatchingUp(img)
+			made, p.early = placement.Rebalance(members, moves.Partitions(img, leaving, sizes), p.room), moves.CatchingUp(img)
 		case slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.Hosted(img, id) > 0 }):
-			made = placement.Drain(members, moves.Partitions(img, leaving, sizes))
+			made = placement.Drain(members, moves.Partitions(img, leaving, sizes), p.room)
 		default:
 			p.idle = true
 		}

@@ -117,7 +117,7 @@ func (s *step) begin(planned []placement.Move) []placement.Move {
 	return rest
 }
 
-// try reports whether a move has begun, or no longer fits its partition.
+// try reports whether a move has begun, or no longer fits its partition or its brokers.
 func (s *step) try(move placement.Move) bool {
 	busy := func(id cluster.BrokerID) bool {
 		b, _ := s.c.img.Broker(id)
@@ -133,12 +133,14 @@ func (s *step) try(move placement.Move) bool {
 	tp := cluster.TopicPartition{Topic: d.topic.ID, Partition: move.Index}
 	entry := request.Move{Partition: tp, From: move.Replicas, To: move.Target}
 	switch at := slices.IndexFunc(s.Moving, func(m request.Move) bool { return m.Partition == tp }); {
+	case at < 0 && d.Reassigning(): // a client's
+		return true
+	case at < 0 && len(s.Moving) >= movingMax:
+		return false
+	case s.pass().load.take(move.Topic, without(move.Target, d.Replicas)) != nil: // filled since the plan
+		return true
 	case at >= 0:
 		entry.From, s.Moving = s.Moving[at].From, slices.Concat(s.Moving[:at], s.Moving[at+1:])
-	case d.Reassigning(): // a client's
-		return true
-	case len(s.Moving) >= movingMax:
-		return false
 	}
 	d.moveTo(move.Target)
 	s.pass().add(d)

@@ -111,7 +111,7 @@ func TestRebalance(t *testing.T) {
 	f.finishMoves()
 	require.Equal(t, []int32{18, 18, 18, 18}, f.hosted())
 	require.Equal(t, []int{6, 6, 6, 6}, f.leaders())
-	require.Empty(t, moves.Rebalance(f.img, nil).Moves)
+	require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
 	require.Zero(t, f.img.Movement().Rate)
 }
 
@@ -270,7 +270,7 @@ func TestAutomaticMode(t *testing.T) {
 	f.must(clusterSetting("auto.rebalance.replace.after.ms", "5000"))
 	f.must(clusterSetting("auto.rebalance.enable", "true"))
 	f.finishMoves()
-	require.Empty(t, moves.Rebalance(f.img, nil).Moves)
+	require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
 
 	gone := f.topic("single").Partitions[0].Leader
 	f.fence(gone)
@@ -376,7 +376,7 @@ func TestRandomMoves(t *testing.T) {
 			}
 			f.must(request.Rebalance{})
 			f.finishMoves()
-			require.Empty(t, moves.Rebalance(f.img, nil).Moves)
+			require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
 			leaders := f.leaders()
 			require.LessOrEqual(t, leaders[5]-leaders[0], 1)
 		})
@@ -421,5 +421,5 @@ func TestRebalanceGoesOnWithoutADeadTarget(t *testing.T) {
 	f.wait(brokerPatience + 3*time.Second)
 	f.finishMoves()
 	require.EqualValues(t, 1, moves.Hosted(f.img, 1))
-	require.Empty(t, moves.Rebalance(f.img, nil).Moves)
+	require.Empty(t, moves.Rebalance(f.img, nil, nil).Moves)
 }

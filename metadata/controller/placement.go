@@ -13,7 +13,7 @@ import (
 // assigned takes the replicas that a client named. replication is how many
 // there must be; -1: as many as in the first partition.
 func (c *Controller) assigned(
-	lists [][]cluster.BrokerID, first int32, replication int, load *load,
+	topic string, lists [][]cluster.BrokerID, first int32, replication int, load *load,
 ) ([]command.NewPartition, error) {
 	bad := func(format string, args ...any) error {
 		return request.Refuse(request.ErrInvalidAssignment, format, args...)
@@ -39,7 +39,7 @@ func (c *Controller) assigned(
 		}
 		parts = append(parts, p)
 	}
-	return parts, nil
+	return parts, load.take(topic, slices.Concat(lists...))
 }
 
 // newPartition starts a partition with its active replicas in sync. False where
@@ -107,8 +107,18 @@ func (c *Controller) placed(topic string, partitions, replication int, load *loa
 		return nil, request.Refuse(request.ErrInvalidReplicas, "The target replication factor of %d cannot be reached because only %d broker(s) "+
 			"take new replicas. The others are drained, or have all their log directories cordoned.", replication, len(open))
 	}
+	lists := load.planner().Place(topic, partitions, replication)
+	if lists == nil {
+		var short []cluster.BrokerID
+		for _, b := range open {
+			if load.room().Left(topic, b.ID) < partitions {
+				short = append(short, b.ID)
+			}
+		}
+		return nil, load.noRoom(short)
+	}
 	parts := make([]command.NewPartition, partitions)
-	for n, replicas := range load.planner().Place(topic, partitions, replication) {
+	for n, replicas := range lists {
 		parts[n], _ = c.newPartition(replicas, load) // the first replica is active
 	}
 	return parts, nil

@@ -41,6 +41,9 @@ func (d *draft) reassign(target []cluster.BrokerID, keepReplication bool) error 
 	case keepReplication && len(target) != now:
 		return request.Refuse(request.ErrInvalidReplicas, "The replication factor is changed from %d to %d", now, len(target))
 	case d.pass.clustered:
+		if err := d.pass.load.take(d.topic.Name, without(target, d.Replicas)); err != nil {
+			return err
+		}
 		d.moveTo(target)
 	case !slices.Equal(target, d.Replicas):
 		return request.Refuse(request.ErrInvalidAssignment, "Replicas cannot move until a second node has joined.")

@@ -167,7 +167,7 @@ func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.N
 			return nil, request.Refuse(request.ErrInvalidRequest,
 				"A manual partition assignment was specified, but numPartitions was not set to -1.")
 		}
-		return c.assigned(nt.Assignment, 0, -1, load)
+		return c.assigned(nt.Name, nt.Assignment, 0, -1, load)
 	}
 	if nt.Replication < -1 || nt.Replication == 0 {
 		return nil, request.Refuse(request.ErrInvalidReplicas,
@@ -182,10 +182,10 @@ func (c *Controller) newPartitions(nt request.NewTopic, load *load) ([]command.N
 		replication = c.defaults().Replication
 	}
 	parts, err := c.placed(nt.Name, int(c.partitionCount(nt)), replication, load)
-	if err != nil {
+	if err != nil && !errors.Is(err, request.ErrPolicyViolation) {
 		return nil, request.Refuse(errors.Unwrap(err), "Unable to replicate the partition %d time(s): %v", replication, err)
 	}
-	return parts, nil
+	return parts, err
 }
 
 func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error) {
@@ -293,7 +293,7 @@ func (c *Controller) morePartitions(mp request.MorePartitions, load *load) ([]co
 			return nil, request.Refuse(request.ErrInvalidAssignment,
 				"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", additional, len(mp.Assignment))
 		}
-		parts, err = c.assigned(mp.Assignment, have, replication, load)
+		parts, err = c.assigned(t.Name, mp.Assignment, have, replication, load)
 	} else {
 		parts, err = c.placed(t.Name, additional, replication, load)
 	}

@@ -9,11 +9,11 @@ import (
 // used one leaving first. Handles given out stay valid after they left: leaving
 // only drops the cache's own reference.
 type HandleCache struct {
-	fs    FS
-	limit int
+	fs FS
 
 	mu struct {
 		sync.Mutex
+		limit  int
 		closed bool
 		byName map[string]*list.Element
 		recent list.List // of *cachedHandle, most recent first
@@ -34,8 +34,8 @@ type cachedHandle struct {
 
 // NewHandleCache returns a cache of at most limit (at least 1) open files.
 func NewHandleCache(fs FS, limit int) *HandleCache {
-	c := &HandleCache{fs: fs, limit: max(limit, 1)}
-	c.mu.byName = map[string]*list.Element{}
+	c := &HandleCache{fs: fs}
+	c.mu.limit, c.mu.byName = max(limit, 1), map[string]*list.Element{}
 	return c
 }
 
@@ -88,7 +88,22 @@ func (c *HandleCache) insert(name string, h *Handle) []*Handle {
 		out = append(out, c.removeLocked(e))
 	}
 	c.mu.byName[name] = c.mu.recent.PushFront(&cachedHandle{name: name, handle: h})
-	for c.mu.recent.Len() > c.limit {
+	return append(out, c.trimLocked()...)
+}
+
+// SetLimit changes the number of files that stay open (at least 1).
+func (c *HandleCache) SetLimit(limit int) {
+	c.mu.Lock()
+	c.mu.limit = max(limit, 1)
+	out := c.trimLocked()
+	c.mu.Unlock()
+	for _, h := range out {
+		h.Release()
+	}
+}
+
+func (c *HandleCache) trimLocked() (out []*Handle) {
+	for c.mu.recent.Len() > c.mu.limit {
 		c.mu.stats.Evicted++
 		out = append(out, c.removeLocked(c.mu.recent.Back()))
 	}

@@ -3,12 +3,14 @@ package image
 import (
 	"iter"
 	"slices"
+	"strconv"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
 	"strandline/metadata/access"
 	"strandline/metadata/cluster"
 	"strandline/metadata/command"
+	"strandline/metadata/config"
 	"strandline/metadata/request"
 )
 
@@ -117,6 +119,12 @@ type Broker struct {
 	Unclean bool
 	// Defaults are the topic defaults in its configuration; nil if it registered at level 1.
 	Defaults map[string]string
+}
+
+// ReplicaLimit returns the limit of replicas that the broker registered, or 0.
+func (b *Broker) ReplicaLimit() int {
+	limit, _ := strconv.Atoi(b.Defaults[config.ReplicaLimitDefault])
+	return limit
 }
 
 // Empty is the image before the first command.

@@ -24,18 +24,19 @@ func Hosted(img *image.Image, id cluster.BrokerID) (n int32) {
 
 // CheckRoom refuses a drain if the other brokers cannot hold the replicas. Partitions that
 // cannot move yet need their place too.
-func CheckRoom(img *image.Image, id cluster.BrokerID) error {
+func CheckRoom(img *image.Image, id cluster.BrokerID, known Limits) error {
 	leaving := append(slices.Clone(img.Movement().Drained), id)
 	all := Partitions(img, leaving, nil)
 	for n := range all {
 		all[n].Pinned = false
 	}
-	stuck := slices.DeleteFunc(placement.Drain(Members(img, leaving), all).Stuck, func(s placement.Stuck) bool { return s.Broker != id })
+	room := Room(img, known)
+	stuck := slices.DeleteFunc(placement.Drain(Members(img, leaving), all, room).Stuck, func(s placement.Stuck) bool { return s.Broker != id })
 	if len(stuck) == 0 {
 		return nil
 	}
 	var w waits
-	w.addStuck(img, leaving, stuck)
+	w.addStuck(img, leaving, stuck, room)
 	text := fmt.Sprintf("Broker %d cannot be drained.", id)
 	for _, wait := range w.list() {
 		text += " " + wait.Message

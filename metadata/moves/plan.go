@@ -10,9 +10,9 @@ import (
 )
 
 // Rebalance plans the moves that empty the drained brokers and even out the others.
-func Rebalance(img *image.Image, sizes request.Sizes) placement.Plan {
+func Rebalance(img *image.Image, sizes request.Sizes, known Limits) placement.Plan {
 	leaving := img.Movement().Drained
-	return placement.Rebalance(Members(img, leaving), Partitions(img, leaving, sizes))
+	return placement.Rebalance(Members(img, leaving), Partitions(img, leaving, sizes), Room(img, known))
 }
 
 // Members describes the registered brokers, and the leaving ones that are not registered.

@@ -12,8 +12,8 @@ import (
 )
 
 // addStuck names the least remedy for each replica that no broker can take.
-func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck) {
-	toStart := brokersToStart(img, leaving, stuck)
+func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck, room placement.Room) {
+	toStart := brokersToStart(img, leaving, stuck, room)
 	for _, s := range stuck {
 		p := partition{s.Topic, s.Index}
 		switch down := toStart[stuckReplica{p, s.Broker}]; {
@@ -23,6 +23,8 @@ func (w *waits) addStuck(img *image.Image, leaving []cluster.BrokerID, stuck []p
 					return fmt.Sprintf("has no running broker to move to. Broker %d is down. Start it.", id)
 				})
 			}
+		case s.Full != nil:
+			w.add(request.WaitLimit, s.Broker, p, func() string { return "has no place to go. " + room.Explain(s.Full) + unusable(img, s) })
 		case s.Racks:
 			w.add(request.WaitRack, s.Broker, p, func() string {
 				rack := "a rack that it does not use yet"
@@ -50,7 +52,7 @@ type stuckReplica struct {
 
 // brokersToStart plans the stuck partitions again as if every broker ran. It returns the
 // brokers that are down and would then take a replica.
-func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck) map[stuckReplica][]cluster.BrokerID {
+func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck, room placement.Room) map[stuckReplica][]cluster.BrokerID {
 	if len(stuck) == 0 {
 		return nil
 	}
@@ -64,7 +66,7 @@ func brokersToStart(img *image.Image, leaving []cluster.BrokerID, stuck []placem
 	}
 	partitions = slices.CompactFunc(partitions, func(a, b placement.Placed) bool { return a.Topic == b.Topic && a.Index == b.Index })
 	toStart := map[stuckReplica][]cluster.BrokerID{}
-	for _, m := range placement.Drain(members, partitions).Moves {
+	for _, m := range placement.Drain(members, partitions, room).Moves {
 		down := slices.DeleteFunc(m.Added(), func(id cluster.BrokerID) bool { return running(img, id) })
 		for _, from := range m.Replicas {
 			if !slices.Contains(m.Target, from) {

@@ -10,10 +10,10 @@ import (
 	"strandline/metadata/request"
 )
 
-// Waits lists what holds up the running moves and the drains. stuck comes from the latest plan.
-func Waits(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck) []request.Wait {
+// Waits lists what holds up the running moves and the drains. stuck and room come from the latest plan.
+func Waits(img *image.Image, leaving []cluster.BrokerID, stuck []placement.Stuck, room placement.Room) []request.Wait {
 	var w waits
-	w.addStuck(img, leaving, stuck)
+	w.addStuck(img, leaving, stuck, room)
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			if p.Reassigning() || p.Leader == cluster.NoBroker {

@@ -64,7 +64,7 @@ func (n *Node) drain(ctx context.Context, req request.Drain) error {
 		after, ok := r.ballot(append(slices.Clone(m.Drained), req.Broker)).votersAfter(now)
 		if !ok {
 			why := fmt.Sprintf("Broker %d cannot be drained.", req.Broker)
-			if err := moves.CheckRoom(img, req.Broker); err != nil {
+			if err := moves.CheckRoom(img, req.Broker, nil); err != nil {
 				why = err.Error()
 			}
 			return request.Refuse(request.ErrInvalidRequest, "%s "+noHeir, why, req.Broker)

@@ -91,6 +91,7 @@ type Mesh struct {
 	wg      sync.WaitGroup
 
 	security           Security
+	strangersMax       func() int
 	dialLog, acceptLog *rate.Limiter
 	offering           sync.Map // the Endpoints that this node offers connections to
 
@@ -105,7 +106,7 @@ type Mesh struct {
 // New returns a mesh that listens nowhere yet.
 func New(network Network, self Identity) *Mesh {
 	m := &Mesh{
-		network: network, self: self,
+		network: network, self: self, strangersMax: func() int { return strangersMax },
 		streams: map[string]streamHandler{}, methods: map[string]method{}, pools: map[poolKey]*pool{},
 		offers: map[Endpoint]chan net.Conn{}, dialLog: newLogLimit(), acceptLog: newLogLimit(),
 	}

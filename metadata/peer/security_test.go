@@ -122,14 +122,17 @@ func TestControllerReachesABrokerWithoutCredentialsForIt(t *testing.T) {
 
 func TestOldestStrangerGivesWay(t *testing.T) {
 	var s strangers
-	oldest, leave := s.enter(t.Context())
+	c, _ := net.Pipe()
+	oldest, leave := s.enter(t.Context(), c, 3)
 	defer leave()
-	for range strangersMax {
+	for range 3 {
 		require.NoError(t, oldest.Err())
-		_, leave := s.enter(t.Context())
+		_, leave := s.enter(t.Context(), io.NopCloser(nil), 3)
 		defer leave()
 	}
 	require.Error(t, oldest.Err())
+	_, err := c.Write([]byte{0})
+	require.ErrorIs(t, err, io.ErrClosedPipe)
 }
 
 // script is a connection that delivers fixed bytes and keeps what it is sent.

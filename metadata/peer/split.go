@@ -91,43 +91,47 @@ func (s *split) run() {
 			continue
 		}
 		s.unsorted <- struct{}{}
-		if !s.mesh.spawn(func() { s.sort(c) }) {
+		ctx, leave := s.strangers.enter(s.mesh.ctx, c, s.mesh.strangersMax())
+		if !s.mesh.spawn(func() {
+			serve := s.sort(ctx, c)
+			if leave(); serve != nil {
+				serve()
+			}
+		}) {
+			leave()
 			_ = c.Close()
 		}
 	}
 }
 
-// sort passes a connection to the mesh or to Accept, by its first byte.
-func (s *split) sort(raw net.Conn) {
-	stop := context.AfterFunc(s.mesh.ctx, func() { _ = raw.Close() })
+// sort passes a connection to the mesh or to Accept, by its first byte. For a node, it
+// returns the function that serves its stream.
+func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	c, first, err := peekWithin(raw, silenceMax)
-	stop()
+	kept := stop()
 	silent := errors.Is(err, os.ErrDeadlineExceeded)
 	switch {
-	case err != nil && !silent:
+	case !kept || err != nil && !silent:
 		_ = c.Close()
 	case first == magic || s.guard.TLS != nil || s.guard.NodesOnly:
 		<-s.unsorted
-		if serve := s.identify(c); serve != nil {
-			serve()
-		}
-		return
+		return s.identify(ctx, c)
 	default:
 		if first == tlsHandshake {
 			s.mesh.logRefusal(c, &s.guard, errNoTLS)
 		}
-		if !s.pass(c) {
+		if !s.pass(ctx, c) {
 			_ = c.Close()
 		}
 	}
 	<-s.unsorted
+	return nil
 }
 
 // identify runs the handshakes of a connection. For a node, it returns the function that
 // serves its stream. It passes on or closes any other connection.
-func (s *split) identify(raw net.Conn) (serve func()) {
-	ctx, leave := s.strangers.enter(s.mesh.ctx)
-	defer leave()
+func (s *split) identify(ctx context.Context, raw net.Conn) (serve func()) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	c, first, err := s.decrypt(ctx, raw)
 	switch {
@@ -142,7 +146,7 @@ func (s *split) identify(raw net.Conn) (serve func()) {
 		s.mesh.logRefusal(raw, &s.guard, errNoTLS)
 	case s.guard.NodesOnly:
 		s.mesh.logRefusal(raw, &s.guard, errNodesOnly)
-	case s.pass(c.conn):
+	case s.pass(ctx, c.conn):
 		return nil
 	}
 	_ = raw.Close()
@@ -197,11 +201,13 @@ func peekWithin(raw net.Conn, limit time.Duration) (net.Conn, byte, error) {
 
 // pass waits for Accept to take c. A server at its connection limit may take long.
 // A full queue would then lock the other nodes out, so c gives up its place.
-func (s *split) pass(c net.Conn) bool {
+func (s *split) pass(ctx context.Context, c net.Conn) bool {
 	for {
 		select {
 		case s.others <- c:
 			return true
+		case <-ctx.Done():
+			return false
 		case <-s.ctx.Done():
 			return false
 		case <-time.After(unservedMax):

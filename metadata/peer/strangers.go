@@ -3,30 +3,41 @@ package peer
 import (
 	"container/list"
 	"context"
+	"io"
 	"sync"
 )
 
-// strangersMax bounds a listener's connections that are still in a handshake.
+// strangersMax bounds a listener's connections that are not served yet.
 const strangersMax = 1024
 
-// strangers holds the connections that are still in a handshake. At the limit the oldest
-// ends, so connections that stall cannot lock the nodes out.
-type strangers struct {
-	mu   sync.Mutex
-	ends list.List // of context.CancelFunc, oldest first
+// LimitStrangers lowers the number of connections that a listener holds before they are
+// served, for want of descriptors. limit must return at least 1. Call it before Split.
+func (m *Mesh) LimitStrangers(limit func() int) {
+	m.strangersMax = func() int { return min(strangersMax, limit()) }
 }
 
-// enter returns a context that ends when the connection has lost its place.
-func (s *strangers) enter(parent context.Context) (ctx context.Context, leave func()) {
+// strangers holds the connections that are silent, in a handshake, or waiting for the server.
+// At the limit the oldest ends, so connections that stall cannot lock the nodes out.
+type strangers struct {
+	mu   sync.Mutex
+	ends list.List // of func(), oldest first
+}
+
+// enter returns a context that ends when the connection has lost its place. The
+// connections that give way are closed when it returns, so their descriptors are free.
+func (s *strangers) enter(parent context.Context, c io.Closer, limit int) (ctx context.Context, leave func()) {
 	ctx, end := context.WithCancel(parent)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ends.Len() == strangersMax {
-		if oldest, ok := s.ends.Remove(s.ends.Front()).(context.CancelFunc); ok {
+	for s.ends.Len() >= limit {
+		if oldest, ok := s.ends.Remove(s.ends.Front()).(func()); ok {
 			oldest()
 		}
 	}
-	place := s.ends.PushBack(end)
+	place := s.ends.PushBack(func() {
+		end()
+		_ = c.Close()
+	})
 	return ctx, func() {
 		end()
 		s.mu.Lock()

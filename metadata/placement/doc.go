@@ -1,7 +1,8 @@
 // Package placement chooses the brokers of a partition's replicas. The controller uses
 // it for new partitions, and the command line to change a replication factor.
 //
-// One order ranks the brokers for a replica. The best broker has, in this order:
+// A broker at its limit of replicas gets none (see Room). One order ranks the others.
+// The best broker has, in this order:
 //
 //  1. the fewest other replicas of the partition in its rack. Brokers without a rack
 //     count as one rack.

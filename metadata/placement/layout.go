@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"strandline/metadata/cluster"
@@ -17,6 +18,8 @@ type layout struct {
 	topics  []*topicLoad
 	total   counts
 	steps   int // changes so far
+	// room counts a replica that moves on both brokers, so the moves fit in any order.
+	room Room
 }
 
 // counts holds a number for each broker.
@@ -34,8 +37,8 @@ type part struct {
 	reason Reason
 }
 
-func newLayout(members []Member, partitions []Placed) *layout {
-	l := &layout{members: slices.Clone(members)}
+func newLayout(members []Member, partitions []Placed, room Room) *layout {
+	l := &layout{members: slices.Clone(members), room: maps.Clone(room)}
 	index := map[cluster.BrokerID]int{}
 	for b, m := range members {
 		index[m.ID] = b
@@ -95,10 +98,20 @@ func (l *layout) move(p *part, from, to int, why Reason) {
 	i, j := slices.Index(p.on, from), slices.Index(p.on, to)
 	if p.on[i] = to; j >= 0 {
 		p.on[j] = from
+	} else {
+		l.hold(p, from, -1)
+		l.hold(p, to, 1)
 	}
 	l.count(p, 1)
 	p.reason = min(cmp.Or(p.reason, why), why)
 	l.steps++
+}
+
+// hold counts a replica that the plan adds to a broker, or no longer adds.
+func (l *layout) hold(p *part, b, n int) {
+	if id := l.members[b].ID; !slices.Contains(p.Replicas, id) {
+		l.room.Add(p.Topic, n, id)
+	}
 }
 
 func (l *layout) untilStable(steps ...func()) {
@@ -120,8 +133,14 @@ func (l *layout) inRack(p *part, b int) (n int) {
 	return n
 }
 
-// mayMove reports whether a replica can move without harm to the spread over racks.
+// mayMove reports whether a replica suits a broker, and the broker has room for it.
 func (l *layout) mayMove(p *part, from, to int) bool {
+	id := l.members[to].ID
+	return l.suits(p, from, to) && (l.room.Left(p.Topic, id) > 0 || slices.Contains(p.Replicas, id))
+}
+
+// suits reports whether a replica can move without harm to the spread over racks.
+func (l *layout) suits(p *part, from, to int) bool {
 	return !slices.Contains(p.on, to) && (l.racks[from] == l.racks[to] || l.inRack(p, to) < l.inRack(p, from))
 }
 

@@ -33,6 +33,7 @@ type Planner struct {
 	members []*member
 	byID    map[cluster.BrokerID]*member
 	topics  map[string][]share
+	room    Room
 }
 
 // New returns a planner for empty brokers. Count adds what they already hold.
@@ -51,6 +52,9 @@ func (pl *Planner) Count(topic string, replicas []cluster.BrokerID) {
 	pl.add(shares, share{leaders: 1}, replicas[0])
 	pl.add(shares, share{replicas: 1}, replicas...)
 }
+
+// Within keeps the planner within the brokers' limits. It adds its choices to room.
+func (pl *Planner) Within(room Room) { pl.room = room }
 
 // Close keeps Grow and Resize from adding replicas to a broker.
 func (pl *Planner) Close(id cluster.BrokerID) {
@@ -79,7 +83,7 @@ func (pl *Planner) add(topic []share, n share, brokers ...cluster.BrokerID) {
 }
 
 // cost ranks a broker. A lower one is better, and an earlier element weighs more.
-type cost [4]int
+type cost [5]int
 
 func (c cost) compare(other cost) int { return slices.Compare(c[:], other[:]) }
 
@@ -110,41 +114,96 @@ func (pl *Planner) cheapest(price func(*member) (c cost, allowed bool)) (best *m
 	return best
 }
 
-// Place returns the replicas of new partitions. At least one broker must be running.
-// Brokers that are down get replicas too, but lead none.
+// Place returns the replicas of new partitions, or nil if they do not all fit. At least one
+// broker must be running. Brokers that are down get replicas too, but lead none.
 func (pl *Planner) Place(topic string, partitions, factor int) [][]cluster.BrokerID {
+	for _, place := range []func(string, [][]cluster.BrokerID, int){pl.placeEvenly, pl.placeByRoom} {
+		lists := make([][]cluster.BrokerID, partitions)
+		place(topic, lists, factor)
+		if complete(lists, factor) {
+			return lists
+		}
+		for _, list := range lists {
+			pl.add(pl.shares(topic), share{leaders: -1}, list[:min(len(list), 1)]...)
+			pl.hold(topic, -1, list...)
+		}
+	}
+	return nil
+}
+
+func complete(lists [][]cluster.BrokerID, factor int) bool {
+	return !slices.ContainsFunc(lists, func(l []cluster.BrokerID) bool { return len(l) < factor })
+}
+
+// hold counts replicas that the planner adds or takes back.
+func (pl *Planner) hold(topic string, n int, brokers ...cluster.BrokerID) {
+	pl.add(pl.shares(topic), share{replicas: n}, brokers...)
+	pl.room.Add(topic, n, brokers...)
+}
+
+func (pl *Planner) placeEvenly(topic string, lists [][]cluster.BrokerID, factor int) {
+	for n := range lists {
+		if lists[n] = pl.lead(topic, 0); lists[n] == nil {
+			return
+		}
+	}
+	for n := range lists {
+		lists[n] = pl.grow(topic, lists[n], factor, true, 0)
+	}
+}
+
+// placeByRoom prefers the brokers with the most room. An even share can fill the small
+// brokers so early that too few remain for the last partitions.
+func (pl *Planner) placeByRoom(topic string, lists [][]cluster.BrokerID, factor int) {
+	for n := range lists {
+		if lists[n] = pl.lead(topic, len(lists)-n); lists[n] == nil {
+			return
+		}
+		lists[n] = pl.grow(topic, lists[n], factor, true, len(lists)-n)
+	}
+}
+
+// withRoom puts first in a cost how much a broker lacks of room for wanted replicas. It
+// returns false if the broker is full.
+func (pl *Planner) withRoom(c cost, topic string, m *member, wanted int) (cost, bool) {
+	left := pl.room.Left(topic, m.ID)
+	return cost{max(wanted-left, 0), c[0], c[1], c[2], c[3]}, left > 0
+}
+
+// lead returns a new partition's leader as a list of one, or nil if no running broker has room.
+func (pl *Planner) lead(topic string, wanted int) []cluster.BrokerID {
 	shares := pl.shares(topic)
-	lists := make([][]cluster.BrokerID, partitions)
-	for n := range lists {
-		leader := pl.cheapest(func(m *member) (cost, bool) {
-			c := leaderCost(shares, m)
-			c[2] = m.replicas
-			return c, m.Running
-		})
-		pl.add(shares, share{replicas: 1, leaders: 1}, leader.ID)
-		lists[n] = []cluster.BrokerID{leader.ID}
+	leader := pl.cheapest(func(m *member) (cost, bool) {
+		c := leaderCost(shares, m)
+		c[2] = m.replicas
+		c, fits := pl.withRoom(c, topic, m, wanted)
+		return c, fits && m.Running
+	})
+	if leader == nil {
+		return nil
 	}
-	for n := range lists {
-		lists[n] = pl.grow(shares, lists[n], factor, true)
-	}
-	return lists
+	pl.add(shares, share{leaders: 1}, leader.ID)
+	pl.hold(topic, 1, leader.ID)
+	return []cluster.BrokerID{leader.ID}
 }
 
 // Grow adds running brokers to a copy of a counted partition's replicas. It stops at
-// factor, or when no broker is left.
+// factor, or when no broker with room is left.
 func (pl *Planner) Grow(topic string, replicas []cluster.BrokerID, factor int) []cluster.BrokerID {
-	return pl.grow(pl.shares(topic), slices.Clone(replicas), factor, false)
+	return pl.grow(topic, slices.Clone(replicas), factor, false, 0)
 }
 
-func (pl *Planner) grow(topic []share, replicas []cluster.BrokerID, factor int, downToo bool) []cluster.BrokerID {
+func (pl *Planner) grow(topic string, replicas []cluster.BrokerID, factor int, downToo bool, wanted int) []cluster.BrokerID {
+	shares := pl.shares(topic)
 	for len(replicas) < factor {
 		best := pl.cheapest(func(m *member) (cost, bool) {
-			return pl.replicaCost(topic, replicas, m), (m.Running || downToo) && !m.closed && !slices.Contains(replicas, m.ID)
+			c, fits := pl.withRoom(pl.replicaCost(shares, replicas, m), topic, m, wanted)
+			return c, fits && (m.Running || downToo) && !m.closed && !slices.Contains(replicas, m.ID)
 		})
 		if best == nil {
 			break
 		}
-		pl.add(topic, share{replicas: 1}, best.ID)
+		pl.hold(topic, 1, best.ID)
 		replicas = append(replicas, best.ID)
 	}
 	return replicas
@@ -157,13 +216,25 @@ type Partition struct {
 	ISR      []cluster.BrokerID
 }
 
-// Resize gives factor replicas to counted partitions, as far as brokers are running, and
-// evens out their preferred leaders. It moves no replica that can stay.
+// Resize gives factor replicas to counted partitions, as far as brokers are running and have
+// room, and evens out their preferred leaders. It moves no replica that can stay.
 func (pl *Planner) Resize(partitions []*Partition, factor int) {
-	for _, p := range partitions {
+	grown := make([][]cluster.BrokerID, len(partitions))
+	for n, p := range partitions {
+		grown[n] = pl.Grow(p.Topic, p.Replicas, factor)
+	}
+	if !complete(grown, factor) { // as in placeByRoom
+		for n, p := range partitions {
+			pl.hold(p.Topic, -1, grown[n][len(p.Replicas):]...)
+		}
+		for n, p := range partitions {
+			grown[n] = pl.grow(p.Topic, slices.Clone(p.Replicas), factor, false, len(partitions)-n)
+		}
+	}
+	for n, p := range partitions {
 		shares := pl.shares(p.Topic)
 		pl.add(shares, share{leaders: -1}, p.Replicas[0])
-		p.Replicas = pl.Grow(p.Topic, p.Replicas, factor)
+		p.Replicas = grown[n]
 		for len(p.Replicas) > factor {
 			pl.shrink(shares, p)
 		}

@@ -61,6 +61,8 @@ type Stuck struct {
 	Broker cluster.BrokerID
 	// Racks: a broker could take it, but the partition would lose its spread over racks.
 	Racks bool
+	// Full are the brokers that would take it if they had room.
+	Full []cluster.BrokerID
 }
 
 // Plan lists moves in the order of the partitions that were given.
@@ -70,18 +72,19 @@ type Plan struct {
 }
 
 // Drain plans only the moves that empty the leaving brokers.
-func Drain(members []Member, partitions []Placed) Plan {
-	l := newLayout(members, partitions)
+func Drain(members []Member, partitions []Placed, room Room) Plan {
+	l := newLayout(members, partitions, room)
 	return l.plan(l.evacuate())
 }
 
 // Rebalance empties the leaving brokers and spreads each partition over the racks. It then
 // evens out each topic's replicas, the brokers' totals, and last the preferred leaders.
-// Counts end within one of each other where racks allow, and for leaders where the
+// Counts end within one of each other where racks and room allow, and for leaders where the
 // replicas do. No step undoes an earlier one,
-// and all run until nothing improves, so the plan for the result is empty.
-func Rebalance(members []Member, partitions []Placed) Plan {
-	l := newLayout(members, partitions)
+// and all run until nothing improves, so the plan for the result is empty, unless the moves
+// have made room on a full broker.
+func Rebalance(members []Member, partitions []Placed, room Room) Plan {
+	l := newLayout(members, partitions, room)
 	stuck := l.evacuate()
 	l.untilStable(l.spreadOverRacks, l.evenTopics, l.evenTotals)
 	l.untilStable(l.evenLeaders, l.evenTopicLeaders)
@@ -98,8 +101,14 @@ func (l *layout) evacuate() (stuck []Stuck) {
 				l.move(p, from, to, BrokerLeaves)
 				continue
 			}
-			room := slices.ContainsFunc(l.open, func(b int) bool { return !slices.Contains(p.on, b) })
-			stuck = append(stuck, Stuck{Placed: p.Placed, Broker: l.members[from].ID, Racks: room})
+			s := Stuck{Placed: p.Placed, Broker: l.members[from].ID}
+			for _, b := range l.open {
+				if l.suits(p, from, b) {
+					s.Full = append(s.Full, l.members[b].ID)
+				}
+			}
+			s.Racks = s.Full == nil && slices.ContainsFunc(l.open, func(b int) bool { return !slices.Contains(p.on, b) })
+			stuck = append(stuck, s)
 		}
 	}
 	return stuck

@@ -108,6 +108,7 @@ const (
 	WaitReassignment WaitCause = "other_reassignment"
 	WaitRoom         WaitCause = "no_room"
 	WaitRack         WaitCause = "no_room_in_rack"
+	WaitLimit        WaitCause = "replica_limit"
 	WaitVote         WaitCause = "vote"
 )
 

@@ -37,7 +37,7 @@ type RegisterBroker struct {
 	// PreviousEpoch is the broker epoch found in the clean-shutdown files of
 	// all log dirs, NoBrokerEpoch after an unclean stop.
 	PreviousEpoch cluster.BrokerEpoch
-	// Defaults are the topic defaults in the broker's configuration.
+	// Defaults are the topic defaults in the broker's configuration, and its limit of replicas.
 	Defaults map[string]string
 	// Missing are the broker's replicas that had no folder at its start, and begin empty.
 	Missing []cluster.TopicPartition
@@ -63,6 +63,8 @@ type Heartbeat struct {
 	Unreached []cluster.BrokerID `json:",omitempty"`
 	// Cordoned are the log directories in cordoned.log.dirs.
 	Cordoned []cluster.DirectoryID `json:",omitempty"`
+	// ReplicaLimit is the broker's limit of replicas at present. 0: it has none.
+	ReplicaLimit int `json:",omitempty"`
 }
 
 // HeartbeatResult answers Heartbeat.

@@ -95,13 +95,14 @@ func readLayout(ctx context.Context, conn *client.Connection) (layout, error) {
 }
 
 // resize gives factor replicas to some of the layout's partitions, and adds none to a closed
-// broker. The seed is fixed, so the same layout gives the same plan.
-func (l layout) resize(change []*placed, factor int, closed []int32) {
+// broker or beyond room. The seed is fixed, so the same layout gives the same plan.
+func (l layout) resize(change []*placed, factor int, closed []int32, room placement.Room) {
 	var brokers []placement.Broker
 	for _, id := range slices.Sorted(maps.Keys(l.racks)) {
 		brokers = append(brokers, placement.Broker{ID: cluster.BrokerID(id), Rack: l.racks[id], Running: true})
 	}
 	planner := placement.New(brokers, rand.New(rand.NewPCG(0, 0)))
+	planner.Within(room)
 	for _, id := range closed {
 		planner.Close(cluster.BrokerID(id))
 	}
@@ -135,8 +136,10 @@ type resize struct {
 	moved  map[partitionName]bool
 	failed output.Failures
 	last   layout
-	// closed holds the brokers that take no new replicas. It is read after a refusal.
+	// closed holds the brokers that take no new replicas, and room the limits of the others.
+	// They are read only if a partition must grow.
 	closed []int32
+	room   placement.Room
 }
 
 func (r *resize) covers(p *placed) bool { return r.all || p.topic == r.name }
@@ -169,6 +172,9 @@ func (r *resize) start(ctx context.Context, conn *client.Connection) (err error)
 	if r.last, err = readLayout(ctx, conn); err != nil {
 		return err
 	}
+	if slices.ContainsFunc(r.last.partitions, func(p *placed) bool { return r.covers(p) && len(p.replicas) < int(r.replication) }) {
+		r.closed, r.room = readRoom(ctx, conn)
+	}
 	change, err := r.plan()
 	if err != nil {
 		return err
@@ -196,35 +202,32 @@ func (r *resize) start(ctx context.Context, conn *client.Connection) (err error)
 	if err != nil {
 		return err
 	}
-	refused := false
 	for _, p := range results.Sorted() {
 		if p.Err != nil {
-			refused = refused || errors.Is(p.Err, kerr.InvalidReplicaAssignment)
 			r.failed.Add(p.Topic, p.Partition, errors.New(client.Explain(withMessage(p.Topic, p.Err, p.ErrMessage))))
 			delete(r.moved, partitionName{p.Topic, p.Partition})
-		}
-	}
-	if refused && r.closed == nil {
-		if r.closed = closedBrokers(ctx, conn); r.closed != nil {
-			return r.start(ctx, conn)
 		}
 	}
 	r.last, err = readLayout(ctx, conn)
 	return err
 }
 
-// closedBrokers returns the drained and the cordoned brokers, or nil if the cluster does not say.
-func closedBrokers(ctx context.Context, conn *client.Connection) (ids []int32) {
+// readRoom returns the drained and the cordoned brokers, and the room on the others. Both are
+// nil if the cluster does not say.
+func readRoom(ctx context.Context, conn *client.Connection) (closed []int32, room placement.Room) {
 	var status report.Cluster
 	if page, err := conn.FirstPage(ctx, report.ClusterPath); err != nil || json.Unmarshal(page.Body, &status) != nil {
-		return nil
+		return nil, nil
 	}
+	room = placement.Room{}
 	for _, n := range status.Nodes {
 		if n.Drain != "" || n.Cordoned {
-			ids = append(ids, int32(n.ID))
+			closed = append(closed, int32(n.ID))
+		} else if n.ReplicaLimit > 0 {
+			room[n.ID] = placement.Fill{Held: n.ReplicasCounted, Limit: n.ReplicaLimit}
 		}
 	}
-	return ids
+	return closed, room
 }
 
 // plan returns the partitions to change, with their new replicas.
@@ -250,12 +253,24 @@ func (r *resize) plan() (change []*placed, err error) {
 			change = append(change, p)
 		}
 	}
-	r.last.resize(change, factor, r.closed)
-	if slices.ContainsFunc(change, func(p *placed) bool { return len(p.replicas) < factor }) {
-		return nil, &client.KafkaError{Kafka: kerr.InvalidReplicationFactor, Sentence: fmt.Sprintf(
-			"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`", factor, r.closed)}
+	r.last.resize(change, factor, r.closed, maps.Clone(r.room))
+	if at := slices.IndexFunc(change, func(p *placed) bool { return len(p.replicas) < factor }); at >= 0 {
+		return nil, r.whyShort(change[at])
 	}
 	return change, nil
+}
+
+// whyShort explains why the plan has too few replicas for a partition. An open broker that
+// runs and got none is full.
+func (r *resize) whyShort(p *placed) error {
+	full := slices.DeleteFunc(slices.Sorted(maps.Keys(r.last.racks)), func(id int32) bool {
+		return slices.Contains(p.replicas, id) || slices.Contains(r.closed, id)
+	})
+	if len(p.replicas)+len(full) >= int(r.replication) {
+		return &client.KafkaError{Kafka: kerr.PolicyViolation, Sentence: r.room.Explain(convertIDs[cluster.BrokerID](full))}
+	}
+	return &client.KafkaError{Kafka: kerr.InvalidReplicationFactor, Sentence: fmt.Sprintf(
+		"%d replicas need as many brokers, and the brokers %v are drained or cordoned; see `strandline cluster status`", r.replication, r.closed)}
 }
 
 // moveLeaders hands the changed partitions to their preferred leaders.

@@ -1,0 +1,21 @@
+// Package descriptors shares out the file descriptors of the process. It holds the only
+// formula for a broker's limit of replicas.
+//
+// Owns: the shares, and the counts of open replicas, clients and peers that they follow.
+// May not touch: the files and sockets of other packages. Goroutines: none.
+//
+// # Shares
+//
+//	reserve   never given to logs or clients, so that metadata, connections between nodes
+//	          and the admin listener can always open more
+//	core      what those three hold at rest, by an estimate
+//	replicas  one each, for the active segment
+//	work      sealed segments, cached ranges and new segments: an eighth of the rest
+//	clients   all that remains
+//
+// Counting keeps the users within their shares. The reserve does not depend on the
+// estimate: a process always gets the lowest free descriptor, so logs and clients stop
+// when that number reaches the reserve.
+//
+// Errors: ErrNone.
+package descriptors

@@ -1,0 +1,35 @@
+package descriptors
+
+import (
+	"errors"
+	"math"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Few is a number of descriptors below which a broker should warn.
+const Few = 4096
+
+// OfProcess returns how many descriptors this process may open. Go has raised the soft
+// limit to the hard one.
+func OfProcess() int {
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return Few
+	}
+	return int(min(limit.Cur, math.MaxInt32))
+}
+
+// lowestFree duplicates standard error, which Go keeps open, to see which number is next.
+func lowestFree() int {
+	fd, err := unix.FcntlInt(uintptr(syscall.Stderr), unix.F_DUPFD_CLOEXEC, 0)
+	switch {
+	case err == nil:
+		_ = unix.Close(fd)
+		return fd
+	case errors.Is(err, unix.EMFILE):
+		return math.MaxInt32
+	}
+	return 0
+}

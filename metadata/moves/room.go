@@ -1,0 +1,36 @@
+package moves
+
+import (
+	"strandline/metadata/cluster"
+	"strandline/metadata/image"
+	"strandline/metadata/placement"
+)
+
+// Limits holds limits of replicas that are known from elsewhere than the image. They are
+// newer, and a broker that registered while it was alone has none in the image.
+type Limits map[cluster.BrokerID]int
+
+// Of returns a broker's limit of replicas, or 0 if it has none.
+func (l Limits) Of(b *image.Broker) int {
+	if limit := l[b.ID]; limit > 0 {
+		return limit
+	}
+	return b.ReplicaLimit()
+}
+
+// Room counts the replicas of the brokers that have a limit, with those that are being added
+// or removed.
+func Room(img *image.Image, known Limits) placement.Room {
+	room := placement.Room{}
+	for _, b := range img.Brokers() {
+		if limit := known.Of(b); limit > 0 {
+			room[b.ID] = placement.Fill{Limit: limit}
+		}
+	}
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			room.Add(t.Name, 1, p.Replicas...)
+		}
+	}
+	return room
+}
