@@ -61,23 +61,8 @@ func (l *load) noRoom(short []cluster.BrokerID) error {
 
 // planner counts the image's partitions at its first call.
 func (l *load) planner() *placement.Planner {
-	if l.planned != nil {
-		return l.planned
-	}
-	var brokers []placement.Broker
-	for _, b := range l.img.Brokers() {
-		if l.img.TakesReplicas(b.ID) {
-			brokers = append(brokers, placement.Broker{ID: b.ID, Rack: b.Rack, Running: b.Active()})
-		}
-	}
-	l.planned = placement.New(brokers, l.rand)
-	l.planned.Within(l.room())
-	if len(brokers) > 1 {
-		for t := range l.img.Topics() {
-			for _, p := range t.Partitions {
-				l.planned.Count(t.Name, p.Replicas)
-			}
-		}
+	if l.planned == nil {
+		l.planned = moves.Planner(l.img, l.room(), l.rand)
 	}
 	return l.planned
 }

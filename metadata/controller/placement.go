@@ -109,13 +109,7 @@ func (c *Controller) placed(topic string, partitions, replication int, load *loa
 	}
 	lists := load.planner().Place(topic, partitions, replication)
 	if lists == nil {
-		var short []cluster.BrokerID
-		for _, b := range open {
-			if load.room().Left(topic, b.ID) < partitions {
-				short = append(short, b.ID)
-			}
-		}
-		return nil, load.noRoom(short)
+		return nil, load.noRoom(load.planner().Lacking(topic, partitions))
 	}
 	parts := make([]command.NewPartition, partitions)
 	for n, replicas := range lists {

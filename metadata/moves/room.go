@@ -1,6 +1,8 @@
 package moves
 
 import (
+	"math/rand/v2"
+
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/placement"
@@ -33,4 +35,25 @@ func Room(img *image.Image, known Limits) placement.Room {
 		}
 	}
 	return room
+}
+
+// Planner returns a planner of new partitions, for the brokers that take replicas. It has
+// counted the image's partitions, and adds its choices to room.
+func Planner(img *image.Image, room placement.Room, ties *rand.Rand) *placement.Planner {
+	var brokers []placement.Broker
+	for _, b := range img.Brokers() {
+		if img.TakesReplicas(b.ID) {
+			brokers = append(brokers, placement.Broker{ID: b.ID, Rack: b.Rack, Running: b.Active()})
+		}
+	}
+	planner := placement.New(brokers, ties)
+	planner.Within(room)
+	if len(brokers) > 1 {
+		for t := range img.Topics() {
+			for _, p := range t.Partitions {
+				planner.Count(t.Name, p.Replicas)
+			}
+		}
+	}
+	return planner
 }

@@ -131,6 +131,17 @@ func (pl *Planner) Place(topic string, partitions, factor int) [][]cluster.Broke
 	return nil
 }
 
+// Lacking returns the brokers that have no room for a replica of each of so many partitions.
+func (pl *Planner) Lacking(topic string, partitions int) (short []cluster.BrokerID) {
+	for _, m := range pl.members {
+		if pl.room.Left(topic, m.ID) < partitions {
+			short = append(short, m.ID)
+		}
+	}
+	slices.Sort(short)
+	return short
+}
+
 func complete(lists [][]cluster.BrokerID, factor int) bool {
 	return !slices.ContainsFunc(lists, func(l []cluster.BrokerID) bool { return len(l) < factor })
 }
