@@ -45,7 +45,7 @@ func (b *Budget) Total() int { return b.total }
 
 // StatedLimit returns how many replicas of other than internal topics the broker takes.
 func (b *Budget) StatedLimit() int {
-	spare := min(max(64+b.total/16, 160), 8192)
+	spare := min(max(64+b.total/32, 160), 8192)
 	return cmp.Or(b.override, max(b.total-spare-b.internal, b.total/2))
 }
 

@@ -20,7 +20,7 @@ func budget(t *testing.T, total int, settings map[string]string) *Budget {
 
 // The manual has this table.
 func TestStatedLimit(t *testing.T) {
-	for total, want := range map[int]int{256: 128, 1024: 764, 2000: 1711, 4096: 3676, 20000: 18586, 65536: 61276, 524288: 515996} {
+	for total, want := range map[int]int{256: 128, 1024: 764, 2000: 1740, 4096: 3804, 20000: 19211, 65536: 63324, 524288: 515996} {
 		require.Equal(t, want, budget(t, total, nil).StatedLimit(), total)
 	}
 	set := budget(t, 2000, map[string]string{"broker.replicas.max": "5000"})
