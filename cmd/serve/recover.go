@@ -28,7 +28,7 @@ func (n *Node) offerRecovery(context.Context) error {
 	})
 	n.recoveries = recovery.NewService(recovery.ServiceConfig{
 		Broker: n.cfg.Broker, Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
-		RestoreOffsets: n.restoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		RestoreOffsets: n.restoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now, ReplicaLimit: n.descriptors.CurrentLimit,
 		SaveRecovered: func(ctx context.Context) error { return n.flushes.SaveRecovered(ctx) },
 	})
 	n.onClose("recovery", func(context.Context) error {

@@ -99,7 +99,7 @@ var table = map[string][]string{
 	"tiering/backup":        append([]string{"broker/group"}, archive...),
 	"tiering/verify":        append([]string{"metadata/throttle", "tiering/backup", "tiering/remotelog", "tiering/sweep"}, archive...),
 	"tiering/move":          archive,
-	"tiering/recovery":      append([]string{"broker/logdir", "broker/group", "metadata/peer", "tiering/backup"}, archive...),
+	"tiering/recovery":      append([]string{"broker/logdir", "broker/group", "metadata/moves", "metadata/peer", "tiering/backup"}, archive...),
 	"tiering/location":      {"metadata/disk", "metadata/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         append([]string{"tiering/backup"}, archive...),
 

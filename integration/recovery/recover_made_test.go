@@ -194,7 +194,8 @@ func TestPlanBehindADistantStoreTakesSeconds(t *testing.T) {
 		store := objstore.NewGuard(farStore{makeStore(t, mem.New(), 1000, objects).Store}, objstore.DefaultGuard())
 		defer func() { _ = store.Close() }()
 		service := recovery.NewService(recovery.ServiceConfig{
-			Store: store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: store}), Metadata: emptyCluster{},
+			ReplicaLimit: func() int { return 0 },
+			Store:        store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: store}), Metadata: emptyCluster{},
 			CatchUp: func(context.Context) error { return nil }, Now: time.Now,
 		})
 		defer service.Close()

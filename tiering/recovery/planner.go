@@ -83,6 +83,7 @@ func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 	for _, t := range p.topics {
 		p.planTopic(t)
 	}
+	p.checkRoom()
 	p.nameDifferences()
 	p.planOffsets()
 	if p.inherits && !p.everything {

@@ -27,6 +27,8 @@ type ServiceConfig struct {
 	Store     objstore.Store
 	Ownership *location.Ownership
 	Metadata  watch.Watch
+	// ReplicaLimit returns this broker's limit of replicas, which the image lacks for a lone broker.
+	ReplicaLimit func() int
 	// CatchUp returns once the metadata has all that the controller has committed.
 	CatchUp func(context.Context) error
 	// RestoreOffsets gives a group those of the offsets that it lacks. It may be repeated.

@@ -16,6 +16,7 @@ import (
 	"strandline/metadata/catalog"
 	"strandline/metadata/cluster"
 	"strandline/metadata/image"
+	"strandline/metadata/moves"
 	"strandline/metadata/watch"
 	"strandline/tiering/backup"
 	"strandline/tiering/location"
@@ -35,6 +36,7 @@ type survey struct {
 	deleted []catalog.DeletedTopic
 	topics  map[cluster.TopicID]map[int32]*surveyed
 	now     time.Time
+	limits  moves.Limits // this broker's own
 }
 
 // surveyed is one partition of a survey.
@@ -57,6 +59,7 @@ func (s *Service) survey(ctx context.Context, j *job, owner location.Owner, thor
 	j.step("listing the store", 0)
 	w := s.writer(owner)
 	v := &survey{owner: owner, topics: map[cluster.TopicID]map[int32]*surveyed{}}
+	v.limits = moves.Limits{cluster.BrokerID(s.cfg.Broker.NodeID): s.cfg.ReplicaLimit()}
 	err := v.list(ctx, w, j)
 	if err == nil {
 		v.backups, err = backup.Read(ctx, w.Store, w.Layout)

@@ -1,0 +1,37 @@
+package recovery
+
+import (
+	"maps"
+	"math/rand/v2"
+
+	"strandline/metadata/cluster"
+	"strandline/metadata/moves"
+)
+
+// checkRoom places the new partitions as the controller will. It obstructs the plan if they
+// do not fit within the brokers' limits of replicas.
+func (p *planner) checkRoom() {
+	open := 0 // a broker that has not started yet has no known limit, and is left out
+	for _, b := range p.img.Brokers() {
+		if p.img.TakesReplicas(b.ID) {
+			open++
+		}
+	}
+	room := moves.Room(p.img, p.limits)
+	before, placer := maps.Clone(room), moves.Planner(p.img, room, rand.New(rand.NewPCG(0, 0)))
+	var short []cluster.BrokerID
+	wanted := 0
+	for i, t := range p.topics {
+		partitions, replication := int(t.Partitions), p.plan.Topics[i].Replication
+		if t.existing != nil {
+			partitions, replication = max(partitions-len(t.existing.Partitions), 0), t.existing.Partitions[0].Replication()
+		}
+		wanted += partitions * replication
+		if short == nil && placer.Place(t.Name, partitions, min(replication, open)) == nil {
+			short = placer.Lacking(t.Name, partitions)
+		}
+	}
+	if short != nil {
+		p.obstruct("the recovery adds %d replicas, or fewer with --topic. %s", wanted, before.Explain(short))
+	}
+}
