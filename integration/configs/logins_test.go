@@ -54,7 +54,10 @@ func accepts(setting string, claims map[string]any) func(*testing.T) {
 		principal := func(s *sasl.Service) string {
 			step, err := s.AcceptNode("SASL_PLAINTEXT", "OAUTHBEARER")
 			require.NoError(t, err)
-			_, principal, _ := step(t.Context(), []byte("n,,\x01auth=Bearer "+p.Token(claims)+"\x01\x01"))
+			_, principal, err := step(t.Context(), []byte("n,,\x01auth=Bearer "+p.Token(claims)+"\x01\x01"))
+			if err != nil { // a refusal names the principal only for the audit log
+				return ""
+			}
 			return principal
 		}
 		require.Empty(t, principal(oauthService(t, p)))
