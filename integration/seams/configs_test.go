@@ -234,7 +234,11 @@ func concedeConfigs(w *world, plan *recovery.Plan, before portrait) {
 				w.exempt[ownFact(t.Name, key)] = w.exempt[ownFact(t.Name, key)] || !d.Own
 			}
 		}
-		if len(set) > 0 {
+		if set[policyKey] == nil && w.twin.configs(t.Name).ignoresCompact() {
+			for key := range set { // the twin's topic takes no config
+				w.exempt[configFact(t.Name, key)] = true
+			}
+		} else if len(set) > 0 {
 			w.twin.alter(kmsg.ConfigResourceTypeTopic, t.Name, set)
 		}
 	}
