@@ -23,9 +23,12 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	for n, row := range r.Rows {
 		result.Changed[n] = tables.Stored(row) != row
 	}
+	var revoked []image.Mark
 	for _, f := range r.DeleteACLs {
 		found := tables.Find(f)
-		result.Deleted = append(result.Deleted, found)
+		if result.Deleted = append(result.Deleted, found); len(found) > 0 {
+			revoked = append(revoked, image.FilterMark(f))
+		}
 		for _, a := range found {
 			wanted = append(wanted, a.Row().Deletion())
 		}
@@ -55,7 +58,7 @@ func (c *Controller) changeAccess(r request.ChangeAccess) (request.Result, error
 	if r.Restore {
 		c.log.Warn(access.RestoreWarning, "entries", len(rows))
 	}
-	return result, c.propose(append(c.seedDecoys(after), records...))
+	return result, c.propose(slices.Concat(c.img.Note(revoked...), c.seedDecoys(after), records))
 }
 
 // effectiveRows keeps the last row of each key, if it changes the tables. Rows that take

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"strandline/metadata/access"
 	"strandline/metadata/cluster"
@@ -31,7 +32,7 @@ const (
 	recordBytes = command.RecordsMaxBytes / 2
 )
 
-// Mark identifies something of a lost cluster. It is a hash, because names may be long.
+// Mark identifies something of a lost cluster. All but FilterMark are hashes, because names may be long.
 type Mark string
 
 func markOf(parts ...string) Mark {
@@ -54,6 +55,20 @@ func RowMark(r access.Row) Mark {
 		return UserMark(name)
 	}
 	return markOf("row", r.Key)
+}
+
+const filterPrefix = "acls "
+
+// FilterMark identifies all ACLs that a filter selects.
+func FilterMark(f access.Filter) Mark {
+	text, _ := json.Marshal(f) // the type always encodes
+	return Mark(filterPrefix + string(text))
+}
+
+// Filter returns the filter of a FilterMark.
+func (m Mark) Filter() (f access.Filter, ok bool) {
+	text, ok := strings.CutPrefix(string(m), filterPrefix)
+	return f, ok && json.Unmarshal([]byte(text), &f) == nil
 }
 
 // ConfigMark identifies a config of a group, or with "" one of all brokers.
@@ -109,7 +124,7 @@ func (i *Image) Settle(records []command.Record) []command.Record {
 func (i *Image) Note(marks ...Mark) []command.Record {
 	var changes []command.ConfigChange
 	for _, m := range marks {
-		if _, noted := i.configs[restNotes][string(m)]; !noted && i.RestWaits() {
+		if _, noted := i.configs[restNotes][string(m)]; !noted && i.RestWaits() && len(m) <= noteBytesMax {
 			changes = append(changes, command.ConfigChange{Key: string(m)})
 		}
 	}

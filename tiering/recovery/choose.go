@@ -82,20 +82,20 @@ func (p *planner) findTopics() []*foundTopic {
 	// Of two topics with one name, the one that comes first keeps it.
 	return slices.SortedFunc(maps.Values(all), func(a, b *foundTopic) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(p.precedence(b), p.precedence(a)),
-			cmp.Compare(b.deletedMs, a.deletedMs), cmp.Compare(b.seenMs, a.seenMs), slices.Compare(a.ID[:], b.ID[:]))
+			cmp.Compare(cmp.Or(b.deletedMs, b.seenMs), cmp.Or(a.deletedMs, a.seenMs)), slices.Compare(a.ID[:], b.ID[:]))
 	})
 }
 
+// precedence ranks topics with one name. Within a rank the latest wins, deleted or not:
+// a cluster may be lost before a deletion reaches the topic's manifests.
 func (p *planner) precedence(t *foundTopic) int {
 	switch {
 	case t.existing != nil:
-		return 3
-	case t.deletedMs != 0:
-		return 1
-	case p.inherits && p.owed(t) || len(p.survey.topics[t.ID]) > 0:
 		return 2
+	case p.inherits && p.owed(t):
+		return 1
 	}
-	return 0 // only an old snapshot has it
+	return 0
 }
 
 func (t *foundTopic) takeSnapshot(b *backup.Backup, saved *backup.Topic) {
@@ -146,6 +146,9 @@ func (p *planner) choose() {
 			names[t.Name], chosen = t, true
 		case holder.existing != nil && holder.existing.Hold == cluster.NoHold && !slices.Contains(p.topics, holder):
 			p.nameInUse(t)
+		case p.everything && t.backup != nil && holder.backup != nil && holder.backup != t.backup && len(p.survey.topics[t.ID]) > 0:
+			p.lose(nil, "the records of the old %s do not return, because a later cluster has used the name for another topic. "+
+				"Once the name is free, --topic %s brings them back", t.Name, t.ID)
 		default:
 			p.warn("an earlier topic named %s, with the id %s, is left out; --topic takes that id too", t.Name, t.ID)
 		}

@@ -211,27 +211,31 @@ func valid(l config.Layers, diffs []Difference) bool {
 
 // nameDifferences warns once of each difference, with the topics that have it.
 func (p *planner) nameDifferences() {
-	topics := map[Difference][]string{}
-	var order []Difference
-	p.nameInheritors()
-	all := slices.Clone(p.plan.Inheritors)
-	for _, t := range p.plan.Topics {
-		all = append(all, Inheritor{t.Name, t.Differences})
+	topics := map[string][]string{}
+	var order []string
+	add := func(topic, text string) {
+		if topics[text] == nil {
+			order = append(order, text)
+		}
+		topics[text] = append(topics[text], topic)
 	}
-	for _, t := range all {
+	for _, t := range p.plan.Topics {
 		for _, d := range t.Differences {
-			if topics[d] == nil {
-				order = append(order, d)
-			}
-			topics[d] = append(topics[d], t.Name)
+			add(t.Name, d.text())
 		}
 	}
-	for _, d := range order {
+	p.nameInheritors()
+	for _, t := range p.plan.Inheritors {
+		for _, d := range t.Differences {
+			add(t.Name, fmt.Sprintf("the restored default %s=%s in place of %s", d.Key, d.Now, d.Was))
+		}
+	}
+	for _, what := range order {
 		verb := " gets "
-		if len(topics[d]) > 1 {
+		if len(topics[what]) > 1 {
 			verb = " get "
 		}
-		if text := someOf(topics[d], ", ") + verb + d.text(); !slices.Contains(p.plan.Warnings, text) {
+		if text := someOf(topics[what], ", ") + verb + what; !slices.Contains(p.plan.Warnings, text) {
 			p.warn("%s", text)
 		}
 	}
@@ -252,7 +256,7 @@ func (d Difference) text() string {
 	case d.Own:
 		return setting + ", because this cluster has another default"
 	}
-	return fmt.Sprintf("the brokers' default %s in place of %s", setting, d.Was)
+	return fmt.Sprintf("this cluster's default %s in place of %s", setting, d.Was)
 }
 
 // namesMax bounds the names in one warning. The plan's fields have all.

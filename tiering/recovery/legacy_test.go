@@ -98,13 +98,35 @@ func TestTheRestDeletesNoRecordsOfTheNewCluster(t *testing.T) {
 	require.Equal(t, "1000", p.topics[0].Configs["retention.ms"], "the old topics keep it as their own")
 }
 
+func TestTwoBrokerConfigsThatDeleteOnlyTogetherAreNotBothRestored(t *testing.T) {
+	old, w := lostCluster(t), newWorld(t, "new", 1, map[string]string{"log.cleanup.policy": "compact", "log.retention.ms": "-1"})
+	old.do(brokerConfig("log.cleanup.policy", "compact,delete"), brokerConfig("log.retention.ms", "1000"))
+	w.recoverTopic("urgent")
+	require.Equal(t, []string{"log.retention.ms"}, w.plan(Request{}, old).plan.LeftOut.BrokerConfigs)
+}
+
+func TestARevokedPrincipalGetsNoACLOfTheRest(t *testing.T) {
+	old, w := lostCluster(t), newWorld(t, "new", 1, nil)
+	other := denial("rest")
+	other.Principal = "User:other"
+	old.do(rows(other.Row()))
+	w.recoverTopic("urgent")
+	w.do(w.img.Note(image.FilterMark(access.Filter{AnyName: true, AnyHost: true, ACL: access.ACL{
+		Resource: access.AnyResource, Pattern: access.AnyPattern, Principal: "User:eve", Operation: access.AnyOperation, Permission: access.AnyPermission,
+	}}))...)
+	for _, p := range []*planner{w.plan(Request{}, old), newWorld(t, "third", 1, nil).plan(Request{}, old, w)} {
+		require.Equal(t, 1, p.plan.ACLs)
+		require.Contains(t, p.access, other.Row())
+	}
+}
+
 func TestTheRestNamesWhatExistingTopicsInheritFromIt(t *testing.T) {
 	old, w := lostCluster(t), newWorld(t, "new", 1, nil)
 	old.do(brokerConfig("compression.type", "zstd"))
 	w.recoverTopic("urgent")
 	p := w.plan(Request{}, old)
 	require.Equal(t, []Inheritor{{"urgent", []Difference{{Key: "compression.type", Was: "producer", Now: "zstd"}}}}, p.plan.Inheritors)
-	require.Contains(t, strings.Join(p.plan.Warnings, "\n"), "urgent gets the brokers' default compression.type=zstd")
+	require.Contains(t, strings.Join(p.plan.Warnings, "\n"), "urgent gets the restored default compression.type=zstd")
 }
 
 func TestANameInUseDoesNotBlockTheRest(t *testing.T) {
@@ -118,4 +140,10 @@ func TestANameInUseDoesNotBlockTheRest(t *testing.T) {
 	p := newPlan(v, Request{}, w.broker, "")
 	require.Len(t, p.plan.Lost, 1)
 	require.Empty(t, p.plan.Obstacles)
+
+	third := newWorld(t, "third", 1, nil)
+	v = third.survey(old, w)
+	v.backups[0].Snapshot.CreatedMs = 1
+	v.partition(cluster.TopicPartition{Topic: idOf("rest")})
+	require.Len(t, newPlan(v, Request{}, third.broker, "").plan.Lost, 1, "a second loss keeps the line")
 }

@@ -41,7 +41,7 @@ func (p *planner) owedSettings() (s settings) {
 			found[m] = true
 			return !taken[m] && !l.settled[m]
 		}
-		for _, row := range p.savedRows(l) {
+		for _, row := range withoutRevoked(p.savedRows(l), l.settled) {
 			if lacks(image.RowMark(row)) {
 				s.rows = append(s.rows, row)
 			}
@@ -59,6 +59,20 @@ func (p *planner) owedSettings() (s settings) {
 	slices.Sort(s.unsaved)
 	s.tables, _ = access.Tables{}.Apply(s.rows) // savedRows has tried each row
 	return s
+}
+
+// withoutRevoked drops the ACLs that a later cluster's deletions would have matched.
+func withoutRevoked(rows []access.Row, settled marks) []access.Row {
+	tables, _ := access.Tables{}.Apply(rows) // savedRows has tried each row
+	revoked := map[access.Row]bool{}
+	for m := range settled {
+		if f, ok := m.Filter(); ok {
+			for _, a := range tables.Find(f) {
+				revoked[a.Row()] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(rows, func(r access.Row) bool { return revoked[r] })
 }
 
 func (s *settings) addConfigs(group string, saved, own map[string]string, settled marks) {
@@ -115,19 +129,32 @@ func (p *planner) planSettings(s settings) {
 // protectExistingTopics drops the broker configs under which a topic of this cluster would
 // keep fewer records. No hold pauses the retention of such a topic.
 func (p *planner) protectExistingTopics(saved map[string]string) {
+	if p.loserUnder(saved) == "" {
+		return
+	}
+	taken := map[string]string{} // two configs may do together what neither does alone
 	for _, key := range slices.Sorted(maps.Keys(saved)) {
-		for t := range p.img.Topics() {
-			l := config.Layers{Topic: t.Configs, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
-			before := keptBy(config.EffectiveTopic(l))
-			l.Cluster = overlaid(p.defaults, map[string]string{key: saved[key]})
-			if !t.Internal && keptBy(config.EffectiveTopic(l)).lessThan(before) {
-				p.warn("the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], t.Name)
-				p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, key)
-				delete(saved, key)
-				break
-			}
+		taken[key] = saved[key]
+		if name := p.loserUnder(taken); name != "" {
+			p.warn("the broker config %s=%s is left out, because it would delete records of this cluster's topic %s", key, saved[key], name)
+			p.plan.LeftOut.BrokerConfigs = append(p.plan.LeftOut.BrokerConfigs, key)
+			delete(taken, key)
+			delete(saved, key)
 		}
 	}
+}
+
+// loserUnder names a topic of this cluster that would keep fewer records under more broker configs, or is "".
+func (p *planner) loserUnder(more map[string]string) string {
+	after := overlaid(p.defaults, more)
+	for t := range p.img.Topics() {
+		l := config.Layers{Topic: t.Configs, Cluster: p.defaults, Static: p.static, TieredByDefault: t.TieredByDefault}
+		before := keptBy(config.EffectiveTopic(l))
+		if l.Cluster = after; !t.Internal && keptBy(config.EffectiveTopic(l)).lessThan(before) {
+			return t.Name
+		}
+	}
+	return ""
 }
 
 func (p *planner) nameUnsavedUsers(s settings) {

@@ -125,6 +125,6 @@ func printVerification(w io.Writer, r verify.Report) {
 	}
 	fmt.Fprintf(w, "Checked %s (%s) of %s: %d bad, %d unknown.\n", output.Counted(r.Objects, "object"), output.SizeText(r.Bytes), scope, len(r.Bad), r.UnknownObjects)
 	if r.UnknownObjects > 0 {
-		fmt.Fprintln(w, "Unknown objects are no failure: no topic reads them.")
+		fmt.Fprintln(w, "Unknown objects are no failure: no topic reads them. Before you delete one, check that `strandline tier recover` does not name its topic.")
 	}
 }
