@@ -62,7 +62,8 @@ func (b BadObject) Remedy() string {
 			b.Segment.Base, b.Segment.End-1, b.Segment.End)
 	}
 	return fmt.Sprintf(restore+
-		"If there is none, the records below offset %d are lost: kafka-delete-records with that offset goes on after them", b.Segment.End)
+		"If there is none, offsets %d to %d are lost once no broker's disk has them. Consumers can then seek to offset %d. "+
+		"kafka-delete-records with that offset does so for all, and also deletes every earlier record", b.Segment.Base, b.Segment.End-1, b.Segment.End)
 }
 
 const (

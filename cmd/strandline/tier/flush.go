@@ -86,11 +86,11 @@ func flushedText(f backup.Flushed) string {
 }
 
 // printBackup prints the part of `tier status` that a flush improves. An older broker sends none.
-func printBackup(w io.Writer, b *report.Backup) {
+func printBackup(w io.Writer, b *report.Backup, damage []report.Damage) {
 	if b == nil {
 		return
 	}
-	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", LossText(b))
+	fmt.Fprintf(w, "\nif all disks were lost now, tiered topics would lose %s\n", LossText(b, damage))
 	if b.MetadataError != "" {
 		fmt.Fprintln(w, "metadata or group offsets do not reach the store:", b.MetadataError)
 	}
@@ -100,13 +100,16 @@ func printBackup(w io.Writer, b *report.Backup) {
 }
 
 // LossText says what tiered topics would lose with all disks.
-func LossText(b *report.Backup) string {
+func LossText(b *report.Backup, damage []report.Damage) string {
 	lost := "no record"
 	if b.UnsavedRecords > 0 {
 		lost = fmt.Sprintf("%s, up to %s old", output.Counted(b.UnsavedRecords, "record"), units.Millis(1000*max(1, int64(b.UnsavedSeconds))))
 	}
 	if b.UnknownPartitions > 0 {
 		lost += ", and an unknown number in " + output.Counted(int64(b.UnknownPartitions), "partition")
+	}
+	if slices.ContainsFunc(damage, func(d report.Damage) bool { return d.Partition >= 0 }) {
+		lost += ", apart from those of the bad objects"
 	}
 	return lost
 }

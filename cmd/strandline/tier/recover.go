@@ -173,8 +173,11 @@ func printPlan(out io.Writer, p *recovery.Plan) error {
 		fmt.Fprintf(w, "owner: cluster %s, which loses the store to this one\n", p.TakesOverFrom)
 	}
 	if p.TakesOverFrom != "" || p.Whole || p.Groups+p.Credentials+p.ACLs+p.Quotas > 0 {
-		fmt.Fprintf(w, "snapshot: %s; %s, %s, %s\n", dateText("written", p.SnapshotMs),
-			output.Counted(int64(p.Credentials), "credential"), output.Counted(int64(p.ACLs), "ACL"), output.Counted(int64(p.Quotas), "quota"))
+		settings := "its users, ACLs and quotas are not part of this run"
+		if p.Whole || p.Credentials+p.ACLs+p.Quotas > 0 {
+			settings = fmt.Sprintf("%s, %s, %s", output.Counted(int64(p.Credentials), "credential"), output.Counted(int64(p.ACLs), "ACL"), output.Counted(int64(p.Quotas), "quota"))
+		}
+		fmt.Fprintf(w, "snapshot: %s; %s\n", dateText("written", p.SnapshotMs), settings)
 		fmt.Fprintf(w, "group offsets: %s; %s\n", dateText("last changed", p.OffsetsMs), output.Counted(int64(p.Groups), "group"))
 	}
 	if len(p.Topics) > 0 {

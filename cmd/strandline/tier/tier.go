@@ -102,7 +102,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	} else {
 		printTierPartitions(w, status.Partitions)
 	}
-	printBackup(w, status.Backup)
+	printBackup(w, status.Backup, status.Damage)
 	if len(status.Deleting) > 0 {
 		fmt.Fprintf(w, "\ndeleting what is left of %s: %s\n", output.Counted(int64(len(status.Deleting)), "deleted topic"), strings.Join(status.Deleting, ", "))
 	}

@@ -56,7 +56,7 @@ func (f *topicFlags) remove(ctx context.Context, name string) error {
 // awaitGone polls until the tier holds no object of a deleted topic and no broker
 // hosts it. It returns the brokers that could not be asked.
 func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswered, error) {
-	defer f.NoteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms")()
+	defer f.NoteIfSlow("the topic's objects to be deleted, which starts after remote.object.delete.delay.ms and remote.recovery.window.ms")()
 	ctx, cancel := f.waitLimit(ctx)
 	defer cancel()
 	for lone := false; ; {
@@ -76,7 +76,7 @@ func (f *topicFlags) awaitGone(ctx context.Context, id string) ([]report.Unanswe
 			return nil, fmt.Errorf("the topic is deleted, but the state of its objects is unknown: %w", err)
 		}
 		if !client.Pause(ctx, client.RetryPause) {
-			return nil, &client.ExplainedError{Err: errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms, and `strandline tier status` names any other cause")}
+			return nil, &client.ExplainedError{Err: errors.New("the topic is deleted, but its objects are not yet; the broker deletes them after remote.object.delete.delay.ms and remote.recovery.window.ms, and `strandline tier status` names any other cause")}
 		}
 	}
 }
