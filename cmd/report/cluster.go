@@ -72,6 +72,8 @@ type Node struct {
 	Recovery string `json:"recovery,omitempty"`
 	// StoreError says why the broker cannot use the object store.
 	StoreError string `json:"storeError,omitempty"`
+	// Unopened says that the broker cannot open replicas that it should lead. Note names some.
+	Unopened bool `json:"unopened,omitempty"`
 	// BadObjects counts the damaged and missing objects that the broker knows of. Others may know the same ones.
 	BadObjects int `json:"badObjects,omitempty"`
 	// Drain is Draining or Drained for a node that `cluster drain` was asked to empty.

@@ -70,5 +70,6 @@ type Probed struct {
 	Recovery   string             `json:"recovery,omitempty"`   // as in Node
 	Copies     []Copy             `json:"copies"`               // in the order asked; none unless Serving
 	StoreError string             `json:"storeError,omitempty"` // as in Node
+	Unopened   bool               `json:"unopened,omitempty"`   // as in Node
 	BadObjects int                `json:"badObjects,omitempty"` // as in Node
 }

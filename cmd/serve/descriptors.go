@@ -21,5 +21,9 @@ func (n *Node) followPeers(context.Context) error {
 		n.cfg.Logger.Warn("few file descriptors (ulimit -n): replicas and connections share them",
 			"limit", total, "replica_limit", n.descriptors.StatedLimit())
 	}
+	if limit, room := n.descriptors.StatedLimit(), n.descriptors.ReplicasLeft(); limit > room {
+		n.cfg.Logger.Warn("the limit of replicas is above what the file descriptors allow, and those beyond stay offline; raise ulimit -n or lower broker.replicas.max",
+			"replica_limit", limit, "room", room)
+	}
 	return nil
 }

@@ -165,7 +165,7 @@ func (r *Reporter) probeNode(ctx context.Context, q Query, node *report.Node, of
 	}
 	node.Admin = adminOnHost(node.Admin, node.Host)
 	found := report.Active
-	node.BadObjects = answer.BadObjects
+	node.BadObjects, node.Unopened = answer.BadObjects, answer.Unopened
 	node.Answers, node.Full, node.Note = err == nil, answer.Full, strings.Join(q.hideInReasons(answer.Reasons), "; ")
 	switch {
 	case err != nil:
@@ -228,6 +228,10 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 		answer.StoreError = store.LastError
 	}
 	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.Unreached(), r.lastingDamage()
+	if !answer.Hung {
+		_, unopened := r.Replicas.Servable()
+		answer.Unopened = len(unopened) > 0
+	}
 	if writable, reasons := r.Replicas.Writable(); !writable {
 		answer.Full = reasons
 	}

@@ -81,3 +81,20 @@ func TestBrokersWithTooFewDescriptorsStartAndRecover(t *testing.T) {
 		require.True(t, s.Running())
 	}
 }
+
+func TestALoneBrokerPastItsLimitIsNotHealthy(t *testing.T) {
+	t.Parallel()
+	c := kit.StartCluster(t, 1, nil)
+	c.CreateTopic("wide", 250, 1)
+	c.KillAll()
+	c.Node(1).LimitOpenFiles(300)
+	c.Start()
+	_, said, code := c.Node(1).CLI("", "cluster", "status", "--check")
+	require.Equal(t, 1, code)
+	require.Contains(t, said, "cannot open replicas")
+	accepted(t, c.Node(1), "topic delete wide --timeout 60s")
+	kit.Eventually(t, kit.ClusterPatience, "the broker is healthy", func() bool {
+		_, _, code := c.Node(1).CLI("", "cluster", "status", "--check")
+		return code == 0
+	})
+}

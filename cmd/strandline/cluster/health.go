@@ -112,6 +112,11 @@ func nodeTrouble(n report.Node) *Trouble {
 		return &Trouble{Cause: fmt.Sprintf("node %d is %s", n.ID, n.State), Remedy: stateRemedies[n.State]}
 	case n.VoteLost:
 		return &Trouble{Cause: fmt.Sprintf("node %d cannot vote yet", n.ID), Remedy: "Its disk is new or not open. Wait until it has caught up. If this lasts, read its log."}
+	case n.Unopened:
+		return &Trouble{
+			Cause:  fmt.Sprintf("node %d cannot open replicas that it should lead", n.ID),
+			Remedy: "Its log has the cause for each. If it lacks file descriptors, delete topics or raise `ulimit -n`.",
+		}
 	case len(n.Unreached) > 0:
 		return &Trouble{Cause: fmt.Sprintf("node %d: %s", n.ID, report.BrokenLinks(n.Unreached)), Remedy: "Check that link, and the broker's `advertised.listeners`."}
 	}
