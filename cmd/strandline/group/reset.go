@@ -388,12 +388,8 @@ func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (r
 				b.committed = output.KnownTo(c.At)
 			}
 			if r.millis.OK {
-				at, err := client.ListedOffset(byTime, t.Topic, p)
-				if err != nil {
+				if err := b.takeByTime(byTime); err != nil {
 					return nil, nil, err
-				}
-				if at.Timestamp >= 0 { // else it is the end of the log
-					b.byTime = output.KnownTo(at.Offset)
 				}
 			}
 			offset, note, err := r.offset(b)
@@ -409,6 +405,14 @@ func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (r
 		}
 	}
 	return resets, skipped, nil
+}
+
+func (b *partitionBounds) takeByTime(listed kadm.ListedOffsets) error {
+	at, err := client.ListedOffset(listed, b.topic, b.partition)
+	if err == nil && at.Timestamp >= 0 { // else it is the end of the log
+		b.byTime = output.KnownTo(at.Offset)
+	}
+	return err
 }
 
 func committedPartitions(committed kadm.OffsetResponses) (set kadm.TopicsSet) {
