@@ -344,24 +344,29 @@ func (m *Manager) LeadershipApplied(tp cluster.TopicPartition) bool {
 // Ready says whether every replica that the image wants led from here, and whose
 // log directory works, is led, and if not, why, in a few sentences.
 func (m *Manager) Ready() (bool, []string) {
-	reasons, waiting := m.notReady()
+	reasons, waiting, starved := m.notReady()
 	if waiting != "" {
 		reasons = append(reasons, waiting)
 	}
-	return len(reasons) == 0, reasons
+	ready := len(reasons) == 0
+	if starved > 0 {
+		reasons = append(reasons, fmt.Sprintf("replicas: %d are offline for lack of file descriptors; delete topics, or raise ulimit -n", starved))
+	}
+	return ready, reasons
 }
 
 // Servable is Ready but for the replicas that could not be opened, which it names,
-// at most reasonsMax of them: the others do not wait for them.
-func (m *Manager) Servable() (ok bool, unopened []string) {
-	unopened, waiting := m.notReady()
-	return waiting == "", unopened
+// at most reasonsMax of them: the others do not wait for them. starved counts those that
+// only lack a descriptor. They leave the broker ready, so that an operator can reach it.
+func (m *Manager) Servable() (ok bool, unopened []string, starved int) {
+	unopened, waiting, starved := m.notReady()
+	return waiting == "", unopened, starved
 }
 
-func (m *Manager) notReady() (unopened []string, waiting string) {
+func (m *Manager) notReady() (unopened []string, waiting string, starved int) {
 	img := m.cfg.Watch.Image()
 	if m.AppliedIndex() < img.Index() && m.AppliedIndex() == 0 {
-		return nil, "replicas: the metadata image is not applied yet"
+		return nil, "replicas: the metadata image is not applied yet", 0
 	}
 	toLead := 0
 	for tp, r := range m.replicas() {
@@ -373,7 +378,9 @@ func (m *Manager) notReady() (unopened []string, waiting string) {
 			continue // the other directories do not wait for it
 		}
 		if r.p == nil {
-			if len(unopened) < reasonsMax {
+			if disk.NoDescriptor(r.err) {
+				starved++
+			} else if len(unopened) < reasonsMax {
 				unopened = append(unopened, fmt.Sprintf("replicas: %s is offline: %v", r.Key, r.err))
 			}
 		} else if epoch, leads := r.p.Leading(); !leads || epoch != want.LeaderEpoch {
@@ -383,7 +390,7 @@ func (m *Manager) notReady() (unopened []string, waiting string) {
 	if toLead > 0 {
 		waiting = fmt.Sprintf("replicas: %d partitions are not led yet", toLead)
 	}
-	return unopened, waiting
+	return unopened, waiting, starved
 }
 
 const reasonsMax = 5

@@ -16,7 +16,7 @@ const peersPatience = 2 * time.Second
 type Broker struct {
 	Clustered func() bool
 	// Servable reports whether the replicas that it leads serve, apart from the unopened ones.
-	Servable func() (ok bool, unopened []string)
+	Servable func() (ok bool, unopened []string, starved int)
 	// Serve starts to accept clients. It is called once.
 	Serve func() error
 	// Settled reports whether the coordinators are loaded, or have been waited for long enough.
@@ -33,7 +33,7 @@ func Await(ctx context.Context, b Broker) error {
 	var served time.Time
 	for unfenced := time.Now(); ; {
 		clustered := b.Clustered()
-		servable, unopened := b.Servable()
+		servable, unopened, _ := b.Servable()
 		// In a cluster, the other brokers already send clients here.
 		if (servable || clustered) && served.IsZero() {
 			if err := b.Serve(); err != nil {

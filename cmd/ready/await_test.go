@@ -30,7 +30,7 @@ func TestWhenABrokerServesAndIsReady(t *testing.T) {
 				var served []time.Duration
 				err := Await(ctx, Broker{
 					Clustered: func() bool { return c.clustered }, Coordinates: new(atomic.Bool), Logger: slog.New(slog.DiscardHandler),
-					Servable: func() (bool, []string) { return time.Since(began) >= c.servable, c.unopened },
+					Servable: func() (bool, []string, int) { return time.Since(began) >= c.servable, c.unopened, 1 },
 					Serve:    func() error { served = append(served, time.Since(began)); return nil },
 					Settled:  func(waited time.Duration) bool { return waited >= c.loads },
 				})

@@ -229,8 +229,8 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 	}
 	answer.Unreached, answer.BadObjects = r.Parts.Lifecycle.Unreached(), r.lastingDamage()
 	if !answer.Hung {
-		_, unopened := r.Replicas.Servable()
-		answer.Unopened = len(unopened) > 0
+		_, unopened, starved := r.Replicas.Servable()
+		answer.Unopened = len(unopened)+starved > 0
 	}
 	if writable, reasons := r.Replicas.Writable(); !writable {
 		answer.Full = reasons
