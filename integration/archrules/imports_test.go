@@ -81,9 +81,8 @@ var table = map[string][]string{
 	"broker/replication":    {"broker/throttles", "metadata/image", "metadata/watch", "metadata/request", "metadata/peer", "broker/partition", "broker/wire"},
 	"broker/txnroute":       {"metadata/image", "metadata/peer", "metadata/varint", "broker/partition", "broker/txn"},
 	"broker/wire":           {"metadata/disk"},
-	"broker/security":       {"metadata/image"},
-	"broker/api":            {"broker/audit", "broker/authorizer", "broker/loglevel", "broker/quota", "metadata/throttle", "metadata/disk", "metadata/image", "metadata/request", "broker/wire", "broker/recordbatch", "broker/security", "broker/partition", "broker/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
-	"broker/server":         {"metadata/descriptors", "broker/quota", "metadata/keystore", "metadata/disk", "broker/wire", "broker/api", "broker/sasl", "broker/security"},
+	"broker/api":            {"broker/audit", "broker/authorizer", "broker/loglevel", "broker/quota", "metadata/throttle", "metadata/disk", "metadata/image", "metadata/request", "broker/wire", "broker/recordbatch", "broker/partition", "broker/producerstate", "broker/fetchsession", "broker/group", "broker/txn", "broker/txnroute", "metadata/watch"},
+	"broker/server":         {"metadata/descriptors", "broker/quota", "metadata/keystore", "metadata/disk", "broker/wire", "broker/api", "broker/sasl"},
 	"broker/admin":          {"metadata/keystore"},
 	"broker/sasl":           {"broker/audit", "metadata/keystore"},
 
