@@ -172,9 +172,9 @@ LINT = $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
 lint: ## golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) ./...
 	$(LINT) --build-tags steps ./cmd/...
-	$(LINT) --build-tags planted ./metadata/planted ./tiering/compaction ./integration/simulation
+	$(LINT) --build-tags planted ./internal/planted ./tiering/compaction ./integration/simulation
 	$(LINT) --build-tags deploy,moto ./integration/deploy
-	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./metadata/background ./metadata/disk
+	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk
 
 bench: ## Go benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./tiering/... ./metadata/...

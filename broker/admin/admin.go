@@ -20,7 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"strandline/metadata/keystore"
+	"strandline/internal/keystore"
 )
 
 // Errors of Listen.

@@ -13,8 +13,8 @@ import (
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
 	"strandline/broker/wire"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/image"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strandline/broker/recordbatch"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
 

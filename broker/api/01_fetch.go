@@ -12,8 +12,8 @@ import (
 	"strandline/broker/fetchsession"
 	"strandline/broker/partition"
 	"strandline/broker/wire"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
-	"strandline/metadata/throttle"
+	"strandline/internal/ratelimit"
 )
 
 // remoteTurn is a connection's turn at Config.RemoteFetchLimit. It lasts from fetch to
@@ -14,7 +14,7 @@ import (
 // because its local partitions have data, would never reach the head of the queue.
 // Only Complete uses it, which runs for one request of a connection at a time.
 type remoteTurn struct {
-	turn *throttle.Turn
+	turn *ratelimit.Turn
 	stop func() bool // of the call that gives the turn up when the connection closes
 }
 

@@ -15,8 +15,8 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Versions 0 to 3 are answered in message formats v0 (0 and 1) and v1 (2 and 3),

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // write encodes the response, which is made here and not by kmsg because its

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"strandline/broker/fetchsession"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // twoPhaseVersion is the version of InitProducerId that can ask for two-phase commit.

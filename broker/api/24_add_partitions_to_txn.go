@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 )
 
 // addPartitionsToTxn adds partitions to a transaction: all of them, or none.

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // addOffsetsToTxn adds a group's partition of the offsets topic to a transaction.

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 )
 
 // writeTxnMarkers appends markers for tools that abort a hanging transaction.

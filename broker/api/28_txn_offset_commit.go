@@ -8,8 +8,8 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/txn"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 )
 
 // txnOffsetCommit stores offsets that count once the producer's transaction commits.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // alterReplicaLogDirs begins to move replicas between the log directories of

@@ -8,8 +8,8 @@ import (
 
 	"strandline/broker/group/consumer"
 	"strandline/broker/txn"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 )
 
 // listTransactions lists the transactional ids that this broker coordinates.

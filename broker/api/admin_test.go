@@ -13,7 +13,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 )

@@ -14,8 +14,8 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // double is a Partition that answers as its test says. Its batches lie in one

@@ -6,7 +6,7 @@ import (
 	"unsafe"
 
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/wire"
-	"strandline/metadata/throttle"
+	"strandline/internal/ratelimit"
 )
 
 // limitedBatch is the size of a record here. Its batch is a little larger, and small
@@ -25,13 +25,13 @@ const limitedBatch = 1000
 // limitedTopic has the cached remote partitions 0 and 1, and the local partition 2.
 type limitedTopic struct {
 	k     *kit
-	limit *throttle.Limiter
+	limit *ratelimit.Limiter
 }
 
 // withLimit runs a test on a fake clock. Its consumers call the handler without a socket.
 func withLimit(t *testing.T, bytesPerSecond float64, test func(*testing.T, limitedTopic)) {
 	t.Helper()
-	w := limitedTopic{limit: new(throttle.Limiter)}
+	w := limitedTopic{limit: new(ratelimit.Limiter)}
 	w.k = newKit(t, nil, func(c *api.Config) { c.RemoteFetchLimit = w.limit })
 	var ds []*double
 	for i := range 3 {

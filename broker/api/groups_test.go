@@ -20,7 +20,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
 	"strandline/broker/server"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 

@@ -17,11 +17,11 @@ import (
 	"strandline/broker/authorizer"
 	"strandline/broker/fetchsession"
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
-	"strandline/metadata/throttle"
 )
 
 // ErrNoAnswer means that a request failed that expects no answer: closing the
@@ -80,7 +80,7 @@ type Config struct {
 	// Errors counts the error codes in responses. It may be nil.
 	Errors *ErrorCounts
 	// RemoteFetchLimit bounds the bytes that fetches get from the remote tier; nil: no limit.
-	RemoteFetchLimit *throttle.Limiter
+	RemoteFetchLimit *ratelimit.Limiter
 	// LimitHit, if set, is called when a limit is reached.
 	LimitHit func(limit string)
 	Logger   *slog.Logger
@@ -123,7 +123,7 @@ func New(cfg Config) *Handler {
 		cfg.CatchUp = func(context.Context) error { return nil }
 	}
 	if cfg.RemoteFetchLimit == nil {
-		cfg.RemoteFetchLimit = new(throttle.Limiter)
+		cfg.RemoteFetchLimit = new(ratelimit.Limiter)
 	}
 	if cfg.LimitHit == nil {
 		cfg.LimitHit = func(string) {}

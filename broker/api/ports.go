@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"

@@ -15,7 +15,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // fullDisk is one connection to a partition whose quota is used up until room is set.

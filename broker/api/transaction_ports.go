@@ -7,7 +7,7 @@ import (
 
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Transactions is this broker's transaction coordinator. A call returns once its

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"strandline/broker/keyindex"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // CompactionLimits are a compacted topic's effective settings. Lags and retention

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/keyindex"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // TestCompactionRules runs the transcripts of testdata/compaction. A command is

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // TestErrorAtEveryCall makes one call of a pass on the log's files fail, each in

@@ -10,7 +10,7 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // manyTombstones is more than the key index holds in memory for one rewrite.

@@ -8,8 +8,8 @@ import (
 
 	"strandline/broker/keyindex"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // The tier has dropped a key's value and tombstone, and so has its index. The local log

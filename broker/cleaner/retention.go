@@ -3,7 +3,7 @@ package cleaner
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Limits are a topic's effective retention settings. A negative value is no

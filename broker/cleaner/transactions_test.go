@@ -12,8 +12,8 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // interleave writes transactions of three producers, and enters the committed values.

@@ -16,8 +16,8 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // history is everything that was appended, which nothing compacts.

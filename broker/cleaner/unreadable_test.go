@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // Earlier builds stored compressed batches unchecked. Compaction keeps such a

@@ -12,8 +12,8 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // TestAnAppendThatFailsTakesBackWhatItsEventsDid holds C4 where the log refuses:

@@ -9,7 +9,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // fakeLog is an in-memory Partition that the test controls. Only commit advances

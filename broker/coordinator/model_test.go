@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // seedsOr is how many seeds a random test runs.

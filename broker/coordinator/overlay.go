@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // overlay holds the leader's pending records that are not yet in the view. It

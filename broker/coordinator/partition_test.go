@@ -14,9 +14,9 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 const self = cluster.BrokerID(1)

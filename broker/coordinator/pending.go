@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/planted"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/store"
 )
 

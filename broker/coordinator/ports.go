@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Partition is the runtime's interface to a hosted replica; *partition.Partition

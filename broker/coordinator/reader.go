@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"iter"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/store"
 )
 

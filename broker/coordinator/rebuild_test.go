@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // filled is a kit whose partition 0 leads under epoch 1 with six decided pairs,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 func TestEventsAreAppendedCommittedAndRead(t *testing.T) {

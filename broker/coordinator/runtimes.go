@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Runtimes hands the replicas of internal topics to the runtimes that follow

@@ -14,8 +14,8 @@ import (
 	"strandline/broker/groups"
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // undecided is a partition that is led; of its log nothing is decided until a later

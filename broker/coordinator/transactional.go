@@ -4,7 +4,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // BeginVerification sets the guard that Tx.AppendTransactional needs; see

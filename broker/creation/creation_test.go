@@ -12,10 +12,10 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 )
 

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/throttle"
 )
 
 const (
@@ -35,7 +35,7 @@ type Config struct {
 	SetConnections func(config.Connections)
 	Stores         *Stores // nil without TLS
 	// Fetch and Copy limit the bytes per second from and to the tier.
-	Fetch, Copy *throttle.Limiter
+	Fetch, Copy *ratelimit.Limiter
 	Warn        func(config.Warning)
 	Logger      *slog.Logger
 }
@@ -112,7 +112,7 @@ func (d *follower) apply(ctx context.Context) {
 	}
 }
 
-func (d *follower) setRate(limiter *throttle.Limiter, key string, rate int64) {
+func (d *follower) setRate(limiter *ratelimit.Limiter, key string, rate int64) {
 	if before, _ := limiter.State(); cmp.Or(before, math.MaxInt64) != float64(rate) {
 		d.Logger.Info("the tier's rate limit is set", key, rate)
 	}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/throttle"
 )
 
 type watch struct {
@@ -46,7 +46,7 @@ func TestLimitsFollowTheConfigurationAndWarnOnce(t *testing.T) {
 			},
 			SetConnections: func(c config.Connections) { applied = append(applied, c) },
 			Warn:           func(w config.Warning) { warnings = append(warnings, w) },
-			Watch:          &w, Fetch: new(throttle.Limiter), Copy: new(throttle.Limiter), Logger: slog.New(slog.DiscardHandler),
+			Watch:          &w, Fetch: new(ratelimit.Limiter), Copy: new(ratelimit.Limiter), Logger: slog.New(slog.DiscardHandler),
 		}
 		defer Follow(t.Context(), cfg)()
 		require.Equal(t, map[string]int{"192.0.2.1": 1, "192.0.2.2": 2}, applied[0].Overrides, "an address wins over a name")

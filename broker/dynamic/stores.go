@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"sync"
 
+	"strandline/internal/disk"
+	"strandline/internal/keystore"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
-	"strandline/metadata/keystore"
 	"strandline/metadata/request"
 )
 

@@ -3,7 +3,7 @@ package fetchsession
 import (
 	"sync"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Key names a partition as its request does: by the id of its topic, or by its

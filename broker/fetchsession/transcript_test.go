@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // A script is a cache under a clock, and clients that fetch.

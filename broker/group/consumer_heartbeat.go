@@ -3,7 +3,7 @@ package group
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // TopicPartitions are partitions of a topic.

@@ -1,6 +1,6 @@
 package group
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // OffsetFetchRequest asks for offsets that a group has committed.
 type OffsetFetchRequest struct {

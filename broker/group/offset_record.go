@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const (

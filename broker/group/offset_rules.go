@@ -5,7 +5,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // OffsetConfig holds the broker's settings for committed offsets.

@@ -3,7 +3,7 @@ package group
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // CommittedOffset is a group's stored position in a partition.

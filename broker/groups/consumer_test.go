@@ -11,7 +11,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 )
 

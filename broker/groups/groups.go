@@ -10,7 +10,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
 	"strandline/broker/group/consumer"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )

@@ -7,7 +7,7 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // GroupOffset is a group's committed offset for a partition.

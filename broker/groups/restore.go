@@ -9,7 +9,7 @@ import (
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

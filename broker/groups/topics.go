@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"strandline/broker/group/consumer"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

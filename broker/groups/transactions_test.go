@@ -16,7 +16,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 )

@@ -14,7 +14,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 )

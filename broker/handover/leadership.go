@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

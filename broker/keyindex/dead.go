@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"iter"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/store"
 )
 

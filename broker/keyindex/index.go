@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/store"
 )
 

@@ -3,8 +3,8 @@ package keyindex
 import (
 	"slices"
 
-	"strandline/metadata/background"
-	"strandline/metadata/cluster"
+	"strandline/internal/background"
+	"strandline/internal/cluster"
 )
 
 // Object holds the further counts of a segment that is an object in the tier. It is

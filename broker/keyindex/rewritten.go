@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/background"
-	"strandline/metadata/cluster"
+	"strandline/internal/background"
+	"strandline/internal/cluster"
 	"strandline/metadata/store"
 )
 

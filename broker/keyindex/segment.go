@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const maxOffset = cluster.Offset(math.MaxInt64)

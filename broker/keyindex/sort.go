@@ -4,8 +4,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"strandline/metadata/background"
-	"strandline/metadata/cluster"
+	"strandline/internal/background"
+	"strandline/internal/cluster"
 )
 
 const (

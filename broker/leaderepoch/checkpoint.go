@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // checkpointVersion is the first line of the file.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Entry says that an epoch's first record has, or will have, the offset Start.

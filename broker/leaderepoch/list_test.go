@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"strandline/broker/leaderepoch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 type entries = []leaderepoch.Entry

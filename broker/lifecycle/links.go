@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // missedPingsMax is how many pings in a row a broker may miss before it counts as unreached.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

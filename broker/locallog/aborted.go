@@ -7,7 +7,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 var errOtherTxns = errors.New("not what the batches say")

@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // unsyncedMax bounds the sealed segments that wait for a sync; the

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 func benchLog(b *testing.B) *Log {

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // CompactionName is the name of a log's compaction checkpoint. The first

@@ -15,8 +15,8 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // slowSync lets a test hold back syncs of .log files.

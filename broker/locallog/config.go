@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Step names passed to Config.Hook.

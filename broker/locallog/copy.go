@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // ErrOvertaken: the log no longer has the records that a copy needs next. The

@@ -8,8 +8,8 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // TestIndexesCutWithoutStamps: lookups are right in a log that has no stamps, also

@@ -6,8 +6,8 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 func (l *Log) epochsName() string { return path.Join(l.config.Dir, segment.EpochsName) }

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // batchFrom is the first batch of a row that reaches past o.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // unsynced is a sealed segment with the producer state at its end.

@@ -2,7 +2,7 @@ package locallog
 
 import (
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Headers calls visit with the headers of the batches from the first local one

@@ -12,8 +12,8 @@ import (
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // ownHandlesLimit is the size of a log's own handle cache, where none is shared.

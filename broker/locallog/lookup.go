@@ -3,7 +3,7 @@ package locallog
 import (
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Found is a record, or rather its offset, found by its timestamp.

@@ -15,8 +15,8 @@ import (
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // FE-07: stamps inside a batch; FE-09: nothing is new enough.

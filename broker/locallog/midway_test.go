@@ -11,8 +11,8 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // midway is a disk that is cloned, as after a power loss, before each of its

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Missing is a range of offsets that no batch of the log has.

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // damaged opens a log again that was closed in order after several segments, its

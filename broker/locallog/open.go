@@ -13,8 +13,8 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Open opens the log in cfg.Dir, making folder and first segment (at LogStart,

@@ -5,7 +5,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Prefix adds segments before the first local one. It is a Rewrite that replaces no

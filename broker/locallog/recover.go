@@ -8,7 +8,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // load opens the segments, and recovers those that need it: after an unclean

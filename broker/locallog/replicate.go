@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // AppendReplicated appends whole batches of another replica's log, with one write for

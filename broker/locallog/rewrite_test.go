@@ -16,8 +16,8 @@ import (
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // rewriteKeeping rewrites a run of segments with the batches that keep chooses.

@@ -7,8 +7,8 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // SealedView holds a sealed segment open, with all that an archive needs. The

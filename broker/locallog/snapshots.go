@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 func (l *Log) snapshotName(o cluster.Offset) string {

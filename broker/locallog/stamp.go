@@ -10,8 +10,8 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // stamp ends each producer snapshot, behind the bytes that Kafka reads. It ties

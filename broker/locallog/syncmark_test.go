@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // TestFailedSyncThenRestart fails each sync of a run in turn as Linux does: the pages

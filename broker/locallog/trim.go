@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // removal is a file that is to be removed at a time.

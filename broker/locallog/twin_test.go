@@ -13,8 +13,8 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // twin is a log as a list of batches, the dumb way.

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Key names a replica as its folder does.

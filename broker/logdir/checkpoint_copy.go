@@ -9,8 +9,8 @@ import (
 	"os"
 	"path"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // CopySuffix ends the name of a checkpoint's checksummed copy. Kafka's format has

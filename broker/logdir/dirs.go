@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Config names the log directories of a node.

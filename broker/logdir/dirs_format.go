@@ -3,7 +3,7 @@ package logdir
 import (
 	"path"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // Clustered reports whether the directories are marked as those of a cluster.

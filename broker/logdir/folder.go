@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Suffixes of folders that are not replicas.

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Loader reads the checkpoints of log directories at start, and judges them by

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // checkLogStarts judges a log start checkpoint that no current copy confirms. lost

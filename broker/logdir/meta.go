@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Names of the files that a log directory has beside its partitions' folders.

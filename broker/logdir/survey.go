@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Survey is what the log directories say before any log is opened.

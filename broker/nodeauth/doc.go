@@ -1,5 +1,5 @@
 // Package nodeauth turns a node's settings into the guards and credentials of its
-// connections to other nodes. It plugs TLS and SASL into the ports of metadata/peer.
+// connections to other nodes. It plugs TLS and SASL into the ports of internal/peer.
 //
 // Owns: which listeners take nodes, which principals count as nodes, the audit lines of
 // their logins, and the steps of node.security.transition.

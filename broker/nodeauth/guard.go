@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"strandline/broker/audit"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/peer"
 )
 
 // Share lets other nodes in on a listener, if it is one for them. It returns the listener

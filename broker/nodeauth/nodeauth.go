@@ -13,10 +13,10 @@ import (
 	franzsasl "github.com/twmb/franz-go/pkg/sasl"
 
 	"strandline/broker/audit"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/keystore"
-	"strandline/metadata/peer"
 )
 
 // Logins is the port to SASL.

@@ -17,12 +17,12 @@ import (
 
 	"strandline/broker/audit"
 	"strandline/broker/sasl"
+	"strandline/internal/cluster"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/keystore"
-	"strandline/metadata/peer"
 )
 
 const (

@@ -3,8 +3,8 @@ package partition
 import (
 	"slices"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/planted"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 )
 
 // PendingAck is an append that is not yet as durable as its acks ask.

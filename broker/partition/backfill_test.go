@@ -10,8 +10,8 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 func (f *fixture) switchTierOff() {

@@ -3,7 +3,7 @@ package partition
 import (
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // LastOfProducers returns each known producer's last write, on leaders and

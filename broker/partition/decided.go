@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // LogState is the state of the log as a tailing reader needs it.

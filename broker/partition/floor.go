@@ -1,6 +1,6 @@
 package partition
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // floor returns the offset below which only the tier is read. Local copies below it
 // may hold values whose tombstones the tier has already removed.

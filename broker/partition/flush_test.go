@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // TestEarlySync: a busy log syncs every few megabytes when the disk has a free slot,

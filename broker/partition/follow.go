@@ -7,8 +7,8 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/planted"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 )
 
 // FetchPosition is what a follower asks its leader for next.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 func TestFollowerTakesOnlyWholeValidBatches(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Counters counts events of replication. Partitions may share one.

@@ -1,6 +1,6 @@
 package partition
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // handOverSealed is where a segment passes from the local log to the tier. It calls
 // Config.OnOffer once for each roll, as soon as the sealed segment is flushed (I6).

@@ -15,9 +15,9 @@ import (
 	"strandline/broker/leaderepoch"
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -3,7 +3,7 @@ package partition
 import (
 	"fmt"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // localFrom returns the first offset that is read from the local log. That is

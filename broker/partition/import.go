@@ -1,6 +1,6 @@
 package partition
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // CompactedBelow returns the end of the offsets that local compaction may have changed,
 // on this replica or, as far as it knows, on another. A tier must take those offsets from

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Become takes the role that the image gives: leader where Leadership names

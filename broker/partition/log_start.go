@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // remoteEnd returns RemoteEndOffset as last published, or LogStartOffset where

@@ -1,6 +1,6 @@
 package partition
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // LogTail returns the leader epoch of the last record and the log end offset, in any
 // role. The epoch is NoLeaderEpoch if the log has no records.

@@ -3,7 +3,7 @@ package partition
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // OffsetsBefore answers ListOffsets as it was before there was a time index: the

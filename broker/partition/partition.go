@@ -12,9 +12,9 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 // Config configures a replica. Log, Self, TopicPartition, Topic and Settings are

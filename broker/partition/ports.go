@@ -5,8 +5,8 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // RemoteLog is the data plane's interface to a remote tier. All methods may be

@@ -7,7 +7,7 @@ import (
 	"sort"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // bounds are the offsets that one read uses. They are loaded from lowest to

@@ -8,8 +8,8 @@ import (
 	"strandline/broker/leaderepoch"
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // movable holds the replica's log, which can be swapped for a copy in another

@@ -5,8 +5,8 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Origin is the source of an append.

@@ -14,8 +14,8 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // TestReadersNeverSeeSeam runs an appender, readers at random offsets, and a

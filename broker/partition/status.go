@@ -5,8 +5,8 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/planted"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 )
 
 // Leading returns the leader epoch, and whether this replica leads under it.

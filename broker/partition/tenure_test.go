@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // TestALeaderThatIsAloneHasItsEndAtOnce: a leader without followers is never seen

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // PrefersTier reports whether this follower has no records and the tier has some. It

@@ -9,7 +9,7 @@ import (
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // remoteState reads what the log needs to continue at RemoteEndOffset, where it

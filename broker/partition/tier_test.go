@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // tieredLog returns a replica with one sealed segment of ten records for each epoch

@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 

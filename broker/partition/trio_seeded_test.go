@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // TestReplicasUnderFaults mixes late images, fetches and proposals with elections, power

@@ -16,9 +16,9 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 const testLag = 10 * time.Second

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Checkpoints holds the offsets that a log directory keeps for a replica.

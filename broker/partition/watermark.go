@@ -1,6 +1,6 @@
 package partition
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // advance raises the high watermark and the last stable offset as far as they
 // may go, completes the appends that they were waiting for, and wakes waiters.

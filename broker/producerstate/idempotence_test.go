@@ -10,7 +10,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // PR-01: each of the last five batches, sent again, is answered with its first

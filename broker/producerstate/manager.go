@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // BatchesKept is how many of a producer's batches are remembered to tell

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // batchMeta holds enough of a batch to detect and answer a duplicate.

@@ -8,7 +8,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 var start = time.UnixMilli(1_700_000_000_000)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // ErrCorruptSnapshot is matched by every error of Load.

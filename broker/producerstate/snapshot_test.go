@@ -11,7 +11,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // testdata/kafka.snapshot was written by Apache Kafka 4.4.0's own classes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // OpenTxn is a transaction that has records in the partition and no marker yet.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // ErrUnverified refuses a batch that would open a transaction without a valid Guard.

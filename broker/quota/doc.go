@@ -9,7 +9,7 @@
 // time (work.go), and the recent use by client (usage.go). The first two are pure.
 //
 // May not touch: sockets, the meaning of a request, the storing of quotas. Calls between
-// nodes never reach this package, because metadata/peer takes their connections first.
+// nodes never reach this package, because internal/peer takes their connections first.
 //
 // Goroutines: none. Lock order: Client.mu, then Quotas.mu.
 //

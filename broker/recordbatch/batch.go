@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Sizes and positions of the fixed part of a batch.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // ErrBadOffset refuses a record whose offset a batch cannot hold: at or below

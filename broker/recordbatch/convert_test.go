@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // anyBatch is a batch as a log may hold it: with gaps, headers, a producer, any

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"iter"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // DecodedBytesMax is a Decoder's default limit on the decompressed size of a

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Downgrader turns v2 batches into message sets of format v0 or v1, and keeps

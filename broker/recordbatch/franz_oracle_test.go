@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // franz-go is another implementation of the same format. Each must read the

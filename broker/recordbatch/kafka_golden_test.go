@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The batches in testdata were written by Apache Kafka 4.4.0's own classes.

@@ -3,7 +3,7 @@ package recordbatch
 import (
 	"iter"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // KeyedRecord holds the fields of a record that compaction needs.

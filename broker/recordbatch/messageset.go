@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"iter"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Positions in a message of format v0 or v1, as they lie in a message set.

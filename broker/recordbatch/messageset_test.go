@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // clientSets are message sets that kafka-python 2.0.2 and sarama 1.61.1 put into

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Header is one of a record's headers; keys may repeat.

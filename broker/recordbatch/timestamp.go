@@ -3,7 +3,7 @@ package recordbatch
 import (
 	"errors"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // recordTimes turns the timestamp deltas of a batch's records into timestamps.

@@ -3,7 +3,7 @@ package recordbatch
 import (
 	"iter"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // View is a record that decodes its headers on demand. Its slices are valid until the

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 )
 

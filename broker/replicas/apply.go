@@ -16,10 +16,10 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/descriptors"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/descriptors"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/backoff"
+	"strandline/internal/backoff"
 )
 
 // The pause between two searches for replicas to backfill doubles while copies fail. It

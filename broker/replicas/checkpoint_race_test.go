@@ -8,9 +8,9 @@ import (
 
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 )
 
 // A checkpoint that is under way while a topic is deleted, and made again under

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"strandline/broker/logdir"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Close ends the replicas in order: no image is applied any more, every log is

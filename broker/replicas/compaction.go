@@ -15,11 +15,11 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
-	"strandline/metadata/background"
-	"strandline/metadata/cluster"
+	"strandline/internal/background"
+	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/store"
-	"strandline/metadata/throttle"
 )
 
 const (
@@ -49,7 +49,7 @@ type CompactionStats struct {
 
 // compactions is the state of the cleaner.
 type compactions struct {
-	pace throttle.Limiter
+	pace ratelimit.Limiter
 	mu   struct {
 		sync.Mutex
 		busy map[cluster.TopicPartition]struct{}

@@ -19,9 +19,9 @@ import (
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 	"strandline/metadata/request"
 )
 

@@ -1,7 +1,7 @@
 package replicas
 
 import (
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 

@@ -17,9 +17,9 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 )
 
 // promises records acknowledgements, which must survive any later power loss.

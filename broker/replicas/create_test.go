@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // TestCreationWaitsForNoDisk makes many partitions without a sync for each, and

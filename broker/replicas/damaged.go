@@ -9,7 +9,7 @@ import (
 
 	"strandline/broker/logdir"
 	"strandline/broker/segment"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/metadata/image"
 )
 

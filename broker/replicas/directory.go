@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 
 	"strandline/broker/logdir"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // dir is a log directory in use.

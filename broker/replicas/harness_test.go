@@ -19,10 +19,10 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
 	"strandline/broker/throttles"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
 )

@@ -13,9 +13,9 @@ import (
 
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 )
 
 // hostings writes down what a listener is told.

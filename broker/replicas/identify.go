@@ -6,8 +6,8 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/logdir"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // identity names a partition in the stamps of its log. It is part of the format.

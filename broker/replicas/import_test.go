@@ -14,9 +14,9 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
 

@@ -3,7 +3,7 @@ package replicas
 import (
 	"sync"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

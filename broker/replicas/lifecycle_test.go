@@ -15,9 +15,9 @@ import (
 
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 )
 
 func TestProduceAndCleanRestart(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/image"
 )
 

@@ -15,10 +15,10 @@ import (
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/throttles"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/descriptors"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/descriptors"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
 )

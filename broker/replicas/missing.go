@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )

@@ -13,8 +13,8 @@ import (
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Step names of a move, passed to Config.Hook.

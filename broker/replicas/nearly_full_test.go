@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/logdir"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // shrinking is a file system with less and less room.

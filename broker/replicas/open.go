@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"strandline/broker/logdir"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

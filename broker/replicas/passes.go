@@ -10,7 +10,7 @@ import (
 	"strandline/broker/cleaner"
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/logdir"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

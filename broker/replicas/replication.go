@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Replication keeps the followers among the hosted replicas up to date. Calls about

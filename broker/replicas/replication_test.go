@@ -13,9 +13,9 @@ import (
 	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
 

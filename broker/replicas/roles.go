@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/image"
 )
 

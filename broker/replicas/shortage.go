@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 const (

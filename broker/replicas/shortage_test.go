@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // roomy always reports plenty of free bytes.

@@ -12,8 +12,8 @@ import (
 
 	"strandline/broker/cleaner"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 const (

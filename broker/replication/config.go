@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/throttles"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/watch"
 )
 

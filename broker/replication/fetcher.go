@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // asideWait is how long a request without news waits for work that has just been set

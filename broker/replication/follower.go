@@ -10,7 +10,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/throttles"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const (

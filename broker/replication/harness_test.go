@@ -18,10 +18,10 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
-	"strandline/metadata/peer"
 )
 
 // world is brokers 1 and 2 on an in-memory network, with a fake clock.

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 // tierRestartsMax bounds the replicas that read their state from the store at once.

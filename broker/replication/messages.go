@@ -11,7 +11,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const (

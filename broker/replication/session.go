@@ -14,7 +14,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/throttles"
 	"strandline/broker/wire"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // linger is how long a new high watermark or log start waits for records to travel

@@ -5,7 +5,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/throttles"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // A leader throttles a partition by reading no records of it. A follower throttles one by

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
+	"strandline/internal/jaas"
+	"strandline/internal/keystore"
 	"strandline/metadata/config"
-	"strandline/metadata/jaas"
-	"strandline/metadata/keystore"
 )
 
 // Client returns the client's side of a mechanism. PLAIN and SCRAM take the options

@@ -16,7 +16,7 @@ import (
 	"github.com/lestrrat-go/jwx/v3/jwk"
 	"golang.org/x/time/rate"
 
-	"strandline/metadata/backoff"
+	"strandline/internal/backoff"
 	"strandline/metadata/config"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"strandline/internal/jaas"
+	"strandline/internal/textfile"
 	"strandline/metadata/config"
-	"strandline/metadata/jaas"
-	"strandline/metadata/textfile"
 )
 
 const (

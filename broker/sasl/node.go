@@ -9,8 +9,8 @@ import (
 
 	franz "github.com/twmb/franz-go/pkg/sasl"
 
+	"strandline/internal/jaas"
 	"strandline/metadata/access"
-	"strandline/metadata/jaas"
 )
 
 // Exchange is the server's side of one login. Call it with each token and send the

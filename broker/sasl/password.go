@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"strandline/broker/audit"
+	"strandline/internal/jaas"
 	"strandline/metadata/config"
-	"strandline/metadata/jaas"
 )
 
 // Login is a password that CheckPassword has accepted.

@@ -20,9 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 	franz "github.com/twmb/franz-go/pkg/sasl"
 
+	"strandline/internal/jaas"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
-	"strandline/metadata/jaas"
 )
 
 // The example of RFC 7677.

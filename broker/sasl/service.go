@@ -14,9 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/audit"
+	"strandline/internal/jaas"
 	"strandline/metadata/access"
 	"strandline/metadata/config"
-	"strandline/metadata/jaas"
 )
 
 // Config configures a Service. Only Broker is required.

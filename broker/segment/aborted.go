@@ -4,7 +4,7 @@ import (
 	"sort"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // txnPageEntries is how many entries of a transaction index file one read takes.

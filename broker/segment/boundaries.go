@@ -1,6 +1,6 @@
 package segment
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // boundariesKept is how many batch boundaries a segment remembers. Consumers
 // that follow one another's fetches, and those at the tail, ask for few others.

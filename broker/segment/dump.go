@@ -14,8 +14,8 @@ import (
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // ErrUnknownFile: the name is not one of a file of a log directory.

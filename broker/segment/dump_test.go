@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // TestDumpOfKafkasFiles keeps what a dump says, line by line, of what Apache Kafka

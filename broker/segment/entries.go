@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Sizes of index entries in bytes.

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const indexBase cluster.Offset = 100

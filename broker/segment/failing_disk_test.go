@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // onFailingDisk prepares a segment on a good disk and then runs something, once

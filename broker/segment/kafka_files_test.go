@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // TestFilesOfKafka reads a log directory that Apache Kafka 4.4.0 wrote, and

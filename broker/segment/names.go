@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Suffixes of a segment's files. All of a segment's files are named after its

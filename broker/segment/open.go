@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // ErrNeedsRecovery: an index is missing, short or inconsistent with the log. It

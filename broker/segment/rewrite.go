@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // rewrites counts the segments that were rewritten, for Segment.version.

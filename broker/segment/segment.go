@@ -13,8 +13,8 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // ErrRemoved: the segment's files were removed or are about to be.

@@ -10,8 +10,8 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // TestFitsWhatItsIndexesCanSay: positions and relative offsets have 31 bits.

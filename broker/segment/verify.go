@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Summary is what only a segment's indexes tell without a scan, and no single

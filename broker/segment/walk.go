@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Header describes one batch found by a walk over a .log file.

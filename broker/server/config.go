@@ -10,8 +10,8 @@ import (
 	"strandline/broker/quota"
 	"strandline/broker/sasl"
 	"strandline/broker/wire"
-	"strandline/metadata/descriptors"
-	"strandline/metadata/keystore"
+	"strandline/internal/descriptors"
+	"strandline/internal/keystore"
 )
 
 // Handler answers requests. api.Handler is the one of the product.

@@ -14,7 +14,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/quota"
 	"strandline/broker/wire"
-	"strandline/metadata/keystore"
+	"strandline/internal/keystore"
 )
 
 // coalesceBytes is the size at which buffered responses are written even if more

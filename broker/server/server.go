@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"strandline/broker/wire"
-	"strandline/metadata/backoff"
+	"strandline/internal/backoff"
 	"strandline/metadata/config"
 )
 

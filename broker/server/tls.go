@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"strandline/broker/wire"
-	"strandline/metadata/keystore"
+	"strandline/internal/keystore"
 )
 
 // secured is a connection whose TLS handshake is complete. A listener that is shared

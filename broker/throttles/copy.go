@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/throttle"
+	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 )
 
 // Copy is the state of one replica under its throttle. One goroutine at a time may use
@@ -16,8 +16,8 @@ type Copy struct {
 	tp   cluster.TopicPartition
 	to   cluster.BrokerID
 
-	limiter *throttle.Limiter
-	turn    *throttle.Turn // from Admit until Charge or Release
+	limiter *ratelimit.Limiter
+	turn    *ratelimit.Turn // from Admit until Charge or Release
 	// mark is the leader's high watermark at the last charge, or 0. credit counts the
 	// offsets by which it has risen, less those that were then copied without a charge.
 	mark, credit cluster.Offset

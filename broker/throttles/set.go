@@ -8,10 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/throttle"
 )
 
 // ratesMax bounds the limiters of reassignments that a side remembers.
@@ -40,11 +40,11 @@ type side struct {
 	name           string
 	list           string // the topic key that lists the throttled replicas; "": all are
 	bytes, seconds prometheus.Counter
-	limiter        throttle.Limiter
+	limiter        ratelimit.Limiter
 
 	// The set's lock guards these.
-	rate  int64                       // of limiter
-	moves map[int64]*throttle.Limiter // of reassignments, by rate
+	rate  int64                        // of limiter
+	moves map[int64]*ratelimit.Limiter // of reassignments, by rate
 }
 
 // New returns a set without the broker's rates. Observe reads them.
@@ -59,7 +59,7 @@ func New(cfg Config) *Set {
 	newSide := func(name, list string) *side {
 		return &side{
 			name: name, list: list, bytes: bytes.WithLabelValues(name), seconds: seconds.WithLabelValues(name),
-			rate: config.Unlimited, moves: map[int64]*throttle.Limiter{},
+			rate: config.Unlimited, moves: map[int64]*ratelimit.Limiter{},
 		}
 	}
 	return &Set{
@@ -122,7 +122,7 @@ func (s *Set) BetweenDirs() Copy {
 
 // limiterOf returns the limiter that applies to a copy, or nil. The answer holds until
 // changed is closed, or the partition changes.
-func (s *Set) limiterOf(c *Copy) (limiter *throttle.Limiter, changed <-chan struct{}) {
+func (s *Set) limiterOf(c *Copy) (limiter *ratelimit.Limiter, changed <-chan struct{}) {
 	d := c.side
 	s.mu.Lock()
 	changed, limited := s.changed, d.rate != config.Unlimited
@@ -144,7 +144,7 @@ func (s *Set) limiterOf(c *Copy) (limiter *throttle.Limiter, changed <-chan stru
 	return nil, changed
 }
 
-func (s *Set) moveLimiter(d *side, rate int64) *throttle.Limiter {
+func (s *Set) moveLimiter(d *side, rate int64) *ratelimit.Limiter {
 	if rate == 0 {
 		return nil
 	}
@@ -154,7 +154,7 @@ func (s *Set) moveLimiter(d *side, rate int64) *throttle.Limiter {
 		if len(d.moves) >= ratesMax {
 			clear(d.moves)
 		}
-		d.moves[rate] = new(throttle.Limiter)
+		d.moves[rate] = new(ratelimit.Limiter)
 		d.moves[rate].SetRate(float64(rate))
 	}
 	return d.moves[rate]

@@ -11,7 +11,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/quota"
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Limits on a request's waits. After each, the client gets a retriable error.

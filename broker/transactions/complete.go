@@ -6,7 +6,7 @@ import (
 	"strandline/broker/coordinator"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
-	"strandline/metadata/backoff"
+	"strandline/internal/backoff"
 )
 
 // retryPauseMax is the longest pause between two attempts to complete a transaction.

@@ -10,7 +10,7 @@ import (
 	"strandline/broker/coordinator"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )

@@ -13,7 +13,7 @@ import (
 	"strandline/broker/coordinator"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 func TestCommitsAndFencingWaitForNoTimer(t *testing.T) {

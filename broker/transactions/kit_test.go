@@ -15,10 +15,10 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 )
 

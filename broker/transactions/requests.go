@@ -8,7 +8,7 @@ import (
 	"strandline/broker/coordinator"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Init serves InitProducerId. It waits for the abort of an ongoing transaction.

@@ -8,7 +8,7 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // parkedMax bounds the requests that wait for one id's markers.

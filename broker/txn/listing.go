@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Filter selects transactional ids. A nil field selects all.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Topic is the internal topic that stores transactional ids.

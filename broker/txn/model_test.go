@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // instance is a client. It repeats a request until it gets the answer.

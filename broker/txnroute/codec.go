@@ -6,8 +6,8 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
-	"strandline/metadata/varint"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 )
 
 // The kinds of calls. A ping, or a kind that is not known, gets an empty reply.

@@ -11,7 +11,7 @@
 //
 // The called broker sends an empty reply with id 0 once it has taken the stream. Then
 // calls go one way and replies the other, in any order. Numbers are those of
-// metadata/varint. Readers ignore bytes after the fields that they know.
+// internal/varint. Readers ignore bytes after the fields that they know.
 //
 //	frame: length u32 BE | call id u64 BE | body
 //	call:  kind | its fields (codec.go)

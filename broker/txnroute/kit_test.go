@@ -16,10 +16,10 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/txn"
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 )
 
 // world is three routers on a network in memory. Broker 1 is the coordinator, and

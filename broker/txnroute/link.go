@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/varint"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 )
 
 // A link with unanswered calls sends a ping after each silent beat. It ends after

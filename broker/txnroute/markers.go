@@ -8,10 +8,10 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/txn"
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/image"
-	"strandline/metadata/planted"
 )
 
 const (

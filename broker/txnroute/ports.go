@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
-	"strandline/metadata/varint"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 )
 
 func TestMarkersTakeOneCallPerBrokerAndOneRoundTrip(t *testing.T) {

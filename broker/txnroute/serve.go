@@ -7,9 +7,9 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
-	"strandline/metadata/varint"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/internal/varint"
 )
 
 // accept serves the calls of another broker, and ends that broker's older stream (R3).

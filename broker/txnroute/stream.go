@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"strandline/metadata/varint"
+	"strandline/internal/varint"
 )
 
 const (

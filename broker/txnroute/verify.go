@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/txn"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

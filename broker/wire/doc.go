@@ -8,7 +8,7 @@
 // allocations (API.CheckShape), responses (Out) and the way that they reach a socket
 // (Sender, Gate).
 //
-// May not touch: any package of this project except metadata/disk. It knows no
+// May not touch: any package of this project except internal/disk. It knows no
 // topic, no partition and no error code.
 //
 // Goroutines: none.

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // ColdReadsPerDir bounds the threads that wait for one directory's disk.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // CopyBelowBytes is the size below which a region is read into the response's

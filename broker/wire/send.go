@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // ErrShortRegion means that a file ended before the region that was being sent.

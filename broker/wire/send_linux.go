@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 const canSendfile = true

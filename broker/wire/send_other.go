@@ -2,7 +2,7 @@
 
 package wire
 
-import "strandline/metadata/disk"
+import "strandline/internal/disk"
 
 const canSendfile = false
 

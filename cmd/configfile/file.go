@@ -8,7 +8,7 @@ import (
 
 	"github.com/magiconair/properties"
 
-	"strandline/metadata/textfile"
+	"strandline/internal/textfile"
 )
 
 // setting is one key of a configuration file.

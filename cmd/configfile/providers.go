@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"strandline/internal/textfile"
 	"strandline/metadata/config"
-	"strandline/metadata/textfile"
 )
 
 const (

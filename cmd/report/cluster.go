@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Cluster is the page behind `cluster status`.

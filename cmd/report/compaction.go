@@ -1,6 +1,6 @@
 package report
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // TierCompaction is the compaction of a partition's objects, as its leader sees it.
 type TierCompaction struct {

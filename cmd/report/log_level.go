@@ -1,6 +1,6 @@
 package report
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // LogLevelPath is the action that shows the log level of every node, or of ?node=ID. With
 // ?level=NAME it sets the level first. Its outcome is a list of LogLevel.

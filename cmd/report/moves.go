@@ -3,7 +3,7 @@ package report
 import (
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Paths of the pages about moving replicas. Only Kafka listeners offer them.

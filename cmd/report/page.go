@@ -3,7 +3,7 @@ package report
 import (
 	"encoding/json"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Paths of the status pages that this package describes.

@@ -1,7 +1,7 @@
 package report
 
 import (
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/billing"
 )

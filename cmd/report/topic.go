@@ -1,6 +1,6 @@
 package report
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // Topic is the page behind `topic describe`.
 type Topic struct {

@@ -1,6 +1,6 @@
 package report
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // TrafficPath is the page of Traffic.
 const TrafficPath = "/topics/traffic"

@@ -1,6 +1,6 @@
 package report
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // OpenTransaction is the earliest open transaction of a partition, with what it holds back.
 type OpenTransaction struct {

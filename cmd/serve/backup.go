@@ -7,8 +7,8 @@ import (
 
 	"strandline/broker/groups"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/tiering/backup"
 	"strandline/tiering/recovery"
 )

@@ -8,8 +8,8 @@ import (
 	"strandline/broker/keyindex"
 	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
-	"strandline/metadata/background"
-	"strandline/metadata/cluster"
+	"strandline/internal/background"
+	"strandline/internal/cluster"
 	tiercompaction "strandline/tiering/compaction"
 )
 

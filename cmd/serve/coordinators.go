@@ -7,7 +7,7 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/cmd/status/metrics"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // viewsName is the folder in metadata.log.dir of the coordinators' views.

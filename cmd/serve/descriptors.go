@@ -3,7 +3,7 @@ package serve
 import (
 	"context"
 
-	"strandline/metadata/descriptors"
+	"strandline/internal/descriptors"
 	"strandline/metadata/image"
 )
 

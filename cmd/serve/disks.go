@@ -3,8 +3,8 @@ package serve
 import (
 	"context"
 
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 func (n *Node) watchedDirs() []string {

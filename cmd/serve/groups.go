@@ -8,7 +8,7 @@ import (
 	"strandline/broker/groups"
 	"strandline/broker/recordbatch"
 	"strandline/cmd/status/metrics"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // startGroups creates the group coordinator. It must exist before the replicas

@@ -7,8 +7,8 @@ import (
 
 	"strandline/broker/dynamic"
 	"strandline/broker/sasl"
+	"strandline/internal/keystore"
 	"strandline/metadata/config"
-	"strandline/metadata/keystore"
 )
 
 // openKeys loads the key and trust stores of the TLS listeners.

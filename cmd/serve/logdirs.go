@@ -9,7 +9,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )

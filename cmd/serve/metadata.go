@@ -8,9 +8,9 @@ import (
 
 	"strandline/broker/dynamic"
 	"strandline/broker/logdir"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/node"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/recovery"

@@ -36,15 +36,15 @@ import (
 	"strandline/cmd/ready"
 	"strandline/cmd/status"
 	"strandline/cmd/status/metrics"
+	"strandline/internal/descriptors"
+	"strandline/internal/disk"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
-	"strandline/metadata/descriptors"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
-	"strandline/metadata/keystore"
 	"strandline/metadata/node"
-	"strandline/metadata/peer"
 	"strandline/metadata/quorum"
-	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
@@ -130,7 +130,7 @@ type Node struct {
 	archiver   *archive.Archiver
 	offers     atomic.Pointer[archive.Archiver] // the same, once it runs: replicas start before it
 	quotas     *quota.Quotas
-	tierLimits struct{ fetch, copy throttle.Limiter } // in bytes per second
+	tierLimits struct{ fetch, copy ratelimit.Limiter } // in bytes per second
 	throttles  *throttles.Set
 	sweeper    *sweep.Sweeper
 	backup     *backup.Keeper

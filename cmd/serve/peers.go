@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"strandline/broker/nodeauth"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 )
 
 // openMesh prepares the connections to other nodes. It is the first part to start,

@@ -5,8 +5,8 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/groups"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/tiering/recovery"
 )
 

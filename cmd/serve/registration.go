@@ -9,7 +9,7 @@ import (
 	"strandline/broker/handover"
 	"strandline/broker/lifecycle"
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"

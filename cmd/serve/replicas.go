@@ -9,7 +9,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/cmd/status/metrics"
-	"strandline/metadata/background"
+	"strandline/internal/background"
 )
 
 func (n *Node) startReplicas(ctx context.Context) error {

@@ -6,7 +6,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/replication"
 	"strandline/broker/throttles"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

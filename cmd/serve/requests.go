@@ -13,8 +13,8 @@ import (
 	"strandline/broker/replicas"
 	"strandline/broker/wire"
 	"strandline/cmd/status/metrics"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
 )

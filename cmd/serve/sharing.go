@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/node"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 	"strandline/tiering/location"
 )

@@ -5,7 +5,7 @@ import (
 	"path"
 	"sync"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // ballastName is the file in metadata.log.dir that keeps room for metadata.

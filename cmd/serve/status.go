@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/cmd/status"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // newReporter needs the metadata plane open. Later steps add the broker's parts.

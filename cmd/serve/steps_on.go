@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // stepHook pauses for ever at a named step, for a driver that then kills the

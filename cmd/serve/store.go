@@ -5,9 +5,9 @@ import (
 	"log/slog"
 
 	"strandline/cmd/status/metrics"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/tiering/backup"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"

@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/tiering/archive"
 	"strandline/tiering/sweep"

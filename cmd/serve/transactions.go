@@ -6,7 +6,7 @@ import (
 	"strandline/broker/transactions"
 	"strandline/broker/txn"
 	"strandline/cmd/status/metrics"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // startTransactions creates the transaction coordinator. It must exist before the

@@ -7,7 +7,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/broker/txnroute"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // startRouter connects transaction coordinators and partition leaders. It runs before

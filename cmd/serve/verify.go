@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"strandline/metadata/peer"
+	"strandline/internal/peer"
 	"strandline/tiering/remotelog"
 	"strandline/tiering/verify"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/backup"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // clientsMax is how many clients a broker reports for each measure.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // localDamage sums up this broker's bad objects by partition, in the order of their keys.

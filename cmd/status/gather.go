@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 )
 
 // How long a page waits for another node, and for a fenced one.

@@ -7,8 +7,8 @@ import (
 
 	"strandline/broker/authorizer"
 	"strandline/cmd/report"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

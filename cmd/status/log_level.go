@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/loglevel"
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 const logLevelMethod = "status.log-level"

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"strandline/cmd/report"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
 

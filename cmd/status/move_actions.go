@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

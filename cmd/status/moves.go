@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/moves"
 	"strandline/metadata/placement"

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )

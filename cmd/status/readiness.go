@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"strandline/broker/admin"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/archive"
 )
 

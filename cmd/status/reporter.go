@@ -12,13 +12,13 @@ import (
 	"strandline/broker/lifecycle"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/peer"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
-	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
@@ -90,7 +90,7 @@ type Parts struct {
 	Sweeper      *sweep.Sweeper
 	Verifier     *verify.Service
 	Compactor    *tiercompaction.Compactor
-	CopyLimit    *throttle.Limiter
+	CopyLimit    *ratelimit.Limiter
 	Quotas       *quota.Quotas
 
 	// Withheld says why some partitions take no writes after a restore, or returns nil.

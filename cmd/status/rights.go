@@ -10,8 +10,8 @@ import (
 
 	"strandline/broker/authorizer"
 	"strandline/cmd/report"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/tiering/verify"
 )
 

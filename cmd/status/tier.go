@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"strandline/cmd/report"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 	"strandline/tiering/location"

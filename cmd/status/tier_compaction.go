@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"strandline/cmd/report"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	tiercompaction "strandline/tiering/compaction"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
 

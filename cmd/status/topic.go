@@ -11,7 +11,7 @@ import (
 	"strandline/broker/replicas"
 	"strandline/cmd/report"
 	"strandline/cmd/units"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )

@@ -8,7 +8,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The shortest and the longest time over which a broker measures traffic.

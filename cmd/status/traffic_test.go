@@ -10,7 +10,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/cmd/report"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 func TestTrafficIsMeasuredSinceThePreviousRequest(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 )
 
 const (

@@ -38,7 +38,7 @@ import (
 )
 
 // init keeps the main goroutine on the first thread. Tools such as top show that
-// thread's priority, so metadata/background must never lower it.
+// thread's priority, so internal/background must never lower it.
 func init() { runtime.LockOSThread() }
 
 func main() {

@@ -14,7 +14,7 @@ import (
 
 	"strandline/broker/segment"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/manifest"
 	"strandline/tiering/segmentobject"
 )

@@ -13,7 +13,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // compactedLog writes 100 records over five keys, lets them be compacted, and

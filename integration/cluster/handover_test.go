@@ -18,8 +18,8 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit/memnet"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/tiering/objstore/mem"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"strandline/integration/kit"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 func TestMain(m *testing.M) {

@@ -20,8 +20,8 @@ import (
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/integration/kit/chaos"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 type faultyNetwork interface {

@@ -12,7 +12,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // TestReadersOfACompactedLog compares what every version of Fetch finds in a

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/cmd/serve"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // diskHangs stops every call to the disk of a lone broker, which says so and then goes on.

@@ -15,7 +15,7 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 const ofGroup kmsg.ConfigResourceType = 32

@@ -21,8 +21,8 @@ import (
 	"strandline/broker/replicas"
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/peer"
 )
 
 // nodeRows show the effect of every broker key that gives no topic key its

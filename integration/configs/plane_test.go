@@ -11,9 +11,9 @@ import (
 
 	"strandline/broker/lifecycle"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/request"

@@ -21,10 +21,10 @@ import (
 	"strandline/broker/nodeauth"
 	"strandline/cmd/configfile"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/keystore"
-	"strandline/metadata/peer"
 )
 
 func TestLoginAndLogout(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 func TestMain(m *testing.M) { kit.Main(m) }

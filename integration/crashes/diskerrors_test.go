@@ -20,7 +20,7 @@ import (
 	"strandline/broker/recordbatch"
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // trouble fails calls of a disk: one of them, some, or all from some time on.

@@ -21,8 +21,8 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 // groupPromise holds the acknowledged state of consumer groups. Each group has

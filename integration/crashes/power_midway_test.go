@@ -13,7 +13,7 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // midwayDisk is cloned, as after a power loss, before some of its changes.

@@ -18,9 +18,9 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 // powerConfig keeps everything, the object store included, on a disk in memory.

@@ -15,7 +15,7 @@ import (
 	"strandline/broker/recordbatch"
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // createPlain makes a topic of one partition without a tier, in small segments.

@@ -11,7 +11,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // TestReportedOfCompaction has cleaners that look for work all the time.

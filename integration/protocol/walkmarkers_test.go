@@ -10,7 +10,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 type wireMarker = kmsg.WriteTxnMarkersRequestMarker

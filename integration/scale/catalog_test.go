@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/request"

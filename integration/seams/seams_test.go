@@ -14,7 +14,7 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/integration/kit/chaos"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/objstore/mem"
 )
 

@@ -20,8 +20,8 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 const (

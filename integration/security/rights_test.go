@@ -11,7 +11,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 

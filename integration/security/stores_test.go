@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
+	"strandline/internal/keystore"
 	"strandline/metadata/config"
-	"strandline/metadata/keystore"
 )
 
 // TestStoresAsTheToolsWriteThem has openssl and keytool write each form of key and trust store.

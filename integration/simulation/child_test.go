@@ -15,8 +15,8 @@ import (
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/sim"
-	"strandline/metadata/disk"
-	"strandline/metadata/planted"
+	"strandline/internal/disk"
+	"strandline/internal/planted"
 )
 
 const (

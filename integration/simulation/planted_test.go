@@ -10,7 +10,7 @@ import (
 
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
-	"strandline/metadata/planted"
+	"strandline/internal/planted"
 )
 
 func init() { plant = planted.Set }

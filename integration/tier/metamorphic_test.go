@@ -13,7 +13,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The same seeded workload runs against servers that differ in nothing that a

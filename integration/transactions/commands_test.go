@@ -14,7 +14,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/integration/kit"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // console is a cluster as an operator sees it. Its topic t has twelve partitions.

@@ -20,8 +20,8 @@ import (
 	"strandline/broker/transactions"
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 )
 
 // quartet writes numbered transactions, with one record in each of four partitions.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/varint"
+	"strandline/internal/varint"
 )
 
 const (

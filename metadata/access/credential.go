@@ -10,7 +10,7 @@ import (
 	"hash"
 	"slices"
 
-	"strandline/metadata/varint"
+	"strandline/internal/varint"
 )
 
 // Mechanism is a SCRAM mechanism, with its number in Kafka's protocol.

@@ -3,7 +3,7 @@ package access
 import (
 	"math"
 
-	"strandline/metadata/varint"
+	"strandline/internal/varint"
 )
 
 // Keys of quotas. ConnectionCreationRate belongs to addresses, the others to users and

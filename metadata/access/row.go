@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"strandline/metadata/varint"
+	"strandline/internal/varint"
 )
 
 // ErrCorrupt reports a row or an export that cannot be read.

@@ -6,7 +6,7 @@ import (
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
-	"strandline/metadata/varint"
+	"strandline/internal/varint"
 )
 
 // Tables is one state of all three tables. The zero value is empty.

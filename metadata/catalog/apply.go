@@ -3,8 +3,8 @@ package catalog
 import (
 	"fmt"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/planted"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/request"
 )
 

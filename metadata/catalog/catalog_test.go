@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

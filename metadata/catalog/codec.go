@@ -3,9 +3,9 @@ package catalog
 import (
 	"fmt"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/request"
-	"strandline/metadata/varint"
 )
 
 // Stored values start with their version, the lowest that holds them. FORMAT.md has

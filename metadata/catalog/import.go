@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

@@ -1,6 +1,6 @@
 package catalog
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // The lookups in this file find nothing during an import.
 

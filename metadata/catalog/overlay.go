@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Overlay reads a partition as it will be once edits that are not stored yet

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Table holds one partition in memory: a Reader for tests and for small

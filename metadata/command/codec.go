@@ -6,10 +6,10 @@ import (
 	"hash/crc32"
 	"math"
 
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
-	"strandline/metadata/varint"
 )
 
 const (

@@ -1,10 +1,10 @@
 package command
 
 import (
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
-	"strandline/metadata/varint"
 )
 
 func appendSegmentChanged(b []byte, v SegmentChanged) []byte {

@@ -1,9 +1,9 @@
 package command
 
 import (
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/request"
-	"strandline/metadata/varint"
 )
 
 // appendExtension appends what version 2 of a record has after the payload of version 1.

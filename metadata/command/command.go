@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 )
 

@@ -13,11 +13,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/access"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
-	"strandline/metadata/varint"
 )
 
 var (

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 )
 
 // Level is the highest metadata level (feature "strandline.version") that this build

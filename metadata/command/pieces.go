@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/request"
-	"strandline/metadata/varint"
 )
 
 func readBroker(r *varint.Reader) cluster.BrokerID { return cluster.BrokerID(r.Int32()) }

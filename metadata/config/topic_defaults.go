@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // fullReplication is the replication factor that defaults aim at.

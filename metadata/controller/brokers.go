@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/moves"

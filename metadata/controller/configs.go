@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/planted"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 )
 
 // settle gives a partition the leader, ISR and ELR that follow from the state of the

@@ -14,8 +14,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

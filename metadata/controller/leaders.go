@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/moves"
 	"strandline/metadata/placement"

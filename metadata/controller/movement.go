@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/moves"

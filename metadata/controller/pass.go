@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )

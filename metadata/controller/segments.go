@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"

@@ -3,7 +3,7 @@ package controller
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Heard reports whether a broker has sent a heartbeat in this tenure.

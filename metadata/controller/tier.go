@@ -3,8 +3,8 @@ package controller
 import (
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

@@ -1,8 +1,8 @@
 package image
 
 import (
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 func (b *builder) txn() {

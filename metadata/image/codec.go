@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/command"
-	"strandline/metadata/varint"
 )
 
 func appendMeta(m Meta) []byte {

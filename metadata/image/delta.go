@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 )
 
 // Delta is the difference between two images.

@@ -10,10 +10,10 @@ import (
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
-	"strandline/metadata/varint"
 )
 
 // Entry is a stored piece of an image. Its key starts with a letter for the

@@ -1,7 +1,7 @@
 package image
 
 import (
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 )
 

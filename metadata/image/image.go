@@ -7,8 +7,8 @@ import (
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/request"

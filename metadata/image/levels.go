@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

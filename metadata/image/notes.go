@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )

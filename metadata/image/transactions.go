@@ -3,7 +3,7 @@ package image
 import (
 	"maps"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 )
 

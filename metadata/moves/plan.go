@@ -3,7 +3,7 @@ package moves
 import (
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/placement"
 	"strandline/metadata/request"

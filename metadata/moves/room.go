@@ -3,7 +3,7 @@ package moves
 import (
 	"math/rand/v2"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/placement"
 )

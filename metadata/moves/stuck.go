@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/placement"
 	"strandline/metadata/request"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/placement"
 	"strandline/metadata/request"

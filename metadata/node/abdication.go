@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // slowBarriersMax is how many barriers in a row may take a quarter of a session. Beyond

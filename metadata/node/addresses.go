@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 // serverID is the name that Raft has for a node with a metadata directory.

@@ -7,9 +7,9 @@ import (
 	"reflect"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 	"strandline/metadata/state"
 )

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
 )

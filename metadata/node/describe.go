@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/watch"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/state"
 )

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/peer"
 	"strandline/metadata/state"
 )
 

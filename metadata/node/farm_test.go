@@ -17,11 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/node"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 )
 

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/request"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/peer"
 )
 
 const (

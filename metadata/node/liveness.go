@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 )
 

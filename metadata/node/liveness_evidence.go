@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/controller"
 	"strandline/metadata/image"

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/peer"
 	"strandline/metadata/node"
-	"strandline/metadata/peer"
 	"strandline/metadata/request"
 )
 

@@ -3,8 +3,8 @@ package node
 import (
 	"path"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // rejoinName is a file that an operator creates to have the metadata fetched from the

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 const methodOutlook = "node.outlook"

@@ -3,7 +3,7 @@ package node
 import (
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // seat is one server of the Raft membership, as the controller sees it.

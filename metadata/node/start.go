@@ -7,8 +7,8 @@ import (
 	"path"
 	"time"
 
+	"strandline/internal/peer"
 	"strandline/metadata/controller"
-	"strandline/metadata/peer"
 	"strandline/metadata/quorum"
 	"strandline/metadata/state"
 )

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/state"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 )

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // layout is a cluster while it is planned. Brokers are indexes into members.

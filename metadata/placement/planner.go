@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Broker is a broker that can be given replicas.

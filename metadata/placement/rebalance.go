@@ -3,7 +3,7 @@ package placement
 import (
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Member is a broker as a rebalance sees it.

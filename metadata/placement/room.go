@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Fill is how many replicas a broker holds, and how many it may hold.

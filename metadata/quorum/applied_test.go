@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/metadata/quorum"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/metadata/store"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/metadata/store"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 const (

@@ -3,7 +3,7 @@ package request
 import (
 	"errors"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Outcomes of the requests that only a cluster has.

@@ -3,7 +3,7 @@ package request
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The requests in this file serve compaction in the tier. A partition's leader sends

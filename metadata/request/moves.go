@@ -3,7 +3,7 @@ package request
 import (
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Rates of moves, in bytes per second. A rate of 0 stands for DefaultMoveRate.

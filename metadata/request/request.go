@@ -3,7 +3,7 @@ package request
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Request is one of the types below. Result is the answer to it: the type

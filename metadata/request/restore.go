@@ -1,6 +1,6 @@
 package request
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // The requests in this file repair metadata that is older than the logs or the object
 // store. Each can be repeated, and each answer is nil.

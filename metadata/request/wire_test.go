@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/wire.golden")

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // This file maps values to the trees that encoding/json reads and writes. On its

@@ -8,8 +8,8 @@ import (
 	"iter"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/store"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 const currentName = "current"

@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/store"
 )

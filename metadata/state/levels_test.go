@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/disk"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/state"
 	"strandline/metadata/store"

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/store"
 )

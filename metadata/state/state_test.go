@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/state"

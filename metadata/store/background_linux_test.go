@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"strandline/metadata/background"
-	"strandline/metadata/disk"
+	"strandline/internal/background"
+	"strandline/internal/disk"
 	"strandline/metadata/store"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/objstorage"
 	"github.com/cockroachdb/pebble/v2/sstable"
 
-	"strandline/metadata/background"
-	"strandline/metadata/disk"
+	"strandline/internal/background"
+	"strandline/internal/disk"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 
-	"strandline/metadata/background"
-	"strandline/metadata/disk"
+	"strandline/internal/background"
+	"strandline/internal/disk"
 )
 
 // formatVersion is the format of new databases. Older ones are raised to it at

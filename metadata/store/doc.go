@@ -2,7 +2,7 @@
 // imports the engine.
 //
 // Owns: DB and Batch, the layout of every key, the adapter that lets Pebble
-// reach files through metadata/disk. May not touch: what the values mean.
+// reach files through internal/disk. May not touch: what the values mean.
 //
 // Goroutines: Pebble's own, of each DB; Close ends them.
 //

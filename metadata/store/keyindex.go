@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // First bytes of keys of the key index database.

@@ -3,7 +3,7 @@ package store
 import (
 	"encoding/binary"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // First bytes of keys.

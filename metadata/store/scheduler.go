@@ -5,7 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"strandline/metadata/background"
+	"strandline/internal/background"
 )
 
 // scheduler runs the engine's table merges on low-priority threads, within the

@@ -13,8 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"strandline/metadata/background"
-	"strandline/metadata/disk"
+	"strandline/internal/background"
+	"strandline/internal/disk"
 )
 
 // adapter gives Pebble its file system, which it compares by address. Pebble's files are written by one

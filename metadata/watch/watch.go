@@ -4,8 +4,8 @@ import (
 	"context"
 	"iter"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )

@@ -12,11 +12,11 @@ import (
 	"strandline/broker/locallog"
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
-	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
@@ -81,7 +81,7 @@ type Config struct {
 	// Nil: uploads are always permitted.
 	Permit func() error
 	// Limit bounds the bytes of segments that are uploaded. Nil: no limit.
-	Limit *throttle.Limiter
+	Limit *ratelimit.Limiter
 	// Scratch returns a temporary file for a key block of at most so many bytes. Closing
 	// the file removes it. If it is nil or fails, the object has no key block.
 	Scratch func(bytes int64) (disk.File, error)
@@ -124,7 +124,7 @@ func (c *Config) setDefaults() {
 		c.Permit = func() error { return nil }
 	}
 	if c.Limit == nil {
-		c.Limit = new(throttle.Limiter)
+		c.Limit = new(ratelimit.Limiter)
 	}
 	if c.Ahead == nil {
 		c.Ahead = func() bool { return false }

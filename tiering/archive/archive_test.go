@@ -19,10 +19,10 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/broker/producerstate"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/request"
 	"strandline/tiering/archive"
 	"strandline/tiering/archive/tiertest"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"strandline/broker/locallog"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // admit waits until Config.Limit allows a segment's upload. It must come before the

@@ -10,14 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/throttle"
+	"strandline/internal/ratelimit"
 )
 
 // limitedWorld has four segments of one partition to upload at 1 byte per second. It
 // returns how long each takes to pay for.
 func limitedWorld(t *testing.T) (*world, time.Duration) {
 	w := newWorld(t, 1)
-	w.cfg.Limit, w.cfg.UploadDeadline = new(throttle.Limiter), 5*time.Second
+	w.cfg.Limit, w.cfg.UploadDeadline = new(ratelimit.Limiter), 5*time.Second
 	w.cfg.Limit.SetRate(1)
 	for range 4 {
 		w.replicas[0].AddSegment(5, 100)

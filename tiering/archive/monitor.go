@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/backoff"
+	"strandline/internal/backoff"
 )
 
 // watchEvery is how often the guard's findings are read. No request is sent.

@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/locallog"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/planted"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"

@@ -4,8 +4,8 @@ import (
 	"maps"
 
 	"strandline/broker/group"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/tiering/location"

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Item is one piece of a flush: a partition's records, or a series. The broker that

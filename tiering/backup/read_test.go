@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"

@@ -1,7 +1,7 @@
 package backup
 
 import (
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/segmentobject"
 )
 

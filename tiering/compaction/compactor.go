@@ -9,12 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/background"
-	"strandline/metadata/backoff"
+	"strandline/internal/background"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/planted"
 	"strandline/metadata/request"
 	"strandline/tiering/upload"
 )

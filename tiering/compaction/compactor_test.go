@@ -15,7 +15,7 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"strandline/broker/keyindex"
 	"strandline/broker/partition"
-	"strandline/metadata/background"
-	"strandline/metadata/cluster"
+	"strandline/internal/background"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/watch"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"

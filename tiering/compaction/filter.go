@@ -10,7 +10,7 @@ import (
 	"strandline/broker/keyindex"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // filter decides which records of a rewrite's inputs stay. It sees every batch, in order.

@@ -3,7 +3,7 @@ package compaction
 import (
 	"math"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // merger decides which neighbours share a rewrite.

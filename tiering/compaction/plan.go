@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/planted"
+	"strandline/internal/planted"
 )
 
 func plant(t *testing.T, bug planted.Bug) {

@@ -14,7 +14,7 @@ import (
 
 	"strandline/broker/keyindex"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"

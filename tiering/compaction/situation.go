@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"strandline/broker/keyindex"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/planted"
 )
 
 // situation is all that the planner knows of a partition. Its methods are pure.

@@ -3,7 +3,7 @@ package compaction
 import (
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Activity says what compaction does next in a partition, or why it does nothing.

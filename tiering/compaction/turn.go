@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"strandline/broker/keyindex"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/tiering/objstore"
 )
 

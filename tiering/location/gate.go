@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"iter"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"

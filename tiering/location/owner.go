@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/tiering/objstore"
 )
 

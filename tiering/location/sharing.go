@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/metadata/peer"
+	"strandline/internal/peer"
 )
 
 const (

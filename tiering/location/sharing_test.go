@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/tiering/objstore"
 )
 

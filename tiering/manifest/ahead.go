@@ -1,6 +1,6 @@
 package manifest
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // aheadVersion is the version of a marked id, in the place where a random UUID has 4.
 const aheadVersion = 8

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const (

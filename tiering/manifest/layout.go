@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 )
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 )
 

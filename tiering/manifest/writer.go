@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 )
 

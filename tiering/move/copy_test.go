@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"

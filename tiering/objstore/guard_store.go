@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/backoff"
+	"strandline/internal/backoff"
 )
 
 // Guard is a Store that adds limits, deadlines and retries to another one (O4,

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // errStale means that a file from an earlier run was damaged and has been

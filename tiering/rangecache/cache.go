@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Outcomes of Acquire and Open.

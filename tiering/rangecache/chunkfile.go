@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // Key names a range of an object: Bytes bytes from Position. Two keys that

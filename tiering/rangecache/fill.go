@@ -10,8 +10,8 @@ import (
 	"os"
 	"time"
 
-	"strandline/metadata/backoff"
-	"strandline/metadata/disk"
+	"strandline/internal/backoff"
+	"strandline/internal/disk"
 )
 
 func storageError(err error) error { return fmt.Errorf("%w: %w", ErrStorage, err) }

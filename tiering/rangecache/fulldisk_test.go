@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // TestFullDisk: where the disk has no room although the cache is within its

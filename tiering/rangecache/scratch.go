@@ -6,7 +6,7 @@ import (
 	"math"
 	"path"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // Scratch makes temporary files in the cache's directory.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strandline/broker/segment"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 )
 

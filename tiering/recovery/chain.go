@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"strandline/broker/locallog"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 )
 

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/image"
 	"strandline/tiering/objstore"
 )

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"

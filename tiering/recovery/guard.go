@@ -15,12 +15,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/peer"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
-	"strandline/metadata/peer"
 	"strandline/metadata/watch"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"

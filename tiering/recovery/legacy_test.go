@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"

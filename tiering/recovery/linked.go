@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"strandline/broker/group"
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 	"strandline/tiering/backup"

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"strandline/broker/logdir"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/watch"
 	"strandline/tiering/objstore"
 )

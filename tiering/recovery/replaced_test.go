@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/leaderepoch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
 	"strandline/tiering/segmentobject"

@@ -1,6 +1,6 @@
 package recovery
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // Paths of the actions of `tier recover` and `tier resume`.
 const (

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"math/rand/v2"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/moves"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"

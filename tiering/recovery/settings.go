@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strandline/broker/producerstate"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/moves"
 	"strandline/metadata/watch"

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"strandline/broker/locallog"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // plan is the wanted state of the metadata.

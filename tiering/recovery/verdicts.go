@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 var (

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/objstore"
 	"strandline/tiering/segmentobject"
 )

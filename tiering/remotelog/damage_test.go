@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/disk"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/remotelog"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"strandline/broker/leaderepoch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // historyReadsMax bounds the objects that are read for one epoch history.

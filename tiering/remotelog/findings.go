@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 )
 
 // Finding is an object that `tier verify` found bad, on any broker.

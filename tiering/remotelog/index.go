@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/segmentobject"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/objstore"

@@ -8,8 +8,8 @@ import (
 	"strandline/broker/leaderepoch"
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 )
 
 // lookupBytes is how much is asked for at once where one batch is looked for.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/backoff"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/objstore"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/recordbatch"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/segmentobject"
 )

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/segmentobject"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"

@@ -22,9 +22,9 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/producerstate"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/manifest"

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 )
 
 // dropEvery is how often the caches are searched for objects that are no longer live.

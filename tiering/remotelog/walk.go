@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
-	"strandline/metadata/disk"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 )
 
 // view is a contiguous part of an object's batches in Regions that it owns.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"
 	"strandline/tiering/segmentobject"

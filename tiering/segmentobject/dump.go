@@ -7,7 +7,7 @@ import (
 
 	"strandline/broker/recordbatch"
 	"strandline/broker/segment"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/objstore"
 )
 

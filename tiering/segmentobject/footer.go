@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 )

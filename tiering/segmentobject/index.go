@@ -9,7 +9,7 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 )

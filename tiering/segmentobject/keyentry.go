@@ -8,7 +8,7 @@ import (
 
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // KeyKind says what a KeyEntry stands for. The numbers never change.

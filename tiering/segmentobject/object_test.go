@@ -16,7 +16,7 @@ import (
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"
 	"strandline/tiering/segmentobject"

@@ -2,7 +2,7 @@ package segmentobject
 
 import (
 	"strandline/broker/recordbatch"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 )
 

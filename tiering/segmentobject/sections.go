@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Sizes of section entries.

@@ -2,7 +2,7 @@ package segmentobject
 
 import (
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // ShortIndex is the part of an index that a reader needs once it knows its position. It leaves

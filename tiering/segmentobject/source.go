@@ -6,7 +6,7 @@ import (
 
 	"strandline/broker/leaderepoch"
 	"strandline/broker/producerstate"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Source is a sealed segment, or the rest of one from a batch boundary on, that

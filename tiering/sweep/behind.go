@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/manifest"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"

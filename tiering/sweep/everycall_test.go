@@ -18,10 +18,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/archive"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/manifest"
 )
 

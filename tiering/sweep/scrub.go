@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/backup"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 type counts struct {

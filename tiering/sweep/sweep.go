@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"strandline/broker/partition"
-	"strandline/metadata/backoff"
-	"strandline/metadata/cluster"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"

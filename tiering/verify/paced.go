@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"strandline/metadata/throttle"
+	"strandline/internal/ratelimit"
 	"strandline/tiering/objstore"
 )
 
@@ -32,7 +32,7 @@ type pacedBody struct {
 
 func (b pacedBody) Read(p []byte) (int, error) {
 	s := b.store
-	limits := []*throttle.Limiter{&s.run.limit}
+	limits := []*ratelimit.Limiter{&s.run.limit}
 	if s.run.shared != nil {
 		limits = append(limits, s.run.shared)
 	}

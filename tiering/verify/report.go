@@ -1,6 +1,6 @@
 package verify
 
-import "strandline/metadata/cluster"
+import "strandline/internal/cluster"
 
 // Path is the page that begins or follows a run.
 const Path = "/tier/verify"

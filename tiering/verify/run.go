@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
-	"strandline/metadata/throttle"
 	"strandline/tiering/backup"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -29,9 +29,9 @@ type run struct {
 	Request
 	idle  *time.Timer
 	ended chan struct{}
-	limit throttle.Limiter
+	limit ratelimit.Limiter
 	// shared is the limiter of the broker's capped runs, if this is one.
-	shared *throttle.Limiter
+	shared *ratelimit.Limiter
 
 	// These are set before the first object is read.
 	layout manifest.Layout

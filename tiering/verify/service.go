@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
+	"strandline/internal/ratelimit"
 	"strandline/metadata/image"
-	"strandline/metadata/throttle"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -77,7 +77,7 @@ type Service struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   sync.WaitGroup
-	capped throttle.Limiter
+	capped ratelimit.Limiter
 
 	mu      sync.Mutex
 	runs    map[string]*run

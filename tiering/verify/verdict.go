@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/remotelog"
 )

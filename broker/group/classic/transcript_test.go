@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // A script is one group under a clock, the log of its records, and clients that

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The server-side assignors.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // party is members and topics for an assignor.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // goldenLines are the lines of what Apache Kafka's own classes say (see

@@ -7,7 +7,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // firstEpoch is the epoch of a group, and of its target assignment, before any

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Heartbeat adds, refreshes or removes a member, and returns its epoch and

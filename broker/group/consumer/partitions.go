@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // assignment is partitions by topic, in order and without duplicates; a topic

@@ -2,7 +2,7 @@ package consumer
 
 import (
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // memberState is where a member is on the way to its target. The numbers are

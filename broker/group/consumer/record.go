@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"strandline/broker/group"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // kind is the type of a record.

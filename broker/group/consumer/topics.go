@@ -12,7 +12,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Topic is the topic metadata that a group needs.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // balancePasses bounds how often all topics are gone through to even out loads

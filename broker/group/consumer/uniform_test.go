@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The heap keeps the right subscriber on top as loads change.

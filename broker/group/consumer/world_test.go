@@ -13,7 +13,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // world is the topics of a cluster.

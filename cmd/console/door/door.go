@@ -17,9 +17,9 @@ import (
 	"strandline/broker/relay"
 	"strandline/broker/sasl"
 	"strandline/cmd/console/visit"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
-	"strandline/metadata/keystore"
-	"strandline/metadata/peer"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"strandline/cmd/console/visit"
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // disksWait bounds the wait for a broker that has just answered the status page.

@@ -19,7 +19,7 @@ import (
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/cluster"
-	metadata "strandline/metadata/cluster"
+	metadata "strandline/internal/cluster"
 )
 
 //go:embed *.html *.js

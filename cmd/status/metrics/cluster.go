@@ -5,7 +5,7 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/cmd/status"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
 )

@@ -4,7 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/cmd/status"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/billing"
 )
 

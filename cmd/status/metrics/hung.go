@@ -8,7 +8,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"golang.org/x/sync/singleflight"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // gatherMax is how long a scrape waits for collectors that may be waiting for a disk.

@@ -8,7 +8,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 type hanging []string

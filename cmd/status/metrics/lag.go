@@ -12,7 +12,7 @@ import (
 
 	"strandline/broker/groups"
 	"strandline/cmd/status"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 var (

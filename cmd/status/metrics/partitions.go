@@ -9,7 +9,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/cmd/status"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 

@@ -16,7 +16,7 @@ import (
 	"strandline/broker/sasl"
 	"strandline/broker/server"
 	"strandline/broker/throttles"
-	"strandline/metadata/keystore"
+	"strandline/internal/keystore"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 	"strandline/tiering/objstore"

@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"strandline/metadata/throttle"
+	"strandline/internal/ratelimit"
 	tiercompaction "strandline/tiering/compaction"
 )
 
@@ -62,7 +62,7 @@ func TierCompaction(compactor *tiercompaction.Compactor) prometheus.Collector {
 }
 
 // TierLimits reports how long the rate limits have made fetches and uploads wait.
-func TierLimits(fetches, uploads *throttle.Limiter) []prometheus.Collector {
+func TierLimits(fetches, uploads *ratelimit.Limiter) []prometheus.Collector {
 	return []prometheus.Collector{
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "strandline_remote_fetch_throttle_seconds_total",

@@ -15,8 +15,8 @@ import (
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
+	"strandline/internal/textfile"
 	"strandline/metadata/access"
-	"strandline/metadata/textfile"
 )
 
 const importHelp = `Create the ACLs in a file that "acl list -o json" wrote; - is standard input.

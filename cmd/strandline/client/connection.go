@@ -21,8 +21,8 @@ import (
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/cluster"
-	"strandline/metadata/peer"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 const (

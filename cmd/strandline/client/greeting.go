@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/cmd/strandline/output"
-	"strandline/metadata/keystore"
+	"strandline/internal/keystore"
 )
 
 // probeMax bounds the search for the protocol of a listener that has hung up.

@@ -16,11 +16,11 @@ import (
 
 	"strandline/broker/sasl"
 	"strandline/cmd/strandline/output"
+	"strandline/internal/jaas"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
+	"strandline/internal/textfile"
 	"strandline/metadata/config"
-	"strandline/metadata/jaas"
-	"strandline/metadata/keystore"
-	"strandline/metadata/peer"
-	"strandline/metadata/textfile"
 )
 
 var protocols = []string{config.Plaintext, config.SSL, config.SASLPlaintext, config.SASLSSL}

@@ -13,7 +13,7 @@ import (
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 func newDrain(c *client.Flags) *cobra.Command {

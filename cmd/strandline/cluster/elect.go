@@ -16,7 +16,7 @@ import (
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const electHelp = `Bring offline partitions back by making their longest surviving replica the

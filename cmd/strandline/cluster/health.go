@@ -8,7 +8,7 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/output"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Trouble is a reason not to stop a node now.

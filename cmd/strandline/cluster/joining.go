@@ -8,7 +8,7 @@ import (
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const (

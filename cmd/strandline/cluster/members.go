@@ -17,7 +17,7 @@ import (
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 func newAddVoter(c *client.Flags) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/output"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Note is one cause, with the nodes that report it.

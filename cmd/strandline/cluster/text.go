@@ -10,7 +10,7 @@ import (
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // listedMax bounds the partitions with a leader that the text lists.

@@ -14,7 +14,7 @@ import (
 	"unicode"
 
 	"strandline/cmd/strandline/output"
-	"strandline/metadata/textfile"
+	"strandline/internal/textfile"
 )
 
 const maxPlanBytes = 64 << 20

@@ -16,7 +16,7 @@ import (
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/progress"
-	"strandline/metadata/textfile"
+	"strandline/internal/textfile"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"strandline/cmd/authority"
 	"strandline/cmd/configfile"
-	"strandline/metadata/textfile"
+	"strandline/internal/textfile"
 )
 
 const (

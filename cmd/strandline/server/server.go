@@ -16,7 +16,7 @@ import (
 	"strandline/cmd/serve"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/background"
+	"strandline/internal/background"
 )
 
 // Command returns `strandline server`. The console's pages use the other commands, some of

@@ -13,7 +13,7 @@ import (
 
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/units"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/tiering/billing"
 )

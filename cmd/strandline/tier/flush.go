@@ -17,7 +17,7 @@ import (
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/progress"
 	"strandline/cmd/units"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/backup"
 )
 

@@ -19,7 +19,7 @@ import (
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/progress"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/tiering/verify"
 )
 

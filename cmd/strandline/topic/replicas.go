@@ -19,7 +19,7 @@ import (
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/placement"
 )
 

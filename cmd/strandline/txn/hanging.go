@@ -17,7 +17,7 @@ import (
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
 	"strandline/cmd/units"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // openTxn is a transaction that is open on one partition.

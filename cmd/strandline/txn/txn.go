@@ -16,7 +16,7 @@ import (
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 const txnHelp = `Inspect and abort transactions.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/term"
 
-	"strandline/metadata/textfile"
+	"strandline/internal/textfile"
 )
 
 const (

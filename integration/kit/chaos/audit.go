@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/integration/kit/history"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // audit reads every log as a consumer and from each replica's files. It does so for a

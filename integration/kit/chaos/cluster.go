@@ -17,7 +17,7 @@ import (
 	"net"
 	"time"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // Cluster is Plan.Nodes machines with ids from 1, none of them started yet. They have

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"strandline/metadata/peer"
+	"strandline/internal/peer"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
 )

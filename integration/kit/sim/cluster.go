@@ -27,7 +27,7 @@ import (
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/metadata/quorum"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/integration/kit/chaos"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // fuse ends a process between two disk calls. Those take no fake time, so a kill by the

@@ -8,8 +8,8 @@ import (
 	"strandline/cmd/serve"
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 )
 
 var _ chaos.Losable = (*Cluster)(nil)

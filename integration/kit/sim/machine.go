@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"strandline/integration/kit/history"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 const (

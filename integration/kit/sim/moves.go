@@ -6,7 +6,7 @@ import (
 
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"

@@ -9,8 +9,8 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit/history"
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/image"
 )
 

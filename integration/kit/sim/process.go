@@ -16,8 +16,8 @@ import (
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/memnet"
+	"strandline/internal/disk"
 	"strandline/metadata/config"
-	"strandline/metadata/disk"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
 )

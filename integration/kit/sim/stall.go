@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/integration/kit/chaos"
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // stall is a HangDisk or SlowDisk of the files under dir.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
-	"strandline/metadata/cluster"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 )

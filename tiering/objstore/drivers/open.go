@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/file"
 	"strandline/tiering/objstore/mem"

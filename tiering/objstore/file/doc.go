@@ -3,7 +3,7 @@
 // Owns: one file per object under the root, at the key's path; temporary files
 // under .strandline-tmp/<instance>, whose lock says that the instance is alive.
 // May not touch: anything outside its root; files other than through
-// metadata/disk. Several processes may have the same folder open.
+// internal/disk. Several processes may have the same folder open.
 //
 // Invariants:
 //

@@ -9,7 +9,7 @@ import (
 	"path"
 	"strings"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/objstore"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path"
 	"strconv"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/objstore"
 )
 

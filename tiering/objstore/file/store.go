@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/objstore"
 )
 

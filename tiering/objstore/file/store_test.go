@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/file"
 	"strandline/tiering/objstore/objstoretest"

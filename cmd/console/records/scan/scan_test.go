@@ -17,7 +17,7 @@ import (
 	"strandline/broker/recordbatch"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/consume"
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction

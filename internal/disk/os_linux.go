@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"strandline/metadata/background"
+	"strandline/internal/background"
 )
 
 // iovMax is the kernel's limit of buffers in one pwritev.

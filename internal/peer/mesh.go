@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // greetingMax bounds the connect, TLS, the login and the exchange of greetings.

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"syscall"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // ErrNone means that only reserved descriptors are left. disk.NoDescriptor is true of it.

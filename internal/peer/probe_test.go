@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit/memnet"
-	"strandline/metadata/peer"
+	"strandline/internal/peer"
 )
 
 func TestOwnHostWaitsForAnyAddress(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The partitions are those that Apache Kafka 4.4 computed.

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 func listening(t *testing.T, id cluster.BrokerID, clusterID string) (*Mesh, Endpoint, net.Listener) {

@@ -1,4 +1,4 @@
-// Package throttle keeps work within a number of bytes per second.
+// Package ratelimit keeps work within a number of bytes per second.
 //
 // A caller takes a turn, and turns begin in the order in which they were taken. A
 // turn begins once time has paid for the bytes of all earlier turns. Work of any size
@@ -13,4 +13,4 @@
 // Goroutines: none. A timer runs while a turn waits.
 //
 // Errors: only those of the caller's context.
-package throttle
+package ratelimit

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // The watchdog counts time in its own ticks, so a pause of the process is no hang.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // A broker without a controller listener takes Raft on its inter-broker listener. But in

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"strandline/metadata/cluster"
+	"strandline/internal/cluster"
 )
 
 // Open opens a stream, which the caller then owns. ctx bounds only the opening.

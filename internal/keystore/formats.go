@@ -14,8 +14,8 @@ import (
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 	"software.sslmate.com/src/go-pkcs12"
 
+	"strandline/internal/textfile"
 	"strandline/metadata/config"
-	"strandline/metadata/textfile"
 )
 
 // contents is what a store holds, in any format.

@@ -1,4 +1,4 @@
-package throttle_test
+package ratelimit_test
 
 import (
 	"context"
@@ -10,18 +10,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/throttle"
+	"strandline/internal/ratelimit"
 )
 
-func limited(rate float64) *throttle.Limiter {
-	l := new(throttle.Limiter)
+func limited(rate float64) *ratelimit.Limiter {
+	l := new(ratelimit.Limiter)
 	l.SetRate(rate)
 	return l
 }
 
 func TestNoLimitNeverWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, l := range []*throttle.Limiter{{}, limited(math.MaxInt64), limited(math.MaxFloat64), limited(math.Inf(1))} {
+		for _, l := range []*ratelimit.Limiter{{}, limited(math.MaxInt64), limited(math.MaxFloat64), limited(math.Inf(1))} {
 			for range 100 {
 				require.True(t, l.Take(1<<40).HasBegun())
 			}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/disk"
+	"strandline/internal/disk"
 )
 
 // outcomes clones many times and counts what read returns.
