@@ -55,7 +55,7 @@ linters:
         linters:
           - errorlint
       # Sentences that Apache Kafka's clients are shown, word for word.
-      - path: (metadata/controller/placement|broker/groups/(shard|membership)|broker/api/69_consumer_group_describe)\.go
+      - path: (metadata/controller/placement|broker/groupcoord/(shard|membership)|broker/api/69_consumer_group_describe)\.go
         linters:
           - staticcheck
         text: ST1005

@@ -100,7 +100,7 @@ test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 cluster
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
 
 test-long-transactions: tools ## exactly once through 200 kills; seven client libraries, Streams and Connect through failovers
-	$(LONG) -timeout 60m ./integration/transactions ./broker/transactions
+	$(LONG) -timeout 60m ./integration/transactions ./broker/txncoord
 	$(LONG) -timeout 30m -run ExactlyOnce ./integration/streams
 
 test-long-kill: ## kill -9 at named steps and at random, under load
@@ -108,7 +108,7 @@ test-long-kill: ## kill -9 at named steps and at random, under load
 	$(LONG) -timeout 30m -run 'TestHostile|TestCompressedBatches' ./integration/protocol ./integration/process
 
 test-long-power: ## power losses at random and directed points, on the disk in memory
-	$(LONG) -timeout 60m -run Power ./integration/crashes ./broker/locallog
+	$(LONG) -timeout 60m -run Power ./integration/crashes ./broker/storage/locallog
 
 test-long-tier: ## 2 GiB through MinIO and back, a 1 GiB segment, the store's failures
 	$(LONG) -timeout 60m ./integration/tier -skip 'TestTierOnEqualsTierOff|$(SOAK)'
@@ -127,7 +127,7 @@ test-long-clients: tools ## the other tests of clients and those of configuratio
 	$(LONG) -timeout 60m -skip 'TestGroups$$|EachBrokerIsKilled|CompactedLogs' ./integration/clients ./integration/configs
 
 test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a tiered table of four disks (needs root), every client from every offset
-	$(LONG) -timeout 60m ./broker/cleaner ./integration/compaction
+	$(LONG) -timeout 60m ./broker/storage/cleaner ./integration/compaction
 	$(LONG) -timeout 30m -run 'CompactedLogs|EmptiedObjects' ./integration/clients
 
 test-long-security: tools ## secured brokers beside Apache Kafka, with its tools, and with Streams and Connect

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"

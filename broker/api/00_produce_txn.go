@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/broker/txn"
 	"strandline/broker/txnroute"
 	"strandline/internal/cluster"

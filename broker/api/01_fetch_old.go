@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

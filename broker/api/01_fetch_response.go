@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 )

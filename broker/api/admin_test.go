@@ -12,7 +12,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"

@@ -7,7 +7,7 @@ import (
 	"strandline/broker/fetchsession"
 	"strandline/broker/group"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/broker/txn"
 	"strandline/metadata/config"
 	"strandline/metadata/request"

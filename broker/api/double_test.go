@@ -12,8 +12,8 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

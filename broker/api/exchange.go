@@ -3,8 +3,8 @@ package api
 import (
 	"context"
 
-	"strandline/broker/authorizer"
 	"strandline/broker/quota"
+	"strandline/broker/security/authorizer"
 	"strandline/broker/wire"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/audit"
-	"strandline/broker/authorizer"
 	"strandline/broker/fetchsession"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"

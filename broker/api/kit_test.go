@@ -19,10 +19,10 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/broker/api"
-	"strandline/broker/locallog"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
 	"strandline/broker/server"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/recordbatch"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"

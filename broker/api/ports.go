@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 	"strandline/metadata/request"

@@ -14,7 +14,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
 

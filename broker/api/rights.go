@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/audit"
-	"strandline/broker/authorizer"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
 	"strandline/broker/wire"
 	"strandline/metadata/access"
 	"strandline/metadata/image"

@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/locallog"
 	"strandline/broker/partition"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 	"strandline/metadata/store"

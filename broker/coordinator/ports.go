@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
 

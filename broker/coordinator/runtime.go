@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/coordinator"
-	"strandline/broker/groups"
+	"strandline/broker/groupcoord"
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -70,10 +70,10 @@ func TestAStartWaitsForCoordinatorsAndNotForEver(t *testing.T) {
 		var logged bytes.Buffer
 		logger := slog.New(slog.NewTextHandler(&logged, nil))
 		r := coordinator.New(coordinator.Config{
-			Topic: groups.Topic, Views: views, Schema: groups.Schema{},
+			Topic: groupcoord.Topic, Views: views, Schema: groupcoord.Schema{},
 			NewMachine: func(int32, cluster.LeaderEpoch) coordinator.Machine { return quiet{} },
 		})
-		all := coordinator.Runtimes{groups.Topic: r}
+		all := coordinator.Runtimes{groupcoord.Topic: r}
 		defer func() {
 			require.NoError(t, r.Close())
 			require.NoError(t, views.Close())

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/store"
 )

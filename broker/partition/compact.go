@@ -1,8 +1,8 @@
 package partition
 
 import (
-	"strandline/broker/locallog"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/metadata/config"
 )
 

@@ -9,7 +9,7 @@
 // LogStartCheckpoint and ISRChanger.
 //
 // May not touch: sockets, Kafka error codes, object stores, the controller. It
-// reads and writes records only through broker/locallog.
+// reads and writes records only through broker/storage/locallog.
 //
 // # Locks
 //
@@ -29,7 +29,7 @@
 //
 // # Files
 //
-// None of its own; see broker/locallog.
+// None of its own; see broker/storage/locallog.
 //
 // # Invariants
 //

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"strandline/broker/locallog"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 )

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/locallog"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
 

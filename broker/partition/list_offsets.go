@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
 

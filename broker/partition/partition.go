@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"strandline/broker/locallog"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"

@@ -3,8 +3,8 @@ package partition
 import (
 	"context"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
@@ -83,7 +83,7 @@ type TimestampOffset struct {
 // RemoteState is the partition's state at End, from the last remote segment.
 type RemoteState struct {
 	Epochs           []leaderepoch.Entry
-	ProducerSnapshot []byte // in the format of broker/producerstate
+	ProducerSnapshot []byte // in the format of broker/storage/producerstate
 	End              cluster.Offset
 	// Aborted holds the aborted transactions that reach End.
 	Aborted []producerstate.AbortedTxn

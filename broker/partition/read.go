@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sort"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 )
 

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/locallog"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

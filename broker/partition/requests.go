@@ -3,8 +3,8 @@ package partition
 import (
 	"time"
 
-	"strandline/broker/locallog"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

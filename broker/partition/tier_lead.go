@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"slices"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
 

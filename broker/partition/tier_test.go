@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/locallog"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
@@ -88,7 +88,7 @@ func (p *Partition) endVerifications(req *AppendRequest) {
 	}
 }
 
-// producerError maps an error of broker/producerstate to this package's errors.
+// producerError maps an error of broker/storage/producerstate to this package's errors.
 func (p *Partition) producerError(err error) error {
 	switch {
 	case err == nil:

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"math"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 )
 

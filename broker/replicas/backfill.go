@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/backoff"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 )
 

@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/cleaner"
-	"strandline/broker/locallog"
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/cleaner"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
-	"strandline/broker/segment"
+	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/command"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"strandline/broker/logdir"
-	"strandline/broker/segment"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/segment"
 	"strandline/internal/disk"
 	"strandline/metadata/image"
 )

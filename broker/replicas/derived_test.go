@@ -15,12 +15,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/locallog"
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
-	"strandline/broker/segment"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

@@ -3,7 +3,7 @@ package replicas
 import (
 	"sync/atomic"
 
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

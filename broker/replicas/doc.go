@@ -7,7 +7,7 @@
 // and when checkpoints and clean-shutdown files are written.
 //
 // May not touch: what is inside a partition's folder, other than through
-// broker/locallog and broker/partition; the object store; sockets.
+// broker/storage/locallog and broker/partition; the object store; sockets.
 //
 // # Goroutines
 //
@@ -22,7 +22,7 @@
 //
 // # Files
 //
-// broker/logdir has the formats. This package adds the ballast to each log directory:
+// broker/storage/logdir has the formats. This package adds the ballast to each log directory:
 // room for the checkpoints on a full disk. identifyFolder repairs a partition.metadata
 // before M2 applies.
 //

@@ -15,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/recordbatch"
 	"strandline/broker/throttles"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"

@@ -4,8 +4,8 @@ import (
 	"path"
 	"slices"
 
-	"strandline/broker/locallog"
-	"strandline/broker/logdir"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

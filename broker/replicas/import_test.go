@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/locallog"
-	"strandline/broker/recordbatch"
-	"strandline/broker/segment"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/command"

@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/keyindex"
-	"strandline/broker/locallog"
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
+	"strandline/broker/storage/keyindex"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/logdir"
 	"strandline/broker/throttles"
 	"strandline/internal/cluster"
 	"strandline/internal/descriptors"

@@ -3,7 +3,7 @@ package replicas
 import (
 	"slices"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

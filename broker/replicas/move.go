@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/locallog"
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/broker/segment"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

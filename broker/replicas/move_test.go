@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/command"

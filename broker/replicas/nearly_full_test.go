@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/disk"
 )
 

@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/cleaner"
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
+	"strandline/broker/storage/cleaner"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )

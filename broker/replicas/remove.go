@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/metadata/image"
 )
 

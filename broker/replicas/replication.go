@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 )
 

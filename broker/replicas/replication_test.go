@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/broker/segment"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/command"

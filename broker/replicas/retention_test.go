@@ -12,10 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/cleaner"
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/cleaner"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/command"

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"strandline/broker/cleaner"
 	"strandline/broker/partition"
+	"strandline/broker/storage/cleaner"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

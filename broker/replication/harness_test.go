@@ -14,9 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/locallog"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"

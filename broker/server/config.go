@@ -8,7 +8,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/quota"
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 	"strandline/broker/wire"
 	"strandline/internal/descriptors"
 	"strandline/internal/keystore"

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 	"strandline/broker/wire"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 	"strandline/broker/wire"
 	"strandline/metadata/config"
 	"strandline/metadata/image"

@@ -1,7 +1,7 @@
 package report
 
 import (
-	"strandline/broker/authorizer"
+	"strandline/broker/security/authorizer"
 	"strandline/metadata/access"
 )
 

@@ -3,7 +3,7 @@ package serve
 import (
 	"context"
 
-	"strandline/broker/authorizer"
+	"strandline/broker/security/authorizer"
 	"strandline/cmd/report"
 	"strandline/cmd/status"
 	"strandline/tiering/backup"

@@ -3,7 +3,7 @@ package serve
 import (
 	"context"
 
-	"strandline/broker/authorizer"
+	"strandline/broker/security/authorizer"
 	"strandline/metadata/access"
 )
 

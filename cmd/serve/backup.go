@@ -5,7 +5,7 @@ import (
 	"errors"
 	"iter"
 
-	"strandline/broker/groups"
+	"strandline/broker/groupcoord"
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
@@ -30,7 +30,7 @@ func (n *Node) startBackup(context.Context) error {
 		Wanted: func() bool {
 			return n.location.InUse() || b.Static["remote.store.url"] != "" && !n.location.TierIsOff()
 		},
-		Confirm: n.confirmBackup, Committed: n.groups.Committed, OffsetsTopic: groups.Topic,
+		Confirm: n.confirmBackup, Committed: n.groups.Committed, OffsetsTopic: groupcoord.Topic,
 		Urge: n.archiver.Urge, UploadError: n.archiver.LastError, Manifested: n.sweeper.Manifested, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.flushes = &backup.Flushes{Keeper: n.backup, Begin: n.beginFlush, Ask: n.askToFlush}

@@ -5,8 +5,8 @@ import (
 	"iter"
 	"path"
 
-	"strandline/broker/keyindex"
 	"strandline/broker/partition"
+	"strandline/broker/storage/keyindex"
 	"strandline/cmd/status/metrics"
 	"strandline/internal/background"
 	"strandline/internal/cluster"

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"strandline/broker/admin"
-	"strandline/broker/relay"
+	"strandline/broker/security/relay"
 	"strandline/cmd/console/door"
 	"strandline/metadata/image"
 )

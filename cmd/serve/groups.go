@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"strandline/broker/coordinator"
-	"strandline/broker/groups"
-	"strandline/broker/recordbatch"
+	"strandline/broker/groupcoord"
+	"strandline/broker/storage/recordbatch"
 	"strandline/cmd/status/metrics"
 	"strandline/internal/cluster"
 )
@@ -14,14 +14,14 @@ import (
 // startGroups creates the group coordinator. It must exist before the replicas
 // open, because they notify it.
 func (n *Node) startGroups(context.Context) error {
-	n.groups = groups.New(groups.Config{
+	n.groups = groupcoord.New(groupcoord.Config{
 		Watch: n.meta, Verifier: n.router, Node: cluster.BrokerID(n.cfg.Broker.NodeID), Groups: n.cfg.Broker.Groups, Now: n.cfg.Now, Logger: n.cfg.Logger,
 	})
 	runtime := coordinator.New(coordinator.Config{
-		Topic: groups.Topic, Views: n.views, Schema: groups.Schema{}, NewMachine: n.groups.Machine,
+		Topic: groupcoord.Topic, Views: n.views, Schema: groupcoord.Schema{}, NewMachine: n.groups.Machine,
 		Codec: recordbatch.Codec(n.cfg.Broker.OffsetsTopic.Codec), Now: n.cfg.Now, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
 	})
-	n.coordinated[groups.Topic] = runtime
+	n.coordinated[groupcoord.Topic] = runtime
 	n.groups.Start(runtime)
 	n.onClose("consumer groups", n.closeGroups)
 	n.registry.MustRegister(metrics.Groups(n.groups))
@@ -31,5 +31,5 @@ func (n *Node) startGroups(context.Context) error {
 // closeGroups answers waiting group requests and stops the coordinator. It may be
 // called more than once.
 func (n *Node) closeGroups(context.Context) error {
-	return errors.Join(n.groups.Close(), n.coordinated[groups.Topic].Close())
+	return errors.Join(n.groups.Close(), n.coordinated[groupcoord.Topic].Close())
 }

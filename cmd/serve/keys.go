@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"strandline/broker/dynamic"
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 	"strandline/internal/keystore"
 	"strandline/metadata/config"
 )

@@ -3,7 +3,7 @@ package serve
 import (
 	"context"
 
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 	"strandline/metadata/image"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"strandline/broker/dynamic"
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"

@@ -14,23 +14,23 @@ import (
 
 	"strandline/broker/admin"
 	"strandline/broker/api"
-	"strandline/broker/audit"
-	"strandline/broker/authorizer"
 	"strandline/broker/coordinator"
 	"strandline/broker/dynamic"
-	"strandline/broker/groups"
+	"strandline/broker/groupcoord"
 	"strandline/broker/handover"
-	"strandline/broker/keyindex"
 	"strandline/broker/lifecycle"
-	"strandline/broker/logdir"
-	"strandline/broker/nodeauth"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
 	"strandline/broker/replication"
-	"strandline/broker/sasl"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
+	"strandline/broker/security/nodeauth"
+	"strandline/broker/security/sasl"
 	"strandline/broker/server"
+	"strandline/broker/storage/keyindex"
+	"strandline/broker/storage/logdir"
 	"strandline/broker/throttles"
-	"strandline/broker/transactions"
+	"strandline/broker/txncoord"
 	"strandline/broker/txnroute"
 	"strandline/cmd/console/door"
 	"strandline/cmd/ready"
@@ -141,11 +141,11 @@ type Node struct {
 	replication *replication.Manager
 	router      *txnroute.Router
 	coordinated coordinator.Runtimes
-	groups      *groups.Groups
+	groups      *groupcoord.Groups
 	leadership  *handover.Leadership // nil for a lone broker
 	turnstile   handover.Turnstile
 
-	transactions *transactions.Coordinator
+	transactions *txncoord.Coordinator
 
 	descriptors *descriptors.Budget
 

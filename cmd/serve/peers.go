@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/broker/nodeauth"
+	"strandline/broker/security/nodeauth"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/config"

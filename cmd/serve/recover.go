@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"strandline/broker/group"
-	"strandline/broker/groups"
+	"strandline/broker/groupcoord"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/tiering/recovery"
@@ -41,7 +41,7 @@ func (n *Node) offerRecovery(context.Context) error {
 // restoreOffsets takes offsets to their group's coordinator.
 func (n *Node) restoreOffsets(ctx context.Context, id string, offsets []group.CommitPartition) error {
 	n.handler.CreateGroupsTopic(ctx)
-	t, ok := n.meta.Image().Topic(groups.Topic)
+	t, ok := n.meta.Image().Topic(groupcoord.Topic)
 	if !ok {
 		return group.ErrCoordinatorNotAvailable
 	}

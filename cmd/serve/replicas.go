@@ -5,9 +5,9 @@ import (
 	"errors"
 	"iter"
 
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
+	"strandline/broker/storage/logdir"
 	"strandline/cmd/status/metrics"
 	"strandline/internal/background"
 )

@@ -3,8 +3,8 @@ package serve
 import (
 	"context"
 
-	"strandline/broker/transactions"
 	"strandline/broker/txn"
+	"strandline/broker/txncoord"
 	"strandline/cmd/status/metrics"
 	"strandline/internal/cluster"
 )
@@ -12,7 +12,7 @@ import (
 // startTransactions creates the transaction coordinator. It must exist before the
 // replicas open, because they notify it.
 func (n *Node) startTransactions(context.Context) error {
-	n.transactions = transactions.New(transactions.Config{
+	n.transactions = txncoord.New(txncoord.Config{
 		Node: cluster.BrokerID(n.cfg.Broker.NodeID), Transactions: n.cfg.Broker.Transactions,
 		Views: n.views, Markers: n.router, Image: n.meta.Image, Leads: n.holdsLease,
 		NewProducerID: func(ctx context.Context) (cluster.ProducerID, error) { return n.handler.NewProducerID(ctx) },

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"strandline/broker/authorizer"
+	"strandline/broker/security/authorizer"
 	"strandline/cmd/report"
 )
 

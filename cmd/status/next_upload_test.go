@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/locallog"
 	"strandline/broker/replicas"
+	"strandline/broker/storage/locallog"
 	"strandline/cmd/report"
 )
 

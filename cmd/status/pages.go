@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/authorizer"
+	"strandline/broker/security/authorizer"
 	"strandline/cmd/report"
 	"strandline/metadata/image"
 )

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"strandline/broker/audit"
-	"strandline/broker/authorizer"
 	"strandline/broker/lifecycle"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/peer"

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"strandline/broker/authorizer"
+	"strandline/broker/security/authorizer"
 	"strandline/cmd/report"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"

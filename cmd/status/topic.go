@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/cleaner"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
+	"strandline/broker/storage/cleaner"
 	"strandline/cmd/report"
 	"strandline/cmd/units"
 	"strandline/internal/cluster"

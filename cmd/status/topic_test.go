@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/cleaner"
 	"strandline/broker/replicas"
+	"strandline/broker/storage/cleaner"
 	"strandline/metadata/config"
 )
 

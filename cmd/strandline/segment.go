@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/broker/segment"
+	"strandline/broker/storage/segment"
 	"strandline/cmd/strandline/usage"
 	"strandline/internal/disk"
 	"strandline/tiering/manifest"

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit"
 )
 

@@ -92,7 +92,7 @@ func TestDumpsAgreeOnKafkasSegments(t *testing.T) {
 	t.Parallel()
 	s := kit.New(t, t.TempDir(), nil)
 	dir := t.TempDir() // Kafka's tool opens indexes for writing
-	require.NoError(t, os.CopyFS(dir, os.DirFS("../../broker/segment/testdata/kafka-4.4.0-transactions")))
+	require.NoError(t, os.CopyFS(dir, os.DirFS("../../broker/storage/segment/testdata/kafka-4.4.0-transactions")))
 	logs := mustGlob(t, filepath.Join(dir, "*.log"))
 	require.Len(t, logs, 3)
 	files := append(logs, mustGlob(t, filepath.Join(dir, "*.txnindex"))...)

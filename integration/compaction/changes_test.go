@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 )
 
 // compacted makes a topic that is compacted at once, unless the settings say

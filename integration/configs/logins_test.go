@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 	"strandline/integration/kit"
 	"strandline/metadata/config"
 )

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/recordbatch"
 	"strandline/broker/replicas"
+	"strandline/broker/storage/recordbatch"
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/peer"

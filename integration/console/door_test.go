@@ -18,7 +18,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/nodeauth"
+	"strandline/broker/security/nodeauth"
 	"strandline/cmd/configfile"
 	"strandline/integration/kit"
 	"strandline/internal/cluster"

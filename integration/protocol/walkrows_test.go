@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 )
 
 // readable prints one line per record: the fields of all formats, then @ and the

@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"

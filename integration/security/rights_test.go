@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/integration/kit"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"

@@ -47,7 +47,7 @@ const simulation = "strandline/integration/simulation"
 // after the simulation, and make test-long-seeds runs them with the detector.
 func sequential(pkg string) bool {
 	return slices.Contains([]string{
-		"broker/cleaner", "broker/group/classic", "broker/group/consumer", "broker/recordbatch",
+		"broker/storage/cleaner", "broker/group/classic", "broker/group/consumer", "broker/storage/recordbatch",
 		"metadata/controller", "tiering/segmentobject",
 	}, strings.TrimPrefix(pkg, module))
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"strandline/broker/transactions"
+	"strandline/broker/txncoord"
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk"
@@ -116,7 +116,7 @@ func TestADecisionCompletesAfterAKillAtEachStep(t *testing.T) {
 	s := kit.Start(t, map[string]string{"transaction.state.log.num.partitions": "1"})
 	q := newQuartet(t, s.Addr)
 	var decided []string
-	for i, step := range []string{transactions.StepPrepared, transactions.StepMarked, transactions.StepCompleted} {
+	for i, step := range []string{txncoord.StepPrepared, txncoord.StepMarked, txncoord.StepCompleted} {
 		for j, want := range []string{"CompleteCommit", "CompleteCommit", "CompleteAbort"} {
 			reached := filepath.Join(t.TempDir(), "step")
 			s.Env("STRANDLINE_STEP="+step+":1", "STRANDLINE_STEP_FILE="+reached)
@@ -229,7 +229,7 @@ func TestAnotherBrokerCompletesTheDecisionOfADeadCoordinator(t *testing.T) {
 	c := kit.NewCluster(t, 3, map[string]string{"transaction.state.log.num.partitions": "1"})
 	reached := filepath.Join(t.TempDir(), "step")
 	for _, s := range c.Nodes {
-		s.Env("STRANDLINE_STEP="+transactions.StepPrepared+":7", "STRANDLINE_STEP_FILE="+reached)
+		s.Env("STRANDLINE_STEP="+txncoord.StepPrepared+":7", "STRANDLINE_STEP_FILE="+reached)
 	}
 	c.Start(1, 2, 3)
 	c.CreateTopic("quartet", 4, 3)

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"strandline/broker/locallog"
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/catalog"

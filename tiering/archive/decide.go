@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"

@@ -3,7 +3,7 @@ package archive
 import (
 	"context"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"

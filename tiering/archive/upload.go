@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"strandline/broker/locallog"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 	"strandline/metadata/request"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/locallog"
 	"strandline/broker/partition"
+	"strandline/broker/storage/locallog"
 	"strandline/metadata/config"
 )
 

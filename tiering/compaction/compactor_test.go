@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
-	"strandline/broker/keyindex"
 	"strandline/broker/partition"
+	"strandline/broker/storage/keyindex"
 	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"

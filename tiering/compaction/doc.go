@@ -13,7 +13,7 @@
 // A partition gets a turn when its catalog entry or its settings have changed, or
 // when a wait has ended. Otherwise it causes no request. A turn has up to three steps:
 //
-//  1. Feed new objects to broker/keyindex, from their key blocks if they have them.
+//  1. Feed new objects to broker/storage/keyindex, from their key blocks if they have them.
 //  2. Rewrite adjacent objects into one: download, filter into a temporary file,
 //     announce, upload under a new id, and swap. One plan serves many rewrites.
 //  3. Record the clean point in the catalog. No record below it has an older value

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/keyindex"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/keyindex"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
 

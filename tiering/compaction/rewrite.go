@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"strandline/broker/keyindex"
-	"strandline/broker/leaderepoch"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/keyindex"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"

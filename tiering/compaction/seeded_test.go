@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/keyindex"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/keyindex"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/request"

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"strandline/broker/keyindex"
+	"strandline/broker/storage/keyindex"
 	"strandline/internal/cluster"
 	"strandline/internal/planted"
 	"strandline/metadata/catalog"

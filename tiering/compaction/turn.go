@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/broker/keyindex"
+	"strandline/broker/storage/keyindex"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"

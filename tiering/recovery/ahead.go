@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"strandline/broker/segment"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"

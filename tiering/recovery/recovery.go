@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strandline/broker/logdir"
+	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/access"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sort"
 
-	"strandline/broker/leaderepoch"
+	"strandline/broker/storage/leaderepoch"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/manifest"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/leaderepoch"
+	"strandline/broker/storage/leaderepoch"
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"

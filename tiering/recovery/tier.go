@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"strandline/broker/locallog"
-	"strandline/broker/logdir"
-	"strandline/broker/segment"
+	"strandline/broker/storage/locallog"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 	"strandline/metadata/image"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"strandline/broker/locallog"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 )
 

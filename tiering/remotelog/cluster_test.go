@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/leaderepoch"
+	"strandline/broker/storage/leaderepoch"
 	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 	"strandline/tiering/remotelog"

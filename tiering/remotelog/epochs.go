@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"strandline/broker/leaderepoch"
+	"strandline/broker/storage/leaderepoch"
 	"strandline/internal/cluster"
 )
 

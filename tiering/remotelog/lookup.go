@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"strandline/broker/leaderepoch"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
 )

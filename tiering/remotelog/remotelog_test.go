@@ -21,7 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/broker/partition"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/catalog"

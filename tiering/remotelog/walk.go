@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )

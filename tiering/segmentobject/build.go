@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"
 )

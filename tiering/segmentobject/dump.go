@@ -5,8 +5,8 @@ import (
 	"errors"
 	"io"
 
-	"strandline/broker/recordbatch"
-	"strandline/broker/segment"
+	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/segment"
 	"strandline/internal/disk"
 	"strandline/tiering/objstore"
 )

@@ -7,8 +7,8 @@ import (
 	"io"
 	"sync"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/metadata/request"
 	"strandline/tiering/objstore"

@@ -6,8 +6,8 @@ import (
 	"iter"
 	"slices"
 
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 )
 

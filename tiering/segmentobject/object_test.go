@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/producerstate"
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/mem"

@@ -1,7 +1,7 @@
 package segmentobject
 
 import (
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/tiering/objstore"
 )

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"sort"
 
-	"strandline/broker/leaderepoch"
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
 

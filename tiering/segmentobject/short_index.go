@@ -1,7 +1,7 @@
 package segmentobject
 
 import (
-	"strandline/broker/producerstate"
+	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"iter"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/tiering/objstore"
 )
 

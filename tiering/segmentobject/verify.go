@@ -5,7 +5,7 @@ import (
 	"context"
 	"iter"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 	"strandline/tiering/objstore"
 )
 

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/lifecycle"
-	"strandline/broker/logdir"
 	"strandline/broker/partition"
-	"strandline/broker/recordbatch"
 	"strandline/broker/replicas"
+	"strandline/broker/storage/logdir"
+	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/catalog"

@@ -3,7 +3,7 @@
 // Owns: whether the console is on, the checks of host and origin, the security headers,
 // logins and sessions, read-only mode, and the limits on requests.
 // May not touch: rights. Brokers decide those, since a page is a Kafka client of its own
-// cluster (see cmd/console/visit and broker/relay).
+// cluster (see cmd/console/visit and broker/security/relay).
 //
 // # Goroutines
 //

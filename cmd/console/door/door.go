@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"strandline/broker/admin"
-	"strandline/broker/audit"
-	"strandline/broker/relay"
-	"strandline/broker/sasl"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/relay"
+	"strandline/broker/security/sasl"
 	"strandline/cmd/console/visit"
 	"strandline/internal/keystore"
 	"strandline/internal/peer"

@@ -20,9 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/admin"
-	"strandline/broker/audit"
-	"strandline/broker/relay"
-	"strandline/broker/sasl"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/relay"
+	"strandline/broker/security/sasl"
 	"strandline/cmd/console/visit"
 )
 

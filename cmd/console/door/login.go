@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"strandline/broker/audit"
-	"strandline/broker/relay"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/relay"
 	"strandline/cmd/console/visit"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"strandline/broker/admin"
-	"strandline/broker/relay"
-	"strandline/broker/sasl"
+	"strandline/broker/security/relay"
+	"strandline/broker/security/sasl"
 	"strandline/metadata/config"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 )
 
 func loginOf(user string) sasl.Login {

@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"strandline/broker/keyindex"
+	"strandline/broker/storage/keyindex"
 	"strandline/cmd/status"
 )
 

@@ -4,8 +4,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/coordinator"
-	"strandline/broker/groups"
-	"strandline/broker/transactions"
+	"strandline/broker/groupcoord"
+	"strandline/broker/txncoord"
 )
 
 var (
@@ -47,7 +47,7 @@ var (
 )
 
 // Groups reads what the groups count for themselves.
-func Groups(g *groups.Groups) prometheus.Collector {
+func Groups(g *groupcoord.Groups) prometheus.Collector {
 	return collector{[]*prometheus.Desc{groupCount, groupOffsets, groupCommits, groupExpired, groupRebalances}, func(out samples) {
 		s := g.Stats()
 		for _, kind := range s.Groups {
@@ -72,7 +72,7 @@ var (
 )
 
 // Transactions exports the transaction coordinator's counts.
-func Transactions(c *transactions.Coordinator) prometheus.Collector {
+func Transactions(c *txncoord.Coordinator) prometheus.Collector {
 	return collector{[]*prometheus.Desc{txnsOpen, txnsCompleted, txnsTimedOut, txnIDsExpired}, func(out samples) {
 		s := c.Stats()
 		for state, count := range s.Open {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"strandline/broker/groups"
+	"strandline/broker/groupcoord"
 	"strandline/cmd/status"
 	"strandline/internal/cluster"
 )
@@ -33,7 +33,7 @@ const (
 )
 
 // Lag compares what this broker's groups have committed with the ends of the logs.
-func Lag(r *status.Reporter, g *groups.Groups, limitHit func(string)) prometheus.Collector {
+func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) prometheus.Collector {
 	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive}, func(out samples) {
 		limit := int(r.Broker.PartitionSeriesMax)
 		if limit == 0 {
@@ -46,7 +46,7 @@ func Lag(r *status.Reporter, g *groups.Groups, limitHit func(string)) prometheus
 			limitHit(LimitSeries)
 		}
 		img := r.Meta.Image()
-		commits, active := map[cluster.TopicPartition][]groups.GroupOffset{}, map[string]bool{}
+		commits, active := map[cluster.TopicPartition][]groupcoord.GroupOffset{}, map[string]bool{}
 		for _, o := range offsets {
 			topic, ok := img.Topic(o.Topic)
 			if !ok || !o.TopicID.IsZero() && o.TopicID != topic.ID || o.Offset < 0 || !utf8.ValidString(o.Group) {

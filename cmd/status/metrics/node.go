@@ -5,7 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"strandline/broker/api"
-	"strandline/broker/keyindex"
+	"strandline/broker/storage/keyindex"
 	"strandline/cmd/status"
 )
 

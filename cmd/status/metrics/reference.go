@@ -10,10 +10,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/api"
-	"strandline/broker/audit"
 	"strandline/broker/quota"
 	"strandline/broker/replication"
-	"strandline/broker/sasl"
+	"strandline/broker/security/audit"
+	"strandline/broker/security/sasl"
 	"strandline/broker/server"
 	"strandline/broker/throttles"
 	"strandline/internal/keystore"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strandline/broker/authorizer"
+	"strandline/broker/security/authorizer"
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"

@@ -14,7 +14,7 @@ import (
 
 	franzsasl "github.com/twmb/franz-go/pkg/sasl"
 
-	"strandline/broker/sasl"
+	"strandline/broker/security/sasl"
 	"strandline/cmd/strandline/output"
 	"strandline/internal/jaas"
 	"strandline/internal/keystore"

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 )
 
 var errTooLarge = fmt.Errorf("it decompresses to more than %d MiB; `strandline consume` prints it", BatchBytesMax>>20)

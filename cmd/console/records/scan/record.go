@@ -3,7 +3,7 @@ package scan
 import (
 	"bytes"
 
-	"strandline/broker/recordbatch"
+	"strandline/broker/storage/recordbatch"
 )
 
 // Field is the beginning of a key, a value or a part of a header.

@@ -1,0 +1,32 @@
+package groupcoord
+
+import (
+	"context"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/txnroute"
+	"strandline/metadata/image"
+)
+
+// Runtime runs the shards; *coordinator.Runtime is one.
+type Runtime interface {
+	Do(partition int32, fn func(now time.Time, m coordinator.Machine, tx *coordinator.Tx)) error
+	Read(partition int32, fn func(coordinator.Reader) error) error
+	Led() (loaded, loading []int32)
+	BeginVerification(partition int32, p coordinator.Producer, adds bool) (coordinator.Producer, error)
+}
+
+// Verifier asks transaction coordinators; *txnroute.Router is one.
+type Verifier interface {
+	Verify(ctx context.Context, v txnroute.Verification) []error
+}
+
+// Watch is the part of watch.Watch that groups use.
+type Watch interface {
+	Image() *image.Image
+	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())
+}
+
+// Schema maps keys of __consumer_offsets to keys of the view.
+type Schema struct{}

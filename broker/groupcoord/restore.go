@@ -1,0 +1,68 @@
+package groupcoord
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/broker/group/classic"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// Restore commits those of the offsets that the group lacks, even if it has members.
+func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.CommitPartition) error {
+	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		e, err := s.find(now, groupID)
+		req := group.CommitRequest{Token: token, Generation: -1, Retention: -1}
+		for _, o := range offsets {
+			_, has, readErr := s.reader.Get(group.OffsetKey(groupID, o.Topic, o.Partition).ViewKey())
+			if err = errors.Join(err, readErr); !has {
+				req.Partitions = append(req.Partitions, o)
+			}
+		}
+		if err != nil {
+			s.reply(tx, group.Reply{Token: token, Err: err})
+			return
+		}
+		rules := g.classic
+		rules.Offsets.MetadataMax = textMax // the lost cluster's limit may have been higher
+		s.applyOffsets(tx, e, classic.New(rules, groupID, now).Commit(now, req))
+	})
+	if r.Commit != nil {
+		return errors.Join(append(r.Commit.Partitions, err)...)
+	}
+	return err
+}
+
+// awaitsRestore reports whether a request asks for offsets that a recovery may yet bring
+// back. A consumer that found none would fall back to auto.offset.reset.
+func awaitsRestore(img *image.Image, req group.OffsetFetchRequest) bool {
+	return img.Recovering() || slices.ContainsFunc(req.Partitions, func(p group.FetchPartition) bool {
+		t, ok := img.Topic(p.Topic)
+		return ok && t.Hold == cluster.HoldOffline
+	})
+}
+
+// Committed calls fn with every committed offset in a partition of Topic, in a stable order.
+// Offsets of open transactions and of deleted topics are left out. Each has its topic's id.
+func (g *Groups) Committed(partition int32, fn func(groupID string, o group.StoredOffset)) error {
+	return g.runtime.Read(partition, func(r coordinator.Reader) error {
+		img := g.cfg.Watch.Image()
+		for e, err := range r.Scan([]byte{byte(group.OffsetKind)}) {
+			if err != nil {
+				return err
+			}
+			id, _ := group.ViewKeyGroup(e.ViewKey)
+			o, err := storedOffset(e)
+			if t, ok := img.Topic(o.Topic); err == nil && ok && !gone(img, o) { // an unreadable offset is not served either
+				o.TopicID = t.ID
+				fn(id, o)
+			}
+		}
+		return nil
+	})
+}

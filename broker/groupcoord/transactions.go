@@ -1,0 +1,90 @@
+package groupcoord
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/broker/txn"
+	"strandline/broker/txnroute"
+)
+
+// verificationsMax bounds how often a commit is verified, if markers keep coming
+// between the verification and the append.
+const verificationsMax = 3
+
+// CommitInTransaction implements broker/api's Groups.
+func (g *Groups) CommitInTransaction(ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest) (group.CommitResponse, error) {
+	if err := checkGroupID(groupID); err != nil {
+		return group.CommitResponse{}, err
+	}
+	p, err := g.partition(groupID)
+	if err != nil {
+		return group.CommitResponse{}, err
+	}
+	req.Transactional = true
+	for range verificationsMax {
+		producer, err := g.verify(ctx, p, t)
+		if err != nil {
+			return group.CommitResponse{}, err
+		}
+		r, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+			req.Token = token
+			e, fx := s.commit(now, groupID, req)
+			for _, r := range fx.Records {
+				tx.AppendTransactional(producer, coordinator.Record{Key: r.Key, Value: r.Value})
+			}
+			s.applyOffsets(tx, e, group.Effects{Replies: fx.Replies})
+		})
+		if r.Commit != nil {
+			return *r.Commit, err
+		}
+		if !errors.Is(err, partition.ErrUnverified) {
+			return group.CommitResponse{}, err
+		}
+	}
+	return group.CommitResponse{}, group.ErrCoordinatorLoading
+}
+
+// verify makes sure that a marker will follow the offsets in partition p (G5).
+func (g *Groups) verify(ctx context.Context, p int32, t group.Transaction) (coordinator.Producer, error) {
+	producer := coordinator.Producer{ID: t.ProducerID, Epoch: t.ProducerEpoch}
+	if _, started := g.cfg.Watch.Image().Transactions(); !started {
+		return producer, fmt.Errorf("%w: no transactional id exists yet", group.ErrCoordinatorNotAvailable)
+	}
+	if t.ProducerID < 0 {
+		return producer, txn.ErrInvalidProducerIDMapping
+	}
+	if t.ProducerEpoch < 0 {
+		return producer, txn.ErrProducerFenced
+	}
+	producer, err := g.runtime.BeginVerification(p, producer, t.Adds)
+	if err != nil || !producer.Guard.Needed() {
+		return producer, translate(err)
+	}
+	return producer, errors.Join(g.cfg.Verifier.Verify(ctx, txnroute.Verification{
+		TransactionalID: t.ID, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, Add: t.Adds,
+		Partitions: []txn.Partition{{Topic: Topic, Partition: p}},
+	})...)
+}
+
+// pendingOffsets has a key for each partition with an offset in an open transaction.
+// The value is false if all those offsets belong to a deleted topic.
+func (g *Groups) pendingOffsets(r coordinator.Reader, id string) (map[group.PartitionName]bool, error) {
+	pending := map[group.PartitionName]bool{}
+	for p, err := range r.Pending(group.ViewPrefix(group.OffsetKind, id)) {
+		if err != nil {
+			return nil, err
+		}
+		o, err := storedOffset(p.Entry)
+		if err != nil {
+			return nil, err
+		}
+		pending[o.PartitionName] = pending[o.PartitionName] || !gone(g.cfg.Watch.Image(), o)
+	}
+	return pending, nil
+}

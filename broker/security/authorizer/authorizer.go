@@ -1,0 +1,123 @@
+package authorizer
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"strandline/broker/security/audit"
+	"strandline/metadata/access"
+	"strandline/metadata/config"
+)
+
+// Authorizer is the authorizer of a broker. Nil allows everything.
+type Authorizer struct {
+	settings   Settings
+	reportOnly bool
+	acls       func() access.Table[access.ACL]
+	audit      *audit.Log
+	loaded     atomic.Bool
+	missing    missing
+
+	building sync.Mutex
+	built    atomic.Pointer[Rules]
+}
+
+// New returns nil unless authorizer.class.name is set. acls returns the latest ACLs.
+func New(b config.Broker, acls func() access.Table[access.ACL], log *audit.Log) *Authorizer {
+	if !b.Authorizer {
+		return nil
+	}
+	a := &Authorizer{settings: Settings{SuperUsers: b.SuperUsers, AllowIfNoACL: b.AllowIfNoACL}, reportOnly: b.AuthorizerReportOnly, acls: acls, audit: log}
+	a.built.Store(NewRules(a.settings, access.Table[access.ACL]{}))
+	return a
+}
+
+// Loaded says that the ACLs have caught up with the controller.
+func (a *Authorizer) Loaded() {
+	if a != nil {
+		a.loaded.Store(true)
+	}
+}
+
+// ReportOnly reports whether denied requests are served all the same.
+func (a *Authorizer) ReportOnly() bool { return a != nil && a.reportOnly }
+
+// rules returns the rules of the latest ACLs. The first call after a change builds them.
+func (a *Authorizer) rules() *Rules {
+	if r := a.built.Load(); r.tables.ACLs == a.acls() {
+		return r
+	}
+	a.building.Lock()
+	defer a.building.Unlock()
+	if acls := a.acls(); a.built.Load().tables.ACLs != acls {
+		a.built.Store(NewRules(a.settings, acls))
+	}
+	return a.built.Load()
+}
+
+// Decide answers a question by the latest ACLs, also in report-only mode.
+func (a *Authorizer) Decide(q Question) Decision {
+	if !a.loaded.Load() && !slices.Contains(a.settings.SuperUsers, q.Principal) {
+		return Decision{Ground: Loading}
+	}
+	return a.rules().Decide(q)
+}
+
+// Rights checks the rights of one request's caller. The zero value allows everything.
+type Rights struct {
+	audit.Caller
+	Authorizer *Authorizer
+	API        string
+	Console    bool // the caller came through the console; no ACL depends on it
+}
+
+// Host returns the caller's address.
+func (r Rights) Host() netip.Addr {
+	remote, _ := netip.ParseAddrPort(r.Remote)
+	return remote.Addr().Unmap().WithZone("")
+}
+
+func (r Rights) question(op access.Operation, resource access.ResourceType, name string) Question {
+	return Question{Principal: r.Principal, Host: r.Host(), Operation: op, Resource: resource, Name: name}
+}
+
+// Has reports whether the caller holds a right, whatever the mode. It tests the first
+// of two alternatives, so that report-only mode still reports the second.
+func (r Rights) Has(op access.Operation, resource access.ResourceType, name string) bool {
+	return r.Authorizer == nil || r.Authorizer.Decide(r.question(op, resource, name)).Allowed
+}
+
+// HasSome is Has for at least one name.
+func (r Rights) HasSome(op access.Operation, resource access.ResourceType) bool {
+	return r.Authorizer == nil || r.Authorizer.loaded.Load() && r.Authorizer.rules().AllowsSome(r.question(op, resource, ""))
+}
+
+// Shows reports whether a list may include a resource that the caller did not name.
+func (r Rights) Shows(op access.Operation, resource access.ResourceType, name string) bool {
+	return r.Authorizer.ReportOnly() || r.Has(op, resource, name)
+}
+
+// May reports whether a request that needs a right may go on. It records a denial.
+func (r Rights) May(op access.Operation, resource access.ResourceType, name string) bool {
+	a := r.Authorizer
+	if a == nil {
+		return true
+	}
+	q := r.question(op, resource, name)
+	d := a.Decide(q)
+	if !d.Allowed {
+		a.missing.add(q)
+		a.audit.Denied(r.Caller, audit.Denial{
+			API: r.API, Operation: op.String(), Resource: resource.String(), Name: name, Reason: d.Reason(), ReportOnly: a.reportOnly,
+		})
+	}
+	return d.Allowed || a.reportOnly
+}
+
+// Ready reports whether the caller's requests can be decided yet (Z1).
+func (r Rights) Ready() bool {
+	a := r.Authorizer
+	return a == nil || a.loaded.Load() || slices.Contains(a.settings.SuperUsers, r.Principal)
+}

@@ -1,0 +1,113 @@
+package nodeauth
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+
+	"strandline/broker/security/audit"
+	"strandline/internal/peer"
+	"strandline/metadata/config"
+)
+
+// Share lets other nodes in on a listener, if it is one for them. It returns the listener
+// of the remaining connections.
+func (a *Auth) Share(mesh *peer.Mesh, name string, l net.Listener) net.Listener {
+	if !a.takesNodes(name) {
+		return l
+	}
+	b := a.cfg.Broker
+	scope := peer.InterBroker
+	if slices.Contains(b.ControllerListeners, name) {
+		scope = peer.Controller
+	} else if _, listens := b.ControllerListener(); !listens {
+		scope |= peer.Controller
+	}
+	return mesh.SplitGuarded(l, scope, a.guard(name))
+}
+
+func (a *Auth) takesNodes(listener string) bool {
+	b := a.cfg.Broker
+	return b.IsNodeListener(listener) || b.MayCluster() && b.Nodes.Transition != config.TransitionNone && a.inTransition(listener)
+}
+
+// inTransition reports whether a client listener takes nodes during a transition. One that
+// admits anonymous callers does so only if the node listeners admit them too.
+func (a *Auth) inTransition(listener string) bool {
+	b := a.cfg.Broker
+	return b.Authenticates(listener) || b.Nodes.AcceptsPlaintext() || !b.Authenticates(b.InterBrokerListener)
+}
+
+func (a *Auth) guard(listener string) peer.Guard {
+	b := a.cfg.Broker
+	g := peer.Guard{
+		Listener: listener, Plaintext: b.Nodes.AcceptsPlaintext() && b.IsNodeListener(listener),
+		NodesOnly: b.Secured() && slices.Contains(b.ControllerListeners, listener),
+	}
+	g.Audit = func(at peer.Attempt) {
+		a.cfg.Audit.Login(audit.Caller{Principal: at.Principal, Remote: at.Remote, Listener: listener, Node: true}, at.Mechanism, at.Err)
+	}
+	if store := a.cfg.Keys(listener); store != nil {
+		g.TLS = func(ctx context.Context, raw net.Conn) (net.Conn, string, error) {
+			c, err := store.Accept(ctx, raw)
+			if err != nil {
+				return nil, "", err
+			}
+			return c, c.Principal(), nil
+		}
+	}
+	if b.UsesSASL(listener) {
+		g.Login = func(mechanism string) (peer.Exchange, error) { return a.cfg.Logins.AcceptNode(listener, mechanism) }
+		g.Watch = func(mechanism, principal string, revoke func()) (func(), error) {
+			return a.cfg.Logins.WatchNode(listener, mechanism, principal, revoke)
+		}
+	}
+	if b.Authenticates(listener) {
+		own := a.ownPrincipal(listener)
+		g.Admits = func(ctx context.Context, principal string) bool {
+			return slices.Contains(b.Nodes.Principals, principal) || principal != peer.Anonymous && principal == own(ctx)
+		}
+	}
+	return g
+}
+
+// ownPrincipal returns a function that finds this node's principal on a listener, or "".
+// A caller with that principal holds a node's credentials.
+func (a *Auth) ownPrincipal(listener string) func(context.Context) string {
+	if !a.cfg.Broker.UsesSASL(listener) {
+		return func(context.Context) string { return a.cfg.Keys(listener).OwnPrincipal() }
+	}
+	var known atomic.Pointer[string]
+	return func(ctx context.Context) string {
+		if p := known.Load(); p != nil {
+			return *p
+		}
+		p := a.logInToSelf(ctx, listener)
+		if p != "" {
+			known.Store(&p)
+		}
+		return p
+	}
+}
+
+// logInToSelf runs both sides of this node's login. Only that tells a token's principal.
+func (a *Auth) logInToSelf(ctx context.Context, listener string) string {
+	login := a.credentials[listener].Login
+	exchange, err := a.cfg.Logins.AcceptNode(listener, login.Name())
+	if err != nil {
+		return ""
+	}
+	session, token, err := login.Authenticate(ctx, "")
+	for done := false; err == nil && !done; {
+		reply, principal, refused := exchange(ctx, token)
+		if refused != nil {
+			return ""
+		}
+		if principal != "" {
+			return principal
+		}
+		done, token, err = session.Challenge(reply)
+	}
+	return ""
+}

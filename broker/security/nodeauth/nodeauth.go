@@ -1,0 +1,168 @@
+package nodeauth
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+
+	franzsasl "github.com/twmb/franz-go/pkg/sasl"
+
+	"strandline/broker/security/audit"
+	"strandline/internal/keystore"
+	"strandline/internal/peer"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// Logins is the port to SASL.
+type Logins interface {
+	// AcceptNode starts the server's side of a login, as another node.
+	AcceptNode(listener, mechanism string) (peer.Exchange, error)
+	// WatchNode is peer.Guard.Watch for a listener.
+	WatchNode(listener, mechanism, principal string, revoke func()) (stop func(), err error)
+	// NodeLogin returns this node's own login.
+	NodeLogin(listener, mechanism string) (franzsasl.Mechanism, error)
+}
+
+// Config configures an Auth.
+type Config struct {
+	// Broker's ports and hosts are read once the node connects to others.
+	Broker *config.Broker
+	// Keys returns the key store of a listener, or nil if it has no TLS.
+	Keys   func(listener string) *keystore.Store
+	Logins Logins
+	// Audit gets the logins of other nodes. It may be nil.
+	Audit *audit.Log
+	// Image returns nil while the node has none.
+	Image  func() *image.Image
+	Logger *slog.Logger
+}
+
+// Auth is the security of one node's connections to other nodes.
+type Auth struct {
+	cfg         Config
+	credentials map[string]peer.Credentials // by listener
+	// controller names the listener that sets the protocol for connections to controllers.
+	controller string
+}
+
+// New prepares the credentials for every listener that another node may use.
+func New(cfg Config) (*Auth, error) {
+	b := cfg.Broker
+	a := &Auth{cfg: cfg, credentials: map[string]peer.Credentials{}, controller: b.InterBrokerListener}
+	if len(b.ControllerListeners) > 0 {
+		a.controller = b.ControllerListeners[0]
+	}
+	names := []string{a.controller}
+	for _, l := range b.Listeners {
+		if l.Name != a.controller && a.takesNodes(l.Name) {
+			names = append(names, l.Name)
+		}
+	}
+	for _, name := range names {
+		creds, err := a.credentialsOf(name)
+		if err != nil && len(b.Peers()) > 0 && (name == a.controller || name == b.InterBrokerListener) {
+			return nil, fmt.Errorf("this node cannot log in to other nodes on listener %s: %w", name, err)
+		}
+		a.credentials[name] = creds
+	}
+	return a, nil
+}
+
+// credentialsOf returns usable credentials even with an error: their login then fails with it.
+// A node that is alone never needs them.
+func (a *Auth) credentialsOf(listener string) (creds peer.Credentials, err error) {
+	b := a.cfg.Broker
+	if store := a.cfg.Keys(listener); store != nil {
+		creds.TLS = Connector(store)
+	}
+	if b.UsesSASL(listener) {
+		mechanism := b.SASL.InterBrokerMechanism
+		if slices.Contains(b.ControllerListeners, listener) {
+			mechanism = b.SASL.ControllerMechanism
+		}
+		if creds.Login, err = a.cfg.Logins.NodeLogin(listener, mechanism); err != nil {
+			creds.Login = missingLogin{mechanism, err}
+		}
+	}
+	return creds, err
+}
+
+// Connector returns the client's side of TLS with a key store.
+func Connector(store *keystore.Store) func(context.Context, net.Conn, string) (net.Conn, error) {
+	return func(ctx context.Context, raw net.Conn, host string) (net.Conn, error) {
+		c, err := store.Connect(ctx, raw, host)
+		if f, ok := errors.AsType[*keystore.Failure](err); ok && f.Cause == keystore.Closed {
+			return nil, io.EOF
+		}
+		if err != nil {
+			return nil, err
+		}
+		return c, nil
+	}
+}
+
+type missingLogin struct {
+	name string
+	err  error
+}
+
+func (l missingLogin) Name() string { return l.name }
+
+func (l missingLogin) Authenticate(context.Context, string) (franzsasl.Session, []byte, error) {
+	return nil, nil, l.err
+}
+
+// Security returns how the mesh connects to other nodes.
+func (a *Auth) Security() peer.Security {
+	b := a.cfg.Broker
+	s := peer.Security{Logger: a.cfg.Logger, Explain: keystore.Explain}
+	if !b.Secured() {
+		return s
+	}
+	s.Credentials = func(to peer.Endpoint) (peer.Credentials, bool) {
+		listener := a.listenerOf(to)
+		controller := slices.Contains(b.ControllerListeners, listener)
+		if b.Nodes.Transition == config.TransitionAccept {
+			return peer.Credentials{}, controller
+		}
+		return a.credentials[listener], controller
+	}
+	if _, listens := b.ControllerListener(); !listens {
+		s.Reverse = b.ControllerAddress
+	}
+	return s
+}
+
+// listenerOf returns the name of the listener at an endpoint. A broker without a controller
+// listener takes the metadata plane's connections on its inter-broker listener.
+func (a *Auth) listenerOf(to peer.Endpoint) string {
+	b := a.cfg.Broker
+	if to.InterBroker {
+		return b.InterBrokerListener
+	}
+	img := a.cfg.Image()
+	if img == nil {
+		return a.controller
+	}
+	for _, broker := range img.Brokers() {
+		for name := range a.credentials {
+			if l, ok := broker.Listener(name); ok && net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))) == to.Address {
+				return name
+			}
+		}
+	}
+	if _, listens := b.ControllerListener(); !listens {
+		for _, node := range img.Nodes() {
+			if node.Address == to.Address && !slices.Contains(node.Roles, config.RoleController) {
+				return b.InterBrokerListener // a broker like this one, which has not registered yet
+			}
+		}
+	}
+	return a.controller
+}

@@ -1,0 +1,84 @@
+package sasl
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"strandline/broker/security/audit"
+	"strandline/internal/jaas"
+	"strandline/metadata/config"
+)
+
+// Login is a password that CheckPassword has accepted.
+type Login struct {
+	Principal string
+	Listener  string // the one that accepts it
+	// Current reports whether the user still has that password.
+	Current func() bool
+}
+
+// CheckPassword logs a user in without a connection. It tries the PLAIN and SCRAM mechanisms
+// of each listener in turn, and keeps no password. The attempt is counted and audited once.
+// A failure is delayed, and is always ErrRefused.
+func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listeners []string, user, password string) (Login, error) {
+	login, mechanism, err := s.findLogin(ctx, listeners, user, password)
+	caller.Principal = login.Principal
+	if mechanism != "" {
+		s.logins.WithLabelValues(mechanism, resultOf(err)).Inc()
+	}
+	s.cfg.Audit.Login(caller, mechanism, err)
+	if err != nil {
+		s.delay(ctx)
+		return Login{}, ErrRefused
+	}
+	return login, nil
+}
+
+// findLogin returns the first success, or else the failure that says most.
+func (s *Service) findLogin(ctx context.Context, listeners []string, user, password string) (login Login, mechanism string, cause error) {
+	cause = ErrMechanism
+	before := s.users() // read first, so a change during the exchange ends the login
+	for _, listener := range listeners {
+		for _, name := range s.cfg.Broker.SASL.Listeners[listener].Enabled {
+			if name == config.OAuthBearer {
+				continue
+			}
+			id, err := converse(ctx, s.listeners[listener][name], user, password)
+			if err == nil {
+				was, _ := before.Credential(id.user, id.stored)
+				return Login{Principal: id.principal(), Listener: listener, Current: func() bool {
+					now, ok := s.users().Credential(id.user, id.stored)
+					return id.stored == 0 || ok && bytes.Equal(now.StoredKey, was.StoredKey)
+				}}, name, nil
+			}
+			if mechanism == "" || errors.Is(err, errPassword) {
+				login.Principal, mechanism, cause = id.principal(), name, err
+			}
+		}
+	}
+	return login, mechanism, cause
+}
+
+// converse runs both sides of an exchange.
+func converse(ctx context.Context, m *mechanism, user, password string) (id identity, err error) {
+	client, err := Client(m.name, jaas.Module{Options: map[string]string{"username": user, "password": password}}, "")
+	if err != nil {
+		return id, errMalformed
+	}
+	next := m.start(false)
+	session, token, err := client.Authenticate(ctx, "")
+	for err == nil {
+		if token, id, err = next(ctx, token); err != nil || id.proven {
+			break
+		}
+		_, token, err = session.Challenge(token)
+	}
+	return id, err
+}
+
+// TakesPasswords reports whether a listener offers PLAIN or SCRAM.
+func TakesPasswords(b *config.Broker, listener string) bool {
+	return slices.ContainsFunc(b.SASL.Listeners[listener].Enabled, func(name string) bool { return name != config.OAuthBearer })
+}

@@ -1,0 +1,167 @@
+package sasl
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/broker/security/audit"
+	"strandline/internal/jaas"
+	"strandline/metadata/access"
+	"strandline/metadata/config"
+)
+
+// Config configures a Service. Only Broker is required.
+type Config struct {
+	Broker   config.Broker
+	Logger   *slog.Logger
+	Registry prometheus.Registerer
+	Audit    *audit.Log
+}
+
+// Service checks the logins of all listeners. Its methods may be called from several goroutines.
+type Service struct {
+	cfg       Config
+	listeners map[string]map[string]*mechanism // by listener and mechanism name
+	source    atomic.Pointer[func() Users]
+	decoys    atomic.Pointer[decoys]
+	secret    string // the seed of decoys while the metadata offers none
+	logins    *prometheus.CounterVec
+	keyReads  *prometheus.CounterVec
+
+	stop context.CancelFunc
+	wg   sync.WaitGroup
+
+	mu      sync.Mutex
+	watched map[*watched]struct{}
+}
+
+// mechanism is one mechanism on one listener.
+type mechanism struct {
+	config.SASLMechanism
+	name   string
+	module jaas.Module
+	// start begins an exchange. It is nil if the mechanism only serves the node's own login.
+	start func(node bool) step
+}
+
+// ownUser returns the SCRAM user that this node logs in as, or "".
+func (m *mechanism) ownUser() string {
+	if m.module.Options["password"] == "" {
+		return ""
+	}
+	return m.module.Options["username"]
+}
+
+// identity is a user, as far as an exchange has established it.
+type identity struct {
+	user    string
+	proven  bool
+	expires time.Time        // zero: never
+	stored  access.Mechanism // not zero: the credential is in the metadata
+}
+
+func (id identity) principal() string {
+	if id.user == "" {
+		return ""
+	}
+	return "User:" + id.user
+}
+
+// step takes the client's next token. It keeps no reference to the token, and must
+// not be called again after an error or a proven identity.
+type step func(ctx context.Context, token []byte) (reply []byte, id identity, err error)
+
+// Causes of a failed exchange, for the audit log. Clients are not told which applies.
+var (
+	errMalformed = errors.New("malformed SASL message")
+	errUnknown   = errors.New("unknown user")
+	errPassword  = errors.New("wrong password")
+	errActsAs    = errors.New("the authorization id is not the user's name")
+)
+
+// New reads the JAAS settings. An error is one of the configuration. New does not
+// wait for an OAuth provider.
+func New(cfg Config) (*Service, error) {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s := &Service{cfg: cfg, stop: stop, secret: rand.Text(), listeners: map[string]map[string]*mechanism{}, watched: map[*watched]struct{}{}}
+	s.registerMetrics()
+	for listener, l := range cfg.Broker.SASL.Listeners {
+		s.listeners[listener] = map[string]*mechanism{}
+		for name, settings := range l.Mechanisms {
+			m := &mechanism{SASLMechanism: settings, name: name}
+			var err error
+			if m.module, err = loginModule(cfg.Broker.SASL.JAASFile, listener, name, settings); err == nil && slices.Contains(l.Enabled, name) {
+				err = s.enable(ctx, m)
+			}
+			if err != nil {
+				s.Close()
+				return nil, fmt.Errorf("%s on listener %s: %w", name, listener, err)
+			}
+			s.listeners[listener][name] = m
+		}
+	}
+	return s, nil
+}
+
+func (s *Service) enable(ctx context.Context, m *mechanism) (err error) {
+	switch m.name {
+	case config.Plain:
+		m.start, err = plainServer(m)
+	case config.OAuthBearer:
+		m.start, err = s.oauthServer(ctx, m)
+	default:
+		m.start = s.scramServer(m)
+	}
+	return err
+}
+
+func (s *Service) registerMetrics() {
+	s.logins = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "strandline_sasl_logins_total", Help: "SASL logins and re-authentications, by mechanism and result (ok or failed).",
+	}, []string{"mechanism", "result"})
+	s.keyReads = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "strandline_sasl_jwks_reads_total", Help: "Reads of the OAuth provider's signing keys, by result (ok or failed).",
+	}, []string{"result"})
+	for _, result := range []string{"ok", "failed"} {
+		s.keyReads.WithLabelValues(result)
+		for _, name := range config.SASLMechanisms {
+			s.logins.WithLabelValues(name, result)
+		}
+	}
+	if s.cfg.Registry != nil {
+		s.cfg.Registry.MustRegister(s.logins, s.keyReads)
+	}
+}
+
+func resultOf(err error) string {
+	if err != nil {
+		return "failed"
+	}
+	return "ok"
+}
+
+// Close stops reading signing keys.
+func (s *Service) Close() {
+	s.stop()
+	s.wg.Wait()
+}
+
+// delay slows down the guessing of passwords.
+func (s *Service) delay(ctx context.Context) {
+	select {
+	case <-time.After(s.cfg.Broker.SASL.FailureDelay):
+	case <-ctx.Done():
+	}
+}

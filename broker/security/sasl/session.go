@@ -1,0 +1,159 @@
+package sasl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/broker/security/audit"
+	"strandline/metadata/config"
+)
+
+// Errors of a Session. Each ends the connection, and its text may be sent to the client.
+var (
+	ErrMechanism = errors.New("the SASL mechanism is not enabled")
+	ErrOutOfTurn = errors.New("unexpected request during SASL authentication")
+	ErrRefused   = errors.New("Authentication failed") //nolint:staticcheck // Kafka's words, which operators search for
+)
+
+// State is what a Session expects next.
+type State int8
+
+// States.
+const (
+	AwaitsHandshake State = iota
+	AwaitsToken
+	LoggedIn
+	Expired // only a handshake may follow
+	failed
+)
+
+// Session is the login of one client connection. One goroutine uses it.
+type Session struct {
+	service *Service
+	caller  audit.Caller
+	revoke  func()
+	unwatch func() // nil unless the user is in the metadata
+
+	state     State
+	mechanism *mechanism // of the first handshake
+	next      step
+	principal string
+	expires   time.Time // zero: never
+}
+
+// Open returns the session of a new connection, or nil if the listener asks for no
+// login. revoke is called if the user is deleted; it must not block.
+func (s *Service) Open(listener, remote string, revoke func()) *Session {
+	if s == nil || s.listeners[listener] == nil {
+		return nil
+	}
+	return &Session{service: s, caller: audit.Caller{Listener: listener, Remote: remote}, revoke: revoke}
+}
+
+// Close must be called when the connection ends.
+func (s *Session) Close() {
+	if s.unwatch != nil {
+		s.unwatch()
+	}
+}
+
+// Settings returns the settings of the session's listener.
+func (s *Session) Settings() config.SASLListener {
+	return s.service.cfg.Broker.SASL.Listeners[s.caller.Listener]
+}
+
+// Principal is empty before the first login, and never changes after it.
+func (s *Session) Principal() string { return s.principal }
+
+// State returns the state at a time.
+func (s *Session) State(now time.Time) State {
+	if s.state == LoggedIn && s.Expires() && !now.Before(s.expires) {
+		return Expired
+	}
+	return s.state
+}
+
+// Expires reports whether the login has an end. Only then may the client authenticate again.
+func (s *Session) Expires() bool { return !s.expires.IsZero() }
+
+// Handshake begins a login or a re-authentication.
+func (s *Session) Handshake(ctx context.Context, name string) error {
+	m := s.service.listeners[s.caller.Listener][name]
+	switch {
+	case s.state != AwaitsHandshake && s.state != LoggedIn:
+		return s.Fail(ctx, ErrOutOfTurn)
+	case m == nil || m.start == nil:
+		return s.Fail(ctx, ErrMechanism)
+	case s.mechanism == nil:
+		s.mechanism = m
+	}
+	s.state, s.next = AwaitsToken, m.start(false)
+	if m != s.mechanism { // as in Kafka, the first token gets the error
+		s.next = func(context.Context, []byte) ([]byte, identity, error) {
+			return nil, identity{}, openError("a re-authentication must keep the mechanism")
+		}
+	}
+	return nil
+}
+
+// Token takes the client's next token. lifetime is that of a completed login, or 0 for no limit.
+func (s *Session) Token(ctx context.Context, token []byte) (reply []byte, lifetime time.Duration, err error) {
+	if s.state != AwaitsToken {
+		return nil, 0, s.Fail(ctx, ErrOutOfTurn)
+	}
+	reply, id, err := s.next(ctx, token)
+	switch {
+	case err != nil:
+	case !id.proven:
+		return reply, 0, nil
+	case s.principal != "" && s.principal != id.principal():
+		err = openError("a re-authentication must keep the principal")
+	case id.stored != 0 && s.unwatch == nil:
+		s.unwatch, err = s.service.watch(id, s.revoke)
+	}
+	s.caller.Principal, s.next = id.principal(), nil
+	s.service.logins.WithLabelValues(s.mechanism.name, resultOf(err)).Inc()
+	if err != nil {
+		return nil, 0, s.forClient(s.Fail(ctx, err))
+	}
+	s.service.cfg.Audit.Login(s.caller, s.mechanism.name, nil)
+	now := time.Now()
+	s.state, s.principal, s.expires = LoggedIn, id.principal(), id.expires
+	if most := s.mechanism.SessionMax; most > 0 && (!s.Expires() || s.expires.Sub(now) > most) {
+		s.expires = now.Add(most)
+	}
+	if s.Expires() {
+		lifetime = max(s.expires.Sub(now), time.Millisecond)
+	}
+	return reply, lifetime, nil
+}
+
+// Fail ends the session for a cause, audits it, waits for the failure delay and returns the cause.
+func (s *Session) Fail(ctx context.Context, cause error) error {
+	name := "SASL"
+	if s.mechanism != nil {
+		name = s.mechanism.name
+	}
+	s.state = failed
+	s.service.cfg.Audit.Login(s.caller, name, cause)
+	s.service.delay(ctx)
+	return cause
+}
+
+// forClient hides whether the user exists.
+func (s *Session) forClient(cause error) error {
+	if _, open := errors.AsType[openError](cause); open {
+		return fmt.Errorf("%w: %w", ErrRefused, cause)
+	}
+	if s.mechanism.name == config.Plain {
+		return fmt.Errorf("%w: Invalid username or password", ErrRefused)
+	}
+	return fmt.Errorf("%w during authentication due to invalid credentials with SASL mechanism %s", ErrRefused, s.mechanism.name)
+}
+
+// openError is a cause that the client is told, because it reveals nothing about users.
+type openError string
+
+func (e openError) Error() string { return string(e) }

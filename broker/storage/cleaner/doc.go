@@ -1,0 +1,60 @@
+// Package cleaner applies local retention to a replica's log and compacts it.
+//
+// Owns: the retention policy (Pass) and the compaction policy (Dirtiness, Runs),
+// pure functions of a replica's state, the topic's limits and the time; the
+// Compactor, which adds decided records to the key index and rewrites the
+// segments that the policy chooses.
+//
+// May not touch: the catalog, objects, roles. Total retention of remote segments
+// belongs to tiering/sweep.
+//
+// # Rules of retention
+//
+// A pass walks the segments from the oldest and stops at the first that no rule
+// removes. The order of the rules therefore does not matter, and a second pass at
+// the same time removes nothing.
+//
+//   - R1 A sealed segment wholly below LogStartOffset is removed. A follower takes
+//     LogStartOffset from its leader. It also seals and removes an active segment below it.
+//   - R2 Without a tier, a segment wholly below the high watermark is removed if
+//     its largest timestamp is older than retention.ms, or if the remaining log
+//     still has retention.bytes. LogStartOffset moves to its end first.
+//   - R3 With a tier, a segment wholly below RemoteEndOffset is removed by the
+//     same rules under local.retention.* (-2: the total limits), or under disk
+//     pressure; LogStartOffset stays. Nothing at or above RemoteEndOffset is
+//     removed that way (I4).
+//   - R4 With a tier, R2 applies to segments that were never uploaded once
+//     LogStartOffset has reached RemoteEndOffset.
+//   - R5 The active segment is sealed first where R2 or R4 removes it.
+//   - R6 A segment whose largest timestamp is in the future ages from its last
+//     write or with the next segment, whichever is earlier. Otherwise one bad
+//     clock would keep every later segment forever. Plan counts these segments.
+//
+// # Rules of compaction
+//
+//   - C1 Only sealed segments that are decided (below the last stable offset),
+//     durable and past min.compaction.lag.ms are compacted, and only records among
+//     them make others dead.
+//   - C2 A pass is due when more than min.cleanable.dirty.ratio of the bytes are
+//     unindexed or dead, when a record is older than max.compaction.lag.ms, or
+//     when enough tombstones have expired.
+//   - C3 A pass rewrites segments whose dead share reaches a fifth of that ratio.
+//     With max.compaction.lag.ms set, it rewrites every segment with a dead
+//     record.
+//   - C4 A surviving record keeps its offset, timestamp, key, value and headers.
+//     Its batch keeps its offsets, codec, epochs, producer and sequence. An
+//     emptied batch is removed, unless it is its producer's last or the last in
+//     the range of the pass.
+//   - C5 A tombstone at offset o gets a delete horizon in its batch header
+//     (KIP-534) once no earlier segment holds a record superseded at or below o.
+//     It is removed delete.retention.ms later.
+//   - C6 Records of aborted transactions are dead. A marker is removed
+//     delete.retention.ms after a pass finds no batch of its transaction left.
+//   - C7 Rewritten segments are joined up to segment.bytes, 31 bits of relative
+//     offsets and positions, and the size of an index.
+//   - C8 The highest offset of a removed tombstone or marker is durable before
+//     the removal takes effect.
+//
+// Goroutines: none. Files: through broker/storage/locallog. Errors: the Compactor returns
+// log and index errors, and ErrInterrupted.
+package cleaner

@@ -1,0 +1,169 @@
+package locallog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+)
+
+var errOtherTxns = errors.New("not what the batches say")
+
+// AbortedTxns lists the aborted transactions that overlap from (inclusive) to to
+// (exclusive). A transaction index that cannot be read is made anew from the batches.
+// A fetch uses ReadCommitted instead.
+func (l *Log) AbortedTxns(from, to cluster.Offset) (txns []producerstate.AbortedTxn, err error) {
+	err = l.consistently(func(s *segments) error {
+		txns, err = l.abortedIn(s, from, to, false)
+		return err
+	})
+	return txns, err
+}
+
+// CheckedAbortedTxns is AbortedTxns for archiving. A sealed segment's transaction
+// index from an earlier process may be readable but wrong. It is checked against
+// the batches once, and rebuilt if it differs.
+func (l *Log) CheckedAbortedTxns(from, to cluster.Offset) (txns []producerstate.AbortedTxn, err error) {
+	err = l.consistently(func(s *segments) error {
+		txns, err = l.abortedIn(s, from, to, true)
+		return err
+	})
+	return txns, err
+}
+
+// abortedIn visits the segments of the range, and later ones only while a transaction
+// that began below to is open.
+func (l *Log) abortedIn(s *segments, from, to cluster.Offset, check bool) (txns []producerstate.AbortedTxn, err error) {
+	for i := s.at(from); i < len(s.row); i++ {
+		seg := s.row[i]
+		if err := seg.CheckAborted(); err != nil {
+			return nil, err
+		}
+		if seg.AbortedDoubted() || check && !seg.AbortedKnown() && seg.Info().Sealed {
+			if err := l.remakeAborted(s.row, i); err != nil {
+				return nil, err
+			}
+		}
+		more, complete, err := seg.AppendAborted(txns, from, to)
+		if err != nil && seg.AbortedDamaged(err) {
+			if err = l.remakeAborted(s.row, i); err == nil {
+				more, complete, err = seg.AppendAborted(txns, from, to)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if txns = more; complete || i+1 < len(s.row) && seg.Next() >= to && l.decidedBelow(seg) >= to {
+			break
+		}
+	}
+	return txns, nil
+}
+
+// decidedBelow returns where the earliest transaction begins that is open at the end of
+// a sealed segment. It reads the producer snapshot there once, and returns 0 without one.
+func (l *Log) decidedBelow(seg *segment.Segment) cluster.Offset {
+	below, known := seg.DecidedBelow()
+	if known {
+		return below
+	}
+	below = 0
+	if m := producerstate.New(l.config.Producers); l.loadSnapshot(m, seg.Next()) == nil {
+		below = firstOpen(m, seg.Next())
+	}
+	seg.SetDecidedBelow(below)
+	return below
+}
+
+func firstOpen(m *producerstate.Manager, otherwise cluster.Offset) cluster.Offset {
+	if first, ok := m.FirstUndecidedOffset(); ok {
+		return first
+	}
+	return otherwise
+}
+
+// remakeAborted derives a sealed segment's transaction index from its batches.
+func (l *Log) remakeAborted(row []*segment.Segment, i int) error {
+	l.remaking.Lock()
+	defer l.remaking.Unlock()
+	seg := row[i]
+	stored, damage := seg.Aborted()
+	if damage == nil && seg.AbortedKnown() || damage != nil && !seg.AbortedDamaged(damage) {
+		return damage
+	}
+	made, err := l.abortedByBatches(row, i)
+	if err != nil {
+		return errors.Join(damage, err)
+	}
+	if damage == nil && !slices.Equal(made, stored) {
+		if damage = fmt.Errorf("transaction index: %w", errOtherTxns); l.Compacted() {
+			damage = segment.ErrOutdated
+		}
+	}
+	seg.SetAborted(made, damage)
+	return nil
+}
+
+// abortedByBatches computes a segment's transaction index from the producer state
+// at its base and its batches; remaking is held.
+func (l *Log) abortedByBatches(row []*segment.Segment, i int) (txns []producerstate.AbortedTxn, err error) {
+	seg, m := row[i], l.remade.producers
+	if l.remade.producers = nil; m == nil || i == 0 || l.remade.after != row[i-1] {
+		if m, err = l.producersAt(seg.Base(), row[:i]); err != nil {
+			return nil, err
+		}
+	}
+	handle, err := seg.Acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer handle.Release()
+	now := l.now()
+	for b, err := range segment.Batches(handle.File(), seg.Bytes(), 0, seg.Base(), seg.LogName()) {
+		if err != nil {
+			return nil, fmt.Errorf("make the transaction index anew: %w", err)
+		}
+		if ended, ok, err := m.Update(b.Batch, now); err == nil && ok && ended.Aborted {
+			txns = append(txns, ended.AbortedTxn())
+		}
+		m.AdvanceHighWatermark(b.Batch.NextOffset())
+	}
+	seg.SetDecidedBelow(firstOpen(m, seg.Next()))
+	if !slices.Contains(l.snapshotOffsets(), seg.Next()) {
+		l.remade.after, l.remade.producers = seg, m
+	}
+	return txns, nil
+}
+
+// dropCompactedTxns corrects the state from a snapshot at an offset. Compaction may have
+// removed a transaction that was open there, with its marker. A replay would leave that
+// one open for ever. A marker stays as long as any batch of its transaction does.
+func (l *Log) dropCompactedTxns(m *producerstate.Manager, at cluster.Offset, row []*segment.Segment) error {
+	l.mu.Lock()
+	rewritten := l.mu.compaction.durableBelow
+	l.mu.Unlock()
+	first, open := m.FirstUndecidedOffset()
+	if !open || at >= rewritten {
+		return nil
+	}
+	lastData := map[cluster.ProducerID]cluster.Offset{}
+	for _, seg := range row {
+		if seg.Next() <= first || seg.Base() >= at {
+			continue
+		}
+		err := seg.Headers(max(first, seg.Base()), func(h segment.Header) bool {
+			if h.Base < at && !h.Control {
+				lastData[h.ProducerID] = h.Next
+			}
+			return h.Next < at
+		})
+		if err != nil {
+			return err
+		}
+	}
+	m.DropTxns(func(id cluster.ProducerID, first cluster.Offset) bool { return lastData[id] <= first })
+	return nil
+}

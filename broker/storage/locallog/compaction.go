@@ -1,0 +1,162 @@
+package locallog
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+// CompactionName is the name of a log's compaction checkpoint. The first
+// compaction creates it.
+const CompactionName = "compaction-checkpoint"
+
+// compaction is the content of the compaction checkpoint.
+type compaction struct {
+	known bool // there was one
+	// removedBelow is one past the highest offset of a tombstone or transaction
+	// marker that may have been removed; 0 where none was.
+	removedBelow cluster.Offset
+	// durableBelow is one past the highest offset that was rewritten: all below it
+	// is durable, whatever the recovery point says, and holes are no torn ends.
+	durableBelow cluster.Offset
+}
+
+const compactionSumKey = "checksum: "
+
+// encode writes the file. Its checksum covers the log's identity too.
+func (c compaction) encode(identity string) []byte {
+	text := fmt.Sprintf("version: 0\nremoved_below: %d\nrewritten_below: %d\n", c.removedBelow, c.durableBelow)
+	return fmt.Appendf(nil, "%s%s%d\n", text, compactionSumKey, crc32.ChecksumIEEE([]byte(identity+text)))
+}
+
+var errBadCompaction = errors.New("malformed " + CompactionName)
+
+func parseCompaction(data []byte) (compaction, error) {
+	c := compaction{known: true}
+	seen := 0
+	for lines := bufio.NewScanner(bytes.NewReader(data)); lines.Scan(); {
+		key, value, _ := strings.Cut(lines.Text(), ":")
+		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+		if err != nil || n < 0 {
+			return c, fmt.Errorf("%w: %q", errBadCompaction, lines.Text())
+		}
+		switch key {
+		case "version":
+			if n != 0 {
+				return c, fmt.Errorf("%w: %d", errLaterCompaction, n)
+			}
+		case "removed_below":
+			c.removedBelow = cluster.Offset(n)
+		case "rewritten_below":
+			c.durableBelow = cluster.Offset(n)
+		default:
+			continue
+		}
+		seen++
+	}
+	if seen < 3 {
+		return c, fmt.Errorf("%w: %d lines", errBadCompaction, seen)
+	}
+	return c, nil
+}
+
+func (l *Log) compactionName() string { return path.Join(l.config.Dir, CompactionName) }
+
+// errLaterCompaction is a file of a version to come.
+var errLaterCompaction = errors.New("later version of " + CompactionName)
+
+// loadCompaction reads the compaction checkpoint of a log with segments at bases.
+// If the file is damaged, it assumes that every sealed segment was rewritten and
+// lost tombstones. Tailing readers then start over, and recovery does not mistake
+// an offset gap for a torn write.
+func (l *Log) loadCompaction(bases []cluster.Offset) error {
+	data, err := disk.ReadFile(l.config.FS, l.compactionName())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	c, err := parseCompaction(data)
+	if err == nil && bytes.Contains(data, []byte(compactionSumKey)) && !bytes.Equal(data, c.encode(l.config.Identity)) {
+		err = fmt.Errorf("%w: wrong checksum", errBadCompaction)
+	}
+	switch {
+	case errors.Is(err, errLaterCompaction):
+		return &segment.CorruptError{File: l.compactionName(), Cause: err}
+	case err != nil:
+		l.logger().Warn("what compaction has done is not known any more: deletions of everything but the last segment may be gone", "file", l.compactionName(), "error", err)
+		below := cluster.Offset(0)
+		if len(bases) > 0 {
+			below = bases[len(bases)-1]
+		}
+		return l.noteCompaction(func(c *compaction) { *c = compaction{known: true, removedBelow: below, durableBelow: below} })
+	}
+	l.mu.compaction = c
+	return nil
+}
+
+// durableBelow is the exclusive end of the records known to be durable at Open.
+func (l *Log) durableBelow() cluster.Offset {
+	return max(l.config.RecoveryPoint, l.mu.compaction.durableBelow)
+}
+
+// CompactedTombstonesBelow is one past the highest offset of a tombstone or
+// transaction marker that compaction may have removed from this log, 0 where it
+// has removed none. A tailing reader below this offset may have missed a deletion
+// and must restart at the log's start.
+func (l *Log) CompactedTombstonesBelow() cluster.Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.compaction.removedBelow
+}
+
+// Compacted says that segments were rewritten: offsets may be missing.
+func (l *Log) Compacted() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.compaction.known
+}
+
+// CompactedBelow returns the end of the offsets that compaction may have changed, 0
+// if there are none.
+func (l *Log) CompactedBelow() cluster.Offset {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return min(max(l.mu.compaction.removedBelow, l.mu.compaction.durableBelow), l.EndOffset())
+}
+
+// noteCompaction applies change to the compaction state and persists the result
+// if it differs.
+func (l *Log) noteCompaction(change func(c *compaction)) error {
+	l.mu.Lock()
+	was := l.mu.compaction
+	l.mu.Unlock()
+	now := was
+	if change(&now); now == was {
+		return nil
+	}
+	if err := disk.WriteFileAtomic(l.config.FS, l.compactionName(), now.encode(l.config.Identity)); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.compaction = now
+	return nil
+}
+
+// uncompactFrom forgets, durably, that batches at end or above were rewritten:
+// they are about to go, and their offsets to be taken by others.
+func (l *Log) uncompactFrom(end cluster.Offset) error {
+	return l.noteCompaction(func(c *compaction) { c.durableBelow = min(c.durableBelow, end) })
+}

@@ -1,0 +1,80 @@
+package locallog
+
+import (
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+// TestIndexesCutWithoutStamps: lookups are right in a log that has no stamps, also
+// where the indexes are cut while it is open.
+func TestIndexesCutWithoutStamps(t *testing.T) {
+	for _, whileOpen := range []bool{false, true} {
+		fs := disk.NewCrash(1)
+		cfg := config(fs)
+		l := openLog(t, cfg)
+		fill(t, l, 200)
+		require.NoError(t, l.Close(true))
+		require.NoError(t, l.dropSnapshots(func(cluster.Offset) bool { return true }))
+		cfg.CleanStop = true
+		if whileOpen {
+			l = openLog(t, cfg)
+		}
+		for _, s := range l.Segments() {
+			for suffix, width := range map[string]int64{segment.IndexSuffix: segment.OffsetEntryBytes, segment.TimeIndexSuffix: segment.TimeEntryBytes} {
+				f, err := fs.Open(path.Join(testDir, segment.Name(s.Base, suffix)))
+				require.NoError(t, err)
+				require.NoError(t, f.Truncate(width))
+				require.NoError(t, f.Close())
+			}
+		}
+		if !whileOpen {
+			l = openLog(t, cfg)
+		}
+		for o := range l.EndOffset() {
+			found, _, err := l.OffsetForTimestamp(startTime.UnixMilli()+int64(o), l.EndOffset())
+			require.NoError(t, err)
+			require.Equal(t, o, found.Offset)
+		}
+	}
+}
+
+// TestVerifyingReadsLittle takes the worst case: each segment's greatest timestamp
+// is in its first batch, and the leader epochs are lost.
+func TestVerifyingReadsLittle(t *testing.T) {
+	fs := &countReads{FS: disk.NewCrash(1)}
+	cfg := config(fs)
+	cfg.Settings.SegmentBytes = 2 << 20
+	l := openLog(t, cfg)
+	for o := range cluster.Offset(3500) {
+		b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: o, LeaderEpoch: cluster.LeaderEpoch(o / 2500)})
+		b.Add(1, nil, make([]byte, 1000))
+		_, err := l.Append(b.Build())
+		require.NoError(t, err)
+	}
+	want := l.Epochs().Entries()
+	require.NoError(t, l.Close(true))
+	require.NoError(t, fs.Remove(l.epochsName()))
+	cfg.CleanStop = true
+	l = openLog(t, cfg)
+	require.NoError(t, l.CheckTimes())
+	require.Equal(t, want, l.Epochs().Entries())
+	require.Less(t, fs.logBytes, l.Bytes()/10)
+}
+
+// TestMissingCompactionCheckpoint: a gap that compaction left is no torn end.
+func TestMissingCompactionCheckpoint(t *testing.T) {
+	fs := disk.NewCrash(1)
+	cfg, l, _ := segmented(t, fs)
+	require.NoError(t, rewriteKeeping(l, 0, l.Segments()[2].Next, 3, func(b recordbatch.Batch) bool { return b.BaseOffset() < 10 }))
+	want := readAll(t, l, 0, 1<<20)
+	require.NoError(t, fs.Remove(l.compactionName()))
+	cfg.FS, cfg.RecoveryPoint = fs.Kill(), 0
+	requireBatches(t, want, readAll(t, openLog(t, cfg), 0, 1<<20))
+}

@@ -1,0 +1,60 @@
+// Package locallog is one replica's log in one directory: a sequence of segments
+// of which the last is written and the others are sealed.
+//
+// Owns: the files of the directory (segments with their indexes, producer
+// snapshots, leader-epoch-checkpoint) in Apache Kafka's formats and layout, see
+// broker/storage/segment/FORMAT.md, and compaction-checkpoint, which is ours; rolling,
+// reading, flushing, recovery after an unclean stop, truncation, local trimming,
+// the exchange of sealed segments for rewritten ones, and new ones before the first;
+// the producer state, aborted
+// transactions and leader epochs that follow from the batches.
+//
+// May not touch: leadership, high watermark, retention policy, the remote tier.
+// It knows the partition as a name for messages only.
+//
+// Goroutines: none. Flush runs in its caller, and concurrent callers share one
+// sync. RunDeferred removes expired files on its caller's goroutine.
+//
+// Concurrency: one writer at a time calls Append, AppendReplicated, Roll, RollIfDue, TruncateTo,
+// Reset, DeleteSealedBelow, SetStartOffset, AssignEpoch, Producers,
+// Rewrite.Publish and Close. The partition serialises these calls, and blocks
+// segment removal between Rewrite.Prepare and Rewrite.Finish. All other methods
+// are safe for concurrent use. There is one lock, never held over I/O.
+//
+// Errors: ErrOffsetOutOfRange, ErrNotLocal, ErrClosed, ErrNoSpace (nothing was
+// written, or not all that a Flush needs; may be tried again), ErrStorage (sticky:
+// a failed write or sync takes the log offline until it is opened again, since
+// what the disk then holds is unknown), ErrBadAppend (a bug of the caller), *segment.CorruptError with file
+// and position. ErrRewrite and ErrOvertaken are about a rewrite or a copy alone.
+//
+// # Invariants
+//
+//   - L1 Offsets rise strictly along the file and from segment to segment; a
+//     batch that was appended is at or above the previous end offset.
+//   - L2 Everything below FlushedOffset survives a power loss, with the segment
+//     files' names, the leader epochs and the producer state that go with it.
+//   - L3 Recovery keeps a prefix of the appended batches.
+//   - L4 A returned slice consists of whole batches, the first of which reaches
+//     past the asked offset (I8 in docs/architecture.md); all of them lie below
+//     the bound.
+//   - L5 A file descriptor that a slice or a sealed view holds stays readable
+//     after the segment was trimmed, or truncated away.
+//   - L6 On a clean stop nothing is scanned at the next open: the index tells the
+//     position, and at most one index interval of batch headers is read of each
+//     segment, to see that it ends where the next one starts.
+//   - L7 A snapshot at a sealed segment's end is written after the segment's
+//     indexes were synced. If that snapshot is usable, the indexes need no scan.
+//   - L9 A rewrite of sealed segments is atomic across a power loss. It removes
+//     only records below FlushedOffset and its output is durable, so recovery
+//     never mistakes its offset gaps for a torn write.
+//   - L8 Opening a log syncs only if it truncates the log, rewrites it after an
+//     error, or finds more than a few unsynced segments. Otherwise data past the
+//     recovery point stays above FlushedOffset until the first sync, which also
+//     covers the folder. An unchanged log closes without a sync.
+//   - L10 The file SyncMarkName exists from before a sync of records until that sync
+//     has succeeded. An Open that finds it writes the records past the recovery point
+//     again, so that the next sync carries them to the disk.
+//   - L11 Open compares indexes and snapshots with the stamp at the end of each
+//     snapshot, and the leader epochs with the batches at their bounds. A file that
+//     differs is rebuilt from the batches.
+package locallog

@@ -1,0 +1,86 @@
+package locallog
+
+import (
+	"errors"
+
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+)
+
+// batchFrom is the first batch of a row that reaches past o.
+func batchFrom(row []*segment.Segment, o cluster.Offset) (segment.Header, bool, error) {
+	for _, s := range row[(&segments{row: row}).at(o):] {
+		if h, ok, err := s.FindBatch(o); ok || err != nil {
+			return h, ok, err
+		}
+	}
+	return segment.Header{}, false, nil
+}
+
+// epochsMatch compares the epoch list with the batches at both ends of the log
+// and on both sides of each entry. Epochs never fall, so those between match too.
+func (l *Log) epochsMatch(row []*segment.Segment) (bool, error) {
+	start, end := max(row[0].Base(), l.config.LogStart), row[len(row)-1].Next()
+	probes := []cluster.Offset{start, end - 1}
+	for _, e := range l.mu.epochs.Entries() {
+		if e.Start > start {
+			probes = append(probes, e.Start-1, e.Start)
+		}
+	}
+	for _, o := range probes {
+		if o < start || o >= end {
+			continue
+		}
+		h, ok, err := batchFrom(row, o)
+		if err != nil && !errors.As(err, new(*segment.CorruptError)) { // readers report a damaged batch
+			return false, err
+		}
+		if e, _ := l.mu.epochs.EpochAt(max(o, h.Base)); ok && e != h.LeaderEpoch && h.LeaderEpoch != cluster.NoLeaderEpoch {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// correctEpochs rebuilds the epoch list where its file is lost or contradicts the
+// batches. Entries below the first segment stay unless they contradict it.
+func (l *Log) correctEpochs(row []*segment.Segment) error {
+	if !l.epochsLie {
+		if ok, err := l.epochsMatch(row); ok || err != nil {
+			return err
+		}
+	}
+	if !l.epochsLost {
+		l.logger().Warn("leader epochs contradict the log's batches and are read from those again")
+	}
+	l.mu.epochs.TruncateFromEnd(row[0].Base())
+	l.mu.epochsDirty, l.epochsLost = true, true
+	h := segment.Header{Next: row[0].Base(), LeaderEpoch: cluster.NoLeaderEpoch}
+	for {
+		next, ok, err := nextEpoch(row, h)
+		if !ok || err != nil {
+			l.lastEpoch = latestOf(&l.mu.epochs)
+			return err
+		}
+		h = next
+		l.mu.epochs.Assign(h.LeaderEpoch, h.Base)
+	}
+}
+
+// nextEpoch finds the first batch with a later epoch than after's, by bisection.
+func nextEpoch(row []*segment.Segment, after segment.Header) (first segment.Header, found bool, _ error) {
+	for lo, hi := after.Next, row[len(row)-1].Next(); lo < hi; {
+		mid := lo + (hi-lo)/2
+		switch h, ok, err := batchFrom(row, mid); {
+		case err != nil:
+			return first, false, err
+		case !ok:
+			hi = mid
+		case h.LeaderEpoch > after.LeaderEpoch:
+			first, found, hi = h, true, min(mid, h.Base)
+		default:
+			lo = h.Next
+		}
+	}
+	return first, found, nil
+}

@@ -1,0 +1,96 @@
+package locallog
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"strandline/broker/storage/leaderepoch"
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+// SealedView holds a sealed segment open, with all that an archive needs. The
+// file stays readable until Release, whatever happens to the log.
+type SealedView struct {
+	SegmentInfo
+	// Handle is the .log file; the view holds one reference.
+	Handle *disk.Handle
+	// OffsetOfMaxTimestamp is the last offset of the batch with MaxTimestamp.
+	OffsetOfMaxTimestamp cluster.Offset
+	// OffsetIndex and TimeIndex are the whole indexes.
+	OffsetIndex []segment.OffsetEntry
+	TimeIndex   []segment.TimeEntry
+	// Epochs are the leader epochs from the log start up to Next.
+	Epochs []leaderepoch.Entry
+	// ProducerSnapshot is the producer state at Next in Kafka's snapshot format.
+	ProducerSnapshot []byte
+	// EndsEarly is set if the batches end before Next because the following segment is lost.
+	EndsEarly bool
+
+	release sync.Once
+}
+
+// Release gives the file back. Idempotent.
+func (v *SealedView) Release() { v.release.Do(v.Handle.Release) }
+
+// Sealed opens a view of the sealed segment with that base offset; ErrNoSegment.
+func (l *Log) Sealed(base cluster.Offset) (*SealedView, error) {
+	var v *SealedView
+	err := l.consistently(func(s *segments) (err error) {
+		i := s.at(base)
+		if s.row[i].Base() != base || !s.row[i].Info().Sealed {
+			v = nil
+			return nil
+		}
+		v, err = l.view(s, i)
+		return err
+	})
+	if err == nil && v == nil {
+		err = fmt.Errorf("%w: base offset %d", ErrNoSegment, base)
+	}
+	return v, err
+}
+
+func (l *Log) view(s *segments, i int) (_ *SealedView, err error) {
+	seg := s.row[i]
+	if err := seg.CheckTimes(); err != nil {
+		return nil, err
+	}
+	v := &SealedView{SegmentInfo: infoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp}
+	if err = v.takeIndexes(seg); seg.IndexDamaged(err) {
+		if err = seg.Reindex(err); err == nil {
+			err = v.takeIndexes(seg)
+		}
+		v.SegmentInfo, v.OffsetOfMaxTimestamp = infoOf(seg), seg.Info().OffsetOfMaxTimestamp
+	}
+	if err != nil {
+		return nil, err
+	}
+	if v.ProducerSnapshot, err = l.snapshotAt(v.Next, s.row[:i+1]); err != nil {
+		return nil, err
+	}
+	v.EndsEarly = slices.ContainsFunc(l.missing, func(m Missing) bool { return m.To == v.Next })
+	v.Epochs = l.Epochs().Range(cluster.NoOffset, v.Next).Entries()
+	v.Handle, err = seg.Acquire()
+	return v, err
+}
+
+func (v *SealedView) takeIndexes(seg *segment.Segment) (err error) {
+	if v.OffsetIndex, err = seg.OffsetIndex(); err != nil {
+		return err
+	}
+	v.TimeIndex, err = seg.TimeIndex()
+	return err
+}
+
+// snapshotAt is the producer snapshot at o: the file, if it is usable, else one
+// that is made from an older one and the log.
+func (l *Log) snapshotAt(o cluster.Offset, row []*segment.Segment) ([]byte, error) {
+	m, err := l.producersAt(o, row)
+	if err != nil {
+		return nil, err
+	}
+	return m.Snapshot(), nil
+}

@@ -1,0 +1,166 @@
+package locallog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path"
+
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+// stamp ends each producer snapshot, behind the bytes that Kafka reads. It ties
+// the snapshot to a partition and an offset, and summarises the segment that ends
+// there. It has its own checksum, so it can be read without the snapshot.
+type stamp struct {
+	Magic   uint32
+	Owner   uint32 // checksum of Config.Identity
+	Offset  cluster.Offset
+	Segment segment.Summary
+}
+
+const (
+	stampMagic = 0x534c5354 // "SLST"
+	stampBytes = 56         // with the checksum
+)
+
+func ownerOf(identity string) uint32 { return crc32.ChecksumIEEE([]byte(identity)) }
+
+func (s stamp) encode() []byte {
+	data, _ := binary.Append(nil, binary.BigEndian, s) // a fixed size cannot fail
+	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
+}
+
+// parseStamp decodes the stamp that data ends in, if any.
+func parseStamp(data []byte) (s stamp, ok bool) {
+	if len(data) < stampBytes {
+		return s, false
+	}
+	data = data[len(data)-stampBytes:]
+	n, err := binary.Decode(data, binary.BigEndian, &s)
+	return s, err == nil && s.Magic == stampMagic && binary.BigEndian.Uint32(data[n:]) == crc32.ChecksumIEEE(data[:n])
+}
+
+func readStamp(fs disk.FS, name string) (s stamp, ok bool, err error) {
+	f, err := fs.OpenReadOnly(name)
+	if errors.Is(err, os.ErrNotExist) {
+		return s, false, nil
+	}
+	if err != nil {
+		return s, false, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil || size < stampBytes {
+		return s, false, err
+	}
+	var data [stampBytes]byte
+	if n, err := f.ReadAt(data[:], size-stampBytes); n < stampBytes {
+		return s, false, err
+	}
+	s, ok = parseStamp(data[:])
+	return s, ok, nil
+}
+
+func (l *Log) owns(s stamp, o cluster.Offset) bool {
+	return s.Owner == ownerOf(l.config.Identity) && s.Offset == o
+}
+
+// stamped returns the file for the snapshot at o. ending is the segment that ends
+// there, or nil.
+func (l *Log) stamped(snapshot []byte, o cluster.Offset, ending *segment.Segment) []byte {
+	s := stamp{Magic: stampMagic, Owner: ownerOf(l.config.Identity), Offset: o}
+	if ending != nil {
+		s.Segment = ending.Summary()
+	}
+	return producerstate.WithTrailer(snapshot, s.encode())
+}
+
+// checkSnapshot refuses an intact snapshot of another partition or offset. One
+// without a stamp is refused only where it names a batch at or past o.
+func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
+	if s, ok := parseStamp(data); ok {
+		if !l.owns(s, o) {
+			return fmt.Errorf("%w: it belongs to another partition or offset", producerstate.ErrCorruptSnapshot)
+		}
+		return nil
+	}
+	m := producerstate.New(l.config.Producers)
+	if err := m.Load(data, o, l.now()); err != nil {
+		return err
+	}
+	for _, e := range m.Entries() {
+		if e.LastOffset >= o {
+			return fmt.Errorf("%w: it names the later offset %d", producerstate.ErrCorruptSnapshot, e.LastOffset)
+		}
+	}
+	return nil
+}
+
+// verified passes on the result of opening a segment, after it compared the
+// segment with the stamp at its end.
+func (l *Log) verified(seg *segment.Segment, err error) (*segment.Segment, error) {
+	if err != nil {
+		return nil, err
+	}
+	s, ok, err := readStamp(l.config.FS, l.snapshotName(seg.Next()))
+	if !ok || !l.owns(s, seg.Next()) {
+		s = stamp{}
+	}
+	if err == nil {
+		err = seg.Verify(s.Segment)
+	}
+	if err != nil {
+		seg.Close()
+		return nil, err
+	}
+	return seg, nil
+}
+
+// Ownership is what the stamps in a folder say about a Config.Identity.
+type Ownership int
+
+// The answers of OwnedBy.
+const (
+	Unstamped Ownership = iota
+	Owned
+	Foreign
+)
+
+// OwnedBy tells whether the log in dir was written under that identity.
+func OwnedBy(fs disk.FS, dir, identity string) (Ownership, error) {
+	found := Unstamped
+	names, err := fs.List(dir)
+	for _, name := range names {
+		if _, suffix, _ := segment.ParseName(name); suffix != segment.SnapshotSuffix {
+			continue
+		}
+		switch s, ok, err := readStamp(fs, path.Join(dir, name)); {
+		case err != nil:
+			return found, err
+		case ok && s.Owner == ownerOf(identity):
+			return Owned, nil
+		case ok:
+			found = Foreign
+		}
+	}
+	return found, err
+}
+
+// CheckTimes verifies the greatest timestamps that Open could not verify. Call it
+// before removing records because of the timestamps in Segments.
+func (l *Log) CheckTimes() error {
+	return l.consistently(func(s *segments) error {
+		for _, seg := range s.row {
+			if err := seg.CheckTimes(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,322 @@
+package logdir
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+// Suffixes of folders that are not replicas.
+const (
+	DeleteSuffix = "-delete"
+	StraySuffix  = "-stray"
+	FutureSuffix = "-future"
+	nameMax      = 255 // bytes of a file name
+)
+
+// ParseKey reads `<topic>-<partition>`.
+func ParseKey(name string) (Key, bool) {
+	dash := strings.LastIndexByte(name, '-')
+	if dash <= 0 || dash == len(name)-1 {
+		return Key{}, false
+	}
+	n, err := strconv.ParseInt(name[dash+1:], 10, 32)
+	if err != nil || n < 0 || name[dash+1] == '+' {
+		return Key{}, false
+	}
+	return Key{Topic: name[:dash], Partition: int32(n)}, true
+}
+
+// AsideName is the name of a folder that leaves: `<topic>-<partition>.<32 hex
+// digits><suffix>`, the topic cut where the name would get too long.
+func AsideName(k Key, suffix string) string {
+	id := cluster.NewUUID()
+	tail := fmt.Sprintf("-%d.%s%s", k.Partition, hex.EncodeToString(id[:]), suffix)
+	return k.Topic[:min(len(k.Topic), nameMax-len(tail))] + tail
+}
+
+// PartitionMeta is the content of partition.metadata: Kafka's two lines, and as
+// a third, which Kafka does not read, the index of the image that the folder was
+// made under. A topic that a later image does not have was deleted for certain.
+// A fourth counts the moves between directories, where there were any: of two
+// folders of one replica the later one is whole. The last line is the CRC-32C of
+// those before it: a wrong digit must not make a folder that of a topic that was
+// deleted. Files without it are read too.
+type PartitionMeta struct {
+	Topic cluster.TopicID
+	Index uint64
+	Moves uint64
+}
+
+// IndexUnknown: no image is late enough.
+const IndexUnknown = 1<<64 - 1
+
+// Encode returns the text of the file.
+func (m PartitionMeta) Encode() []byte {
+	b := fmt.Appendf(nil, "version: 0\ntopic_id: %s\nimage_index: %d\n", m.Topic, m.Index)
+	if m.Moves > 0 {
+		b = fmt.Appendf(b, "moves: %d\n", m.Moves)
+	}
+	return fmt.Appendf(b, "%s %08x\n", checksumKey, crc32.Checksum(b, castagnoli))
+}
+
+const checksumKey = "crc32c:"
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checkSum compares the checksum in a partition.metadata, where it has one.
+func checkSum(data []byte) error {
+	at := bytes.LastIndex(data, []byte(checksumKey))
+	if at < 0 {
+		return nil
+	}
+	want := strings.TrimSpace(string(data[at+len(checksumKey):]))
+	if got := fmt.Sprintf("%08x", crc32.Checksum(data[:at], castagnoli)); got != want {
+		return fmt.Errorf("%w: checksum %s, its text has %s", ErrBadPartitionMeta, want, got)
+	}
+	return nil
+}
+
+// ErrTornMeta: a power loss before the folder was first synced may have left that.
+var ErrTornMeta = errors.New("not written to its end")
+
+// isTornMeta says whether the text is the beginning of one, zeroes after it, and
+// not a whole one with something wrong.
+func isTornMeta(data []byte) bool {
+	text := string(bytes.TrimRight(data, "\x00"))
+	const begins = "version: 0\ntopic_id: "
+	if n := min(len(text), len(begins)); text[:n] != begins[:n] {
+		return false
+	}
+	_, sum, found := strings.Cut(text, checksumKey)
+	return !found || len(sum) < len(" 01234567\n")
+}
+
+// ErrBadPartitionMeta is matched by errors about the text of a partition.metadata.
+var ErrBadPartitionMeta = errors.New("malformed " + PartitionName)
+
+func parsePartitionMeta(data []byte) (PartitionMeta, error) {
+	var m PartitionMeta
+	m.Index = IndexUnknown
+	if err := checkSum(data); err != nil {
+		return m, err
+	}
+	lines := bufio.NewScanner(bytes.NewReader(data))
+	for lines.Scan() {
+		key, value, _ := strings.Cut(lines.Text(), ":")
+		value = strings.TrimSpace(value)
+		switch key {
+		case "topic_id":
+			id, err := cluster.ParseUUID(value)
+			if err != nil {
+				return m, fmt.Errorf("%w: %w", ErrBadPartitionMeta, err)
+			}
+			m.Topic = cluster.TopicID(id)
+		case "image_index":
+			index, err := strconv.ParseUint(value, 10, 64)
+			if err != nil {
+				return m, fmt.Errorf("%w: %w", ErrBadPartitionMeta, err)
+			}
+			m.Index = index
+		case "moves":
+			moves, err := strconv.ParseUint(value, 10, 64)
+			if err != nil {
+				return m, fmt.Errorf("%w: %w", ErrBadPartitionMeta, err)
+			}
+			m.Moves = moves
+		}
+	}
+	if m.Topic.IsZero() {
+		return m, fmt.Errorf("%w: no topic id", ErrBadPartitionMeta)
+	}
+	return m, lines.Err()
+}
+
+// NewFolder names a folder in the directory. It touches no disk.
+func (d *Dir) NewFolder(k Key, meta PartitionMeta) Folder { return Folder{d, k, meta} }
+
+// Folder is a partition's folder.
+type Folder struct {
+	in   *Dir
+	Key  Key
+	Meta PartitionMeta
+}
+
+// Path is where the folder lies.
+func (f Folder) Path() string { return path.Join(f.in.Path, f.Key.String()) }
+
+// TopicPartition is the partition that the folder says it holds.
+func (f Folder) TopicPartition() cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: f.Meta.Topic, Partition: f.Key.Partition}
+}
+
+// ReadFolder reads a folder's partition.metadata. A folder without one, or with
+// one that cannot be understood, which a stop while it was new may leave, is
+// reported as empty where it has no records, and is a *segment.CorruptError where
+// it has.
+func ReadFolder(fs disk.FS, d *Dir, k Key) (f Folder, empty bool, err error) {
+	f = Folder{in: d, Key: k}
+	data, err := disk.ReadFile(fs, path.Join(f.Path(), PartitionName))
+	missing := errors.Is(err, os.ErrNotExist)
+	if err != nil && !missing {
+		return f, false, err
+	}
+	bad := fmt.Errorf("%w: missing: %w", ErrBadPartitionMeta, ErrTornMeta)
+	if !missing {
+		if f.Meta, bad = parsePartitionMeta(data); bad == nil {
+			return f, false, nil
+		}
+		if isTornMeta(data) {
+			bad = fmt.Errorf("%w: %w", bad, ErrTornMeta)
+		}
+	}
+	f.Meta = PartitionMeta{}
+	if name, err := f.SegmentWithData(fs); err != nil {
+		return f, false, err
+	} else if name != "" {
+		return f, false, f.BadPartitionMeta(fmt.Errorf("%w, beside %s", bad, name))
+	}
+	return f, true, nil
+}
+
+// SegmentWithData names a segment in the folder that holds something, "" where none does.
+func (f Folder) SegmentWithData(fs disk.FS) (string, error) {
+	names, err := fs.List(f.Path())
+	if err != nil {
+		return "", err
+	}
+	for _, name := range names {
+		info, err := fs.Stat(path.Join(f.Path(), name))
+		if err != nil {
+			return "", err
+		}
+		if strings.HasSuffix(name, ".log") && info.Bytes > 0 {
+			return name, nil
+		}
+	}
+	return "", nil
+}
+
+// ErrOccupied: another topic's replica lies where one is to be made.
+var ErrOccupied = errors.New("folder holds the replica of another topic")
+
+// MakeFolder creates a replica's folder without syncing, so creating many is
+// fast. The log syncs the folder before any record counts as durable. MakeFolder
+// returns ErrOccupied if the folder of a deleted topic with the same name has not
+// been set aside yet.
+func MakeFolder(fs disk.FS, f Folder) error {
+	switch old, _, err := ReadFolder(fs, f.in, f.Key); {
+	case err == nil && !old.Meta.Topic.IsZero() && old.Meta.Topic != f.Meta.Topic:
+		return fmt.Errorf("%s: %w", f.Path(), ErrOccupied)
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return err
+	}
+	if err := fs.MkdirAll(f.Path()); err != nil {
+		return err
+	}
+	if err := disk.WriteFileUnsynced(fs, path.Join(f.Path(), PartitionName), f.Meta.Encode()); err != nil {
+		return err
+	}
+	f.in.names.made.Add(1)
+	return nil
+}
+
+// Sync makes durable which partition a folder is for, and that it is there.
+func (f Folder) Sync(fs disk.FS) error {
+	file, err := fs.Open(path.Join(f.Path(), PartitionName))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(file.SyncData(), file.Close()); err != nil {
+		return err
+	}
+	return f.in.names.sync(fs, f.in.Path)
+}
+
+// names are those of folders in a log directory that may not be durable yet.
+type names struct {
+	made atomic.Int64 // since the start, and those that were found
+
+	mu     disk.Mutex
+	synced int64 // of made
+}
+
+// sync makes every folder durable that was made before the call. One sync does
+// for all that ask meanwhile.
+func (n *names) sync(fs disk.FS, dir string) error {
+	wanted := n.made.Load()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.synced >= wanted {
+		return nil
+	}
+	made := n.made.Load()
+	if err := fs.SyncDir(dir); err != nil {
+		return err
+	}
+	n.synced = made
+	return nil
+}
+
+// SetAside renames a folder so that it is no replica any more, durably, and
+// returns its new path.
+func SetAside(fs disk.FS, f Folder, suffix string) (string, error) {
+	aside := path.Join(f.in.Path, AsideName(f.Key, suffix))
+	if err := fs.Rename(f.Path(), aside); err != nil {
+		return "", err
+	}
+	return aside, fs.SyncDir(f.in.Path)
+}
+
+var futureName = regexp.MustCompile(`-(\d+)\.[0-9a-f]{32}` + FutureSuffix + `$`)
+
+// ReadFuture reports whether a path names the copy of a moving replica. The partition
+// is zero where the copy does not say which it holds.
+func ReadFuture(fs disk.FS, name string) (tp cluster.TopicPartition, ok bool) {
+	found := futureName.FindStringSubmatch(name)
+	if found == nil {
+		return tp, false
+	}
+	number, err := strconv.ParseInt(found[1], 10, 32)
+	data, err2 := disk.ReadFile(fs, path.Join(name, PartitionName))
+	if err == nil && err2 == nil {
+		if meta, err := parsePartitionMeta(data); err == nil {
+			tp = cluster.TopicPartition{Topic: meta.Topic, Partition: int32(number)}
+		}
+	}
+	return tp, true
+}
+
+// BadPartitionMeta is the error about a folder's partition.metadata.
+func (f Folder) BadPartitionMeta(cause error) error {
+	return &segment.CorruptError{File: path.Join(f.Path(), PartitionName), Cause: cause}
+}
+
+// NeverSynced says that a folder was not synced before the stop, by all that is
+// known: its log has neither a recovery point nor a second segment.
+func (f Folder) NeverSynced(fs disk.FS) bool {
+	if _, had := f.in.HadRecords(f.Key); had || f.in.Clean || f.in.recoveryLost {
+		return false
+	}
+	names, err := fs.List(f.Path())
+	logs := 0
+	for _, name := range names {
+		if _, suffix, ok := segment.ParseName(name); ok && suffix == segment.LogSuffix {
+			logs++
+		}
+	}
+	return err == nil && logs <= 1
+}

@@ -1,0 +1,81 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+)
+
+// checkLogStarts judges a log start checkpoint that no current copy confirms. lost
+// says why it could not be loaded. The start is refused where going on would serve
+// deleted records or discard a whole log.
+//
+// A power loss can leave a log below its true start: a follower stores the start before
+// its records are synced, and so does a leader on a full disk. The stale copy, if there
+// is one, tells such an offset from a damaged one.
+func (l Loader) checkLogStarts(d *Dir, stale *checkpointCopy, lost error) error {
+	if errors.Is(lost, errMissingCheckpoint) && !d.Clean {
+		// A kill can precede the first write of this file.
+		l.Logger.Warn("log start offsets are missing; if the file was removed, repeat DeleteRecords for topics without a remote tier", "dir", d.Path, "file", LogStartName)
+		return nil
+	}
+	for _, f := range d.readableFolders(l.FS) {
+		if !l.StartsByCheckpoint(f.TopicPartition()) {
+			continue
+		}
+		if lost != nil {
+			return &Error{
+				Dir: d.Path, Cause: lost,
+				Reason: LogStartName + " is unusable and has no current copy, so deleted records could be served again",
+				Remedy: fmt.Sprintf(`restore the file; or start each log at its first segment with: printf '0\n0\n' > %s and then repeat DeleteRecords`, d.Starts.name),
+			}
+		}
+		if start, _ := d.Starts.Get(f.Key); !stale.confirms(f, start) && l.endsBelow(f, start) {
+			return &Error{
+				Dir:    d.Path,
+				Reason: fmt.Sprintf("%s starts %s at offset %d, past the end of its log, which would delete all its records", LogStartName, f.Key, start),
+				Remedy: fmt.Sprintf("correct the offset in that file; if it is right, remove the .log files in %s", f.Path()),
+			}
+		}
+	}
+	return nil
+}
+
+// endsBelow reports whether an unopened log ends below the offset. It reads the last
+// segment only if no other file shows that the log got that far. Opening the log
+// reports files that cannot be opened.
+func (l Loader) endsBelow(f Folder, offset cluster.Offset) bool {
+	point, _ := f.in.Recovery.Get(f.Key)
+	mark, _ := f.in.Marks.Get(f.Key)
+	if offset <= max(point, mark) {
+		return false
+	}
+	bases, _ := FoundFolder{Path: f.Path()}.Bases(l.FS)
+	if len(bases) == 0 || offset <= slices.Max(bases) {
+		return false
+	}
+	base := slices.Max(bases)
+	name := path.Join(f.Path(), segment.Name(base, segment.LogSuffix))
+	file, err := l.FS.OpenReadOnly(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	size, err := file.Size()
+	if err != nil {
+		return false
+	}
+	for b, err := range segment.Batches(file, size, 0, base, name) {
+		if err != nil {
+			break // recovery ends the log here too
+		}
+		if b.Batch.NextOffset() >= offset {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,129 @@
+package producerstate
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"time"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+)
+
+// ErrUnverified refuses a batch that would open a transaction without a valid Guard.
+var ErrUnverified = errors.New("the transaction is not verified with its coordinator")
+
+// verificationsMax bounds a partition's verifications. Dropping one is safe: its batch
+// is refused, and the retry is verified again.
+const verificationsMax = 10_000
+
+// TxnWrite describes a transactional batch that a producer wants to append.
+type TxnWrite struct {
+	ProducerID    cluster.ProducerID
+	ProducerEpoch cluster.ProducerEpoch
+	// Sequence is the batch's first, or NoSequence for a coordinator's batch.
+	Sequence int32
+	// Adds says that the write itself adds the partition to the transaction, as under
+	// transaction version 2.
+	Adds bool
+}
+
+// Guard shows that no marker has ended a transaction since its coordinator was asked
+// about it (S6). The zero value shows nothing.
+type Guard struct{ of *verification }
+
+// Needed reports whether the coordinator must confirm the transaction before the append.
+func (g Guard) Needed() bool { return g.of != nil }
+
+type verification struct {
+	TxnWrite // with the lowest sequence seen
+	lastSeen time.Time
+}
+
+// Verifications holds the transactions that a leader is verifying (KIP-890). They are
+// valid for one tenure. The zero value is empty.
+type Verifications struct {
+	byProducer map[cluster.ProducerID]*verification
+}
+
+// Begin returns the guard for a write, or the zero Guard if its transaction is open.
+func (vs *Verifications) Begin(m *Manager, w TxnWrite, now time.Time) (Guard, error) {
+	p := m.producers[w.ProducerID]
+	if p != nil && w.ProducerEpoch < p.epoch {
+		return Guard{}, p.fenced(w.ProducerEpoch)
+	}
+	if p.inTxn(w.ProducerEpoch) {
+		return Guard{}, nil
+	}
+	v := vs.byProducer[w.ProducerID]
+	if v == nil {
+		vs.makeRoom()
+		v = &verification{TxnWrite: w}
+		vs.byProducer[w.ProducerID] = v
+	}
+	if w.ProducerEpoch > v.ProducerEpoch || w.ProducerEpoch == v.ProducerEpoch && w.Sequence < v.Sequence {
+		v.TxnWrite = w
+	}
+	v.lastSeen = now
+	return Guard{v}, nil
+}
+
+func (vs *Verifications) makeRoom() {
+	if vs.byProducer == nil {
+		vs.byProducer = map[cluster.ProducerID]*verification{}
+	}
+	for id := range vs.byProducer {
+		if len(vs.byProducer) < verificationsMax {
+			return
+		}
+		delete(vs.byProducer, id)
+	}
+}
+
+// Check judges a transactional data batch that has passed the manager's checks.
+func (vs *Verifications) Check(m *Manager, b recordbatch.Batch, g Guard) error {
+	id := b.ProducerID()
+	p, v := m.producers[id], vs.byProducer[id]
+	switch {
+	case p.inTxn(b.ProducerEpoch()):
+		return nil
+	case v == nil || v != g.of:
+		return fmt.Errorf("%w: producer %d", ErrUnverified, id)
+	case p != nil || b.ProducerEpoch() != v.ProducerEpoch:
+		return nil
+	}
+	// An unknown producer may start at any sequence (S2). It must still not overtake an
+	// earlier batch that failed its verification and will be sent again.
+	if first := b.BaseSequence(); first > v.Sequence || v.Adds && first > 0 {
+		return fmt.Errorf("%w: producer %d: a batch before sequence %d is missing", ErrOutOfOrderSequence, id, first)
+	}
+	return nil
+}
+
+// Appended ends a producer's verification after the append of its data batch or marker.
+// bumped says that the batch is a marker of transaction version 2. Such a marker has the
+// epoch of the next transaction, and leaves that transaction's verification in place.
+func (vs *Verifications) Appended(b recordbatch.Batch, bumped bool) {
+	if v := vs.byProducer[b.ProducerID()]; v != nil && (!bumped || v.ProducerEpoch != b.ProducerEpoch()) {
+		delete(vs.byProducer, b.ProducerID())
+	}
+}
+
+// Len is the number of verifications.
+func (vs *Verifications) Len() int { return len(vs.byProducer) }
+
+// Expire drops the verifications that were last asked for before a time.
+func (vs *Verifications) Expire(before time.Time) {
+	maps.DeleteFunc(vs.byProducer, func(_ cluster.ProducerID, v *verification) bool { return v.lastSeen.Before(before) })
+}
+
+// CheckBumped is the further rule for a marker of transaction version 2 (KIP-1228). Its
+// epoch is above that of its transaction. If the open transaction has the marker's own
+// epoch, the marker is a late copy of the one before. The highest epoch cannot be raised.
+func (m *Manager) CheckBumped(marker recordbatch.Batch) error {
+	if p := m.producers[marker.ProducerID()]; p.inTxn(marker.ProducerEpoch()) && p.epoch < math.MaxInt16 {
+		return fmt.Errorf("%w: producer %d: the marker belongs to the transaction before epoch %d", ErrInvalidProducerEpoch, p.id, p.epoch)
+	}
+	return nil
+}

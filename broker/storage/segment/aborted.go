@@ -1,0 +1,55 @@
+package segment
+
+import (
+	"sort"
+
+	"strandline/broker/storage/producerstate"
+	"strandline/internal/cluster"
+)
+
+// txnPageEntries is how many entries of a transaction index file one read takes.
+const txnPageEntries = 120
+
+// AppendAborted appends the index's transactions that overlap [from, to). complete says
+// that later segments have none. It searches the index and does not read all of it.
+func (s *Segment) AppendAborted(dst []producerstate.AbortedTxn, from, to cluster.Offset) (_ []producerstate.AbortedTxn, complete bool, err error) {
+	st := s.state()
+	if st.txnCount == 0 || !st.sealed || st.txns != nil {
+		dst, complete = producerstate.AppendOverlapping(dst, st.txns, from, to)
+		return dst, complete, nil
+	}
+	h, err := s.cached(s.txnName)
+	if err != nil {
+		return nil, false, indexError(s.txnName, err)
+	}
+	defer h.Release()
+	buf := make([]byte, min(st.txnCount, txnPageEntries)*TxnEntryBytes)
+	read := func(first, count int) (txns []producerstate.AbortedTxn) {
+		data := buf[:min(count, st.txnCount-first)*TxnEntryBytes]
+		if err == nil {
+			err = indexError(s.txnName, readFull(h.File(), data, int64(first)*TxnEntryBytes))
+		}
+		if err == nil {
+			txns, err = ParseTxnIndex(data, s.txnName)
+		}
+		return txns
+	}
+	page := sort.Search((st.txnCount-1)/txnPageEntries, func(page int) bool {
+		last := read((page+1)*txnPageEntries-1, 1)
+		return err != nil || last[0].Last >= from
+	})
+	for at := page * txnPageEntries; at < st.txnCount && !complete && err == nil; at += txnPageEntries {
+		dst, complete = producerstate.AppendOverlapping(dst, read(at, txnPageEntries), from, to)
+	}
+	return dst, complete, err
+}
+
+// DecidedBelow returns what SetDecidedBelow stored, if it was called.
+func (s *Segment) DecidedBelow() (cluster.Offset, bool) {
+	stored := s.decidedBelow.Load()
+	return cluster.Offset(stored - 1), stored > 0
+}
+
+// SetDecidedBelow records that every transaction that begins below an offset has its
+// marker in this sealed segment or an earlier one.
+func (s *Segment) SetDecidedBelow(o cluster.Offset) { s.decidedBelow.Store(int64(o) + 1) }

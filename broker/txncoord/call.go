@@ -1,0 +1,149 @@
+package txncoord
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/partition"
+	"strandline/broker/quota"
+	"strandline/broker/txn"
+	"strandline/internal/cluster"
+)
+
+// Limits on a request's waits. After each, the client gets a retriable error.
+const (
+	loadWait   = 500 * time.Millisecond // for a newly led partition to load
+	markerWait = time.Second            // for the previous transaction to complete
+	commitWait = 5 * time.Second        // for the answer, markerWait included
+)
+
+// transition applies one request to an id's state.
+type transition func(txn.Metadata, txn.Env) txn.Step
+
+// Phases of a call.
+const (
+	running int32 = iota
+	parked        // waits for the id's markers
+	abandoned
+)
+
+// call is a request on its way through a shard.
+type call struct {
+	id      string
+	apply   transition
+	freshID cluster.ProducerID
+	phase   atomic.Int32
+	done    chan txn.Step // cap 1
+}
+
+func newCall(id string, apply transition) *call {
+	return &call{id: id, apply: apply, freshID: cluster.NoProducerID, done: make(chan txn.Step, 1)}
+}
+
+// ask runs a transition on the id's shard and returns the committed state. With
+// an error, it returns txn.Unknown.
+func (c *Coordinator) ask(ctx context.Context, id string, apply transition) (txn.Metadata, error) {
+	step := c.submit(ctx, newCall(id, apply))
+	if errors.Is(step.Err, txn.ErrNeedProducerID) {
+		fresh, err := c.cfg.NewProducerID(ctx) // may ask the controller, so not on the shard
+		if err != nil {
+			return txn.Unknown(), fmt.Errorf("%w: no producer id: %s", txn.ErrCoordinatorLoading, err.Error())
+		}
+		again := newCall(id, apply)
+		again.freshID = fresh
+		step = c.submit(ctx, again)
+	}
+	if step.Err != nil {
+		return txn.Unknown(), step.Err
+	}
+	return step.Next, nil
+}
+
+func (c *Coordinator) submit(ctx context.Context, call *call) txn.Step {
+	tp, err := c.partitionOf(call.id)
+	if err == nil {
+		err = c.whenLoaded(ctx, tp, func() error {
+			return c.runtime.Do(tp.Partition, func(now time.Time, m coordinator.Machine, tx *coordinator.Tx) {
+				defer quota.Of(ctx).Work().End()
+				m.(*shard).run(now, tx, call)
+			})
+		})
+	}
+	if err != nil {
+		return txn.Step{Err: err}
+	}
+	step := call.wait(ctx)
+	// X1. A committed change proves the leadership by itself.
+	if !step.Changed && !c.cfg.Leads(tp) {
+		return txn.Step{Err: txn.ErrNotCoordinator}
+	}
+	return step
+}
+
+// wait returns the call's outcome, or gives the call up.
+func (c *call) wait(ctx context.Context) txn.Step {
+	defer c.phase.Store(abandoned)
+	for range commitWait / markerWait {
+		select {
+		case step := <-c.done:
+			return step
+		case <-ctx.Done():
+			return txn.Step{Err: translate(ctx.Err())}
+		case <-time.After(markerWait):
+			if c.phase.CompareAndSwap(parked, abandoned) { // X4
+				return txn.Step{Err: txn.ErrConcurrent}
+			}
+		}
+	}
+	return txn.Step{Err: fmt.Errorf("%w: no commit within %s", txn.ErrCoordinatorNotAvailable, commitWait)}
+}
+
+// partitionOf returns the partition that stores an id.
+func (c *Coordinator) partitionOf(id string) (cluster.TopicPartition, error) {
+	if err := txn.CheckID(id); err != nil {
+		return cluster.TopicPartition{}, err
+	}
+	img := c.cfg.Image()
+	t, ok := img.Topic(txn.Topic)
+	if _, started := img.Transactions(); !started || !ok || len(t.Partitions) == 0 {
+		return cluster.TopicPartition{}, txn.ErrNotCoordinator
+	}
+	return cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(id, int32(len(t.Partitions)))}, nil
+}
+
+// whenLoaded repeats a call to the runtime while this broker is elected but does
+// not serve yet. That takes milliseconds, much less than a client's back-off.
+func (c *Coordinator) whenLoaded(ctx context.Context, tp cluster.TopicPartition, try func() error) error {
+	for pause := time.Millisecond; c.cfg.Leads(tp); pause *= 2 {
+		err := try()
+		if pause > loadWait || !errors.Is(err, coordinator.ErrLoading) && !errors.Is(err, coordinator.ErrNotCoordinator) {
+			return translate(err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return translate(err)
+		}
+	}
+	return txn.ErrNotCoordinator
+}
+
+// translate maps an error of the log or the view to one of package txn. It keeps
+// only the cause's text, because the cause has a Kafka code of its own.
+func translate(err error) error {
+	kind := txn.ErrCoordinatorNotAvailable
+	switch {
+	case err == nil, errors.Is(err, coordinator.ErrTooLarge), errors.Is(err, txn.ErrMalformedRecord):
+		return err // a retry would not help
+	case errors.Is(err, coordinator.ErrLoading):
+		kind = txn.ErrCoordinatorLoading
+	case errors.Is(err, coordinator.ErrNotCoordinator), errors.Is(err, coordinator.ErrClosed),
+		errors.Is(err, partition.ErrNotLeader), errors.Is(err, partition.ErrStorage):
+		kind = txn.ErrNotCoordinator
+	}
+	return fmt.Errorf("%w: %s", kind, err.Error())
+}

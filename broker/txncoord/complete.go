@@ -1,0 +1,77 @@
+package txncoord
+
+import (
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/txn"
+	"strandline/broker/txnroute"
+	"strandline/internal/backoff"
+)
+
+// retryPauseMax is the longest pause between two attempts to complete a transaction.
+const retryPauseMax = 2 * time.Second
+
+// complete writes the markers of a decided transaction, and then its Complete*
+// record. It runs on its own goroutine, and gives up only when the shard unloads.
+func (s *shard) complete(id string, m txn.Metadata) {
+	cfg := &s.c.cfg
+	marker := txnroute.Marker{
+		TransactionalID: id, ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch,
+		CoordinatorEpoch: int32(s.epoch), Commit: m.State == txn.PrepareCommit, Version: m.Version,
+	}
+	cfg.Hook(StepPrepared)
+	if !s.retry(id, func() error { return cfg.Markers.WriteMarkers(s.ctx, marker, m.Partitions) }) {
+		return
+	}
+	cfg.Hook(StepMarked)
+	if !s.retry(id, func() error { return s.storeComplete(id) }) {
+		return
+	}
+	if marker.Commit {
+		s.c.committed.Add(1)
+	} else {
+		s.c.aborted.Add(1)
+	}
+	cfg.Hook(StepCompleted)
+}
+
+// retry repeats try until it succeeds. It returns false if the shard unloads first.
+func (s *shard) retry(id string, try func() error) bool {
+	for failures := 0; ; failures++ {
+		pause := backoff.Pause(failures, 5*time.Millisecond, retryPauseMax)
+		err := try()
+		if err == nil {
+			return true
+		}
+		select {
+		case <-time.After(pause):
+		case <-s.ctx.Done():
+			return false
+		}
+		if pause == retryPauseMax && s.c.stalls.allow(time.Minute) {
+			s.c.cfg.Logger.Warn("a transaction cannot complete yet, and its producer has to wait; check `strandline cluster status`",
+				"transactional_id", id, "topic", txn.Topic, "partition", s.partition, "err", err)
+		}
+	}
+}
+
+// storeComplete appends Complete* and waits for its commit. The parked requests
+// run right behind it, so the next transaction shares its batch and its sync.
+func (s *shard) storeComplete(id string) error {
+	c := newCall(id, txn.Metadata.Complete)
+	err := s.c.runtime.Do(s.partition, func(now time.Time, m coordinator.Machine, tx *coordinator.Tx) {
+		if m != s { // the new shard writes its own markers
+			c.done <- txn.Step{Err: txn.ErrNotCoordinator}
+			return
+		}
+		s.run(now, tx, c)
+		for _, waiting := range s.unpark(id) {
+			tx.Next(func(now time.Time, _ coordinator.Machine, tx *coordinator.Tx) { s.run(now, tx, waiting) })
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return (<-c.done).Err
+}

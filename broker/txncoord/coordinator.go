@@ -1,0 +1,119 @@
+package txncoord
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/txn"
+	"strandline/broker/txnroute"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// Markers writes a transaction's marker to its partitions; *txnroute.Router is one.
+type Markers interface {
+	// WriteMarkers returns nil once all markers are committed.
+	WriteMarkers(ctx context.Context, m txnroute.Marker, partitions []txn.Partition) error
+}
+
+// Steps passed to Config.Hook, in their order.
+const (
+	StepPrepared  = "txn.prepared"  // the decision is committed
+	StepMarked    = "txn.marked"    // all markers are committed
+	StepCompleted = "txn.completed" // Complete* is committed
+)
+
+// Config configures a Coordinator.
+type Config struct {
+	Node         cluster.BrokerID
+	Transactions config.Transactions
+	Views        *coordinator.Views
+	Markers      Markers
+	Image        func() *image.Image
+	// Leads reports whether this broker can be sure that it leads a partition.
+	Leads         func(cluster.TopicPartition) bool
+	NewProducerID func(context.Context) (cluster.ProducerID, error)
+	Now           func() time.Time   // the wall clock; nil: time.Now
+	Hook          func(step string)  // optional, for tests
+	LimitHit      func(limit string) // optional
+	Logger        *slog.Logger       // nil: none
+}
+
+// Coordinator serves the transactional ids of all partitions that this broker
+// leads. Its methods may be called from several goroutines at once.
+type Coordinator struct {
+	cfg        Config
+	runtime    *coordinator.Runtime
+	completers sync.WaitGroup
+
+	open                                  [txn.PrepareAbort + 1]atomic.Int64 // by state
+	committed, aborted, timedOut, expired atomic.Int64
+	timeouts, stalls                      throttle
+}
+
+// New starts a coordinator. It serves the replicas that its Runtime is given.
+func New(cfg Config) *Coordinator {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	if cfg.Hook == nil {
+		cfg.Hook = func(string) {}
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	c := &Coordinator{cfg: cfg}
+	c.runtime = coordinator.New(coordinator.Config{
+		Topic: txn.Topic, Views: cfg.Views, Schema: schema{}, NewMachine: c.newShard,
+		Timestamp: cfg.Now, LimitHit: cfg.LimitHit, Logger: cfg.Logger, LazyFollowers: true,
+	})
+	return c
+}
+
+// Runtime returns the runtime that hosts the replicas of txn.Topic.
+func (c *Coordinator) Runtime() *coordinator.Runtime { return c.runtime }
+
+// Close answers the waiting requests and stops. The next coordinator completes
+// the decided transactions. It may be called more than once.
+func (c *Coordinator) Close() error {
+	defer c.completers.Wait()
+	return c.runtime.Close()
+}
+
+// Stats are a coordinator's counts.
+type Stats struct {
+	// Open counts the open transactions by state.
+	Open map[txn.State]int64
+	// Totals since the start. Aborted includes TimedOut, and Expired counts ids.
+	Committed, Aborted, TimedOut, Expired int64
+}
+
+// Stats returns the current counts.
+func (c *Coordinator) Stats() Stats {
+	s := Stats{
+		Open: map[txn.State]int64{}, Committed: c.committed.Load(), Aborted: c.aborted.Load(), TimedOut: c.timedOut.Load(), Expired: c.expired.Load(),
+	}
+	for state := txn.Ongoing; state.Open(); state++ {
+		s.Open[state] = c.open[state].Load()
+	}
+	return s
+}
+
+// schema stores each record in the view under its own key.
+type schema struct{}
+
+func (schema) AppendViewKey(dst, key []byte) ([]byte, error) { return append(dst, key...), nil }
+func (schema) SetBytes([]byte) int                           { return 0 }
+
+// throttle limits how often one kind of line is logged.
+type throttle struct{ last atomic.Pointer[time.Time] }
+
+func (t *throttle) allow(every time.Duration) bool {
+	last := t.last.Load()
+	return (last == nil || time.Since(*last) >= every) && t.last.CompareAndSwap(last, new(time.Now()))
+}

@@ -1,0 +1,136 @@
+package txncoord
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/txn"
+	"strandline/broker/txnroute"
+	"strandline/internal/cluster"
+)
+
+// Init serves InitProducerId. It waits for the abort of an ongoing transaction.
+func (c *Coordinator) Init(ctx context.Context, id string, p txn.Producer, timeoutMs int32) (txn.Producer, error) {
+	if err := txn.CheckID(id); err != nil {
+		return txn.NoProducer, err
+	}
+	if longest := c.cfg.Transactions.MaxTimeout; timeoutMs <= 0 || time.Duration(timeoutMs)*time.Millisecond > longest {
+		return txn.NoProducer, fmt.Errorf("%w: %d ms, and transaction.max.timeout.ms is %d", txn.ErrInvalidTimeout, timeoutMs, longest.Milliseconds())
+	}
+	m, err := c.ask(ctx, id, func(m txn.Metadata, env txn.Env) txn.Step { return m.Init(env, p, timeoutMs) })
+	return m.Client(), err
+}
+
+// Add adds partitions to the producer's transaction.
+func (c *Coordinator) Add(ctx context.Context, id string, p txn.Producer, version int16, partitions []txn.Partition) error {
+	_, err := c.ask(ctx, id, func(m txn.Metadata, env txn.Env) txn.Step { return m.Add(env, p, version, partitions) })
+	return err
+}
+
+// Verify checks or adds partitions for their leader. It returns one error per
+// partition, or nil if the producer may write to all.
+func (c *Coordinator) Verify(ctx context.Context, v txnroute.Verification) []error {
+	p := txn.Producer{ID: v.ProducerID, Epoch: v.ProducerEpoch}
+	m, err := c.ask(ctx, v.TransactionalID, func(m txn.Metadata, env txn.Env) txn.Step {
+		if v.Add {
+			return m.Add(env, p, txn.Version2, v.Partitions)
+		}
+		return m.Verify(p)
+	})
+	if err == nil {
+		err = txn.ErrAbortable
+	}
+	var errs []error
+	for i, partition := range v.Partitions {
+		if m.Has(partition) {
+			continue
+		}
+		if errs == nil {
+			errs = make([]error, len(v.Partitions))
+		}
+		errs[i] = err
+	}
+	return errs
+}
+
+// End commits or aborts the producer's transaction. It returns once the decision
+// is committed, and the markers follow.
+func (c *Coordinator) End(ctx context.Context, id string, p txn.Producer, version int16, commit bool) (txn.Producer, error) {
+	m, err := c.ask(ctx, id, func(m txn.Metadata, env txn.Env) txn.Step { return m.End(env, p, version, commit) })
+	return m.Client(), err
+}
+
+// Describe returns the committed state of an id, or txn.ErrIDNotFound.
+func (c *Coordinator) Describe(ctx context.Context, id string) (m txn.Metadata, err error) {
+	tp, err := c.partitionOf(id)
+	if err != nil {
+		return m, err
+	}
+	err = c.view(ctx, tp, func(r coordinator.Reader) (err error) {
+		m, err = read(r, txn.Key(id))
+		return err
+	})
+	if err == nil && !m.Known() {
+		err = txn.ErrIDNotFound
+	}
+	return m, err
+}
+
+// List returns the matching ids of all partitions that this broker leads. It
+// fails with txn.ErrCoordinatorLoading if the list would be incomplete.
+func (c *Coordinator) List(ctx context.Context, filter txn.Filter) ([]txn.Listed, error) {
+	topic, ok := c.cfg.Image().Topic(txn.Topic)
+	if !ok {
+		return nil, nil
+	}
+	var list []txn.Listed
+	now := c.cfg.Now()
+	for i, p := range topic.Partitions {
+		if p.Leader != c.cfg.Node {
+			continue
+		}
+		err := c.view(ctx, cluster.TopicPartition{Topic: topic.ID, Partition: int32(i)}, func(r coordinator.Reader) error {
+			return scan(r, nil, func(id string, m txn.Metadata) bool {
+				if filter.Matches(id, m, now) {
+					list = append(list, txn.Listed{ID: id, ProducerID: m.Producer.ID, State: m.State})
+				}
+				return ctx.Err() == nil
+			})
+		})
+		if err != nil {
+			return nil, fmt.Errorf("%w: %s", txn.ErrCoordinatorLoading, err.Error())
+		}
+	}
+	return list, translate(ctx.Err())
+}
+
+// view calls fn with the committed records of a led partition.
+func (c *Coordinator) view(ctx context.Context, tp cluster.TopicPartition, fn func(coordinator.Reader) error) error {
+	return c.whenLoaded(ctx, tp, func() error { return c.runtime.Read(tp.Partition, fn) })
+}
+
+// read returns the state under a key.
+func read(r coordinator.Reader, key []byte) (txn.Metadata, error) {
+	e, ok, err := r.Get(key)
+	if err != nil || !ok {
+		return txn.Unknown(), err
+	}
+	return txn.ParseValue(e.Value)
+}
+
+// scan visits the ids from a key on, until visit returns false. It skips records
+// that this build cannot read; a request for such an id reports the error.
+func scan(r coordinator.Reader, from []byte, visit func(id string, m txn.Metadata) bool) error {
+	for e, err := range r.ScanFrom(nil, from) {
+		if err != nil {
+			return err
+		}
+		id, ok := txn.ParseKey(e.Key)
+		if m, err := txn.ParseValue(e.Value); ok && err == nil && !visit(id, m) {
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,164 @@
+package txncoord
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/txn"
+	"strandline/internal/cluster"
+)
+
+// parkedMax bounds the requests that wait for one id's markers.
+const parkedMax = 256
+
+// shard coordinates the ids of one partition during one leader epoch. It
+// implements coordinator.Machine. Its times are monotonic.
+type shard struct {
+	c         *Coordinator
+	partition int32
+	epoch     cluster.LeaderEpoch
+	ctx       context.Context // ends with Unload
+	cancel    context.CancelFunc
+
+	// Only the shard's goroutine uses the rest.
+	open       map[string]openTxn // X3
+	completing int                // of open
+	parked     map[string][]*call
+	checkAt    time.Time // of timeouts; zero while no transaction is ongoing
+	sweepAt    time.Time // of expired ids
+	sweepFrom  []byte    // the key at which the sweep continues
+}
+
+// openTxn is a transaction that is ongoing or completing.
+type openTxn struct {
+	state    txn.State
+	deadline time.Time
+}
+
+func (c *Coordinator) newShard(partition int32, epoch cluster.LeaderEpoch) coordinator.Machine {
+	return &shard{c: c, partition: partition, epoch: epoch, open: map[string]openTxn{}, parked: map[string][]*call{}}
+}
+
+// Load finds the open transactions, and resumes the decided ones.
+func (s *shard) Load(now time.Time, r coordinator.Reader) error {
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	wall := s.c.cfg.Now()
+	s.sweepAt = now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
+	err := scan(r, nil, func(id string, m txn.Metadata) bool {
+		switch {
+		case m.State.Open():
+			s.track(now.Add(-m.Age(wall)), id, m)
+			s.checkAt = now
+		case m.Expired(wall, s.c.cfg.Transactions.IDExpiration):
+			s.sweepAt = now
+		}
+		return true
+	})
+	if err != nil {
+		s.Unload(err)
+	}
+	return err
+}
+
+// Unload stops the markers and answers the parked requests.
+func (s *shard) Unload(err error) {
+	s.cancel()
+	for id := range s.parked {
+		s.failParked(id, translate(err))
+	}
+	for _, o := range s.open {
+		s.count(o.state, -1)
+	}
+}
+
+// run applies a call to the id's latest record, which may not be committed yet.
+func (s *shard) run(now time.Time, tx *coordinator.Tx, c *call) txn.Step {
+	if c.phase.Load() == abandoned {
+		return txn.Step{}
+	}
+	key := txn.Key(c.id)
+	m, err := read(tx.Reader(), key)
+	if err != nil {
+		c.done <- txn.Step{Err: translate(err)}
+		return txn.Step{}
+	}
+	version, _ := s.c.cfg.Image().Transactions()
+	step := c.apply(m, txn.Env{Now: s.c.cfg.Now(), Version: int16(version), FreshID: c.freshID})
+	if step.Changed {
+		tx.Append(coordinator.Record{Key: key, Value: step.Next.Value()})
+		if step.Next.State == txn.Ongoing {
+			tx.Reserve(txn.GrowthMax) // or the transaction could never end
+		}
+	}
+	waits := errors.Is(step.Err, txn.ErrConcurrent) && s.park(c)
+	tx.Then(func(err error) {
+		if err != nil {
+			step = txn.Step{Err: translate(err)}
+			s.failParked(c.id, step.Err) // they may wait for a decision that was not stored
+		} else if step.Changed {
+			s.track(now, c.id, step.Next)
+		}
+		if !waits {
+			c.done <- step
+		}
+	})
+	return step
+}
+
+// track takes in a committed record. If that begins a transaction, its timeout
+// counts from began.
+func (s *shard) track(began time.Time, id string, m txn.Metadata) {
+	o, wasOpen := s.open[id]
+	if wasOpen {
+		s.count(o.state, -1)
+	} else {
+		o = openTxn{deadline: began.Add(time.Duration(m.TimeoutMs) * time.Millisecond)}
+	}
+	if !m.State.Open() {
+		delete(s.open, id)
+		return
+	}
+	o.state = m.State
+	s.open[id] = o
+	s.count(o.state, 1)
+	if m.State.Completing() {
+		s.c.completers.Go(func() { s.complete(id, m) }) // X2
+	} else if s.checkAt.IsZero() {
+		s.checkAt = began.Add(s.c.cfg.Transactions.TimeoutCheckEvery)
+	}
+}
+
+func (s *shard) count(state txn.State, n int) {
+	s.c.open[state].Add(int64(n))
+	if state.Completing() {
+		s.completing += n
+	}
+}
+
+// park keeps a call until its id's transaction is complete. It returns false if
+// the call cannot wait.
+func (s *shard) park(c *call) bool {
+	calls := slices.DeleteFunc(s.parked[c.id], func(c *call) bool { return c.phase.Load() == abandoned })
+	ok := len(calls) < parkedMax && c.phase.CompareAndSwap(running, parked)
+	if ok {
+		calls = append(calls, c)
+	}
+	s.parked[c.id] = calls
+	return ok
+}
+
+// unpark removes and returns the calls that still wait for an id.
+func (s *shard) unpark(id string) []*call {
+	calls := s.parked[id]
+	delete(s.parked, id)
+	return slices.DeleteFunc(calls, func(c *call) bool { return !c.phase.CompareAndSwap(parked, running) })
+}
+
+func (s *shard) failParked(id string, err error) {
+	for _, c := range s.unpark(id) {
+		c.done <- txn.Step{Err: err}
+	}
+}

@@ -1,0 +1,107 @@
+package txncoord
+
+import (
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/txn"
+)
+
+// Limits on the work of one tick, so that requests run in between.
+const (
+	abortsMax  = 64
+	abortPause = 100 * time.Millisecond
+	// With completingMax transactions waiting for markers, further aborts wait for
+	// the next regular check.
+	completingMax = 256
+	sweepIDsMax   = 512
+	sweepBytesMax = 16 << 10
+)
+
+// Deadline implements coordinator.Machine.
+func (s *shard) Deadline() time.Time {
+	if !s.checkAt.IsZero() && s.checkAt.Before(s.sweepAt) {
+		return s.checkAt
+	}
+	return s.sweepAt
+}
+
+// Tick implements coordinator.Machine.
+func (s *shard) Tick(now time.Time, tx *coordinator.Tx) {
+	if !s.checkAt.IsZero() && !now.Before(s.checkAt) {
+		s.checkTimeouts(now, tx)
+	}
+	if !now.Before(s.sweepAt) {
+		s.sweep(now, tx)
+	}
+}
+
+// checkTimeouts aborts the transactions that have passed their deadline. The next
+// check repeats an abort that could not be stored.
+func (s *shard) checkTimeouts(now time.Time, tx *coordinator.Tx) {
+	s.checkAt = time.Time{}
+	aborts := 0
+	for id, o := range s.open {
+		if o.state != txn.Ongoing {
+			continue
+		}
+		s.checkAt = now.Add(s.c.cfg.Transactions.TimeoutCheckEvery)
+		if now.Before(o.deadline) {
+			continue
+		}
+		tx.Next(func(now time.Time, _ coordinator.Machine, tx *coordinator.Tx) { s.timeOut(now, tx, id, o) })
+		if aborts++; aborts == abortsMax {
+			if s.completing < completingMax {
+				s.checkAt = now.Add(abortPause)
+			}
+			return
+		}
+	}
+}
+
+func (s *shard) timeOut(now time.Time, tx *coordinator.Tx, id string, o openTxn) {
+	if s.open[id] != o {
+		return // it has ended since the check
+	}
+	step := s.run(now, tx, newCall(id, txn.Metadata.Fence))
+	if !step.Changed {
+		return
+	}
+	tx.Then(func(err error) {
+		if err != nil {
+			return
+		}
+		if s.c.timedOut.Add(1); s.c.timeouts.allow(time.Second) {
+			s.c.cfg.Logger.Info("transaction aborted because it exceeded its producer's transaction.timeout.ms",
+				"transactional_id", id, "timeout_ms", step.Next.TimeoutMs, "partitions", len(step.Next.Partitions))
+		}
+	})
+}
+
+// sweep deletes the expired ids in the next part of the view.
+func (s *shard) sweep(now time.Time, tx *coordinator.Tx) {
+	wall, from := s.c.cfg.Now(), s.sweepFrom
+	s.sweepFrom, s.sweepAt = nil, now.Add(s.c.cfg.Transactions.ExpiryCheckEvery)
+	var tombstones []coordinator.Record
+	seen, bytes := 0, 0
+	err := scan(tx.Reader(), from, func(id string, m txn.Metadata) bool {
+		if seen++; seen > sweepIDsMax || bytes >= sweepBytesMax {
+			s.sweepFrom, s.sweepAt = txn.Key(id), now
+			return false
+		}
+		if m.Expired(wall, s.c.cfg.Transactions.IDExpiration) {
+			tombstones = append(tombstones, coordinator.Record{Key: txn.Key(id)})
+			bytes += len(id)
+		}
+		return true
+	})
+	if err != nil {
+		return // the runtime replaces a damaged view
+	}
+	tx.Append(tombstones...)
+	tx.Then(func(err error) {
+		if err == nil {
+			s.c.expired.Add(int64(len(tombstones)))
+		}
+	})
+}
