@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/store"
 )
 
@@ -50,7 +51,7 @@ func spoil(t *testing.T, fs disk.FS, ending string) {
 func TestDamagedViewsHoldNobodyUp(t *testing.T) {
 	for _, ending := range []string{"MANIFEST", ".sst", ".log", "OPTIONS"} {
 		t.Run(ending, func(t *testing.T) {
-			bubble(t, func(t *testing.T, fs *disk.Crash) {
+			bubble(t, func(t *testing.T, fs *disktest.Crash) {
 				k, log := filled(t, fs)
 				if ending == ".sst" {
 					require.NoError(t, k.views.db.Load().Flush())
@@ -79,7 +80,7 @@ func TestDamagedViewsHoldNobodyUp(t *testing.T) {
 // TestViewsDamagedWhileTheyAreUsedAreBuiltAgain spoils tables under a runtime that
 // leads one partition and follows another.
 func TestViewsDamagedWhileTheyAreUsedAreBuiltAgain(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		leading, following := newFakeLog(0), newFakeLog(1)
 		leading.auto = true
@@ -139,12 +140,12 @@ func TestViewsAreNotThrownAwayForWantOfRoom(t *testing.T) {
 	for _, cause := range []error{syscall.ENOSPC, syscall.EMFILE} {
 		refused := 0
 		for at, more := 1, true; more; at++ {
-			bubble(t, func(t *testing.T, fs *disk.Crash) {
+			bubble(t, func(t *testing.T, fs *disktest.Crash) {
 				k, log := filled(t, fs)
 				k.close()
 				var calls atomic.Int64
-				fault := disk.NewFault(fs, func(op disk.Op) error {
-					if op.Kind == disk.OpOpenReadOnly && calls.Add(1) == int64(at) {
+				fault := disktest.NewFault(fs, func(op disktest.Op) error {
+					if op.Kind == disktest.OpOpenReadOnly && calls.Add(1) == int64(at) {
 						return cause
 					}
 					return nil
@@ -176,7 +177,7 @@ func TestViewsAreNotThrownAwayForWantOfRoom(t *testing.T) {
 // TestViewsAreNotFarBehindAfterAPowerLoss holds that what is older than the sync
 // interval is not replayed.
 func TestViewsAreNotFarBehindAfterAPowerLoss(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		time.Sleep(syncEvery + 2*retryEvery)
 		synctest.Wait()
@@ -201,7 +202,7 @@ func TestViewsAreNotFarBehindAfterAPowerLoss(t *testing.T) {
 // TestAnEntryThatNobodyWroteIsDamage finds one when it is read, and when it is not.
 func TestAnEntryThatNobodyWroteIsDamage(t *testing.T) {
 	for _, key := range []string{"entry", "pending"} {
-		bubble(t, func(t *testing.T, fs *disk.Crash) {
+		bubble(t, func(t *testing.T, fs *disktest.Crash) {
 			k, log := filled(t, fs)
 			defer k.close()
 			bad := k.views.db.Load()
@@ -228,7 +229,7 @@ func TestAnEntryThatNobodyWroteIsDamage(t *testing.T) {
 
 // TestAnOrderlyStopLeavesNothingBehind cuts the power after a stop.
 func TestAnOrderlyStopLeavesNothingBehind(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		require.NoError(t, k.r.Close())
 		lost := fs.Clone(nil)
@@ -247,7 +248,7 @@ func TestAnOrderlyStopLeavesNothingBehind(t *testing.T) {
 // The error for a damaged batch names its offset, so an operator can repair the
 // log. Earlier records are applied exactly once.
 func TestADamagedBatchIsNamed(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(3)
@@ -273,7 +274,7 @@ func TestADamagedBatchIsNamed(t *testing.T) {
 }
 
 func TestARuntimeFollowsViewsThatAnotherOneReplaced(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, _ := filled(t, fs)
 		defer k.close()
 		want := k.read(0)

@@ -13,14 +13,14 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestAnAppendThatFailsTakesBackWhatItsEventsDid holds C4 where the log refuses:
 // the reader shows what was there before, what was in flight before goes on, and
 // what comes after is none the worse.
 func TestAnAppendThatFailsTakesBackWhatItsEventsDid(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -69,7 +69,7 @@ func TestAnAppendThatFailsTakesBackWhatItsEventsDid(t *testing.T) {
 // TestOneEventIsOneBatch bounds batches by records and bytes, and refuses an event
 // that fits none.
 func TestOneEventIsOneBatch(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits.BatchRecords = 5 })
 		defer k.close()
 		log := newFakeLog(0)
@@ -117,7 +117,7 @@ func TestOneEventIsOneBatch(t *testing.T) {
 // TestAnEventFallsWithTheBatchThatItSaw has a batch fail that had to be appended
 // to make room: the event after it saw what it would have appended.
 func TestAnEventFallsWithTheBatchThatItSaw(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits.BatchRecords = 1 })
 		defer k.close()
 		log := newFakeLog(0)
@@ -145,7 +145,7 @@ func TestAnEventFallsWithTheBatchThatItSaw(t *testing.T) {
 // TestAppendsDoNotWaitForCommits has several batches in flight. Their callbacks
 // run in order as the high watermark advances.
 func TestAppendsDoNotWaitForCommits(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -190,7 +190,7 @@ func append2(s []int, v int) []int { return append(s, v) }
 
 // TestBoundsAreKept fills the queue and what may be in flight.
 func TestBoundsAreKept(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits = Limits{QueueMax: 3, InFlightBytes: 130} })
 		defer k.close()
 		log := newFakeLog(0)
@@ -224,7 +224,7 @@ func TestBoundsAreKept(t *testing.T) {
 // TestOneTurnKeepsTheBoundToo has more waiting than may be in flight when it may
 // run again.
 func TestOneTurnKeepsTheBoundToo(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits = Limits{BatchRecords: 1, InFlightBytes: 200} })
 		defer k.close()
 		log := newFakeLog(0)
@@ -254,7 +254,7 @@ func TestOneTurnKeepsTheBoundToo(t *testing.T) {
 
 // TestADeadlineThatDoesNotMoveTakesNoProcessor ticks a machine that is always due.
 func TestADeadlineThatDoesNotMoveTakesNoProcessor(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		m := &stuck{}
 		k := newKit(t, fs, func(c *Config) { c.NewMachine = func(int32, cluster.LeaderEpoch) Machine { return m } })
 		defer k.close()
@@ -281,7 +281,7 @@ func (*stuck) Unload(error)                 {}
 func TestLeadershipIsLostInTheMiddle(t *testing.T) {
 	for _, how := range []string{"follower", "led again", "offline", "unhosted", "closed"} {
 		t.Run(how, func(t *testing.T) {
-			bubble(t, func(t *testing.T, fs *disk.Crash) {
+			bubble(t, func(t *testing.T, fs *disktest.Crash) {
 				k := newKit(t, fs)
 				defer k.close()
 				log := newFakeLog(0)
@@ -356,7 +356,7 @@ func TestLeadershipIsLostInTheMiddle(t *testing.T) {
 }
 
 func TestALoadThatFailsIsTriedAgain(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		k.failLoads(errRefused)
@@ -384,7 +384,7 @@ func TestALoadThatFailsIsTriedAgain(t *testing.T) {
 // TestARecordThatCannotBeReadStopsItsPartition keeps the others going, and goes on
 // once it can be read.
 func TestARecordThatCannotBeReadStopsItsPartition(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		bad, good := newFakeLog(0), newFakeLog(1)
@@ -417,7 +417,7 @@ func TestARecordThatCannotBeReadStopsItsPartition(t *testing.T) {
 
 // TestADamagedBatchIsNotApplied flips a bit of a decided batch.
 func TestADamagedBatchIsNotApplied(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -438,7 +438,7 @@ func TestADamagedBatchIsNotApplied(t *testing.T) {
 }
 
 func TestWhatIsAppendedIsCompressed(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Codec = recordbatch.LZ4 })
 		defer k.close()
 		log := newFakeLog(0)
@@ -456,7 +456,7 @@ func TestWhatIsAppendedIsCompressed(t *testing.T) {
 // TestEmptyValuesAreNoDeletions tells null from empty on the way through overlay,
 // log and view.
 func TestEmptyValuesAreNoDeletions(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)

@@ -17,6 +17,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/store"
 )
 
@@ -281,8 +282,8 @@ func (k *kit) seen(partitionID int32) (reader, machine map[string]string) {
 }
 
 // bubble runs a test on a fake clock, over a disk in memory.
-func bubble(t *testing.T, fn func(t *testing.T, fs *disk.Crash)) {
-	synctest.Test(t, func(t *testing.T) { fn(t, disk.NewCrash(1)) })
+func bubble(t *testing.T, fn func(t *testing.T, fs *disktest.Crash)) {
+	synctest.Test(t, func(t *testing.T) { fn(t, disktest.NewCrash(1)) })
 }
 
 // applied is how far a partition's view is.

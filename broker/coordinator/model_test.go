@@ -14,7 +14,7 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // seedsOr is how many seeds a random test runs.
@@ -33,7 +33,7 @@ func seedsOr(n int) int {
 func TestRandomEvents(t *testing.T) {
 	for seed := range seedsOr(60) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			bubble(t, func(t *testing.T, fs *disk.Crash) { newSim(t, uint64(seed)).run(120) })
+			bubble(t, func(t *testing.T, fs *disktest.Crash) { newSim(t, uint64(seed)).run(120) })
 		})
 	}
 }
@@ -42,7 +42,7 @@ func TestRandomEvents(t *testing.T) {
 type sim struct {
 	t    *testing.T
 	rng  *rand.Rand
-	fs   *disk.Crash
+	fs   *disktest.Crash
 	k    *kit
 	logs []*simLog
 	step string
@@ -67,7 +67,7 @@ type simLog struct {
 }
 
 func newSim(t *testing.T, seed uint64) *sim {
-	s := &sim{t: t, rng: rand.New(rand.NewPCG(seed, 7)), fs: disk.NewCrash(seed)}
+	s := &sim{t: t, rng: rand.New(rand.NewPCG(seed, 7)), fs: disktest.NewCrash(seed)}
 	for n := range int32(2) {
 		s.logs = append(s.logs, &simLog{fakeLog: newFakeLog(n), open: map[cluster.ProducerID]bool{}})
 	}
@@ -259,7 +259,7 @@ func (s *sim) compact(l *simLog) {
 
 // crash ends the process, in one of several ways, and starts it again.
 func (s *sim) crash() {
-	var next *disk.Crash
+	var next *disktest.Crash
 	kind := s.rng.IntN(4)
 	s.what += fmt.Sprint(" kind ", kind)
 	switch kind {

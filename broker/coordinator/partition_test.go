@@ -16,6 +16,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -57,14 +58,14 @@ func lead(t testing.TB, p *partition.Partition, epoch cluster.LeaderEpoch) {
 func TestAcknowledgedPairsSurvivePowerLosses(t *testing.T) {
 	for seed := range seedsOr(15) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
-			bubble(t, func(t *testing.T, _ *disk.Crash) { powerLosses(t, uint64(seed)) })
+			bubble(t, func(t *testing.T, _ *disktest.Crash) { powerLosses(t, uint64(seed)) })
 		})
 	}
 }
 
 func powerLosses(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 3))
-	fs := disk.NewCrash(seed)
+	fs := disktest.NewCrash(seed)
 	acked, asked := map[string]int{}, map[string]int{} // the highest value of a key
 	mark := cluster.NoOffset
 	for epoch := cluster.LeaderEpoch(0); epoch < 8; epoch++ {
@@ -84,7 +85,7 @@ func powerLosses(t *testing.T, seed uint64) {
 			require.Contains(t, k.read(0), key)
 		}
 		steps, lossAt := 20+rng.IntN(40), rng.IntN(60)
-		var lost *disk.Crash
+		var lost *disktest.Crash
 		var off atomic.Bool
 		for step := range steps {
 			for range 1 + rng.IntN(5) {
@@ -127,7 +128,7 @@ func powerLosses(t *testing.T, seed uint64) {
 // TestARealFollowerIsFed holds that a replica that does not lead is read below its
 // high watermark.
 func TestARealFollowerIsFed(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		p := openPartition(t, fs, "/logs/o-0", offsetsTopic(), 0, cluster.NoOffset)
 		lead(t, p, 1)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/store"
 )
 
@@ -53,7 +53,7 @@ func compareSets(t testing.TB, r Reader) {
 
 // TestASetThatIsEmptiedLeavesNothing looks at what a view notes of its sets.
 func TestASetThatIsEmptiedLeavesNothing(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -92,7 +92,7 @@ func TestASetThatIsEmptiedLeavesNothing(t *testing.T) {
 // TestScansShowViewAndOverlayAsOne compares scans by prefix and from a key with a
 // map, where entries are in the view, above it, both, or deleted above it.
 func TestScansShowViewAndOverlayAsOne(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -157,7 +157,7 @@ func TestScansShowViewAndOverlayAsOne(t *testing.T) {
 
 // TestAScanIsOfOneMoment appends while it scans, as a deletion pass does.
 func TestAScanIsOfOneMoment(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)

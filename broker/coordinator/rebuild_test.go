@@ -12,6 +12,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // filled is a kit whose partition 0 leads under epoch 1 with six decided pairs,
@@ -81,7 +82,7 @@ func TestViewsThatAreNotOfTheirLogAreBuiltAgain(t *testing.T) {
 	} {
 		for _, when := range []string{"at a start", "following", "between tenures"} {
 			t.Run(row.name+", "+when, func(t *testing.T) {
-				bubble(t, func(t *testing.T, fs *disk.Crash) {
+				bubble(t, func(t *testing.T, fs *disktest.Crash) {
 					k, log := filled(t, fs)
 					defer func() { k.close() }()
 					switch when {
@@ -137,7 +138,7 @@ func (l *fakeLog) fakeLocked(epoch cluster.LeaderEpoch, batches ...[]byte) {
 }
 
 func TestLostViewsAreBuiltAgain(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		k.close()
 		require.NoError(t, fs.RemoveAll("/m/views"))
@@ -168,7 +169,7 @@ func TestLostViewsAreBuiltAgain(t *testing.T) {
 // TestAViewOfAnotherFormatIsBuiltAgain stands for a binary that reads views of
 // another version.
 func TestAViewOfAnotherFormatIsBuiltAgain(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		db := k.views.db.Load()
 		require.NoError(t, k.r.Close())
@@ -193,7 +194,7 @@ func TestAViewOfAnotherFormatIsBuiltAgain(t *testing.T) {
 // TestAFailoverReplaysNothing holds that a follower that becomes the leader has
 // everything in its view, and reads nothing of its log but what is not decided.
 func TestAFailoverReplaysNothing(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -219,7 +220,7 @@ func TestAFailoverReplaysNothing(t *testing.T) {
 // TestATenureWaitsForTheOneBefore replaces a replica whose shard is still busy:
 // two must never move one view.
 func TestATenureWaitsForTheOneBefore(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		defer k.close()
 		hold, held := make(chan struct{}), make(chan struct{})
@@ -242,7 +243,7 @@ func TestATenureWaitsForTheOneBefore(t *testing.T) {
 }
 
 func TestAViewIsDroppedWithItsReplica(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		defer k.close()
 		k.r.Unhost(log.tp)
@@ -262,7 +263,7 @@ func TestAViewIsDroppedWithItsReplica(t *testing.T) {
 }
 
 func TestViewsOfDeletedTopicsAreDroppedAtAStart(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k, log := filled(t, fs)
 		other := newFakeLog(1)
 		other.auto = true
@@ -285,7 +286,7 @@ func TestViewsOfDeletedTopicsAreDroppedAtAStart(t *testing.T) {
 // TestALogThatContradictsItselfIsNotReadForEver has batches of another leader epoch
 // than the log says.
 func TestALogThatContradictsItselfIsNotReadForEver(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits.ApplyBytes = 1 })
 		defer k.close()
 		log := newFakeLog(0)
@@ -313,7 +314,7 @@ func TestALogThatContradictsItselfIsNotReadForEver(t *testing.T) {
 // deletions, stops halfway, and goes on: deletions of records that the view never
 // held cause no rebuild.
 func TestAViewIsBuiltFromACompactedLog(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits.ApplyBytes = 1 })
 		log := newFakeLog(0)
 		for i := range 10 {
@@ -352,7 +353,7 @@ func TestAViewIsBuiltFromACompactedLog(t *testing.T) {
 
 // TestRecordsBelowTheLogsStartDoNotCount begins a view in the middle of a batch.
 func TestRecordsBelowTheLogsStartDoNotCount(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -370,7 +371,7 @@ func TestRecordsBelowTheLogsStartDoNotCount(t *testing.T) {
 // TestAFollowersViewGoesOnAfterTrouble has a log that contradicts itself, and then a
 // replica that is offline, behind a follower's view.
 func TestAFollowersViewGoesOnAfterTrouble(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.Limits.ApplyBytes = 1 })
 		defer k.close()
 		log := newFakeLog(0)
@@ -404,7 +405,7 @@ func TestAFollowersViewGoesOnAfterTrouble(t *testing.T) {
 // A follower that has missed a tombstone empties its log, and only then learns how far
 // its leader has compacted. Each step outdates the view, within one leader epoch.
 func TestAFollowerThatCopiesItsLogAgainRaisesNoAlarm(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		var alarms bytes.Buffer
 		k := newKit(t, fs, func(c *Config) {
 			c.Logger = slog.New(slog.NewTextHandler(&alarms, &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -8,11 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func TestEventsAreAppendedCommittedAndRead(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(3)
@@ -54,7 +54,7 @@ func TestEventsAreAppendedCommittedAndRead(t *testing.T) {
 }
 
 func TestTimersRunOnTheClock(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -80,7 +80,7 @@ func TestTimersRunOnTheClock(t *testing.T) {
 // A query over all partitions must see those that have not started loading or
 // await a retry.
 func TestEveryLedPartitionIsLoadedOrLoading(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		k.failLoads(errors.New("not now"))

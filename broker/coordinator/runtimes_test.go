@@ -15,7 +15,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // undecided is a partition that is led; of its log nothing is decided until a later
@@ -65,7 +65,7 @@ func (quiet) Unload(error)                             {}
 // long, does not hold up the start.
 func TestAStartWaitsForCoordinatorsAndNotForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		views, err := coordinator.OpenViews(coordinator.ViewsConfig{FS: disk.NewCrash(1), Dir: "/views"})
+		views, err := coordinator.OpenViews(coordinator.ViewsConfig{FS: disktest.NewCrash(1), Dir: "/views"})
 		require.NoError(t, err)
 		var logged bytes.Buffer
 		logger := slog.New(slog.NewTextHandler(&logged, nil))

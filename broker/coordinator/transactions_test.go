@@ -9,7 +9,7 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // pendingOf lists what is pending as an event sees it, or as a committed read
@@ -53,7 +53,7 @@ func (k *kit) transactional(producer cluster.ProducerID, key, value string) *out
 // pending, through restarts, until its marker; then it counts by its own offset,
 // or not at all.
 func TestTransactionsAreDecidedByTheirMarkers(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		log := newFakeLog(0)
 		log.auto = true
@@ -136,7 +136,7 @@ func TestTransactionsAreDecidedByTheirMarkers(t *testing.T) {
 }
 
 func TestAnEventAppendsForOneProducer(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs)
 		defer k.close()
 		log := newFakeLog(0)
@@ -172,7 +172,7 @@ func TestAnEventAppendsForOneProducer(t *testing.T) {
 }
 
 func TestLazyFollowerCatchesUpEachSecondAndWhenItLeads(t *testing.T) {
-	bubble(t, func(t *testing.T, fs *disk.Crash) {
+	bubble(t, func(t *testing.T, fs *disktest.Crash) {
 		k := newKit(t, fs, func(c *Config) { c.LazyFollowers = true })
 		defer k.close()
 		log := newFakeLog(0)

@@ -22,6 +22,7 @@ import (
 	"strandline/broker/txnroute"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -191,7 +192,7 @@ func bubble(t *testing.T, run func(t *testing.T, k *kit), props ...string) {
 		}
 		b, _, err := config.ParseBroker(set)
 		require.NoError(t, err)
-		k := &kit{t: t, fs: disk.NewCrash(1), w: newWorld(), cfg: b.Groups}
+		k := &kit{t: t, fs: disktest.NewCrash(1), w: newWorld(), cfg: b.Groups}
 		k.open()
 		defer k.close()
 		run(t, k)

@@ -11,7 +11,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func (f *fixture) switchTierOff() {
@@ -67,9 +67,9 @@ func TestBackfillCopiesFromTheLogStart(t *testing.T) {
 
 func TestPowerLossDuringABackfill(t *testing.T) {
 	f := shortReplica(t)
-	var disks []*disk.Crash
+	var disks []*disktest.Crash
 	rng := rand.New(rand.NewPCG(1, 2))
-	f.fs.SetInjector(func(op disk.Op) error {
+	f.fs.SetInjector(func(op disktest.Op) error {
 		if op.Kind.Mutates() {
 			disks = append(disks, f.crash.Kill(), f.crash.Clone(rng))
 		}
@@ -78,7 +78,7 @@ func TestPowerLossDuringABackfill(t *testing.T) {
 	require.NoError(t, f.p.Backfill(t.Context()))
 	for _, after := range append(disks, f.crash.Clone(rng)) {
 		require.NoError(t, f.p.Close(false))
-		f.fs = disk.NewFault(after, nil)
+		f.fs = disktest.NewFault(after, nil)
 		f.open(locallog.Config{})
 		require.Contains(t, []cluster.Offset{0, 30}, f.p.log.LocalStartOffset())
 		require.NoError(t, f.p.Backfill(t.Context()))

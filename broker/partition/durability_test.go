@@ -14,7 +14,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -26,8 +26,8 @@ type syncGate struct {
 
 func holdSyncs(f *fixture) *syncGate {
 	g := &syncGate{entered: make(chan struct{}, 100), open: make(chan struct{})}
-	f.fs.SetInjector(func(op disk.Op) error {
-		if op.Kind == disk.OpSyncData && strings.HasSuffix(op.Name, ".log") {
+	f.fs.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpSyncData && strings.HasSuffix(op.Name, ".log") {
 			g.entered <- struct{}{}
 			<-g.open
 		}
@@ -109,7 +109,7 @@ func TestFailedSyncTakesReplicaOffline(t *testing.T) {
 	told := make(chan error, 1)
 	f.p.cfg.OnOffline = func(err error) { told <- err }
 	f.lead(1)
-	f.fs.SetInjector(disk.FailFrom(0, disk.OpSyncData))
+	f.fs.SetInjector(disktest.FailFrom(0, disktest.OpSyncData))
 	_, err := f.try(f.batch(1), -1)
 	require.ErrorIs(t, err, ErrStorage)
 	require.ErrorIs(t, <-told, ErrStorage)
@@ -177,7 +177,7 @@ func TestAcknowledgedSurvivesPowerLoss(t *testing.T) {
 			}
 			after := f.crash.Clone(rng)
 			f.p.flushers.Wait()
-			g := &fixture{t: t, crash: after, fs: disk.NewFault(after, nil), now: f.now, config: f.config}
+			g := &fixture{t: t, crash: after, fs: disktest.NewFault(after, nil), now: f.now, config: f.config}
 			g.open(locallog.Config{LogStart: cluster.NoOffset})
 			defer func() { _ = g.p.Close(false) }()
 			g.lead(2)
@@ -227,8 +227,8 @@ func TestEveryFailingCall(t *testing.T) {
 		require.Less(t, i, int64(2000), "the run never passed")
 		f := leadAlone(t, settings)
 		var failed atomic.Bool
-		once := disk.FailOnce(i)
-		f.fs.SetInjector(func(op disk.Op) error {
+		once := disktest.FailOnce(i)
+		f.fs.SetInjector(func(op disktest.Op) error {
 			err := once(op)
 			if err != nil {
 				failed.Store(true)
@@ -239,7 +239,7 @@ func TestEveryFailingCall(t *testing.T) {
 		f.fs.SetInjector(nil)
 		f.p.flushers.Wait()
 		_ = f.p.Close(false)
-		g := &fixture{t: t, crash: f.crash, fs: disk.NewFault(f.crash, nil), now: f.now, config: f.config}
+		g := &fixture{t: t, crash: f.crash, fs: disktest.NewFault(f.crash, nil), now: f.now, config: f.config}
 		g.open(locallog.Config{LogStart: cluster.NoOffset})
 		require.GreaterOrEqual(t, int(g.p.LogEndOffset()), acked, "call %d", i)
 		_ = g.p.Close(false)
@@ -325,8 +325,8 @@ func TestAppendsThatAreFlushedLater(t *testing.T) {
 		require.Nil(t, commit)
 	}
 	var syncs atomic.Int64
-	f.fs.SetInjector(func(op disk.Op) error {
-		if op.Kind == disk.OpSyncData && strings.HasSuffix(op.Name, ".log") {
+	f.fs.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpSyncData && strings.HasSuffix(op.Name, ".log") {
 			syncs.Add(1)
 		}
 		return nil
@@ -355,7 +355,7 @@ func TestAppendsThatAreFlushedLater(t *testing.T) {
 	require.NoError(t, commit.Err())
 	require.Equal(t, cluster.Offset(5), f.p.HighWatermark())
 
-	f.fs.SetInjector(disk.FailFrom(0, disk.OpSyncData))
+	f.fs.SetInjector(disktest.FailFrom(0, disktest.OpSyncData))
 	later()
 	f.p.FlushAppended()
 	require.Equal(t, cluster.Offset(5), f.p.HighWatermark(), "what is not synced is not decided")

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -232,7 +232,7 @@ func TestDivergenceInsideACompactionGap(t *testing.T) {
 		c.elect(z.id, z.id)
 		c.tellAll()
 		c.compactedLeader(b, 0, shared, c.batchAt(8, 1))
-		c.open(z, disk.NewCrash(1), Checkpoints{})
+		c.open(z, disktest.NewCrash(1), Checkpoints{})
 		c.settle()
 		require.Equal(t, c.content(b, 0), c.content(a, 0))
 	})

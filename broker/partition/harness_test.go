@@ -17,6 +17,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -45,8 +46,8 @@ func testSettings() config.Topic {
 // fixture is one replica over a disk in memory, with doubles of its ports.
 type fixture struct {
 	t      testing.TB
-	crash  *disk.Crash
-	fs     *disk.Fault
+	crash  *disktest.Crash
+	fs     *disktest.Fault
 	p      *Partition
 	remote *fakeRemote
 	now    time.Time
@@ -56,8 +57,8 @@ type fixture struct {
 }
 
 func newFixture(t testing.TB, settings config.Topic) *fixture {
-	crash := disk.NewCrash(1)
-	f := &fixture{t: t, crash: crash, fs: disk.NewFault(crash, nil), now: startTime}
+	crash := disktest.NewCrash(1)
+	f := &fixture{t: t, crash: crash, fs: disktest.NewFault(crash, nil), now: startTime}
 	require.NoError(t, disk.EnsureDir(f.fs, "/logs"))
 	if settings.Tiered {
 		f.remote = &fakeRemote{fs: crash}
@@ -182,7 +183,7 @@ func batchesOf(t testing.TB, data []byte) []recordbatch.Batch {
 // fakeRemote keeps what is published in one file in memory. It answers as the
 // ports say: whole batches, bounds, an error where nothing holds the offset.
 type fakeRemote struct {
-	fs        *disk.Crash
+	fs        *disktest.Crash
 	importing bool
 
 	mu      sync.Mutex

@@ -15,7 +15,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestReadersNeverSeeSeam runs an appender, readers at random offsets, and a
@@ -187,8 +187,8 @@ func TestLeaderRebuildsFromRemote(t *testing.T) {
 	end, _ := f.remote.RemoteEndOffset(testTP)
 	require.Equal(t, cluster.Offset(12), end)
 
-	empty := disk.NewCrash(2)
-	g := &fixture{t: t, crash: empty, fs: disk.NewFault(empty, nil), remote: f.remote, now: f.now, config: f.config}
+	empty := disktest.NewCrash(2)
+	g := &fixture{t: t, crash: empty, fs: disktest.NewFault(empty, nil), remote: f.remote, now: f.now, config: f.config}
 	require.NoError(t, g.fs.MkdirAll("/logs"))
 	g.open(locallog.Config{LogStart: cluster.NoOffset})
 	defer func() { _ = g.p.Close(false) }()

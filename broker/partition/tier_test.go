@@ -10,7 +10,7 @@ import (
 	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // tieredLog returns a replica with one sealed segment of ten records for each epoch
@@ -116,9 +116,9 @@ func TestPowerLossDuringARestartFromTheTier(t *testing.T) {
 		f := tieredLog(t, epochs...)
 		require.NoError(t, f.ledBy(2, 5))
 		f.publishOthers(t, 1, 3, 3)
-		var disks []*disk.Crash
+		var disks []*disktest.Crash
 		rng := rand.New(rand.NewPCG(1, 2))
-		f.fs.SetInjector(func(op disk.Op) error {
+		f.fs.SetInjector(func(op disktest.Op) error {
 			if op.Kind.Mutates() {
 				disks = append(disks, f.crash.Kill(), f.crash.Clone(rng), f.crash.Clone(rng))
 			}
@@ -128,7 +128,7 @@ func TestPowerLossDuringARestartFromTheTier(t *testing.T) {
 		require.NotEmpty(t, disks)
 		for _, after := range disks {
 			require.NoError(t, f.p.Close(false))
-			f.fs = disk.NewFault(after, nil)
+			f.fs = disktest.NewFault(after, nil)
 			f.open(locallog.Config{})
 			f.requireContinuesTier()
 		}

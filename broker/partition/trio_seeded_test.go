@@ -15,7 +15,7 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestReplicasUnderFaults mixes late images, fetches and proposals with elections, power
@@ -86,7 +86,7 @@ func (s *storm) step(m *member) {
 		_, _, err := m.TrimLocal(m.LogStartOffset())
 		require.NoError(s.t, err)
 	case s.rng.IntN(3) == 0:
-		s.restart(m, disk.NewCrash(1), Checkpoints{}, false)
+		s.restart(m, disktest.NewCrash(1), Checkpoints{}, false)
 	default:
 		s.restart(m, m.crash.Clone(s.rng), m.saved, flushed(&s.settings))
 	}
@@ -102,11 +102,11 @@ func (s *storm) exchange(m *member) {
 		return
 	}
 	var left atomic.Int64
-	var crashed *disk.Crash
+	var crashed *disktest.Crash
 	var saved Checkpoints
 	left.Store(s.rng.Int64N(200))
 	loss := rand.New(rand.NewPCG(s.rng.Uint64(), 0))
-	m.fs.SetInjector(func(disk.Op) error {
+	m.fs.SetInjector(func(disktest.Op) error {
 		if left.Add(-1) == 0 {
 			saved, crashed = m.checkpoint(), m.crash.Clone(loss)
 		}
@@ -116,7 +116,7 @@ func (s *storm) exchange(m *member) {
 		require.NoError(s.t, err)
 	}
 	synctest.Wait()
-	m.fs.SetInjector(func(disk.Op) error { return nil })
+	m.fs.SetInjector(func(disktest.Op) error { return nil })
 	if crashed != nil {
 		s.restart(m, crashed, saved, flushed(&s.settings))
 	}
@@ -124,7 +124,7 @@ func (s *storm) exchange(m *member) {
 
 // restart gives a member another disk. A member that synced all it confirmed stays in the
 // ISR. The last complete copy is never destroyed.
-func (s *storm) restart(m *member, crash *disk.Crash, saved Checkpoints, complete bool) {
+func (s *storm) restart(m *member, crash *disktest.Crash, saved Checkpoints, complete bool) {
 	rest := slices.DeleteFunc(slices.Clone(s.state.ISR), func(id cluster.BrokerID) bool { return id == m.id && !complete })
 	if len(rest) == 0 {
 		return

@@ -17,7 +17,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -50,8 +50,8 @@ type member struct {
 	*Partition
 	id    cluster.BrokerID
 	epoch cluster.BrokerEpoch
-	crash *disk.Crash
-	fs    *disk.Fault
+	crash *disktest.Crash
+	fs    *disktest.Fault
 	full  bool
 	// arrive applies the answer that is on its way, if there is one.
 	arrive func() error
@@ -65,7 +65,7 @@ func newTrio(t *testing.T, seed uint64, settings config.Topic) *trio {
 	c := &trio{t: t, rng: rand.New(rand.NewPCG(seed, 0)), settings: settings, state: Leadership{Replicas: all, ISR: all}}
 	for _, id := range all {
 		c.members[id] = &member{id: id}
-		c.open(c.members[id], disk.NewCrash(seed), Checkpoints{})
+		c.open(c.members[id], disktest.NewCrash(seed), Checkpoints{})
 		t.Cleanup(func() { _ = c.members[id].Close(false) })
 	}
 	c.tellAll()
@@ -81,11 +81,11 @@ func withTrio(t *testing.T, settings config.Topic, test func(t *testing.T, c *tr
 }
 
 // open starts a new incarnation of a member.
-func (c *trio) open(m *member, crash *disk.Crash, saved Checkpoints) {
+func (c *trio) open(m *member, crash *disktest.Crash, saved Checkpoints) {
 	if m.Partition != nil {
 		_ = m.Close(false)
 	}
-	m.crash, m.fs, m.saved, m.arrive = crash, disk.NewFault(crash, nil), saved, nil
+	m.crash, m.fs, m.saved, m.arrive = crash, disktest.NewFault(crash, nil), saved, nil
 	c.epochs.Lock()
 	m.epoch++
 	c.epochs.Unlock()

@@ -9,7 +9,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 )
 
@@ -25,7 +25,7 @@ func TestCheckpointBesideADeletion(t *testing.T) {
 }
 
 func checkpointBesideADeletion(t *testing.T, kind checkpointed) {
-	fs, ctl := disk.NewCrash(1), newController(t)
+	fs, ctl := disktest.NewCrash(1), newController(t)
 	n := startNode(t, fs, ctl, nil, twoDirs[0])
 	n.activate()
 	old := ctl.create("t", 1, flushedTopic)

@@ -21,6 +21,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
@@ -110,7 +111,7 @@ func rounds(every time.Duration) {
 func TestLogsAreCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "1000", "log.cleaner.threads": "2"})
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "1000", "log.cleaner.threads": "2"})
 		one, two, other := ctl.create("one", 1, compacted("compact")), ctl.create("two", 1, compacted("compact,delete")), ctl.create("other", 1, compacted("delete"))
 		synctest.Wait()
 		for range 40 {
@@ -156,7 +157,7 @@ func TestLogsAreCompacted(t *testing.T) {
 func TestOneLogThatFailsStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		n := compacting(t, fs, ctl, map[string]string{"log.cleaner.backoff.ms": "1000"})
 		settings := compacted("compact,delete")
 		damaged, deleted, whole := ctl.create("damaged", 1, settings), ctl.create("deleted", 1, settings), ctl.create("whole", 1, settings)
@@ -203,7 +204,7 @@ func TestOneLogThatFailsStopsNoOther(t *testing.T) {
 func TestCompactionKeepsToItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
 		settings := compacted("compact")
 		settings["internal.segment.bytes"] = "100000"
 		topic := ctl.create("t", 1, settings)
@@ -232,7 +233,7 @@ func TestCompactionKeepsToItsRate(t *testing.T) {
 func TestIndexOfAPartitionThatLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		n := compacting(t, fs, ctl, map[string]string{"log.cleaner.backoff.ms": "100"})
 		one, two := ctl.create("one", 1, compacted("compact")), ctl.create("two", 1, compacted("compact"))
 		synctest.Wait()
@@ -259,7 +260,7 @@ func TestIndexOfAPartitionThatLeft(t *testing.T) {
 func TestCompactionBesideWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "10"})
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "10"})
 		topic := ctl.create("t", 1, compacted("compact"))
 		synctest.Wait()
 		done := make(chan struct{})
@@ -293,7 +294,7 @@ func TestCompactionBesideWrites(t *testing.T) {
 func TestCompactionAndMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "5", "log.cleaner.io.max.bytes.per.second": "200000"}, twoDirs...)
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "5", "log.cleaner.io.max.bytes.per.second": "200000"}, twoDirs...)
 		topic := ctl.create("t", 1, compacted("compact,delete"))
 		synctest.Wait()
 		tp := cluster.TopicPartition{Topic: topic}
@@ -371,7 +372,7 @@ func (n *node) policy(topic cluster.TopicID, policy string) {
 func TestPolicyChangesDuringAPass(t *testing.T) {
 	for _, after := range []time.Duration{0, 90 * time.Second, 3 * time.Minute} { // while reading, and while writing
 		synctest.Test(t, func(t *testing.T) {
-			n, topic, fast := slow(t, disk.NewCrash(1))
+			n, topic, fast := slow(t, disktest.NewCrash(1))
 			time.Sleep(after)
 			n.policy(topic, "delete")
 			left := n.offsets(topic)
@@ -407,7 +408,7 @@ func TestPolicyChangesDuringAPass(t *testing.T) {
 func TestTopicIsDeletedDuringAPass(t *testing.T) {
 	for _, after := range []time.Duration{0, 90 * time.Second, 3 * time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
-			n, topic, fast := slow(t, disk.NewCrash(1))
+			n, topic, fast := slow(t, disktest.NewCrash(1))
 			time.Sleep(after)
 			n.ctl.apply(command.TopicDeleted{Topic: topic})
 			synctest.Wait()
@@ -447,7 +448,7 @@ func leavesRoom(t *testing.T, little int64, waiting bool) {
 		var free atomic.Int64
 		free.Store(1 << 30)
 		ctl := newController(t)
-		n := compacting(t, smallDisk{disk.NewCrash(1), &free}, ctl, map[string]string{"log.cleaner.backoff.ms": "1000", "disk.reserved.bytes": "1000000"})
+		n := compacting(t, smallDisk{disktest.NewCrash(1), &free}, ctl, map[string]string{"log.cleaner.backoff.ms": "1000", "disk.reserved.bytes": "1000000"})
 		settings := compacted("compact")
 		settings["min.cleanable.dirty.ratio"] = "1"
 		topic := ctl.create("t", 1, settings)
@@ -480,7 +481,7 @@ func leavesRoom(t *testing.T, little int64, waiting bool) {
 func TestKeyIndexThatIsCorrupt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "1000"})
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "1000"})
 		one, two := ctl.create("one", 1, compacted("compact")), ctl.create("two", 1, compacted("compact"))
 		synctest.Wait()
 		for range 2 {
@@ -508,7 +509,7 @@ func TestKeyIndexThatIsCorrupt(t *testing.T) {
 func TestDirtiestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "60000"})
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "60000"})
 		settings := compacted("compact")
 		settings["min.cleanable.dirty.ratio"] = "0.25"
 		dirt := map[string]int{"a": 400, "b": 90, "c": 10, "d": 200, "e": 2000}
@@ -548,7 +549,7 @@ func TestDirtiestFirst(t *testing.T) {
 // TestOverdueLogWaitsForNoOtherPass: its pass begins beside one that holds the only worker.
 func TestOverdueLogWaitsForNoOtherPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, busy, _ := slow(t, disk.NewCrash(1))
+		n, busy, _ := slow(t, disktest.NewCrash(1))
 		settings := compacted("compact")
 		settings["max.compaction.lag.ms"] = "1000"
 		lagging, other := n.ctl.create("lagging", 1, settings), n.ctl.create("other", 1, compacted("compact"))
@@ -569,7 +570,7 @@ func TestPassThatBecomesOverdueBeginsAgain(t *testing.T) {
 	for _, lag := range []string{"30000", "150000"} { // while reading, and while writing
 		synctest.Test(t, func(t *testing.T) {
 			ctl := newController(t)
-			n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
+			n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "100", "log.cleaner.io.max.bytes.per.second": "1000"})
 			settings := compacted("compact")
 			settings["internal.segment.bytes"], settings["max.compaction.lag.ms"], settings["min.cleanable.dirty.ratio"] = "20000", lag, "0.9"
 			topic := ctl.create("t", 1, settings)
@@ -591,7 +592,7 @@ func TestPassThatBecomesOverdueBeginsAgain(t *testing.T) {
 // that none runs once the manager is closed, in the middle of one.
 func TestOnCompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, topic, fast := slow(t, disk.NewCrash(1))
+		n, topic, fast := slow(t, disktest.NewCrash(1))
 		require.Equal(t, []bool{true}, n.compacts)
 		fast()
 		time.Sleep(10 * time.Second)
@@ -603,7 +604,7 @@ func TestOnCompaction(t *testing.T) {
 		require.Len(t, n.compacts, 2)
 	})
 	synctest.Test(t, func(t *testing.T) {
-		n, _, _ := slow(t, disk.NewCrash(1))
+		n, _, _ := slow(t, disktest.NewCrash(1))
 		n.stop()
 		require.Equal(t, []bool{true, false}, n.compacts)
 	})
@@ -614,7 +615,7 @@ func TestOnCompaction(t *testing.T) {
 func TestCompactAndDelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := compacting(t, disk.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "1000"})
+		n := compacting(t, disktest.NewCrash(1), ctl, map[string]string{"log.cleaner.backoff.ms": "1000"})
 		topics := map[string]cluster.TopicID{}
 		for _, policy := range []string{"compact", "compact,delete"} {
 			settings := compacted(policy)

@@ -18,7 +18,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 )
 
@@ -43,7 +43,7 @@ func (p promises) clone() promises {
 // moment (which is durable before anything is answered), and the promises made
 // before.
 type loss struct {
-	fs   *disk.Crash
+	fs   *disktest.Crash
 	ctl  *controller
 	told promises
 	at   string
@@ -56,7 +56,7 @@ type lossy struct {
 	odds int // one in so many steps
 
 	mu     sync.Mutex
-	fs     *disk.Crash
+	fs     *disktest.Crash
 	ctl    *controller
 	told   promises
 	losses []loss
@@ -87,7 +87,7 @@ func TestPowerLoss(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := &lossy{t: t, rng: newRand(seed), odds: 12, fs: disk.NewCrash(seed), ctl: newController(t)}
+				l := &lossy{t: t, rng: newRand(seed), odds: 12, fs: disktest.NewCrash(seed), ctl: newController(t)}
 				l.told = promises{map[cluster.TopicPartition]cluster.Offset{}, map[cluster.TopicPartition]cluster.Offset{}}
 				workload(t, l)
 				require.NotEmpty(t, l.losses)
@@ -173,14 +173,14 @@ func TestFlushedRecordsShowAtOnceAfterAKill(t *testing.T) {
 	for name, value := range map[string]string{"flush.messages": "1", "flush.ms": "0"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fs, ctl := disk.NewCrash(1), newController(t)
+				fs, ctl := disktest.NewCrash(1), newController(t)
 				n := startNode(t, fs, ctl, nil, twoDirs...)
 				n.activate()
 				topic := ctl.create("a", 1, map[string]string{name: value})
 				synctest.Wait()
 				end := n.produce(topic, 0, 3).LastOffset + 1
-				slow := disk.NewFault(fs.Kill(), func(op disk.Op) error {
-					if op.Kind == disk.OpSyncData && strings.HasSuffix(op.Name, segment.LogSuffix) {
+				slow := disktest.NewFault(fs.Kill(), func(op disktest.Op) error {
+					if op.Kind == disktest.OpSyncData && strings.HasSuffix(op.Name, segment.LogSuffix) {
 						time.Sleep(time.Second)
 					}
 					return nil
@@ -240,10 +240,10 @@ func TestEveryFailingCall(t *testing.T) {
 
 // failingRun reports whether the fault was hit.
 func failingRun(t *testing.T, i int64) bool {
-	crash, ctl := disk.NewCrash(1), newController(t)
+	crash, ctl := disktest.NewCrash(1), newController(t)
 	var hit atomic.Bool
-	once := disk.FailOnce(i)
-	fs := disk.NewFault(crash, func(op disk.Op) error {
+	once := disktest.FailOnce(i)
+	fs := disktest.NewFault(crash, func(op disktest.Op) error {
 		err := once(op)
 		if err != nil {
 			hit.Store(true)
@@ -283,16 +283,16 @@ func failingRun(t *testing.T, i int64) bool {
 
 func TestUnreadableReplicaIsOffline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		crash, ctl := disk.NewCrash(1), newController(t)
+		crash, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, crash, ctl, nil, "/data/logs")
 		n.activate()
 		topic := ctl.create("t", 2, nil)
 		synctest.Wait()
 		n.produce(topic, 0, 1)
 		n.kill()
-		fs := disk.NewFault(crash, func(op disk.Op) error {
-			if op.Kind == disk.OpReadAt && op.Name == "/data/logs/t-0/00000000000000000000.log" {
-				return disk.ErrInjected
+		fs := disktest.NewFault(crash, func(op disktest.Op) error {
+			if op.Kind == disktest.OpReadAt && op.Name == "/data/logs/t-0/00000000000000000000.log" {
+				return disktest.ErrInjected
 			}
 			return nil
 		})

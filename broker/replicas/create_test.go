@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestCreationWaitsForNoDisk makes many partitions without a sync for each, and
@@ -18,15 +18,15 @@ import (
 func TestCreationWaitsForNoDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const many = 50
-		crash := disk.NewCrash(1)
-		fs := disk.NewFault(crash, nil)
+		crash := disktest.NewCrash(1)
+		fs := disktest.NewFault(crash, nil)
 		ctl := newController(t)
 		n := startNode(t, fs, ctl, nil, "/a")
 		n.activate()
 		synctest.Wait()
 		var syncs atomic.Int64
-		fs.SetInjector(func(op disk.Op) error {
-			if op.Kind == disk.OpSyncData || op.Kind == disk.OpSyncDir {
+		fs.SetInjector(func(op disktest.Op) error {
+			if op.Kind == disktest.OpSyncData || op.Kind == disktest.OpSyncDir {
 				syncs.Add(1)
 			}
 			return nil
@@ -62,7 +62,7 @@ func TestEveryReplicaIsSwept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const many = sweepAll + 40
 		ctl := newController(t)
-		n := startNode(t, disk.NewCrash(1), ctl, nil, "/a")
+		n := startNode(t, disktest.NewCrash(1), ctl, nil, "/a")
 		n.activate()
 		topic := ctl.create("many", many, map[string]string{"flush.ms": "1"})
 		synctest.Wait()

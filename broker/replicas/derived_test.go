@@ -23,6 +23,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 const derivedDir = "/data/logs"
@@ -153,7 +154,7 @@ func inHalf(name, how string, half uint32) bool {
 }
 
 func damageEachFile(t *testing.T, stop func(*node), half uint32) {
-	fs, ctl := disk.NewCrash(1), newController(t)
+	fs, ctl := disktest.NewCrash(1), newController(t)
 	n := startNode(t, fs, ctl, nil, derivedDir)
 	n.activate()
 	configs := map[string]string{"index.interval.bytes": "100", "retention.ms": "-1"}
@@ -220,7 +221,7 @@ func damageEachFile(t *testing.T, stop func(*node), half uint32) {
 // because its time index has lost the young entries.
 func TestRetentionWithACutTimeIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, derivedDir)
 		n.activate()
 		topic := ctl.create("t", 1, map[string]string{"index.interval.bytes": "1", "retention.ms": "60000"})
@@ -252,7 +253,7 @@ func TestRetentionWithACutTimeIndex(t *testing.T) {
 // kill, and is taken by its name.
 func TestEmptyPartitionMetadataWithoutAStamp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, derivedDir)
 		n.activate()
 		topic := ctl.create("t", 1, nil)

@@ -15,6 +15,7 @@ import (
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 )
 
@@ -53,7 +54,7 @@ func (h *hostings) take() []string {
 
 func TestTheListenerIsToldWhatIsHosted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		ctl := newController(t)
 		listener := &hostings{}
 		n := startListened(t, fs, ctl, listener)

@@ -16,6 +16,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 )
@@ -28,7 +29,7 @@ func (c *controller) tier(topic cluster.TopicID) {
 func TestTombstonesGoOnlyOnceTheControllerConfirmsAnUntieredTopic(t *testing.T) {
 	for _, tiered := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			n := compacting(t, disk.NewCrash(1), newController(t), map[string]string{"log.cleaner.backoff.ms": "1000"})
+			n := compacting(t, disktest.NewCrash(1), newController(t), map[string]string{"log.cleaner.backoff.ms": "1000"})
 			defer n.stop()
 			configs := compacted("compact")
 			configs["delete.retention.ms"] = "1000"
@@ -64,7 +65,7 @@ func TestTombstonesGoOnlyOnceTheControllerConfirmsAnUntieredTopic(t *testing.T) 
 func TestGapInATieredLogIsALossOnlyAboveTheCompactedPart(t *testing.T) {
 	for _, lose := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			fs := disk.NewCrash(1)
+			fs := disktest.NewCrash(1)
 			n := compacting(t, fs, newController(t), map[string]string{"log.cleaner.backoff.ms": "1000"})
 			n.ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.ClusterLevel})
 			tp := cluster.TopicPartition{Topic: n.ctl.create("t", 1, compacted("compact"))}
@@ -124,7 +125,7 @@ func TestCompactedTieredLogLeavesTheDisk(t *testing.T) {
 		var spare atomic.Int64
 		spare.Store(1 << 30)
 		ctl, remote := newController(t), &tier{}
-		n := tieredNode(t, tableDisk{disk.NewCrash(1), &spare}, ctl, remote)
+		n := tieredNode(t, tableDisk{disktest.NewCrash(1), &spare}, ctl, remote)
 		defer n.stop()
 		ctl.apply(command.FeatureSet{Name: image.VersionFeature, Level: image.CompactionLevel})
 		topic := ctl.create("t", 1, map[string]string{"cleanup.policy": "compact", "remote.storage.enable": "true", "local.retention.ms": "3600000"})

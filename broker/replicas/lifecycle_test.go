@@ -17,12 +17,13 @@ import (
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 )
 
 func TestProduceAndCleanRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		require.Equal(t, cluster.NoBrokerEpoch, n.dirs.PreviousEpoch())
 		require.Len(t, n.dirs.IDs(), 2)
@@ -73,7 +74,7 @@ func TestProduceAndCleanRestart(t *testing.T) {
 func TestNothingLedWhileFenced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := startNode(t, disk.NewCrash(1), ctl, nil, twoDirs...)
+		n := startNode(t, disktest.NewCrash(1), ctl, nil, twoDirs...)
 		topic := ctl.create("t", 1, nil)
 		epoch := ctl.register()
 		n.m.Activate(epoch)
@@ -100,7 +101,7 @@ func TestNothingLedWhileFenced(t *testing.T) {
 
 func TestTopicDeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		var steps []string
 		n, err := tryNode(t, fs, ctl, nil, func(s string) { steps = append(steps, s) }, "/data/logs")
 		require.NoError(t, err)
@@ -159,7 +160,7 @@ func countSuffix(names []string, suffix string) int {
 // gets nothing of the old one, and keeps what it is given.
 func TestTopicMadeAgainWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, twoDirs[0])
 		n.activate()
 		old := ctl.create("t", 1, flushedTopic)
@@ -190,7 +191,7 @@ func TestTopicMadeAgainWhileDown(t *testing.T) {
 
 func TestLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, "/data/logs")
 		n.activate()
 		topic, kept := ctl.create("gone", 1, nil), ctl.create("kept", 1, nil)
@@ -235,7 +236,7 @@ func TestLeftovers(t *testing.T) {
 func TestConfigChangesAreLive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := startNode(t, disk.NewCrash(1), ctl, nil, "/data/logs")
+		n := startNode(t, disktest.NewCrash(1), ctl, nil, "/data/logs")
 		n.activate()
 		topic := ctl.create("t", 1, nil)
 		synctest.Wait()
@@ -254,15 +255,15 @@ func TestConfigChangesAreLive(t *testing.T) {
 // replicas; the others go on.
 func TestFailedDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		crash, ctl := disk.NewCrash(1), newController(t)
-		fs := disk.NewFault(crash, nil)
+		crash, ctl := disktest.NewCrash(1), newController(t)
+		fs := disktest.NewFault(crash, nil)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		n.activate()
 		topic := ctl.create("t", 4, nil)
 		synctest.Wait()
-		fs.SetInjector(func(op disk.Op) error {
+		fs.SetInjector(func(op disktest.Op) error {
 			if strings.HasPrefix(op.Name, twoDirs[0]) {
-				return disk.ErrInjected
+				return disktest.ErrInjected
 			}
 			return nil
 		})
@@ -297,7 +298,7 @@ func TestFailedDirectory(t *testing.T) {
 // read. A short file, as after a truncation, does not.
 func TestDiskThatFailsUnderAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := startNode(t, disk.NewCrash(1), newController(t), nil, twoDirs...)
+		n := startNode(t, disktest.NewCrash(1), newController(t), nil, twoDirs...)
 		n.activate()
 		topic := n.ctl.create("t", 2, nil)
 		synctest.Wait()
@@ -333,7 +334,7 @@ func TestDiskThatFailsUnderAnAnswer(t *testing.T) {
 func TestManyPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const many = sweepAll + 10
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		n.activate()
 		topic := ctl.create("t", many, nil)
@@ -361,7 +362,7 @@ func TestManyPartitions(t *testing.T) {
 func TestReadyOnlyWhenLed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := startNode(t, disk.NewCrash(1), ctl, nil, "/data/logs")
+		n := startNode(t, disktest.NewCrash(1), ctl, nil, "/data/logs")
 		n.activate()
 		topic := ctl.create("t", 1, nil)
 		synctest.Wait()

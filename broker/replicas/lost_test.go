@@ -20,6 +20,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/image"
 )
 
@@ -36,7 +37,7 @@ func TestLostFiles(t *testing.T) {
 		require.NoError(t, fs.Remove(path.Join(dir, folder)))
 	}
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, dir)
 		n.activate()
 		topic := ctl.create("t", 2, nil)
@@ -67,8 +68,8 @@ func TestLostFiles(t *testing.T) {
 func TestLostFirstSegment(t *testing.T) {
 	const dir, alarm = "/data/logs", "records are missing"
 	// filled returns a restarted node with segments at 0, 10 and 20, and all checkpoints.
-	filled := func(t *testing.T, policy string) (*disk.Crash, *node, cluster.TopicID) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+	filled := func(t *testing.T, policy string) (*disktest.Crash, *node, cluster.TopicID) {
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, dir)
 		n.activate()
 		topic := ctl.create("t", 1, map[string]string{"cleanup.policy": policy, "retention.ms": "-1"})
@@ -160,7 +161,7 @@ func TestLostFirstSegment(t *testing.T) {
 func TestTopicNewerThanItsDirectory(t *testing.T) {
 	const dir, alarm = "/data/logs", "has no folder of a partition"
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, dir)
 		n.activate()
 		ctl.create("old", 1, nil)
@@ -189,7 +190,7 @@ func TestLostMetadata(t *testing.T) {
 	for name, orderly := range map[string]bool{"closed": true, "killed": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fs, ctl := disk.NewCrash(1), newController(t)
+				fs, ctl := disktest.NewCrash(1), newController(t)
 				before := ctl.fork(t)
 				n := startNode(t, fs, ctl, nil, dir)
 				n.activate()
@@ -252,7 +253,7 @@ func TestDamagedPartitionMetadata(t *testing.T) {
 		for _, late := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, topic known late %v", name, late), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					fs, ctl := disk.NewCrash(1), newController(t)
+					fs, ctl := disktest.NewCrash(1), newController(t)
 					n := startNode(t, fs, ctl, nil, dir, "/data/other")
 					n.activate()
 					before := ctl.fork(t)
@@ -353,7 +354,7 @@ func TestLostLogStarts(t *testing.T) {
 	} {
 		t.Run(how, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fs, ctl := disk.NewCrash(1), newController(t)
+				fs, ctl := disktest.NewCrash(1), newController(t)
 				n := startNode(t, fs, ctl, nil, dir)
 				n.activate()
 				topic := ctl.create("t", 2, nil)
@@ -387,7 +388,7 @@ func TestLostLogStarts(t *testing.T) {
 	}
 	t.Run("killed before the first checkpoint", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			fs, ctl := disk.NewCrash(1), newController(t)
+			fs, ctl := disktest.NewCrash(1), newController(t)
 			n := startNode(t, fs, ctl, nil, dir)
 			n.activate()
 			topic := ctl.create("t", 1, nil)
@@ -407,7 +408,7 @@ func TestLogBelowItsStartWithAStaleCopy(t *testing.T) {
 	const dir = "/data/logs"
 	name := path.Join(dir, logdir.LogStartName)
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, dir)
 		n.activate()
 		topic := ctl.create("t", 1, nil)
@@ -441,7 +442,7 @@ func TestLogBelowItsStartWithAStaleCopy(t *testing.T) {
 // warning only once it stays.
 func TestOccupiedFolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, "/data/logs")
 		n.activate()
 		former := (&dir{Dir: &logdir.Dir{Path: "/data/logs"}}).folder(logdir.Key{Topic: "t", Partition: 0}, logdir.PartitionMeta{Topic: cluster.NewTopicID(), Index: 1})

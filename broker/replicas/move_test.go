@@ -17,7 +17,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
@@ -48,7 +48,7 @@ func (n *node) moved(tp cluster.TopicPartition, to string) bool {
 func TestAMoveKeepsToItsRateUntilThatIsLifted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl := newController(t)
-		n := startNode(t, disk.NewCrash(1), ctl, nil, twoDirs...)
+		n := startNode(t, disktest.NewCrash(1), ctl, nil, twoDirs...)
 		defer n.stop()
 		ctl.Subscribe(n.throttles.Observe)
 		n.activate()
@@ -85,7 +85,7 @@ func TestAMoveKeepsToItsRateUntilThatIsLifted(t *testing.T) {
 // folder goes.
 func TestMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		n.activate()
 		topic := ctl.create("t", 1, flushedTopic)
@@ -156,7 +156,7 @@ func TestMove(t *testing.T) {
 // TestMoveToldToTheController: the controller learns where replicas lie.
 func TestMoveToldToTheController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl := disk.NewCrash(1), newController(t)
+		fs, ctl := disktest.NewCrash(1), newController(t)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		var mu sync.Mutex
 		told := map[cluster.TopicPartition]cluster.DirectoryID{}
@@ -190,10 +190,10 @@ func TestMoveToldToTheController(t *testing.T) {
 // nothing deleted comes back, and the move goes on by itself.
 func TestPowerLossDuringAMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		crash, ctl := disk.NewCrash(3), newController(t)
+		crash, ctl := disktest.NewCrash(3), newController(t)
 		l := &lossy{t: t, rng: newRand(3), odds: 2, fs: crash, ctl: ctl}
 		l.told = promises{map[cluster.TopicPartition]cluster.Offset{}, map[cluster.TopicPartition]cluster.Offset{}}
-		fs := disk.NewFault(crash, nil)
+		fs := disktest.NewFault(crash, nil)
 		n := startNode(t, fs, ctl, nil, twoDirs...)
 		n.activate()
 		topic := ctl.create("t", 1, flushedTopic)
@@ -210,7 +210,7 @@ func TestPowerLossDuringAMove(t *testing.T) {
 		require.NoError(t, err)
 		l.tell(func(told promises) { told.starts[tp] = start })
 		to := n.otherDir(tp)
-		fs.SetInjector(func(op disk.Op) error {
+		fs.SetInjector(func(op disktest.Op) error {
 			if op.Kind.Mutates() {
 				l.step(fmt.Sprintf("before %s of %s", op.Kind, op.Name))
 			}
@@ -271,8 +271,8 @@ func TestErrorDuringAMove(t *testing.T) {
 }
 
 func erringMove(t *testing.T, cause error, i int64) (hit bool) {
-	crash, ctl := disk.NewCrash(uint64(i)), newController(t)
-	fs := disk.NewFault(crash, nil)
+	crash, ctl := disktest.NewCrash(uint64(i)), newController(t)
+	fs := disktest.NewFault(crash, nil)
 	n := startNode(t, fs, ctl, nil, twoDirs...)
 	n.activate()
 	topic := ctl.create("t", 1, flushedTopic)
@@ -284,10 +284,10 @@ func erringMove(t *testing.T, cause error, i int64) (hit bool) {
 	to := n.otherDir(tp)
 	var mu sync.Mutex
 	calls := int64(0)
-	fs.SetInjector(func(op disk.Op) error {
+	fs.SetInjector(func(op disktest.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if op.Kind == disk.OpUsage || op.Kind == disk.OpStat {
+		if op.Kind == disktest.OpUsage || op.Kind == disktest.OpStat {
 			return nil
 		}
 		if calls++; calls-1 != i {

@@ -15,6 +15,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 )
@@ -67,7 +68,7 @@ func (n *node) next(fs disk.FS) *node {
 
 func TestFailedReplicaIsNotEligibleForTheISR(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, tp := withPeer(t, disk.NewCrash(1))
+		n, tp := withPeer(t, disktest.NewCrash(1))
 		_, active := n.m.registration(tp)(self)
 		require.True(t, active)
 		_, p, _ := n.ctl.Image().Partition(tp)
@@ -82,7 +83,7 @@ func TestFailedReplicaIsNotEligibleForTheISR(t *testing.T) {
 
 func TestTruncationLowersTheCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		n, tp := withPeer(t, fs)
 		time.Sleep(2 * time.Minute)
 		epoch := n.ctl.place(tp, peer, self, peer)
@@ -99,7 +100,7 @@ func TestTruncationLowersTheCheckpoints(t *testing.T) {
 
 func TestVanishedFolderIsReportedUntilTheBrokerHasRegistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		n, tp := withPeer(t, fs)
 		n.kill()
 		require.NoError(t, fs.RemoveAll(oneDir+"/t-0"))
@@ -117,7 +118,7 @@ func TestVanishedFolderIsReportedUntilTheBrokerHasRegistered(t *testing.T) {
 func TestLostSegmentIsReportedAndFetchedAgain(t *testing.T) {
 	for _, base := range []cluster.Offset{0, 10, 20} {
 		synctest.Test(t, func(t *testing.T) {
-			fs := disk.NewCrash(1)
+			fs := disktest.NewCrash(1)
 			n, tp := withPeer(t, fs)
 			n.stop()
 			require.NoError(t, fs.Remove(oneDir+"/t-0/"+segment.Name(base, segment.LogSuffix)))
@@ -135,7 +136,7 @@ func TestLostSegmentIsReportedAndFetchedAgain(t *testing.T) {
 
 func TestFailedReplicaIsReportedAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, tp := withPeer(t, disk.NewCrash(1))
+		n, tp := withPeer(t, disktest.NewCrash(1))
 		reports := make(chan cluster.DirectoryID, 1)
 		n.m.cfg.Assign = func(_ context.Context, dirs map[cluster.TopicPartition]cluster.DirectoryID) error {
 			reports <- dirs[tp]
@@ -150,7 +151,7 @@ func TestFailedReplicaIsReportedAsLost(t *testing.T) {
 
 func TestReplicaMovedAwayWhileDownLeavesNoFolder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		n, tp := withPeer(t, fs)
 		n.stop()
 		n.ctl.place(tp, peer, peer)
@@ -188,7 +189,7 @@ func (hangingTier) State(ctx context.Context, _ cluster.TopicPartition) (partiti
 
 func TestRolesWaitNeitherForTheStoreNorForOtherLogs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := disk.NewFault(disk.NewCrash(1), nil)
+		fs := disktest.NewFault(disktest.NewCrash(1), nil)
 		n, tp := withPeer(t, fs)
 		n.m.applying.Lock()
 		tiered := cluster.TopicPartition{Topic: n.ctl.create("tiered", 2*roleChangersMax, nil)}
@@ -198,10 +199,10 @@ func TestRolesWaitNeitherForTheStoreNorForOtherLogs(t *testing.T) {
 		require.False(t, n.m.LeadershipApplied(tiered))
 		require.Equal(t, n.ctl.Image().Index(), n.m.AppliedIndex())
 
-		fs.SetInjector(func(op disk.Op) error {
+		fs.SetInjector(func(op disktest.Op) error {
 			if strings.Contains(op.Name, "slow-0") {
 				<-t.Context().Done()
-				return disk.ErrInjected
+				return disktest.ErrInjected
 			}
 			return nil
 		})
@@ -218,7 +219,7 @@ func TestRolesWaitNeitherForTheStoreNorForOtherLogs(t *testing.T) {
 
 func TestAwaitLeadershipWakesOnceTheReplicaLeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n, _ := withPeer(t, disk.NewFault(disk.NewCrash(1), nil))
+		n, _ := withPeer(t, disktest.NewFault(disktest.NewCrash(1), nil))
 		began := time.Now()
 		n.m.applying.Lock()
 		tp := cluster.TopicPartition{Topic: n.ctl.create("new", 1, nil)}

@@ -18,6 +18,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/request"
 )
@@ -37,7 +38,7 @@ func (n *node) produceAt(topic cluster.TopicID, at time.Time) {
 
 func retentionNode(t *testing.T, configs map[string]string) (*node, cluster.TopicID) {
 	ctl := newController(t)
-	n := startNode(t, disk.NewCrash(1), ctl, nil, "/data/logs")
+	n := startNode(t, disktest.NewCrash(1), ctl, nil, "/data/logs")
 	n.activate()
 	topic := ctl.create("t", 1, configs)
 	synctest.Wait()
@@ -240,7 +241,7 @@ func tieredNode(t *testing.T, fs disk.FS, ctl *controller, remote *tier) *node {
 // uploaded.
 func TestLocalTrim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl, remote := disk.NewCrash(1), newController(t), &tier{}
+		fs, ctl, remote := disktest.NewCrash(1), newController(t), &tier{}
 		n := tieredNode(t, fs, ctl, remote)
 		topic := ctl.create("t", 1, map[string]string{
 			"remote.storage.enable": "true", "local.retention.ms": "1000", "retention.ms": "3600000", "internal.segment.bytes": "2200",
@@ -299,7 +300,7 @@ func TestLocalTrim(t *testing.T) {
 // TestLocalRetentionFollowsTotal is TI-31: -2 is the total limit.
 func TestLocalRetentionFollowsTotal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs, ctl, remote := disk.NewCrash(1), newController(t), &tier{}
+		fs, ctl, remote := disktest.NewCrash(1), newController(t), &tier{}
 		n := tieredNode(t, fs, ctl, remote)
 		topic := ctl.create("t", 1, map[string]string{
 			"remote.storage.enable": "true", "local.retention.ms": "-2", "retention.ms": "600000", "internal.segment.bytes": "2200",
@@ -336,7 +337,7 @@ func TestDiskReserve(t *testing.T) {
 		var free atomic.Int64
 		free.Store(1 << 30)
 		ctl := newController(t)
-		fs := smallDisk{disk.NewCrash(1), &free}
+		fs := smallDisk{disktest.NewCrash(1), &free}
 		n := startNode(t, fs, ctl, map[string]string{"disk.reserved.bytes": "1000000"}, "/data/logs")
 		n.activate()
 		topic := ctl.create("t", 1, nil)
@@ -382,7 +383,7 @@ func TestCheckpointsAreWritten(t *testing.T) {
 func TestShortReplicaIsNotCompactedOnceTheTierIsOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctl, remote := newController(t), &tier{}
-		n := tieredNode(t, disk.NewCrash(1), ctl, remote)
+		n := tieredNode(t, disktest.NewCrash(1), ctl, remote)
 		topic := ctl.create("t", 1, map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000", "internal.segment.bytes": "2200"})
 		synctest.Wait()
 		for range 9 {

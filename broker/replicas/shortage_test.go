@@ -12,11 +12,12 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // roomy always reports plenty of free bytes.
 type roomy struct {
-	*disk.Fault
+	*disktest.Fault
 	noInodes atomic.Bool
 }
 
@@ -32,20 +33,20 @@ func (r *roomy) Usage(string) (disk.Usage, error) {
 // says that it is over.
 func TestShortageThatFreeBytesDoNotShow(t *testing.T) {
 	for name, c := range map[string]struct {
-		op     disk.OpKind
+		op     disktest.OpKind
 		suffix string
 		errno  error
 		want   partition.Shortage
 	}{
-		"quota of bytes":      {disk.OpWriteAt, "", syscall.EDQUOT, partition.OverQuota},
-		"quota of files":      {disk.OpCreate, "", syscall.EDQUOT, partition.OverQuota},
-		"quota of one folder": {disk.OpWriteAt, ".log", syscall.EDQUOT, partition.OverQuota},
-		"inodes":              {disk.OpCreate, "", syscall.ENOSPC, partition.NoInodes},
-		"thin volume":         {disk.OpWriteAt, "", syscall.ENOSPC, partition.NoBytes},
+		"quota of bytes":      {disktest.OpWriteAt, "", syscall.EDQUOT, partition.OverQuota},
+		"quota of files":      {disktest.OpCreate, "", syscall.EDQUOT, partition.OverQuota},
+		"quota of one folder": {disktest.OpWriteAt, ".log", syscall.EDQUOT, partition.OverQuota},
+		"inodes":              {disktest.OpCreate, "", syscall.ENOSPC, partition.NoInodes},
+		"thin volume":         {disktest.OpWriteAt, "", syscall.ENOSPC, partition.NoBytes},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fs, ctl := &roomy{Fault: disk.NewFault(disk.NewCrash(1), nil)}, newController(t)
+				fs, ctl := &roomy{Fault: disktest.NewFault(disktest.NewCrash(1), nil)}, newController(t)
 				n := startNode(t, fs, ctl, nil, "/data/logs")
 				defer n.kill()
 				n.activate()
@@ -53,7 +54,7 @@ func TestShortageThatFreeBytesDoNotShow(t *testing.T) {
 				synctest.Wait()
 				n.produce(topic, 0, 1)
 				fs.noInodes.Store(c.want == partition.NoInodes)
-				fs.SetInjector(func(op disk.Op) error {
+				fs.SetInjector(func(op disktest.Op) error {
 					if op.Kind == c.op && strings.HasSuffix(op.Name, c.suffix) {
 						return c.errno
 					}

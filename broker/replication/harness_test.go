@@ -20,6 +20,7 @@ import (
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 )
@@ -71,7 +72,7 @@ func simulate(t *testing.T, change func(*Config), test func(*world)) {
 }
 
 func (w *world) start(id cluster.BrokerID, host, clusterID string) *broker {
-	b := &broker{w: w, host: w.net.Host(host), fs: disk.NewCrash(1), registry: prometheus.NewRegistry()}
+	b := &broker{w: w, host: w.net.Host(host), fs: disktest.NewCrash(1), registry: prometheus.NewRegistry()}
 	cfg := Config{
 		Self: id, BrokerEpoch: func() cluster.BrokerEpoch { return 7 }, Mesh: peer.New(b.host, peer.Identity{ClusterID: clusterID, Node: id}),
 		Source: func(id cluster.BrokerID) Source {

@@ -17,6 +17,7 @@ import (
 	"strandline/broker/txnroute"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -59,7 +60,9 @@ func (r *replica) FlushAppended() {
 	}
 }
 
-func bubble(t *testing.T, run func(t *testing.T, k *kit)) { bubbleOn(t, disk.NewCrash(1), "/d", run) }
+func bubble(t *testing.T, run func(t *testing.T, k *kit)) {
+	bubbleOn(t, disktest.NewCrash(1), "/d", run)
+}
 
 func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *kit)) {
 	synctest.Test(t, func(t *testing.T) {

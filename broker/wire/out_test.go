@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // sharedFile is a file whose references are counted.
@@ -101,7 +102,7 @@ func frames(t testing.TB, o *Out, file *sharedFile) []byte {
 }
 
 func fileSystems(t testing.TB) map[string]disk.FS {
-	return map[string]disk.FS{"files": disk.OS(), "memory": disk.NewCrash(1)}
+	return map[string]disk.FS{"files": disk.OS(), "memory": disktest.NewCrash(1)}
 }
 
 func folder(t testing.TB, fs disk.FS) string {
@@ -179,12 +180,12 @@ func TestAFileThatEndsEarlyEndsTheConnection(t *testing.T) {
 func TestADiskThatFailsIsRemembered(t *testing.T) {
 	for name, bytes := range map[string]int{"read into the buffer": 10, "copied": CopyBelowBytes} {
 		t.Run(name, func(t *testing.T) {
-			fs := disk.NewFault(disk.NewCrash(1), nil)
+			fs := disktest.NewFault(disktest.NewCrash(1), nil)
 			file := newSharedFile(t, fs, "/f", 100000)
 			server, client := tcpPair(t)
 			go func() { _, _ = io.Copy(io.Discard, client) }()
 			sender, _ := newSender(server)
-			fs.SetInjector(func(disk.Op) error { return syscall.EIO })
+			fs.SetInjector(func(disktest.Op) error { return syscall.EIO })
 			o := sender.NewOut()
 			o.Begin(1, false)
 			err := o.Place(file.region(0, bytes), LocalTier)
@@ -252,7 +253,7 @@ func TestTheGateKnowsDirectories(t *testing.T) {
 	require.Equal(t, 0, g.index("/data/a/t-0/0.log"))
 	require.Equal(t, 1, g.index("/data/b/x"))
 	require.Equal(t, 2, g.index("/data/ab/x"))
-	file := newSharedFile(t, disk.NewCrash(1), "/f", 10)
+	file := newSharedFile(t, disktest.NewCrash(1), "/f", 10)
 	r := file.region(0, 10)
 	var leave []func()
 	for range ColdReadsPerDir {

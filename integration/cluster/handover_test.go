@@ -18,14 +18,14 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit/memnet"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 	"strandline/tiering/objstore/mem"
 )
 
 // startInBubble starts three nodes on the hosts n1 to n3. Node 1 is the controller.
 // onDisk sees each call to the disk of the node at an index.
-func startInBubble(t *testing.T, network *memnet.Net, onDisk func(int, disk.Op)) []*serve.Node {
+func startInBubble(t *testing.T, network *memnet.Net, onDisk func(int, disktest.Op)) []*serve.Node {
 	nodes, store := make([]*serve.Node, 3), mem.New()
 	var starts sync.WaitGroup
 	for i := range nodes {
@@ -36,7 +36,7 @@ func startInBubble(t *testing.T, network *memnet.Net, onDisk func(int, disk.Op))
 			"admin.listeners": "", "log.dirs": "/logs", "metadata.log.dir": "/metadata", "remote.cache.dir": "/cache", "remote.store.url": "mem:",
 		})
 		require.NoError(t, err)
-		fs := disk.NewFault(disk.NewCrash(1), func(op disk.Op) error {
+		fs := disktest.NewFault(disktest.NewCrash(1), func(op disktest.Op) error {
 			onDisk(i, op)
 			return nil
 		})
@@ -74,7 +74,7 @@ func produceThroughStop(t *testing.T, replicas []int32, acks kgo.Acks) {
 	network := memnet.New()
 	network.SetLatency(time.Millisecond)
 	network.Slow(fmt.Sprint("n", replicas[0]), fmt.Sprint("n", replicas[1]), 4*time.Millisecond)
-	nodes := startInBubble(t, network, func(int, disk.Op) {})
+	nodes := startInBubble(t, network, func(int, disktest.Op) {})
 	client, err := kgo.NewClient(kgo.SeedBrokers("n1:9092"), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.MaxVersions(kversion.V3_8_0()),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
 			return network.Host("client").Dial(ctx, address)

@@ -21,7 +21,7 @@ import (
 	"strandline/integration/kit"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 const (
@@ -69,13 +69,13 @@ func withHalfBroken(t *testing.T, name string, test func(*testing.T, *halfBroken
 
 // onDisk spares the Pebble databases other than Raft's log. They wait on locks that would
 // stop the fake clock.
-func (c *halfBroken) onDisk(node int, op disk.Op) {
+func (c *halfBroken) onDisk(node int, op disktest.Op) {
 	d := c.delays[node].Load()
-	if d != nil && c.writesToo.Load() && (op.Kind == disk.OpWriteAt || op.Kind == disk.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
+	if d != nil && c.writesToo.Load() && (op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV) && strings.HasPrefix(op.Name, "/logs/") {
 		<-d.ended
 	}
 	safe := strings.HasPrefix(op.Name, "/logs/") || strings.HasSuffix(op.Name, ".lock") || strings.HasPrefix(op.Name, "/metadata/raft/") && strings.HasSuffix(op.Name, ".log")
-	if d != nil && op.Kind == disk.OpSyncData && safe && strings.HasPrefix(op.Name, d.dir) {
+	if d != nil && op.Kind == disktest.OpSyncData && safe && strings.HasPrefix(op.Name, d.dir) {
 		select {
 		case <-time.After(d.each):
 		case <-d.ended:

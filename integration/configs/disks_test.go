@@ -12,6 +12,7 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // diskHangs stops every call to the disk of a lone broker, which says so and then goes on.
@@ -19,7 +20,7 @@ func diskHangs(t *testing.T) {
 	var hangs atomic.Bool
 	thawed := make(chan struct{})
 	thaw := sync.OnceFunc(func() { close(thawed) })
-	fs := disk.NewFault(disk.OS(), func(disk.Op) error {
+	fs := disktest.NewFault(disk.OS(), func(disktest.Op) error {
 		if hangs.Load() {
 			<-thawed
 		}

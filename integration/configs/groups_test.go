@@ -16,6 +16,7 @@ import (
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 const ofGroup kmsg.ConfigResourceType = 32
@@ -232,8 +233,8 @@ func inProcess(t *testing.T, cfg serve.Config, set map[string]string) *running {
 func commitTimeout(t *testing.T) {
 	var slow atomic.Bool
 	let := make(chan struct{})
-	fs := disk.NewFault(disk.OS(), func(op disk.Op) error {
-		if op.Kind == disk.OpSyncData && slow.Load() && strings.Contains(op.Name, "__consumer_offsets") {
+	fs := disktest.NewFault(disk.OS(), func(op disktest.Op) error {
+		if op.Kind == disktest.OpSyncData && slow.Load() && strings.Contains(op.Name, "__consumer_offsets") {
 			<-let
 		}
 		return nil

@@ -20,7 +20,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // trouble fails calls of a disk: one of them, some, or all from some time on.
@@ -31,12 +31,12 @@ type trouble struct {
 	after  int // calls that pass first
 	odds   int // then one in so many fails
 	most   int // and no more than that
-	kinds  func(disk.OpKind) bool
-	failed []disk.Op
+	kinds  func(disktest.OpKind) bool
+	failed []disktest.Op
 }
 
 func newTrouble(rng *rand.Rand) *trouble {
-	b := &trouble{rng: rng, err: fmt.Errorf("chaos: %w", syscall.EIO), after: rng.IntN(400), odds: 1, most: 1, kinds: disk.OpKind.Mutates}
+	b := &trouble{rng: rng, err: fmt.Errorf("chaos: %w", syscall.EIO), after: rng.IntN(400), odds: 1, most: 1, kinds: disktest.OpKind.Mutates}
 	if rng.IntN(2) == 0 {
 		b.err = fmt.Errorf("chaos: %w", syscall.ENOSPC)
 	}
@@ -47,15 +47,15 @@ func newTrouble(rng *rand.Rand) *trouble {
 	case 2: // every write from then on
 		b.most = 1 << 30
 	case 3: // reads too
-		b.odds, b.most, b.kinds = 10, 20, func(disk.OpKind) bool { return true }
+		b.odds, b.most, b.kinds = 10, 20, func(disktest.OpKind) bool { return true }
 	}
 	return b
 }
 
-func (b *trouble) inject(op disk.Op) error {
+func (b *trouble) inject(op disktest.Op) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.kinds(op.Kind) || op.Kind == disk.OpClose {
+	if !b.kinds(op.Kind) || op.Kind == disktest.OpClose {
 		return nil
 	}
 	if b.after > 0 {
@@ -115,8 +115,8 @@ func (l *lockedLog) Write(p []byte) (int, error) {
 
 func (c *chaos) run(t *testing.T) {
 	ignore := goleak.IgnoreCurrent()
-	inner := disk.NewCrash(c.rng.Uint64())
-	fs := disk.NewFault(inner, nil)
+	inner := disktest.NewCrash(c.rng.Uint64())
+	fs := disktest.NewFault(inner, nil)
 	cfg := powerConfig(t, fs)
 	cfg.Logger = slog.New(slog.NewTextHandler(&c.log, nil))
 	cfg.Failed = func(error) { c.fatal.Store(true) }

@@ -22,6 +22,7 @@ import (
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -164,7 +165,7 @@ func joinGroups(ctx context.Context, t *testing.T, addr string, p *groupPromises
 	}
 }
 
-func checkGroupsMoment(t *testing.T, i int, fs *disk.Crash, topic topicRef, was groupPromise) {
+func checkGroupsMoment(t *testing.T, i int, fs *disktest.Crash, topic topicRef, was groupPromise) {
 	t.Helper()
 	cfg, log := groupsConfig(t, fs), &bytes.Buffer{}
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -291,7 +292,7 @@ func TestCommitsSurvivePowerLoss(t *testing.T) {
 
 func groupsRun(t *testing.T, r *rand.Rand, clones int, total map[string]int) {
 	t.Helper()
-	fs := disk.NewCrash(r.Uint64())
+	fs := disktest.NewCrash(r.Uint64())
 	node, err := serve.Start(t.Context(), groupsConfig(t, fs))
 	require.NoError(t, err)
 	addr, p := addrOf(node), &groupPromises{now: newGroupPromise()}
@@ -304,7 +305,7 @@ func groupsRun(t *testing.T, r *rand.Rand, clones int, total map[string]int) {
 	wg.Go(func() { changeGroups(ctx, t, addr, topic, p) })
 	wg.Go(func() { joinGroups(ctx, t, addr, p) })
 	type moment struct {
-		disk *disk.Crash
+		disk *disktest.Crash
 		was  groupPromise
 	}
 	var moments []moment

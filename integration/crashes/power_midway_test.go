@@ -13,13 +13,13 @@ import (
 
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // midwayDisk is cloned, as after a power loss, before some of its changes.
 type midwayDisk struct {
-	*disk.Fault
-	crash *disk.Crash
+	*disktest.Fault
+	crash *disktest.Crash
 	odds  int
 
 	mu     sync.Mutex
@@ -29,14 +29,14 @@ type midwayDisk struct {
 }
 
 type midwayClone struct {
-	at    disk.Op
-	disk  *disk.Crash
+	at    disktest.Op
+	disk  *disktest.Crash
 	acked map[string]int
 }
 
-func newMidwayDisk(inner *disk.Crash, rng *rand.Rand, odds int) *midwayDisk {
-	m := &midwayDisk{Fault: disk.NewFault(inner, nil), crash: inner, rng: rng, odds: odds, acked: map[string]int{}}
-	m.SetInjector(func(op disk.Op) error {
+func newMidwayDisk(inner *disktest.Crash, rng *rand.Rand, odds int) *midwayDisk {
+	m := &midwayDisk{Fault: disktest.NewFault(inner, nil), crash: inner, rng: rng, odds: odds, acked: map[string]int{}}
+	m.SetInjector(func(op disktest.Op) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if op.Kind.Mutates() && m.rng.IntN(m.odds) == 0 {
@@ -68,7 +68,7 @@ func TestPowerLossMidway(t *testing.T) {
 	r := rand.New(rand.NewPCG(seedOf(t), 5))
 	checked := 0
 	for range rounds {
-		m := newMidwayDisk(disk.NewCrash(r.Uint64()), rand.New(rand.NewPCG(r.Uint64(), 6)), odds)
+		m := newMidwayDisk(disktest.NewCrash(r.Uint64()), rand.New(rand.NewPCG(r.Uint64(), 6)), odds)
 		for life := range 2 {
 			node, err := serve.Start(t.Context(), powerConfig(t, m))
 			require.NoError(t, err)

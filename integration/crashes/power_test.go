@@ -20,6 +20,7 @@ import (
 	"strandline/integration/kit"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -113,7 +114,7 @@ func TestPowerLoss(t *testing.T) {
 }
 
 func powerRun(t *testing.T, r *rand.Rand, clones int) {
-	fs := disk.NewCrash(r.Uint64())
+	fs := disktest.NewCrash(r.Uint64())
 	node, err := serve.Start(t.Context(), powerConfig(t, fs))
 	require.NoError(t, err)
 	p := &promises{now: newPromise()}
@@ -129,7 +130,7 @@ func powerRun(t *testing.T, r *rand.Rand, clones int) {
 	wg.Go(func() { writeOnce(ctx, t, addrOf(node), p) })
 	wg.Go(func() { churnTopics(ctx, t, addrOf(node), p) })
 	type moment struct {
-		disk *disk.Crash
+		disk *disktest.Crash
 		was  promise
 	}
 	var moments []moment
@@ -236,7 +237,7 @@ func watchCatalog(ctx context.Context, n *serve.Node, p *promises) {
 	}
 }
 
-func checkMoment(t *testing.T, i int, fs *disk.Crash, was promise) {
+func checkMoment(t *testing.T, i int, fs *disktest.Crash, was promise) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

@@ -21,6 +21,7 @@ import (
 	"strandline/cmd/serve"
 	"strandline/integration/kit"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 )
 
@@ -171,13 +172,13 @@ func TestTransactionsOfALoneBrokerSurvivePowerLosses(t *testing.T) {
 	if kit.Long() {
 		every = 1
 	}
-	crash := disk.NewCrash(uint64(time.Now().UnixNano()))
-	fs := disk.NewFault(crash, nil)
+	crash := disktest.NewCrash(uint64(time.Now().UnixNano()))
+	fs := disktest.NewFault(crash, nil)
 	addr, stop := start(fs)
 	q := newQuartet(t, addr)
 	var ops atomic.Int64
-	losses := map[*disk.Crash][]string{}
-	fs.SetInjector(func(op disk.Op) error {
+	losses := map[*disktest.Crash][]string{}
+	fs.SetInjector(func(op disktest.Op) error {
 		if op.Kind.Mutates() && ops.Add(1)%every == 0 {
 			q.mu.Lock()
 			defer q.mu.Unlock()

@@ -1,4 +1,4 @@
-package disk
+package disk_test
 
 import (
 	"fmt"
@@ -9,15 +9,18 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // boundedFS has no room for bytes past a limit.
 type boundedFS struct {
-	FS
+	disk.FS
 	limit, used atomic.Int64
 }
 
-func (b *boundedFS) Create(name string) (File, error) {
+func (b *boundedFS) Create(name string) (disk.File, error) {
 	if b.used.Load() >= b.limit.Load() {
 		return nil, fmt.Errorf("create %s: %w", name, syscall.ENOSPC)
 	}
@@ -40,7 +43,7 @@ func (b *boundedFS) Usage(string) (Usage, error) {
 }
 
 type boundedFile struct {
-	File
+	disk.File
 	fs *boundedFS
 }
 
@@ -57,12 +60,12 @@ func (f *boundedFile) WriteAt(p []byte, off int64) (int, error) {
 // TestBallast: writes through it go on when the disk is full, it is made again
 // when there is room, and not before.
 func TestBallast(t *testing.T) {
-	inner := &boundedFS{FS: NewCrash(1)}
+	inner := &boundedFS{FS: disktest.NewCrash(1)}
 	inner.limit.Store(16 << 20)
 	require.NoError(t, inner.MkdirAll("/m"))
 	released := 0
-	cfg := BallastConfig{Name: "/m/ballast", MaxBytes: 16 << 20, Logger: slog.New(slog.DiscardHandler), OnRelease: func(error) { released++ }}
-	b := NewBallast(inner, cfg)
+	cfg := disk.BallastConfig{Name: "/m/ballast", MaxBytes: 16 << 20, Logger: slog.New(slog.DiscardHandler), OnRelease: func(error) { released++ }}
+	b := disk.NewBallast(inner, cfg)
 	require.NoError(t, b.Tend(1<<20))
 	require.True(t, b.Held())
 	info, err := inner.Stat("/m/ballast")
@@ -99,14 +102,14 @@ func TestBallast(t *testing.T) {
 	require.NoError(t, f.Close())
 	small := cfg
 	small.Name, small.MaxBytes = "/m/small", 1<<10
-	s := NewBallast(inner, small)
+	s := disk.NewBallast(inner, small)
 	require.False(t, s.Held())
 	require.NoError(t, s.Tend(0))
 	info, err = inner.Stat("/m/small")
 	require.NoError(t, err)
 	require.Equal(t, int64(1<<10), info.Bytes, "the bound")
 	require.NoError(t, inner.Remove("/m/small"))
-	require.True(t, NewBallast(inner, cfg).Held(), "it is found at the next start")
+	require.True(t, disk.NewBallast(inner, cfg).Held(), "it is found at the next start")
 	names, err := inner.List("/m")
 	require.NoError(t, err)
 	require.Equal(t, []string{"ballast", "data", "more"}, names)

@@ -1,10 +1,7 @@
 // Package disk is the interface for all of the project's file access.
 //
 // Owns: the FS and File ports; Handle and Region, the reference-counted views of
-// files that responses are made of; OS, the real implementation; Crash, a file
-// system in memory that can be cloned as it would be after a power loss (unsynced
-// data torn or lost, unsynced folder entries lost or kept); Fault, a wrapper that
-// fails the i-th call that matches; Ballast, a wrapper that reserves space to
+// files that responses are made of; OS, the real implementation; Ballast, a wrapper that reserves space to
 // release when the disk is full; Watchdog, a wrapper that notices calls that hang;
 // Mutex and RWMutex, for locks that are held over a call to the disk.
 //
@@ -12,7 +9,7 @@
 //
 // Goroutines: a Watchdog has one that ticks, and one for each directory's probes.
 //
-// Durability contract, which Crash enforces: data written is durable after
+// Durability contract, which disktest.Crash enforces: data written is durable after
 // File.SyncData returned nil; a file created, renamed, linked or removed is
 // durable after SyncDir of its folder returned nil. Everything else may be
 // lost, or kept, in part, at a power loss.

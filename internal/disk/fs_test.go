@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -22,11 +23,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func each(t *testing.T, test func(t *testing.T, fs disk.FS, dir string)) {
 	t.Run("os", func(t *testing.T) { test(t, disk.OS(), t.TempDir()) })
 	t.Run("crash", func(t *testing.T) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		require.NoError(t, fs.MkdirAll("/tmp/d"))
 		test(t, fs, "/tmp/d")
 	})
-	t.Run("fault", func(t *testing.T) { test(t, disk.NewFault(disk.OS(), nil), t.TempDir()) })
+	t.Run("fault", func(t *testing.T) { test(t, disktest.NewFault(disk.OS(), nil), t.TempDir()) })
 }
 
 func write(t *testing.T, fs disk.FS, name, data string) {
@@ -201,16 +202,16 @@ func TestWriteFileAtomicPowerLoss(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	var old, renewed int
 	for step := int64(0); ; step++ {
-		fs := disk.NewCrash(uint64(step))
+		fs := disktest.NewCrash(uint64(step))
 		require.NoError(t, disk.EnsureDir(fs, "/d/e"))
 		require.NoError(t, disk.WriteFileAtomic(fs, "/d/e/f", []byte("old")))
-		var clones []*disk.Crash
-		fault := disk.NewFault(fs, func(op disk.Op) error {
+		var clones []*disktest.Crash
+		fault := disktest.NewFault(fs, func(op disktest.Op) error {
 			for range 20 {
 				clones = append(clones, fs.Clone(rng))
 			}
 			if op.Index == step {
-				return disk.ErrInjected
+				return disktest.ErrInjected
 			}
 			return nil
 		})
@@ -229,14 +230,14 @@ func TestWriteFileAtomicPowerLoss(t *testing.T) {
 			require.Equal(t, "new", read(t, fs.Clone(rng), "/d/e/f"))
 			break
 		}
-		require.ErrorIs(t, err, disk.ErrInjected)
+		require.ErrorIs(t, err, disktest.ErrInjected)
 	}
 	require.Positive(t, old)
 	require.Positive(t, renewed)
 }
 
 func TestRegion(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	write(t, fs, "/f", "0123456789")
 	f, err := fs.OpenReadOnly("/f")
 	require.NoError(t, err)
@@ -264,7 +265,7 @@ func TestRegion(t *testing.T) {
 }
 
 func TestHandleThatFailed(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	write(t, fs, "/f", "0123456789")
 	for name, c := range map[string]struct {
 		fail func(r disk.Region)
@@ -297,7 +298,7 @@ func TestHandleThatFailed(t *testing.T) {
 }
 
 func TestHandleCache(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	for _, name := range []string{"/a", "/b", "/c"} {
 		write(t, fs, name, name)
 	}
@@ -330,36 +331,36 @@ func TestHandleCache(t *testing.T) {
 }
 
 func TestFault(t *testing.T) {
-	inner := disk.NewCrash(1)
-	fs := disk.NewFault(inner, disk.FailOnce(1, disk.OpWriteAt))
+	inner := disktest.NewCrash(1)
+	fs := disktest.NewFault(inner, disktest.FailOnce(1, disktest.OpWriteAt))
 	f, err := fs.Create("/f")
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("ab"), 0)
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("cd"), 2)
-	require.ErrorIs(t, err, disk.ErrInjected)
+	require.ErrorIs(t, err, disktest.ErrInjected)
 	_, err = f.WriteAt([]byte("ef"), 2)
 	require.NoError(t, err)
 	require.Equal(t, "abef", read(t, inner, "/f"))
 
-	fs.SetInjector(func(op disk.Op) error {
-		if op.Kind == disk.OpWriteV {
-			return errors.Join(disk.ErrInjected, disk.ErrTorn)
+	fs.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpWriteV {
+			return errors.Join(disktest.ErrInjected, disktest.ErrTorn)
 		}
 		return nil
 	})
 	n, err := f.WriteV([][]byte{[]byte("12"), []byte("34")}, 4)
-	require.ErrorIs(t, err, disk.ErrTorn)
+	require.ErrorIs(t, err, disktest.ErrTorn)
 	require.Equal(t, 2, n)
 	require.Equal(t, "abef12", read(t, inner, "/f"))
 
-	fs.SetInjector(disk.FailFrom(0))
-	require.ErrorIs(t, f.SyncData(), disk.ErrInjected)
-	require.ErrorIs(t, f.Truncate(0), disk.ErrInjected)
-	require.ErrorIs(t, fs.Rename("/f", "/g"), disk.ErrInjected)
-	require.ErrorIs(t, f.Close(), disk.ErrInjected)
-	require.True(t, disk.OpSyncDir.Mutates())
-	require.False(t, disk.OpStat.Mutates())
+	fs.SetInjector(disktest.FailFrom(0))
+	require.ErrorIs(t, f.SyncData(), disktest.ErrInjected)
+	require.ErrorIs(t, f.Truncate(0), disktest.ErrInjected)
+	require.ErrorIs(t, fs.Rename("/f", "/g"), disktest.ErrInjected)
+	require.ErrorIs(t, f.Close(), disktest.ErrInjected)
+	require.True(t, disktest.OpSyncDir.Mutates())
+	require.False(t, disktest.OpStat.Mutates())
 }
 
 // TestLargeFileIsRemoved removes a large file that is still in use.

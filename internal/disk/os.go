@@ -152,8 +152,8 @@ func (f *osFile) Size() (int64, error) {
 
 func (f *osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }
 
-// writeEach is WriteV by one call per buffer.
-func writeEach(f io.WriterAt, bufs [][]byte, off int64) (int, error) {
+// WriteEach is WriteV by one call per buffer.
+func WriteEach(f io.WriterAt, bufs [][]byte, off int64) (int, error) {
 	total := 0
 	for _, b := range bufs {
 		if len(b) == 0 {

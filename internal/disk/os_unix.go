@@ -14,7 +14,7 @@ func uncache(string) {}
 func (f *osFile) SyncData() error { return f.Sync() }
 
 func (f *osFile) WriteV(bufs [][]byte, off int64) (int, error) {
-	return writeEach(f.File, bufs, off)
+	return WriteEach(f.File, bufs, off)
 }
 
 func (osFS) Usage(dir string) (Usage, error) {

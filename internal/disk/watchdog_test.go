@@ -1,4 +1,4 @@
-package disk
+package disk_test
 
 import (
 	"fmt"
@@ -12,14 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 const hangLimit = 10 * time.Second
 
 // guarded is a Watchdog over /logs, /logs/meta and /logs2, on a disk with a delay.
 type guarded struct {
-	*Watchdog
-	delay   atomic.Pointer[func(Op) time.Duration]
+	*disk.Watchdog
+	delay   atomic.Pointer[func(disktest.Op) time.Duration]
 	probing atomic.Bool
 
 	mu      sync.Mutex
@@ -28,7 +30,7 @@ type guarded struct {
 
 func withWatchdog(t *testing.T, test func(*testing.T, *guarded)) {
 	synctest.Test(t, func(t *testing.T) {
-		g, crash := &guarded{}, NewCrash(1)
+		g, crash := &guarded{}, disktest.NewCrash(1)
 		dirs := []string{"/logs/", "/logs/meta", "/logs2"}
 		for _, dir := range dirs {
 			require.NoError(t, crash.MkdirAll(dir))
@@ -37,10 +39,10 @@ func withWatchdog(t *testing.T, test func(*testing.T, *guarded)) {
 			defer lock.Close()
 		}
 		g.slow("", 0)
-		g.Watchdog = StartWatchdog(NewFault(crash, func(op Op) error {
+		g.Watchdog = disk.StartWatchdog(disktest.NewFault(crash, func(op disktest.Op) error {
 			time.Sleep((*g.delay.Load())(op))
 			return nil
-		}), WatchdogConfig{Dirs: dirs, Limit: hangLimit, Probing: g.probing.Load, Changed: func(dir string, hung bool) {
+		}), disk.WatchdogConfig{Dirs: dirs, Limit: hangLimit, Probing: g.probing.Load, Changed: func(dir string, hung bool) {
 			g.mu.Lock()
 			defer g.mu.Unlock()
 			g.changes = append(g.changes, fmt.Sprint(dir, " ", hung))
@@ -52,8 +54,8 @@ func withWatchdog(t *testing.T, test func(*testing.T, *guarded)) {
 
 // slow delays the syncs of the files under a prefix.
 func (g *guarded) slow(prefix string, d time.Duration) {
-	g.delay.Store(new(func(op Op) time.Duration {
-		if op.Kind == OpSyncData && strings.HasPrefix(op.Name, prefix) {
+	g.delay.Store(new(func(op disktest.Op) time.Duration {
+		if op.Kind == disktest.OpSyncData && strings.HasPrefix(op.Name, prefix) {
 			return d
 		}
 		return 0
@@ -68,21 +70,21 @@ func (g *guarded) changed() string {
 
 func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
 	const name = "/logs/meta/f"
-	for kind, call := range map[OpKind]func(FS, File){
-		OpCreate: func(fs FS, _ File) { _, _ = fs.Create(name) }, OpOpen: func(fs FS, _ File) { _, _ = fs.Open(name) },
-		OpOpenReadOnly: func(fs FS, _ File) { _, _ = fs.OpenReadOnly(name) }, OpStat: func(fs FS, _ File) { _, _ = fs.Stat(name) },
-		OpRename: func(fs FS, _ File) { _ = fs.Rename(name, name+"2") }, OpLink: func(fs FS, _ File) { _ = fs.Link(name, name+"2") },
-		OpList: func(fs FS, _ File) { _, _ = fs.List("/logs/meta") }, OpSyncDir: func(fs FS, _ File) { _ = fs.SyncDir("/logs/meta") },
-		OpMkdirAll: func(fs FS, _ File) { _ = fs.MkdirAll(name + "2") }, OpUsage: func(fs FS, _ File) { _, _ = fs.Usage("/logs/meta") },
-		OpReadAt: func(_ FS, f File) { _, _ = f.ReadAt(nil, 0) }, OpWriteAt: func(_ FS, f File) { _, _ = f.WriteAt(nil, 0) },
-		OpWriteV: func(_ FS, f File) { _, _ = f.WriteV(nil, 0) }, OpTruncate: func(_ FS, f File) { _ = f.Truncate(0) },
-		OpSyncData: func(_ FS, f File) { _ = f.SyncData() },
+	for kind, call := range map[disktest.OpKind]func(disk.FS, disk.File){
+		OpCreate: func(fs disk.FS, _ disk.File) { _, _ = fs.Create(name) }, OpOpen: func(fs disk.FS, _ disk.File) { _, _ = fs.Open(name) },
+		OpOpenReadOnly: func(fs disk.FS, _ disk.File) { _, _ = fs.OpenReadOnly(name) }, OpStat: func(fs disk.FS, _ disk.File) { _, _ = fs.Stat(name) },
+		OpRename: func(fs disk.FS, _ disk.File) { _ = fs.Rename(name, name+"2") }, OpLink: func(fs disk.FS, _ disk.File) { _ = fs.Link(name, name+"2") },
+		OpList: func(fs disk.FS, _ disk.File) { _, _ = fs.List("/logs/meta") }, OpSyncDir: func(fs disk.FS, _ disk.File) { _ = fs.SyncDir("/logs/meta") },
+		OpMkdirAll: func(fs disk.FS, _ disk.File) { _ = fs.MkdirAll(name + "2") }, OpUsage: func(fs disk.FS, _ disk.File) { _, _ = fs.Usage("/logs/meta") },
+		OpReadAt: func(_ disk.FS, f disk.File) { _, _ = f.ReadAt(nil, 0) }, OpWriteAt: func(_ disk.FS, f disk.File) { _, _ = f.WriteAt(nil, 0) },
+		OpWriteV: func(_ disk.FS, f disk.File) { _, _ = f.WriteV(nil, 0) }, OpTruncate: func(_ disk.FS, f disk.File) { _ = f.Truncate(0) },
+		OpSyncData: func(_ disk.FS, f disk.File) { _ = f.SyncData() },
 	} {
 		t.Run(string(kind), func(t *testing.T) {
 			withWatchdog(t, func(t *testing.T, g *guarded) {
 				f, err := g.Create(name)
 				require.NoError(t, err)
-				g.delay.Store(new(func(op Op) time.Duration {
+				g.delay.Store(new(func(op disktest.Op) time.Duration {
 					if op.Kind == kind && !strings.HasSuffix(op.Name, ".lock") {
 						return time.Minute
 					}
@@ -94,7 +96,7 @@ func TestWatchdogSeesEveryKindOfCall(t *testing.T) {
 				time.Sleep(time.Second)
 				require.Equal(t, cluster.Unfit, g.Condition())
 				require.Equal(t, []string{"/logs/meta"}, g.Hung())
-				require.Equal(t, kind != OpSyncData && kind != OpSyncDir, g.Blocks(name))
+				require.Equal(t, kind != disktest.OpSyncData && kind != disktest.OpSyncDir, g.Blocks(name))
 				require.False(t, g.Blocks("/logs/t-0"))
 				time.Sleep(time.Minute)
 				require.Equal(t, cluster.Fit, g.Condition())
@@ -131,7 +133,7 @@ func TestWatchdogDoesNotFlap(t *testing.T) {
 
 func TestWatchdogAllocatesNothingForAWrite(t *testing.T) {
 	dir := t.TempDir()
-	w := StartWatchdog(OS(), WatchdogConfig{Dirs: []string{dir}, Limit: time.Hour})
+	w := disk.StartWatchdog(OS(), disk.WatchdogConfig{Dirs: []string{dir}, Limit: time.Hour})
 	defer w.Close()
 	f, err := w.Create(dir + "/f")
 	require.NoError(t, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
@@ -63,7 +63,7 @@ func (l *ledger) copy() ledgerState {
 
 // moment is a disk with what was acknowledged before, and asked by then.
 type moment struct {
-	fs            *disk.Crash
+	fs            *disktest.Crash
 	before, after ledgerState
 	kind          string
 }
@@ -99,7 +99,7 @@ func (m moment) check(t *testing.T) {
 func TestParallelChangesSurvive(t *testing.T) {
 	noLeak(t)
 	const creates, deletes, edits, workers = 200, 100, 100, 12
-	fs := disk.NewCrash(3)
+	fs := disktest.NewCrash(3)
 	n, err := start(t, small(nodeConfig(t, fs)), "")
 	require.NoError(t, err)
 	register(t, n)
@@ -110,7 +110,7 @@ func TestParallelChangesSurvive(t *testing.T) {
 		before := l.copy()
 		kind, seen := "kill", fs.Kill
 		if rng.IntN(2) == 0 {
-			kind, seen = "power loss", func() *disk.Crash { return fs.Clone(rng) }
+			kind, seen = "power loss", func() *disktest.Crash { return fs.Clone(rng) }
 		}
 		disk := seen()
 		moments = append(moments, moment{fs: disk, before: before, after: l.copy(), kind: kind})
@@ -186,7 +186,7 @@ func TestParallelChangesSurvive(t *testing.T) {
 // Acknowledged publishes and log starts survive a power loss at any moment.
 func TestSegmentsSurvive(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(5)
+	fs := disktest.NewCrash(5)
 	n, err := start(t, small(nodeConfig(t, fs)), "")
 	require.NoError(t, err)
 	register(t, n)
@@ -228,8 +228,8 @@ func TestSegmentsSurvive(t *testing.T) {
 func TestEveryCallFails(t *testing.T) {
 	failed := 0
 	for step := int64(0); ; step += 9 {
-		crash := disk.NewCrash(uint64(step))
-		fault := disk.NewFault(crash, disk.FailOnce(step))
+		crash := disktest.NewCrash(uint64(step))
+		fault := disktest.NewFault(crash, disktest.FailOnce(step))
 		cfg := small(nodeConfig(t, fault))
 		fatal := make(chan error, 1)
 		cfg.Fatal = func(err error) { fatal <- err }
@@ -264,7 +264,7 @@ func TestEveryCallFails(t *testing.T) {
 		case <-done:
 		case err := <-fatal:
 			failed++
-			require.ErrorContains(t, err, disk.ErrInjected.Error(), "step %d", step)
+			require.ErrorContains(t, err, disktest.ErrInjected.Error(), "step %d", step)
 		}
 		mu.Lock()
 		want := clone(acked)

@@ -14,6 +14,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
 	"strandline/metadata/store"
@@ -22,7 +23,7 @@ import (
 // restorable is a machine with a backup, whose process ends on a fatal error.
 type restorable struct {
 	*machine
-	backup  *disk.Crash
+	backup  *disktest.Crash
 	fatal   atomic.Pointer[error]
 	adopted atomic.Int32
 }

@@ -13,7 +13,7 @@ import (
 
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -66,7 +66,7 @@ func openBeating(t *testing.T, net *memnet.Net, id cluster.BrokerID) *beatingNod
 	require.NoError(t, err)
 	n.host = net.Host(n.name)
 	mesh := listenAs(t, n.host, id)
-	n.Node, err = node.Open(node.Config{FS: disk.NewCrash(1), Dir: dir, Broker: broker, Mesh: mesh})
+	n.Node, err = node.Open(node.Config{FS: disktest.NewCrash(1), Dir: dir, Broker: broker, Mesh: mesh})
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, n.Close()) })
 	return n

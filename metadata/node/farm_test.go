@@ -19,6 +19,7 @@ import (
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/node"
@@ -39,11 +40,11 @@ type machine struct {
 	farm   *farm
 	name   string
 	props  map[string]string
-	fs     *disk.Crash
+	fs     *disktest.Crash
 	logsID string
 	change func(*node.Config)
 	log    journal
-	blown  atomic.Pointer[disk.Crash] // see fuse
+	blown  atomic.Pointer[disktest.Crash] // see fuse
 
 	mesh    *peer.Mesh
 	cancel  context.CancelFunc
@@ -89,7 +90,7 @@ func onFarm(t *testing.T, test func(t *testing.T, f *farm, a, b, c *machine)) {
 // add prepares the next machine. Each setting is key=value.
 func (f *farm) add(id int, settings ...string) *machine {
 	name := fmt.Sprint("m", len(f.machines)+1)
-	m := &machine{farm: f, name: name, fs: disk.NewCrash(1), props: map[string]string{
+	m := &machine{farm: f, name: name, fs: disktest.NewCrash(1), props: map[string]string{
 		"node.id": fmt.Sprint(id), "controller.quorum.voters": threeVoters, "controller.listener.names": "CONTROLLER",
 		"listeners": "PLAINTEXT://" + name + ":9092,CONTROLLER://" + name + ":9093",
 	}}
@@ -189,7 +190,7 @@ func (m *machine) crash() {
 // fuse returns a disk on which the power fails at one operation. crash then cleans up.
 func (m *machine) fuse(at int64) disk.FS {
 	host := m.farm.net.Host(m.name)
-	return disk.NewFault(m.fs, func(op disk.Op) error {
+	return disktest.NewFault(m.fs, func(op disktest.Op) error {
 		if op.Index == at {
 			host.Kill()
 			m.blown.Store(m.fs.Clone(rand.New(rand.NewPCG(uint64(at), 1))))
@@ -200,7 +201,7 @@ func (m *machine) fuse(at int64) disk.FS {
 
 func (m *machine) wipe() {
 	m.crash()
-	m.fs = disk.NewCrash(1)
+	m.fs = disktest.NewCrash(1)
 }
 
 // properties returns meta.properties, or "".

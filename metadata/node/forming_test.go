@@ -17,6 +17,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
@@ -314,7 +315,7 @@ func TestLostMetadataIsFetchedOnRequest(t *testing.T) {
 		create(t, c.Node, "later")
 		seen, before := c.Image().Index(), c.DirectoryID()
 		c.logsID, c.change = c.ClusterID(), func(cfg *node.Config) { cfg.Logs = fakeLogs{clustered: true, seen: seen} }
-		for _, fs := range []*disk.Crash{backup, disk.NewCrash(1)} {
+		for _, fs := range []*disktest.Crash{backup, disktest.NewCrash(1)} {
 			c.crash()
 			c.fs = fs
 			refused[*node.DirError](c, "touch /m/rejoin")

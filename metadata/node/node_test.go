@@ -16,6 +16,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
@@ -60,7 +61,7 @@ func TestStartsFastAndComesBack(t *testing.T) {
 
 func TestSegments(t *testing.T) {
 	noLeak(t)
-	n := mustStart(t, disk.NewCrash(1))
+	n := mustStart(t, disktest.NewCrash(1))
 	register(t, n)
 	topic := create(t, n, "t")
 	tp := cluster.TopicPartition{Topic: topic.ID}
@@ -112,7 +113,7 @@ func TestSegments(t *testing.T) {
 // leading on from the one before (W2).
 func TestSubscribe(t *testing.T) {
 	noLeak(t)
-	n := mustStart(t, disk.NewCrash(1))
+	n := mustStart(t, disktest.NewCrash(1))
 	register(t, n)
 	create(t, n, "before")
 	var mu sync.Mutex
@@ -162,7 +163,7 @@ func TestSubscribe(t *testing.T) {
 // A restart replays what came after the last snapshot's flush, and no more.
 func TestRestartReplaysTheRest(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	n := mustStart(t, fs)
 	register(t, n)
 	for i := range 20 {
@@ -183,7 +184,7 @@ func TestRestartReplaysTheRest(t *testing.T) {
 	require.NoError(t, n.Close())
 
 	// A state that lost its unsynced end gets the rest from the Raft log.
-	fs = disk.NewCrash(2)
+	fs = disktest.NewCrash(2)
 	n = mustStart(t, fs)
 	register(t, n)
 	create(t, n, "a")
@@ -197,19 +198,19 @@ func TestRestartReplaysTheRest(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	noLeak(t)
-	base := disk.NewCrash(1)
+	base := disktest.NewCrash(1)
 	n := mustStart(t, base)
 	id := n.ClusterID()
 	require.NoError(t, n.Close())
 	meta, err := disk.ReadFile(base, dir+"/meta.properties")
 	require.NoError(t, err)
-	rewrite := func(data string) func(*disk.Crash) {
-		return func(fs *disk.Crash) {
+	rewrite := func(data string) func(*disktest.Crash) {
+		return func(fs *disktest.Crash) {
 			require.NoError(t, disk.WriteFileAtomic(fs, dir+"/meta.properties", []byte(data)))
 		}
 	}
 	for name, c := range map[string]struct {
-		damage  func(fs *disk.Crash)
+		damage  func(fs *disktest.Crash)
 		logDirs string
 		change  func(cfg *node.Config)
 		cause   error
@@ -220,14 +221,14 @@ func TestRefusals(t *testing.T) {
 		"newer format":    {damage: rewrite(string(meta) + "strandline.format=3\n"), cause: node.ErrNewerFormat, reason: "newer"},
 		"empty name":      {damage: rewrite(""), cause: node.ErrForeign, reason: "meta.properties is empty or damaged"},
 		"of kafka":        {damage: rewrite("version=1\nnode.id=1\ncluster.id=x\n"), cause: node.ErrForeign, reason: "Apache Kafka"},
-		"kafka's log": {damage: func(fs *disk.Crash) {
+		"kafka's log": {damage: func(fs *disktest.Crash) {
 			require.NoError(t, fs.MkdirAll(dir+"/__cluster_metadata-0"))
 		}, cause: node.ErrForeign, reason: "__cluster_metadata-0"},
 		"garbage":   {damage: rewrite("what"), reason: "cannot be understood"},
 		"no ids":    {damage: rewrite("version=1\nnode.id=1\nstrandline.format=1\n"), cause: node.ErrForeign, reason: "lacks cluster.id"},
-		"name lost": {damage: func(fs *disk.Crash) { require.NoError(t, fs.Remove(dir+"/meta.properties")) }, cause: node.ErrWiped, reason: "meta.properties is missing"},
-		"raft lost": {damage: func(fs *disk.Crash) { require.NoError(t, fs.RemoveAll(dir+"/raft")) }, cause: node.ErrWiped, reason: "raft log is missing"},
-		"raft cut short": {damage: func(fs *disk.Crash) {
+		"name lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.Remove(dir+"/meta.properties")) }, cause: node.ErrWiped, reason: "meta.properties is missing"},
+		"raft lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(dir+"/raft")) }, cause: node.ErrWiped, reason: "raft log is missing"},
+		"raft cut short": {damage: func(fs *disktest.Crash) {
 			names, err := fs.List(dir + "/raft")
 			require.NoError(t, err)
 			for _, name := range names {
@@ -242,8 +243,8 @@ func TestRefusals(t *testing.T) {
 				require.NoError(t, f.Close())
 			}
 		}, reason: "the log ends at"},
-		"all lost": {damage: func(fs *disk.Crash) { require.NoError(t, fs.RemoveAll(dir)) }, logDirs: id, cause: node.ErrWiped, reason: "/data"},
-		"all but the name lost": {damage: func(fs *disk.Crash) {
+		"all lost": {damage: func(fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(dir)) }, logDirs: id, cause: node.ErrWiped, reason: "/data"},
+		"all but the name lost": {damage: func(fs *disktest.Crash) {
 			require.NoError(t, fs.RemoveAll(dir+"/raft"))
 			require.NoError(t, fs.RemoveAll(dir+"/state"))
 		}, logDirs: id, cause: node.ErrWiped, reason: "/data"},
@@ -280,7 +281,7 @@ func TestRefusals(t *testing.T) {
 func TestDamagedStatePointer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const topics = 60
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		cfg := small(nodeConfig(t, fs))
 		n, err := start(t, cfg, "")
 		require.NoError(t, err)
@@ -344,7 +345,7 @@ func TestLocked(t *testing.T) {
 
 func TestSubmitEndsWithItsContext(t *testing.T) {
 	noLeak(t)
-	n := mustStart(t, disk.NewCrash(1))
+	n := mustStart(t, disktest.NewCrash(1))
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	_, err := n.Submit(ctx, newTopic("x", 1))
@@ -356,7 +357,7 @@ func TestSubmitEndsWithItsContext(t *testing.T) {
 
 // A node whose disk fails answers nothing more, and lets go of its lock (D5).
 func TestFails(t *testing.T) {
-	fault := disk.NewFault(disk.NewCrash(1), nil)
+	fault := disktest.NewFault(disktest.NewCrash(1), nil)
 	cfg := nodeConfig(t, fault)
 	fatal := make(chan error, 1)
 	cfg.Fatal = func(err error) { fatal <- err }
@@ -364,10 +365,10 @@ func TestFails(t *testing.T) {
 	require.NoError(t, err)
 	register(t, n)
 	create(t, n, "kept")
-	fault.SetInjector(disk.FailFrom(0, disk.OpSyncData))
+	fault.SetInjector(disktest.FailFrom(0, disktest.OpSyncData))
 	_, err = n.Submit(context.Background(), newTopic("lost", 1))
 	require.ErrorIs(t, err, request.ErrOutcomeUnknown)
-	require.ErrorContains(t, <-fatal, disk.ErrInjected.Error())
+	require.ErrorContains(t, <-fatal, disktest.ErrInjected.Error())
 	_, err = n.Submit(context.Background(), newTopic("lost", 1))
 	require.Error(t, err)
 	require.NoError(t, n.Close())
@@ -377,14 +378,14 @@ func TestFails(t *testing.T) {
 // a publish that is repeated is not confirmed before it is committed (D3).
 func TestAnswersWaitForWhatIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fault := disk.NewFault(disk.NewCrash(1), nil)
+		fault := disktest.NewFault(disktest.NewCrash(1), nil)
 		n, err := start(t, nodeConfig(t, fault), "")
 		require.NoError(t, err)
 		register(t, n)
 		tp := cluster.TopicPartition{Topic: create(t, n, "t").ID}
 		release := make(chan struct{})
-		fault.SetInjector(func(op disk.Op) error {
-			if op.Kind == disk.OpSyncData && strings.HasPrefix(op.Name, dir+"/raft/") {
+		fault.SetInjector(func(op disktest.Op) error {
+			if op.Kind == disktest.OpSyncData && strings.HasPrefix(op.Name, dir+"/raft/") {
 				<-release
 			}
 			return nil
@@ -417,7 +418,7 @@ func TestAnswersWaitForWhatIsInFlight(t *testing.T) {
 // A broker that falls silent is fenced, by the clock alone.
 func TestSessionTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := nodeConfig(t, disk.NewCrash(1))
+		cfg := nodeConfig(t, disktest.NewCrash(1))
 		cfg.Broker.SessionTimeout = 2 * time.Second
 		n, err := start(t, cfg, "")
 		require.NoError(t, err)

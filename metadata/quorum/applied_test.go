@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/quorum"
 )
 
@@ -27,7 +27,7 @@ func TestDeposedLeaderWithTheNewestSnapshot(t *testing.T) {
 				voters := []quorum.Server{{ID: "1-a", Voter: true}, {ID: "2-b", Voter: true}, {ID: "3-c", Voter: true}}
 				var members []*member
 				for i, v := range voters {
-					m := startMember(t, n, disk.NewCrash(uint64(i)), v.ID, voters)
+					m := startMember(t, n, disktest.NewCrash(uint64(i)), v.ID, voters)
 					defer m.q.Close()
 					members = append(members, m)
 				}
@@ -77,7 +77,7 @@ func (p raftPort) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, 
 func TestAppliedEntriesAndSnapshotsAreAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
-		follower := startMember(t, n, disk.NewCrash(1), "2-b", nil)
+		follower := startMember(t, n, disktest.NewCrash(1), "2-b", nil)
 		defer follower.q.Close()
 		leader := raft.NewNetworkTransportWithLogger(raftPort{n.port("1-a")}, 0, time.Second, hclog.NewNullLogger())
 		defer leader.Close()

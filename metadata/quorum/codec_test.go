@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/store"
 )
 
@@ -74,7 +75,7 @@ func receive(fs disk.FS, stream io.Reader) (*streamWriter, error) {
 }
 
 func TestStream(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	files, stream := sample(t, fs)
 	require.Len(t, stream, int(streamBytes(files)), "Q4")
 	for name, r := range map[string]io.Reader{
@@ -96,17 +97,17 @@ func TestStream(t *testing.T) {
 
 	var corrupt *CorruptError
 	for n := range stream {
-		_, err := receive(disk.NewCrash(1), bytes.NewReader(stream[:n]))
+		_, err := receive(disktest.NewCrash(1), bytes.NewReader(stream[:n]))
 		require.ErrorAs(t, err, &corrupt, "cut at %d", n)
 		flipped := bytes.Clone(stream)
 		flipped[n] ^= 0x40
-		_, err = receive(disk.NewCrash(1), bytes.NewReader(flipped))
+		_, err = receive(disktest.NewCrash(1), bytes.NewReader(flipped))
 		require.Error(t, err, "flipped at %d", n)
 	}
-	_, err := receive(disk.NewCrash(1), bytes.NewReader(append(bytes.Clone(stream), 0)))
+	_, err := receive(disktest.NewCrash(1), bytes.NewReader(append(bytes.Clone(stream), 0)))
 	require.ErrorIs(t, err, errStreamMore)
 	for _, name := range []string{"", ".", "..", "a/b", "/etc", `a\b`} {
-		_, err := receive(disk.NewCrash(1), bytes.NewReader(streamHeader(1, []snapshotFile{{Name: name}})))
+		_, err := receive(disktest.NewCrash(1), bytes.NewReader(streamHeader(1, []snapshotFile{{Name: name}})))
 		require.ErrorIs(t, err, errStreamName, name)
 	}
 
@@ -120,10 +121,10 @@ func TestStream(t *testing.T) {
 }
 
 func FuzzStream(f *testing.F) {
-	_, stream := sample(f, disk.NewCrash(1))
+	_, stream := sample(f, disktest.NewCrash(1))
 	f.Add(stream)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		w, err := receive(fs, bytes.NewReader(b))
 		if err != nil {
 			return
@@ -136,7 +137,7 @@ func FuzzStream(f *testing.F) {
 
 // The follower's own snapshot can overtake one that is on its way.
 func TestOvertakenSnapshotLeavesTheLogAlone(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	_, stream := sample(t, fs)
 	s, err := openSnapshots(fs, "/snapshots", slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
@@ -156,7 +157,7 @@ func TestOvertakenSnapshotLeavesTheLogAlone(t *testing.T) {
 }
 
 func TestLogStore(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	open := func() (*logStore, chan struct{}, func()) {
 		db, err := store.Open(store.Config{FS: fs, Dir: "/raft"})
 		require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/quorum"
 )
 
@@ -61,7 +62,7 @@ func TestInterruptedInstall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		var leader *quorum.Quorum
-		leader, written := mustStart(t, disk.NewCrash(1), func(cfg *quorum.Config) {
+		leader, written := mustStart(t, disktest.NewCrash(1), func(cfg *quorum.Config) {
 			cfg.Streams, cfg.Limits = n.port("1-a"), quorum.DefaultLimits
 			cfg.Limits.TrailingEntries = 5
 			cfg.Machine = interrupted{cfg.Machine, func() { propose(t, leader, "during") }}
@@ -74,11 +75,11 @@ func TestInterruptedInstall(t *testing.T) {
 		index := leader.Status().LastIndex
 		require.NoError(t, leader.Snapshot())
 
-		fs := disk.NewCrash(2)
+		fs := disktest.NewCrash(2)
 		require.NoError(t, disk.EnsureDir(fs, dir))
 		copied, err := openCounter(fs, dir)
 		require.NoError(t, err)
-		var killed atomic.Pointer[disk.Crash]
+		var killed atomic.Pointer[disktest.Crash]
 		var observer *quorum.Quorum
 		observer, err = quorum.Open(quorum.Config{
 			FS: fs, Dir: dir, ID: "2-b", Machine: interrupted{copied, func() { killed.CompareAndSwap(nil, fs.Kill()) }},

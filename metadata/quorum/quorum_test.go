@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/quorum"
 )
 
@@ -22,7 +23,7 @@ func small(c *quorum.Config) {
 
 func TestLoneVoter(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	// A lone voter leads without waiting for a timeout: these are longer than lead waits.
 	q, _ := mustStart(t, fs, func(c *quorum.Config) {
 		c.Timers = quorum.DefaultTimers
@@ -56,7 +57,7 @@ func TestLoneVoter(t *testing.T) {
 // A restart replays what came after the last checkpoint, and no more.
 func TestRestartReplaysTheRest(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	q, _ := mustStart(t, fs, nil)
 	require.NoError(t, lead(q))
 	for i := range 10 {
@@ -80,7 +81,7 @@ func TestRestartReplaysTheRest(t *testing.T) {
 
 func TestLogIsBounded(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	q, c := mustStart(t, fs, small)
 	require.NoError(t, lead(q))
 	for i := range 300 {
@@ -107,7 +108,7 @@ func TestLogIsBounded(t *testing.T) {
 // Neither a state nor a log may be lost on its own.
 func TestGapIsRefused(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	q, _ := mustStart(t, fs, small)
 	require.NoError(t, lead(q))
 	for i := range 60 {
@@ -127,7 +128,7 @@ func TestGapIsRefused(t *testing.T) {
 // other commands, which the state would skip.
 func TestLogThatLostItsEndIsRefused(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	q, c := mustStart(t, fs, nil)
 	require.NoError(t, lead(q))
 	propose(t, q, "early")
@@ -147,7 +148,7 @@ func TestLogThatLostItsEndIsRefused(t *testing.T) {
 
 func TestDamagedSnapshotIsReported(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	q, _ := mustStart(t, fs, nil)
 	require.NoError(t, lead(q))
 	propose(t, q, "x")
@@ -169,7 +170,7 @@ func TestDamagedSnapshotIsReported(t *testing.T) {
 func TestPowerLoss(t *testing.T) {
 	noLeak(t)
 	rng := rand.New(rand.NewPCG(5, 6))
-	fs := disk.NewCrash(2)
+	fs := disktest.NewCrash(2)
 	q, c := mustStart(t, fs, small)
 	require.NoError(t, lead(q))
 	for i := range 150 {
@@ -202,8 +203,8 @@ func TestEveryCallFails(t *testing.T) {
 		stride = 7
 	}
 	for step := int64(0); ; step += stride {
-		crash := disk.NewCrash(uint64(step))
-		fault := disk.NewFault(crash, disk.FailOnce(step))
+		crash := disktest.NewCrash(uint64(step))
+		fault := disktest.NewFault(crash, disktest.FailOnce(step))
 		fatal := make(chan error, 64)
 		var acked atomic.Int64
 		done := make(chan struct{})
@@ -238,7 +239,7 @@ func TestEveryCallFails(t *testing.T) {
 		case <-done:
 		case err := <-fatal:
 			failures++
-			require.ErrorContains(t, err, disk.ErrInjected.Error(), "step %d", step)
+			require.ErrorContains(t, err, disktest.ErrInjected.Error(), "step %d", step)
 			_ = waitOr(done, 10*time.Millisecond) // the engine may have stopped its goroutine
 		}
 		if len(fatal) > 0 {
@@ -269,12 +270,12 @@ func waitOr(done <-chan struct{}, d time.Duration) bool {
 // member is one of several servers.
 type member struct {
 	id string
-	fs *disk.Crash
+	fs *disktest.Crash
 	q  *quorum.Quorum
 	c  *counter
 }
 
-func startMember(t *testing.T, n *network, fs *disk.Crash, id string, voters []quorum.Server) *member {
+func startMember(t *testing.T, n *network, fs *disktest.Crash, id string, voters []quorum.Server) *member {
 	t.Helper()
 	require.NoError(t, disk.EnsureDir(fs, dir))
 	c, err := openCounter(fs, dir)
@@ -334,7 +335,7 @@ func TestThreeVotersAndAnObserver(t *testing.T) {
 	voters := []quorum.Server{{ID: "1-a", Voter: true}, {ID: "2-b", Voter: true}, {ID: "3-c", Voter: true}}
 	var members []*member
 	for i, v := range voters {
-		members = append(members, startMember(t, n, disk.NewCrash(uint64(i)), v.ID, voters))
+		members = append(members, startMember(t, n, disktest.NewCrash(uint64(i)), v.ID, voters))
 	}
 	leader := leaderOf(t, members...)
 	for i := range 100 {
@@ -350,7 +351,7 @@ func TestThreeVotersAndAnObserver(t *testing.T) {
 
 	// A new server finds the log's beginning gone: it gets the snapshot.
 	require.NoError(t, leader.q.Snapshot())
-	observer := startMember(t, n, disk.NewCrash(9), "4-d", nil)
+	observer := startMember(t, n, disktest.NewCrash(9), "4-d", nil)
 	require.NoError(t, leader.q.AddObserver("4-d"))
 	caughtUp(t, observer, leader.c.commands())
 	_, _, restored := observer.c.counts()

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/state"
 	"strandline/metadata/store"
@@ -49,7 +49,7 @@ func TestHistoriesDiffer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			run := func(steps []step) state.History {
-				fs := disk.NewCrash(1)
+				fs := disktest.NewCrash(1)
 				s := open(t, fs)
 				a := begin(t, s)
 				for _, step := range steps {
@@ -73,7 +73,7 @@ func TestHistoriesDiffer(t *testing.T) {
 
 // An older release applies commands and leaves the stored marks as they are.
 func TestHistoryAfterAnOlderRelease(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	a := begin(t, s)
 	early := s.History()

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/state"
@@ -35,7 +36,7 @@ func TestUnknownLevelStops(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fs := disk.NewCrash(1)
+			fs := disktest.NewCrash(1)
 			var fatal error
 			s, err := state.Open(state.Config{FS: fs, Dir: "/m/state", Fatal: func(err error) { fatal = err }})
 			require.NoError(t, err)

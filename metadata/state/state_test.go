@@ -12,6 +12,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
@@ -22,7 +23,7 @@ import (
 
 func TestLifeOfASegment(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	a := begin(t, s)
 	require.Equal(t, "c", s.Image().ClusterID())
@@ -110,7 +111,7 @@ func TestLifeOfASegment(t *testing.T) {
 // A topic of which the catalog never heard leaves nothing behind.
 func TestPlainTopicLeavesNoTombstone(t *testing.T) {
 	noLeak(t)
-	s := open(t, disk.NewCrash(1))
+	s := open(t, disktest.NewCrash(1))
 	a := begin(t, s)
 	a.apply(t, s, newTopic(1, 1)...)
 	a.apply(t, s, command.TopicDeleted{Topic: topicID(1)})
@@ -122,7 +123,7 @@ func TestPlainTopicLeavesNoTombstone(t *testing.T) {
 // index alone (T3), here and after a restart.
 func TestReplayAndRefusals(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	a := begin(t, s)
 	a.apply(t, s, newTopic(1, 1)...)
@@ -181,7 +182,7 @@ func TestStops(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var fatal []error
 			s, err := state.Open(state.Config{
-				FS: disk.NewCrash(1), Dir: "/m/state", Fatal: func(err error) { fatal = append(fatal, err) },
+				FS: disktest.NewCrash(1), Dir: "/m/state", Fatal: func(err error) { fatal = append(fatal, err) },
 			})
 			require.NoError(t, err)
 			a := begin(t, s)
@@ -206,7 +207,7 @@ func TestStops(t *testing.T) {
 func TestTwin(t *testing.T) {
 	noLeak(t)
 	for seed := range uint64(2) {
-		fs := disk.NewCrash(seed)
+		fs := disktest.NewCrash(seed)
 		s := open(t, fs)
 		a, w := begin(t, s), newWorkload(seed)
 		twin := s.Image()
@@ -245,7 +246,7 @@ func TestTwin(t *testing.T) {
 func TestPowerLoss(t *testing.T) {
 	noLeak(t)
 	rng := rand.New(rand.NewPCG(8, 8))
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	a, w := begin(t, s), newWorkload(4)
 	type past struct {
@@ -288,7 +289,7 @@ func TestPowerLoss(t *testing.T) {
 
 func TestCheckpointAndRestore(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	a, w := begin(t, s), newWorkload(5)
 	for range 80 {
@@ -349,7 +350,7 @@ func TestRestorePowerLoss(t *testing.T) {
 	rng := rand.New(rand.NewPCG(8, 9))
 	var before, after int
 	for step := int64(0); ; step += 5 {
-		fs := disk.NewCrash(uint64(step))
+		fs := disktest.NewCrash(uint64(step))
 		s := open(t, fs)
 		a := begin(t, s)
 		a.apply(t, s, newTopic(1, 1)...)
@@ -362,13 +363,13 @@ func TestRestorePowerLoss(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, other.Close())
 		var mu sync.Mutex // the replaced database is closed on a goroutine of its own
-		var clones []*disk.Crash
-		fault := disk.NewFault(fs, nil)
+		var clones []*disktest.Crash
+		fault := disktest.NewFault(fs, nil)
 		cfg.FS, cfg.Fatal = fault, func(err error) { t.Error(err) }
 		other, err = state.Open(cfg)
 		require.NoError(t, err)
 		start := fault.Calls()
-		fault.SetInjector(func(op disk.Op) error {
+		fault.SetInjector(func(op disktest.Op) error {
 			if op.Index == start+step && op.Kind.Mutates() {
 				mu.Lock()
 				defer mu.Unlock()
@@ -406,8 +407,8 @@ func TestRestorePowerLoss(t *testing.T) {
 // Whatever call fails, the state is that of a command it has applied.
 func TestEveryCallFails(t *testing.T) {
 	for step := int64(0); ; step += 4 {
-		crash := disk.NewCrash(uint64(step))
-		fault := disk.NewFault(crash, disk.FailOnce(step))
+		crash := disktest.NewCrash(uint64(step))
+		fault := disktest.NewFault(crash, disktest.FailOnce(step))
 		fatal := make(chan error, 16)
 		done := make(chan struct{})
 		var failed error
@@ -429,10 +430,10 @@ func TestEveryCallFails(t *testing.T) {
 		select {
 		case <-done:
 			if failed != nil {
-				require.ErrorContains(t, failed, disk.ErrInjected.Error())
+				require.ErrorContains(t, failed, disktest.ErrInjected.Error())
 			}
 		case err := <-fatal:
-			require.ErrorContains(t, err, disk.ErrInjected.Error())
+			require.ErrorContains(t, err, disktest.ErrInjected.Error())
 		}
 		again := open(t, crash.Kill())
 		if n := again.Image().TopicCount(); n == 1 {
@@ -448,7 +449,7 @@ func TestEveryCallFails(t *testing.T) {
 
 func TestOpenRefuses(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	begin(t, s)
 	require.NoError(t, s.Close())

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
@@ -18,7 +18,7 @@ import (
 // Every swap merges the first two segments, so each output takes the key of an input.
 func TestReadersSeeASwapWholeOrNotAtAll(t *testing.T) {
 	const count = 200
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	s := open(t, fs)
 	a := begin(t, s)
 	a.apply(t, s, append(image.RaiseLevel(image.CompactionLevel, 2), newTopic(1, 1)...)...)

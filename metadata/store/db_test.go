@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/store"
 )
 
@@ -55,7 +56,7 @@ func noLeak(t *testing.T) {
 
 func TestReadersAndBatches(t *testing.T) {
 	noLeak(t)
-	db := open(t, disk.NewCrash(1), "/m/db")
+	db := open(t, disktest.NewCrash(1), "/m/db")
 	commit(t, db, store.NoSync, "a", "1", "b", "", "c", "3")
 
 	snap, err := db.Snapshot()
@@ -105,7 +106,7 @@ func TestReadersAndBatches(t *testing.T) {
 
 func TestCheckpoint(t *testing.T) {
 	noLeak(t)
-	for name, fs := range map[string]disk.FS{"crash": disk.NewCrash(1), "os": disk.OS()} {
+	for name, fs := range map[string]disk.FS{"crash": disktest.NewCrash(1), "os": disk.OS()} {
 		t.Run(name, func(t *testing.T) {
 			root := "/m"
 			if name == "os" {
@@ -158,7 +159,7 @@ func bulk(t *testing.T, db *store.DB, pairs ...string) {
 func TestBulk(t *testing.T) {
 	noLeak(t)
 	for _, background := range []bool{false, true} {
-		for name, fs := range map[string]disk.FS{"crash": disk.NewCrash(1), "os": disk.OS()} {
+		for name, fs := range map[string]disk.FS{"crash": disktest.NewCrash(1), "os": disk.OS()} {
 			t.Run(fmt.Sprint(name, background), func(t *testing.T) {
 				dir := path.Join(t.TempDir(), "db")
 				db, err := store.Open(store.Config{FS: fs, Dir: dir, Background: background})
@@ -210,7 +211,7 @@ func TestPowerLoss(t *testing.T) {
 	noLeak(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	for round := range 4 {
-		fs := disk.NewCrash(uint64(round))
+		fs := disktest.NewCrash(uint64(round))
 		db := open(t, fs, "/m/db")
 		synced := -1
 		for n := range 120 {
@@ -266,8 +267,8 @@ func attempt(fatal <-chan error, fn func()) {
 func TestEveryCallFails(t *testing.T) {
 	var fatals, errs int
 	for step := int64(0); ; step++ {
-		crash := disk.NewCrash(uint64(step))
-		fault := disk.NewFault(crash, disk.FailOnce(step))
+		crash := disktest.NewCrash(uint64(step))
+		fault := disktest.NewFault(crash, disktest.FailOnce(step))
 		fatal := make(chan error, 16)
 		var acked []string
 		injected := false
@@ -328,7 +329,7 @@ func TestEveryCallFails(t *testing.T) {
 
 func TestCorruptTable(t *testing.T) {
 	noLeak(t)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	db := open(t, fs, "/m/db")
 	commit(t, db, store.NoSync, "k", "v")
 	require.NoError(t, db.Flush())

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/store"
 )
 
@@ -33,7 +34,7 @@ func twoWrites(t *testing.T, fs disk.FS, rebuildable bool) store.Config {
 }
 
 func damageManifest(t *testing.T, rebuildable bool) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := twoWrites(t, fs, rebuildable)
 	names, err := fs.List(cfg.Dir)
 	require.NoError(t, err)
@@ -60,7 +61,7 @@ func damageManifest(t *testing.T, rebuildable bool) {
 // Each subset of the files is removed. A database that opens may have lost its latest
 // writes, but must not have a write without those before it.
 func TestMissingFilesLeaveNoHole(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := twoWrites(t, fs, true)
 	names, err := fs.List(cfg.Dir)
 	require.NoError(t, err)

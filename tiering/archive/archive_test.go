@@ -20,7 +20,7 @@ import (
 
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -76,7 +76,7 @@ func unavailable(key string) error {
 // world is an archiver over doubles, on a fake clock.
 type world struct {
 	t        *testing.T
-	fs       *disk.Crash
+	fs       *disktest.Crash
 	store    *store
 	catalog  *tiertest.Catalog
 	replicas []*tiertest.Replica
@@ -85,7 +85,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, partitions int) *world {
-	w := &world{t: t, fs: disk.NewCrash(1), store: &store{Store: mem.New()}, catalog: tiertest.NewCatalog()}
+	w := &world{t: t, fs: disktest.NewCrash(1), store: &store{Store: mem.New()}, catalog: tiertest.NewCatalog()}
 	for i := range partitions {
 		w.replicas = append(w.replicas, tiertest.NewReplica(w.fs, w.catalog, "orders", int32(i)))
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -40,10 +40,10 @@ func TestEveryWaitCountsAsOverdue(t *testing.T) {
 		"recovery": {Paused, func(w *world, waits *atomic.Bool) {
 			w.cfg.Held = func(cluster.TopicPartition) bool { return waits.Load() }
 		}},
-		"store ahead": {Paused, func(w *world, _ *atomic.Bool) { w.replica.Withhold(disk.ErrInjected) }},
+		"store ahead": {Paused, func(w *world, _ *atomic.Bool) { w.replica.Withhold(disktest.ErrInjected) }},
 		"no permission": {WaitingAfterError, func(w *world, waits *atomic.Bool) {
 			w.cfg.MayRewrite = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error {
-				return map[bool]error{true: disk.ErrInjected}[waits.Load()]
+				return map[bool]error{true: disktest.ErrInjected}[waits.Load()]
 			}
 		}},
 	} {

@@ -14,6 +14,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -114,7 +115,7 @@ func TestErrorAtEveryCallToTheCatalog(t *testing.T) {
 
 func TestErrorAtEveryCallToTheDisk(t *testing.T) {
 	everyCall(t, func(w *world, i int) func() bool {
-		fs := disk.NewFault(w.fs, disk.FailOnce(int64(i)))
+		fs := disktest.NewFault(w.fs, disktest.FailOnce(int64(i)))
 		w.cfg.Scratch = func(int64) (disk.File, error) { return fs.Create("/" + cluster.NewSegmentID().String()) }
 		return func() bool { return fs.Calls() > int64(i) }
 	})
@@ -238,7 +239,7 @@ func TestRewriteWaitsForRoomAndPermission(t *testing.T) {
 		var permitted atomic.Bool
 		w.cfg.MayRewrite = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error {
 			if !permitted.Load() {
-				return disk.ErrInjected
+				return disktest.ErrInjected
 			}
 			return nil
 		}
@@ -249,7 +250,7 @@ func TestRewriteWaitsForRoomAndPermission(t *testing.T) {
 		require.Equal(t, WaitingForRoom, w.status().Activity)
 		w.room.Store(1 << 20)
 		w.pass(time.Minute)
-		require.ErrorIs(t, w.status().Failure.Err, disk.ErrInjected)
+		require.ErrorIs(t, w.status().Failure.Err, disktest.ErrInjected)
 		require.Zero(t, w.c.Stats().DownloadedBytes)
 		permitted.Store(true)
 		w.ends()

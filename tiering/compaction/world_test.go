@@ -22,6 +22,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
@@ -51,7 +52,7 @@ func settings() config.Topic {
 // plays producers and archiver itself, and remembers every record.
 type world struct {
 	t       testing.TB
-	fs      *disk.Crash
+	fs      *disktest.Crash
 	bucket  objstore.Store
 	store   *faultstore.Store // the compactor's way to the bucket
 	catalog *tiertest.Catalog
@@ -103,7 +104,7 @@ func inWorld(t *testing.T, f func(w *world)) {
 
 func newWorld(t testing.TB) *world {
 	w := &world{
-		t: t, fs: disk.NewCrash(1), bucket: mem.New(), catalog: tiertest.NewCatalog(), producers: producerstate.New(producerstate.Config{}),
+		t: t, fs: disktest.NewCrash(1), bucket: mem.New(), catalog: tiertest.NewCatalog(), producers: producerstate.New(producerstate.Config{}),
 		records: map[cluster.Offset]*record{}, open: map[cluster.ProducerID]*txn{}, uploads: map[cluster.Offset]segmentobject.Source{},
 	}
 	w.store, w.replica = faultstore.New(w.bucket, 1), tiertest.NewReplica(w.fs, w.catalog, "table", 0)
@@ -123,7 +124,7 @@ func newWorld(t testing.TB) *world {
 }
 
 func (w *world) newIndex() *keyindex.Index {
-	index, err := keyindex.Open(keyindex.Config{FS: disk.NewCrash(1), Dir: "/index", CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
+	index, err := keyindex.Open(keyindex.Config{FS: disktest.NewCrash(1), Dir: "/index", CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { require.NoError(w.t, index.Close()) })
 	return index

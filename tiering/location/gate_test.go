@@ -11,6 +11,7 @@ import (
 	"strandline/integration/kit/memnet"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/internal/peer"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
@@ -63,7 +64,7 @@ func (b bucket) Location() objstore.Location {
 }
 
 func newFiles() Files {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	return Files{FS: fs, Ballast: fs, MetadataDir: "/", Logger: slog.New(slog.DiscardHandler)}
 }
 

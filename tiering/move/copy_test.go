@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
@@ -46,7 +46,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	r := tiertest.NewReplica(disk.NewCrash(1), tiertest.NewCatalog(), "t", 0)
+	r := tiertest.NewReplica(disktest.NewCrash(1), tiertest.NewCatalog(), "t", 0)
 	f := &fixture{from: bucket{faultstore.New(mem.New(), 1), "old"}, to: bucket{faultstore.New(mem.New(), 1), "new/er"}, tp: r.TP}
 	own(t, f.from, "ours")
 	f.replica = r

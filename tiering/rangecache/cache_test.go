@@ -20,6 +20,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -139,7 +140,7 @@ func dirBytes(fs disk.FS) int64 {
 }
 
 func TestAdjacentRangesComeInOneReadAndStay(t *testing.T) {
-	c, o := open(t, disk.NewCrash(1)), newObject(1)
+	c, o := open(t, disktest.NewCrash(1)), newObject(1)
 	require.Equal(t, 3, take(t, c, o, o.keys(0, 3)))
 	require.EqualValues(t, 1, o.opens.Load())
 	require.Equal(t, 3, take(t, c, o, o.keys(0, 3)))
@@ -156,7 +157,7 @@ func TestAdjacentRangesComeInOneReadAndStay(t *testing.T) {
 
 func TestOneFillForManyReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, o := open(t, disk.NewCrash(1)), newObject(1)
+		c, o := open(t, disktest.NewCrash(1)), newObject(1)
 		gate := make(chan struct{})
 		o.opened = func(int64, int64) error { <-gate; return nil }
 		var readers sync.WaitGroup
@@ -172,7 +173,7 @@ func TestOneFillForManyReaders(t *testing.T) {
 
 func TestFillOutlivesItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, o := open(t, disk.NewCrash(1)), newObject(1)
+		c, o := open(t, disktest.NewCrash(1)), newObject(1)
 		o.opened = func(int64, int64) error { time.Sleep(1900 * time.Millisecond); return nil } // a slow store, on the fake clock
 		polls := 0
 		for {
@@ -195,9 +196,9 @@ func TestFillOutlivesItsCaller(t *testing.T) {
 }
 
 func TestLimitIsNeverPassed(t *testing.T) {
-	inner := disk.NewCrash(1)
+	inner := disktest.NewCrash(1)
 	var worst atomic.Int64
-	fs := disk.NewFault(inner, func(disk.Op) error {
+	fs := disktest.NewFault(inner, func(disktest.Op) error {
 		for n := dirBytes(inner); ; {
 			old := worst.Load()
 			if n <= old || worst.CompareAndSwap(old, n) {
@@ -228,7 +229,7 @@ func TestLimitIsNeverPassed(t *testing.T) {
 }
 
 func TestHeldRangeIsNotEvicted(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	c, o := open(t, fs), newObject(1)
 	held, err := c.Acquire(context.Background(), o.keys(0, 2), o)
 	require.NoError(t, err)
@@ -247,7 +248,7 @@ func TestHeldRangeIsNotEvicted(t *testing.T) {
 
 func TestWaitsForSpaceOnlyWithNothingInHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, o := open(t, disk.NewCrash(1)), newObject(1)
+		c, o := open(t, disktest.NewCrash(1)), newObject(1)
 		all, err := c.Acquire(context.Background(), o.keys(0, 100), o)
 		require.NoError(t, err)
 		require.Less(t, len(all), 100, "the rest found no room")
@@ -281,7 +282,7 @@ func TestWaitsForSpaceOnlyWithNothingInHand(t *testing.T) {
 
 func TestPrefetchedRangesOutliveReadOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, o := open(t, disk.NewCrash(1)), newObject(1)
+		c, o := open(t, disktest.NewCrash(1)), newObject(1)
 		require.Equal(t, 4, c.Prefetch(o.keys(0, 4), o))
 		synctest.Wait()
 		for i := 100; i < 111; i++ {
@@ -313,7 +314,7 @@ func TestPrefetchedRangesOutliveReadOnes(t *testing.T) {
 
 func TestBadBytesAreNeverVisible(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		c, o := open(t, fs), newObject(1)
 		o.body = func(position int64, b []byte) []byte { b[chunk+5-position] ^= 1; return b }
 		regions, err := c.Acquire(context.Background(), o.keys(0, 2), o)
@@ -345,7 +346,7 @@ func TestBadBytesAreNeverVisible(t *testing.T) {
 }
 
 func TestOpenRemovesScratchFiles(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll(testDir))
 	for _, name := range []string{ScratchName(), "notes.tmp"} {
 		file, err := fs.Create(testDir + "/" + name)
@@ -359,7 +360,7 @@ func TestOpenRemovesScratchFiles(t *testing.T) {
 }
 
 func TestRestartKeepsGoodFilesAndRefetchesBadOnes(t *testing.T) {
-	fs, o := disk.NewCrash(1), newObject(1)
+	fs, o := disktest.NewCrash(1), newObject(1)
 	c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit})
 	require.NoError(t, err)
 	take(t, c, o, o.keys(0, 6))
@@ -395,7 +396,7 @@ func TestRestartKeepsGoodFilesAndRefetchesBadOnes(t *testing.T) {
 }
 
 func TestRestartWithASmallerLimit(t *testing.T) {
-	fs, o := disk.NewCrash(1), newObject(1)
+	fs, o := disktest.NewCrash(1), newObject(1)
 	c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: 4 * testLimit})
 	require.NoError(t, err)
 	take(t, c, o, o.keys(0, 50))
@@ -407,7 +408,7 @@ func TestRestartWithASmallerLimit(t *testing.T) {
 }
 
 func TestDirectoryIsLocked(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	c := open(t, fs)
 	_, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit})
 	require.ErrorIs(t, err, disk.ErrLocked)
@@ -419,7 +420,7 @@ func TestDirectoryIsLocked(t *testing.T) {
 }
 
 func TestFilesThatVanishAreFetchedAgain(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	c, o := open(t, fs), newObject(1)
 	take(t, c, o, o.keys(0, 3))
 	require.NoError(t, fs.RemoveAll(testDir))
@@ -428,7 +429,7 @@ func TestFilesThatVanishAreFetchedAgain(t *testing.T) {
 }
 
 func TestDiscardAndDrop(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	c, o, other := open(t, fs), newObject(1), newObject(2)
 	take(t, c, other, other.keys(0, 1))
 	held, err := c.Acquire(context.Background(), o.keys(0, 1), o)
@@ -449,7 +450,7 @@ func TestDiscardAndDrop(t *testing.T) {
 
 func TestWhatCannotFitIsReadAround(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		c, o := open(t, fs), newObject(1)
 		large := []Key{{Object: o.id, Position: 0, Bytes: testLimit}, {Object: o.id, Position: testLimit, Bytes: 10}}
 		_, err := c.Acquire(context.Background(), large, o)
@@ -481,14 +482,14 @@ func TestWhatCannotFitIsReadAround(t *testing.T) {
 
 func TestDiskErrorsLeaveACacheThatWorks(t *testing.T) {
 	for i := int64(0); ; i++ {
-		inner := disk.NewCrash(1)
-		fs := disk.NewFault(inner, disk.FailOnce(i))
+		inner := disktest.NewCrash(1)
+		fs := disktest.NewFault(inner, disktest.FailOnce(i))
 		done := false
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			o := newObject(1)
 			c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit})
 			if err != nil {
-				require.ErrorIs(t, err, disk.ErrInjected)
+				require.ErrorIs(t, err, disktest.ErrInjected)
 				return
 			}
 			defer func() { require.NoError(t, c.Close()) }()
@@ -501,7 +502,7 @@ func TestDiskErrorsLeaveACacheThatWorks(t *testing.T) {
 				for j, r := range regions {
 					buf := make([]byte, r.Bytes)
 					if _, err := r.ReadAt(buf, 0); err != nil {
-						require.ErrorIs(t, err, disk.ErrInjected)
+						require.ErrorIs(t, err, disktest.ErrInjected)
 					} else {
 						require.True(t, bytes.Equal(content(o.id, keys[j].Position, keys[j].Bytes), buf))
 					}
@@ -523,7 +524,7 @@ func TestDiskErrorsLeaveACacheThatWorks(t *testing.T) {
 
 func TestCloseEndsFills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := Open(Config{FS: disk.NewCrash(1), Dir: testDir, LimitBytes: testLimit})
+		c, err := Open(Config{FS: disktest.NewCrash(1), Dir: testDir, LimitBytes: testLimit})
 		require.NoError(t, err)
 		o := &blocking{object: newObject(1)}
 		got := make(chan error)

@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestFullDisk: where the disk has no room although the cache is within its
 // limit, older ranges make some; where there are none, the reader is told that
 // it is the cache's disk, and reads around it.
 func TestFullDisk(t *testing.T) {
-	fault := disk.NewFault(disk.NewCrash(1), nil)
+	fault := disktest.NewFault(disktest.NewCrash(1), nil)
 	c, o := open(t, fault), newObject(1)
 	require.Equal(t, 8, take(t, c, o, o.keys(0, 8)))
 	used := c.Stats().Bytes
@@ -26,15 +27,15 @@ func TestFullDisk(t *testing.T) {
 	var room atomic.Int64    // files that fit
 	var refused atomic.Value // the file that did not
 	refused.Store("")
-	fault.SetInjector(func(op disk.Op) error {
+	fault.SetInjector(func(op disktest.Op) error {
 		switch {
 		case strings.HasSuffix(op.Name, lockName):
-		case op.Kind == disk.OpRemove && op.Name != refused.Load():
+		case op.Kind == disktest.OpRemove && op.Name != refused.Load():
 			room.Add(1)
-		case op.Kind == disk.OpWriteV && room.Add(-1) < 0:
+		case op.Kind == disktest.OpWriteV && room.Add(-1) < 0:
 			room.Add(1)
 			refused.Store(op.Name)
-			return fmt.Errorf("%w: %w", disk.ErrTorn, syscall.ENOSPC)
+			return fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.ENOSPC)
 		}
 		return nil
 	})
@@ -43,8 +44,8 @@ func TestFullDisk(t *testing.T) {
 		require.LessOrEqual(t, c.Stats().Bytes, used)
 	}
 
-	fault.SetInjector(func(op disk.Op) error {
-		if op.Kind == disk.OpWriteV || op.Kind == disk.OpCreate {
+	fault.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpWriteV || op.Kind == disktest.OpCreate {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -86,7 +87,7 @@ func (s *sharedDisk) Usage(dir string) (disk.Usage, error) {
 func TestReservedSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserved = 10 * chunk
-		fs := &sharedDisk{FS: disk.NewCrash(1), total: reserved + 8*chunk}
+		fs := &sharedDisk{FS: disktest.NewCrash(1), total: reserved + 8*chunk}
 		c, err := Open(Config{FS: fs, Dir: testDir, LimitBytes: testLimit, ReservedBytes: reserved})
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()

@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func TestScratchHasNoNameAndLeavesTheReserve(t *testing.T) {
-	s := Scratch{FS: disk.NewCrash(1), Dir: testDir}
+	s := Scratch{FS: disktest.NewCrash(1), Dir: testDir}
 	require.NoError(t, s.FS.MkdirAll(s.Dir))
 	s.ReservedBytes = s.Room() - 100
 	_, err := s.Create(101)

@@ -11,15 +11,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 )
 
 func TestCheckpointIsRetriedAndSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dirs, crash := []string{"/logs"}, disk.NewCrash(1)
+		dirs, crash := []string{"/logs"}, disktest.NewCrash(1)
 		require.NoError(t, disk.EnsureDir(crash, dirs[0]))
-		fs := disk.NewFault(crash, disk.FailFrom(0))
+		fs := disktest.NewFault(crash, disktest.FailFrom(0))
 		var log bytes.Buffer
 		r := &Recovery{cfg: Config{
 			FS: fs, Broker: config.Broker{LogDirs: dirs}, Metadata: fixedImage{img: image.Empty().Skip(7)}, Logger: slog.New(slog.NewTextHandler(&log, nil)),
@@ -28,8 +29,8 @@ func TestCheckpointIsRetriedAndSynced(t *testing.T) {
 		time.Sleep(5 * checkpointEvery)
 		synctest.Wait()
 		syncs := 0
-		fs.SetInjector(func(op disk.Op) error {
-			if op.Kind == disk.OpSyncData || op.Kind == disk.OpSyncDir {
+		fs.SetInjector(func(op disktest.Op) error {
+			if op.Kind == disktest.OpSyncData || op.Kind == disktest.OpSyncDir {
 				syncs++
 			}
 			return nil

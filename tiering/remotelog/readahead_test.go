@@ -15,7 +15,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
@@ -240,15 +240,15 @@ func TestAFailedCacheDiskDoesNotMultiplyDownloads(t *testing.T) {
 	farWorld(t, 1<<30, func(w *world, d *distant) {
 		reader := consumer{w: w, r: w.objects(0, 1, 48*mib)}
 		w.close()
-		fault := disk.NewFault(w.fs, nil)
+		fault := disktest.NewFault(w.fs, nil)
 		var err error
 		w.cache, err = rangecache.Open(rangecache.Config{FS: fault, Dir: cacheDir, LimitBytes: 1 << 30})
 		require.NoError(t, err)
 		w.cfg.Cache = w.cache
 		w.log = remotelog.New(w.cfg)
-		fault.SetInjector(func(op disk.Op) error {
-			if op.Kind == disk.OpCreate {
-				return disk.ErrInjected
+		fault.SetInjector(func(op disktest.Op) error {
+			if op.Kind == disktest.OpCreate {
+				return disktest.ErrInjected
 			}
 			return nil
 		})

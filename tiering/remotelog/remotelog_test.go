@@ -24,6 +24,7 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
@@ -70,7 +71,7 @@ func (s *store) Get(ctx context.Context, key string, off, n int64) (io.ReadClose
 // world is a remote log over doubles.
 type world struct {
 	t       *testing.T
-	fs      *disk.Crash
+	fs      *disktest.Crash
 	store   *store
 	catalog *tiertest.Catalog
 	cache   *rangecache.Cache
@@ -82,7 +83,7 @@ type world struct {
 const cacheDir = "/cache"
 
 func newWorld(t *testing.T, cacheBytes int64, change ...func(*remotelog.Config)) *world {
-	w := &world{t: t, fs: disk.NewCrash(1), store: &store{Store: mem.New()}, catalog: tiertest.NewCatalog()}
+	w := &world{t: t, fs: disktest.NewCrash(1), store: &store{Store: mem.New()}, catalog: tiertest.NewCatalog()}
 	w.layout = manifest.Layout{Store: w.store.Location(), Location: "here"}
 	w.cfg = remotelog.Config{Store: w.store, Catalog: w.catalog, Submitter: w.catalog}
 	for _, f := range change {
@@ -752,10 +753,10 @@ func TestAnotherLocation(t *testing.T) {
 
 // A cache disk that fails makes reads slower, not impossible.
 func TestCacheDiskThatFails(t *testing.T) {
-	inner := disk.NewCrash(1)
+	inner := disktest.NewCrash(1)
 	var broken atomic.Bool
-	faulty := disk.NewFault(inner, func(op disk.Op) error {
-		if broken.Load() && strings.HasPrefix(op.Name, cacheDir) && op.Kind != disk.OpClose {
+	faulty := disktest.NewFault(inner, func(op disktest.Op) error {
+		if broken.Load() && strings.HasPrefix(op.Name, cacheDir) && op.Kind != disktest.OpClose {
 			return errors.New("no such luck")
 		}
 		return nil

@@ -19,7 +19,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -43,8 +43,8 @@ import (
 type tier struct {
 	t       *testing.T
 	store   *faultstore.Store
-	disk    *disk.Fault   // of the cache
-	inject  disk.Injector // once the cache is open
+	disk    *disktest.Fault   // of the cache
+	inject  disktest.Injector // once the cache is open
 	catalog *tiertest.Catalog
 	submits atomic.Int64
 	// submit, if set, decides about the i-th request, before or after it is
@@ -67,8 +67,8 @@ const tierCache = "/cache"
 
 func newTier(t *testing.T) *tier {
 	objects := mem.New()
-	files := disk.NewCrash(1)
-	w := &tier{t: t, objects: objects, disk: disk.NewFault(files, nil), catalog: tiertest.NewCatalog(), written: map[*tiertest.Replica][]tiertest.Batch{}}
+	files := disktest.NewCrash(1)
+	w := &tier{t: t, objects: objects, disk: disktest.NewFault(files, nil), catalog: tiertest.NewCatalog(), written: map[*tiertest.Replica][]tiertest.Batch{}}
 	w.store = faultstore.New(watchedStore{objects, w}, 1)
 	w.kept = tiertest.NewReplica(files, w.catalog, "kept", 0)
 	w.deleted = tiertest.NewReplica(files, w.catalog, "deleted", 0)
@@ -409,8 +409,8 @@ func storeFault(name string, r faultstore.Rule) fault {
 
 func diskFault(name string, err error) fault {
 	return fault{"cache disk " + name, func(w *tier) int { return int(w.disk.Calls()) }, func(w *tier, i int) {
-		w.inject = func(op disk.Op) error {
-			if op.Index == int64(i) && op.Kind != disk.OpClose {
+		w.inject = func(op disktest.Op) error {
+			if op.Index == int64(i) && op.Kind != disktest.OpClose {
 				return err
 			}
 			return nil
@@ -422,8 +422,8 @@ func diskFault(name string, err error) fault {
 func badSector() fault {
 	return fault{"cache disk bad sector", func(w *tier) int { return int(w.disk.Calls()) }, func(w *tier, i int) {
 		var file atomic.Pointer[string]
-		w.inject = func(op disk.Op) error {
-			if op.Kind != disk.OpReadAt {
+		w.inject = func(op disktest.Op) error {
+			if op.Kind != disktest.OpReadAt {
 				return nil
 			}
 			if op.Index >= int64(i) {
@@ -461,7 +461,7 @@ var faults = []fault{
 	storeFault("wrong bytes, and again", faultstore.Rule{Verb: objstore.VerbGet, Flip: true, Count: 4}),
 	diskFault("ENOSPC", syscall.ENOSPC),
 	diskFault("EIO", syscall.EIO),
-	diskFault("torn write", errors.Join(disk.ErrTorn, syscall.EIO)),
+	diskFault("torn write", errors.Join(disktest.ErrTorn, syscall.EIO)),
 	badSector(),
 	submitFault("not the controller", false, 0, request.ErrNotController),
 	submitFault("timeout", false, time.Minute, context.DeadlineExceeded),

@@ -18,6 +18,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -310,7 +311,7 @@ func (b *broker) earliest(p *partition.Partition, ts int64) cluster.Offset {
 // tiers; after a kill -9 (TI-11), after DeleteRecords, after retention of an
 // idle topic (RT-03), and gone with its topic (TI-15).
 func TestThroughARealNode(t *testing.T) {
-	fs, store := disk.NewCrash(1), mem.New()
+	fs, store := disktest.NewCrash(1), mem.New()
 	b := startBroker(t, fs, store)
 	id := b.create("orders", 1, map[string]string{
 		"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "60000",
@@ -372,7 +373,7 @@ func TestThroughARealNode(t *testing.T) {
 
 // TI-15 and TI-17: deleted while it is being copied up, and created again.
 func TestTopicDeletedWhileUploading(t *testing.T) {
-	b := startBroker(t, disk.NewCrash(2), mem.New())
+	b := startBroker(t, disktest.NewCrash(2), mem.New())
 	configs := map[string]string{"remote.storage.enable": "true", "internal.segment.bytes": "10000", "local.retention.bytes": "20000"}
 	old := b.create("orders", 2, configs)
 	for n := range int32(2) {
@@ -401,7 +402,7 @@ func TestFailingStoreThroughARealNode(t *testing.T) {
 	}
 	faults.Add(faultstore.Rule{Verb: objstore.VerbGet, Probability: 0.2, CutBody: 5000})
 	guard := objstore.NewGuard(faults, objstore.GuardConfig{BackoffMin: time.Millisecond, BackoffMax: 10 * time.Millisecond})
-	b := startBroker(t, disk.NewCrash(3), guard)
+	b := startBroker(t, disktest.NewCrash(3), guard)
 	id := b.create("orders", 3, map[string]string{
 		"remote.storage.enable": "true", "internal.segment.bytes": "20000", "local.retention.bytes": "40000", "retention.ms": "-1",
 	})

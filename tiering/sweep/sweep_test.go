@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -84,7 +84,7 @@ func (s *store) List(ctx context.Context, prefix, after string) iter.Seq2[objsto
 // world is a sweeper beside an archiver, over doubles on a fake clock.
 type world struct {
 	t        *testing.T
-	fs       *disk.Crash
+	fs       *disktest.Crash
 	store    *store
 	catalog  *tiertest.Catalog
 	own      *location.Ownership
@@ -98,7 +98,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, partitions int) *world {
-	w := &world{t: t, fs: disk.NewCrash(1), store: &store{Store: mem.New()}, catalog: tiertest.NewCatalog(), uploads: 10 * time.Second}
+	w := &world{t: t, fs: disktest.NewCrash(1), store: &store{Store: mem.New()}, catalog: tiertest.NewCatalog(), uploads: 10 * time.Second}
 	w.topic = &image.Topic{Name: "orders", Configs: map[string]string{"remote.storage.enable": "true"}}
 	for i := range partitions {
 		w.replicas = append(w.replicas, tiertest.NewReplica(w.fs, w.catalog, "orders", int32(i)))

@@ -19,10 +19,11 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.keyed(recordbatch.Options{}, "a", "1", "b", "1", "a", "2")
 	b.keyed(recordbatch.Options{}, "a", "3")
@@ -42,7 +43,7 @@ func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
 // TestTombstonesGoWhenTheirTimeHasCome: a tombstone gets its delete horizon with
 // the first pass and goes with one after that; nothing older comes back.
 func TestTombstonesGoWhenTheirTimeHasCome(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.keyed(recordbatch.Options{}, "a", "1", "b", "1")
 	b.seal()
@@ -72,7 +73,7 @@ func TestTombstonesGoWhenTheirTimeHasCome(t *testing.T) {
 // value cannot be rewritten, its tombstone stays, however long that lasts.
 func TestTombstonesWaitForWhatHadNoRoom(t *testing.T) {
 	for _, how := range []string{"no room", "overtaken"} {
-		b := newBench(t, disk.NewCrash(1))
+		b := newBench(t, disktest.NewCrash(1))
 		b.keyed(recordbatch.Options{}, "deleted", "value", "once", "value", "twice", "1")
 		b.seal()
 		b.keyed(recordbatch.Options{}, "deleted", "-", "twice", "2")
@@ -149,7 +150,7 @@ func (b *bench) unique(n int) {
 // rewrite; meanwhile its marker and the word about it stay, too.
 // Guards against CO-01: the cleaner takes markers for records.
 func TestAbortedDataThatStays(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.cfg.Settings.SegmentBytes = 1 << 20
 	b.log.SetSettings(b.cfg.Settings)
@@ -201,7 +202,7 @@ func TestAbortedDataThatStays(t *testing.T) {
 // TestLastBatchStays: the last batch that a pass may touch stays, empty, so that
 // the log's last offset is not a matter of a file's name alone.
 func TestLastBatchStays(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	p := recordbatch.Producer{ID: 7}
 	b.keyed(recordbatch.Options{}, "a", "1")
@@ -236,7 +237,7 @@ func TestLastBatchStays(t *testing.T) {
 // index knows, or is of another epoch there.
 func TestIndexIsMadeAnewWhereTheLogDisagrees(t *testing.T) {
 	for _, again := range []int{1, 20} {
-		b := newBench(t, disk.NewCrash(1))
+		b := newBench(t, disktest.NewCrash(1))
 		b.log.AssignEpoch(1)
 		for range 6 {
 			b.keyed(recordbatch.Options{LeaderEpoch: 1}, "a", "old", "b", "old", "c", "old")
@@ -265,7 +266,7 @@ func TestIndexIsMadeAnewWhereTheLogDisagrees(t *testing.T) {
 // TestDeadRecordsOfALogThatWasCut: a record superseded by a truncated one is the
 // latest of its key again, however far the log has grown since.
 func TestDeadRecordsOfALogThatWasCut(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.log.AssignEpoch(1)
 	first := []string{"b", "old"}
@@ -294,7 +295,7 @@ func TestDeadRecordsOfALogThatWasCut(t *testing.T) {
 
 // TestIndexIsLost: a database that is gone is made anew, with the same outcome.
 func TestIndexIsLost(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	b := newBench(t, fs)
 	b.keyed(recordbatch.Options{}, "a", "1", "b", "1")
 	b.seal()
@@ -312,7 +313,7 @@ func TestIndexIsLost(t *testing.T) {
 
 // TestRecordsWithoutAKey, of the time before the topic was compacted, go.
 func TestRecordsWithoutAKey(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	builder := recordbatch.NewBuilder(recordbatch.Options{})
 	builder.Add(1, nil, []byte("no key"))
@@ -328,7 +329,7 @@ func TestRecordsWithoutAKey(t *testing.T) {
 // are neither removed nor do they remove others.
 // Guards against CO-01: the cleaner takes markers for records.
 func TestOnlyDecidedDataCounts(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.keyed(recordbatch.Options{}, "a", "1")
 	b.seal()
@@ -348,7 +349,7 @@ func TestOnlyDecidedDataCounts(t *testing.T) {
 // TestSmallSegmentsAreJoined, but not past segment.bytes or the 31 bits of offsets
 // (CO-11).
 func TestSmallSegmentsAreJoined(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	for range 12 {
 		b.keyed(recordbatch.Options{}, "a", "1", "b", "2", "c", "3")
@@ -363,7 +364,7 @@ func TestSmallSegmentsAreJoined(t *testing.T) {
 // TestJoinedSegmentsKeepTheirSize: surviving records may compress worse than
 // their original batches. Segments must still stay within segment.bytes.
 func TestJoinedSegmentsKeepTheirSize(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	rng := rand.New(rand.NewPCG(1, 1))
 	want := map[string]string{}
@@ -394,7 +395,7 @@ func TestJoinedSegmentsKeepTheirSize(t *testing.T) {
 // TestSparseOffsets is CO-11: segments whose offsets lie further apart than an
 // index can tell are not joined, and nothing is lost.
 func TestSparseOffsets(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	var want []string
 	for i := range 6 {
@@ -432,7 +433,7 @@ func TestSparseOffsets(t *testing.T) {
 // TestLagsBoundWhatIsCompacted: not before min.compaction.lag.ms, and not after
 // max.compaction.lag.ms whatever the ratio.
 func TestLagsBoundWhatIsCompacted(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.keyed(recordbatch.Options{}, "a", "1", "a", "2")
 	b.seal()
@@ -454,7 +455,7 @@ func TestLagsBoundWhatIsCompacted(t *testing.T) {
 // TestHugeKeys: keys and batches that are larger than what a pass reads at a time,
 // and than what it may hold.
 func TestHugeKeys(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.cfg.Settings.SegmentBytes = 8 << 20
 	b.log.SetSettings(b.cfg.Settings)
@@ -471,7 +472,7 @@ func TestHugeKeys(t *testing.T) {
 // TestWrongTransactionIndex: an index that wrongly lists committed records as
 // aborted does not remove them.
 func TestWrongTransactionIndex(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	p := recordbatch.Producer{ID: 7}
 	b.keyed(recordbatch.Options{Producer: &p, Transactional: true}, "committed", "value")
 	b.marker(p, recordbatch.ControlCommit)
@@ -492,7 +493,7 @@ func TestWrongTransactionIndex(t *testing.T) {
 // TestIndexWithoutRoom: where the key index may not grow, what it knows is
 // compacted all the same, and the rest waits.
 func TestIndexWithoutRoom(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.cfg.Settings.SegmentBytes = 64 << 20
 	b.log.SetSettings(b.cfg.Settings)
@@ -532,7 +533,7 @@ func TestIndexWithoutRoom(t *testing.T) {
 // TestNothingToLeaveOut: a segment of which nothing goes keeps its file, and is not
 // tried again at once.
 func TestNothingToLeaveOut(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	l := limits()
 	l.SegmentBytes = 1 // nothing is joined
@@ -568,7 +569,7 @@ func TestNothingToLeaveOut(t *testing.T) {
 // TestMarkersOfOneProducer: a marker goes once its own transaction's data has, though
 // data of an earlier transaction of its producer stays, with its marker.
 func TestMarkersOfOneProducer(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	p := recordbatch.Producer{ID: 7}
 	b.keyed(recordbatch.Options{Producer: &p, Transactional: true}, "stays", "1")
@@ -612,7 +613,7 @@ func TestMarkersOfOneProducer(t *testing.T) {
 // TestIndexMissesARewrite: where a stop kept it from hearing of a rewrite, or power
 // was lost since, the index counts the new segments again.
 func TestIndexMissesARewrite(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	for range 4 {
 		b.keyed(recordbatch.Options{}, "a", "1", "b", "1", "a", "2")
@@ -643,7 +644,7 @@ func TestIndexMissesARewrite(t *testing.T) {
 
 // TestKeysThatLeftTheLog are forgotten where they are many.
 func TestKeysThatLeftTheLog(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.cfg.Settings.SegmentBytes = 64 << 20
 	b.log.SetSettings(b.cfg.Settings)
@@ -674,7 +675,7 @@ func TestKeysThatLeftTheLog(t *testing.T) {
 // TestLongestLagOfWhatIsLeft: where records were deleted up to the middle of a
 // segment, max.compaction.lag.ms holds for what is left of it.
 func TestLongestLagOfWhatIsLeft(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.keyed(recordbatch.Options{}, "a", "1")
 	b.now = b.now.Add(30 * time.Minute)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/storage/recordbatch"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestErrorAtEveryCall makes one call of a pass on the log's files fail, each in
@@ -39,7 +39,7 @@ func TestErrorAtEveryCall(t *testing.T) {
 
 func oneError(t *testing.T, cause error, at int64) (hit, gone bool) {
 	t.Helper()
-	fs := disk.NewFault(disk.NewCrash(uint64(at)), nil)
+	fs := disktest.NewFault(disktest.NewCrash(uint64(at)), nil)
 	b := newBench(t, fs)
 	want := map[string]string{}
 	for i := range 40 {
@@ -58,7 +58,7 @@ func oneError(t *testing.T, cause error, at int64) (hit, gone bool) {
 	}
 	b.seal()
 	calls := int64(0)
-	fs.SetInjector(func(op disk.Op) error {
+	fs.SetInjector(func(op disktest.Op) error {
 		if !strings.HasPrefix(op.Name, logDir) {
 			return nil // the index is a view
 		}

@@ -10,7 +10,7 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // manyTombstones is more than the key index holds in memory for one rewrite.
@@ -24,7 +24,7 @@ func TestDeletedKeyStaysDeletedAfterAnAbortedRewrite(t *testing.T) {
 		restart bool
 	}{"overtaken": {locallog.ErrOvertaken, false}, "stopped": {errors.New("stop"), true}} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, disk.NewCrash(1))
+			b := newBench(t, disktest.NewCrash(1))
 			defer func() { b.close(false) }()
 			l := limits()
 			l.SegmentBytes, l.DirtyRatio = 1, 0 // nothing is joined, and every pass is due

@@ -12,7 +12,7 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // written is a bench and what was written to it.
@@ -121,7 +121,7 @@ func (w *written) cut(end cluster.Offset) {
 
 func changedAt(t *testing.T, change func(w *written), at int) (hit bool) {
 	t.Helper()
-	w := &written{bench: newBench(t, disk.NewCrash(1))}
+	w := &written{bench: newBench(t, disktest.NewCrash(1))}
 	defer w.close(false)
 	w.log.AssignEpoch(1)
 	w.fill(48, 1)
@@ -160,13 +160,13 @@ func changedAt(t *testing.T, change func(w *written), at int) (hit bool) {
 func TestPowerLossAtNamedSteps(t *testing.T) {
 	times := map[string]int{}
 	for at := 0; ; at++ {
-		crash := disk.NewCrash(uint64(at))
+		crash := disktest.NewCrash(uint64(at))
 		w := &written{bench: newBench(t, crash)}
 		w.log.AssignEpoch(1)
 		w.fill(48, 1)
 		w.close(true)
 		steps, stopped := 0, ""
-		var found []*disk.Crash
+		var found []*disktest.Crash
 		w.cfg.Hook = func(step string) {
 			if steps++; steps-1 != at || !strings.HasPrefix(step, "rewrite-") {
 				return

@@ -9,13 +9,13 @@ import (
 	"strandline/broker/storage/keyindex"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // The tier has dropped a key's value and tombstone, and so has its index. The local log
 // of the same offsets still has both.
 func TestIndexOfObjectsIsNotTakenForTheLog(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(false)
 	b.keyed(recordbatch.Options{}, "a", "1", "a", "2")
 	b.seal()

@@ -13,7 +13,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // interleave writes transactions of three producers, and enters the committed values.
@@ -76,7 +76,7 @@ func (b *bench) loseFrom(from cluster.Offset) {
 func TestTransactionsThroughRewritesAndLostFiles(t *testing.T) {
 	for seed := range uint64(min(seeds(12), 12)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			b, rng := newBench(t, disk.NewCrash(seed)), rand.New(rand.NewPCG(seed, 0))
+			b, rng := newBench(t, disktest.NewCrash(seed)), rand.New(rand.NewPCG(seed, 0))
 			defer b.close(true)
 			var (
 				epochs [3]cluster.ProducerEpoch
@@ -107,7 +107,7 @@ func TestTransactionsThroughRewritesAndLostFiles(t *testing.T) {
 }
 
 func TestOldSnapshotDoesNotReviveATransaction(t *testing.T) {
-	b := newBench(t, disk.NewCrash(1))
+	b := newBench(t, disktest.NewCrash(1))
 	defer b.close(true)
 	p, large := recordbatch.Producer{ID: 7}, strings.Repeat("v", 1000)
 	b.keyed(recordbatch.Options{}, "first", large)

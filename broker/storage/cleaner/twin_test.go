@@ -17,7 +17,7 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // history is everything that was appended, which nothing compacts.
@@ -374,7 +374,7 @@ func TestAgainstAMap(t *testing.T) {
 
 func againstAMap(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 9))
-	fs := disk.NewCrash(seed)
+	fs := disktest.NewCrash(seed)
 	h := &history{rng: rng, ongoing: map[cluster.ProducerID]cluster.Offset{}, next: map[cluster.ProducerID]int32{}}
 	h.bench = newBench(t, fs)
 	h.keys, h.deletes = []int{20, 20, 200, 1000}[rng.IntN(4)], []int{6, 300}[rng.IntN(2)]
@@ -423,14 +423,14 @@ func againstAMap(t *testing.T, seed uint64) {
 }
 
 // crashDuring loses power at a random call on the disk of a pass.
-func crashDuring(h *history, fs *disk.Crash) (after *disk.Crash) {
+func crashDuring(h *history, fs *disktest.Crash) (after *disktest.Crash) {
 	calls := fs.Ops() + h.rng.Int64N(60)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	h.c.Pace = func(ctx context.Context, _ int) error { return ctx.Err() }
 	h.cfg.Hook = nil
 	h.seal()
-	fault := disk.NewFault(fs, func(op disk.Op) error {
+	fault := disktest.NewFault(fs, func(op disktest.Op) error {
 		if strings.HasPrefix(op.Name, logDir) && after == nil && op.Kind.Mutates() && fs.Ops() >= calls {
 			after = fs.Clone(h.rng)
 			cancel()

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/storage/recordbatch"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // Earlier builds stored compressed batches unchecked. Compaction keeps such a
@@ -19,7 +19,7 @@ func TestCompactionGetsPastAnUnreadableBatch(t *testing.T) {
 		"too few records": func(b recordbatch.Batch) { b[26]++; b[60]++ }, // last offset delta and count
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, disk.NewCrash(1))
+			b := newBench(t, disktest.NewCrash(1))
 			defer b.close(false)
 			b.keyed(recordbatch.Options{}, "a", "1", "b", "1")
 			b.seal()

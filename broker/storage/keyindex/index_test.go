@@ -12,6 +12,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/store"
 )
 
@@ -138,7 +139,7 @@ func TestAgainstATwin(t *testing.T) {
 	}
 	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		fs := disk.NewCrash(seed)
+		fs := disktest.NewCrash(seed)
 		cfg := Config{FS: fs, Dir: "/meta/keyindex", MemTableBytes: 256 << 10, CacheBytes: 1 << 20, BulkKeys: []int{0, 1, 40}[seed%3]}
 		x, err := Open(cfg)
 		require.NoError(t, err)
@@ -220,7 +221,7 @@ func feedAll(t *testing.T, p *Partition, w *twin) {
 // TestSegmentsThatEndInAHole: the position is past the hole, with the epoch of what
 // lies below it.
 func TestSegmentsThatEndInAHole(t *testing.T) {
-	p := fresh(t, testIndex(t, disk.NewCrash(1)))
+	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
 	w := newTwin()
 	w.batch(rand.New(rand.NewPCG(1, 1)), 10)
 	end := w.next
@@ -239,7 +240,7 @@ func TestSegmentsThatEndInAHole(t *testing.T) {
 
 // TestCountKeepsToThePosition: of a segment that is fed in part only that is counted.
 func TestCountKeepsToThePosition(t *testing.T) {
-	p := fresh(t, testIndex(t, disk.NewCrash(1)))
+	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
 	w := newTwin()
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 6 {
@@ -266,7 +267,7 @@ func TestCountKeepsToThePosition(t *testing.T) {
 }
 
 func TestReplacedAndForgotten(t *testing.T) {
-	x := testIndex(t, disk.NewCrash(1))
+	x := testIndex(t, disktest.NewCrash(1))
 	p := fresh(t, x)
 	w := newTwin()
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -322,7 +323,7 @@ func TestReplacedAndForgotten(t *testing.T) {
 // TestPartitionsAreApart: two partitions have their own keys and secrets, and one
 // that is dropped leaves nothing behind.
 func TestPartitionsAreApart(t *testing.T) {
-	x := testIndex(t, disk.NewCrash(1))
+	x := testIndex(t, disktest.NewCrash(1))
 	p := fresh(t, x)
 	w := newTwin()
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -364,7 +365,7 @@ func TestPartitionsAreApart(t *testing.T) {
 // TestDamagedDatabase checks that a damaged database is replaced and that handles
 // to the old one fail.
 func TestDamagedDatabase(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	x := testIndex(t, fs)
 	p := fresh(t, x)
 	require.False(t, x.Failed(store.ErrClosed))
@@ -456,7 +457,7 @@ func TestSortOffsets(t *testing.T) {
 // TestFeedsMemory: a table has as many keys as fit in a quarter of the memory, at its
 // densest, and what waits beside it is bounded too.
 func TestFeedsMemory(t *testing.T) {
-	p := fresh(t, testIndex(t, disk.NewCrash(1)))
+	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
 	for memory, keys := range map[int64]int{1: keysMin, 1 << 20: 3 << 11, 100 << 20: 3 << 17, 128 << 20: 3 << 18} {
 		f := p.Feed(memory)
 		require.Equal(t, keys, f.table.max, "%d bytes", memory)
@@ -492,7 +493,7 @@ func TestCodecs(t *testing.T) {
 // K4: keys beyond the memory limit go at Commit too, and those of an abandoned
 // Forgetting never do.
 func TestKeysAreForgottenOnlyAtCommit(t *testing.T) {
-	p := fresh(t, testIndex(t, disk.NewCrash(1)))
+	p := fresh(t, testIndex(t, disktest.NewCrash(1)))
 	const keys = 3*forgetMax + 10
 	builder := recordbatch.NewBuilder(recordbatch.Options{})
 	for i := range keys {
@@ -532,7 +533,7 @@ func TestKeysAreForgottenOnlyAtCommit(t *testing.T) {
 }
 
 func TestIndexOfVersion0IsRebuilt(t *testing.T) {
-	x := testIndex(t, disk.NewCrash(1))
+	x := testIndex(t, disktest.NewCrash(1))
 	old := fresh(t, x).meta
 	value := old.encode()
 	value[0] = 0

@@ -7,11 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func openEmpty(t *testing.T) (*Index, *Partition) {
-	x, err := Open(Config{FS: disk.NewCrash(1), Dir: "/index"})
+	x, err := Open(Config{FS: disktest.NewCrash(1), Dir: "/index"})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, x.Close()) })
 	p, err := x.Open(cluster.TopicPartition{})

@@ -12,7 +12,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // beginTxn appends one transactional record, and returns the function that aborts it.
@@ -28,7 +28,7 @@ func beginTxn(t *testing.T, l *Log, id cluster.ProducerID) (abort func()) {
 }
 
 func TestAbortedLookupStopsWhereTransactionsEnd(t *testing.T) {
-	fs := disk.NewFault(disk.NewCrash(1), nil)
+	fs := disktest.NewFault(disktest.NewCrash(1), nil)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	abort := beginTxn(t, l, 1)
@@ -41,7 +41,7 @@ func TestAbortedLookupStopsWhereTransactionsEnd(t *testing.T) {
 	require.NoError(t, l.Close(true))
 	cfg.CleanStop = true
 	l = openLog(t, cfg)
-	fs.SetInjector(func(op disk.Op) error {
+	fs.SetInjector(func(op disktest.Op) error {
 		require.NotContains(t, op.Name, segment.Name(far, segment.TxnIndexSuffix))
 		return nil
 	})
@@ -54,7 +54,7 @@ func TestAbortedLookupStopsWhereTransactionsEnd(t *testing.T) {
 }
 
 func TestLargeTransactionIndexIsSearched(t *testing.T) {
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	cfg.Settings.SegmentBytes = 1 << 20
 	l := openLog(t, cfg)
 	for range 12 {
@@ -82,15 +82,15 @@ func TestLargeTransactionIndexIsSearched(t *testing.T) {
 }
 
 func TestTrimBetweenBatchesAndAbortedTransactions(t *testing.T) {
-	fs := disk.NewFault(disk.NewCrash(1), nil)
+	fs := disktest.NewFault(disktest.NewCrash(1), nil)
 	cfg := config(fs)
 	cfg.RemoteBelow, cfg.LogStart = true, 0
 	l := openLog(t, cfg)
 	beginTxn(t, l, 1)()
 	_, err := l.Roll()
 	require.NoError(t, err)
-	fs.SetInjector(func(op disk.Op) (err error) {
-		if op.Kind == disk.OpOpenReadOnly && strings.HasSuffix(op.Name, segment.TxnIndexSuffix) {
+	fs.SetInjector(func(op disktest.Op) (err error) {
+		if op.Kind == disktest.OpOpenReadOnly && strings.HasSuffix(op.Name, segment.TxnIndexSuffix) {
 			fs.SetInjector(nil)
 			_, _, err = l.DeleteSealedBelow(2)
 		}
@@ -102,7 +102,7 @@ func TestTrimBetweenBatchesAndAbortedTransactions(t *testing.T) {
 
 func TestTruncationKeepsTheTransactionIndex(t *testing.T) {
 	var said strings.Builder
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	cfg.Logger = slog.New(slog.NewTextHandler(&said, nil))
 	l := openLog(t, cfg)
 	beginTxn(t, l, 1)()
@@ -115,7 +115,7 @@ func TestTruncationKeepsTheTransactionIndex(t *testing.T) {
 }
 
 func TestCopyKeepsAMarkerBelowTheLogStart(t *testing.T) {
-	l := openLog(t, config(disk.NewCrash(1)))
+	l := openLog(t, config(disktest.NewCrash(1)))
 	abort := beginTxn(t, l, 1)
 	_, err := l.Roll()
 	require.NoError(t, err)
@@ -124,7 +124,7 @@ func TestCopyKeepsAMarkerBelowTheLogStart(t *testing.T) {
 	require.NoError(t, l.Flush(t.Context()))
 	l.SetStartOffset(2)
 
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	dst := openLog(t, cfg)
 	require.NoError(t, l.BeginCopy(dst))
 	_, err = l.CopyOn(dst, 1<<20)
@@ -134,7 +134,7 @@ func TestCopyKeepsAMarkerBelowTheLogStart(t *testing.T) {
 }
 
 func TestCopyThatMissedAMarkerStartsOver(t *testing.T) {
-	l, dst := openLog(t, config(disk.NewCrash(1))), openLog(t, config(disk.NewCrash(1)))
+	l, dst := openLog(t, config(disktest.NewCrash(1))), openLog(t, config(disktest.NewCrash(1)))
 	beginTxn(t, l, 1)()
 	kept := appendBatch(t, l, 1)
 	_, err := l.Roll()

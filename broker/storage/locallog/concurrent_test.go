@@ -17,6 +17,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // slowSync lets a test hold back syncs of .log files.
@@ -47,7 +48,7 @@ func (f slowFile) SyncData() error {
 
 func TestFlushersShareASync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fs := &slowSync{FS: disk.NewCrash(1), hold: make(chan struct{})}
+		fs := &slowSync{FS: disktest.NewCrash(1), hold: make(chan struct{})}
 		cfg := config(fs)
 		cfg.Settings.FlushMessages, cfg.Settings.FlushInterval = 3, time.Second
 		l, err := Open(cfg)
@@ -99,7 +100,7 @@ func TestFlushersShareASync(t *testing.T) {
 // trims, truncates and flushes: every read gives whole batches with the right
 // offsets, or says out of range.
 func TestReadersBesideTheWriter(t *testing.T) {
-	l := openLog(t, config(disk.NewCrash(1)))
+	l := openLog(t, config(disktest.NewCrash(1)))
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	// truncations is even while no truncation runs. Reads that overlap one are not
@@ -202,7 +203,7 @@ func checkSlice(s Slice, from cluster.Offset) string {
 }
 
 func TestHookSteps(t *testing.T) {
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	seen := map[string]int{}
 	cfg.Hook = func(step string) { seen[step]++ }
 	l := openLog(t, cfg)
@@ -217,7 +218,7 @@ func TestHookSteps(t *testing.T) {
 }
 
 func TestResidentIsWhatWasWrittenLast(t *testing.T) {
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	cfg.Recent = NewRecent(11 << 20)
 	cfg.Settings.SegmentBytes = 64 << 20
 	l := openLog(t, cfg)

@@ -16,6 +16,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // walk reads a damaged log to its end, from every offset that a reader would be
@@ -67,7 +68,7 @@ func walk(t *testing.T, l *Log, name string) (right, wrong, refused int) {
 // its reader's to find, since a fetch sends files as they are; a deep dump,
 // recovery and the copy to the tier compare checksums too.
 func TestEveryDamagedByteOfASealedSegment(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	cfg.Settings.SegmentBytes = 300
 	l := openLog(t, cfg)
@@ -107,7 +108,7 @@ func TestEveryDamagedByteOfASealedSegment(t *testing.T) {
 
 // TestEveryDamagedByteOfAnIndex: an index is made anew or does no harm.
 func TestEveryDamagedByteOfAnIndex(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	want := fill(t, l, 200)
@@ -149,7 +150,7 @@ func TestEveryDamagedByteOfAnIndex(t *testing.T) {
 func TestArchiveOfASegmentWithADamagedIndex(t *testing.T) {
 	for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix} {
 		t.Run(suffix, func(t *testing.T) {
-			fs := disk.NewCrash(1)
+			fs := disktest.NewCrash(1)
 			cfg := config(fs)
 			cfg.Settings.SegmentBytes = 100_000
 			l := openLog(t, cfg)
@@ -226,7 +227,7 @@ func TestArchiveOfASegmentWithADamagedIndex(t *testing.T) {
 
 // TestLookupsMakeADamagedIndexAnew: once, and not at each lookup.
 func TestLookupsMakeADamagedIndexAnew(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	cfg.Settings.SegmentBytes = 100_000
 	l := openLog(t, cfg)
@@ -259,7 +260,7 @@ func TestLookupsMakeADamagedIndexAnew(t *testing.T) {
 // wrong, or gone, when it is archived. After an orderly stop the file is what it
 // was.
 func TestTransactionIndexesThatAreWrong(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	someTransactions(t, l)

@@ -9,14 +9,14 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestIndexesCutWithoutStamps: lookups are right in a log that has no stamps, also
 // where the indexes are cut while it is open.
 func TestIndexesCutWithoutStamps(t *testing.T) {
 	for _, whileOpen := range []bool{false, true} {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		cfg := config(fs)
 		l := openLog(t, cfg)
 		fill(t, l, 200)
@@ -48,7 +48,7 @@ func TestIndexesCutWithoutStamps(t *testing.T) {
 // TestVerifyingReadsLittle takes the worst case: each segment's greatest timestamp
 // is in its first batch, and the leader epochs are lost.
 func TestVerifyingReadsLittle(t *testing.T) {
-	fs := &countReads{FS: disk.NewCrash(1)}
+	fs := &countReads{FS: disktest.NewCrash(1)}
 	cfg := config(fs)
 	cfg.Settings.SegmentBytes = 2 << 20
 	l := openLog(t, cfg)
@@ -70,7 +70,7 @@ func TestVerifyingReadsLittle(t *testing.T) {
 
 // TestMissingCompactionCheckpoint: a gap that compaction left is no torn end.
 func TestMissingCompactionCheckpoint(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg, l, _ := segmented(t, fs)
 	require.NoError(t, rewriteKeeping(l, 0, l.Segments()[2].Next, 3, func(b recordbatch.Batch) bool { return b.BaseOffset() < 10 }))
 	want := readAll(t, l, 0, 1<<20)

@@ -8,24 +8,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestNoDescriptorAtEveryCall makes every call that needs a file descriptor find
 // none, one in each run: an append, a roll or a flush is refused, and the log
 // goes on.
 func TestNoDescriptorAtEveryCall(t *testing.T) {
-	needs := []disk.OpKind{disk.OpCreate, disk.OpOpen, disk.OpOpenReadOnly, disk.OpSyncDir, disk.OpList}
+	needs := []disktest.OpKind{disktest.OpCreate, disktest.OpOpen, disktest.OpOpenReadOnly, disktest.OpSyncDir, disktest.OpList}
 	hits := 0
 	for i := int64(0); ; i++ {
-		crash := disk.NewCrash(uint64(i))
-		fs := disk.NewFault(crash, nil)
+		crash := disktest.NewCrash(uint64(i))
+		fs := disktest.NewFault(crash, nil)
 		cfg := config(fs)
 		l, err := Open(cfg)
 		require.NoError(t, err)
 		l.AssignEpoch(1)
 		seen, hit := int64(0), false
-		fs.SetInjector(func(op disk.Op) error {
+		fs.SetInjector(func(op disktest.Op) error {
 			if !slices.Contains(needs, op.Kind) {
 				return nil
 			}

@@ -11,7 +11,7 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestErrorAtEveryCall makes every call on the disk fail, one in each run, with a
@@ -20,7 +20,7 @@ import (
 // takes the log offline, and it is opened again. In both cases everything that
 // was acknowledged is there, byte for byte, without a gap.
 func TestErrorAtEveryCall(t *testing.T) {
-	causes := []error{syscall.EDQUOT, fmt.Errorf("%w: %w", disk.ErrTorn, syscall.ENOSPC), fmt.Errorf("%w: %w", disk.ErrTorn, syscall.EIO)}
+	causes := []error{syscall.EDQUOT, fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.ENOSPC), fmt.Errorf("%w: %w", disktest.ErrTorn, syscall.EIO)}
 	for c, cause := range causes {
 		t.Run(cause.Error(), func(t *testing.T) {
 			calls := int64(0)
@@ -41,14 +41,14 @@ func TestErrorAtEveryCall(t *testing.T) {
 // oneError makes call i of a run fail. False: the run has fewer calls.
 func oneError(t *testing.T, cause error, i int64) (hit bool) {
 	t.Helper()
-	crash := disk.NewCrash(uint64(i))
-	fs := disk.NewFault(crash, nil)
+	crash := disktest.NewCrash(uint64(i))
+	fs := disktest.NewFault(crash, nil)
 	cfg := config(fs)
 	l, err := Open(cfg)
 	require.NoError(t, err)
 	l.AssignEpoch(1)
 	from := fs.Calls()
-	fs.SetInjector(func(op disk.Op) error {
+	fs.SetInjector(func(op disktest.Op) error {
 		if op.Index == from+i {
 			hit = true
 			return fmt.Errorf("%s of %s: %w", op.Kind, op.Name, cause)

@@ -15,6 +15,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 const testDir = "/logs/topic-0"
@@ -123,7 +124,7 @@ func requireBatches(t testing.TB, want, got []recordbatch.Batch) {
 }
 
 func TestAppendAndReadAcrossSegments(t *testing.T) {
-	l := openLog(t, config(disk.NewCrash(1)))
+	l := openLog(t, config(disktest.NewCrash(1)))
 	want := fill(t, l, 300)
 	require.Greater(t, len(l.Segments()), 3)
 	for _, maxBytes := range []int{1, 100, 500, 2000, 5000, 1 << 20} {
@@ -148,7 +149,7 @@ func TestAppendAndReadAcrossSegments(t *testing.T) {
 }
 
 func TestReadBounds(t *testing.T) {
-	l := openLog(t, config(disk.NewCrash(1)))
+	l := openLog(t, config(disktest.NewCrash(1)))
 	want := fill(t, l, 100)
 	end := l.EndOffset()
 	for from := cluster.Offset(0); from <= end; from++ {
@@ -196,7 +197,7 @@ func expected(all []recordbatch.Batch, from, bound cluster.Offset, maxBytes int,
 }
 
 func TestBadAppendsChangeNothing(t *testing.T) {
-	l := openLog(t, config(disk.NewCrash(1)))
+	l := openLog(t, config(disktest.NewCrash(1)))
 	want := fill(t, l, 10)
 	end := l.EndOffset()
 	good := batchOf(end, 2, recordbatch.Options{})
@@ -219,7 +220,7 @@ func TestBadAppendsChangeNothing(t *testing.T) {
 }
 
 func TestGapsInOffsetsAreRead(t *testing.T) {
-	l := openLog(t, config(disk.NewCrash(1)))
+	l := openLog(t, config(disktest.NewCrash(1)))
 	var want []recordbatch.Batch
 	for _, base := range []cluster.Offset{5, 6, 40, 1000, 5000, 1 << 40, 1<<40 + 7} {
 		b := batchOf(base, 3, recordbatch.Options{})
@@ -241,7 +242,7 @@ func TestGapsInOffsetsAreRead(t *testing.T) {
 }
 
 func TestCleanReopenScansNothing(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	cfg.Settings.SegmentBytes = 64 << 10
 	cfg.Settings.IndexIntervalBytes = 4096
@@ -293,7 +294,7 @@ func (f countedFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func TestOnlySegmentsPastTheRecoveryPointAreScanned(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	l := openLog(t, config(fs))
 	want := fill(t, l, 300)
 	require.NoError(t, l.Flush(context.Background()))
@@ -310,7 +311,7 @@ func TestOnlySegmentsPastTheRecoveryPointAreScanned(t *testing.T) {
 }
 
 func TestUncleanReopenKeepsEverythingAfterAKill(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	l := openLog(t, config(fs))
 	want := fill(t, l, 300)
 	before := l.Segments()
@@ -328,7 +329,7 @@ func TestUncleanReopenKeepsEverythingAfterAKill(t *testing.T) {
 }
 
 func TestRollBySizeAgeAndIndex(t *testing.T) {
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	now := startTime
 	cfg.Now = func() time.Time { return now }
 	cfg.Settings.SegmentBytes, cfg.Settings.SegmentAge = 1<<20, time.Hour
@@ -381,7 +382,7 @@ func TestRollBySizeAgeAndIndex(t *testing.T) {
 }
 
 func TestTrim(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	l := openLog(t, config(fs))
 	want := fill(t, l, 300)
 	infos := l.Segments()
@@ -430,7 +431,7 @@ func TestTrim(t *testing.T) {
 }
 
 func TestTrimUnderARemoteTierKeepsTheLogStart(t *testing.T) {
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	cfg.RemoteBelow, cfg.LogStart = true, 0
 	l := openLog(t, cfg)
 	l.AssignEpoch(3)
@@ -461,7 +462,7 @@ func TestTrimUnderARemoteTierKeepsTheLogStart(t *testing.T) {
 }
 
 func TestProducerStateAndSnapshots(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	sequence := int32(0)
@@ -528,7 +529,7 @@ func someTransactions(t *testing.T, l *Log) {
 }
 
 func TestAbortedTransactions(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	someTransactions(t, l)

@@ -17,11 +17,12 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // FE-07: stamps inside a batch; FE-09: nothing is new enough.
 func TestTimestampsInsideABatch(t *testing.T) {
-	l := openLog(t, config(disk.NewCrash(1)))
+	l := openLog(t, config(disktest.NewCrash(1)))
 	_, ok, err := l.OffsetForTimestamp(0, l.EndOffset())
 	require.NoError(t, err)
 	require.False(t, ok, "an empty log")
@@ -67,7 +68,7 @@ func TestTimestampsInsideABatch(t *testing.T) {
 // The log start lies inside a batch, past the record that gave the header its timestamp.
 func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
 	for _, codec := range []recordbatch.Codec{recordbatch.None, recordbatch.Zstd} {
-		l := openLog(t, config(disk.NewCrash(1)))
+		l := openLog(t, config(disktest.NewCrash(1)))
 		for _, stamps := range [][]int64{{1, 90, 2, 90, 70, 3}, {4, 50}} {
 			b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: l.EndOffset(), Codec: codec})
 			for _, ts := range stamps {
@@ -89,7 +90,7 @@ func TestMaxTimestampIgnoresDeletedRecords(t *testing.T) {
 // RT-01: a stamp far in the future is its own segment's maximum, not a later
 // one's, and the clock rolls the segment all the same.
 func TestFutureTimestampStaysInItsSegment(t *testing.T) {
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	now := startTime
 	cfg.Now = func() time.Time { return now }
 	cfg.Settings.SegmentAge = time.Hour
@@ -117,7 +118,7 @@ func TestFutureTimestampStaysInItsSegment(t *testing.T) {
 }
 
 func TestEpochsOutliveRestarts(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	var want []leaderepoch.Entry
@@ -168,7 +169,7 @@ func TestIndexesAreMadeAnewBelowTheEpochsThatAreKept(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fs := disk.NewCrash(1)
+			fs := disktest.NewCrash(1)
 			cfg := config(fs)
 			cfg.Settings.SegmentBytes = 1 << 20
 			l := openLog(t, cfg)
@@ -200,7 +201,7 @@ func TestIndexesAreMadeAnewBelowTheEpochsThatAreKept(t *testing.T) {
 }
 
 func TestReset(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	cfg.RemoteBelow, cfg.LogStart = true, 5
 	l := openLog(t, cfg)
@@ -234,7 +235,7 @@ func TestReset(t *testing.T) {
 }
 
 func TestDamagedBatch(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	fill(t, l, 300)
@@ -276,7 +277,7 @@ func TestDamagedBatch(t *testing.T) {
 }
 
 func TestMissingIndexesAreMadeAgain(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	want := fill(t, l, 400)
@@ -313,7 +314,7 @@ func TestMissingIndexesAreMadeAgain(t *testing.T) {
 
 // LO-06: low retention and short segments, with restarts: the bounds stay in order.
 func TestShortSegmentsAndRetentionKeepBoundsInOrder(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	now := startTime
 	cfg.Now = func() time.Time { return now }
@@ -352,7 +353,7 @@ func TestShortSegmentsAndRetentionKeepBoundsInOrder(t *testing.T) {
 // TestWrongEpochFile: the epoch file is a cache. One with any digit wrong keeps no
 // log from being opened, takes no batch, and is right again after a scan.
 func TestWrongEpochFile(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	var want []leaderepoch.Entry

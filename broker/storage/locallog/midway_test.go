@@ -12,21 +12,21 @@ import (
 	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // midway is a disk that is cloned, as after a power loss, before each of its
 // changes while it watches.
 type midway struct {
-	*disk.Fault
-	crash  *disk.Crash
+	*disktest.Fault
+	crash  *disktest.Crash
 	rng    *rand.Rand
-	clones []*disk.Crash
+	clones []*disktest.Crash
 }
 
 func newMidway(seed uint64) *midway {
-	m := &midway{crash: disk.NewCrash(seed), rng: rand.New(rand.NewPCG(seed, 4))}
-	m.Fault = disk.NewFault(m.crash, nil)
+	m := &midway{crash: disktest.NewCrash(seed), rng: rand.New(rand.NewPCG(seed, 4))}
+	m.Fault = disktest.NewFault(m.crash, nil)
 	return m
 }
 
@@ -37,7 +37,7 @@ func (m *midway) watch(n int, do func()) {
 			m.clones = append(m.clones, m.crash.Clone(m.rng))
 		}
 	}
-	m.SetInjector(func(op disk.Op) error {
+	m.SetInjector(func(op disktest.Op) error {
 		if op.Kind.Mutates() {
 			look()
 		}

@@ -6,15 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // syncs counts the calls that make something durable while do runs.
-func syncs(t *testing.T, fs *disk.Fault, do func()) int {
+func syncs(t *testing.T, fs *disktest.Fault, do func()) int {
 	t.Helper()
 	n := 0
-	fs.SetInjector(func(op disk.Op) error {
-		if op.Kind == disk.OpSyncData || op.Kind == disk.OpSyncDir {
+	fs.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpSyncData || op.Kind == disktest.OpSyncDir {
 			n++
 		}
 		return nil
@@ -27,8 +27,8 @@ func syncs(t *testing.T, fs *disk.Fault, do func()) int {
 // TestWhatDidNotChangeCostsNoSync counts the syncs of a broker's life that its
 // number of partitions multiplies.
 func TestWhatDidNotChangeCostsNoSync(t *testing.T) {
-	crash := disk.NewCrash(1)
-	fs := disk.NewFault(crash, nil)
+	crash := disktest.NewCrash(1)
+	fs := disktest.NewFault(crash, nil)
 	cfg := config(fs)
 	asked := 0
 	cfg.FolderSync = func() error { asked++; return nil }
@@ -45,7 +45,7 @@ func TestWhatDidNotChangeCostsNoSync(t *testing.T) {
 	want = append(want, fill(t, l, l.EndOffset()+40)...)
 	require.Greater(t, len(l.Segments()), segments)
 
-	killed := disk.NewFault(crash.Kill(), nil)
+	killed := disktest.NewFault(crash.Kill(), nil)
 	cfg.FS, cfg.RecoveryPoint = killed, point
 	require.Zero(t, syncs(t, killed, func() { l = openLog(t, cfg) }), "after a kill, with batches past the recovery point")
 	require.Less(t, l.FlushedOffset(), l.ActiveBase())

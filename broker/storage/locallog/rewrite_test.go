@@ -18,6 +18,7 @@ import (
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // rewriteKeeping rewrites a run of segments with the batches that keep chooses.
@@ -121,7 +122,7 @@ func segmented(t testing.TB, fs disk.FS) (Config, *Log, []recordbatch.Batch) {
 // TestRewriteOfSegments joins three segments into one, under which a reader goes
 // on, and which is there after a restart of any kind.
 func TestRewriteOfSegments(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg, l, batches := segmented(t, fs)
 	cfg.Settings.SegmentBytes *= 3
 	l.SetSettings(cfg.Settings)
@@ -195,15 +196,15 @@ func allOrNothing(t *testing.T, outs int) {
 		losses = 8
 	}
 	for i := int64(0); ; i++ {
-		crash := disk.NewCrash(uint64(i))
-		fs := disk.NewFault(crash, nil)
+		crash := disktest.NewCrash(uint64(i))
+		fs := disktest.NewFault(crash, nil)
 		cfg, l, batches := segmented(t, fs)
 		segments := l.Segments()
 		first, next := segments[0].Base, segments[2].Next
 		crash.SyncAll()
 		hit := false
 		calls := int64(0)
-		fs.SetInjector(func(op disk.Op) error {
+		fs.SetInjector(func(op disktest.Op) error {
 			if !op.Kind.Mutates() {
 				return nil
 			}
@@ -272,12 +273,12 @@ func TestErrorAtEveryCallOfARewrite(t *testing.T) {
 	for _, cause := range []error{syscall.ENOSPC, syscall.EMFILE, syscall.EIO} {
 		gone := 0
 		for i := int64(0); ; i++ {
-			fs := disk.NewFault(disk.NewCrash(uint64(i)), nil)
+			fs := disktest.NewFault(disktest.NewCrash(uint64(i)), nil)
 			cfg, l, batches := segmented(t, fs)
 			segments := l.Segments()
 			hit := false
 			calls := int64(0)
-			fs.SetInjector(func(op disk.Op) error {
+			fs.SetInjector(func(op disktest.Op) error {
 				if calls++; calls-1 != i {
 					return nil
 				}
@@ -320,7 +321,7 @@ func TestRewriteOvertaken(t *testing.T) {
 		func(l *Log, at cluster.Offset) error { return l.TruncateTo(at + 3) },
 		func(l *Log, at cluster.Offset) error { return l.Reset(at, nil, nil) },
 	} {
-		_, l, _ := segmented(t, disk.NewCrash(1))
+		_, l, _ := segmented(t, disktest.NewCrash(1))
 		s := l.Segments()[0]
 		rw, err := l.BeginRewrite(s.Base, s.Next)
 		require.NoError(t, err)
@@ -329,7 +330,7 @@ func TestRewriteOvertaken(t *testing.T) {
 		require.NoError(t, rw.Abort())
 		require.NoError(t, l.Close(true))
 	}
-	_, l, _ := segmented(t, disk.NewCrash(1))
+	_, l, _ := segmented(t, disktest.NewCrash(1))
 	for _, bounds := range [][2]cluster.Offset{{1, 20}, {0, 3}, {l.ActiveBase(), l.EndOffset()}} {
 		_, err := l.BeginRewrite(bounds[0], bounds[1])
 		require.ErrorIs(t, err, ErrOvertaken)
@@ -339,7 +340,7 @@ func TestRewriteOvertaken(t *testing.T) {
 
 // TestRewriteTakesWhatIsInOrder: no batch out of order, below the run or past it.
 func TestRewriteTakesWhatIsInOrder(t *testing.T) {
-	_, l, batches := segmented(t, disk.NewCrash(1))
+	_, l, batches := segmented(t, disktest.NewCrash(1))
 	s := l.Segments()[1]
 	rw, err := l.BeginRewrite(s.Base, s.Next)
 	require.NoError(t, err)
@@ -365,7 +366,7 @@ func TestRewriteTakesWhatIsInOrder(t *testing.T) {
 // TestRewrittenSegmentsKeepTheirTimes: retention goes by them where records have no
 // timestamps.
 func TestRewrittenSegmentsKeepTheirTimes(t *testing.T) {
-	cfg := config(disk.NewCrash(1))
+	cfg := config(disktest.NewCrash(1))
 	now := startTime
 	cfg.Now = func() time.Time { return now }
 	l := openLog(t, cfg)
@@ -387,7 +388,7 @@ func TestRewrittenSegmentsKeepTheirTimes(t *testing.T) {
 
 // TestRewriteKeepsToSegmentBytes: nothing is joined past them.
 func TestRewriteKeepsToSegmentBytes(t *testing.T) {
-	_, l, batches := segmented(t, disk.NewCrash(1))
+	_, l, batches := segmented(t, disktest.NewCrash(1))
 	segments := l.Segments()
 	next := segments[3].Next
 	require.NoError(t, rewriteKeeping(l, 0, next, 0, func(b recordbatch.Batch) bool { return b.BaseOffset() >= next || b.BaseOffset()%3 != 0 }))
@@ -406,7 +407,7 @@ func TestRewriteKeepsToSegmentBytes(t *testing.T) {
 
 // TestRewriteSplits: output that overflows one segment's index is split.
 func TestRewriteSplits(t *testing.T) {
-	crash := disk.NewCrash(3)
+	crash := disktest.NewCrash(3)
 	cfg, l, batches := segmented(t, crash)
 	settings := cfg.Settings
 	settings.IndexBytes, settings.IndexIntervalBytes = 48, 100
@@ -425,7 +426,7 @@ func TestRewriteSplits(t *testing.T) {
 
 // TestCopyOfARewrittenLog: a copy has the holes, and what is known of them.
 func TestCopyOfARewrittenLog(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg, l, _ := segmented(t, fs)
 	segments := l.Segments()
 	require.NoError(t, rewriteKeeping(l, segments[0].Base, segments[1].Next, 9, func(recordbatch.Batch) bool { return false }))
@@ -452,7 +453,7 @@ func TestCopyOfARewrittenLog(t *testing.T) {
 
 // TestRewriteWithAbortedTransactions: the transaction index goes along.
 func TestRewriteWithAbortedTransactions(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	l := openLog(t, cfg)
 	producer := func(seq int32) recordbatch.Options {
@@ -497,7 +498,7 @@ func TestRewriteWithAbortedTransactions(t *testing.T) {
 // replaces removes nothing.
 func TestDamagedWordAboutARewrite(t *testing.T) {
 	for _, text := range []string{"", "0 40", "0 40 x", "0 40 0 rubbish"} {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		cfg, l, _ := segmented(t, fs)
 		require.NoError(t, l.Close(true))
 		before, err := fs.List(cfg.Dir)
@@ -528,7 +529,7 @@ func TestCompactionCheckpoint(t *testing.T) {
 	later := []byte("version: 1\nremoved_below: 1\nrewritten_below: 2\n")
 	_, err = parseCompaction(later)
 	require.ErrorIs(t, err, errLaterCompaction)
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg := config(fs)
 	require.NoError(t, fs.MkdirAll(cfg.Dir))
 	require.NoError(t, disk.WriteFileAtomic(fs, cfg.Dir+"/"+CompactionName, later))
@@ -541,7 +542,7 @@ func TestCompactionCheckpoint(t *testing.T) {
 // With a damaged checkpoint, the log assumes that it was compacted.
 func TestDamagedCompactionCheckpoint(t *testing.T) {
 	for _, text := range []string{"", "rubbish", string(compaction{}.encode("another log")), "version: 0\nremoved_below8 350\nrewritten_below: 400\n"} {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		cfg, l, _ := segmented(t, fs)
 		segments := l.Segments()
 		require.NoError(t, rewriteKeeping(l, 0, segments[2].Next, 3, func(b recordbatch.Batch) bool { return b.BaseOffset()%2 == 0 }))
@@ -555,7 +556,7 @@ func TestDamagedCompactionCheckpoint(t *testing.T) {
 			require.True(t, again.Compacted())
 			require.Equal(t, active, again.CompactedTombstonesBelow())
 			require.NoError(t, again.Close(false))
-			fs = cfg.FS.(*disk.Crash)
+			fs = cfg.FS.(*disktest.Crash)
 		}
 		require.NoError(t, l.Close(false))
 	}
@@ -564,7 +565,7 @@ func TestDamagedCompactionCheckpoint(t *testing.T) {
 // TestTruncationOfARewrittenLog: a rewritten range that was truncated is no
 // longer known to be durable.
 func TestTruncationOfARewrittenLog(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	cfg, l, _ := segmented(t, fs)
 	segments := l.Segments()
 	next := segments[2].Next

@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestFailedSyncThenRestart fails each sync of a run in turn as Linux does: the pages
@@ -31,8 +32,8 @@ func TestFailedSyncThenRestart(t *testing.T) {
 
 // restartAfterFailedSync fails sync n, and reports whether the run has that many.
 func restartAfterFailedSync(t *testing.T, flushMessages int64, restarts, n int) bool {
-	crash := disk.NewCrash(1)
-	fs := disk.NewFault(crash, nil)
+	crash := disktest.NewCrash(1)
+	fs := disktest.NewFault(crash, nil)
 	cfg := config(fs)
 	cfg.Settings.FlushMessages = flushMessages
 	l, err := Open(cfg)
@@ -45,15 +46,15 @@ func restartAfterFailedSync(t *testing.T, flushMessages int64, restarts, n int) 
 		run.append(3)
 	}
 	failed := false
-	fs.SetInjector(func(op disk.Op) error {
-		if op.Kind == disk.OpSyncData && !failed {
+	fs.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpSyncData && !failed {
 			if n--; n < 0 {
 				failed, run.where = true, "sync of "+op.Name
 				require.NoError(t, crash.FailWriteback(op.Name))
 			}
 		}
 		if failed && op.Kind.Mutates() {
-			return disk.ErrInjected
+			return disktest.ErrInjected
 		}
 		return nil
 	})
@@ -93,7 +94,7 @@ func restartAfterFailedSync(t *testing.T, flushMessages int64, restarts, n int) 
 // TestKillWithoutFailedSyncRewritesNothing: an ordinary kill -9 does not make the next
 // start write the records again.
 func TestKillWithoutFailedSyncRewritesNothing(t *testing.T) {
-	fs := disk.NewFault(disk.NewCrash(1), nil)
+	fs := disktest.NewFault(disktest.NewCrash(1), nil)
 	l, err := Open(config(fs))
 	require.NoError(t, err)
 	_, err = l.Append(batchOf(0, 2, recordbatch.Options{}))
@@ -101,8 +102,8 @@ func TestKillWithoutFailedSyncRewritesNothing(t *testing.T) {
 	require.NoError(t, l.Flush(t.Context()))
 	require.NoError(t, l.Close(false))
 
-	fs.SetInjector(func(op disk.Op) error {
-		require.False(t, op.Kind == disk.OpWriteAt && path.Ext(op.Name) == ".log")
+	fs.SetInjector(func(op disktest.Op) error {
+		require.False(t, op.Kind == disktest.OpWriteAt && path.Ext(op.Name) == ".log")
 		return nil
 	})
 	l, err = Open(config(fs))

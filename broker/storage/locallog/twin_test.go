@@ -14,7 +14,7 @@ import (
 	"strandline/broker/storage/leaderepoch"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // twin is a log as a list of batches, the dumb way.
@@ -178,7 +178,7 @@ func (w *twin) step(t *testing.T, l *Log, rng *rand.Rand) error {
 func TestAgainstATwin(t *testing.T) {
 	for seed := range uint64(12) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		fs := disk.NewCrash(seed)
+		fs := disktest.NewCrash(seed)
 		cfg := config(fs)
 		l := openLog(t, cfg)
 		w := &twin{rewrites: seed%2 == 1}
@@ -210,7 +210,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		fs := disk.NewCrash(seed)
+		fs := disktest.NewCrash(seed)
 		cfg := config(fs)
 		w := &twin{rewrites: seed%2 == 1}
 		l := openLog(t, cfg)
@@ -232,7 +232,7 @@ func TestPowerLoss(t *testing.T) {
 				cfg.FS = fs.Kill()
 				flushed = l.EndOffset()
 			}
-			fs = cfg.FS.(*disk.Crash)
+			fs = cfg.FS.(*disktest.Crash)
 			cfg.RecoveryPoint, cfg.LogStart = point, w.start
 			l = openLog(t, cfg)
 			w.recovered(t, l, flushed)
@@ -298,27 +298,27 @@ func (l *Log) producersMatch() error {
 // a failure that the log survived everything acknowledged.
 func TestEveryFailingCall(t *testing.T) {
 	i := int64(0)
-	for !failCall(t, i, disk.ErrInjected, "") {
+	for !failCall(t, i, disktest.ErrInjected, "") {
 		i++
 	}
 	require.Greater(t, i, int64(200))
-	torn := fmt.Errorf("%w: %w", disk.ErrInjected, disk.ErrTorn)
+	torn := fmt.Errorf("%w: %w", disktest.ErrInjected, disktest.ErrTorn)
 	for _, cause := range []error{torn, fmt.Errorf("%w: %w", torn, syscall.ENOSPC)} {
 		i = 0
-		for !failCall(t, i, cause, disk.OpWriteAt) {
+		for !failCall(t, i, cause, disktest.OpWriteAt) {
 			i++
 		}
 		require.Greater(t, i, int64(20))
 	}
 }
 
-func failCall(t *testing.T, i int64, cause error, kind disk.OpKind) (passed bool) {
+func failCall(t *testing.T, i int64, cause error, kind disktest.OpKind) (passed bool) {
 	rng := rand.New(rand.NewPCG(7, 7))
-	crash := disk.NewCrash(7)
+	crash := disktest.NewCrash(7)
 	passed = true
-	var failed disk.Op
+	var failed disktest.Op
 	seen := int64(0)
-	fault := disk.NewFault(crash, func(op disk.Op) error {
+	fault := disktest.NewFault(crash, func(op disktest.Op) error {
 		if kind != "" && op.Kind != kind {
 			return nil
 		}
@@ -334,7 +334,7 @@ func failCall(t *testing.T, i int64, cause error, kind disk.OpKind) (passed bool
 	var flushed cluster.Offset
 	clean, offline := false, false
 	if l, err := Open(cfg); err != nil {
-		require.ErrorIs(t, err, disk.ErrInjected)
+		require.ErrorIs(t, err, disktest.ErrInjected)
 	} else {
 		flushed, offline = w.work(t, l, rng)
 		err = l.Close(true)
@@ -374,7 +374,7 @@ func (w *twin) work(t *testing.T, l *Log, rng *rand.Rand) (flushed cluster.Offse
 			}
 		}
 		if err != nil {
-			require.ErrorIs(t, err, disk.ErrInjected)
+			require.ErrorIs(t, err, disktest.ErrInjected)
 			if l.Err() != nil {
 				require.ErrorIs(t, l.Err(), ErrStorage)
 				_, again := l.Append(batchOf(l.EndOffset(), 1, recordbatch.Options{LeaderEpoch: w.epoch}))
@@ -390,14 +390,14 @@ func (w *twin) work(t *testing.T, l *Log, rng *rand.Rand) (flushed cluster.Offse
 }
 
 func TestAppendIsOneWrite(t *testing.T) {
-	fault := disk.NewFault(disk.NewCrash(1), nil)
+	fault := disktest.NewFault(disktest.NewCrash(1), nil)
 	cfg := config(fault)
 	cfg.Settings.SegmentBytes = 1 << 20
 	l := openLog(t, cfg)
 	ops := 0
-	fault.SetInjector(func(op disk.Op) error {
+	fault.SetInjector(func(op disktest.Op) error {
 		ops++
-		require.Equal(t, disk.OpWriteAt, op.Kind)
+		require.Equal(t, disktest.OpWriteAt, op.Kind)
 		return nil
 	})
 	fill(t, l, 300)

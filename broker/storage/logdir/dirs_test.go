@@ -13,6 +13,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 func dirsConfig(fs disk.FS, dirs ...string) Config {
@@ -20,8 +21,8 @@ func dirsConfig(fs disk.FS, dirs ...string) Config {
 }
 
 // initialised is a disk on which two directories were in use.
-func initialised(t *testing.T) *disk.Crash {
-	fs := disk.NewCrash(1)
+func initialised(t *testing.T) *disktest.Crash {
+	fs := disktest.NewCrash(1)
 	require.NoError(t, disk.EnsureDir(fs, metadataDir))
 	d, err := Open(dirsConfig(fs, twoDirs...))
 	require.NoError(t, err)
@@ -68,8 +69,8 @@ func TestDamagedListOfDirectories(t *testing.T) {
 }
 
 func TestRefusedDirectories(t *testing.T) {
-	write := func(name, text string) func(*testing.T, *disk.Crash) {
-		return func(t *testing.T, fs *disk.Crash) {
+	write := func(name, text string) func(*testing.T, *disktest.Crash) {
+		return func(t *testing.T, fs *disktest.Crash) {
 			require.NoError(t, disk.EnsureDir(fs, path.Dir(name)))
 			require.NoError(t, disk.WriteFileAtomic(fs, name, []byte(text)))
 		}
@@ -78,7 +79,7 @@ func TestRefusedDirectories(t *testing.T) {
 	id := cluster.NewDirectoryID()
 	cases := []struct {
 		name    string
-		prepare func(*testing.T, *disk.Crash)
+		prepare func(*testing.T, *disktest.Crash)
 		dirs    []string
 		want    string
 	}{
@@ -92,12 +93,12 @@ func TestRefusedDirectories(t *testing.T) {
 		{"garbage", write("/new/meta.properties", "what"), []string{"/new"}, "cannot be understood"},
 		{"foreign", write("/new/holiday.jpg", "x"), []string{"/new"}, "is not empty (holiday.jpg)"},
 		{"listed twice", nil, []string{twoDirs[0], twoDirs[0] + "/"}, "listed twice"},
-		{"unmounted", func(t *testing.T, fs *disk.Crash) {
+		{"unmounted", func(t *testing.T, fs *disktest.Crash) {
 			require.NoError(t, fs.RemoveAll(twoDirs[0]))
 			require.NoError(t, fs.MkdirAll(twoDirs[0]))
 		}, twoDirs, "now empty or missing"},
-		{"missing", func(t *testing.T, fs *disk.Crash) { require.NoError(t, fs.RemoveAll(twoDirs[0])) }, twoDirs, "now empty or missing"},
-		{"mixed up", func(t *testing.T, fs *disk.Crash) {
+		{"missing", func(t *testing.T, fs *disktest.Crash) { require.NoError(t, fs.RemoveAll(twoDirs[0])) }, twoDirs, "now empty or missing"},
+		{"mixed up", func(t *testing.T, fs *disktest.Crash) {
 			require.NoError(t, fs.Rename(twoDirs[0], "/tmp-dir"))
 			require.NoError(t, fs.Rename(twoDirs[1], twoDirs[0]))
 			require.NoError(t, fs.Rename("/tmp-dir", twoDirs[1]))
@@ -191,9 +192,9 @@ func TestSecondProcessIsRefused(t *testing.T) {
 // start succeeds, with the directory's id where it had one.
 func TestInitSurvivesAnyStop(t *testing.T) {
 	for i := int64(0); ; i++ {
-		crash := disk.NewCrash(uint64(i))
+		crash := disktest.NewCrash(uint64(i))
 		require.NoError(t, disk.EnsureDir(crash, metadataDir))
-		fs := disk.NewFault(crash, disk.FailFrom(i))
+		fs := disktest.NewFault(crash, disktest.FailFrom(i))
 		d, err := Open(dirsConfig(fs, twoDirs...))
 		if err == nil {
 			err = d.Init(clusterID)

@@ -15,12 +15,13 @@ import (
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestDumpOfKafkasFiles keeps what a dump says, line by line, of what Apache Kafka
 // 4.4.0 wrote: "dump FILE [deep]", or "cut FILE BYTES" for a dump of its front.
 func TestDumpOfKafkasFiles(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll(testDir))
 	datadriven.RunTest(t, filepath.Join("testdata", "dump"), func(t *testing.T, d *datadriven.TestData) string {
 		name := filepath.Join("testdata", d.CmdArgs[0].String())

@@ -12,29 +12,30 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // onFailingDisk prepares a segment on a good disk and then runs something, once
 // for each call that it makes of the disk, which fails. after looks at what is
 // left, on the disk that is good again.
-func onFailingDisk[T any](t *testing.T, prepare func(t *testing.T, w Where) T, run func(w Where, v T) error, after func(t *testing.T, w Where, v T, op disk.Op)) {
+func onFailingDisk[T any](t *testing.T, prepare func(t *testing.T, w Where) T, run func(w Where, v T) error, after func(t *testing.T, w Where, v T, op disktest.Op)) {
 	t.Helper()
 	for step := int64(0); ; step++ {
-		crash := disk.NewCrash(1)
+		crash := disktest.NewCrash(1)
 		require.NoError(t, crash.MkdirAll(testDir))
-		fault := disk.NewFault(crash, nil)
+		fault := disktest.NewFault(crash, nil)
 		files := &openFiles{FS: fault}
 		w := Where{FS: files, Dir: testDir, Handles: disk.NewHandleCache(files, 8)}
 		v := prepare(t, w)
-		var hit *disk.Op
+		var hit *disktest.Op
 		open := files.open.Load()
 		calls := int64(0)
-		fault.SetInjector(func(op disk.Op) error {
+		fault.SetInjector(func(op disktest.Op) error {
 			if calls++; calls-1 != step {
 				return nil
 			}
 			hit = &op
-			return disk.ErrInjected
+			return disktest.ErrInjected
 		})
 		err := run(w, v)
 		fault.SetInjector(nil)
@@ -44,8 +45,8 @@ func onFailingDisk[T any](t *testing.T, prepare func(t *testing.T, w Where) T, r
 			return
 		}
 		// The last reference to a file closes it, whatever the disk says.
-		if hit.Kind != disk.OpClose || err != nil {
-			require.ErrorIs(t, err, disk.ErrInjected, "%d: %s %s", step, hit.Kind, hit.Name)
+		if hit.Kind != disktest.OpClose || err != nil {
+			require.ErrorIs(t, err, disktest.ErrInjected, "%d: %s %s", step, hit.Kind, hit.Name)
 		}
 		var corrupt *CorruptError
 		require.False(t, errors.As(err, &corrupt), "a failed call is no corruption: %v", err)
@@ -92,8 +93,8 @@ func TestCreateOnAFailingDisk(t *testing.T) {
 			s.Close()
 		}
 		return err
-	}, func(t *testing.T, w Where, _ struct{}, op disk.Op) {
-		if op.Kind == disk.OpClose {
+	}, func(t *testing.T, w Where, _ struct{}, op disktest.Op) {
+		if op.Kind == disktest.OpClose {
 			return
 		}
 		_, err := w.FS.Stat(testDir + "/" + Name(9, LogSuffix))
@@ -146,7 +147,7 @@ func TestOpeningOnAFailingDisk(t *testing.T) {
 					}
 					s.Close()
 					return nil
-				}, func(t *testing.T, w Where, _ *Segment, _ disk.Op) {
+				}, func(t *testing.T, w Where, _ *Segment, _ disktest.Op) {
 					s, err := open(w)
 					require.NoError(t, err)
 					s.Close()
@@ -184,7 +185,7 @@ func TestRecoveryOnAFailingDisk(t *testing.T) {
 				s.Close()
 			}
 			return err
-		}, func(t *testing.T, w Where, log []byte, _ disk.Op) {
+		}, func(t *testing.T, w Where, log []byte, _ disktest.Op) {
 			s, err := recovered(w)
 			require.NoError(t, err)
 			kept, err := disk.ReadFile(w.FS, s.logName)
@@ -205,7 +206,7 @@ func TestRecoveryOnAFailingDisk(t *testing.T) {
 func TestSealingOnAFailingDisk(t *testing.T) {
 	onFailingDisk(t, written, func(_ Where, s *Segment) error {
 		return s.Seal(5000)
-	}, func(t *testing.T, w Where, s *Segment, _ disk.Op) {
+	}, func(t *testing.T, w Where, s *Segment, _ disktest.Op) {
 		require.NoError(t, s.Seal(5000))
 		require.True(t, s.Info().Sealed)
 		s.Close()
@@ -234,7 +235,7 @@ func TestSyncsOnAFailingDisk(t *testing.T) {
 		}
 		require.EqualValues(t, 5000, next)
 		return s.SyncIndexes()
-	}, func(t *testing.T, w Where, s *Segment, op disk.Op) {
+	}, func(t *testing.T, w Where, s *Segment, op disktest.Op) {
 		if op.Name == s.logName {
 			s.Close()
 			return
@@ -259,7 +260,7 @@ func TestLookupsOnAFailingDisk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onFailingDisk(t, sealedAndSynced, func(_ Where, s *Segment) error { return look(s) },
-				func(t *testing.T, _ Where, s *Segment, _ disk.Op) {
+				func(t *testing.T, _ Where, s *Segment, _ disktest.Op) {
 					require.NoError(t, look(s))
 					s.Close()
 				})
@@ -275,7 +276,7 @@ func TestTruncationOnAFailingDisk(t *testing.T) {
 				return err
 			}
 			return s.TruncateFiles(h.Position, h.Base)
-		}, func(t *testing.T, w Where, s *Segment, _ disk.Op) {
+		}, func(t *testing.T, w Where, s *Segment, _ disktest.Op) {
 			s.Close()
 			again, _, err := Recover(w, 0, RecoverOptions{IntervalBytes: testInterval, Visit: visitAll})
 			require.NoError(t, err)
@@ -289,7 +290,7 @@ func TestRemovalOnAFailingDisk(t *testing.T) {
 	onFailingDisk(t, sealedAndSynced, func(_ Where, s *Segment) error {
 		_, err := s.Remove(nil)
 		return err
-	}, func(t *testing.T, w Where, s *Segment, _ disk.Op) {
+	}, func(t *testing.T, w Where, s *Segment, _ disktest.Op) {
 		_, err := s.Remove(nil)
 		require.NoError(t, err)
 		left, err := w.FS.List(testDir)
@@ -306,22 +307,22 @@ func TestDumpOnAFailingDisk(t *testing.T) {
 	for _, suffix := range []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix} {
 		onFailingDisk(t, sealedAndSynced, func(w Where, _ *Segment) error {
 			return Dump(w.FS, testDir+"/"+Name(0, suffix), true, ignore)
-		}, func(_ *testing.T, _ Where, s *Segment, _ disk.Op) { s.Close() })
+		}, func(_ *testing.T, _ Where, s *Segment, _ disktest.Op) { s.Close() })
 	}
 }
 
 // TestWritesOnAFailingDisk: a write that failed leaves what Restore cuts, and
 // counts for nothing.
 func TestWritesOnAFailingDisk(t *testing.T) {
-	crash := disk.NewCrash(1)
+	crash := disktest.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))
-	fault := disk.NewFault(crash, nil)
+	fault := disktest.NewFault(crash, nil)
 	w := Where{FS: fault, Dir: testDir, Handles: disk.NewHandleCache(fault, 8)}
 	s, headers := write(t, w, 0, 10)
 	b := batchAtOffset(s.Next(), 5, 5000)
-	fault.SetInjector(func(op disk.Op) error {
-		if op.Kind == disk.OpWriteAt {
-			return errors.Join(disk.ErrTorn, syscall.ENOSPC)
+	fault.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpWriteAt {
+			return errors.Join(disktest.ErrTorn, syscall.ENOSPC)
 		}
 		return nil
 	})

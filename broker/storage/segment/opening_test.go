@@ -11,6 +11,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // sized is a batch of one record that takes just so many bytes.
@@ -273,7 +274,7 @@ func TestCreatedIsTheFirstBatchOrTheFile(t *testing.T) {
 // TestTruncateFilesCutsTheIndexes: just what tells of the batches that are gone.
 func TestTruncateFilesCutsTheIndexes(t *testing.T) {
 	for keep := range 40 {
-		crash := disk.NewCrash(1)
+		crash := disktest.NewCrash(1)
 		require.NoError(t, crash.MkdirAll(testDir))
 		w := Where{FS: crash, Dir: testDir, Handles: disk.NewHandleCache(crash, 8)}
 		s, headers := write(t, w, 0, 40)

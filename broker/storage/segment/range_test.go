@@ -13,6 +13,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // forms are a segment's lives; each is made of one that is being written.
@@ -319,11 +320,11 @@ func even(t *testing.T, w Where, base cluster.Offset, count int) *Segment {
 // of the offset index and one chunk of the log at most; where earlier answers or
 // the segment's ends tell, nothing.
 func TestReadsOfALookup(t *testing.T) {
-	crash := disk.NewCrash(1)
+	crash := disktest.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))
 	read := map[string]int{}
-	fs := disk.NewFault(crash, func(op disk.Op) error {
-		if op.Kind == disk.OpReadAt {
+	fs := disktest.NewFault(crash, func(op disktest.Op) error {
+		if op.Kind == disktest.OpReadAt {
 			read[op.Name]++
 		}
 		return nil
@@ -380,11 +381,11 @@ func TestReadsOfALookup(t *testing.T) {
 // TestReadsAmongLargeBatches: a lookup starts at the entry that is nearest, and
 // reads no header that it need not.
 func TestReadsAmongLargeBatches(t *testing.T) {
-	crash := disk.NewCrash(1)
+	crash := disktest.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))
 	reads := 0
-	fs := disk.NewFault(crash, func(op disk.Op) error {
-		if op.Kind == disk.OpReadAt {
+	fs := disktest.NewFault(crash, func(op disktest.Op) error {
+		if op.Kind == disktest.OpReadAt {
 			reads++
 		}
 		return nil
@@ -448,11 +449,11 @@ func TestReadsAmongLargeBatches(t *testing.T) {
 // TestReadsOfALookupByTime: from the last time entry below the timestamp on.
 func TestReadsOfALookupByTime(t *testing.T) {
 	for _, records := range []int{1, 2} {
-		crash := disk.NewCrash(1)
+		crash := disktest.NewCrash(1)
 		require.NoError(t, crash.MkdirAll(testDir))
 		reads := 0
-		fs := disk.NewFault(crash, func(op disk.Op) error {
-			if op.Kind == disk.OpReadAt {
+		fs := disktest.NewFault(crash, func(op disktest.Op) error {
+			if op.Kind == disktest.OpReadAt {
 				reads++
 			}
 			return nil

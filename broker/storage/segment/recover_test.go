@@ -15,6 +15,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestWhatRecoveryMakesDurable: everything, unless it is told that a later sync
@@ -33,10 +34,10 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 		{"cut", 5, false, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			crash := disk.NewCrash(3)
+			crash := disktest.NewCrash(3)
 			require.NoError(t, crash.MkdirAll(testDir))
-			var ops []disk.Op
-			fs := disk.NewFault(crash, func(op disk.Op) error {
+			var ops []disktest.Op
+			fs := disktest.NewFault(crash, func(op disktest.Op) error {
 				ops = append(ops, op)
 				return nil
 			})
@@ -72,13 +73,13 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, []producerstate.AbortedTxn{*txn}, txns)
 			require.Equal(t, 1, s.Info().AbortedCount)
-			require.Equal(t, c.rewrite, wrote(ops, disk.OpWriteAt, s.logName))
+			require.Equal(t, c.rewrite, wrote(ops, disktest.OpWriteAt, s.logName))
 
 			ops = nil
 			require.NoError(t, s.WriteIndexes(true))
 			require.Empty(t, ops, "they are written already")
 			if !c.synced {
-				require.False(t, wrote(ops, disk.OpSyncData, s.logName))
+				require.False(t, wrote(ops, disktest.OpSyncData, s.logName))
 				_, err = s.SyncLog()
 				require.NoError(t, err)
 			}
@@ -106,10 +107,10 @@ func TestWhatRecoveryMakesDurable(t *testing.T) {
 // TestRecoveryWritesWhatIsWrong: an index of the right size that says something
 // else is made anew, one that is right is not cut, and a stray byte goes.
 func TestRecoveryWritesWhatIsWrong(t *testing.T) {
-	crash := disk.NewCrash(1)
+	crash := disktest.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))
-	var ops []disk.Op
-	fs := disk.NewFault(crash, func(op disk.Op) error {
+	var ops []disktest.Op
+	fs := disktest.NewFault(crash, func(op disktest.Op) error {
 		ops = append(ops, op)
 		return nil
 	})
@@ -140,7 +141,7 @@ func TestRecoveryWritesWhatIsWrong(t *testing.T) {
 		require.False(t, r.Synced)
 		s.Close()
 		for _, name := range names {
-			require.Equal(t, name == damaged, wrote(ops, disk.OpTruncate, name), "%s, damaged %s", name, damaged)
+			require.Equal(t, name == damaged, wrote(ops, disktest.OpTruncate, name), "%s, damaged %s", name, damaged)
 			data, err := disk.ReadFile(crash, name)
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(good[name], data))
@@ -166,7 +167,7 @@ func TestRecoveryWritesWhatIsWrong(t *testing.T) {
 	s.Close()
 }
 
-func wrote(ops []disk.Op, kind disk.OpKind, name string) bool {
+func wrote(ops []disktest.Op, kind disktest.OpKind, name string) bool {
 	for _, op := range ops {
 		if op.Kind == kind && op.Name == name {
 			return true
@@ -177,15 +178,15 @@ func wrote(ops []disk.Op, kind disk.OpKind, name string) bool {
 
 // TestRecoveryWritesOverWholeFiles: Rewrite touches each byte once, in pieces.
 func TestRecoveryWritesOverWholeFiles(t *testing.T) {
-	crash := disk.NewCrash(1)
+	crash := disktest.NewCrash(1)
 	require.NoError(t, crash.MkdirAll(testDir))
 	for _, size := range []int{100, batchChunkBytes, batchChunkBytes + 1, 2*batchChunkBytes + 77} {
 		name := testDir + "/" + Name(0, LogSuffix)
 		log := sized(t, 0, size, 5)
 		require.NoError(t, disk.WriteFileUnsynced(crash, name, log))
 		writes := 0
-		fs := disk.NewFault(crash, func(op disk.Op) error {
-			if op.Kind == disk.OpWriteAt && op.Name == name {
+		fs := disktest.NewFault(crash, func(op disktest.Op) error {
+			if op.Kind == disktest.OpWriteAt && op.Name == name {
 				writes++
 			}
 			return nil

@@ -12,6 +12,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // TestFitsWhatItsIndexesCanSay: positions and relative offsets have 31 bits.
@@ -158,9 +159,9 @@ func TestEntriesAfterTheInterval(t *testing.T) {
 // TestIndexesBehindAreSyncedOnce: and a power loss takes nothing of them then.
 func TestIndexesBehindAreSyncedOnce(t *testing.T) {
 	for _, aborted := range []bool{false, true} {
-		crash := disk.NewCrash(5)
+		crash := disktest.NewCrash(5)
 		require.NoError(t, crash.MkdirAll(testDir))
-		fs := disk.NewFault(crash, nil)
+		fs := disktest.NewFault(crash, nil)
 		w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 8)}
 		s, _ := write(t, w, 0, 40)
 		if aborted {
@@ -195,8 +196,8 @@ func TestCloseGivesUpEveryFile(t *testing.T) {
 	w := testWhere(t)
 	files := &openFiles{FS: w.FS}
 	var during func()
-	fault := disk.NewFault(files, func(op disk.Op) error {
-		if during != nil && op.Kind == disk.OpOpenReadOnly {
+	fault := disktest.NewFault(files, func(op disktest.Op) error {
+		if during != nil && op.Kind == disktest.OpOpenReadOnly {
 			during()
 		}
 		return nil

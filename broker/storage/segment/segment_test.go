@@ -17,6 +17,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 
 func testWhere(t testing.TB) Where {
 	t.Helper()
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll(testDir))
 	handles := disk.NewHandleCache(fs, 8)
 	t.Cleanup(func() { require.NoError(t, handles.Close()) })
@@ -399,7 +400,7 @@ func FuzzLog(f *testing.F) {
 	f.Add([]byte(batchAtOffset(7, 3, 10)))
 	f.Add(append([]byte(batchAtOffset(0, 3, 10)), batchAtOffset(3, 1, 12)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		fs := disk.NewCrash(1)
+		fs := disktest.NewCrash(1)
 		require.NoError(t, fs.MkdirAll(testDir))
 		w := Where{FS: fs, Dir: testDir, Handles: disk.NewHandleCache(fs, 4)}
 		require.NoError(t, disk.WriteFileUnsynced(fs, testDir+"/"+Name(0, LogSuffix), data))

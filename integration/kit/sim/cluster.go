@@ -28,6 +28,7 @@ import (
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/memnet"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/quorum"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -76,7 +77,7 @@ func newCluster(plan chaos.Plan, recorder *history.Recorder, log io.Writer, stor
 		c.limits.SnapshotEntries, c.limits.TrailingEntries = 48, 8
 	}
 	for id := range plan.Nodes {
-		c.machines = append(c.machines, &machine{id: id + 1, disk: disk.NewCrash(c.rng.Uint64()), awareness: map[string]history.Kind{}})
+		c.machines = append(c.machines, &machine{id: id + 1, disk: disktest.NewCrash(c.rng.Uint64()), awareness: map[string]history.Kind{}})
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stopObserver = cancel
@@ -155,7 +156,7 @@ func (c *Cluster) Inject(f chaos.Fault) {
 	case chaos.Stop:
 		p.stop()
 	case chaos.Wipe:
-		m.replaceDisk(disk.NewCrash(c.rng.Uint64()))
+		m.replaceDisk(disktest.NewCrash(c.rng.Uint64()))
 	case chaos.Freeze:
 		p.freeze()
 	case chaos.Cut:

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/integration/kit/chaos"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // fuse ends a process between two disk calls. Those take no fake time, so a kill by the
@@ -15,7 +15,7 @@ import (
 type fuse struct {
 	kind    chaos.Kind
 	waitMax time.Duration
-	lights  func(disk.Op) bool // picks the call that starts the count
+	lights  func(disktest.Op) bool // picks the call that starts the count
 	lit     atomic.Bool
 	calls   atomic.Int64
 }
@@ -23,12 +23,12 @@ type fuse struct {
 func newFuse(fault chaos.Fault, rng *rand.Rand) *fuse {
 	f := &fuse{kind: fault.Kind, waitMax: 300 * time.Millisecond}
 	f.calls.Store(1 + rng.Int64N(8<<rng.IntN(3)))
-	first := []disk.OpKind{disk.OpWriteAt, disk.OpSyncData, disk.OpCreate, disk.OpRename}[rng.IntN(4)]
-	f.lights = func(op disk.Op) bool { return op.Kind == first }
+	first := []disktest.OpKind{disktest.OpWriteAt, disktest.OpSyncData, disktest.OpCreate, disktest.OpRename}[rng.IntN(4)]
+	f.lights = func(op disktest.Op) bool { return op.Kind == first }
 	if fault.Topic != "" {
 		f.waitMax = 2 * time.Second
-		f.lights = func(op disk.Op) bool {
-			destroys := op.Kind == disk.OpTruncate || op.Kind == disk.OpRename || op.Kind == disk.OpRemove
+		f.lights = func(op disktest.Op) bool {
+			destroys := op.Kind == disktest.OpTruncate || op.Kind == disktest.OpRename || op.Kind == disktest.OpRemove
 			return destroys && strings.HasSuffix(op.Name, ".log") && strings.Contains(op.Name, "/"+fault.Topic+"-")
 		}
 	}
@@ -36,7 +36,7 @@ func newFuse(fault chaos.Fault, rng *rand.Rand) *fuse {
 }
 
 // endsAt counts a call that changes the disk.
-func (f *fuse) endsAt(op disk.Op) bool {
+func (f *fuse) endsAt(op disktest.Op) bool {
 	if f.lights(op) {
 		f.lit.Store(true)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"strandline/integration/kit/history"
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 const (
@@ -29,7 +30,7 @@ type machine struct {
 	awareness   map[string]history.Kind // by topic; it belongs to the observer
 
 	mu   sync.Mutex
-	disk *disk.Crash
+	disk *disktest.Crash
 }
 
 // diskFailure fails all changes under a directory, and perhaps reads too.
@@ -42,32 +43,32 @@ func (m *machine) now() time.Time {
 	return time.Now().Add(time.Duration(m.clockOffset.Load())).Round(0)
 }
 
-func (m *machine) currentDisk() *disk.Crash {
+func (m *machine) currentDisk() *disktest.Crash {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.disk
 }
 
-func (m *machine) replaceDisk(d *disk.Crash) {
+func (m *machine) replaceDisk(d *disktest.Crash) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.disk = d
 }
 
 // diskError returns the error that the machine's faults give a call, or nil.
-func (m *machine) diskError(op disk.Op) error {
+func (m *machine) diskError(op disktest.Op) error {
 	var err error
-	writes := op.Kind == disk.OpWriteAt || op.Kind == disk.OpWriteV
+	writes := op.Kind == disktest.OpWriteAt || op.Kind == disktest.OpWriteV
 	switch f := m.failure.Load(); {
 	case f != nil && strings.HasPrefix(op.Name, f.dir) && (f.reads || op.Kind.Mutates()):
 		err = syscall.EIO
-	case m.full.Load() && strings.HasPrefix(op.Name, logsRoot) && (writes || op.Kind == disk.OpMkdirAll):
+	case m.full.Load() && strings.HasPrefix(op.Name, logsRoot) && (writes || op.Kind == disktest.OpMkdirAll):
 		err = syscall.ENOSPC
 	default:
 		return nil
 	}
 	if writes && op.Index%2 == 0 {
-		err = fmt.Errorf("%w: %w", err, disk.ErrTorn)
+		err = fmt.Errorf("%w: %w", err, disktest.ErrTorn)
 	}
 	return &fs.PathError{Op: string(op.Kind), Path: op.Name, Err: err}
 }

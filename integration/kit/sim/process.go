@@ -16,7 +16,7 @@ import (
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
 	"strandline/integration/kit/memnet"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/metadata/config"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/faultstore"
@@ -39,7 +39,7 @@ type process struct {
 	cluster     *Cluster
 	machine     *machine
 	host        *memnet.Host
-	disk        *disk.Crash
+	disk        *disktest.Crash
 	storeFaults *faultstore.Store
 	logger      *slog.Logger
 
@@ -76,7 +76,7 @@ func (p *process) run(settings map[string]string) error {
 	}
 	node, err := serve.Start(p.ctx, serve.Config{
 		Broker: broker, Version: "simulated", Logger: p.logger, Network: p.host, Now: p.machine.now, RaftLimits: p.cluster.limits,
-		FS:     sizedDisk{disk.NewFault(p.disk, p.onDiskCall), p.machine},
+		FS:     sizedDisk{disktest.NewFault(p.disk, p.onDiskCall), p.machine},
 		Store:  objstore.NewGuard(p.storeFaults, objstore.DefaultGuard()),
 		Hook:   p.onStep,
 		Failed: func(err error) { p.die(chaos.Kill, err) },
@@ -98,7 +98,7 @@ func (p *process) run(settings map[string]string) error {
 	return node.Close(ctx)
 }
 
-func (p *process) onDiskCall(op disk.Op) error {
+func (p *process) onDiskCall(op disktest.Op) error {
 	p.awaitDisk(op)
 	if !op.Kind.Mutates() {
 		return p.machine.diskError(op)

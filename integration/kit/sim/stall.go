@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strandline/integration/kit/chaos"
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // stall is a HangDisk or SlowDisk of the files under dir.
@@ -26,7 +26,7 @@ func (m *machine) setStall(next *stall) {
 
 // awaitDisk delays a call for as long as a stall asks. The call takes effect afterwards,
 // so a machine that loses power meanwhile loses it.
-func (p *process) awaitDisk(op disk.Op) {
+func (p *process) awaitDisk(op disktest.Op) {
 	s := p.machine.stall.Load()
 	if s == nil || !s.covers(op) {
 		return
@@ -44,13 +44,13 @@ func (p *process) awaitDisk(op disk.Op) {
 
 // covers spares most calls of Pebble, whose mutexes would stop the clock. Pebble holds
 // none while it appends to a WAL, and the commits to the Raft log take turns outside it.
-func (s *stall) covers(op disk.Op) bool {
-	syncs := op.Kind == disk.OpSyncData || op.Kind == disk.OpSyncDir
+func (s *stall) covers(op disktest.Op) bool {
+	syncs := op.Kind == disktest.OpSyncData || op.Kind == disktest.OpSyncDir
 	if !strings.HasPrefix(op.Name, s.dir) || s.SyncsOnly && !syncs {
 		return false
 	}
 	if isRaftWAL, _ := path.Match(metadataDir+"/raft/*.log", op.Name); isRaftWAL {
-		return syncs || op.Kind == disk.OpWriteAt
+		return syncs || op.Kind == disktest.OpWriteAt
 	}
 	return !calledFrom("strandline/metadata/store.")
 }

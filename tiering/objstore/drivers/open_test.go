@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/drivers"
 )
@@ -18,7 +18,7 @@ func TestOpenByURL(t *testing.T) {
 	}{
 		{drivers.Config{URL: "mem:"}, objstore.Location{Scheme: "mem"}},
 		{drivers.Config{URL: "file://" + dir}, objstore.Location{Scheme: "file", Bucket: dir}},
-		{drivers.Config{URL: "file:///x/y", FS: disk.NewCrash(1)}, objstore.Location{Scheme: "file", Bucket: "/x/y"}},
+		{drivers.Config{URL: "file:///x/y", FS: disktest.NewCrash(1)}, objstore.Location{Scheme: "file", Bucket: "/x/y"}},
 		{
 			drivers.Config{URL: "s3://my-bucket/a/b/", Endpoint: "http://127.0.0.1:9000", AccessKeyID: "a", SecretAccessKey: "b"},
 			objstore.Location{Scheme: "s3", Endpoint: "127.0.0.1:9000", Bucket: "my-bucket", Prefix: "a/b"},

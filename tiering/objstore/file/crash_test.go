@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/tiering/objstore"
 )
 
@@ -145,11 +146,11 @@ func TestPowerLossAtAnyPoint(t *testing.T) {
 
 	rng := rand.New(rand.NewPCG(7, 7))
 	for cut := int64(0); ; cut++ {
-		crash := disk.NewCrash(uint64(cut))
-		fault := disk.NewFault(crash, nil)
+		crash := disktest.NewCrash(uint64(cut))
+		fault := disktest.NewFault(crash, nil)
 		s := open(t, fault, root)
 		opened := fault.Calls()
-		fault.SetInjector(func(op disk.Op) error {
+		fault.SetInjector(func(op disktest.Op) error {
 			if fault.Calls()-opened > cut {
 				return errors.New("the machine is off")
 			}
@@ -186,15 +187,15 @@ func putOne(s objstore.Store, key string) error {
 // tries again on the same store.
 func TestEachDiskErrorIsReportedAndSurvived(t *testing.T) {
 	for i := int64(0); ; i++ {
-		fault := disk.NewFault(disk.NewCrash(1), nil)
+		fault := disktest.NewFault(disktest.NewCrash(1), nil)
 		s := open(t, fault, root)
 		require.NoError(t, putOne(s, "old/1"))
 		before := fault.Calls()
 		failed := false
-		fault.SetInjector(func(disk.Op) error {
+		fault.SetInjector(func(disktest.Op) error {
 			if fault.Calls()-before == i+1 {
 				failed = true
-				return disk.ErrInjected
+				return disktest.ErrInjected
 			}
 			return nil
 		})
@@ -219,15 +220,15 @@ func TestEachDiskErrorIsReportedAndSurvived(t *testing.T) {
 }
 
 func TestErrorClassesOfTheDisk(t *testing.T) {
-	fault := disk.NewFault(disk.NewCrash(1), nil)
+	fault := disktest.NewFault(disktest.NewCrash(1), nil)
 	s := open(t, fault, root)
 	for cause, class := range map[error]error{
 		os.ErrPermission:  objstore.ErrAccess,
 		errNoSpace:        objstore.ErrFull,
 		errors.New("EIO"): objstore.ErrUnavailable,
 	} {
-		fault.SetInjector(func(op disk.Op) error {
-			if op.Kind == disk.OpCreate {
+		fault.SetInjector(func(op disktest.Op) error {
+			if op.Kind == disktest.OpCreate {
 				return cause
 			}
 			return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/file"
 	"strandline/tiering/objstore/objstoretest"
@@ -25,7 +26,7 @@ func TestSuiteOnRealFiles(t *testing.T) {
 }
 
 func TestSuiteOnCrashDisk(t *testing.T) {
-	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store { return open(t, disk.NewCrash(1), "/var/tier") })
+	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store { return open(t, disktest.NewCrash(1), "/var/tier") })
 }
 
 // A folder that cannot be used is said by every call, until it can.
@@ -44,11 +45,11 @@ func TestFolderThatCannotBeUsedYet(t *testing.T) {
 
 	for i, failed := int64(0), true; failed; i++ {
 		failed = false
-		fault := disk.NewFault(disk.NewCrash(1), nil)
-		fault.SetInjector(func(disk.Op) error {
+		fault := disktest.NewFault(disktest.NewCrash(1), nil)
+		fault.SetInjector(func(disktest.Op) error {
 			if fault.Calls() == i+1 {
 				failed = true
-				return disk.ErrInjected
+				return disktest.ErrInjected
 			}
 			return nil
 		})

@@ -1,4 +1,4 @@
-package disk_test
+package disktest_test
 
 import (
 	"bytes"
@@ -9,10 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/disk"
+	"strandline/internal/disk/disktest"
 )
 
 // outcomes clones many times and counts what read returns.
-func outcomes(fs *disk.Crash, read func(c *disk.Crash) string) map[string]int {
+func outcomes(fs *disktest.Crash, read func(c *disktest.Crash) string) map[string]int {
 	rng := rand.New(rand.NewPCG(3, 4))
 	seen := map[string]int{}
 	for range 400 {
@@ -21,8 +22,8 @@ func outcomes(fs *disk.Crash, read func(c *disk.Crash) string) map[string]int {
 	return seen
 }
 
-func contents(name string) func(c *disk.Crash) string {
-	return func(c *disk.Crash) string {
+func contents(name string) func(c *disktest.Crash) string {
+	return func(c *disktest.Crash) string {
 		data, err := disk.ReadFile(c, name)
 		if err != nil {
 			return "absent"
@@ -32,7 +33,7 @@ func contents(name string) func(c *disk.Crash) string {
 }
 
 func TestPowerLossOfNewFile(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	f, err := fs.Create("/f")
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("ab"), 0)
@@ -53,7 +54,7 @@ func TestPowerLossOfNewFile(t *testing.T) {
 }
 
 func TestPowerLossTearsBySector(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	f, err := fs.Create("/f")
 	require.NoError(t, err)
 	_, err = f.WriteAt(bytes.Repeat([]byte("o"), 2000), 0)
@@ -61,7 +62,7 @@ func TestPowerLossTearsBySector(t *testing.T) {
 	fs.SyncAll()
 	_, err = f.WriteAt(bytes.Repeat([]byte("n"), 1024), 512)
 	require.NoError(t, err)
-	shapes := outcomes(fs, func(c *disk.Crash) string {
+	shapes := outcomes(fs, func(c *disktest.Crash) string {
 		data := contents("/f")(c)
 		require.Len(t, data, 2000)
 		require.NotContains(t, data[:512], "n")
@@ -75,7 +76,7 @@ func TestPowerLossTearsBySector(t *testing.T) {
 }
 
 func TestPowerLossOfTruncate(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	f, err := fs.Create("/f")
 	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("abcd"), 0)
@@ -94,26 +95,26 @@ func TestPowerLossOfTruncate(t *testing.T) {
 
 // A rename that was not synced leaves the file under exactly one of its names.
 func TestPowerLossOfRename(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll("/a"))
 	require.NoError(t, fs.MkdirAll("/b"))
 	write(t, fs, "/a/f", "one")
 	write(t, fs, "/b/f", "two")
 	fs.SyncAll()
 	require.NoError(t, fs.Rename("/a/f", "/b/f"))
-	got := outcomes(fs, func(c *disk.Crash) string { return contents("/a/f")(c) + " " + contents("/b/f")(c) })
+	got := outcomes(fs, func(c *disktest.Crash) string { return contents("/a/f")(c) + " " + contents("/b/f")(c) })
 	require.Len(t, got, 2, "%v", got)
 	require.Positive(t, got["one two"])
 	require.Positive(t, got["absent one"])
 	require.NoError(t, fs.SyncDir("/b"))
-	require.Equal(t, map[string]int{"absent one": 400}, outcomes(fs, func(c *disk.Crash) string {
+	require.Equal(t, map[string]int{"absent one": 400}, outcomes(fs, func(c *disktest.Crash) string {
 		return contents("/a/f")(c) + " " + contents("/b/f")(c)
 	}))
 }
 
 // A folder whose own name is not durable takes everything in it along.
 func TestPowerLossOfFolder(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll("/d"))
 	f, err := fs.Create("/d/f")
 	require.NoError(t, err)
@@ -134,7 +135,7 @@ func TestPowerLossOfFolder(t *testing.T) {
 }
 
 func TestCloneIsIndependent(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	f, err := fs.Create("/f")
 	require.NoError(t, err)
 	require.NoError(t, fs.Link("/f", "/g"))
@@ -165,7 +166,7 @@ func TestCloneIsIndependent(t *testing.T) {
 }
 
 func TestCrashRefusals(t *testing.T) {
-	fs := disk.NewCrash(1)
+	fs := disktest.NewCrash(1)
 	require.NoError(t, fs.MkdirAll("/d/e"))
 	write(t, fs, "/f", "")
 	_, err := fs.Open("/d")

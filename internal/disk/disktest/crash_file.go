@@ -1,4 +1,4 @@
-package disk
+package disktest
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"strandline/internal/disk"
 )
 
 // sectorBytes is the unit that a disk writes atomically.
@@ -164,7 +166,7 @@ func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
 	end := off + int64(len(p))
 	if size := int64(len(d.now)); end > size {
 		d.mark(size, end)
-		d.now, f.fs.mu.usage = resize(d.now, end), Usage{}
+		d.now, f.fs.mu.usage = resize(d.now, end), disk.Usage{}
 	}
 	copy(d.now[off:], p)
 	d.mark(off, end)
@@ -174,7 +176,9 @@ func (f *crashFile) WriteAt(p []byte, off int64) (int, error) {
 
 // WriteV implements File. A power loss may come between two of its buffers as
 // anywhere else: sectors are lost one by one.
-func (f *crashFile) WriteV(bufs [][]byte, off int64) (int, error) { return writeEach(f, bufs, off) }
+func (f *crashFile) WriteV(bufs [][]byte, off int64) (int, error) {
+	return disk.WriteEach(f, bufs, off)
+}
 
 func (f *crashFile) Truncate(size int64) error {
 	f.fs.ops.Add(1)
@@ -189,7 +193,7 @@ func (f *crashFile) Truncate(size int64) error {
 	d := &f.node.file
 	old := int64(len(d.now))
 	d.mark(min(old, size), max(old, size))
-	d.now, f.fs.mu.usage = resize(d.now, size), Usage{}
+	d.now, f.fs.mu.usage = resize(d.now, size), disk.Usage{}
 	f.node.modified = time.Now()
 	return nil
 }

@@ -1,10 +1,12 @@
-package disk
+package disktest
 
 import (
 	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
+
+	"strandline/internal/disk"
 )
 
 // OpKind names a call of FS or File.
@@ -95,13 +97,13 @@ func FailFrom(n int64, kinds ...OpKind) Injector {
 
 // Fault wraps a file system and asks an Injector before each call.
 type Fault struct {
-	inner FS
+	inner disk.FS
 	inj   atomic.Pointer[Injector]
 	calls atomic.Int64
 }
 
 // NewFault wraps inner. A nil Injector lets everything pass.
-func NewFault(inner FS, inj Injector) *Fault {
+func NewFault(inner disk.FS, inj Injector) *Fault {
 	f := &Fault{inner: inner}
 	f.SetInjector(inj)
 	return f
@@ -121,7 +123,7 @@ func (f *Fault) check(kind OpKind, name string) error {
 	return nil
 }
 
-func (f *Fault) open(kind OpKind, name string, open func(string) (File, error)) (File, error) {
+func (f *Fault) open(kind OpKind, name string, open func(string) (disk.File, error)) (disk.File, error) {
 	if err := f.check(kind, name); err != nil {
 		return nil, err
 	}
@@ -133,11 +135,11 @@ func (f *Fault) open(kind OpKind, name string, open func(string) (File, error)) 
 }
 
 // Create implements FS, as do the methods below.
-func (f *Fault) Create(name string) (File, error) { return f.open(OpCreate, name, f.inner.Create) }
+func (f *Fault) Create(name string) (disk.File, error) { return f.open(OpCreate, name, f.inner.Create) }
 
-func (f *Fault) Open(name string) (File, error) { return f.open(OpOpen, name, f.inner.Open) }
+func (f *Fault) Open(name string) (disk.File, error) { return f.open(OpOpen, name, f.inner.Open) }
 
-func (f *Fault) OpenReadOnly(name string) (File, error) {
+func (f *Fault) OpenReadOnly(name string) (disk.File, error) {
 	return f.open(OpOpenReadOnly, name, f.inner.OpenReadOnly)
 }
 
@@ -176,9 +178,9 @@ func (f *Fault) List(dir string) ([]string, error) {
 	return f.inner.List(dir)
 }
 
-func (f *Fault) Stat(name string) (Info, error) {
+func (f *Fault) Stat(name string) (disk.Info, error) {
 	if err := f.check(OpStat, name); err != nil {
-		return Info{}, err
+		return disk.Info{}, err
 	}
 	return f.inner.Stat(name)
 }
@@ -204,15 +206,15 @@ func (f *Fault) Lock(name string) (io.Closer, error) {
 	return f.inner.Lock(name)
 }
 
-func (f *Fault) Usage(dir string) (Usage, error) {
+func (f *Fault) Usage(dir string) (disk.Usage, error) {
 	if err := f.check(OpUsage, dir); err != nil {
-		return Usage{}, err
+		return disk.Usage{}, err
 	}
 	return f.inner.Usage(dir)
 }
 
 type faultFile struct {
-	File
+	disk.File
 	fs *Fault
 }
 

@@ -1,4 +1,4 @@
-package disk
+package disktest
 
 import (
 	"errors"
@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"strandline/internal/disk"
 )
 
 // Crash is a file system in memory that knows what of it would survive a power
@@ -34,7 +36,7 @@ type Crash struct {
 		locks   map[string]bool
 		rng     *rand.Rand
 		// usage is zero after a change. On a fake clock, it is polled thousands of times.
-		usage Usage
+		usage disk.Usage
 	}
 }
 
@@ -298,11 +300,11 @@ func (c *Crash) changeLocked(ch ...entryChange) {
 		}
 		e.dir.modified = time.Now()
 	}
-	c.mu.pending, c.mu.usage = append(c.mu.pending, ch), Usage{}
+	c.mu.pending, c.mu.usage = append(c.mu.pending, ch), disk.Usage{}
 }
 
 // Create implements FS, as do the methods below.
-func (c *Crash) Create(name string) (File, error) {
+func (c *Crash) Create(name string) (disk.File, error) {
 	c.ops.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -318,11 +320,11 @@ func (c *Crash) Create(name string) (File, error) {
 	return &crashFile{fs: c, node: n, name: name}, nil
 }
 
-func (c *Crash) Open(name string) (File, error) { return c.open(name, false) }
+func (c *Crash) Open(name string) (disk.File, error) { return c.open(name, false) }
 
-func (c *Crash) OpenReadOnly(name string) (File, error) { return c.open(name, true) }
+func (c *Crash) OpenReadOnly(name string) (disk.File, error) { return c.open(name, true) }
 
-func (c *Crash) open(name string, readOnly bool) (File, error) {
+func (c *Crash) open(name string, readOnly bool) (disk.File, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n, err := c.findLocked(name)
@@ -445,14 +447,14 @@ func (c *Crash) List(dir string) ([]string, error) {
 	return sortedKeys(n.entries), nil
 }
 
-func (c *Crash) Stat(name string) (Info, error) {
+func (c *Crash) Stat(name string) (disk.Info, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n, err := c.findLocked(name)
 	if err != nil {
-		return Info{}, pathError("stat", name, err)
+		return disk.Info{}, pathError("stat", name, err)
 	}
-	return Info{Bytes: int64(len(n.file.now)), Dir: n.dir, Modified: n.modified}, nil
+	return disk.Info{Bytes: int64(len(n.file.now)), Dir: n.dir, Modified: n.modified}, nil
 }
 
 func (c *Crash) MkdirAll(dir string) error {
@@ -526,7 +528,7 @@ func (c *Crash) Lock(name string) (io.Closer, error) {
 	clean := path.Clean("/" + name)
 	if c.mu.locks[clean] {
 		c.mu.Unlock()
-		return nil, &LockedError{Name: name, PID: os.Getpid()}
+		return nil, &disk.LockedError{Name: name, PID: os.Getpid()}
 	}
 	c.mu.locks[clean] = true
 	c.mu.Unlock()
@@ -550,7 +552,7 @@ func (c *Crash) unlock(name string) {
 type crashLock struct {
 	fs   *Crash
 	name string
-	file File
+	file disk.File
 	once sync.Once
 }
 
@@ -566,13 +568,13 @@ func (l *crashLock) Close() error {
 // crashCapacity is the size of the disk that Usage speaks of.
 const crashCapacity = 1 << 40
 
-func (c *Crash) Usage(dir string) (Usage, error) {
+func (c *Crash) Usage(dir string) (disk.Usage, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, err := c.findLocked(dir); err != nil {
-		return Usage{}, pathError("usage", dir, err)
+		return disk.Usage{}, pathError("usage", dir, err)
 	}
-	if c.mu.usage != (Usage{}) {
+	if c.mu.usage != (disk.Usage{}) {
 		return c.mu.usage, nil
 	}
 	seen := map[*node]bool{}
@@ -589,6 +591,6 @@ func (c *Crash) Usage(dir string) (Usage, error) {
 		}
 	}
 	walk(c.mu.root)
-	c.mu.usage = Usage{FreeBytes: crashCapacity - used, TotalBytes: crashCapacity}
+	c.mu.usage = disk.Usage{FreeBytes: crashCapacity - used, TotalBytes: crashCapacity}
 	return c.mu.usage, nil
 }
