@@ -111,7 +111,7 @@ func (s *Stores) change(c request.AlterConfig, apply bool) error {
 }
 
 // with calls f with a listener's settings under the overrides.
-func (s *Stores) with(listener string, overrides map[string]string, f func(string, config.TLS) error) error {
+func (s *Stores) with(listener string, overrides map[string]string, f func(string, keystore.Settings) error) error {
 	settings, err := s.broker.OverriddenTLS(listener, overrides)
 	if err != nil {
 		return err

@@ -22,20 +22,22 @@ var universal = []string{"metadata/access", "internal/backoff", "internal/cluste
 // the packages in its own folder's subfolders. A package that is not listed fails
 // the test: it gets a row before it gets a second user.
 var table = map[string][]string{
-	"internal/disk":       {"internal/background"},
 	"internal/background": {},
 	"internal/backoff":    {},
-	"internal/ratelimit":  {},
-	"metadata/access":     {"internal/varint"},
 	"internal/cluster":    {},
-	"metadata/config":     {},
-	"metadata/request":    {},
+	"internal/descriptors": {"internal/disk"},
+	"internal/disk":       {"internal/background"},
 	"internal/jaas":       {},
 	"internal/keystore":   {},
 	"internal/peer":       {},
 	"internal/planted":    {},
+	"internal/ratelimit":  {},
 	"internal/textfile":   {},
 	"internal/varint":     {},
+
+	"metadata/access":     {"internal/varint"},
+	"metadata/config":     {"internal/keystore"},
+	"metadata/request":    {},
 	"metadata/image":      {"metadata/command", "metadata/request", "internal/varint"},
 	"metadata/catalog":    {"metadata/request", "internal/varint"},
 	"metadata/command":    {"metadata/catalog", "metadata/request", "internal/varint"},
@@ -46,9 +48,8 @@ var table = map[string][]string{
 	"metadata/state":      {"metadata/image", "metadata/request", "metadata/command", "metadata/catalog", "metadata/store", "internal/disk"},
 	"metadata/quorum":     {"metadata/store", "internal/disk"},
 	"metadata/watch":      {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
-	"metadata/node":       {"metadata/moves", "metadata/..."},
+	"metadata/node":       {"internal/background", "internal/disk", "internal/peer", "metadata/..."},
 
-	"internal/descriptors": {"internal/disk"},
 
 	"broker/storage/recordbatch":   {},
 	"broker/storage/leaderepoch":   {},
@@ -270,7 +271,7 @@ func TestImportsFollowTheTable(t *testing.T) {
 }
 
 func TestPlanesImportOneWay(t *testing.T) {
-	rank := map[string]int{"metadata": 0, "broker": 1, "tiering": 2, "cmd": 3, "integration": 4}
+	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "cmd": 4, "integration": 5}
 	for _, f := range sources(t) {
 		from, _, _ := strings.Cut(f.pkg, "/")
 		if strings.HasSuffix(f.name, "_test.go") {

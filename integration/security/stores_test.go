@@ -11,7 +11,6 @@ import (
 
 	"strandline/integration/kit"
 	"strandline/internal/keystore"
-	"strandline/metadata/config"
 )
 
 // TestStoresAsTheToolsWriteThem has openssl and keytool write each form of key and trust store.
@@ -39,11 +38,11 @@ func TestStoresAsTheToolsWriteThem(t *testing.T) {
 		"rsa -traditional", "rsa -traditional -aes256", "pkcs8 -topk8", "pkcs8 -topk8 -v1 PBE-SHA1-3DES", "pkcs8 -topk8 -scrypt",
 	} {
 		run("openssl " + how + " -in key -out form -passout pass:" + secret)
-		store := config.KeyStore{Key: read("form"), Certificates: read("cert"), KeyPassword: secret}
-		_, err := keystore.Open(config.TLS{KeyStore: store})
+		store := keystore.Source{Key: read("form"), Certificates: read("cert"), KeyPassword: secret}
+		_, err := keystore.Open(keystore.Settings{KeyStore: store})
 		require.NoError(t, err, how)
 		store.KeyPassword = "secret-2"
-		_, err = keystore.Open(config.TLS{KeyStore: store})
+		_, err = keystore.Open(keystore.Settings{KeyStore: store})
 		require.Equal(t, how == "rsa -traditional", err == nil, "%s: %v", how, err)
 	}
 
@@ -56,16 +55,16 @@ func TestStoresAsTheToolsWriteThem(t *testing.T) {
 		run("keytool -importkeystore -srckeystore openssl.jks -srcalias node -srcstorepass " + secret + " -deststorepass " + secret + " -destkeystore " + to)
 	}
 	for _, name := range []string{"openssl.jks", "legacy.p12", "keytool.p12", "keytool.jks", "trust.p12", "trust.jks"} {
-		store := config.KeyStore{Location: filepath.Join(dir, name), Password: secret, KeyPassword: "secret-3"}
-		_, err := keystore.Open(config.TLS{TrustStore: store})
+		store := keystore.Source{Location: filepath.Join(dir, name), Password: secret, KeyPassword: "secret-3"}
+		_, err := keystore.Open(keystore.Settings{TrustStore: store})
 		require.NoError(t, err, name)
-		_, err = keystore.Open(config.TLS{KeyStore: store})
+		_, err = keystore.Open(keystore.Settings{KeyStore: store})
 		require.Equal(t, !strings.HasPrefix(name, "trust"), err == nil, "%s: %v", name, err)
 		store.Password = "secret-2"
-		_, err = keystore.Open(config.TLS{TrustStore: store})
+		_, err = keystore.Open(keystore.Settings{TrustStore: store})
 		require.ErrorContains(t, err, "password is wrong", name)
 		require.NotContains(t, err.Error(), "secret-")
 	}
-	_, err := keystore.Open(config.TLS{TrustStore: config.KeyStore{Location: filepath.Join(dir, "trust.jks")}})
+	_, err := keystore.Open(keystore.Settings{TrustStore: keystore.Source{Location: filepath.Join(dir, "trust.jks")}})
 	require.NoError(t, err, "a JKS trust store needs no password")
 }

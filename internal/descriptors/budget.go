@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"sync/atomic"
-
-	"strandline/metadata/config"
 )
 
 // What a node holds at rest besides logs and clients. The measured values were 25 files,
@@ -27,11 +25,12 @@ type Budget struct {
 	replicas, clients, peers atomic.Int64
 }
 
-// New returns the budget of a process that may open total descriptors.
-func New(total int, b *config.Broker) *Budget {
+// New returns the budget of a process that may open total descriptors. internal is the number
+// of partitions of the internal topics, and override is broker.replicas.max, or 0.
+func New(total, internal, override int) *Budget {
 	return &Budget{
 		total: total, reserve: min(max(total/128, 32), 1024), lowestFree: lowestFree,
-		internal: int(b.OffsetsTopic.Partitions) + int(b.Transactions.Partitions), override: int(b.ReplicasMax),
+		internal: internal, override: override,
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func budget(t *testing.T, total int, settings map[string]string) *Budget {
 	b, _, err := config.ParseBroker(settings)
 	require.NoError(t, err)
-	budget := New(total, &b)
+	budget := New(total, int(b.OffsetsTopic.Partitions)+int(b.Transactions.Partitions), int(b.ReplicasMax))
 	budget.lowestFree = func() int { return 0 }
 	return budget
 }

@@ -38,8 +38,8 @@ func (b *boundedFS) Remove(name string) error {
 	return b.FS.Remove(name)
 }
 
-func (b *boundedFS) Usage(string) (Usage, error) {
-	return Usage{FreeBytes: b.limit.Load() - b.used.Load(), TotalBytes: b.limit.Load()}, nil
+func (b *boundedFS) Usage(string) (disk.Usage, error) {
+	return disk.Usage{FreeBytes: b.limit.Load() - b.used.Load(), TotalBytes: b.limit.Load()}, nil
 }
 
 type boundedFile struct {

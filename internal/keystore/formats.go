@@ -15,7 +15,6 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"strandline/internal/textfile"
-	"strandline/metadata/config"
 )
 
 // contents is what a store holds, in any format.
@@ -28,7 +27,7 @@ const jksMagic = "\xfe\xed\xfe\xed"
 
 // decode detects the format of a store by its content. It decrypts a private key
 // only if withKey is true.
-func decode(data []byte, s config.KeyStore, withKey bool) (c contents, err error) {
+func decode(data []byte, s Source, withKey bool) (c contents, err error) {
 	defer func() {
 		if recover() != nil { // the decrypting libraries panic on some damaged input
 			err = errors.New("it is damaged, or the password is wrong")
@@ -65,7 +64,7 @@ func decodePKCS12(data []byte, password string, withKey bool) (contents, error) 
 	return contents{key, append([]*x509.Certificate{first}, rest...)}, nil
 }
 
-func decodeJKS(data []byte, s config.KeyStore, withKey bool) (c contents, err error) {
+func decodeJKS(data []byte, s Source, withKey bool) (c contents, err error) {
 	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
 	if err := store.Load(bytes.NewReader(data), latin1(s.Password)); err != nil {
 		// As in Java, a trust store opens without a password. Its checksum is then not verified.

@@ -22,7 +22,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"strandline/metadata/config"
 )
 
 type issued struct {
@@ -51,16 +50,16 @@ func issue(t testing.TB, ca *issued, name string, changes ...func(*x509.Certific
 	return own
 }
 
-func (i *issued) store() config.KeyStore {
+func (i *issued) store() Source {
 	der, _ := x509.MarshalECPrivateKey(i.key)
-	return config.KeyStore{
+	return Source{
 		Key:          string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})),
 		Certificates: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: i.cert.Raw})),
 	}
 }
 
 func open(t testing.TB, ca, own *issued) *Store {
-	settings := config.TLS{TrustStore: ca.store(), ClientAuth: config.ClientAuthRequired, VerifyHost: true}
+	settings := Settings{TrustStore: ca.store(), ClientAuth: ClientAuthRequired, VerifyHost: true}
 	if own != nil {
 		settings.KeyStore = own.store()
 	}
@@ -138,7 +137,7 @@ func TestFailuresNameTheirCause(t *testing.T) {
 
 func TestWithoutTheNameCheckTheCAStillCounts(t *testing.T) {
 	ca := issue(t, nil, "ca")
-	client, err := Open(config.TLS{TrustStore: ca.store(), KeyStore: issue(t, ca, "c").store()})
+	client, err := Open(Settings{TrustStore: ca.store(), KeyStore: issue(t, ca, "c").store()})
 	require.NoError(t, err)
 	s, _, _, err := meet(t, open(t, ca, issue(t, ca, "s")), client, "other")
 	require.NoError(t, err)
@@ -212,7 +211,7 @@ func TestABadRenewalIsKeptOut(t *testing.T) {
 	text := func(i *issued) string { return i.store().Key + i.store().Certificates }
 	first := issue(t, ca, "node")
 	require.NoError(t, os.WriteFile(file, []byte(text(first)), 0o600))
-	s, err := Open(config.TLS{KeyStore: config.KeyStore{Location: file}, TrustStore: ca.store(), ClientAuth: config.ClientAuthRequired})
+	s, err := Open(Settings{KeyStore: Source{Location: file}, TrustStore: ca.store(), ClientAuth: ClientAuthRequired})
 	require.NoError(t, err)
 	s.Client("host")
 	for why, content := range map[string]string{

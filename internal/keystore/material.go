@@ -12,7 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/config"
 )
 
 // storeBytesMax bounds what is read of a store's file.
@@ -20,7 +19,7 @@ const storeBytesMax = 16 << 20
 
 // material is one loaded version of a key store and a trust store. It is immutable.
 type material struct {
-	settings config.TLS
+	settings Settings
 	digest   [2][sha256.Size]byte // of both stores' bytes
 	pair     *tls.Certificate     // nil without a key store
 	trusted  []*x509.Certificate
@@ -31,7 +30,7 @@ type material struct {
 }
 
 // read returns the bytes of a store, or nil if none is configured.
-func read(s config.KeyStore) ([]byte, error) {
+func read(s Source) ([]byte, error) {
 	if s.Location == "" {
 		if s.Key+s.Certificates == "" {
 			return nil, nil
@@ -47,7 +46,7 @@ func read(s config.KeyStore) ([]byte, error) {
 }
 
 // load reads the stores. It returns old, which may be nil, if nothing has changed.
-func load(settings config.TLS, old *material) (*material, error) {
+func load(settings Settings, old *material) (*material, error) {
 	keyErr := func(err error) error {
 		return fmt.Errorf("the key store %s cannot be used: %w", cmp.Or(settings.KeyStore.Location, "in ssl.keystore.key"), err)
 	}
@@ -100,9 +99,9 @@ func load(settings config.TLS, old *material) (*material, error) {
 		m.server.Certificates = []tls.Certificate{*m.pair}
 	}
 	switch settings.ClientAuth {
-	case config.ClientAuthRequired:
+	case ClientAuthRequired:
 		m.server.ClientAuth = tls.RequireAndVerifyClientCert
-	case config.ClientAuthRequested:
+	case ClientAuthRequested:
 		m.server.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	return m, nil

@@ -5,12 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"strandline/metadata/config"
 )
 
 // Check reports whether a listener may change to other stores at run time. As in Kafka,
 // the new certificate must keep the subject and the names, unless the settings allow more.
-func (s *Set) Check(listener string, settings config.TLS) error {
+func (s *Set) Check(listener string, settings Settings) error {
 	store := s.stores[listener]
 	m, err := load(settings, nil)
 	if err != nil {
@@ -30,7 +29,7 @@ func (s *Set) Check(listener string, settings config.TLS) error {
 }
 
 // Use makes a listener use other stores, and poll their files from now on.
-func (s *Set) Use(listener string, settings config.TLS) error {
+func (s *Set) Use(listener string, settings Settings) error {
 	store := s.stores[listener]
 	store.replacing.Lock()
 	defer store.replacing.Unlock()

@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"strandline/metadata/config"
 )
 
 // pollEvery is how often a Set reads its files.
@@ -29,7 +28,7 @@ type Set struct {
 }
 
 // OpenSet opens a store for each listener. It returns nil if there is no listener.
-func OpenSet(listeners map[string]config.TLS, log *slog.Logger, registry prometheus.Registerer) (*Set, error) {
+func OpenSet(listeners map[string]Settings, log *slog.Logger, registry prometheus.Registerer) (*Set, error) {
 	metrics := promauto.With(registry)
 	s := &Set{stores: map[string]*Store{}, log: log, stopped: make(chan struct{})}
 	s.expiry = metrics.NewGaugeVec(prometheus.GaugeOpts{

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"strandline/metadata/config"
 )
 
 // Store holds the key store and the trust store of one listener or client. It is safe
@@ -22,7 +21,7 @@ type Store struct {
 
 // Open loads the stores that the settings name. A client may lack either. Without a
 // trust store, the system's CAs are trusted.
-func Open(settings config.TLS) (*Store, error) {
+func Open(settings Settings) (*Store, error) {
 	m, err := load(settings, nil)
 	if err != nil {
 		return nil, err

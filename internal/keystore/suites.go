@@ -6,12 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"strandline/metadata/config"
 )
 
 // baseConfig applies the protocols and cipher suites, which have the same names in Java
 // and Go. It leaves out versions before TLS 1.2 and suites that Go lacks or calls insecure.
-func baseConfig(settings config.TLS) (*tls.Config, error) {
+func baseConfig(settings Settings) (*tls.Config, error) {
 	// Without tickets, each connection is checked against the current trust store.
 	c := &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
 	allows := func(list []string, name string) bool { return len(list) == 0 || slices.Contains(list, name) }

@@ -1,6 +1,10 @@
 package config
 
-import "time"
+import (
+	"time"
+
+	"strandline/internal/keystore"
+)
 
 // Broker is the typed configuration of one node, as it was given at start.
 type Broker struct {
@@ -23,7 +27,7 @@ type Broker struct {
 	AdminListeners      []string // URLs
 	Voters              []Voter  // controller.quorum.voters; may be empty
 	// TLS holds the settings of each listener that has TLS, by name. See AdminListener.
-	TLS             map[string]TLS
+	TLS             map[string]keystore.Settings
 	AdminToken      string
 	AdminPrincipals []string // with super.users
 	Console         Console

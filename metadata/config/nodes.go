@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"strandline/internal/keystore"
 )
 
 // The values of node.security.transition.
@@ -47,7 +49,7 @@ func (b *Broker) IsNodeListener(name string) bool {
 
 // Authenticates reports whether a listener asks for a login or a certificate.
 func (b *Broker) Authenticates(name string) bool {
-	return b.UsesSASL(name) || b.UsesTLS(name) && b.TLS[name].ClientAuth != ClientAuthNone
+	return b.UsesSASL(name) || b.UsesTLS(name) && b.TLS[name].ClientAuth != keystore.ClientAuthNone
 }
 
 func nodes(b *Broker, v values) error {

@@ -5,35 +5,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"strandline/internal/keystore"
 )
 
 // AdminListener stands for the admin listener in Broker.TLS. Other names are in upper case.
 const AdminListener = "admin"
-
-// Values of ssl.client.auth.
-const (
-	ClientAuthNone      = "none"
-	ClientAuthRequested = "requested"
-	ClientAuthRequired  = "required"
-)
-
-// TLS holds the ssl.* settings of one listener or client.
-type TLS struct {
-	KeyStore, TrustStore KeyStore
-	ClientAuth           string
-	Protocols            []string // Java's names; empty: all
-	CipherSuites         []string // likewise
-	VerifyHost           bool     // when dialing
-	PrincipalRules       string
-	// What a key store that is set at run time may change.
-	AllowDNChanges, AllowSANChanges bool
-}
-
-// KeyStore is a key store or a trust store: a file, or inline PEM.
-type KeyStore struct {
-	Location, Password, KeyPassword string
-	Key, Certificates               string
-}
 
 const defaultEngineFactory = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"
 
@@ -54,7 +31,7 @@ func tlsKeys() []Key {
 		perListener(null("ssl.truststore.password", Password, nil, "Password of a PKCS12 or JKS trust store.")),
 		perListener(def("ssl.truststore.type", String, "JKS", nil, formats)),
 		perListener(null("ssl.truststore.certificates", Password, nil, "Trusted CAs as PEM text, in place of ssl.truststore.location.")),
-		perBroker(def("ssl.client.auth", String, ClientAuthNone, nil,
+		perBroker(def("ssl.client.auth", String, keystore.ClientAuthNone, nil,
 			"Whether clients send a certificate: none, requested or required. SASL_SSL listeners and the admin listener read it only with their listener prefix.")),
 		perBroker(def("ssl.enabled.protocols", List, "TLSv1.2,TLSv1.3", nil, "TLS versions. Those before TLSv1.2 are never used.")),
 		perBroker(def("ssl.cipher.suites", List, "", nil, "Cipher suites, by Java's names. Empty allows all secure ones. One suite of TLS 1.3 allows all three.")),
@@ -97,16 +74,16 @@ func (v values) forListener(name string) values {
 }
 
 // ClientTLS reads the ssl.* settings of a Java client. It ignores other keys.
-func ClientTLS(props map[string]string) (TLS, error) { return readTLS(props) }
+func ClientTLS(props map[string]string) (keystore.Settings, error) { return readTLS(props) }
 
-func readTLS(v values) (TLS, error) {
-	t := TLS{
-		KeyStore: KeyStore{
+func readTLS(v values) (keystore.Settings, error) {
+	t := keystore.Settings{
+		KeyStore: keystore.Source{
 			Location: v.text("ssl.keystore.location"), Password: v.text("ssl.keystore.password"), KeyPassword: v.text("ssl.key.password"),
 			Key: v.text("ssl.keystore.key"), Certificates: v.text("ssl.keystore.certificate.chain"),
 		},
-		TrustStore: KeyStore{Location: v.text("ssl.truststore.location"), Password: v.text("ssl.truststore.password"), Certificates: v.text("ssl.truststore.certificates")},
-		ClientAuth: cmp.Or(strings.ToLower(v.text("ssl.client.auth")), ClientAuthNone),
+		TrustStore: keystore.Source{Location: v.text("ssl.truststore.location"), Password: v.text("ssl.truststore.password"), Certificates: v.text("ssl.truststore.certificates")},
+		ClientAuth: cmp.Or(strings.ToLower(v.text("ssl.client.auth")), keystore.ClientAuthNone),
 		Protocols:  v.list("ssl.enabled.protocols"), CipherSuites: v.list("ssl.cipher.suites"),
 		VerifyHost: v.text("ssl.endpoint.identification.algorithm") != "", PrincipalRules: v.text("ssl.principal.mapping.rules"),
 		AllowDNChanges: v.bool("ssl.allow.dn.changes"), AllowSANChanges: v.bool("ssl.allow.san.changes"),
@@ -119,7 +96,7 @@ func readTLS(v values) (TLS, error) {
 	switch class := v.text("ssl.engine.factory.class"); {
 	case class != "" && class != defaultEngineFactory:
 		return t, keyErr("ssl.engine.factory.class", "ssl.engine.factory.class=%s is a Java class, which cannot run here; remove the line", class)
-	case !slices.Contains([]string{ClientAuthNone, ClientAuthRequested, ClientAuthRequired}, t.ClientAuth):
+	case !slices.Contains([]string{keystore.ClientAuthNone, keystore.ClientAuthRequested, keystore.ClientAuthRequired}, t.ClientAuth):
 		return t, keyErr("ssl.client.auth", "ssl.client.auth=%s: want none, requested or required", t.ClientAuth)
 	case (t.KeyStore.Key == "") != (t.KeyStore.Certificates == ""):
 		return t, keyErr("ssl.keystore.key", "ssl.keystore.key and ssl.keystore.certificate.chain go together: one of them is missing")
@@ -132,7 +109,7 @@ func readTLS(v values) (TLS, error) {
 }
 
 // listenerTLS reads the settings of one listener.
-func listenerTLS(b *Broker, v values, name string) (TLS, error) {
+func listenerTLS(b *Broker, v values, name string) (keystore.Settings, error) {
 	own := v.forListener(name)
 	if b.SecurityProtocols[name] != SSL {
 		own["ssl.client.auth"] = v[prefixOf(name)+"ssl.client.auth"]
@@ -149,7 +126,7 @@ func listenerTLS(b *Broker, v values, name string) (TLS, error) {
 
 // tlsListeners fills in Broker.TLS. It includes a controller listener that this node only dials.
 func tlsListeners(b *Broker, v values) error {
-	b.TLS = map[string]TLS{}
+	b.TLS = map[string]keystore.Settings{}
 	for _, name := range b.listenerNames() {
 		if b.UsesTLS(name) {
 			t, err := listenerTLS(b, v, name)
@@ -168,7 +145,7 @@ func tlsListeners(b *Broker, v values) error {
 	// Images and templates set these keys whether or not TLS is on. Without listeners, or
 	// with a demand for certificates, the secure listener was probably forgotten.
 	for _, name := range setTLSKeys(v) {
-		if v["listeners"] == "" || strings.HasSuffix(name, "ssl.client.auth") && strings.EqualFold(v[name], ClientAuthRequired) {
+		if v["listeners"] == "" || strings.HasSuffix(name, "ssl.client.auth") && strings.EqualFold(v[name], keystore.ClientAuthRequired) {
 			return keyErr(name, "%s is set, but no listener has TLS: add an SSL listener to listeners, or remove the line", name)
 		}
 	}
@@ -208,12 +185,12 @@ func adminSecurity(b *Broker, v values) error {
 	switch {
 	case err != nil:
 		return err
-	case t.ClientAuth == ClientAuthNone && b.AdminToken == "":
+	case t.ClientAuth == keystore.ClientAuthNone && b.AdminToken == "":
 		return keyErr("admin.token", "an https admin listener needs a way to admit callers: set admin.token, or listener.name.admin.ssl.client.auth=required")
-	case t.ClientAuth != ClientAuthNone && t.TrustStore.Location+t.TrustStore.Certificates == "":
+	case t.ClientAuth != keystore.ClientAuthNone && t.TrustStore.Location+t.TrustStore.Certificates == "":
 		return keyErr("ssl.truststore.location", "the admin listener asks for client certificates but has no trust store: set ssl.truststore.location")
-	case t.ClientAuth == ClientAuthRequired:
-		t.ClientAuth = ClientAuthRequested // health probes have no certificate, so each request is checked instead
+	case t.ClientAuth == keystore.ClientAuthRequired:
+		t.ClientAuth = keystore.ClientAuthRequested // health probes have no certificate, so each request is checked instead
 	}
 	b.TLS[AdminListener] = t
 	return nil

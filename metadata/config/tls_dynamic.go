@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"strandline/internal/keystore"
 )
 
 // StoreListener returns the TLS listener whose key or trust store a prefixed key sets.
@@ -22,7 +24,7 @@ func (b *Broker) StoreListener(key string) (listener string, ok bool) {
 // OverriddenTLS returns a listener's settings with dynamic overrides of its stores. A
 // file must lie in or below the directory of a store that the static settings name, so
 // that a client cannot make the broker open any file.
-func (b *Broker) OverriddenTLS(listener string, overrides map[string]string) (TLS, error) {
+func (b *Broker) OverriddenTLS(listener string, overrides map[string]string) (keystore.Settings, error) {
 	v := values{}
 	maps.Copy(v, b.Static)
 	for _, key := range slices.Sorted(maps.Keys(overrides)) {
@@ -31,7 +33,7 @@ func (b *Broker) OverriddenTLS(listener string, overrides map[string]string) (TL
 		}
 		v[key] = strings.TrimSpace(overrides[key])
 		if strings.HasSuffix(key, ".location") && v[key] != "" && !b.besideStores(v[key]) {
-			return TLS{}, keyErr(key, "%s must name a file in the directory of a key or trust store of the server configuration, or below it", key)
+			return keystore.Settings{}, keyErr(key, "%s must name a file in the directory of a key or trust store of the server configuration, or below it", key)
 		}
 	}
 	return listenerTLS(b, v, listener)

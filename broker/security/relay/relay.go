@@ -14,6 +14,7 @@ import (
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
+	"strandline/internal/keystore"
 )
 
 const (
@@ -172,7 +173,7 @@ func (r *Relay) check(c Client) error {
 		return errors.New("the client has no principal or no address")
 	case !slices.Contains(r.listeners, c.Listener):
 		return fmt.Errorf("it has no client listener %s", c.Listener)
-	case c.Principal == peer.Anonymous && (b.UsesSASL(c.Listener) || b.TLS[c.Listener].ClientAuth == config.ClientAuthRequired):
+	case c.Principal == peer.Anonymous && (b.UsesSASL(c.Listener) || b.TLS[c.Listener].ClientAuth == keystore.ClientAuthRequired):
 		return fmt.Errorf("its listener %s needs a login; open that broker's console", c.Listener)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strandline/broker/security/relay"
 	"strandline/broker/security/sasl"
 	"strandline/metadata/config"
+	"strandline/internal/keystore"
 )
 
 // plan is what a node's settings make of its console.
@@ -32,7 +33,7 @@ func planOf(b *config.Broker) plan {
 		p.listeners = append(slices.Delete(p.listeners, i, i+1), b.InterBrokerListener)
 	}
 	own, https := b.TLS[config.AdminListener]
-	seesCertificates := https && own.ClientAuth != config.ClientAuthNone
+	seesCertificates := https && own.ClientAuth != keystore.ClientAuthNone
 	for _, name := range p.listeners {
 		switch {
 		case sasl.TakesPasswords(b, name) && (seesCertificates || !needsCertificate(b, name)):
@@ -46,7 +47,7 @@ func planOf(b *config.Broker) plan {
 }
 
 func needsCertificate(b *config.Broker, listener string) bool {
-	return b.TLS[listener].ClientAuth == config.ClientAuthRequired
+	return b.TLS[listener].ClientAuth == keystore.ClientAuthRequired
 }
 
 func (p plan) whyOff(b *config.Broker) string {

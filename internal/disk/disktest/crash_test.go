@@ -185,3 +185,20 @@ func TestCrashRefusals(t *testing.T) {
 	require.Error(t, fs.Link("/d", "/x"))
 	require.NoError(t, fs.RemoveAll("/none/x"))
 }
+
+func write(t *testing.T, fs disk.FS, name, data string) {
+	t.Helper()
+	f, err := fs.Create(name)
+	require.NoError(t, err)
+	n, err := f.WriteAt([]byte(data), 0)
+	require.NoError(t, err)
+	require.Equal(t, len(data), n)
+	require.NoError(t, f.Close())
+}
+
+func read(t *testing.T, fs disk.FS, name string) string {
+	t.Helper()
+	data, err := disk.ReadFile(fs, name)
+	require.NoError(t, err)
+	return string(data)
+}
