@@ -30,7 +30,7 @@ func (s *Server) followShare() {
 
 // freeDescriptorLocked closes an idle connection if a new one lacks a descriptor. A broker
 // that is full of replicas has few, so there busy clients take turns too. Otherwise they
-// would lock out the operator who deletes topics.
+// would lock out the command that deletes topics.
 func (s *Server) freeDescriptorLocked() {
 	if s.cfg.Descriptors.AdmitsClient() {
 		return

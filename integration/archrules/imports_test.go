@@ -22,18 +22,18 @@ var universal = []string{"metadata/access", "internal/backoff", "internal/cluste
 // the packages in its own folder's subfolders. A package that is not listed fails
 // the test: it gets a row before it gets a second user.
 var table = map[string][]string{
-	"internal/background": {},
-	"internal/backoff":    {},
-	"internal/cluster":    {},
+	"internal/background":  {},
+	"internal/backoff":     {},
+	"internal/cluster":     {},
 	"internal/descriptors": {"internal/disk"},
-	"internal/disk":       {"internal/background"},
-	"internal/jaas":       {},
-	"internal/keystore":   {},
-	"internal/peer":       {},
-	"internal/planted":    {},
-	"internal/ratelimit":  {},
-	"internal/textfile":   {},
-	"internal/varint":     {},
+	"internal/disk":        {"internal/background"},
+	"internal/jaas":        {},
+	"internal/keystore":    {},
+	"internal/peer":        {},
+	"internal/planted":     {},
+	"internal/ratelimit":   {},
+	"internal/textfile":    {},
+	"internal/varint":      {},
 
 	"metadata/access":     {"internal/varint"},
 	"metadata/config":     {"internal/keystore"},
@@ -49,7 +49,6 @@ var table = map[string][]string{
 	"metadata/quorum":     {"metadata/store", "internal/disk"},
 	"metadata/watch":      {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
 	"metadata/node":       {"internal/background", "internal/disk", "internal/peer", "metadata/..."},
-
 
 	"broker/storage/recordbatch":   {},
 	"broker/storage/leaderepoch":   {},
@@ -73,7 +72,7 @@ var table = map[string][]string{
 	"broker/groupcoord":            {"broker/quota", "broker/group", "broker/coordinator", "broker/partition", "broker/txn", "broker/txnroute", "metadata/image"},
 	"broker/txn":                   {},
 	"broker/txncoord":              {"broker/quota", "metadata/image", "broker/coordinator", "broker/partition", "broker/txn", "broker/txnroute"},
-	"broker/security/relay":        {"metadata/image", "internal/peer"},
+	"broker/security/relay":        {"internal/keystore", "metadata/image", "internal/peer"},
 	"broker/security/nodeauth":     {"broker/security/audit", "metadata/image", "internal/keystore", "internal/peer"},
 	"broker/lifecycle":             {"metadata/watch", "metadata/image", "metadata/request", "internal/peer"},
 	"broker/handover":              {"metadata/image", "broker/partition", "broker/wire"},

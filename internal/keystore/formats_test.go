@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/unicode"
-
 )
 
 func TestPEMIsReadLikeAConfigurationFile(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"os"
 	"slices"
 	"time"
-
 )
 
 // storeBytesMax bounds what is read of a store's file.

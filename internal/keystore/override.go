@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
 )
 
 // Check reports whether a listener may change to other stores at run time. As in Kafka,

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
 )
 
 // baseConfig applies the protocols and cipher suites, which have the same names in Java

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/keystore"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
-	"strandline/internal/keystore"
 )
 
 const (

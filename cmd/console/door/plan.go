@@ -8,8 +8,8 @@ import (
 	"strandline/broker/admin"
 	"strandline/broker/security/relay"
 	"strandline/broker/security/sasl"
-	"strandline/metadata/config"
 	"strandline/internal/keystore"
+	"strandline/metadata/config"
 )
 
 // plan is what a node's settings make of its console.
