@@ -482,3 +482,41 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 		m.cfg.Failed(fmt.Errorf("every log directory has failed, the last one %s: %w", d.Path, err))
 	}
 }
+
+// revive opens the replicas again that went offline for want of room, once there
+// is some, or of a file descriptor, after a pause, and of nothing else. It
+// returns those that have a log again.
+func (m *Manager) revive() []cluster.TopicPartition {
+	var back []cluster.TopicPartition
+	now := m.cfg.Now()
+	for tp, at := range m.starved {
+		r := m.lookup(tp)
+		if r == nil || r.dir.offlineErr() != nil {
+			delete(m.starved, tp)
+			continue
+		}
+		topic, p, ok := m.cfg.Watch.Image().Partition(tp)
+		if !ok || r.dir.room.full.Load() || now.Before(at) {
+			continue
+		}
+		if r.p == nil && !cluster.InternalTopic(topic.Name) && m.cfg.Descriptors.ReplicasLeft() <= 0 {
+			continue
+		}
+		if len(p.Replicas) > 1 && p.Dir(m.self) != cluster.LostDirectory {
+			continue // the log may come back shorter, so it leaves the ISR and its epoch first
+		}
+		delete(m.starved, tp) // a new failure enters it again
+		from := openAgain
+		if r.p != nil {
+			_ = r.p.Close(false)
+			m.cfg.Descriptors.CloseReplica()
+			last := r.p.Checkpoints()
+			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
+		}
+		if m.openReplica(m.settings(m.cfg.Watch.Image(), topic), r.folder, from).p != nil {
+			m.cfg.Logger.Info("replica is online again", "partition", r.Key.String(), "dir", r.dir.Path)
+			back = append(back, tp)
+		}
+	}
+	return back
+}

@@ -2,7 +2,6 @@ package replicas
 
 import (
 	"strandline/internal/cluster"
-	"strandline/metadata/config"
 )
 
 // Cordoned returns the directories in cordoned.log.dirs.
@@ -13,10 +12,6 @@ func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
 		}
 	}
 	return ids
-}
-
-func (m *Manager) cordoned(d *dir) bool {
-	return config.Layers{Broker: m.cfg.Watch.Image().BrokerConfig(m.self), Static: m.cfg.Broker.Static}.Cordons(d.Path)
 }
 
 // suitsBetter compares two directories for a new replica.

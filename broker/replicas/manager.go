@@ -185,16 +185,6 @@ type Manager struct {
 	missing, incomplete []cluster.TopicPartition // fixed once the logs are open
 }
 
-// replica is one hosted replica.
-type replica struct {
-	folder
-	p    *partition.Partition // nil: could not be opened
-	err  error                // why not
-	home *atomic.Pointer[dir] // folder.dir, for p, which outlives a move
-	keep *disk.RWMutex        // held over writing a log start; a move holds it alone
-	role *roleState           // set with p
-}
-
 // New makes a manager; Start begins.
 func New(cfg Config) *Manager {
 	if cfg.Now == nil {
@@ -296,13 +286,6 @@ func (m *Manager) All() iter.Seq[*partition.Partition] {
 	}
 }
 
-// replicas iterates over everything hosted.
-func (m *Manager) replicas() iter.Seq2[cluster.TopicPartition, *replica] {
-	return func(yield func(cluster.TopicPartition, *replica) bool) {
-		m.hosted.Range(func(k, v any) bool { return yield(k.(cluster.TopicPartition), v.(*replica)) })
-	}
-}
-
 // count is the number of replicas hosted.
 func (m *Manager) count() int {
 	n := 0
@@ -310,14 +293,6 @@ func (m *Manager) count() int {
 		n += int(d.replicas.Load())
 	}
 	return n
-}
-
-func (m *Manager) lookup(tp cluster.TopicPartition) *replica {
-	v, ok := m.hosted.Load(tp)
-	if !ok {
-		return nil
-	}
-	return v.(*replica)
 }
 
 // AppliedIndex is the index of the image whose changes are all applied here.
@@ -406,30 +381,6 @@ func (m *Manager) OfflineDirs() []cluster.DirectoryID {
 	return ids
 }
 
-// DirStatus describes one log directory.
-type DirStatus struct {
-	Path      string
-	ID        cluster.DirectoryID
-	Offline   error // nil: it works
-	FreeBytes int64 // as last looked at
-	Replicas  int
-	// Full is why produce requests are refused; "" where they are not.
-	Full partition.Shortage
-}
-
-// DirStatuses describes the log directories.
-func (m *Manager) DirStatuses() []DirStatus {
-	out := make([]DirStatus, 0, len(m.dirs))
-	for _, d := range m.dirs {
-		s := DirStatus{Path: d.Path, ID: d.ID, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
-		if s.Offline == nil && d.room.full.Load() {
-			s.Full = d.shortage()
-		}
-		out = append(out, s)
-	}
-	return out
-}
-
 // DirOf returns the path of the directory that holds a replica.
 func (m *Manager) DirOf(tp cluster.TopicPartition) (string, bool) {
 	r := m.lookup(tp)
@@ -462,19 +413,4 @@ func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset c
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
 	return m.checkpointError(r.dir, r.dir.Starts.Write(change))
-}
-
-// settings returns a topic's effective configuration here.
-func (m *Manager) settings(img *image.Image, t *image.Topic) config.Topic {
-	s := config.EffectiveTopic(config.Layers{
-		Topic: t.Configs, Broker: img.BrokerConfig(m.self), Cluster: img.BrokerConfig(cluster.NoBroker),
-		Static: m.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
-	})
-	if t.Hold != cluster.NoHold {
-		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
-		if !s.TierCompacted { // the tier's compactor knows of the hold, and measures the lag meanwhile
-			s.MinCompactionLag, s.MaxCompactionLag = config.Forever, config.Forever
-		}
-	}
-	return s
 }

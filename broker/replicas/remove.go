@@ -187,3 +187,15 @@ func (m *Manager) leftover(d *dir, name string) bool {
 	}
 	return true
 }
+
+// hasten lets the folders of deleted replicas go at once.
+func (m *Manager) hasten(d *dir) {
+	m.applying.Lock()
+	for i := range m.removals {
+		if m.removals[i].dir == d {
+			m.removals[i].due = time.Time{}
+		}
+	}
+	m.applying.Unlock()
+	m.removeDue(m.cfg.Now())
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strandline/broker/partition"
+	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
 
@@ -88,6 +89,30 @@ func (m *Manager) testWrite(d *dir, u disk.Usage) error {
 		bytes += ballastMaxBytes // the room that the ballast gave up is not for clients
 	}
 	return disk.Probe(m.fs, d.Path, probeFiles, min(bytes, u.TotalBytes/16))
+}
+
+// DirStatus describes one log directory.
+type DirStatus struct {
+	Path      string
+	ID        cluster.DirectoryID
+	Offline   error // nil: it works
+	FreeBytes int64 // as last looked at
+	Replicas  int
+	// Full is why produce requests are refused; "" where they are not.
+	Full partition.Shortage
+}
+
+// DirStatuses describes the log directories.
+func (m *Manager) DirStatuses() []DirStatus {
+	out := make([]DirStatus, 0, len(m.dirs))
+	for _, d := range m.dirs {
+		s := DirStatus{Path: d.Path, ID: d.ID, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
+		if s.Offline == nil && d.room.full.Load() {
+			s.Full = d.shortage()
+		}
+		out = append(out, s)
+	}
+	return out
 }
 
 // Writable reports whether every working log directory takes produce requests,

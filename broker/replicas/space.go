@@ -12,7 +12,6 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/cleaner"
-	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
 
@@ -234,15 +233,6 @@ func (m *Manager) relieve(d *dir) {
 	}
 }
 
-func (m *Manager) replicasIn(d *dir) (here []*replica) {
-	for _, r := range m.replicas() {
-		if r.dir == d && r.p != nil {
-			here = append(here, r)
-		}
-	}
-	return here
-}
-
 // MakeRoom removes uploaded segments, oldest first, until another directory has so many
 // bytes beyond the reserve. Local retention alone may keep a shared disk too full for
 // ever. Only log directories on a file system of the same size give way.
@@ -313,54 +303,4 @@ func (m *Manager) leave(l leaver) {
 	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {
 		m.cfg.Logger.Warn("a segment that the tier has cannot leave a full directory", "partition", l.r.Key.String(), "err", err)
 	}
-}
-
-// hasten lets the folders of deleted replicas go at once.
-func (m *Manager) hasten(d *dir) {
-	m.applying.Lock()
-	for i := range m.removals {
-		if m.removals[i].dir == d {
-			m.removals[i].due = time.Time{}
-		}
-	}
-	m.applying.Unlock()
-	m.removeDue(m.cfg.Now())
-}
-
-// revive opens the replicas again that went offline for want of room, once there
-// is some, or of a file descriptor, after a pause, and of nothing else. It
-// returns those that have a log again.
-func (m *Manager) revive() []cluster.TopicPartition {
-	var back []cluster.TopicPartition
-	now := m.cfg.Now()
-	for tp, at := range m.starved {
-		r := m.lookup(tp)
-		if r == nil || r.dir.offlineErr() != nil {
-			delete(m.starved, tp)
-			continue
-		}
-		topic, p, ok := m.cfg.Watch.Image().Partition(tp)
-		if !ok || r.dir.room.full.Load() || now.Before(at) {
-			continue
-		}
-		if r.p == nil && !cluster.InternalTopic(topic.Name) && m.cfg.Descriptors.ReplicasLeft() <= 0 {
-			continue
-		}
-		if len(p.Replicas) > 1 && p.Dir(m.self) != cluster.LostDirectory {
-			continue // the log may come back shorter, so it leaves the ISR and its epoch first
-		}
-		delete(m.starved, tp) // a new failure enters it again
-		from := openAgain
-		if r.p != nil {
-			_ = r.p.Close(false)
-			m.cfg.Descriptors.CloseReplica()
-			last := r.p.Checkpoints()
-			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
-		}
-		if m.openReplica(m.settings(m.cfg.Watch.Image(), topic), r.folder, from).p != nil {
-			m.cfg.Logger.Info("replica is online again", "partition", r.Key.String(), "dir", r.dir.Path)
-			back = append(back, tp)
-		}
-	}
-	return back
 }
