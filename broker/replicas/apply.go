@@ -63,7 +63,9 @@ func (m *Manager) apply(w work) {
 	all := w.all || leads != m.leading
 	m.leading, m.last = leads, img
 	all = m.resolveUnknown(img) || all
-	m.resumeMoves()
+	if m.settled {
+		m.Moves.resume()
+	}
 	for _, tp := range m.revive() {
 		m.retry[tp] = struct{}{}
 	}
@@ -74,7 +76,7 @@ func (m *Manager) apply(w work) {
 		m.handles.SetLimit(m.cfg.Descriptors.Handles())
 	}
 	for tp := range w.remote {
-		if r := m.lookup(tp); r != nil && r.p != nil {
+		if r := m.hosted.lookup(tp); r != nil && r.p != nil {
 			r.p.RemoteAdvanced()
 		}
 	}
@@ -124,7 +126,7 @@ type wanted struct {
 func (m *Manager) todo(img *image.Image, w work, all bool) todo {
 	var t todo
 	want := func(topic *image.Topic) {
-		settings := m.settings(img, topic)
+		settings := m.settings.topic(img, topic)
 		for n, p := range topic.Partitions {
 			if slices.Contains(p.Replicas, m.self) {
 				tp := cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}
@@ -145,11 +147,11 @@ func (m *Manager) todo(img *image.Image, w work, all bool) todo {
 		for tp := range m.retry {
 			topic, p, ok := img.Partition(tp)
 			if _, touched := w.topics[tp.Topic]; ok && !touched && slices.Contains(p.Replicas, m.self) {
-				t.host = append(t.host, wanted{tp: tp, topic: topic, settings: m.settings(img, topic), p: p})
+				t.host = append(t.host, wanted{tp: tp, topic: topic, settings: m.settings.topic(img, topic), p: p})
 			}
 		}
 	}
-	for tp, r := range m.replicas() {
+	for tp, r := range m.hosted.all() {
 		if _, touched := w.topics[tp.Topic]; !touched && !all {
 			continue
 		}
@@ -166,7 +168,7 @@ func (m *Manager) hostReplicas(img *image.Image, all []wanted) {
 	undecided := m.undecided()
 	all = slices.DeleteFunc(all, func(w wanted) bool { return undecided[w.tp] })
 	for i := range all {
-		if m.lookup(all[i].tp) == nil {
+		if m.hosted.lookup(all[i].tp) == nil {
 			if f, found := m.damagedAs(logdir.Key{Topic: all[i].topic.Name, Partition: all[i].tp.Partition}); found {
 				f.Meta = logdir.PartitionMeta{Topic: all[i].tp.Topic}
 				f.dir.replicas.Add(1)
@@ -227,13 +229,13 @@ func parallel(n, atOnce int, fn func(int)) {
 
 // host brings one replica in line with the image. Its errors are retriable.
 func (m *Manager) host(img *image.Image, w wanted) error {
-	r := m.lookup(w.tp)
+	r := m.hosted.lookup(w.tp)
 	if r == nil {
 		if w.dir == nil {
 			return fmt.Errorf("%w: every log directory has failed", ErrOffline)
 		}
 		if w.dir.Unlisted != nil {
-			m.hosted.Store(w.tp, &replica{
+			m.hosted.put(&replica{
 				folder: w.dir.folder(logdir.Key{Topic: w.topic.Name, Partition: w.tp.Partition}, logdir.PartitionMeta{Topic: w.tp.Topic}),
 				err:    w.dir.offlineErr(), home: &atomic.Pointer[dir]{}, keep: &disk.RWMutex{},
 			})
@@ -310,7 +312,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 			Lower:          func(to partition.Checkpoints) error { return m.lower(home.Load(), f.Key, to) },
 			FlushSlots:     func() chan struct{} { return home.Load().slots },
 			EarlySyncSlots: func() chan struct{} { return home.Load().earlySlots },
-			DiskFull:       func() bool { return m.diskFull(home.Load()) },
+			DiskFull:       func() bool { return m.Space.diskFull(home.Load()) },
 			Withheld:       m.cfg.Withheld,
 			OnNoSpace:      func(err error) { home.Load().hadNoSpace(err) },
 			Shortage:       func() partition.Shortage { return home.Load().shortage() },
@@ -320,7 +322,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	if !o.made && !o.again { // else it is counted
 		f.dir.replicas.Add(1)
 	}
-	m.hosted.Store(tp, r)
+	m.hosted.put(r)
 	m.misplaced.Store(true)
 	if r.p != nil && m.cfg.Hosting != nil {
 		m.cfg.Hosting.Hosted(r.p)
@@ -438,7 +440,7 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 // replicaFailed takes the directory offline unless only the replica is corrupt,
 // or had no room or no file descriptor: then it comes back once there is one.
 func (m *Manager) replicaFailed(f failure) {
-	r := m.lookup(f.tp)
+	r := m.hosted.lookup(f.tp)
 	switch {
 	case r == nil:
 	case noSpace(f.err):
@@ -472,10 +474,8 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 	}
 	m.cfg.Logger.Error("log directory offline until the next start: its replicas answer KAFKA_STORAGE_ERROR, the other directories go on",
 		"dir", d.Path, "replicas", d.replicas.Load(), "err", err, "remedy", "repair or replace the disk, then restart; to give its data up take it from log.dirs")
-	for _, r := range m.replicas() {
-		if r.dir == d && r.p != nil {
-			r.p.TakeOffline(err)
-		}
+	for _, r := range m.hosted.openIn(d) {
+		r.p.TakeOffline(err)
 	}
 	m.cfg.OnDirOffline()
 	if !slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.offlineErr() == nil }) {
@@ -490,7 +490,7 @@ func (m *Manager) revive() []cluster.TopicPartition {
 	var back []cluster.TopicPartition
 	now := m.cfg.Now()
 	for tp, at := range m.starved {
-		r := m.lookup(tp)
+		r := m.hosted.lookup(tp)
 		if r == nil || r.dir.offlineErr() != nil {
 			delete(m.starved, tp)
 			continue
@@ -513,7 +513,7 @@ func (m *Manager) revive() []cluster.TopicPartition {
 			last := r.p.Checkpoints()
 			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
 		}
-		if m.openReplica(m.settings(m.cfg.Watch.Image(), topic), r.folder, from).p != nil {
+		if m.openReplica(m.settings.topic(m.cfg.Watch.Image(), topic), r.folder, from).p != nil {
 			m.cfg.Logger.Info("replica is online again", "partition", r.Key.String(), "dir", r.dir.Path)
 			back = append(back, tp)
 		}

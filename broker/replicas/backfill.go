@@ -26,12 +26,12 @@ func (m *Manager) runBackfill() {
 		case <-time.After(max(backoff.Pause(failures, backfillPauseMin, backfillPauseMax), time.Duration(m.count())*backfillPausePerReplica)):
 		}
 		next := 0
-		for tp, r := range m.replicas() {
-			if r.p == nil || !r.p.NeedsBackfill() || m.copying(tp) {
+		for tp, r := range m.hosted.all() {
+			if r.p == nil || !r.p.NeedsBackfill() || m.Moves.copying(tp) {
 				continue
 			}
 			err := m.backfill(r)
-			if err == nil || m.ctx.Err() != nil || errors.Is(err, locallog.ErrOvertaken) || m.lookup(tp) != r || r.p.LogState().Offline != nil {
+			if err == nil || m.ctx.Err() != nil || errors.Is(err, locallog.ErrOvertaken) || m.hosted.lookup(tp) != r || r.p.LogState().Offline != nil {
 				continue
 			}
 			next = failures + 1
@@ -54,11 +54,11 @@ func (m *Manager) backfill(r *replica) error {
 			need -= segment.Bytes
 		}
 	}
-	usage, err := m.fs.Usage(r.dir.Path)
+	room, err := m.Space.spare(r.dir)
 	if err != nil {
 		return err
 	}
-	if room := usage.FreeBytes - r.dir.room.comfortable(usage, m.cfg.Broker.DiskReservedBytes); need > room {
+	if need > room {
 		return fmt.Errorf("they need about %d bytes and the directory can spare %d: add room, delete old records, or set remote.storage.enable=true", need, max(room, 0))
 	}
 	if err := r.p.Backfill(m.ctx); err != nil {

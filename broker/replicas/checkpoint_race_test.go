@@ -39,7 +39,7 @@ func checkpointBesideADeletion(t *testing.T, kind checkpointed) {
 		}
 		return kind.file(d)
 	}
-	n.m.raise(checkpointed{deleteFirst, func(partition.Checkpoints) cluster.Offset { return 500 }}, n.m.lookup(cluster.TopicPartition{Topic: old}))
+	n.m.raise(checkpointed{deleteFirst, func(partition.Checkpoints) cluster.Offset { return 500 }}, n.m.hosted.lookup(cluster.TopicPartition{Topic: old}))
 	n.m.checkpoint(kind)
 	n.produce(topic, 0, 3)
 	noted, _ := kind.file(n.m.dirs[0]).Get(logdir.Key{Topic: "t", Partition: 0})

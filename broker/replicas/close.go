@@ -26,6 +26,7 @@ func (m *Manager) close(ctx context.Context) error {
 		cancel()
 	}
 	m.workers.Wait()
+	m.Moves.wait()
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	clean := m.closeLogs(ctx)
@@ -50,7 +51,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 		clean[d] = true
 	}
 	var all []*replica
-	for _, r := range m.replicas() {
+	for _, r := range m.hosted.all() {
 		all = append(all, r)
 	}
 	for _, f := range m.unknown { // never opened: as clean as they were
@@ -79,7 +80,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 
 // attest writes a directory's checkpoints and then its clean-shutdown file.
 func (m *Manager) attest(d *dir) error {
-	for _, r := range m.replicas() {
+	for _, r := range m.hosted.all() {
 		if r.dir == d {
 			m.raise(recoveryPoints, r)
 			m.raise(logStarts, r)

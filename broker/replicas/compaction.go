@@ -13,10 +13,12 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/cleaner"
+	"strandline/broker/storage/keyindex"
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/producerstate"
 	"strandline/internal/background"
 	"strandline/internal/cluster"
+	"strandline/internal/disk"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/store"
@@ -47,8 +49,18 @@ type CompactionStats struct {
 	MaxDirtyRatio float64
 }
 
-// compactions is the state of the cleaner.
-type compactions struct {
+// Compaction schedules and runs the compaction of local logs.
+type Compaction struct {
+	hosted   *registry
+	settings liveSettings
+	copying  func(cluster.TopicPartition) bool // Moves.copying
+	index    *keyindex.Index                   // Config.Index
+	catchUp  func(context.Context) error       // Config.CatchUp
+	onBusy   func(bool)                        // Config.OnCompaction
+	fs       disk.FS
+	now      func() time.Time
+	logger   *slog.Logger
+
 	pace ratelimit.Limiter
 	mu   struct {
 		sync.Mutex
@@ -65,6 +77,21 @@ type compactions struct {
 	passes, failures, records, read, written, reclaimed atomic.Int64
 	maxRatio                                            atomic.Uint64 // bits of a float64
 }
+
+func newCompaction(cfg Config, hosted *registry, settings liveSettings, copying func(cluster.TopicPartition) bool) *Compaction {
+	c := &Compaction{
+		hosted: hosted, settings: settings, copying: copying,
+		index: cfg.Index, catchUp: cfg.CatchUp, onBusy: cfg.OnCompaction, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
+	}
+	c.mu.idle = map[cluster.TopicPartition]idle{}
+	c.mu.busy = map[cluster.TopicPartition]struct{}{}
+	c.mu.stuck = map[cluster.TopicPartition]stuck{}
+	c.mu.seen = map[cluster.TopicPartition]cleaner.Dirt{}
+	c.mu.later = map[cluster.TopicPartition]time.Time{}
+	return c
+}
+
+func (c *Compaction) enabled() bool { return c.index != nil && c.settings.broker.Cleaner.Enabled }
 
 // stuck is why a partition is not compacted any more.
 type stuck struct {
@@ -85,13 +112,12 @@ type CompactionOutlook struct {
 	Seen bool
 }
 
-// compactionOutlook describes a replica whose topic is compacted.
-func (m *Manager) compactionOutlook(tp cluster.TopicPartition) *CompactionOutlook {
+// outlook describes a replica whose topic is compacted.
+func (c *Compaction) outlook(tp cluster.TopicPartition) *CompactionOutlook {
 	o := &CompactionOutlook{}
-	if m.cfg.Index != nil && m.cfg.Broker.Cleaner.Enabled {
-		o.Threads = m.CleanerConfig().Threads
+	if c.enabled() {
+		o.Threads = c.Config().Threads
 	}
-	c := &m.compactions
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, o.Running = c.mu.busy[tp]
@@ -114,17 +140,8 @@ const (
 	idleRounds = 10
 )
 
-func (c *compactions) init() {
-	c.mu.idle = map[cluster.TopicPartition]idle{}
-	c.mu.busy = map[cluster.TopicPartition]struct{}{}
-	c.mu.stuck = map[cluster.TopicPartition]stuck{}
-	c.mu.seen = map[cluster.TopicPartition]cleaner.Dirt{}
-	c.mu.later = map[cluster.TopicPartition]time.Time{}
-}
-
-// CompactionStats returns the counters.
-func (m *Manager) CompactionStats() CompactionStats {
-	c := &m.compactions
+// Stats returns the counters.
+func (c *Compaction) Stats() CompactionStats {
 	c.mu.Lock()
 	running, stuck := len(c.mu.busy), len(c.mu.stuck)
 	c.mu.Unlock()
@@ -135,18 +152,16 @@ func (m *Manager) CompactionStats() CompactionStats {
 	}
 }
 
-// CleanerConfig returns the cleaner's current settings.
-func (m *Manager) CleanerConfig() config.Cleaner {
-	img := m.cfg.Watch.Image()
-	return config.EffectiveCleaner(config.Layers{
-		Broker: img.BrokerConfig(m.self), Cluster: img.BrokerConfig(cluster.NoBroker), Static: m.cfg.Broker.Static,
-	})
+// Config returns the cleaner's current settings.
+func (c *Compaction) Config() config.Cleaner {
+	return config.EffectiveCleaner(c.settings.layers(c.settings.image()))
 }
 
-// runCompaction compacts the dirtiest logs, log.cleaner.threads of them at once,
-// and sleeps log.cleaner.backoff.ms where none needs it.
-func (m *Manager) runCompaction() {
-	if m.cfg.Index == nil || !m.cfg.Broker.Cleaner.Enabled {
+// run compacts the dirtiest logs, log.cleaner.threads of them at once,
+// and sleeps log.cleaner.backoff.ms where none needs it. It returns once ctx and
+// all passes have ended.
+func (c *Compaction) run(ctx context.Context) {
+	if !c.enabled() {
 		return
 	}
 	timer := time.NewTimer(compactPauseMin)
@@ -157,13 +172,13 @@ func (m *Manager) runCompaction() {
 	tell := func(busy bool) {
 		if busy != told {
 			told = busy
-			m.cfg.OnCompaction(busy)
+			c.onBusy(busy)
 		}
 	}
 	var forgotten, looked time.Time
 	for {
 		select {
-		case <-m.ctx.Done():
+		case <-ctx.Done():
 			for range workers.Running() {
 				<-ended
 			}
@@ -172,39 +187,39 @@ func (m *Manager) runCompaction() {
 		case urgent := <-ended:
 			workers.End(urgent)
 		case <-timer.C:
-			cleaner := m.CleanerConfig()
-			m.compactions.pace.SetRate(cleaner.BytesPerSecond) // for the passes that wait
-			if rest := cleaner.Backoff - m.cfg.Now().Sub(looked); !looked.IsZero() && rest > 0 {
+			cleaner := c.Config()
+			c.pace.SetRate(cleaner.BytesPerSecond) // for the passes that wait
+			if rest := cleaner.Backoff - c.now().Sub(looked); !looked.IsZero() && rest > 0 {
 				timer.Reset(min(rest, compactPauseMax))
 				continue
 			}
 		}
-		looked = m.cfg.Now()
+		looked = c.now()
 		if looked.Sub(forgotten) >= forgetEvery {
 			forgotten = looked
-			m.forgetIndexes()
+			c.forgetIndexes()
 		}
-		cleaner := m.CleanerConfig()
+		cleaner := c.Config()
 		threads := max(int64(cleaner.Threads), 1)
 		each := budget{
 			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), stepBytesMin), backoff: cleaner.Backoff,
 		}
-		for cleaner.Threads > 0 && workers.Free(int(cleaner.Threads), true) && m.ctx.Err() == nil {
-			r, dirt := m.dirtiest(idleRounds*cleaner.Backoff, !workers.Free(int(cleaner.Threads), false))
+		for cleaner.Threads > 0 && workers.Free(int(cleaner.Threads), true) && ctx.Err() == nil {
+			r, dirt := c.dirtiest(ctx, idleRounds*cleaner.Backoff, !workers.Free(int(cleaner.Threads), false))
 			if r == nil {
 				break
 			}
 			tell(true)
-			urgent, its := dirt.Overdue(m.cfg.Now()), each
+			urgent, its := dirt.Overdue(c.now()), each
 			workers.Begin(urgent)
-			m.workers.Go(func() {
+			go func() {
 				if !urgent {
 					background.Enter()
 					its.until = dirt.OverdueAt
 				}
-				m.compactOne(r, its)
+				c.compactOne(ctx, r, its)
 				ended <- urgent
-			})
+			}()
 		}
 		tell(workers.Running() > 0)
 		timer.Reset(min(max(cleaner.Backoff, compactPauseMin), compactPauseMax))
@@ -213,24 +228,23 @@ func (m *Manager) runCompaction() {
 
 // dirtiest picks the replica that needs compaction most, and marks it busy; nil
 // where none does. The one that is longest overdue goes first.
-func (m *Manager) dirtiest(idleFor time.Duration, onlyOverdue bool) (chosen *replica, most cleaner.Dirt) {
-	c := &m.compactions
+func (c *Compaction) dirtiest(ctx context.Context, idleFor time.Duration, onlyOverdue bool) (chosen *replica, most cleaner.Dirt) {
 	highest := 0.0
-	for tp, r := range m.replicas() {
-		if m.ctx.Err() != nil {
+	for tp, r := range c.hosted.all() {
+		if ctx.Err() != nil {
 			return nil, most
 		}
-		if !m.compactable(tp, r) || m.stillIdle(tp, r, idleFor) || onlyOverdue && r.p.Settings().MaxCompactionLag == config.Forever {
+		if !c.compactable(tp, r) || c.stillIdle(tp, r, idleFor) || onlyOverdue && r.p.Settings().MaxCompactionLag == config.Forever {
 			continue
 		}
-		d, err := m.compactor(budget{}, r).Examine(source{m, r.p}, CompactionLimits(r.p.Settings()))
+		d, err := c.compactor(budget{}, r).Examine(source{ctx, c, r.p}, CompactionLimits(r.p.Settings()))
 		if err != nil {
-			m.compactionFailed(r, err)
+			c.failed(ctx, r, err)
 			continue
 		}
 		highest = max(highest, d.Ratio)
-		m.note(tp, r, d)
-		if now := m.cfg.Now(); d.Due != "" && (!onlyOverdue || d.Overdue(now)) && (chosen == nil || d.Before(most, now)) {
+		c.note(tp, r, d)
+		if now := c.now(); d.Due != "" && (!onlyOverdue || d.Overdue(now)) && (chosen == nil || d.Before(most, now)) {
 			chosen, most = r, d
 		}
 	}
@@ -245,17 +259,15 @@ func (m *Manager) dirtiest(idleFor time.Duration, onlyOverdue bool) (chosen *rep
 	return chosen, most
 }
 
-func (m *Manager) stillIdle(tp cluster.TopicPartition, r *replica, during time.Duration) bool {
-	c := &m.compactions
+func (c *Compaction) stillIdle(tp cluster.TopicPartition, r *replica, during time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	was, ok := c.mu.idle[tp]
-	return ok && len(c.mu.idle) > idleMany && m.cfg.Now().Sub(was.at) < during && was.activeBase == r.p.ActiveBase() && was.settings == r.p.Settings()
+	return ok && len(c.mu.idle) > idleMany && c.now().Sub(was.at) < during && was.activeBase == r.p.ActiveBase() && was.settings == r.p.Settings()
 }
 
 // note records a partition's measured dirtiness.
-func (m *Manager) note(tp cluster.TopicPartition, r *replica, d cleaner.Dirt) {
-	c := &m.compactions
+func (c *Compaction) note(tp cluster.TopicPartition, r *replica, d cleaner.Dirt) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.seen[tp] = d
@@ -263,19 +275,18 @@ func (m *Manager) note(tp cluster.TopicPartition, r *replica, d cleaner.Dirt) {
 		delete(c.mu.idle, tp)
 		return
 	}
-	c.mu.idle[tp] = idle{m.cfg.Now(), r.p.ActiveBase(), r.p.Settings()}
+	c.mu.idle[tp] = idle{c.now(), r.p.ActiveBase(), r.p.Settings()}
 }
 
 // compactable says whether a replica may be compacted now.
-func (m *Manager) compactable(tp cluster.TopicPartition, r *replica) bool {
+func (c *Compaction) compactable(tp cluster.TopicPartition, r *replica) bool {
 	if r.p == nil || r.dir.offlineErr() != nil {
 		return false
 	}
 	settings := r.p.Settings()
-	if !compacts(settings) || r.p.NeedsBackfill() || r.p.BeingCopied() || m.copying(tp) {
+	if !compacts(settings) || r.p.NeedsBackfill() || r.p.BeingCopied() || c.copying(tp) {
 		return false
 	}
-	c := &m.compactions
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, busy := c.mu.busy[tp]; busy {
@@ -288,7 +299,7 @@ func (m *Manager) compactable(tp cluster.TopicPartition, r *replica) bool {
 		delete(c.mu.stuck, tp)
 	}
 	if at, ok := c.mu.later[tp]; ok {
-		if m.cfg.Now().Before(at) {
+		if c.now().Before(at) {
 			return false
 		}
 		delete(c.mu.later, tp)
@@ -310,16 +321,16 @@ var errUnconfirmed = errors.New("tombstones stay until the controller confirms t
 
 // confirmUntiered precedes the removal of tombstones and markers. An import that the
 // controller starts later then ends above them, whichever replica uploads it.
-func (m *Manager) confirmUntiered(tp cluster.TopicPartition) error {
-	if m.cfg.CatchUp != nil {
-		ctx, cancel := context.WithTimeout(m.ctx, stepMax)
+func (c *Compaction) confirmUntiered(ctx context.Context, tp cluster.TopicPartition) error {
+	if c.catchUp != nil {
+		ctx, cancel := context.WithTimeout(ctx, stepMax)
 		defer cancel()
-		if err := m.cfg.CatchUp(ctx); err != nil {
+		if err := c.catchUp(ctx); err != nil {
 			return fmt.Errorf("%w: %w", errUnconfirmed, err)
 		}
 	}
-	img := m.cfg.Watch.Image()
-	if topic, ok := img.TopicByID(tp.Topic); !ok || m.settings(img, topic).Tiered {
+	img := c.settings.image()
+	if topic, ok := img.TopicByID(tp.Topic); !ok || c.settings.topic(img, topic).Tiered {
 		return errNotCompacted
 	}
 	return nil
@@ -350,54 +361,52 @@ type budget struct {
 	until time.Time
 }
 
-func (m *Manager) compactor(b budget, r *replica) *cleaner.Compactor {
+func (c *Compaction) compactor(b budget, r *replica) *cleaner.Compactor {
 	return &cleaner.Compactor{
-		Index: m.cfg.Index, MemoryBytes: b.memoryBytes, StepBytes: b.stepBytes,
+		Index: c.index, MemoryBytes: b.memoryBytes, StepBytes: b.stepBytes,
 		Pace: func(ctx context.Context, bytes int) error {
 			if !compacts(r.p.Settings()) {
 				return errNotCompacted
 			}
-			if !b.until.IsZero() && m.cfg.Now().After(b.until) {
+			if !b.until.IsZero() && c.now().After(b.until) {
 				return errOverdue
 			}
-			if m.copying(r.TopicPartition()) {
+			if c.copying(r.TopicPartition()) {
 				return cleaner.ErrInterrupted
 			}
-			return m.PaceCompaction(ctx, int64(bytes))
+			return c.Pace(ctx, int64(bytes))
 		},
 		Room: func(bytes int64) bool {
 			free := r.dir.freeBytes.Load()
-			return free == 0 || free-bytes >= m.cfg.Broker.DiskReservedBytes/2
+			return free == 0 || free-bytes >= c.settings.broker.DiskReservedBytes/2
 		},
-		IndexRoom: m.IndexRoom,
-		Now:       m.cfg.Now, Logger: m.cfg.Logger,
+		IndexRoom: c.IndexRoom,
+		Now:       c.now, Logger: c.logger,
 	}
 }
 
-// PaceCompaction waits until so many more bytes are within
+// Pace waits until so many more bytes are within
 // log.cleaner.io.max.bytes.per.second, which compaction of logs and of objects share.
-func (m *Manager) PaceCompaction(ctx context.Context, bytes int64) error {
-	pace, cleaner := &m.compactions.pace, m.CleanerConfig()
-	pace.SetRate(cleaner.BytesPerSecond)
-	if err := pace.Take(bytes).Wait(ctx); err != nil {
+func (c *Compaction) Pace(ctx context.Context, bytes int64) error {
+	c.pace.SetRate(c.Config().BytesPerSecond)
+	if err := c.pace.Take(bytes).Wait(ctx); err != nil {
 		return err
 	}
-	return pace.Take(0).Wait(ctx) // begins once these bytes are paid for too
+	return c.pace.Take(0).Wait(ctx) // begins once these bytes are paid for too
 }
 
 // IndexRoom says whether metadata.log.dir has room for the key index to grow: metadata
 // that finds none there ends the process.
-func (m *Manager) IndexRoom() bool {
-	usage, err := m.fs.Usage(m.cfg.Broker.MetadataLogDir)
-	return err != nil || usage.FreeBytes >= m.cfg.Broker.DiskReservedBytes/2
+func (c *Compaction) IndexRoom() bool {
+	usage, err := c.fs.Usage(c.settings.broker.MetadataLogDir)
+	return err != nil || usage.FreeBytes >= c.settings.broker.DiskReservedBytes/2
 }
 
 // compactOne runs a pass over a replica that is marked busy.
-func (m *Manager) compactOne(r *replica, b budget) {
-	c := &m.compactions
-	began := m.cfg.Now()
+func (c *Compaction) compactOne(ctx context.Context, r *replica, b budget) {
+	began := c.now()
 	limits := CompactionLimits(r.p.Settings())
-	result, err := m.compactor(b, r).Compact(m.ctx, source{m, r.p}, limits)
+	result, err := c.compactor(b, r).Compact(ctx, source{ctx, c, r.p}, limits)
 	c.passes.Add(1)
 	c.records.Add(result.RecordsRemoved)
 	c.read.Add(result.BytesRead)
@@ -405,68 +414,66 @@ func (m *Manager) compactOne(r *replica, b budget) {
 	c.reclaimed.Add(result.BytesBefore - result.BytesAfter)
 	switch {
 	case err != nil:
-		m.compactionFailed(r, err)
+		c.failed(ctx, r, err)
 	case result.SegmentsBefore > 0:
 		level := slog.LevelInfo
 		if result.BytesBefore-result.BytesAfter < quietBytes && cluster.InternalTopic(r.p.Topic()) {
 			level = slog.LevelDebug
 		}
-		m.cfg.Logger.Log(context.Background(), level, "log compacted", "partition", r.Key.String(), "reason", string(result.Due), "records_removed", result.RecordsRemoved,
+		c.logger.Log(context.Background(), level, "log compacted", "partition", r.Key.String(), "reason", string(result.Due), "records_removed", result.RecordsRemoved,
 			"segments_before", result.SegmentsBefore, "segments_after", result.SegmentsAfter, "bytes_before", result.BytesBefore,
-			"bytes_after", result.BytesAfter, "took", m.cfg.Now().Sub(began))
+			"bytes_after", result.BytesAfter, "took", c.now().Sub(began))
 	}
 	if result.NoRoom > 0 {
-		m.cfg.Logger.Warn("segments wait for room on the disk before they are compacted", "partition", r.Key.String(), "dir", r.dir.Path, "index_dir", m.cfg.Broker.MetadataLogDir, "waiting", result.NoRoom)
+		c.logger.Warn("segments wait for room on the disk before they are compacted", "partition", r.Key.String(), "dir", r.dir.Path, "index_dir", c.settings.broker.MetadataLogDir, "waiting", result.NoRoom)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.mu.busy, r.TopicPartition())
 	if _, stuck := c.mu.stuck[r.TopicPartition()]; !stuck && !errors.Is(err, errOverdue) &&
 		(result.NoRoom > 0 || err != nil || result.Records == 0 && result.SegmentsBefore == 0) {
-		c.mu.later[r.TopicPartition()] = m.cfg.Now().Add(max(compactAgain, b.backoff))
+		c.mu.later[r.TopicPartition()] = c.now().Add(max(compactAgain, b.backoff))
 	}
 }
 
-// compactionFailed handles a failed pass. It ignores a removed replica, retries
+// failed handles a failed pass. It ignores a removed replica, retries
 // after a log change or a full disk, and rebuilds a corrupt index. Any other
 // error stops compaction of this partition only.
-func (m *Manager) compactionFailed(r *replica, err error) {
+func (c *Compaction) failed(ctx context.Context, r *replica, err error) {
 	switch {
-	case m.ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage), errors.Is(err, locallog.ErrClosed),
-		errors.Is(err, store.ErrClosed), errors.Is(err, errNotCompacted), m.lookup(r.TopicPartition()) != r:
+	case ctx.Err() != nil, errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage), errors.Is(err, locallog.ErrClosed),
+		errors.Is(err, store.ErrClosed), errors.Is(err, errNotCompacted), c.hosted.lookup(r.TopicPartition()) != r:
 		return
 	case errors.Is(err, errUnconfirmed):
-		m.cfg.Logger.Info("compaction is tried again", "partition", r.Key.String(), "err", err)
+		c.logger.Info("compaction is tried again", "partition", r.Key.String(), "err", err)
 		return
 	case errors.Is(err, cleaner.ErrInterrupted), errors.Is(err, errOverdue):
-		m.cfg.Logger.Debug("compaction was overtaken and begins again", "partition", r.Key.String(), "err", err)
+		c.logger.Debug("compaction was overtaken and begins again", "partition", r.Key.String(), "err", err)
 		return
 	case errors.Is(err, locallog.ErrNoSpace), errors.Is(err, locallog.ErrNoDescriptor):
-		m.cfg.Logger.Warn("compaction had no room and is tried again", "partition", r.Key.String(), "dir", r.dir.Path, "err", err)
+		c.logger.Warn("compaction had no room and is tried again", "partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 		return
-	case m.cfg.Index.Failed(err):
+	case c.index.Failed(err):
 		return
 	}
-	c := &m.compactions
 	c.failures.Add(1)
 	c.mu.Lock()
 	c.mu.stuck[r.TopicPartition()] = stuck{r.p.Settings(), err}
 	c.mu.Unlock()
-	m.cfg.Logger.Error("partition is not compacted any more until its configuration changes or the broker starts again; the others are",
+	c.logger.Error("partition is not compacted any more until its configuration changes or the broker starts again; the others are",
 		"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 }
 
 // forgetIndexes drops the key indexes of partitions that are not here any more, or
 // not compacted.
-func (m *Manager) forgetIndexes() {
-	all, err := m.cfg.Index.Partitions()
+func (c *Compaction) forgetIndexes() {
+	all, err := c.index.Partitions()
 	if err != nil {
-		m.cfg.Logger.Warn("key index cannot be listed", "err", err)
-		m.cfg.Index.Failed(err)
+		c.logger.Warn("key index cannot be listed", "err", err)
+		c.index.Failed(err)
 		return
 	}
-	c := &m.compactions
-	gone := func(tp cluster.TopicPartition) bool { return m.lookup(tp) == nil }
+	gone := func(tp cluster.TopicPartition) bool { return c.hosted.lookup(tp) == nil }
 	c.mu.Lock()
 	maps.DeleteFunc(c.mu.stuck, func(tp cluster.TopicPartition, _ stuck) bool { return gone(tp) })
 	maps.DeleteFunc(c.mu.seen, func(tp cluster.TopicPartition, _ cleaner.Dirt) bool { return gone(tp) })
@@ -474,34 +481,35 @@ func (m *Manager) forgetIndexes() {
 	maps.DeleteFunc(c.mu.idle, func(tp cluster.TopicPartition, _ idle) bool { return gone(tp) })
 	c.mu.Unlock()
 	for _, tp := range all {
-		r := m.lookup(tp)
+		r := c.hosted.lookup(tp)
 		c.mu.Lock()
 		_, busy := c.mu.busy[tp]
 		c.mu.Unlock()
-		if busy || r != nil && (r.p == nil || m.usesIndex(r)) {
+		if busy || r != nil && (r.p == nil || c.usesIndex(r)) {
 			continue
 		}
-		if err := m.cfg.Index.Drop(tp); err != nil {
-			m.cfg.Logger.Warn("key index of a partition that left stays for now", "topic_partition", tp.String(), "err", err)
+		if err := c.index.Drop(tp); err != nil {
+			c.logger.Warn("key index of a partition that left stays for now", "topic_partition", tp.String(), "err", err)
 		}
 	}
 }
 
 // usesIndex reports whether a replica's key index may be needed. A follower keeps an
 // index of objects, which saves a rebuild if it leads again before the next swap.
-func (m *Manager) usesIndex(r *replica) bool {
+func (c *Compaction) usesIndex(r *replica) bool {
 	settings := r.p.Settings()
 	if !settings.TierCompacted {
 		return settings.CleanupPolicy.Compact()
 	}
-	index, err := m.cfg.Index.Open(r.TopicPartition())
+	index, err := c.index.Open(r.TopicPartition())
 	return err != nil || index.OfObjects()
 }
 
 // source is a replica as compaction needs it.
 type source struct {
-	m *Manager
-	p *partition.Partition
+	ctx context.Context // of the pass
+	c   *Compaction
+	p   *partition.Partition
 }
 
 func (s source) TopicPartition() cluster.TopicPartition { return s.p.TopicPartition() }
@@ -512,7 +520,7 @@ func (s source) Step(fn func(log *locallog.Log) error) (int64, error) { return s
 
 func (s source) Install(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	if removedBelow > 0 && !cluster.InternalTopic(s.p.Topic()) {
-		if err := s.m.confirmUntiered(s.p.TopicPartition()); err != nil {
+		if err := s.c.confirmUntiered(s.ctx, s.p.TopicPartition()); err != nil {
 			return err
 		}
 	}

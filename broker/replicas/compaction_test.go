@@ -123,7 +123,7 @@ func TestLogsAreCompacted(t *testing.T) {
 		require.Less(t, len(n.offsets(one)), 25)
 		require.Less(t, len(n.offsets(two)), 25)
 		require.Len(t, n.offsets(other), 40)
-		s := n.m.CompactionStats()
+		s := n.m.Compaction.Stats()
 		require.Zero(t, s.Failures)
 		require.Positive(t, s.RecordsRemoved)
 		require.Positive(t, s.BytesReclaimed)
@@ -132,10 +132,10 @@ func TestLogsAreCompacted(t *testing.T) {
 		_, err := p.DeleteRecords(context.Background(), p.HighWatermark()-5)
 		require.NoError(t, err)
 		rounds(time.Second)
-		before := n.m.CompactionStats()
+		before := n.m.Compaction.Stats()
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
-		after := n.m.CompactionStats()
+		after := n.m.Compaction.Stats()
 		require.Equal(t, before.Passes, after.Passes, "idle")
 		require.Equal(t, before.BytesRead, after.BytesRead)
 		require.Less(t, after.MaxDirtyRatio, 0.01)
@@ -188,7 +188,7 @@ func TestOneLogThatFailsStopsNoOther(t *testing.T) {
 		}
 		require.Less(t, len(n.offsets(deleted)), 25)
 		require.Less(t, len(n.offsets(whole)), 25)
-		s := n.m.CompactionStats()
+		s := n.m.Compaction.Stats()
 		require.Equal(t, 1, s.Uncleanable)
 		require.Equal(t, int64(1), s.Failures)
 		require.Contains(t, n.log.String(), "partition is not compacted any more")
@@ -214,7 +214,7 @@ func TestCompactionKeepsToItsRate(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
-		s := n.m.CompactionStats()
+		s := n.m.Compaction.Stats()
 		require.Zero(t, s.Passes, "100 kB take more than a minute")
 		require.Equal(t, 1, s.Running)
 		require.Len(t, n.offsets(topic), 900)
@@ -303,7 +303,7 @@ func TestCompactionAndMoves(t *testing.T) {
 				n.keys(topic, fmt.Sprint("key-", k%7))
 			}
 			from, _ := n.m.DirOf(tp)
-			require.NoError(t, n.m.Move(tp, twoDirs[slices.Index(twoDirs, from)^1]))
+			require.NoError(t, n.m.Moves.Move(tp, twoDirs[slices.Index(twoDirs, from)^1]))
 			time.Sleep(time.Duration(1+i%5) * 40 * time.Millisecond)
 			if i%7 == 6 {
 				p := n.get(topic, 0)
@@ -321,7 +321,7 @@ func TestCompactionAndMoves(t *testing.T) {
 		for k := range cluster.Offset(7) {
 			require.Contains(t, got, end-7+k, "the last record of each key")
 		}
-		s := n.m.CompactionStats()
+		s := n.m.Compaction.Stats()
 		require.Positive(t, s.RecordsRemoved)
 		require.Zero(t, s.Failures, "%s", n.log.String())
 		n.stop()
@@ -351,7 +351,7 @@ func slow(t *testing.T, fs disk.FS) (n *node, topic cluster.TopicID, fast func()
 	}
 	time.Sleep(10 * time.Second)
 	synctest.Wait()
-	require.Equal(t, 1, n.m.CompactionStats().Running)
+	require.Equal(t, 1, n.m.Compaction.Stats().Running)
 	require.True(t, n.outlook(topic).Running)
 	return n, topic, func() {
 		ctl.apply(command.ConfigsChanged{
@@ -378,7 +378,7 @@ func TestPolicyChangesDuringAPass(t *testing.T) {
 			left := n.offsets(topic)
 			time.Sleep(time.Minute)
 			synctest.Wait()
-			s := n.m.CompactionStats()
+			s := n.m.Compaction.Stats()
 			require.Zero(t, s.Running)
 			require.Zero(t, s.Uncleanable, "%s", n.log.String())
 			require.Equal(t, left, n.offsets(topic), "nothing is removed any more")
@@ -397,7 +397,7 @@ func TestPolicyChangesDuringAPass(t *testing.T) {
 			time.Sleep(time.Minute)
 			synctest.Wait()
 			require.Less(t, len(n.offsets(topic)), 300)
-			require.Zero(t, n.m.CompactionStats().Failures)
+			require.Zero(t, n.m.Compaction.Stats().Failures)
 			n.stop()
 		})
 	}
@@ -420,7 +420,7 @@ func TestTopicIsDeletedDuringAPass(t *testing.T) {
 			time.Sleep(2 * forgetEvery)
 			synctest.Wait()
 			require.Less(t, len(n.offsets(again)), 25)
-			s := n.m.CompactionStats()
+			s := n.m.Compaction.Stats()
 			require.Zero(t, s.Failures, "%s", n.log.String())
 			require.Zero(t, s.Running)
 			known, err := n.m.cfg.Index.Partitions()
@@ -464,7 +464,7 @@ func leavesRoom(t *testing.T, little int64, waiting bool) {
 		rounds(time.Second)
 		require.Len(t, n.offsets(topic), all)
 		require.Contains(t, n.log.String(), "segments wait for room")
-		require.Zero(t, n.m.CompactionStats().Failures)
+		require.Zero(t, n.m.Compaction.Stats().Failures)
 		index, err := n.m.cfg.Index.Open(cluster.TopicPartition{Topic: topic})
 		require.NoError(t, err)
 		require.Equal(t, waiting, index.Position().Offset > 0)
@@ -492,12 +492,12 @@ func TestKeyIndexThatIsCorrupt(t *testing.T) {
 			rounds(time.Second)
 			require.Less(t, len(n.offsets(one)), 25)
 			require.Less(t, len(n.offsets(two)), 25)
-			n.m.compactionFailed(n.m.lookup(cluster.TopicPartition{Topic: one}), fmt.Errorf("%w: a meta key", keyindex.ErrCorrupt))
+			n.m.Compaction.failed(t.Context(), n.m.hosted.lookup(cluster.TopicPartition{Topic: one}), fmt.Errorf("%w: a meta key", keyindex.ErrCorrupt))
 			known, err := n.m.cfg.Index.Partitions()
 			require.NoError(t, err)
 			require.Empty(t, known)
 		}
-		s := n.m.CompactionStats()
+		s := n.m.Compaction.Stats()
 		require.Zero(t, s.Failures)
 		require.Zero(t, s.Uncleanable)
 		n.stop()
@@ -541,7 +541,7 @@ func TestDirtiestFirst(t *testing.T) {
 			}
 		}
 		require.Equal(t, []string{"b", "a", "e", "d"}, order)
-		require.Positive(t, n.m.CompactionStats().MaxDirtyRatio)
+		require.Positive(t, n.m.Compaction.Stats().MaxDirtyRatio)
 		n.stop()
 	})
 }
@@ -581,8 +581,8 @@ func TestPassThatBecomesOverdueBeginsAgain(t *testing.T) {
 			time.Sleep(10 * time.Minute)
 			synctest.Wait()
 			require.Len(t, n.offsets(topic), 600)
-			require.Greater(t, n.m.CompactionStats().Passes, int64(1))
-			require.Zero(t, n.m.CompactionStats().Failures)
+			require.Greater(t, n.m.Compaction.Stats().Passes, int64(1))
+			require.Zero(t, n.m.Compaction.Stats().Failures)
 			n.stop()
 		})
 	}
@@ -654,7 +654,7 @@ func TestCompactAndDelete(t *testing.T) {
 		for _, s := range index.Segments() {
 			require.Greater(t, s.Next, both.LogStartOffset(), "what left the log is forgotten")
 		}
-		require.Zero(t, n.m.CompactionStats().Failures)
+		require.Zero(t, n.m.Compaction.Stats().Failures)
 		n.stop()
 	})
 }

@@ -7,7 +7,7 @@ import (
 // Cordoned returns the directories in cordoned.log.dirs.
 func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
 	for _, d := range m.dirs {
-		if m.cordoned(d) {
+		if m.settings.cordons(d) {
 			ids = append(ids, d.ID)
 		}
 	}
@@ -16,7 +16,7 @@ func (m *Manager) Cordoned() (ids []cluster.DirectoryID) {
 
 // suitsBetter compares two directories for a new replica.
 func (m *Manager) suitsBetter(d, than *dir) bool {
-	if cordoned := m.cordoned(d); cordoned != m.cordoned(than) {
+	if cordoned := m.settings.cordons(d); cordoned != m.settings.cordons(than) {
 		return !cordoned
 	}
 	return d.replicas.Load() < than.replicas.Load()

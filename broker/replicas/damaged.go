@@ -40,7 +40,7 @@ func (m *Manager) hostDamaged(img *image.Image) {
 			continue
 		}
 		f.Meta = logdir.PartitionMeta{Topic: topic.ID}
-		if m.lookup(f.TopicPartition()) == nil {
+		if m.hosted.lookup(f.TopicPartition()) == nil {
 			f.dir.replicas.Add(1)
 			m.hostOffline(f)
 		}
@@ -80,7 +80,7 @@ func (m *Manager) hostOffline(f damagedFolder) {
 	m.cfg.Logger.Error("replica is offline: its folder has records and does not say which topic they are of; it is kept as it is", "partition", f.Key.String(), "folder", f.Path(), "err", f.err,
 		"remedy", fmt.Sprintf("if the records are of the topic that has the name now, write the two lines \"version: 0\" and \"topic_id: %s\" to %s and restart; else move the folder out of the log directory and restart: the partition then begins anew, from its leader or the object store where they have it", f.Meta.Topic, path.Join(f.Path(), logdir.PartitionName)))
 	m.dirTrouble(f.dir, f.err)
-	m.hosted.Store(f.TopicPartition(), r)
+	m.hosted.put(r)
 	m.misplaced.Store(true)
 }
 
@@ -89,7 +89,7 @@ func (m *Manager) hostOffline(f damagedFolder) {
 func (m *Manager) setAsideUnclaimed() {
 	for _, f := range m.damaged {
 		hosted := false
-		for _, r := range m.replicas() {
+		for _, r := range m.hosted.all() {
 			hosted = hosted || r.Key == f.Key && r.dir == f.dir
 		}
 		if hosted || !isDamaged(f.err) {

@@ -9,6 +9,19 @@
 // May not touch: what is inside a partition's folder, other than through
 // broker/storage/locallog and broker/partition; the object store; sockets.
 //
+// # Parts
+//
+// Manager applies the image, and opens and closes the logs. Four parts do the work
+// beside that. Each reads the registry, and is given by New what else it needs:
+//
+//   - Retention removes segments that are past their topic's limits.
+//   - Compaction picks the dirtiest logs and compacts them. It leaves a log alone
+//     while Moves copies it.
+//   - Space refuses clients on a full disk, and frees space through Retention. The
+//     manager's goroutine for periodic tasks drives it.
+//   - Moves copies replicas between log directories. It takes the manager's lock
+//     (applying) to begin a move, and to put the copy into the registry.
+//
 // # Goroutines
 //
 // One each: applies image changes; runs retention; schedules compaction; copies

@@ -57,7 +57,7 @@ func TestTombstonesGoOnlyOnceTheControllerConfirmsAnUntieredTopic(t *testing.T) 
 			reachable.Store(true)
 			rounds(10 * time.Second)
 			require.Equal(t, tiered, len(n.offsets(topic)) == 2)
-			require.Zero(t, n.m.CompactionStats().Failures)
+			require.Zero(t, n.m.Compaction.Stats().Failures)
 		})
 	}
 }
@@ -141,14 +141,14 @@ func TestCompactedTieredLogLeavesTheDisk(t *testing.T) {
 			require.Zero(t, p.LogStartOffset())
 		}
 		remote.set(8)
-		require.False(t, n.m.compactable(p.TopicPartition(), n.m.lookup(p.TopicPartition())))
+		require.False(t, n.m.Compaction.compactable(p.TopicPartition(), n.m.hosted.lookup(p.TopicPartition())))
 		requireLocalFrom(0, "local retention keeps it")
 
 		spare.Store(reserve + reserve/2 + p.LocalBytes() - 1)
 		requireLocalFrom(1, "disk pressure")
-		n.m.MakeRoom("/elsewhere", reserve)
+		n.m.Space.MakeRoom("/elsewhere", reserve)
 		requireLocalFrom(1, "another disk gains nothing")
-		n.m.MakeRoom("/data/cache", reserve/2+p.LocalBytes()/8)
+		n.m.Space.MakeRoom("/data/cache", reserve/2+p.LocalBytes()/8)
 		requireLocalFrom(2, "a rewrite needs room")
 		remote.floor.Store(4)
 		requireLocalFrom(4, "the floor")

@@ -39,7 +39,7 @@ func TestProduceAndCleanRestart(t *testing.T) {
 		for i := range int32(4) {
 			n.produce(topic, i, 3)
 		}
-		for _, d := range n.m.DirStatuses() {
+		for _, d := range n.m.Space.DirStatuses() {
 			require.Equal(t, 2, d.Replicas, "new replicas go to the directory with fewest")
 		}
 		epoch, leads := n.get(topic, 0).Leading()

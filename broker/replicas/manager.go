@@ -121,6 +121,12 @@ const (
 
 // Manager hosts the replicas of this broker. See the package comment.
 type Manager struct {
+	// The parts that New makes. They work from Start to Close.
+	Retention  *Retention
+	Compaction *Compaction
+	Space      *Space
+	Moves      *Moves
+
 	cfg      Config
 	dirs     []*dir
 	absent   []*dir // known, not listed in log.dirs
@@ -130,8 +136,9 @@ type Manager struct {
 	ownsHand bool
 	recent   *locallog.Recent
 
-	hosted sync.Map // cluster.TopicPartition -> *replica
-	epoch  atomic.Int64
+	hosted   registry
+	settings liveSettings
+	epoch    atomic.Int64
 	// applied is the index of the image that is fully applied.
 	applied atomic.Uint64
 
@@ -150,7 +157,6 @@ type Manager struct {
 	occupied map[cluster.TopicPartition]time.Time // since when a former topic's folder is in the way
 	starved  map[cluster.TopicPartition]time.Time // offline for want of room or a descriptor, not tried again before
 	removals []removal
-	resume   []resumed    // moves that the last stop cut off
 	leading  bool         // as of the last image applied: M1
 	last     *image.Image // the last image applied
 
@@ -165,7 +171,6 @@ type Manager struct {
 	// copiesRenewed says that this run has rewritten the checkpoints' copies.
 	copiesRenewed bool
 
-	moves moves
 	// misplaced says that the controller may not know where each replica is.
 	misplaced atomic.Bool
 	assignNow chan struct{} // cap 1
@@ -178,9 +183,6 @@ type Manager struct {
 	promotions     chan struct{} // slots, see promotionsMax
 	// roleChange is closed and replaced when LeadershipApplied may have changed.
 	roleChange atomic.Pointer[chan struct{}]
-
-	stats       stats
-	compactions compactions
 
 	missing, incomplete []cluster.TopicPartition // fixed once the logs are open
 }
@@ -216,14 +218,25 @@ func New(cfg Config) *Manager {
 		m.handles, m.ownsHand = disk.NewHandleCache(cfg.Descriptors.Guard(cfg.FS), cfg.Descriptors.Handles()), true
 	}
 	m.dirs, m.absent = useDirs(cfg.Dirs.Listed), useDirs(cfg.Dirs.Absent)
-	m.compactions.init()
 	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, promotionsMax), make(chan struct{}, 1)
-	m.moves.by, m.moves.slots = map[cluster.TopicPartition]*move{}, make(chan struct{}, movesMax)
 	m.roleChange.Store(new(make(chan struct{})))
 	m.misplaced.Store(true)
 	m.epoch.Store(int64(cluster.NoBrokerEpoch))
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.inbox.kick = make(chan struct{}, 1)
+	m.settings = liveSettings{image: cfg.Watch.Image, broker: &m.cfg.Broker}
+	m.Retention = &Retention{
+		hosted: &m.hosted, image: cfg.Watch.Image, delay: cfg.Broker.InitialTaskDelay, every: cfg.Broker.RetentionCheckEvery, now: cfg.Now, logger: cfg.Logger,
+	}
+	m.Space = &Space{
+		dirs: m.dirs, hosted: &m.hosted, retention: m.Retention, dirTrouble: m.dirTrouble, hasten: m.hasten,
+		reserve: cfg.Broker.DiskReservedBytes, keepsBallast: cfg.Ballast, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
+	}
+	m.Moves = &Moves{
+		ctx: m.ctx, host: m, applying: &m.applying, dirs: m.dirs, hosted: &m.hosted, settings: m.settings, throttles: cfg.Throttles,
+		fs: cfg.FS, now: cfg.Now, logger: cfg.Logger, slots: make(chan struct{}, movesMax), by: map[cluster.TopicPartition]*move{},
+	}
+	m.Compaction = newCompaction(cfg, &m.hosted, m.settings, m.Moves.copying)
 	return m
 }
 
@@ -241,8 +254,8 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.started = true
 	m.workers.Go(m.runApplier)
 	m.workers.Go(m.runHousekeeping)
-	m.workers.Go(m.runRetention)
-	m.workers.Go(m.runCompaction)
+	m.workers.Go(func() { m.Retention.run(m.ctx) })
+	m.workers.Go(func() { m.Compaction.run(m.ctx) })
 	m.workers.Go(m.runBackfill)
 	m.workers.Go(m.runAssigner)
 	m.workers.Go(m.runISRChecks)
@@ -264,13 +277,9 @@ func (m *Manager) Activate(epoch cluster.BrokerEpoch) {
 // Get returns a hosted replica. It fails with ErrUnknownPartition, or with
 // ErrOffline where the replica's log directory or log has failed.
 func (m *Manager) Get(tp cluster.TopicPartition) (*partition.Partition, error) {
-	v, ok := m.hosted.Load(tp)
-	if !ok {
-		return nil, fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
-	}
-	r := v.(*replica)
-	if r.p == nil {
-		return nil, fmt.Errorf("%s: %w: %w", r.Key, ErrOffline, r.err)
+	r, err := m.hosted.open(tp)
+	if err != nil {
+		return nil, err
 	}
 	return r.p, nil
 }
@@ -278,7 +287,7 @@ func (m *Manager) Get(tp cluster.TopicPartition) (*partition.Partition, error) {
 // All iterates over the replicas whose log could be opened, in no order.
 func (m *Manager) All() iter.Seq[*partition.Partition] {
 	return func(yield func(*partition.Partition) bool) {
-		for _, r := range m.replicas() {
+		for _, r := range m.hosted.all() {
 			if r.p != nil && !yield(r.p) {
 				return
 			}
@@ -305,7 +314,7 @@ func (m *Manager) LeadershipApplied(tp cluster.TopicPartition) bool {
 	if !ok || want.Leader != m.self {
 		return true
 	}
-	r := m.lookup(tp)
+	r := m.hosted.lookup(tp)
 	if r == nil {
 		return false
 	}
@@ -344,7 +353,7 @@ func (m *Manager) notReady() (unopened []string, waiting string, starved int) {
 		return nil, "replicas: the metadata image is not applied yet", 0
 	}
 	toLead := 0
-	for tp, r := range m.replicas() {
+	for tp, r := range m.hosted.all() {
 		t, want, ok := img.Partition(tp)
 		if !ok || t.Hold == cluster.HoldOffline || want.Leader != m.self && !(want.Leader == cluster.NoBroker && len(want.Replicas) == 1 && !img.Clustered()) {
 			continue // of another broker; without a leader, one with a single replica waits for this one
@@ -383,7 +392,7 @@ func (m *Manager) OfflineDirs() []cluster.DirectoryID {
 
 // DirOf returns the path of the directory that holds a replica.
 func (m *Manager) DirOf(tp cluster.TopicPartition) (string, bool) {
-	r := m.lookup(tp)
+	r := m.hosted.lookup(tp)
 	if r == nil {
 		return "", false
 	}
@@ -399,16 +408,16 @@ func (m *Manager) hook(step string) {
 
 // Persist makes a log start offset durable (M5).
 func (m *Manager) Persist(_ context.Context, tp cluster.TopicPartition, offset cluster.Offset) error {
-	r := m.lookup(tp)
+	r := m.hosted.lookup(tp)
 	if r == nil {
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
 	r.keep.RLock()
 	defer r.keep.RUnlock()
-	if r = m.lookup(tp); r == nil { // it may have moved
+	if r = m.hosted.lookup(tp); r == nil { // it may have moved
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}
-	change, ok := r.dir.Starts.Raise(r.Key, func() (cluster.Offset, bool) { return offset, m.lookup(tp) == r })
+	change, ok := r.dir.Starts.Raise(r.Key, func() (cluster.Offset, bool) { return offset, m.hosted.lookup(tp) == r })
 	if !ok {
 		return fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
 	}

@@ -18,7 +18,7 @@ func (m *Manager) noteMissing(img *image.Image) {
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}
-			switch r := m.lookup(tp); {
+			switch r := m.hosted.lookup(tp); {
 			case !slices.Contains(p.Replicas, m.self):
 			case r == nil:
 				m.missing = append(m.missing, tp)

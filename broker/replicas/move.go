@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
 	"path"
 	"sync"
 	"sync/atomic"
@@ -13,8 +15,10 @@ import (
 	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/storage/segment"
+	"strandline/broker/throttles"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/metadata/config"
 )
 
 // Step names of a move, passed to Config.Hook.
@@ -36,14 +40,35 @@ const (
 	movePause    = 100 * time.Millisecond
 )
 
-// moves are the replicas on their way to another directory of this broker.
-type moves struct {
-	slots chan struct{}
-	mu    sync.Mutex
-	by    map[cluster.TopicPartition]*move
+// Moves copies replicas to other directories of this broker.
+type Moves struct {
+	ctx       context.Context // ends when the broker stops
+	host      moveHost
+	applying  sync.Locker // keeps images from being applied; taken before mu
+	dirs      []*dir
+	hosted    *registry
+	settings  liveSettings
+	throttles *throttles.Set
+	fs        disk.FS
+	now       func() time.Time
+	logger    *slog.Logger
+
+	cutOff  []resumed     // by the last stop; applying guards it
+	slots   chan struct{} // see movesMax
+	workers sync.WaitGroup
+	mu      sync.Mutex
+	by      map[cluster.TopicPartition]*move
 }
 
-// move is one of them.
+// moveHost is what a move needs of the Manager.
+type moveHost interface {
+	logConfig(config.Topic, folder, opening) (locallog.Config, cluster.Offset)
+	dirTrouble(*dir, error)
+	movedOut(*replica)
+	hook(step string)
+}
+
+// move is a replica on its way.
 type move struct {
 	to     *dir
 	cancel context.CancelFunc
@@ -59,17 +84,17 @@ var ErrCordoned = errors.New("the log directory is cordoned")
 // Move begins to move a replica to another directory, or ends the move under way
 // where it is in that one. The copy goes on in the background, while the replica
 // is written and read, and takes its place at once when it has caught up.
-func (m *Manager) Move(tp cluster.TopicPartition, to string) error {
+func (m *Moves) Move(tp cluster.TopicPartition, to string) error {
 	d := m.dirAt(to)
 	switch {
 	case d == nil:
 		return fmt.Errorf("%w: %s", ErrNoSuchDir, to)
 	case d.offlineErr() != nil:
 		return fmt.Errorf("%w: log directory %s: %w", ErrOffline, d.Path, d.offlineErr())
-	case m.cordoned(d):
+	case m.settings.cordons(d):
 		return fmt.Errorf("%w: %s", ErrCordoned, to)
 	}
-	if _, err := m.Get(tp); err != nil {
+	if _, err := m.hosted.open(tp); err != nil {
 		return err
 	}
 	m.applying.Lock()
@@ -77,11 +102,11 @@ func (m *Manager) Move(tp cluster.TopicPartition, to string) error {
 	if m.ctx.Err() != nil {
 		return ErrClosed
 	}
-	m.move(tp, d)
+	m.begin(tp, d)
 	return nil
 }
 
-func (m *Manager) dirAt(name string) *dir {
+func (m *Moves) dirAt(name string) *dir {
 	for _, d := range m.dirs {
 		if logdir.Absolute(d.Path) == logdir.Absolute(name) {
 			return d
@@ -90,74 +115,84 @@ func (m *Manager) dirAt(name string) *dir {
 	return nil
 }
 
-// move starts a move; applying is held.
-func (m *Manager) move(tp cluster.TopicPartition, to *dir) {
-	r := m.lookup(tp)
+// begin starts a move; applying is held.
+func (m *Moves) begin(tp cluster.TopicPartition, to *dir) {
+	r := m.hosted.lookup(tp)
 	if r == nil {
 		return
 	}
-	m.moves.mu.Lock()
-	defer m.moves.mu.Unlock()
-	if old := m.moves.by[tp]; old != nil {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if old := m.by[tp]; old != nil {
 		if old.to == to {
 			return
 		}
 		old.cancel()
-		delete(m.moves.by, tp)
+		delete(m.by, tp)
 	}
 	if r.dir == to {
 		return
 	}
 	ctx, cancel := context.WithCancel(m.ctx)
 	mv := &move{to: to, cancel: cancel}
-	m.moves.by[tp] = mv
+	m.by[tp] = mv
 	m.workers.Go(func() {
 		defer cancel()
-		m.runMove(ctx, r, mv)
-		m.moves.mu.Lock()
-		defer m.moves.mu.Unlock()
-		if m.moves.by[tp] == mv {
-			delete(m.moves.by, tp)
+		m.run(ctx, r, mv)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.by[tp] == mv {
+			delete(m.by, tp)
 		}
 	})
 }
 
 // copying reports whether a move is copying a replica's log. Compaction waits meanwhile,
 // because the removal of a tombstone or marker makes the copy start over.
-func (m *Manager) copying(tp cluster.TopicPartition) bool {
-	m.moves.mu.Lock()
-	defer m.moves.mu.Unlock()
-	mv := m.moves.by[tp]
+func (m *Moves) copying(tp cluster.TopicPartition) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	mv := m.by[tp]
 	return mv != nil && mv.copy.Load() != nil
 }
 
-// stopMove ends the move of a replica that leaves.
-func (m *Manager) stopMove(tp cluster.TopicPartition) {
-	m.moves.mu.Lock()
-	defer m.moves.mu.Unlock()
-	if mv := m.moves.by[tp]; mv != nil {
+// underWay returns the moves that run or wait.
+func (m *Moves) underWay() map[cluster.TopicPartition]*move {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.by)
+}
+
+// wait returns once all moves have ended, as they do after ctx.
+func (m *Moves) wait() { m.workers.Wait() }
+
+// stop ends the move of a replica that leaves.
+func (m *Moves) stop(tp cluster.TopicPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if mv := m.by[tp]; mv != nil {
 		mv.cancel()
-		delete(m.moves.by, tp)
+		delete(m.by, tp)
 	}
 }
 
-func (m *Manager) runMove(ctx context.Context, r *replica, mv *move) {
+func (m *Moves) run(ctx context.Context, r *replica, mv *move) {
 	select {
-	case m.moves.slots <- struct{}{}:
-		defer func() { <-m.moves.slots }()
+	case m.slots <- struct{}{}:
+		defer func() { <-m.slots }()
 	case <-ctx.Done():
 		return
 	}
-	began := m.cfg.Now()
-	log := m.cfg.Logger.With("partition", r.Key.String(), "from", r.dir.Path, "to", mv.to.Path)
+	began := m.now()
+	log := m.logger.With("partition", r.Key.String(), "from", r.dir.Path, "to", mv.to.Path)
 	log.Info("replica is copied to another log directory")
 	err := locallog.ErrOvertaken
 	for n := 0; n < moveAttempts && errors.Is(err, locallog.ErrOvertaken); n++ {
-		err = m.tryMove(ctx, r, mv)
+		err = m.try(ctx, r, mv)
 	}
 	switch {
 	case err == nil:
-		log.Info("replica moved to another log directory", "took", m.cfg.Now().Sub(began))
+		log.Info("replica moved to another log directory", "took", m.now().Sub(began))
 	case ctx.Err() != nil:
 		log.Info("move of a replica ended")
 	default:
@@ -167,20 +202,20 @@ func (m *Manager) runMove(ctx context.Context, r *replica, mv *move) {
 }
 
 // blame takes the directory offline that a failed move tells of.
-func (m *Manager) blame(r *replica, mv *move, err error) {
+func (m *Moves) blame(r *replica, mv *move, err error) {
 	var source *locallog.SourceError
 	switch {
 	case errors.Is(err, locallog.ErrOvertaken), errors.Is(err, partition.ErrClosed), errors.Is(err, partition.ErrStorage):
 	case errors.As(err, &source):
-		m.dirTrouble(r.dir, err)
+		m.host.dirTrouble(r.dir, err)
 	default:
-		m.dirTrouble(mv.to, err)
+		m.host.dirTrouble(mv.to, err)
 	}
 }
 
-// tryMove makes one copy, and where it fails removes it, except at a stop: the
+// try makes one copy, and where it fails removes it, except at a stop: the
 // next start goes on with the move then.
-func (m *Manager) tryMove(ctx context.Context, r *replica, mv *move) (err error) {
+func (m *Moves) try(ctx context.Context, r *replica, mv *move) (err error) {
 	f := mv.to.folder(r.Key, r.Meta)
 	f.Meta.Moves++
 	future := path.Join(mv.to.Path, logdir.AsideName(r.Key, logdir.FutureSuffix))
@@ -198,7 +233,7 @@ func (m *Manager) tryMove(ctx context.Context, r *replica, mv *move) (err error)
 	if err := m.fs.SyncDir(mv.to.Path); err != nil {
 		return err
 	}
-	cfg, _ := m.logConfig(r.p.Settings(), f, openMade)
+	cfg, _ := m.host.logConfig(r.p.Settings(), f, openMade)
 	cfg.Dir, cfg.FolderSync = future, nil
 	log, err := locallog.Open(cfg)
 	if err != nil {
@@ -213,12 +248,12 @@ func (m *Manager) tryMove(ctx context.Context, r *replica, mv *move) (err error)
 }
 
 // copyAll copies until little is left, and makes that durable.
-func (m *Manager) copyAll(ctx context.Context, r *replica, mv *move, log *locallog.Log) (changes int64, err error) {
+func (m *Moves) copyAll(ctx context.Context, r *replica, mv *move, log *locallog.Log) (changes int64, err error) {
 	if changes, err = r.p.Copying(func(source *locallog.Log) error { return source.BeginCopy(log) }); err != nil {
 		return 0, err
 	}
 	mv.copy.Store(log)
-	pace := m.cfg.Throttles.BetweenDirs()
+	pace := m.throttles.BetweenDirs()
 	for synced := false; ; {
 		step, err := pace.Await(ctx, moveBytes)
 		if err != nil {
@@ -263,10 +298,10 @@ func (m *Manager) copyAll(ctx context.Context, r *replica, mv *move, log *locall
 // meanwhile. From the moment that the copy has its name it is the replica: it has
 // everything, durably, and a higher number of moves than the old folder, which a
 // crash may leave behind.
-func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, future string, log *locallog.Log, changes int64) error {
+func (m *Moves) exchange(ctx context.Context, r *replica, mv *move, f folder, future string, log *locallog.Log, changes int64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	if ctx.Err() != nil || m.lookup(r.TopicPartition()) != r {
+	if ctx.Err() != nil || m.hosted.lookup(r.TopicPartition()) != r {
 		return errors.Join(ctx.Err(), ErrClosed)
 	}
 	r.keep.Lock() // no log start is persisted in between
@@ -283,12 +318,12 @@ func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, 
 		if err := old.EndCopy(log); err != nil {
 			return nil, err
 		}
-		m.hook(StepMoveCopied)
+		m.host.hook(StepMoveCopied)
 		fresh, err := m.takePlace(r, f, future, old)
 		if err != nil {
 			return nil, err
 		}
-		m.hosted.Store(r.TopicPartition(), moved)
+		m.hosted.put(moved)
 		r.home.Store(f.dir)
 		return fresh, nil
 	})
@@ -297,15 +332,13 @@ func (m *Manager) exchange(ctx context.Context, r *replica, mv *move, f folder, 
 	}
 	f.dir.replicas.Add(1)
 	r.dir.replicas.Add(-1)
-	m.discard(r.folder, r.p.Settings().FileDeleteDelay)
-	m.forget(r.dir)
-	m.misplaced.Store(true)
+	m.host.movedOut(r)
 	return nil
 }
 
 // takePlace gives the copy its name and opens it. Where that fails the former
 // folder is unchanged.
-func (m *Manager) takePlace(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
+func (m *Moves) takePlace(r *replica, f folder, future string, old *locallog.Log) (*locallog.Log, error) {
 	start := old.StartOffset()
 	if o, ok := r.dir.Starts.Get(r.Key); ok {
 		start = max(start, o)
@@ -321,8 +354,8 @@ func (m *Manager) takePlace(r *replica, f folder, future string, old *locallog.L
 	}
 	err := m.fs.SyncDir(f.dir.Path)
 	if err == nil {
-		m.hook(StepMoveRenamed)
-		cfg, _ := m.logConfig(r.p.Settings(), f, openFound)
+		m.host.hook(StepMoveRenamed)
+		cfg, _ := m.host.logConfig(r.p.Settings(), f, openFound)
 		cfg.CleanStop, cfg.LogStart = true, start
 		var fresh *locallog.Log
 		if fresh, err = locallog.Open(cfg); err == nil {
@@ -340,19 +373,14 @@ func (m *Manager) takePlace(r *replica, f folder, future string, old *locallog.L
 	return nil, err
 }
 
-// unfinished notes a copy that an earlier run left: it goes, and the move begins
-// again once the replica is there.
-func (m *Manager) unfinished(d *dir, name string) bool {
-	full := path.Join(d.Path, name)
-	tp, ok := logdir.ReadFuture(m.fs, full)
-	if !ok {
-		return false
+// unfinished reports whether a folder is a copy that an earlier run left, and notes
+// its move for resume. The caller removes the folder.
+func (m *Moves) unfinished(d *dir, name string) bool {
+	tp, ok := logdir.ReadFuture(m.fs, path.Join(d.Path, name))
+	if ok && !tp.Topic.IsZero() {
+		m.cutOff = append(m.cutOff, resumed{tp, d})
 	}
-	if !tp.Topic.IsZero() {
-		m.resume = append(m.resume, resumed{tp, d})
-	}
-	m.removals = append(m.removals, removal{dir: d, path: full, due: m.cfg.Now()})
-	return true
+	return ok
 }
 
 // resumed is a move to begin again.
@@ -361,18 +389,15 @@ type resumed struct {
 	to *dir
 }
 
-// resumeMoves begins the moves again that a stop cut off; applying is held.
-func (m *Manager) resumeMoves() {
-	if !m.settled {
-		return
-	}
-	for _, one := range m.resume {
-		if r := m.lookup(one.tp); r != nil && r.p != nil && one.to.offlineErr() == nil {
-			m.move(one.tp, one.to)
+// resume begins the moves again that a stop cut off; applying is held.
+func (m *Moves) resume() {
+	for _, one := range m.cutOff {
+		if r := m.hosted.lookup(one.tp); r != nil && r.p != nil && one.to.offlineErr() == nil {
+			m.begin(one.tp, one.to)
 		}
 	}
-	m.resume = nil
+	m.cutOff = nil
 }
 
 // HasDir says that log.dirs lists the directory.
-func (m *Manager) HasDir(name string) bool { return m.dirAt(name) != nil }
+func (m *Moves) HasDir(name string) bool { return m.dirAt(name) != nil }

@@ -63,7 +63,7 @@ func TestAMoveKeepsToItsRateUntilThatIsLifted(t *testing.T) {
 		}
 		limit(command.ConfigChange{Value: fmt.Sprint(len(records(3)) / 2)}) // two seconds for each batch
 		to := n.otherDir(tp)
-		require.NoError(t, n.m.Move(tp, to))
+		require.NoError(t, n.m.Moves.Move(tp, to))
 		time.Sleep(70 * time.Second)
 		require.False(t, n.moved(tp, to))
 		n.produce(tp.Topic, 0, 3)
@@ -71,7 +71,7 @@ func TestAMoveKeepsToItsRateUntilThatIsLifted(t *testing.T) {
 		require.True(t, n.moved(tp, to))
 
 		to = n.otherDir(tp)
-		require.NoError(t, n.m.Move(tp, to))
+		require.NoError(t, n.m.Moves.Move(tp, to))
 		require.False(t, n.moved(tp, to))
 		limit(command.ConfigChange{Delete: true})
 		synctest.Wait()
@@ -96,8 +96,8 @@ func TestMove(t *testing.T) {
 		}
 		_, err := n.get(topic, 0).DeleteRecords(context.Background(), 20)
 		require.NoError(t, err)
-		require.ErrorIs(t, n.m.Move(tp, "/data/elsewhere"), ErrNoSuchDir)
-		require.ErrorIs(t, n.m.Move(cluster.TopicPartition{Topic: topic, Partition: 7}, twoDirs[0]), ErrUnknownPartition)
+		require.ErrorIs(t, n.m.Moves.Move(tp, "/data/elsewhere"), ErrNoSuchDir)
+		require.ErrorIs(t, n.m.Moves.Move(cluster.TopicPartition{Topic: topic, Partition: 7}, twoDirs[0]), ErrUnknownPartition)
 		acked := cluster.Offset(180)
 		for range 3 {
 			to := n.otherDir(tp)
@@ -114,8 +114,8 @@ func TestMove(t *testing.T) {
 					}
 				}
 			})
-			require.NoError(t, n.m.Move(tp, to))
-			require.NoError(t, n.m.Move(tp, to), "again: nothing new")
+			require.NoError(t, n.m.Moves.Move(tp, to))
+			require.NoError(t, n.m.Moves.Move(tp, to), "again: nothing new")
 			there := false
 			for i := 0; i < 100 && !there; i++ {
 				time.Sleep(time.Millisecond)
@@ -174,12 +174,12 @@ func TestMoveToldToTheController(t *testing.T) {
 		tp := cluster.TopicPartition{Topic: topic}
 		n.produce(topic, 0, 3)
 		to := n.otherDir(tp)
-		require.NoError(t, n.m.Move(tp, to))
+		require.NoError(t, n.m.Moves.Move(tp, to))
 		require.True(t, n.moved(tp, to))
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		mu.Lock()
-		require.Equal(t, n.m.dirAt(to).ID, told[tp])
+		require.Equal(t, n.m.Moves.dirAt(to).ID, told[tp])
 		mu.Unlock()
 		n.stop()
 	})
@@ -216,7 +216,7 @@ func TestPowerLossDuringAMove(t *testing.T) {
 			}
 			return nil
 		})
-		require.NoError(t, n.m.Move(tp, to))
+		require.NoError(t, n.m.Moves.Move(tp, to))
 		for range 5 {
 			write()
 		}
@@ -296,7 +296,7 @@ func erringMove(t *testing.T, cause error, i int64) (hit bool) {
 		hit = true
 		return fmt.Errorf("%s of %s: %w", op.Kind, op.Name, cause)
 	})
-	require.NoError(t, n.m.Move(tp, to))
+	require.NoError(t, n.m.Moves.Move(tp, to))
 	n.moved(tp, to)
 	fs.SetInjector(nil)
 	where := fmt.Sprintf("%v at call %d", cause, i)

@@ -28,19 +28,17 @@ func TestAWriteLooksAtTheFreeSpace(t *testing.T) {
 	const reserve = 10 << 20
 	fs := &shrinking{usage: disk.Usage{FreeBytes: reserve + nearBytes, TotalBytes: 1 << 40}}
 	now := time.Unix(1000, 0)
-	m := &Manager{fs: fs}
-	m.cfg.Now = func() time.Time { return now }
-	m.cfg.Broker.DiskReservedBytes = reserve
+	space := &Space{fs: fs, reserve: reserve, now: func() time.Time { return now }}
 	d := &dir{Dir: &logdir.Dir{}}
-	full := func() bool { return m.diskFull(d) }
+	full := func() bool { return space.diskFull(d) }
 	require.False(t, full(), "nobody has looked yet")
-	_, err := m.measure(d)
+	_, err := space.measure(d)
 	require.NoError(t, err)
 	require.False(t, full())
 	require.Equal(t, 1, fs.asked, "there is much")
 
 	fs.usage.FreeBytes = reserve
-	_, err = m.measure(d)
+	_, err = space.measure(d)
 	require.NoError(t, err)
 	require.False(t, full())
 	require.Equal(t, 3, fs.asked)

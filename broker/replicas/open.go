@@ -25,7 +25,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 	}
 	var found []folder
 	for _, d := range m.dirs {
-		d.ballast = m.newBallast(d)
+		d.ballast = m.Space.newBallast(d)
 		if err := loader.Load(d.Dir, d.ballast); err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func (m *Manager) openAll(ctx context.Context) error {
 			return
 		}
 		topic, _ := img.TopicByID(hosted[i].Meta.Topic)
-		m.openReplica(m.settings(img, topic), hosted[i], openFound)
+		m.openReplica(m.settings.topic(img, topic), hosted[i], openFound)
 		m.hook(StepStartupRecovery)
 	})
 	m.hostDamaged(img)
@@ -213,7 +213,7 @@ func (m *Manager) reportNewerThanDirs(img *image.Image) {
 	}
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
-			if !slices.Contains(p.Replicas, m.self) || m.lookup(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}) != nil {
+			if !slices.Contains(p.Replicas, m.self) || m.hosted.lookup(cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}) != nil {
 				continue
 			}
 			placed := p.Dir(m.self)

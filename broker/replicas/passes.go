@@ -41,7 +41,7 @@ func (m *Manager) runHousekeeping() {
 		}
 		now := m.cfg.Now()
 		m.renewCopies()
-		m.measureSpace(now)
+		m.Space.check(m.ctx, now)
 		m.sweep(round)
 		m.removeDue(now)
 		if recovery.due(now) {
@@ -82,14 +82,14 @@ func (m *Manager) sweep(round int) {
 	n := round % sweepRounds
 	if m.count() <= sweepAll {
 		m.sweeping = nil
-		for _, r := range m.replicas() {
+		for _, r := range m.hosted.all() {
 			m.sweepOne(r)
 		}
 		return
 	}
 	if n == 0 || m.sweeping == nil {
 		m.sweeping = make([]*replica, 0, m.count())
-		for _, r := range m.replicas() {
+		for _, r := range m.hosted.all() {
 			m.sweeping = append(m.sweeping, r)
 		}
 	}
@@ -122,7 +122,7 @@ func (m *Manager) sweepOne(r *replica) {
 // trimBelowFloor does not wait for a retention pass, because erasure has a deadline.
 func (m *Manager) trimBelowFloor(r *replica) error {
 	removed, bytes, err := r.p.TrimBelowFloor()
-	m.countRemoved(r, removed, bytes, cleaner.ReasonFloor)
+	m.Retention.countRemoved(r, removed, bytes, cleaner.ReasonFloor)
 	return err
 }
 
@@ -142,18 +142,15 @@ type Outlook struct {
 
 // Outlook describes a replica and what the next retention pass does to it.
 func (m *Manager) Outlook(tp cluster.TopicPartition) (Outlook, error) {
-	if _, err := m.Get(tp); err != nil {
+	r, err := m.hosted.open(tp)
+	if err != nil {
 		return Outlook{}, err
 	}
-	r := m.lookup(tp)
-	if r == nil {
-		return Outlook{}, ErrUnknownPartition
-	}
 	var o Outlook
-	o.Plan, o.Status = m.plan(r, false)
+	o.Plan, o.Status = m.Retention.plan(r, false)
 	o.Settings = r.p.Settings()
 	if compacts(o.Settings) {
-		o.Compaction = m.compactionOutlook(tp)
+		o.Compaction = m.Compaction.outlook(tp)
 	}
 	if n := len(o.Status.Segments); n > 0 {
 		active := o.Status.Segments[n-1]
@@ -179,12 +176,14 @@ var (
 
 // raise enters a replica's offset into a file while the replica is hosted.
 func (m *Manager) raise(c checkpointed, r *replica) {
-	c.file(r.dir).Raise(r.Key, func() (cluster.Offset, bool) { return c.offset(r.p.Checkpoints()), m.lookup(r.TopicPartition()) == r })
+	c.file(r.dir).Raise(r.Key, func() (cluster.Offset, bool) {
+		return c.offset(r.p.Checkpoints()), m.hosted.lookup(r.TopicPartition()) == r
+	})
 }
 
 // checkpoint writes one kind of file in every directory where it changed.
 func (m *Manager) checkpoint(c checkpointed) {
-	for _, r := range m.replicas() {
+	for _, r := range m.hosted.all() {
 		if r.p != nil && r.dir.offlineErr() == nil {
 			m.raise(c, r)
 		}

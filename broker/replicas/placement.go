@@ -59,7 +59,7 @@ func (m *Manager) reportDirsNow() {
 func (m *Manager) wrongDirs() map[cluster.TopicPartition]cluster.DirectoryID {
 	img := m.cfg.Watch.Image()
 	wrong := map[cluster.TopicPartition]cluster.DirectoryID{}
-	for tp, r := range m.replicas() {
+	for tp, r := range m.hosted.all() {
 		if _, p, ok := img.Partition(tp); ok && r.dir.Unlisted == nil && p.Dir(m.self) != r.reportedDir(p) && slices.Contains(p.Replicas, m.self) {
 			if wrong[tp] = r.reportedDir(p); len(wrong) == assignMax {
 				break
@@ -120,24 +120,19 @@ type DirSizes struct {
 
 // DirSizes describes every log directory.
 func (m *Manager) DirSizes() []DirSizes {
-	m.moves.mu.Lock()
-	copies := make(map[cluster.TopicPartition]*move, len(m.moves.by))
-	for tp, mv := range m.moves.by {
-		copies[tp] = mv
-	}
-	m.moves.mu.Unlock()
+	copies := m.Moves.underWay()
 	var out []DirSizes
 	for _, d := range m.dirs {
-		s := DirSizes{Path: logdir.Absolute(d.Path), Offline: d.offlineErr(), Cordoned: m.cordoned(d), TotalBytes: -1, UsableBytes: -1}
+		s := DirSizes{Path: logdir.Absolute(d.Path), Offline: d.offlineErr(), Cordoned: m.settings.cordons(d), TotalBytes: -1, UsableBytes: -1}
 		if s.Offline == nil {
-			if usage, err := m.measure(d); err != nil {
+			if usage, err := m.Space.measure(d); err != nil {
 				s.Offline = err
 			} else {
 				s.TotalBytes, s.UsableBytes = usage.TotalBytes, usage.FreeBytes
 			}
 		}
 		if s.Offline == nil {
-			for tp, r := range m.replicas() {
+			for tp, r := range m.hosted.all() {
 				if mv := copies[tp]; mv != nil && mv.to == d && r.dir != d && r.p != nil {
 					if log := mv.copy.Load(); log != nil {
 						s.Replicas = append(s.Replicas, ReplicaSize{r.Key.Topic, r.Key.Partition, log.Bytes(), max(0, int64(r.p.LogEndOffset()-log.EndOffset())), true})

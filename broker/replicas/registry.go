@@ -1,7 +1,9 @@
 package replicas
 
 import (
+	"fmt"
 	"iter"
+	"sync"
 	"sync/atomic"
 
 	"strandline/broker/partition"
@@ -19,23 +21,44 @@ type replica struct {
 	role *roleState           // set with p
 }
 
-func (m *Manager) lookup(tp cluster.TopicPartition) *replica {
-	v, ok := m.hosted.Load(tp)
-	if !ok {
-		return nil
-	}
-	return v.(*replica)
+// registry holds the hosted replicas. Reading it takes no lock.
+type registry struct {
+	byPartition sync.Map // cluster.TopicPartition -> *replica
 }
 
-// replicas iterates over everything hosted.
-func (m *Manager) replicas() iter.Seq2[cluster.TopicPartition, *replica] {
+func (g *registry) put(r *replica) { g.byPartition.Store(r.TopicPartition(), r) }
+
+func (g *registry) remove(tp cluster.TopicPartition) { g.byPartition.Delete(tp) }
+
+// lookup returns nil for a partition that is not hosted.
+func (g *registry) lookup(tp cluster.TopicPartition) *replica {
+	v, _ := g.byPartition.Load(tp)
+	r, _ := v.(*replica)
+	return r
+}
+
+// open returns a replica whose log is open, or ErrUnknownPartition or ErrOffline.
+func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
+	r := g.lookup(tp)
+	if r == nil {
+		return nil, fmt.Errorf("%s: %w", tp, ErrUnknownPartition)
+	}
+	if r.p == nil {
+		return nil, fmt.Errorf("%s: %w: %w", r.Key, ErrOffline, r.err)
+	}
+	return r, nil
+}
+
+// all iterates over everything hosted.
+func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 	return func(yield func(cluster.TopicPartition, *replica) bool) {
-		m.hosted.Range(func(k, v any) bool { return yield(k.(cluster.TopicPartition), v.(*replica)) })
+		g.byPartition.Range(func(k, v any) bool { return yield(k.(cluster.TopicPartition), v.(*replica)) })
 	}
 }
 
-func (m *Manager) replicasIn(d *dir) (here []*replica) {
-	for _, r := range m.replicas() {
+// openIn returns a directory's replicas whose logs are open.
+func (g *registry) openIn(d *dir) (here []*replica) {
+	for _, r := range g.all() {
 		if r.dir == d && r.p != nil {
 			here = append(here, r)
 		}

@@ -26,8 +26,8 @@ type removal struct {
 func (m *Manager) removeReplicas(gone []*replica) {
 	dirs := map[*dir]struct{}{}
 	for _, r := range gone {
-		m.stopMove(r.TopicPartition())
-		m.hosted.Delete(r.TopicPartition())
+		m.Moves.stop(r.TopicPartition())
+		m.hosted.remove(r.TopicPartition())
 		m.damaged = slices.DeleteFunc(m.damaged, func(f damagedFolder) bool { return f.Key == r.Key && f.dir == r.dir })
 		r.dir.replicas.Add(-1)
 		var delay time.Duration
@@ -50,6 +50,13 @@ func (m *Manager) removeReplicas(gone []*replica) {
 	}
 }
 
+// movedOut disposes of the folder that a replica had before a move; applying is held.
+func (m *Manager) movedOut(former *replica) {
+	m.discard(former.folder, former.p.Settings().FileDeleteDelay)
+	m.forget(former.dir)
+	m.misplaced.Store(true)
+}
+
 // discard renames a folder and plans its removal.
 func (m *Manager) discard(f folder, delay time.Duration) {
 	aside, err := logdir.SetAside(m.fs, f.Folder, logdir.DeleteSuffix)
@@ -68,7 +75,7 @@ func (m *Manager) discard(f folder, delay time.Duration) {
 // forget drops a directory's checkpoint entries of replicas that are not hosted.
 func (m *Manager) forget(d *dir) {
 	hosted := map[logdir.Key]struct{}{}
-	for _, r := range m.replicas() {
+	for _, r := range m.hosted.all() {
 		if r.dir == d {
 			hosted[r.Key] = struct{}{}
 		}
@@ -144,7 +151,7 @@ func (m *Manager) resolveUnknown(img *image.Image) bool {
 		topic, p, ok := img.Partition(f.TopicPartition())
 		switch {
 		case ok && slices.Contains(p.Replicas, m.self) && topic.Name == f.Key.Topic:
-			m.openReplica(m.settings(img, topic), f, openFound)
+			m.openReplica(m.settings.topic(img, topic), f, openFound)
 			continue
 		case f.Meta.Index <= img.Index():
 			m.discard(f, 0)
@@ -178,8 +185,7 @@ func (m *Manager) setStray(f folder) (aside string, ok bool) {
 // name is one.
 func (m *Manager) leftover(d *dir, name string) bool {
 	switch {
-	case m.unfinished(d, name):
-	case strings.HasSuffix(name, logdir.DeleteSuffix):
+	case m.Moves.unfinished(d, name), strings.HasSuffix(name, logdir.DeleteSuffix):
 		m.removals = append(m.removals, removal{dir: d, path: path.Join(d.Path, name), due: m.cfg.Now()})
 	case strings.HasSuffix(name, logdir.StraySuffix):
 	default:

@@ -3,6 +3,7 @@ package replicas
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -10,10 +11,23 @@ import (
 	"strandline/broker/storage/cleaner"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 )
 
 // stepMax bounds one step of a retention pass that waits for the controller.
 const stepMax = 10 * time.Second
+
+// Retention removes the local segments that are past their topic's limits, and
+// counts the segments that are removed for any reason.
+type Retention struct {
+	hosted       *registry
+	image        func() *image.Image
+	delay, every time.Duration // log.initial.task.delay.ms, log.retention.check.interval.ms
+	now          func() time.Time
+	logger       *slog.Logger
+
+	passes, segments, bytes, failures, future atomic.Int64
+}
 
 // Stats counts the work of the passes.
 type Stats struct {
@@ -26,67 +40,63 @@ type Stats struct {
 	FutureStamped int64
 }
 
-type stats struct {
-	passes, segments, bytes, failures, future atomic.Int64
-}
-
 // Stats returns the counters.
-func (m *Manager) Stats() Stats {
+func (t *Retention) Stats() Stats {
 	return Stats{
-		RetentionPasses: m.stats.passes.Load(), SegmentsRemoved: m.stats.segments.Load(), BytesRemoved: m.stats.bytes.Load(),
-		RetentionFailures: m.stats.failures.Load(), FutureStamped: m.stats.future.Load(),
+		RetentionPasses: t.passes.Load(), SegmentsRemoved: t.segments.Load(), BytesRemoved: t.bytes.Load(),
+		RetentionFailures: t.failures.Load(), FutureStamped: t.future.Load(),
 	}
 }
 
-// runRetention runs a pass over every replica every log.retention.check.interval.ms.
-func (m *Manager) runRetention() {
-	timer := time.NewTimer(m.cfg.Broker.InitialTaskDelay)
+// run makes a pass over every replica at each interval, until ctx ends.
+func (t *Retention) run(ctx context.Context) {
+	timer := time.NewTimer(t.delay)
 	defer timer.Stop()
 	for {
 		select {
-		case <-m.ctx.Done():
+		case <-ctx.Done():
 			return
 		case <-timer.C:
 		}
 		future := 0
-		for _, r := range m.replicas() {
-			if m.ctx.Err() != nil {
+		for _, r := range t.hosted.all() {
+			if ctx.Err() != nil {
 				return
 			}
-			future += m.retainOne(r)
+			future += t.retainOne(ctx, r)
 		}
-		m.stats.future.Store(int64(future))
-		m.stats.passes.Add(1)
-		timer.Reset(max(m.cfg.Broker.RetentionCheckEvery, time.Millisecond))
+		t.future.Store(int64(future))
+		t.passes.Add(1)
+		timer.Reset(max(t.every, time.Millisecond))
 	}
 }
 
 // retainOne runs one pass over one replica and logs a failure, unless the replica
 // was deleted or lost its leadership meanwhile.
-func (m *Manager) retainOne(r *replica) (future int) {
+func (t *Retention) retainOne(ctx context.Context, r *replica) (future int) {
 	if r.p == nil || r.p.Withheld() != nil {
 		return 0
 	}
-	future, err := m.retain(r)
-	if err == nil || m.ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) {
+	future, err := t.retain(ctx, r)
+	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) {
 		return future
 	}
-	if _, ok := m.cfg.Watch.Image().TopicByID(r.Meta.Topic); !ok {
+	if _, ok := t.image().TopicByID(r.Meta.Topic); !ok {
 		return future
 	}
-	m.stats.failures.Add(1)
-	m.cfg.Logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
+	t.failures.Add(1)
+	t.logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
 	return future
 }
 
 // retain runs one pass over one replica.
-func (m *Manager) retain(r *replica) (future int, err error) {
+func (t *Retention) retain(ctx context.Context, r *replica) (future int, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.CheckTimes(); err != nil {
 			return 0, err
 		}
 	}
-	plan, _ := m.plan(r, false)
+	plan, _ := t.plan(r, false)
 	if plan.Roll {
 		// Without room for a new segment the sealed ones must still go.
 		if err := r.p.Roll(); err != nil && !errors.Is(err, partition.ErrDiskFull) {
@@ -94,7 +104,7 @@ func (m *Manager) retain(r *replica) (future int, err error) {
 		}
 	}
 	if plan.LogStart > r.p.LogStartOffset() {
-		ctx, cancel := context.WithTimeout(m.ctx, stepMax)
+		ctx, cancel := context.WithTimeout(ctx, stepMax)
 		_, err := r.p.AdvanceLogStart(ctx, plan.LogStart)
 		cancel()
 		if err != nil {
@@ -105,24 +115,24 @@ func (m *Manager) retain(r *replica) (future int, err error) {
 		return plan.FutureStamped, nil
 	}
 	removed, bytes, err := r.p.TrimLocal(plan.TrimBelow)
-	m.countRemoved(r, removed, bytes, plan.Removals[0].Reason)
+	t.countRemoved(r, removed, bytes, plan.Removals[0].Reason)
 	return plan.FutureStamped, err
 }
 
-func (m *Manager) countRemoved(r *replica, removed int, bytes int64, why cleaner.Reason) {
-	m.stats.segments.Add(int64(removed))
-	m.stats.bytes.Add(bytes)
+func (t *Retention) countRemoved(r *replica, removed int, bytes int64, why cleaner.Reason) {
+	t.segments.Add(int64(removed))
+	t.bytes.Add(bytes)
 	if removed > 0 {
-		m.cfg.Logger.Info("local segments removed", "partition", r.Key.String(), "segments", removed, "bytes", bytes,
+		t.logger.Info("local segments removed", "partition", r.Key.String(), "segments", removed, "bytes", bytes,
 			"reason", string(why), "log_start_offset", r.p.LogStartOffset())
 	}
 }
 
 // plan asks the policy about one replica, with or without disk pressure.
-func (m *Manager) plan(r *replica, pressure bool) (cleaner.Plan, partition.Status) {
+func (t *Retention) plan(r *replica, pressure bool) (cleaner.Plan, partition.Status) {
 	s := r.p.Status() // takes RemoteEndOffset before the segments
 	state := cleaner.State{
-		Now: m.cfg.Now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
+		Now: t.now(), Leading: s.Leading, Tiered: s.Remote, LogStart: s.LogStartOffset,
 		HighWatermark: s.HighWatermark, RemoteEnd: s.RemoteEndOffset, DiskPressure: pressure && s.Tiered,
 	}
 	for _, segment := range s.Segments {

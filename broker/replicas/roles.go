@@ -47,7 +47,7 @@ func (m *Manager) runRoles() {
 		}
 		w := changes.take()
 		var touched []*replica
-		for tp, r := range m.replicas() {
+		for tp, r := range m.hosted.all() {
 			if _, ok := w.topics[tp.Topic]; (ok || w.all) && r.p != nil {
 				touched = append(touched, r)
 			}
@@ -175,7 +175,7 @@ func (m *Manager) tellRole(r *replica) {
 	r.role.told = now
 	m.telling.Lock()
 	defer m.telling.Unlock()
-	if hosted := m.lookup(r.TopicPartition()); hosted != nil && hosted.p == r.p {
+	if hosted := m.hosted.lookup(r.TopicPartition()); hosted != nil && hosted.p == r.p {
 		m.cfg.Replication.RoleChanged(r.p)
 	}
 }

@@ -6,12 +6,21 @@ import (
 	"strandline/metadata/image"
 )
 
-// settings returns a topic's effective configuration here.
-func (m *Manager) settings(img *image.Image, t *image.Topic) config.Topic {
-	s := config.EffectiveTopic(config.Layers{
-		Topic: t.Configs, Broker: img.BrokerConfig(m.self), Cluster: img.BrokerConfig(cluster.NoBroker),
-		Static: m.cfg.Broker.Static, TieredByDefault: t.TieredByDefault,
-	})
+// liveSettings resolves the settings that can change while the broker runs.
+type liveSettings struct {
+	image  func() *image.Image // the newest
+	broker *config.Broker
+}
+
+func (l liveSettings) layers(img *image.Image) config.Layers {
+	return config.Layers{Broker: img.BrokerConfig(cluster.BrokerID(l.broker.NodeID)), Cluster: img.BrokerConfig(cluster.NoBroker), Static: l.broker.Static}
+}
+
+// topic returns a topic's effective configuration here.
+func (l liveSettings) topic(img *image.Image, t *image.Topic) config.Topic {
+	layers := l.layers(img)
+	layers.Topic, layers.TieredByDefault = t.Configs, t.TieredByDefault
+	s := config.EffectiveTopic(layers)
 	if t.Hold != cluster.NoHold {
 		s.RetentionTime, s.RetentionBytes = config.Forever, config.Unlimited
 		if !s.TierCompacted { // the tier's compactor knows of the hold, and measures the lag meanwhile
@@ -21,6 +30,9 @@ func (m *Manager) settings(img *image.Image, t *image.Topic) config.Topic {
 	return s
 }
 
-func (m *Manager) cordoned(d *dir) bool {
-	return config.Layers{Broker: m.cfg.Watch.Image().BrokerConfig(m.self), Static: m.cfg.Broker.Static}.Cordons(d.Path)
+// cordons reports whether cordoned.log.dirs lists a directory. The key has no cluster default.
+func (l liveSettings) cordons(d *dir) bool {
+	layers := l.layers(l.image())
+	layers.Cluster = nil
+	return layers.Cordons(d.Path)
 }

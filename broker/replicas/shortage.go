@@ -64,31 +64,31 @@ func remedyFor(s partition.Shortage) string {
 
 // probe reports whether a test write has just succeeded. Free bytes alone do not
 // show that a directory takes writes: a quota or the inodes may be used up.
-func (m *Manager) probe(d *dir, u disk.Usage, now time.Time) bool {
+func (s *Space) probe(d *dir, u disk.Usage, now time.Time) bool {
 	h := &d.room
 	if !h.refused.Load() && (!h.fewInodes.Load() || now.Sub(h.probed) < recountEvery) {
 		return false
 	}
-	if u.FreeBytes < h.resumeAt(u, m.cfg.Broker.DiskReservedBytes) || now.Sub(h.probed) < probeEvery {
+	if u.FreeBytes < h.resumeAt(u, s.reserve) || now.Sub(h.probed) < probeEvery {
 		return false
 	}
 	if h.refused.Load() && h.said.IsZero() {
 		return false // the log names the cause first
 	}
 	h.probed = now
-	err := m.testWrite(d, u)
+	err := s.testWrite(d, u)
 	if err != nil {
-		m.dirTrouble(d, err)
+		s.dirTrouble(d, err)
 	}
 	return err == nil
 }
 
-func (m *Manager) testWrite(d *dir, u disk.Usage) error {
+func (s *Space) testWrite(d *dir, u disk.Usage) error {
 	bytes := int64(probeBytes)
-	if m.cfg.Ballast && !d.ballast.Held() {
+	if s.keepsBallast && !d.ballast.Held() {
 		bytes += ballastMaxBytes // the room that the ballast gave up is not for clients
 	}
-	return disk.Probe(m.fs, d.Path, probeFiles, min(bytes, u.TotalBytes/16))
+	return disk.Probe(s.fs, d.Path, probeFiles, min(bytes, u.TotalBytes/16))
 }
 
 // DirStatus describes one log directory.
@@ -103,26 +103,26 @@ type DirStatus struct {
 }
 
 // DirStatuses describes the log directories.
-func (m *Manager) DirStatuses() []DirStatus {
-	out := make([]DirStatus, 0, len(m.dirs))
-	for _, d := range m.dirs {
-		s := DirStatus{Path: d.Path, ID: d.ID, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
-		if s.Offline == nil && d.room.full.Load() {
-			s.Full = d.shortage()
+func (s *Space) DirStatuses() []DirStatus {
+	out := make([]DirStatus, 0, len(s.dirs))
+	for _, d := range s.dirs {
+		status := DirStatus{Path: d.Path, ID: d.ID, Offline: d.offlineErr(), FreeBytes: d.freeBytes.Load(), Replicas: int(d.replicas.Load())}
+		if status.Offline == nil && d.room.full.Load() {
+			status.Full = d.shortage()
 		}
-		out = append(out, s)
+		out = append(out, status)
 	}
 	return out
 }
 
 // Writable reports whether every working log directory takes produce requests,
 // and gives a reason for each one that does not.
-func (m *Manager) Writable() (bool, []string) {
+func (s *Space) Writable() (bool, []string) {
 	var reasons []string
-	for _, d := range m.DirStatuses() {
+	for _, d := range s.DirStatuses() {
 		if d.Full != "" {
 			reasons = append(reasons, fmt.Sprintf("log directory %s is full, writes are refused: %v (%d bytes free, %d reserved)",
-				d.Path, d.Full, d.FreeBytes, m.cfg.Broker.DiskReservedBytes))
+				d.Path, d.Full, d.FreeBytes, s.reserve))
 		}
 	}
 	return len(reasons) == 0, reasons

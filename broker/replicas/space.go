@@ -2,6 +2,7 @@ package replicas
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
 	"path"
@@ -36,6 +37,21 @@ const (
 	ballastMaxBytes = 4 << 20
 	ballastName     = "ballast"
 )
+
+// Space watches the free space of the log directories. It decides when clients are
+// refused, and frees space. It keeps a headroom in each dir, and needs no lock.
+type Space struct {
+	dirs         []*dir
+	hosted       *registry
+	retention    *Retention
+	dirTrouble   func(*dir, error) // takes a directory offline if the error calls for it
+	hasten       func(*dir)        // removes the folders of deleted replicas at once
+	reserve      int64             // disk.reserved.bytes
+	keepsBallast bool
+	fs           disk.FS
+	now          func() time.Time
+	logger       *slog.Logger
+}
 
 // noSpace says that an error means a full disk.
 func noSpace(err error) bool {
@@ -89,20 +105,19 @@ func (h *headroom) look(u disk.Usage, reserve int64, probed bool) (began bool) {
 }
 
 // diskFull says whether clients are refused.
-func (m *Manager) diskFull(d *dir) bool {
-	reserve := m.cfg.Broker.DiskReservedBytes
+func (s *Space) diskFull(d *dir) bool {
 	if d.room.full.Load() {
 		return true
 	}
-	if d.freeBytes.Load()-reserve >= nearBytes || d.totalBytes.Load() == 0 {
+	if d.freeBytes.Load()-s.reserve >= nearBytes || d.totalBytes.Load() == 0 {
 		return false
 	}
-	looked, now := d.room.looked.Load(), m.cfg.Now().UnixNano()
+	looked, now := d.room.looked.Load(), s.now().UnixNano()
 	if now-looked < int64(nearEvery) || !d.room.looked.CompareAndSwap(looked, now) {
 		return false
 	}
-	usage, err := m.fs.Usage(d.Path)
-	if err != nil || usage.FreeBytes >= reserve {
+	usage, err := s.fs.Usage(d.Path)
+	if err != nil || usage.FreeBytes >= s.reserve {
 		return false // the housekeeping meets the error too
 	}
 	d.room.full.Store(true) // the housekeeping says so, and makes room
@@ -111,57 +126,56 @@ func (m *Manager) diskFull(d *dir) bool {
 
 // newBallast reserves space for a directory's checkpoints. On a full disk,
 // freeing space may first require writing a new log start offset.
-func (m *Manager) newBallast(d *dir) *disk.Ballast {
-	return disk.NewBallast(m.fs, disk.BallastConfig{
-		Name: path.Join(d.Path, ballastName), MaxBytes: ballastMaxBytes, Logger: m.cfg.Logger, OnRelease: d.hadNoSpace,
+func (s *Space) newBallast(d *dir) *disk.Ballast {
+	return disk.NewBallast(s.fs, disk.BallastConfig{
+		Name: path.Join(d.Path, ballastName), MaxBytes: ballastMaxBytes, Logger: s.logger, OnRelease: d.hadNoSpace,
 		Of: "a log directory", Effect: "clients are refused until there is room again",
 	})
 }
 
 // tend makes the directory's ballast, and again after it was used.
-func (m *Manager) tend(d *dir, now time.Time) {
-	if !m.cfg.Ballast || d.room.pressed || now.Sub(d.room.tended) < probeEvery {
+func (s *Space) tend(d *dir, now time.Time) {
+	if !s.keepsBallast || d.room.pressed || now.Sub(d.room.tended) < probeEvery {
 		return
 	}
 	d.room.tended = now
-	if err := d.ballast.Tend(m.cfg.Broker.DiskReservedBytes); err != nil && !noSpace(err) {
-		m.dirTrouble(d, err)
+	if err := d.ballast.Tend(s.reserve); err != nil && !noSpace(err) {
+		s.dirTrouble(d, err)
 	}
 }
 
-// measureSpace compares every directory's free space with disk.reserved.bytes
-// and frees some where there is too little.
-func (m *Manager) measureSpace(now time.Time) {
-	reserve := m.cfg.Broker.DiskReservedBytes
-	for _, d := range m.dirs {
+// check compares every directory's free space with disk.reserved.bytes
+// and frees some where there is too little. Only the housekeeping goroutine calls it.
+func (s *Space) check(ctx context.Context, now time.Time) {
+	for _, d := range s.dirs {
 		if d.offlineErr() != nil {
 			continue
 		}
-		usage, err := m.measure(d)
+		usage, err := s.measure(d)
 		if err != nil {
 			continue
 		}
-		began := d.room.look(usage, reserve, m.probe(d, usage, now))
+		began := d.room.look(usage, s.reserve, s.probe(d, usage, now))
 		switch {
 		case began, d.room.full.Load() && now.Sub(d.room.said) >= spaceSaidEvery:
 			d.room.said = now
-			m.sayFull(d, usage, reserve)
+			s.sayFull(d, usage)
 		case !d.room.full.Load() && !d.room.said.IsZero() && now.Sub(d.room.probed) >= relapseWithin:
 			d.room.said = time.Time{}
-			m.cfg.Logger.Info("log directory has room again: clients write", "dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", reserve)
+			s.logger.Info("log directory has room again: clients write", "dir", d.Path, "free_bytes", usage.FreeBytes, "reserved_bytes", s.reserve)
 		}
 		if d.room.pressed && (began || now.Sub(d.room.relieve) >= relieveEvery) {
 			d.room.relieve = now
-			m.relieve(d)
+			s.relieve(ctx, d)
 		}
-		m.tend(d, now)
+		s.tend(d, now)
 	}
 }
 
-func (m *Manager) measure(d *dir) (disk.Usage, error) {
-	usage, err := m.fs.Usage(d.Path)
+func (s *Space) measure(d *dir) (disk.Usage, error) {
+	usage, err := s.fs.Usage(d.Path)
 	if err != nil {
-		m.dirTrouble(d, err)
+		s.dirTrouble(d, err)
 		return usage, err
 	}
 	d.freeBytes.Store(usage.FreeBytes)
@@ -171,25 +185,23 @@ func (m *Manager) measure(d *dir) (disk.Usage, error) {
 }
 
 // sayFull logs a full directory with the remedy.
-func (m *Manager) sayFull(d *dir, u disk.Usage, reserve int64) {
-	name, bytes := m.largestTopic(d)
+func (s *Space) sayFull(d *dir, u disk.Usage) {
+	name, bytes := s.largestTopic(d)
 	attrs := []any{
-		"dir", d.Path, "free_bytes", u.FreeBytes, "total_bytes", u.TotalBytes, "disk.reserved.bytes", reserve,
-		"resumes_at_bytes", d.room.resumeAt(u, reserve),
+		"dir", d.Path, "free_bytes", u.FreeBytes, "total_bytes", u.TotalBytes, "disk.reserved.bytes", s.reserve,
+		"resumes_at_bytes", d.room.resumeAt(u, s.reserve),
 		"cause", d.shortage().Error(), "remedy", remedyFor(d.shortage()),
 	}
 	if name != "" {
 		attrs = append(attrs, slog.Group("largest_topic", "name", name, "local_bytes", bytes))
 	}
-	m.cfg.Logger.Error("log directory is full: produce requests wait for room and are refused (NOT_ENOUGH_REPLICAS) before they time out; reads and deletions go on", attrs...)
+	s.logger.Error("log directory is full: produce requests wait for room and are refused (NOT_ENOUGH_REPLICAS) before they time out; reads and deletions go on", attrs...)
 }
 
-func (m *Manager) largestTopic(d *dir) (string, int64) {
+func (s *Space) largestTopic(d *dir) (string, int64) {
 	sizes := map[string]int64{}
-	for _, r := range m.replicas() {
-		if r.dir == d && r.p != nil {
-			sizes[r.Key.Topic] += r.p.LocalBytes()
-		}
+	for _, r := range s.hosted.openIn(d) {
+		sizes[r.Key.Topic] += r.p.LocalBytes()
 	}
 	name, most := "", int64(0)
 	for topic, bytes := range sizes {
@@ -204,30 +216,30 @@ func (m *Manager) largestTopic(d *dir) (string, int64) {
 // that await their delay, then expired segments, then as many uploaded segments
 // as needed, oldest first. If that is not enough, it seals active segments so
 // that they can be uploaded.
-func (m *Manager) relieve(d *dir) {
-	m.hasten(d)
-	here := m.replicasIn(d)
+func (s *Space) relieve(ctx context.Context, d *dir) {
+	s.hasten(d)
+	here := s.hosted.openIn(d)
 	for _, r := range here {
-		if m.ctx.Err() != nil {
+		if ctx.Err() != nil {
 			return
 		}
-		if _, err := m.retain(r); err != nil {
-			m.cfg.Logger.Debug("retention under disk pressure failed", "partition", r.Key.String(), "err", err)
+		if _, err := s.retention.retain(ctx, r); err != nil {
+			s.logger.Debug("retention under disk pressure failed", "partition", r.Key.String(), "err", err)
 		}
 		_ = r.p.RemoveNow()
 	}
-	for _, l := range m.leaving(here) {
-		if m.ctx.Err() != nil || m.comfortable(d) {
+	for _, l := range s.leaving(here) {
+		if ctx.Err() != nil || s.comfortable(d) {
 			return
 		}
-		m.leave(l)
+		s.leave(l)
 	}
-	if !d.room.full.Load() || !slices.ContainsFunc(here, func(r *replica) bool { return r.p.Settings().Tiered }) || m.comfortable(d) {
+	if !d.room.full.Load() || !slices.ContainsFunc(here, func(r *replica) bool { return r.p.Settings().Tiered }) || s.comfortable(d) {
 		return
 	}
 	for _, r := range here {
-		s := r.p.Status()
-		if n := len(s.Segments); s.Tiered && s.Leading && n > 0 && s.Segments[n-1].Bytes >= sealBytesMin {
+		status := r.p.Status()
+		if n := len(status.Segments); status.Tiered && status.Leading && n > 0 && status.Segments[n-1].Bytes >= sealBytesMin {
 			_ = r.p.Roll()
 		}
 	}
@@ -236,32 +248,38 @@ func (m *Manager) relieve(d *dir) {
 // MakeRoom removes uploaded segments, oldest first, until another directory has so many
 // bytes beyond the reserve. Local retention alone may keep a shared disk too full for
 // ever. Only log directories on a file system of the same size give way.
-func (m *Manager) MakeRoom(other string, bytes int64) {
-	theirs, err := m.fs.Usage(other)
-	for _, d := range m.dirs {
+func (s *Space) MakeRoom(other string, bytes int64) {
+	theirs, err := s.fs.Usage(other)
+	for _, d := range s.dirs {
 		if err != nil || d.offlineErr() != nil || d.totalBytes.Load() != theirs.TotalBytes {
 			continue
 		}
-		for _, l := range m.leaving(m.replicasIn(d)) {
-			if usage, err := m.fs.Usage(d.Path); err != nil || usage.FreeBytes-bytes >= m.cfg.Broker.DiskReservedBytes {
+		for _, l := range s.leaving(s.hosted.openIn(d)) {
+			if usage, err := s.fs.Usage(d.Path); err != nil || usage.FreeBytes-bytes >= s.reserve {
 				break
 			}
 			l.removal.Reason = cleaner.ReasonRoom
-			m.leave(l)
+			s.leave(l)
 		}
 	}
 }
 
 // comfortable reports whether nothing more has to leave the directory early.
-func (m *Manager) comfortable(d *dir) bool {
-	usage, err := m.measure(d)
+func (s *Space) comfortable(d *dir) bool {
+	usage, err := s.measure(d)
 	if err != nil {
 		return true
 	}
-	if usage.FreeBytes < d.room.comfortable(usage, m.cfg.Broker.DiskReservedBytes) {
+	if usage.FreeBytes < d.room.comfortable(usage, s.reserve) {
 		return false
 	}
-	return !d.room.refused.Load() || m.testWrite(d, usage) == nil
+	return !d.room.refused.Load() || s.testWrite(d, usage) == nil
+}
+
+// spare returns how many bytes a directory can take before segments leave it early.
+func (s *Space) spare(d *dir) (int64, error) {
+	usage, err := s.fs.Usage(d.Path)
+	return usage.FreeBytes - d.room.comfortable(usage, s.reserve), err
 }
 
 // leaver is a local segment that the tier has.
@@ -273,11 +291,11 @@ type leaver struct {
 
 // leaving lists the removable segments, oldest first and in log order within a
 // replica.
-func (m *Manager) leaving(here []*replica) []leaver {
+func (s *Space) leaving(here []*replica) []leaver {
 	var all []leaver
 	for _, r := range here {
 		var age time.Time
-		plan, _ := m.plan(r, true)
+		plan, _ := s.retention.plan(r, true)
 		for _, removal := range plan.Removals {
 			if removal.Reason != cleaner.ReasonDiskPressure {
 				continue
@@ -294,13 +312,13 @@ func (m *Manager) leaving(here []*replica) []leaver {
 	return all
 }
 
-func (m *Manager) leave(l leaver) {
+func (s *Space) leave(l leaver) {
 	removed, bytes, err := l.r.p.TrimLocal(l.removal.Segment.Next)
 	if err == nil {
 		err = l.r.p.RemoveNow()
 	}
-	m.countRemoved(l.r, removed, bytes, l.removal.Reason)
+	s.retention.countRemoved(l.r, removed, bytes, l.removal.Reason)
 	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {
-		m.cfg.Logger.Warn("a segment that the tier has cannot leave a full directory", "partition", l.r.Key.String(), "err", err)
+		s.logger.Warn("a segment that the tier has cannot leave a full directory", "partition", l.r.Key.String(), "err", err)
 	}
 }

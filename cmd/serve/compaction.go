@@ -36,10 +36,10 @@ func (n *Node) startCompactor(context.Context) error {
 	n.compactor = tiercompaction.New(tiercompaction.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
 		Scratch: n.scratch.Create, ScratchRoom: n.scratch.Room, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
-		MakeRoom: func(bytes int64) { n.replicas.MakeRoom(b.Cache.Dir, bytes) },
-		Replicas: n.compactable, Cleaner: n.replicas.CleanerConfig, MayRewrite: n.mayRewrite, Pace: n.replicas.PaceCompaction,
+		MakeRoom: func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
+		Replicas: n.compactable, Cleaner: n.replicas.Compaction.Config, MayRewrite: n.mayRewrite, Pace: n.replicas.Compaction.Pace,
 		Held: n.held, Replicated: n.replicated, Urge: n.archiver.Urge,
-		IndexRoom: n.replicas.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
+		IndexRoom: n.replicas.Compaction.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
 	n.compactor.Start()

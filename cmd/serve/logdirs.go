@@ -17,10 +17,10 @@ import (
 // logDirs are the log directories as the handlers see them.
 type logDirs struct{ m *replicas.Manager }
 
-func (l logDirs) Known(dir string) bool { return l.m.HasDir(dir) }
+func (l logDirs) Known(dir string) bool { return l.m.Moves.HasDir(dir) }
 
 func (l logDirs) Move(tp cluster.TopicPartition, dir string) error {
-	return moveError(l.m.Move(tp, dir))
+	return moveError(l.m.Moves.Move(tp, dir))
 }
 
 // moveError says in the handlers' words why a move does not begin. A broker that

@@ -232,7 +232,7 @@ func (r *Reporter) probed(probe report.Probe) report.Probed {
 		_, unopened, starved := r.Replicas.Servable()
 		answer.Unopened = len(unopened)+starved > 0
 	}
-	if writable, reasons := r.Replicas.Writable(); !writable {
+	if writable, reasons := r.Replicas.Space.Writable(); !writable {
 		answer.Full = reasons
 	}
 	for _, tp := range probe.Partitions {

@@ -40,7 +40,7 @@ func (r *Reporter) Readiness() admin.Readiness {
 			note(false, []string{"the metadata quorum has no leader"})
 		}
 	default:
-		for _, check := range []Check{r.Parts.Lifecycle.Ready, r.Replicas.Ready, r.Replicas.Writable, r.Parts.CoordinatorsReady} {
+		for _, check := range []Check{r.Parts.Lifecycle.Ready, r.Replicas.Ready, r.Replicas.Space.Writable, r.Parts.CoordinatorsReady} {
 			note(check())
 		}
 		if state.Ready && r.Parts.LeadershipReady != nil {

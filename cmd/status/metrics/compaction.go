@@ -27,7 +27,7 @@ func compaction(r *status.Reporter, index *keyindex.Index) prometheus.Collector 
 		compactionRunning, compactionStuck, compactionRatio, keyIndexDisk,
 	}, func(out samples) {
 		out.gauge(keyIndexDisk, float64(index.DiskBytes()))
-		s := r.Replicas.CompactionStats()
+		s := r.Replicas.Compaction.Stats()
 		for d, v := range map[*prometheus.Desc]int64{
 			compactionPasses: s.Passes, compactionFailures: s.Failures, compactionRecords: s.RecordsRemoved, compactionRead: s.BytesRead,
 			compactionWritten: s.BytesWritten, compactionFreed: s.BytesReclaimed,

@@ -72,13 +72,13 @@ func disks(r *status.Reporter) prometheus.Collector {
 				seen[dir] = true
 			}
 		}
-		for i, d := range r.Replicas.DirStatuses() {
+		for i, d := range r.Replicas.Space.DirStatuses() {
 			dir := b.LogDirs[i] // spelled as in the series above
 			out.gauge(diskFull, float64(oneIf(d.Full != "")), dir)
 			out.gauge(diskOffline, float64(oneIf(d.Offline != nil)), dir)
 			out.gauge(diskReserved, float64(b.DiskReservedBytes), dir)
 		}
-		s := r.Replicas.Stats()
+		s := r.Replicas.Retention.Stats()
 		out.counter(retentionSegments, float64(s.SegmentsRemoved))
 		out.counter(retentionBytes, float64(s.BytesRemoved))
 		out.counter(retentionFailures, float64(s.RetentionFailures))
