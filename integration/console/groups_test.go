@@ -118,7 +118,7 @@ func TestGroupBehindInTheBucket(t *testing.T) {
 	c.Write(topic, 0, "rolls the segment")
 	adm := kadm.NewClient(c.Client())
 	defer adm.Close()
-	kit.Eventually(t, kit.ClusterPatience, "the records are only in the bucket", func() bool {
+	kit.Eventually(t, kit.ClusterPatience, "the records are only in the store", func() bool {
 		starts, _ := adm.ListLocalLogStartOffsets(t.Context(), topic)
 		return starts[topic][0].Offset > 2
 	})

@@ -97,10 +97,10 @@ func TestStripsShowWhereTheRecordsAre(t *testing.T) {
 			return b.Count(".strips tbody tr:first-child "+selector) > 0
 		})
 	}
-	reloadUntil("the oldest records are only in the bucket", `.span-disk:not([x="0%"])`, func() {})
+	reloadUntil("the oldest records are only in the store", `.span-disk:not([x="0%"])`, func() {})
 	cli(t, c, "topic", "alter", name, "--config", "local.retention.bytes=1000000000", "--config", "remote.copy.lag.ms=1800000")
 	reloadUntil("a sealed segment is held back", ".span-waiting", func() { write(5) })
-	b.Reloading(".legend", "In the bucket", "Waits for upload", "On disk", "reads here")
+	b.Reloading(".legend", "In the store", "Waits for upload", "On disk", "reads here")
 	b.Reloading(".strips tbody tr:nth-child(3)", "Empty")
 	b.Reloading("#readers", markup, name+"-search")
 	b.Reloading(".strips tbody tr:first-child .tick text", "A\nB")
@@ -116,7 +116,7 @@ func TestStripsShowWhereTheRecordsAre(t *testing.T) {
 	// The keyboard reaches the same facts and links.
 	b.Await(`(e => (e.focus(), document.activeElement === e))(document.querySelector('.partition summary'))`)
 	b.Press(kb.Enter, kb.Tab)
-	b.See(".partition[open]", "In the bucket", "offsets 0 to", "Waits for upload", markup, "offset 3")
+	b.See(".partition[open]", "In the store", "offsets 0 to", "Waits for upload", markup, "offset 3")
 	b.Shoot("topic")
 	b.Navigating(func() { b.Press(kb.Enter) })
 	require.Equal(t, fmt.Sprintf("/console/records?topic=%s&partition=0&offset=0", name), b.Location())
@@ -148,7 +148,7 @@ func TestManyPartitionsArePaged(t *testing.T) {
 	b := browse(t, c.Node(1))
 	b.Open("/console/topic?name=" + name)
 	b.Reloading(".card h2", "the longest has 9 offsets")
-	require.NotContains(t, b.Text("#partitions .legend"), "bucket")
+	require.NotContains(t, b.Text("#partitions .legend"), "store")
 	require.Equal(t, 50, b.Count(".strips tbody tr"))
 	b.Follow("a[rel=next]")
 	b.Reloading(".strips tbody th", "50\n51")

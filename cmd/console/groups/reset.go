@@ -16,7 +16,7 @@ import (
 	"strandline/cmd/strandline/usage"
 )
 
-// resetTimeout leaves room for a search by time in the bucket, and for a slow commit.
+// resetTimeout leaves room for a search by time in the store, and for a slow commit.
 const resetTimeout = 15 * time.Second
 
 // offsetsFile stands for the pasted offsets in a command.

@@ -67,7 +67,7 @@ var choices = []choice{
 	{"retention.ms", "Retention", [][2]string{
 		{"3600000", "1 hour"}, {"86400000", "1 day"}, {"604800000", "7 days"}, {"2592000000", "30 days"}, {"31536000000", "365 days"}, {"-1", "Forever"},
 	}},
-	{"remote.storage.enable", "Storage", [][2]string{{"true", "Disks and bucket"}, {"false", "Disks only"}}},
+	{"remote.storage.enable", "Storage", [][2]string{{"true", "Disks and store"}, {"false", "Disks only"}}},
 }
 
 // create shows the form of a new topic with the command for its fields, and creates the topic on POST.
@@ -123,7 +123,7 @@ func remove(w http.ResponseWriter, r *http.Request, h heading) {
 	}
 	a := action{
 		heading: h, Command: command(r, "delete", h.Name),
-		Losses: []string{"All records of the topic are deleted, on the disks and in the bucket. So are the groups' offsets in it."},
+		Losses: []string{"All records of the topic are deleted, on the disks and in the store. So are the groups' offsets in it."},
 	}
 	if loss := topic.InternalLoss(h.Name); loss != "" {
 		a.Losses = append(a.Losses, "Without this topic, "+loss+".")

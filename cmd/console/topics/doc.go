@@ -3,7 +3,7 @@
 // through cmd/strandline/topic.
 //
 // A strip's horizontal axis is the partition's offsets, from log start to log end. It has a
-// lane for the bucket, the disk and compaction, so position and pattern carry the meaning
+// lane for the store, the disk and compaction, so position and pattern carry the meaning
 // without colour.
 //
 // Goroutines: one for each part of a page, ended before the page is sent.

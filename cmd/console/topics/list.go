@@ -37,7 +37,7 @@ var topicTable = page.Listing[listRow]{
 		{Key: "replicas", Title: "Replicas", Number: true, Wide: true, Compare: page.By(func(t listRow) int { return t.ReplicationFactor })},
 		{Key: "size", Title: "Stored", Number: true, Compare: page.By(func(t listRow) int64 { return t.Size.N })},
 		{Key: "disk", Title: "On disks", Number: true, Wide: true, Compare: page.By(func(t listRow) int64 { return t.LocalBytes.N })},
-		{Key: "bucket", Title: "In the bucket", Number: true, Wide: true, Compare: page.By(func(t listRow) int64 { return t.RemoteBytes.N })},
+		{Key: "bucket", Title: "In the store", Number: true, Wide: true, Compare: page.By(func(t listRow) int64 { return t.RemoteBytes.N })},
 		{Key: "in", Title: "In", Number: true, Compare: page.By(func(t listRow) int64 { return t.In.N })},
 		{Key: "out", Title: "Out", Number: true, Wide: true, Compare: page.By(func(t listRow) int64 { return t.Out.N })},
 		{Key: "groups", Title: "Groups", Wide: true, Compare: page.By(func(t listRow) int { return -len(t.Readers) - t.Others })},

@@ -39,7 +39,7 @@ var partitionTable = page.Listing[partitionRow]{
 		{Title: "Log start to log end"},
 		{Key: "offsets", Title: "Offsets", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.Records })},
 		{Key: "disk", Title: "On disk", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.LocalBytes })},
-		{Key: "bucket", Title: "In the bucket", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.RemoteBytes })},
+		{Key: "bucket", Title: "In the store", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.RemoteBytes })},
 		{Key: "lag", Title: "Largest lag", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int64 { return p.Lag.N })},
 		{Key: "leader", Title: "Leader", Number: true, Wide: true, Compare: page.By(func(p partitionRow) int32 { return int32(p.Leader) })},
 	},

@@ -35,9 +35,9 @@ const (
 
 // legend names the kinds, in the order of the lanes.
 var legend = []legendEntry{
-	{inBucket, "bucket", "In the bucket"},
-	{waiting, "bucket", "Waits for upload"},
-	{unsealed, "bucket", "Waits until its segment is sealed"},
+	{inBucket, "store", "In the store"},
+	{waiting, "store", "Waits for upload"},
+	{unsealed, "store", "Waits until its segment is sealed"},
 	{onDisk, "disk", "On disk"},
 	{removable, "compact", "Compaction can remove (share of the bytes)"},
 	{unindexed, "compact", "Not yet examined by compaction"},
@@ -84,7 +84,7 @@ type tick struct {
 	Label, Anchor string
 }
 
-// newStrip draws a partition. uploads says that its sealed segments go to the bucket.
+// newStrip draws a partition. uploads says that its sealed segments go to the store.
 // It sorts positions by offset.
 func newStrip(p report.PartitionState, tiered, uploads bool, positions []position) strip {
 	s := strip{Start: int64(p.LogStartOffset), End: int64(max(p.LogStartOffset, p.RemoteEndOffset, p.LogEndOffset))}
@@ -105,7 +105,7 @@ func newStrip(p report.PartitionState, tiered, uploads bool, positions []positio
 		if !uploads {
 			sealed, end = uploaded, uploaded
 		}
-		s.addLane("bucket", s.offsets(inBucket, s.Start, uploaded), s.offsets(waiting, uploaded, sealed), s.offsets(unsealed, sealed, end))
+		s.addLane("store", s.offsets(inBucket, s.Start, uploaded), s.offsets(waiting, uploaded, sealed), s.offsets(unsealed, sealed, end))
 	}
 	s.addLane("disk", s.offsets(onDisk, max(int64(p.LocalStartOffset), s.Start), int64(p.LogEndOffset)))
 	if c := p.TierCompaction; c != nil && c.Activity != report.NotRequested {

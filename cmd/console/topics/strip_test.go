@@ -36,20 +36,20 @@ func TestStripsOfEachKindOfPartition(t *testing.T) {
 		tiered, uploads bool
 		want            string
 	}{
-		"tiered":        {tiered, true, true, "bucket: bucket 0+60 waiting 60+30 unsealed 90+10 disk: disk 40+60"},
-		"older release": {older, true, true, "bucket: bucket 0+60 waiting 60+40 disk: disk 40+60"},
-		"no uploads":    {tiered, true, false, "bucket: bucket 0+60 disk: disk 40+60"},
-		"compacted":     {compacted, true, false, "bucket: bucket 0+60 disk: disk 40+60 compact: dead 0+20 unindexed 50+10"},
+		"tiered":        {tiered, true, true, "store: bucket 0+60 waiting 60+30 unsealed 90+10 disk: disk 40+60"},
+		"older release": {older, true, true, "store: bucket 0+60 waiting 60+40 disk: disk 40+60"},
+		"no uploads":    {tiered, true, false, "store: bucket 0+60 disk: disk 40+60"},
+		"compacted":     {compacted, true, false, "store: bucket 0+60 disk: disk 40+60 compact: dead 0+20 unindexed 50+10"},
 		"untiered":      {state{LogStartOffset: 5, LocalStartOffset: 5, LogEndOffset: 9}, false, false, "disk: disk 0+100"},
 		"compacted locally": {
 			state{LogEndOffset: 10, LocalCompaction: &report.LocalCompaction{DeadBytes: 1, UnindexedBytes: 3, EndOffset: 8}},
 			false, false, "disk: disk 0+100 compact: dead 0+20 unindexed 20+60",
 		},
 		"empty":         {state{LogStartOffset: 7, LocalStartOffset: 7, RemoteEndOffset: 7, LogEndOffset: 7}, true, true, ""},
-		"offline":       {state{LocalStartOffset: -1, RemoteEndOffset: 50, LogEndOffset: -1}, true, true, "bucket: bucket 0+100 disk:"},
+		"offline":       {state{LocalStartOffset: -1, RemoteEndOffset: 50, LogEndOffset: -1}, true, true, "store: bucket 0+100 disk:"},
 		"nothing known": {state{LocalStartOffset: -1, LogEndOffset: -1}, true, true, ""},
 		"one in a billion": {
-			state{LocalStartOffset: 1e9, RemoteEndOffset: 1e9, LogEndOffset: 1e9 + 1}, true, true, "bucket: bucket 0+100 waiting 99.4+0.6 disk: disk 99.4+0.6",
+			state{LocalStartOffset: 1e9, RemoteEndOffset: 1e9, LogEndOffset: 1e9 + 1}, true, true, "store: bucket 0+100 waiting 99.4+0.6 disk: disk 99.4+0.6",
 		},
 	} {
 		require.Equal(t, c.want, drawn(newStrip(c.state, c.tiered, c.uploads, nil)), name)
