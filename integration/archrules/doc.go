@@ -1,5 +1,4 @@
-// Package archrules keeps the import table of the project as a test: which
-// package may import which, that planes import one way only, that every package
-// has a package comment in doc.go, and what else about the tree a compiler
-// cannot say. It owns no code that runs; it only reads source files.
+// Package archrules tests what a compiler cannot say about the tree: which package may
+// import which, that layers import one way, and which packages are pure or may reach files
+// and sockets. It only reads source files. CONTRIBUTING.md lists the rules.
 package archrules
