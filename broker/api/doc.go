@@ -3,21 +3,21 @@
 // every API once, with its versions, its shape and its handler. Each handler gets a
 // call: the request with its connection.
 //
-// Owns: the meaning of each request, the mapping of errors to Kafka codes (in
-// codes.go), the ports that it needs of the replicas hosted here (Replicas,
-// Partition), of the cluster (Cluster) and of the configuration (Configs).
+// Owns: the meaning of each request, the mapping of errors to Kafka codes (codes.go, and a
+// few cases in the handlers), the ports that it needs of the replicas hosted here
+// (Replicas, Partition), of the cluster (Cluster) and of the configuration (Configs).
 //
-// May not touch: sockets, files, the log's format beyond the header of a
-// produced batch, the controller's rules.
+// May not touch: sockets, the controller's rules, or files other than the regions that a
+// partition gives out. broker/storage/recordbatch converts records for old clients.
 //
 // Goroutines: a fetch reads several remote partitions in parallel, and
-// Deferred.Complete waits for them. ListOffsets and DeleteRecords also work on
-// several partitions at once. Up to AutoCreateMax goroutines create topics
-// automatically, and Handler.Close waits for them.
+// Deferred.Complete waits for them. ListOffsets, DeleteRecords and DeleteGroups also work
+// on several items at once. Up to AutoCreateMax goroutines create topics automatically, and
+// Handler.Close waits for them.
 //
-// Errors: Serve returns an error only where the connection must be closed, as
-// Apache Kafka does: a request that cannot be decoded, or one that failed and
-// expects no answer. Everything else is a code in the response.
+// Errors: Serve returns an error only where the connection must be closed: for a request
+// that is not served, cannot be decoded or has rights that cannot be decided, and for one
+// that failed and expects no answer. Everything else is a code in the response.
 //
 // Invariants:
 //

@@ -8,8 +8,8 @@
 // log below it. It declares the ports RemoteLog, LogStartKeeper,
 // LogStartCheckpoint and ISRChanger.
 //
-// May not touch: sockets, Kafka error codes, object stores, the controller. It
-// reads and writes records only through broker/storage/locallog.
+// May not touch: sockets, Kafka error codes, object stores, the controller. It reads and
+// writes local records only through broker/storage/locallog.
 //
 // # Locks
 //
@@ -19,7 +19,8 @@
 // role, settings and offsets atomically. structure serialises the rare operations
 // that remove, truncate or replace segments, so a rewrite can wait for the disk
 // without blocking appends. startMu orders writes of the log start checkpoint
-// with truncations. Order: startMu, structure, writeMu, mu.
+// with truncations. Order: startMu, structure, writeMu, mu. Reads of files also share the
+// lock moving, which a move or a truncation takes alone.
 //
 // # Goroutines
 //

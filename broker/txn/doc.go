@@ -1,6 +1,6 @@
 // Package txn holds the rules of a transactional id as pure functions: the id's
-// Metadata, a request and the time give the next Metadata. Package transactions
-// runs them. See docs/transactions.md.
+// Metadata, a request and the time give the next Metadata. Package txncoord runs them. See
+// docs/transactions.md.
 //
 //	Empty, Complete*  --add partitions-->  Ongoing
 //	Ongoing  --end, time out or fence-->  Prepare*  --markers written-->  Complete*

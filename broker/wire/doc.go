@@ -8,8 +8,7 @@
 // allocations (API.CheckShape), responses (Out) and the way that they reach a socket
 // (Sender, Gate).
 //
-// May not touch: any package of this project except internal/disk. It knows no
-// topic, no partition and no error code.
+// May not touch: topics, partitions, error codes.
 //
 // Goroutines: none.
 //

@@ -5,8 +5,8 @@
 // Owns: the calls between nodes that read state (status.* and tier.local_starts), the
 // rules of merging, the answer of /readyz, and the sentences about sealing, uploads,
 // retention and compaction.
-// May not touch: the state of any part. It only reads, and passes the actions of
-// `cluster rebalance` and `cluster drain` on to the controller.
+// Pages only read, though one starts the runs of `tier verify`. Actions change the log
+// level, and pass rebalances and drains on to the controller.
 //
 // Goroutines: one for each node that a page asks, ended before the page is returned.
 //

@@ -3,6 +3,6 @@
 // of them this machine lacks.
 //
 // It owns the processes that it starts: each ends with the test that asked for
-// it. Everything listens on loopback, on ports that the system chose. It may
-// not be imported outside integration.
+// it. Everything listens on loopback, on ports that the system chose. Outside integration,
+// only tests may import it.
 package kit

@@ -1,4 +1,6 @@
-// Package disk is the interface for all of the project's file access.
+// Package disk is the interface to the files that a node stores. Tests inject errors and
+// power losses behind it. integration/archrules lists the packages that reach files
+// directly, such as those that read an operator's settings and keys.
 //
 // Owns: the FS and File ports; Handle and Region, the reference-counted views of
 // files that responses are made of; OS, the real implementation; Ballast, a wrapper that reserves space to

@@ -1,5 +1,5 @@
-// Package textfile decodes text as editors, spreadsheets and PowerShell save it. Every
-// file that an operator writes passes through it, whether it holds settings or a secret.
+// Package textfile decodes text as editors, spreadsheets and PowerShell save it. Settings,
+// passwords and PEM stores pass through it.
 //
 // Owns: encodings, byte order marks and line ends. May not touch: the syntax of the text.
 //

@@ -29,8 +29,8 @@
 //     RemoteEnd, or in the first local batch, whose base is RemoteEnd.
 //   - C4 Only the current leader epoch changes a partition that has a leader
 //     (I3); an upload is published only under the epoch that started it.
-//   - C5 A segment enters the catalog before its object can exist, and leaves
-//     only when no upload of it can still be running (I5).
+//   - C5 An upload enters the catalog before its object can exist. A segment leaves only
+//     when no upload of it can still be running (I5).
 //   - C6 PrefixMaxTimestamp rises with the base offset of live segments.
 //   - C7 Summary counts equal the sums over the segments.
 //   - C8 Outside an import, every rewritten or imported live segment ends at or

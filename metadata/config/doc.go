@@ -5,8 +5,8 @@
 // Owns: the key tables, parsing and validation with Kafka's messages, the typed
 // values (Topic, Broker), the listing that DescribeConfigs answers, and the
 // generated reference. May not touch: files, environment, flags (cmd reads
-// those). Goroutines: none. Files: none. It imports nothing of ours, so that
-// every package may import it.
+// those). Goroutines: none. Files: none. Every package of this layer and those above may
+// import it.
 //
 // # Precedence
 //

@@ -1,8 +1,9 @@
 // Package store keeps keys and values in Pebble. It is the only package that
 // imports the engine.
 //
-// Owns: DB and Batch, the layout of every key, the adapter that lets Pebble
-// reach files through internal/disk. May not touch: what the values mean.
+// Owns: DB and Batch, the layout of the keys below (broker/storage/keyindex lays out its
+// own), the adapter that lets Pebble reach files through internal/disk. May not touch: what
+// the values mean.
 //
 // Goroutines: Pebble's own, of each DB; Close ends them.
 //

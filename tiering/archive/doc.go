@@ -2,8 +2,8 @@
 // leads to the object store and has them published in the catalog.
 //
 // Owns: upload scheduling, intents, uploads, publishing, and the store's health
-// status. May not touch: local files other than through the partition; retention;
-// objects other than the ones it uploads.
+// status. May not touch: log files other than through the partition; retention; objects
+// other than the ones it uploads.
 //
 // Invariants:
 //

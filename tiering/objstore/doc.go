@@ -21,9 +21,9 @@
 //   - O3 Put with IfAbsent never replaces an object; of several concurrent ones
 //     for a key exactly one succeeds. A store without conditional writes keeps
 //     only the first half, and its Traits say so.
-//   - O4 Retries happen in Guard and nowhere else, so that their number is
-//     bounded in one place; a retried conditional Put that finds its own object
-//     is a success.
+//   - O4 Guard retries a failed request, and a driver never does, so the number of attempts
+//     is bounded in one place. A retried conditional Put that finds its own object is a
+//     success.
 //   - O5 Through Guard every call ends: each attempt has a deadline, and is cut
 //     where no byte moves for the stall time. (A driver that is stuck in the
 //     kernel, as file on a dead disk, ends when the kernel lets it.)

@@ -26,8 +26,8 @@
 //   - C8 A fill starts only if it leaves more than ReservedBytes free on the
 //     disk. Otherwise a reader's fill first evicts a few older ranges. If that is
 //     not enough, the read bypasses the cache.
-//   - C9 Ranges that were read are evicted before unread ones, so nothing is downloaded
-//     twice. An unread range goes first only after two minutes, or while unread ranges
+//   - C9 Ranges that were read are evicted before unread ones, so that read-ahead is not
+//     wasted. An unread range goes first only after two minutes, or while unread ranges
 //     fill three quarters of the cache.
 //
 // Goroutines: one per fill, queued or running; Close cancels them and waits.

@@ -34,7 +34,7 @@
 //   - R9 A read takes batches and aborted transactions from one object.
 //   - R10 Reading ahead starts with a reader's second read. The window grows when the
 //     reader waits for the store, and holds at most four seconds of its reading. All
-//     windows share half of the cache, so no range is evicted before it is read.
+//     windows share half of the cache, so they do not evict each other's unread ranges.
 //   - R11 Nothing is read ahead past the start of the local log.
 //   - R12 A finding of `tier verify` ends with a verdict that covers it, or when its
 //     segment is no longer live. It refuses no read.

@@ -42,5 +42,5 @@
 //
 // Objects: manifests and runs, see tiering/manifest.
 //
-// Errors: none are returned after New other than by Scrub, Compare and CheckCatalog.
+// Errors: those of the background tasks are shown in Status, not returned.
 package sweep

@@ -19,7 +19,8 @@
 // Reset, DeleteSealedBelow, SetStartOffset, AssignEpoch, Producers,
 // Rewrite.Publish and Close. The partition serialises these calls, and blocks
 // segment removal between Rewrite.Prepare and Rewrite.Finish. All other methods
-// are safe for concurrent use. There is one lock, never held over I/O.
+// are safe for concurrent use. mu is never held over I/O. A second lock is held while a
+// transaction index is rebuilt.
 //
 // Errors: ErrOffsetOutOfRange, ErrNotLocal, ErrClosed, ErrNoSpace (nothing was
 // written, or not all that a Flush needs; may be tried again), ErrStorage (sticky:

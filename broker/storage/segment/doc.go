@@ -8,13 +8,13 @@
 // directory for a person.
 //
 // May not touch: state that spans segments: rolling, epochs, producer state, the
-// log's bounds. A Segment syncs only when told to.
+// log's bounds. Append never syncs; the caller decides when to.
 //
 // Goroutines: none.
 //
 // Concurrency: one writer at a time calls Append, Seal, Truncate, WriteIndexes,
-// Recover, Rename and Close of a Segment; lookups may run beside it. Its lock is
-// held over no I/O.
+// Recover, Rename and Close of a Segment; lookups may run beside it. mu is held over no
+// I/O. A second lock is held while CheckTimes reads the file.
 //
 // Errors: *CorruptError with file, position and cause; disk errors wrapped.
 //

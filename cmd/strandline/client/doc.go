@@ -4,5 +4,5 @@
 // Kafka's errors.
 //
 // The families of commands share code through this package, output and usage. They do not
-// import each other.
+// import each other, except that tier takes its exit codes from server.
 package client

@@ -2,10 +2,10 @@
 // aws-sdk-go-v2.
 //
 // Owns: the client and its connections; checksum headers; the classes and
-// remedies of S3's errors. May not touch: files. It retries nothing (the guard
-// does) and buffers no body: a body with a known checksum is read once, payloads
-// are not signed (the checksum header is), and over plain HTTP the SDK gets a
-// seekable reader.
+// remedies of S3's errors. Files: the SDK reads its own settings and credentials. It
+// retries nothing (the guard does) and buffers no body: a body with a known checksum is
+// read once, payloads are not signed (the checksum header is), and over plain HTTP the SDK
+// gets a seekable reader.
 //
 // Goroutines: those of net/http; Close ends idle connections.
 //
