@@ -11,7 +11,6 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
-	"strandline/broker/group/classic"
 	"strandline/broker/group/consumer"
 	"strandline/broker/quota"
 )
@@ -41,20 +40,18 @@ func (s *shard) describe(now time.Time, id string, d *group.Description) error {
 	if err != nil {
 		return err
 	}
-	if e != nil {
-		defer s.keepOrEvict(e)
-	}
-	switch {
-	case e != nil && e.consumer != nil:
-		return notOfKind(id, "classic")
-	case e != nil:
-		*d = e.classic.Describe()
+	defer s.keepOrEvict(e)
+	if c, ok := as[classicGroup](e); ok {
+		*d = c.Describe()
 		return nil
+	}
+	if e != nil {
+		return notOfKind(id, group.Classic)
 	}
 	if _, err := s.rules(now, id, nil); err != nil {
 		return err
 	}
-	*d = classic.New(s.g.classic, id, now).Describe()
+	*d = s.g.simple(now, id).Describe()
 	return nil
 }
 
@@ -72,18 +69,16 @@ func (g *Groups) DescribeConsumer(ctx context.Context, groupID string) (consumer
 	var d consumer.Description
 	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
 		e, err := s.find(now, groupID)
-		switch {
+		switch c, ok := as[*consumerGroup](e); {
 		case err != nil:
 		case e == nil:
 			err = notFound(groupID)
-		case e.consumer == nil:
-			err = notOfKind(groupID, "consumer")
+		case !ok:
+			err = notOfKind(groupID, group.Consumer)
 		default:
-			d = e.consumer.Describe(g.env(groupID))
+			d = c.Describe(c.env())
 		}
-		if e != nil {
-			s.keepOrEvict(e)
-		}
+		s.keepOrEvict(e)
 		s.reply(tx, group.Reply{Token: token, Err: err})
 	})
 	if err != nil {
@@ -120,9 +115,7 @@ func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group
 	if err != nil {
 		return false, err
 	}
-	if e != nil {
-		defer s.keepOrEvict(e)
-	}
+	defer s.keepOrEvict(e)
 	rules, err := s.rules(now, id, e)
 	if err != nil {
 		return false, err
@@ -144,15 +137,11 @@ func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group
 		bytes += size(fx.Records[len(fx.Records)-1:])
 	}
 	fx.Replies = []group.Reply{{Token: token}}
-	if more {
+	if more || e == nil {
 		s.applyOffsets(tx, e, fx)
-		return true, nil
+		return more, nil
 	}
-	if e == nil {
-		s.applyOffsets(tx, nil, fx)
-		return false, nil
-	}
-	last, err := s.bury(now, e)
+	last, err := e.group.Delete(now)
 	if err != nil {
 		return false, err
 	}
@@ -160,14 +149,6 @@ func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group
 	s.apply(tx, e, fx)
 	s.remove(e)
 	return false, nil
-}
-
-// bury deletes an empty group's own records.
-func (s *shard) bury(now time.Time, e *entry) (group.Effects, error) {
-	if e.consumer != nil {
-		return e.consumer.Delete()
-	}
-	return e.classic.Delete(now)
 }
 
 // everyOffset are the partitions that a group has offsets of, also in open
@@ -236,7 +217,7 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 	_, err := g.askPartition(ctx, p, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordinator.Tx, token group.Token) {
 		for _, e := range s.groups {
 			seen[e.id] = true
-			if l := e.listed(); filter.Selects(l) {
+			if l := e.group.Listed(); filter.Selects(l) {
 				list = append(list, l)
 			}
 		}
@@ -268,53 +249,51 @@ func (g *Groups) listPartition(ctx context.Context, p int32, filter group.ListFi
 // members, each once and without those that were seen.
 func storedGroups(r coordinator.Reader, seen map[string]bool) iter.Seq2[group.Listed, error] {
 	return func(yield func(group.Listed, error) bool) {
-		for id, err := range storedIDs(r, group.ConsumerKind) {
-			if err == nil && seen[id] {
-				continue
-			}
-			seen[id] = true
-			if !yield(group.Listed{GroupID: id, ProtocolType: group.ConsumerProtocol, State: group.Empty, Type: group.Consumer}, err) || err != nil {
-				return
-			}
-		}
-		for e, err := range r.Scan([]byte{byte(group.ClassicKind)}) {
-			if err != nil {
-				yield(group.Listed{}, err)
-				return
-			}
-			k, kerr := group.ParseRecordKey(e.Key)
-			m, merr := group.ParseMetadata(e.Value)
-			if kerr != nil || merr != nil || seen[k.Group] {
-				continue // a request for the group reports the error
-			}
-			seen[k.Group] = true
-			if !yield(group.Listed{GroupID: k.Group, ProtocolType: m.ProtocolType, State: group.Empty, Type: group.Classic}, nil) {
-				return
+		for _, k := range kinds {
+			for l, err := range k.list(r) {
+				if err == nil && seen[l.GroupID] {
+					continue
+				}
+				seen[l.GroupID] = true
+				if !yield(l, err) || err != nil {
+					return
+				}
 			}
 		}
-		for id, err := range storedIDs(r, group.OffsetKind) {
-			if err == nil && len(seen) > 0 && seen[id] {
+		for l, err := range listSets(r, group.OffsetKind, group.Classic, "") {
+			if err == nil && seen[l.GroupID] {
 				continue
 			}
-			if !yield(group.Listed{GroupID: id, State: group.Empty, Type: group.Classic}, err) || err != nil {
+			if !yield(l, err) || err != nil {
 				return
 			}
 		}
 	}
 }
 
-// storedIDs are the groups that have entries of a kind, pending ones included, each once.
-func storedIDs(r coordinator.Reader, kind group.ViewKind) iter.Seq2[string, error] {
+// listSets lists the groups that have a set in a part of the view, as empty groups.
+func listSets(r coordinator.Reader, view group.ViewKind, typ group.Type, protocolType string) iter.Seq2[group.Listed, error] {
+	return func(yield func(group.Listed, error) bool) {
+		for id, err := range storedIDs(r, view) {
+			if !yield(group.Listed{GroupID: id, ProtocolType: protocolType, State: group.Empty, Type: typ}, err) {
+				return
+			}
+		}
+	}
+}
+
+// storedIDs are the groups that have entries in a part of the view, pending ones included, each once.
+func storedIDs(r coordinator.Reader, view group.ViewKind) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		pending := map[string]bool{}
-		for p, err := range r.Pending([]byte{byte(kind)}) {
+		for p, err := range r.Pending([]byte{byte(view)}) {
 			id, _ := group.ViewKeyGroup(p.ViewKey)
 			if (err != nil || !pending[id]) && !yield(id, err) {
 				return
 			}
 			pending[id] = true
 		}
-		for set, err := range r.Sets([]byte{byte(kind)}) {
+		for set, err := range r.Sets([]byte{byte(view)}) {
 			id := ""
 			if err == nil {
 				id, _ = group.ViewKeyGroup(set)

@@ -189,6 +189,7 @@ func TestEmptyGroupsMakeRoomForTheOtherProtocol(t *testing.T) {
 		k.mustBeat("g", "m", group.LeaveEpoch)
 		require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "consumer", State: group.Empty, Type: group.Consumer}, k.list()["g"])
 		require.ErrorIs(t, k.join(t.Context(), "g", "stranger", "t").err, group.ErrUnknownMember)
+		require.Empty(t, k.inMemory(), "a refused join keeps no empty group in memory")
 		k.stable("g", "t")
 		require.Equal(t, group.Classic, k.list()["g"].Type)
 		k.restart()

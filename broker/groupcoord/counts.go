@@ -13,14 +13,13 @@ import (
 
 // counts holds the metrics of all groups. It is safe for concurrent use.
 type counts struct {
-	commits             atomic.Int64
-	expired             atomic.Int64
-	classicRebalances   atomic.Int64
-	consumerAssignments atomic.Int64
+	commits atomic.Int64
+	expired atomic.Int64
 
-	mu      sync.Mutex
-	members map[counted]int64 // groups in memory
-	tallies map[*shard]tally  // of the last whole pass
+	mu         sync.Mutex
+	members    map[counted]int64 // groups in memory
+	rebalances map[group.Type]int64
+	tallies    map[*shard]tally // of the last whole pass
 }
 
 // Stats describes the groups of the partitions that this broker leads.
@@ -30,13 +29,15 @@ type Stats struct {
 	Groups []GroupCount
 	// Offsets is how many committed offsets the last pass found.
 	Offsets int64
-	// Since the start: offsets committed, offsets dropped because they had
-	// expired or their topic was deleted, rebalances of classic groups, and
-	// assignments that were computed for consumer groups.
-	Commits, Expired, ClassicRebalances, ConsumerAssignments int64
+	// Since the start: offsets committed, and offsets dropped because they had
+	// expired or their topic was deleted.
+	Commits, Expired int64
+	// Rebalances since the start, for each type. Where the broker assigns, each new
+	// target assignment is one.
+	Rebalances map[group.Type]int64
 }
 
-// GroupCount is how many groups there are of a kind.
+// GroupCount is how many groups there are of a type and state.
 type GroupCount struct {
 	Type  group.Type
 	State group.State
@@ -46,23 +47,22 @@ type GroupCount struct {
 // Stats returns the present figures.
 func (g *Groups) Stats() Stats {
 	c := &g.counts
-	st := Stats{
-		Commits: c.commits.Load(), Expired: c.expired.Load(),
-		ClassicRebalances: c.classicRebalances.Load(), ConsumerAssignments: c.consumerAssignments.Load(),
-	}
+	st := Stats{Commits: c.commits.Load(), Expired: c.expired.Load(), Rebalances: map[group.Type]int64{}}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := maps.Clone(c.members)
-	if all == nil {
-		all = map[counted]int64{}
-	}
 	for _, t := range c.tallies {
 		st.Offsets += t.offsets
-		all[counted{group.Classic, group.Empty}] += t.classic + t.simple
-		all[counted{group.Consumer, group.Empty}] += t.consumers
 	}
-	for kind, n := range all {
-		st.Groups = append(st.Groups, GroupCount{kind.typ, kind.state, n})
+	for _, k := range kinds {
+		typ := k.layout().typ
+		st.Rebalances[typ] = c.rebalances[typ]
+		for _, t := range c.tallies {
+			all[counted{typ, group.Empty}] += t.empty[typ]
+		}
+	}
+	for of, n := range all {
+		st.Groups = append(st.Groups, GroupCount{of.typ, of.state, n})
 	}
 	slices.SortFunc(st.Groups, func(a, b GroupCount) int {
 		return strings.Compare(string(a.Type)+string(a.State), string(b.Type)+string(b.State))
@@ -77,13 +77,10 @@ func (c *counts) count(at *counted, now counted) {
 		return
 	}
 	if now.state == group.PreparingRebalance {
-		c.classicRebalances.Add(1)
+		c.rebalanced(now.typ)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.members == nil {
-		c.members = map[counted]int64{}
-	}
 	if *at != (counted{}) {
 		if c.members[*at]--; c.members[*at] == 0 {
 			delete(c.members, *at)
@@ -95,13 +92,24 @@ func (c *counts) count(at *counted, now counted) {
 	*at = now
 }
 
-// appended counts the new target assignments among records.
+// appended counts the rebalances among records.
 func (c *counts) appended(records []group.Record) {
 	for _, r := range records {
-		if r.Value != nil && len(r.Key) > 1 && group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.ConsumerTargetAssignmentMetadataRecord {
-			c.consumerAssignments.Add(1)
+		if r.Value == nil || len(r.Key) < 2 {
+			continue
+		}
+		for _, k := range kinds {
+			if k.rebalances(group.RecordType(binary.BigEndian.Uint16(r.Key))) {
+				c.rebalanced(k.layout().typ)
+			}
 		}
 	}
+}
+
+func (c *counts) rebalanced(typ group.Type) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.rebalances[typ]++
 }
 
 // answered counts the successful commits in a reply.
@@ -120,9 +128,6 @@ func (c *counts) answered(r group.Reply) {
 func (c *counts) swept(s *shard, t tally) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.tallies == nil {
-		c.tallies = map[*shard]tally{}
-	}
 	c.tallies[s] = t
 }
 

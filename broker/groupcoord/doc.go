@@ -1,6 +1,6 @@
-// Package groupcoord runs consumer groups: it joins the pure groups of both
-// protocols (broker/group/classic, broker/group/consumer) and the rules of
-// committed offsets to the log that keeps them (broker/coordinator).
+// Package groupcoord runs consumer groups: it joins the pure groups of each kind
+// (broker/group/classic, broker/group/consumer) and the rules of committed offsets
+// to the log that keeps them (broker/coordinator).
 //
 // Owns, for each partition of __consumer_offsets that this broker leads: the
 // in-memory groups (those with members or waiting requests); the routing of
@@ -16,6 +16,22 @@
 // Memory: a group without members exists only in the view, so memory grows with
 // members and waiting requests. A fixed-size filter per partition tracks which
 // groups may have records other than offsets.
+//
+// # Kinds of groups
+//
+// Offsets, deletion, expiry, listing, timers, loading and metrics are the same code
+// for each kind of group. That code uses the interface kind, and the liveGroup that
+// a kind loads. An id that has only offsets follows the rules of an empty classic
+// group. The requests of one protocol ask for a concrete type, and refuse a group of
+// any other. So does the migration between classic and consumer groups.
+//
+// To add a kind:
+//
+//  1. Give it a Type, record types and a ViewKind in package group.
+//  2. Implement kind and liveGroup in a file like kind_consumer.go, and add the kind
+//     to kinds.
+//  3. Add its requests. Each calls find, checks the type with as, and ends in apply
+//     or refuse.
 //
 // # Invariants
 //

@@ -1,19 +1,15 @@
 package groupcoord
 
 import (
-	"fmt"
 	"time"
 
 	"strandline/broker/group"
-	"strandline/broker/group/classic"
-	"strandline/broker/group/consumer"
 )
 
-// entry is a group in memory: of one protocol or the other.
+// entry is a group in memory, with its timer and its place in the metrics.
 type entry struct {
-	id       string
-	classic  *classic.Group
-	consumer *consumer.Group
+	id    string
+	group liveGroup
 
 	due   time.Time
 	place int // in the timers; -1: not there
@@ -27,44 +23,6 @@ type counted struct {
 	state group.State
 }
 
-// member is the interface that groups of both protocols implement.
-type member interface {
-	group.Rules
-	Type() group.Type
-	State() group.State
-	Parked() []group.Token
-	Deadline() time.Time
-	NumMembers() int
-}
-
-func (e *entry) member() member {
-	if e.consumer != nil {
-		return e.consumer
-	}
-	return e.classic
-}
-
-// idle: the view has all that there is.
-func (e *entry) idle() bool {
-	if e.consumer != nil {
-		return e.consumer.Empty()
-	}
-	return e.classic.Idle()
-}
-
-// protocolType returns the protocol type for ListGroups.
-func (e *entry) protocolType() string {
-	if e.consumer != nil {
-		return group.ConsumerProtocol
-	}
-	return e.classic.ProtocolType()
-}
-
-func (e *entry) listed() group.Listed {
-	m := e.member()
-	return group.Listed{GroupID: e.id, ProtocolType: e.protocolType(), State: m.State(), Type: m.Type()}
-}
-
 // find returns a group, from memory or from the view; nil where there is none.
 // Groups that only have offsets are none here.
 func (s *shard) find(now time.Time, id string) (*entry, error) {
@@ -74,52 +32,33 @@ func (s *shard) find(now time.Time, id string) (*entry, error) {
 	if !s.stored.maybe(id) {
 		return nil, nil
 	}
-	e, err := s.load(now, id)
-	if err != nil || e == nil {
+	g, err := s.load(now, id)
+	if g == nil {
 		return nil, err
 	}
-	s.insert(e)
-	return e, nil
+	return s.insert(id, g), nil
 }
 
-// load makes a group of its records; nil where there are none.
-func (s *shard) load(now time.Time, id string) (*entry, error) {
-	key := group.RecordKey{Type: group.ConsumerGroupMetadataRecord, Group: id}.ViewKey()
-	if _, ok, err := s.reader.Get(key); err != nil {
-		return nil, err
-	} else if ok {
-		return s.loadConsumer(now, id)
-	}
-	r, ok, err := s.reader.Get(group.MetadataKey(id).ViewKey())
-	if err != nil || !ok {
-		return nil, err
-	}
-	c, err := classic.Load(s.g.classic, id, now, []group.Record{{Key: r.Key, Value: r.Value}})
-	if err != nil {
-		return nil, err
-	}
-	return &entry{id: id, classic: c, place: -1}, nil
-}
-
-func (s *shard) loadConsumer(now time.Time, id string) (*entry, error) {
-	var records []group.Record
-	for r, err := range s.reader.Scan(group.ViewPrefix(group.ConsumerKind, id)) {
+// load makes a group of its records; nil where there are none, or on an error.
+func (s *shard) load(now time.Time, id string) (liveGroup, error) {
+	for _, k := range kinds {
+		records, err := k.layout().read(s.reader, id)
 		if err != nil {
 			return nil, err
 		}
-		records = append(records, group.Record{Key: append([]byte(nil), r.Key...), Value: append([]byte(nil), r.Value...)})
+		if len(records) > 0 {
+			return k.load(s.g, now, id, records)
+		}
 	}
-	c, err := consumer.Load(now, s.g.env(id).Config, id, records)
-	if err != nil {
-		return nil, fmt.Errorf("group %q: %w", id, err)
-	}
-	return &entry{id: id, consumer: c, place: -1}, nil
+	return nil, nil
 }
 
 // insert keeps a group in memory, until keepOrEvict finds it idle.
-func (s *shard) insert(e *entry) {
-	s.groups[e.id] = e
-	s.timers.set(e, e.member().Deadline())
+func (s *shard) insert(id string, g liveGroup) *entry {
+	e := &entry{id: id, group: g, place: -1}
+	s.groups[id] = e
+	s.timers.set(e, g.Deadline())
+	return e
 }
 
 // remove drops a group from memory.
@@ -133,15 +72,25 @@ func (s *shard) remove(e *entry) {
 }
 
 // keepOrEvict is called after each event of a group: it stays in memory, or not.
+// e may be nil, as find returns it.
 func (s *shard) keepOrEvict(e *entry) {
-	if s.groups[e.id] != e {
+	if e == nil || s.groups[e.id] != e {
 		return
 	}
-	if e.idle() {
+	if e.group.Idle() {
 		s.remove(e)
 		return
 	}
-	m := e.member()
-	s.timers.set(e, m.Deadline())
-	s.g.counts.count(&e.counted, counted{m.Type(), m.State()})
+	s.timers.set(e, e.group.Deadline())
+	l := e.group.Listed()
+	s.g.counts.count(&e.counted, counted{l.Type, l.State})
+}
+
+// as returns the group that find found, if there is one and it is a T. It is for
+// requests that belong to one protocol.
+func as[T any](e *entry) (g T, ok bool) {
+	if e != nil {
+		g, ok = e.group.(T)
+	}
+	return g, ok
 }

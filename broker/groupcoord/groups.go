@@ -2,6 +2,7 @@ package groupcoord
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,9 +29,10 @@ func (Schema) AppendViewKey(dst, recordKey []byte) ([]byte, error) {
 }
 
 // SetBytes implements coordinator.Schema: the offsets of a group are a set, and so
-// are its records where it is one of KIP-848.
+// are its own records if its kind has several.
 func (Schema) SetBytes(viewKey []byte) int {
-	if len(viewKey) == 0 || viewKey[0] != byte(group.OffsetKind) && viewKey[0] != byte(group.ConsumerKind) {
+	isSet := func(k kind) bool { l := k.layout(); return l.set && viewKey[0] == byte(l.view) }
+	if len(viewKey) == 0 || viewKey[0] != byte(group.OffsetKind) && !slices.ContainsFunc(kinds, isSet) {
 		return 0
 	}
 	return group.ViewPrefixBytes(viewKey)
@@ -53,6 +55,7 @@ type Config struct {
 // goroutines at once.
 type Groups struct {
 	cfg     Config
+	offsets group.OffsetConfig
 	classic classic.Config
 	runtime Runtime
 	topics  atomic.Pointer[topics]
@@ -77,12 +80,12 @@ func New(cfg Config) *Groups {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	g := &Groups{cfg: cfg}
-	offsets := group.OffsetConfig{MetadataMax: int(cfg.Groups.OffsetMetadataMax), Retention: cfg.Groups.OffsetsRetention}
+	g := &Groups{cfg: cfg, counts: counts{members: map[counted]int64{}, rebalances: map[group.Type]int64{}, tallies: map[*shard]tally{}}}
+	g.offsets = group.OffsetConfig{MetadataMax: int(cfg.Groups.OffsetMetadataMax), Retention: cfg.Groups.OffsetsRetention}
 	g.classic = classic.Config{
 		InitialRebalanceDelay: cfg.Groups.InitialRebalanceDelay,
 		MinSessionTimeout:     cfg.Groups.MinSessionTimeout, MaxSessionTimeout: cfg.Groups.MaxSessionTimeout,
-		MaxSize: int(cfg.Groups.MaxSize), Offsets: offsets,
+		MaxSize: int(cfg.Groups.MaxSize), Offsets: g.offsets,
 	}
 	g.topics.Store(newTopics(cfg.Watch.Image()))
 	return g

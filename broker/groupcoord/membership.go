@@ -1,6 +1,7 @@
 package groupcoord
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
-	"strandline/broker/group/classic"
 	"strandline/broker/group/consumer"
 )
 
@@ -50,6 +50,17 @@ func checkGroupID(id string) error {
 	return nil
 }
 
+// classicProtocol is a group that takes members of the classic protocol.
+type classicProtocol interface {
+	liveGroup
+	Join(now time.Time, req group.JoinRequest) group.Effects
+	Sync(now time.Time, req group.SyncRequest) group.Effects
+	Heartbeat(now time.Time, req group.HeartbeatRequest) group.Effects
+	Leave(now time.Time, req group.LeaveRequest) group.Effects
+}
+
+var _, _ classicProtocol = classicGroup{}, (*consumerGroup)(nil)
+
 // Join implements broker/api's Groups.
 func (g *Groups) Join(ctx context.Context, groupID string, req group.JoinRequest) (group.JoinResponse, error) {
 	refused := group.JoinResponse{MemberID: req.MemberID}
@@ -75,32 +86,44 @@ func (g *Groups) Join(ctx context.Context, groupID string, req group.JoinRequest
 
 func (s *shard) join(now time.Time, tx *coordinator.Tx, id string, req group.JoinRequest) {
 	e, err := s.find(now, id)
-	var fx group.Effects
+	c, takesJoins := as[classicProtocol](e)
+	_, isConsumer := as[*consumerGroup](e)
 	switch {
 	case err != nil:
-		s.reply(tx, group.Reply{Token: req.Token, Err: err})
-		return
-	case e != nil && (e.consumer == nil || !e.consumer.Empty()):
-	case req.MemberID != "":
-		s.reply(tx, group.Reply{Token: req.Token, Err: group.ErrUnknownMember, Join: &group.JoinResponse{MemberID: req.MemberID}})
-		return
+	case e == nil, isConsumer && c.Idle():
+		err = s.joinFirst(now, tx, id, e, req)
+	case takesJoins:
+		s.apply(tx, e, c.Join(now, req))
 	default:
-		if e != nil { // an empty group of the other protocol makes room
-			if fx, err = e.consumer.Delete(); err != nil {
-				s.reply(tx, group.Reply{Token: req.Token, Err: err})
-				return
-			}
-			s.remove(e)
+		err = group.ErrInconsistentProtocol
+	}
+	if err != nil {
+		s.refuse(tx, e, req.Token, err)
+	}
+}
+
+// joinFirst begins a classic group. old is nil, or an empty group that makes room.
+func (s *shard) joinFirst(now time.Time, tx *coordinator.Tx, id string, old *entry, req group.JoinRequest) (err error) {
+	if req.MemberID != "" {
+		return group.ErrUnknownMember
+	}
+	var fx group.Effects
+	if old != nil {
+		if fx, err = old.group.Delete(now); err != nil {
+			return err
 		}
-		e = &entry{id: id, classic: classic.New(s.g.classic, id, now), place: -1}
-		s.insert(e)
+		s.remove(old)
 	}
-	if e.consumer != nil {
-		fx.Append(e.consumer.Join(now, s.g.env(id), req))
-	} else {
-		fx.Append(e.classic.Join(now, req))
-	}
-	s.apply(tx, e, fx)
+	c := s.g.simple(now, id)
+	fx.Append(c.Join(now, req))
+	s.apply(tx, s.insert(id, c), fx)
+	return nil
+}
+
+// refuse answers a request with an error. e is what find returned for it.
+func (s *shard) refuse(tx *coordinator.Tx, e *entry, token group.Token, err error) {
+	s.reply(tx, group.Reply{Token: token, Err: err})
+	s.keepOrEvict(e)
 }
 
 // Sync implements broker/api's Groups.
@@ -110,12 +133,7 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 	}
 	r, err := g.ask(ctx, groupID, 0, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
 		req.Token = token
-		s.ofMember(now, tx, groupID, token, func(e *entry) group.Effects {
-			if e.consumer != nil {
-				return e.consumer.Sync(now, g.env(groupID), req)
-			}
-			return e.classic.Sync(now, req)
-		})
+		s.ofMember(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Sync(now, req) })
 	})
 	if r.Sync != nil {
 		return *r.Sync, err
@@ -124,19 +142,13 @@ func (g *Groups) Sync(ctx context.Context, groupID string, req group.SyncRequest
 }
 
 // ofMember runs an event for a client that claims to be a member of the group.
-func (s *shard) ofMember(now time.Time, tx *coordinator.Tx, id string, token group.Token, run func(*entry) group.Effects) {
+func (s *shard) ofMember(now time.Time, tx *coordinator.Tx, id string, token group.Token, run func(classicProtocol) group.Effects) {
 	e, err := s.find(now, id)
-	switch {
-	case err != nil:
-		s.reply(tx, group.Reply{Token: token, Err: err})
-	case e == nil:
-		s.reply(tx, group.Reply{Token: token, Err: group.ErrUnknownMember})
-	case e.idle():
-		s.reply(tx, group.Reply{Token: token, Err: group.ErrUnknownMember})
-		s.keepOrEvict(e)
-	default:
-		s.apply(tx, e, run(e))
+	if c, ok := as[classicProtocol](e); ok && !c.Idle() {
+		s.apply(tx, e, run(c))
+		return
 	}
+	s.refuse(tx, e, token, cmp.Or(err, group.ErrUnknownMember))
 }
 
 // Heartbeat implements broker/api's Groups.
@@ -146,12 +158,7 @@ func (g *Groups) Heartbeat(ctx context.Context, groupID string, req group.Heartb
 	}
 	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
 		req.Token = token
-		s.ofMember(now, tx, groupID, token, func(e *entry) group.Effects {
-			if e.consumer != nil {
-				return e.consumer.HeartbeatClassic(now, g.env(groupID), req)
-			}
-			return e.classic.Heartbeat(now, req)
-		})
+		s.ofMember(now, tx, groupID, token, func(c classicProtocol) group.Effects { return c.Heartbeat(now, req) })
 	})
 	return err
 }
@@ -164,16 +171,11 @@ func (g *Groups) Leave(ctx context.Context, groupID string, req group.LeaveReque
 	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
 		req.Token = token
 		e, err := s.find(now, groupID)
-		switch {
-		case err != nil:
-			s.reply(tx, group.Reply{Token: token, Err: err})
-		case e == nil:
-			s.reply(tx, group.Reply{Token: token, Err: group.ErrUnknownMember})
-		case e.consumer != nil:
-			s.apply(tx, e, e.consumer.Leave(now, g.env(groupID), req))
-		default:
-			s.apply(tx, e, e.classic.Leave(now, req))
+		if c, ok := as[classicProtocol](e); ok {
+			s.apply(tx, e, c.Leave(now, req))
+			return
 		}
+		s.refuse(tx, e, token, cmp.Or(err, group.ErrUnknownMember))
 	})
 	if r.Leave != nil {
 		return *r.Leave, err
@@ -218,24 +220,28 @@ func heartbeatTexts(req group.ConsumerHeartbeatRequest) []string {
 
 func (s *shard) consumerHeartbeat(now time.Time, tx *coordinator.Tx, id string, req group.ConsumerHeartbeatRequest) {
 	e, err := s.find(now, id)
-	switch {
-	case err != nil:
+	if err != nil {
 		s.reply(tx, group.Reply{Token: req.Token, Err: err})
-	case e != nil && e.consumer != nil:
-		s.apply(tx, e, e.consumer.Heartbeat(now, s.g.env(id), req))
-	case e != nil:
-		to, fx := consumer.Upgrade(now, s.g.env(id), e.classic, req)
-		if to != nil {
-			e.classic, e.consumer = nil, to
-		}
-		s.apply(tx, e, fx)
-	default:
-		e = &entry{id: id, consumer: consumer.New(id), place: -1}
-		s.insert(e)
-		fx := e.consumer.Heartbeat(now, s.g.env(id), req)
-		if req.MemberEpoch != group.JoinEpoch && len(fx.Replies) > 0 && errors.Is(fx.Replies[0].Err, group.ErrUnknownMember) {
+		return
+	}
+	isNew := e == nil
+	if isNew {
+		e = s.insert(id, &consumerGroup{consumer.New(id), s.g})
+	}
+	switch c := e.group.(type) {
+	case *consumerGroup:
+		fx := c.Group.Heartbeat(now, c.env(), req)
+		if isNew && req.MemberEpoch != group.JoinEpoch && len(fx.Replies) > 0 && errors.Is(fx.Replies[0].Err, group.ErrUnknownMember) {
 			fx.Replies[0].Err = notFound(id)
 		}
 		s.apply(tx, e, fx)
+	case classicGroup:
+		to, fx := consumer.Upgrade(now, s.g.env(id), c.Group, req)
+		if to != nil {
+			e.group = &consumerGroup{to, s.g}
+		}
+		s.apply(tx, e, fx)
+	default:
+		s.refuse(tx, e, req.Token, notOfKind(id, group.Consumer))
 	}
 }

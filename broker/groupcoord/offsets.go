@@ -1,15 +1,12 @@
 package groupcoord
 
 import (
-	"bytes"
 	"context"
 	"iter"
 	"time"
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
-	"strandline/broker/group/classic"
-	"strandline/broker/group/consumer"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
@@ -35,14 +32,12 @@ func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*entr
 	e, err := s.find(now, id)
 	switch {
 	case err != nil:
-	case e != nil && e.consumer != nil:
-		return e, e.consumer.Commit(now, s.g.env(id), req)
 	case e != nil:
-		return e, e.classic.Commit(now, req)
+		return e, e.group.Commit(now, req)
 	case req.Generation >= 0:
 		err = s.noMember(id)
 	default: // a group that only has offsets comes with its first one
-		return nil, classic.New(s.g.classic, id, now).Commit(now, req)
+		return nil, s.g.simple(now, id).Commit(now, req)
 	}
 	return nil, group.Effects{Replies: []group.Reply{{Token: req.Token, Err: err}}}
 }
@@ -98,35 +93,17 @@ func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.Offse
 	return resp, nil
 }
 
-// checkFetch says whether a member of a KIP-848 group may read its offsets.
+// checkFetch says whether a member may read its group's offsets.
 func (g *Groups) checkFetch(r coordinator.Reader, id string, req group.OffsetFetchRequest) error {
 	if req.MemberID == "" && req.MemberEpoch < 0 {
 		return nil
 	}
-	_, ok, err := r.Get(group.RecordKey{Type: group.ConsumerGroupMetadataRecord, Group: id}.ViewKey())
-	if err != nil || !ok {
-		return err // no group, or a classic one, which has no member check
-	}
-	if current, ok, err := r.Get(group.RecordKey{Type: group.ConsumerCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey()); err != nil {
-		return err
-	} else if ok {
-		if epoch, err := consumer.MemberEpoch(current.Value); err == nil && epoch == req.MemberEpoch {
-			return nil
-		}
-	}
-	// Slow path: load the group and let it choose the error.
-	var records []group.Record
-	for e, err := range r.Scan(group.ViewPrefix(group.ConsumerKind, id)) {
-		if err != nil {
+	for _, k := range kinds {
+		if err := k.checkFetch(g, r, id, req); err != nil {
 			return err
 		}
-		records = append(records, group.Record{Key: bytes.Clone(e.Key), Value: bytes.Clone(e.Value)})
 	}
-	c, err := consumer.Load(time.Time{}, g.env(id).Config, id, records)
-	if err != nil {
-		return err
-	}
-	return c.CheckFetch(req.MemberID, req.MemberEpoch)
+	return nil
 }
 
 func (g *Groups) someOffsets(r coordinator.Reader, id string, asked []group.FetchPartition, unstable map[group.PartitionName]bool) ([]group.FetchedOffset, error) {
@@ -259,7 +236,7 @@ func (s *shard) deleteOffsets(now time.Time, tx *coordinator.Tx, id string, req 
 // either.
 func (s *shard) rules(now time.Time, id string, e *entry) (group.Rules, error) {
 	if e != nil {
-		return e.member(), nil
+		return e.group, nil
 	}
 	has, err := hasOffsets(s.reader, id)
 	switch {
@@ -268,7 +245,7 @@ func (s *shard) rules(now time.Time, id string, e *entry) (group.Rules, error) {
 	case !has:
 		return nil, notFound(id)
 	}
-	return classic.New(s.g.classic, id, now), nil
+	return s.g.simple(now, id), nil
 }
 
 // hasOffsets says whether a group has offsets, committed or in an open

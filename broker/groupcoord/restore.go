@@ -8,7 +8,6 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
-	"strandline/broker/group/classic"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
@@ -28,9 +27,9 @@ func (g *Groups) Restore(ctx context.Context, groupID string, offsets []group.Co
 			s.reply(tx, group.Reply{Token: token, Err: err})
 			return
 		}
-		rules := g.classic
-		rules.Offsets.MetadataMax = textMax // the lost cluster's limit may have been higher
-		s.applyOffsets(tx, e, classic.New(rules, groupID, now).Commit(now, req))
+		cfg := g.offsets
+		cfg.MetadataMax = textMax // the lost cluster's limit may have been higher
+		s.applyOffsets(tx, e, group.CommitOffsets(now, cfg, groupID, g.simple(now, groupID), req))
 	})
 	if r.Commit != nil {
 		return errors.Join(append(r.Commit.Partitions, err)...)

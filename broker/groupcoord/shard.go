@@ -7,8 +7,6 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
-	"strandline/broker/group/classic"
-	"strandline/broker/group/consumer"
 )
 
 // Bounds of one Tick, whose records are one batch.
@@ -59,58 +57,30 @@ func (s *shard) begin(now time.Time) {
 // Load implements coordinator.Machine: groups with members come into memory (G4).
 func (s *shard) Load(now time.Time, r coordinator.Reader) error {
 	s.reader, s.now = r, now
-	if err := s.loadClassic(now); err != nil {
-		return err
-	}
-	if err := s.loadConsumers(now); err != nil {
-		return err
+	for _, k := range kinds {
+		if err := s.loadKind(now, k); err != nil {
+			return err
+		}
 	}
 	s.beginSweeping(now)
 	return nil
 }
 
-func (s *shard) loadClassic(now time.Time) error {
-	for r, err := range s.reader.Scan([]byte{byte(group.ClassicKind)}) {
-		if err != nil {
-			return err
-		}
-		k, err := group.ParseRecordKey(r.Key)
-		if err != nil {
-			s.damaged("", err)
-			continue
-		}
-		s.stored.add(k.Group)
-		record := group.Record{Key: append([]byte(nil), r.Key...), Value: append([]byte(nil), r.Value...)}
-		c, err := classic.Load(s.g.classic, k.Group, now, []group.Record{record})
-		switch {
-		case err != nil:
-			s.damaged(k.Group, err)
-		case !c.Idle():
-			e := &entry{id: k.Group, classic: c, place: -1}
-			s.insert(e)
-			s.keepOrEvict(e)
-		}
-	}
-	return nil
-}
-
-func (s *shard) loadConsumers(now time.Time) error {
+func (s *shard) loadKind(now time.Time, of kind) error {
+	l := of.layout()
 	id, members := "", false
 	var records []group.Record
 	flush := func() {
-		if !members {
+		if !members || s.groups[id] != nil {
 			return
 		}
-		c, err := consumer.Load(now, s.g.env(id).Config, id, records)
-		if err != nil {
+		if g, err := of.load(s.g, now, id, records); err != nil {
 			s.damaged(id, err)
-			return
+		} else if !g.Idle() {
+			s.keepOrEvict(s.insert(id, g))
 		}
-		e := &entry{id: id, consumer: c, place: -1}
-		s.insert(e)
-		s.keepOrEvict(e)
 	}
-	for r, err := range s.reader.Scan([]byte{byte(group.ConsumerKind)}) {
+	for r, err := range s.reader.Scan([]byte{byte(l.view)}) {
 		if err != nil {
 			return err
 		}
@@ -119,13 +89,13 @@ func (s *shard) loadConsumers(now time.Time) error {
 			s.damaged("", err)
 			continue
 		}
-		if k.Group != id {
+		if len(records) == 0 || k.Group != id {
 			flush()
 			id, members, records = k.Group, false, records[:0]
 			s.stored.add(id)
 		}
-		members = members || k.Type == group.ConsumerMemberMetadataRecord
-		records = append(records, group.Record{Key: append([]byte(nil), r.Key...), Value: append([]byte(nil), r.Value...)})
+		members = members || k.Type == l.member
+		records = append(records, cloneRecord(r))
 	}
 	flush()
 	return nil
@@ -156,7 +126,7 @@ func (s *shard) Tick(now time.Time, tx *coordinator.Tx) {
 			break
 		}
 		e := s.timers[0]
-		fx := s.tickGroup(now, e)
+		fx := e.group.Tick(now)
 		bytes += size(fx.Records)
 		s.apply(tx, e, fx)
 		if s.groups[e.id] == e && e.place >= 0 && !e.due.After(now) {
@@ -169,13 +139,6 @@ func (s *shard) Tick(now time.Time, tx *coordinator.Tx) {
 	}
 }
 
-func (s *shard) tickGroup(now time.Time, e *entry) group.Effects {
-	if e.consumer != nil {
-		return e.consumer.Tick(now, s.g.env(e.id))
-	}
-	return e.classic.Tick(now)
-}
-
 func size(records []group.Record) int {
 	n := 0
 	for _, r := range records {
@@ -186,9 +149,7 @@ func size(records []group.Record) int {
 
 // apply carries out the effects of a group event (G2, G3).
 func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
-	if e.consumer != nil && e.consumer.Successor() != nil {
-		e.classic, e.consumer = e.consumer.Successor(), nil
-	}
+	e.group = downgraded(e.group)
 	s.append(tx, fx, func(err error) { s.failed(e, err) })
 	s.keepOrEvict(e)
 }
@@ -197,9 +158,7 @@ func (s *shard) apply(tx *coordinator.Tx, e *entry, fx group.Effects) {
 // reload of the group.
 func (s *shard) applyOffsets(tx *coordinator.Tx, e *entry, fx group.Effects) {
 	s.append(tx, fx, func(error) {})
-	if e != nil {
-		s.keepOrEvict(e)
-	}
+	s.keepOrEvict(e)
 }
 
 func (s *shard) append(tx *coordinator.Tx, fx group.Effects, failed func(error)) {
@@ -240,10 +199,10 @@ func refusal(r group.Reply, err error) group.Reply {
 
 // failed drops a group whose records were not appended and loads it again.
 func (s *shard) failed(e *entry, err error) {
-	if e == nil || s.groups[e.id] != e {
+	if s.groups[e.id] != e {
 		return
 	}
-	parked := e.member().Parked()
+	parked := e.group.Parked()
 	s.remove(e)
 	for _, token := range parked {
 		s.answer(group.Reply{Token: token, Err: translate(err)})
@@ -256,8 +215,7 @@ func (s *shard) failed(e *entry, err error) {
 	case lerr != nil:
 		s.damaged(e.id, lerr)
 	case again != nil:
-		s.insert(again)
-		s.keepOrEvict(again)
+		s.keepOrEvict(s.insert(e.id, again))
 	}
 }
 
@@ -278,10 +236,10 @@ func notFound(id string) error {
 	return fmt.Errorf("%w: Group %s not found.", group.ErrGroupIDNotFound, id)
 }
 
-// notOfKind returns the error for a group of the other protocol.
-func notOfKind(id, kind string) error {
+// notOfKind returns the error for a group of another kind.
+func notOfKind(id string, want group.Type) error {
 	//lint:ignore ST1005 Kafka's sentence
-	return fmt.Errorf("%w: Group %s is not a %s group.", group.ErrGroupIDNotFound, id, kind)
+	return fmt.Errorf("%w: Group %s is not a %s group.", group.ErrGroupIDNotFound, id, want)
 }
 
 var _ coordinator.Machine = (*shard)(nil)

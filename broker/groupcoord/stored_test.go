@@ -100,7 +100,8 @@ func TestAGroupThatComesDuringAPassIsKnownAfterIt(t *testing.T) {
 		}
 		shardOf(func(s *shard) {
 			before = s
-			s.sweep = sweep{running: true, phase: sweepConsumers, began: k.groups.cfg.Now(), cursor: []byte{byte(group.ConsumerKind)}, next: k.groups.cfg.Now().Add(time.Minute)}
+			s.sweep = sweep{running: true, phase: len(kinds), began: k.groups.cfg.Now(), cursor: []byte{byte(kinds[len(kinds)-1].layout().view)}, next: k.groups.cfg.Now().Add(time.Minute)}
+			s.sweep.tally.empty = map[group.Type]int64{}
 		})
 		j := k.stable("g", "t")
 		require.NoError(t, k.commit("g", "t", 1, j)) // or the next pass deletes it

@@ -7,7 +7,6 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
-	"strandline/broker/group/classic"
 	"strandline/metadata/image"
 )
 
@@ -26,12 +25,12 @@ const (
 )
 
 // sweep is the pass that drops obsolete offsets and groups. It goes over the
-// offsets, then over the groups, some entries at a time.
+// offsets, then over the groups of each kind, some entries at a time.
 type sweep struct {
 	next    time.Time // of the next step
 	running bool
-	again   bool // another pass was asked for meanwhile
-	phase   sweepPhase
+	again   bool   // another pass was asked for meanwhile
+	phase   int    // 0: offsets; n: the groups of kinds[n-1]
 	cursor  []byte // the view key to go on from
 	began   time.Time
 	// deleted are the names of topics that were deleted before the pass began.
@@ -47,16 +46,11 @@ type sweep struct {
 	pending map[group.PartitionName]bool
 }
 
-type sweepPhase int
-
-const (
-	sweepOffsets sweepPhase = iota
-	sweepClassic
-	sweepConsumers
-)
-
 // tally holds the counts of one pass.
-type tally struct{ offsets, classic, consumers, simple int64 }
+type tally struct {
+	offsets int64
+	empty   map[group.Type]int64 // groups that are not in memory
+}
 
 func (s *shard) beginSweeping(now time.Time) {
 	s.sweep = sweep{next: now.Add(min(firstSweep, s.g.cfg.Groups.OffsetsRetentionCheck)), seen: s.g.dropped.Load()}
@@ -118,16 +112,14 @@ func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
 	}
 	if !w.running {
 		*w = sweep{running: true, began: now, deleted: s.g.droppedNames(), seen: w.seen, cursor: []byte{byte(group.OffsetKind)}}
+		w.tally.empty = map[group.Type]int64{}
 	}
 	var done bool
 	var err error
-	switch w.phase {
-	case sweepOffsets:
+	if w.phase == 0 {
 		done, err = s.sweepOffsets(now, tx)
-	case sweepClassic:
-		done, err = s.sweepGroups(now, tx, group.ClassicKind, &w.tally.classic)
-	case sweepConsumers:
-		done, err = s.sweepGroups(now, tx, group.ConsumerKind, &w.tally.consumers)
+	} else {
+		done, err = s.sweepGroups(now, tx, kinds[w.phase-1].layout())
 	}
 	if err != nil {
 		s.g.cfg.Logger.Error("a pass over committed offsets failed", "partition", s.partition, "error", err)
@@ -138,12 +130,10 @@ func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
 	if !done {
 		return
 	}
-	switch w.phase {
-	case sweepOffsets:
-		w.phase, w.cursor = sweepClassic, []byte{byte(group.ClassicKind)}
-	case sweepClassic:
-		w.phase, w.cursor = sweepConsumers, []byte{byte(group.ConsumerKind)}
-	default:
+	if w.phase < len(kinds) {
+		w.cursor = []byte{byte(kinds[w.phase].layout().view)}
+		w.phase++
+	} else {
 		s.g.counts.swept(s, w.tally)
 		s.stored, w.stored = w.stored, stored{}
 		w.running, w.next = false, w.began.Add(s.g.cfg.Groups.OffsetsRetentionCheck)
@@ -181,7 +171,7 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordinator.Tx) (done bool, err 
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
-		some, _, err := group.ExpireOffsets(now, s.g.classic.Offsets, k.Group, w.rules, one(o))
+		some, _, err := group.ExpireOffsets(now, s.g.offsets, k.Group, w.rules, one(o))
 		if err != nil {
 			return false, err
 		}
@@ -204,25 +194,25 @@ func (s *shard) enter(now time.Time, id string) error {
 	}
 	first := w.groupID != id
 	w.groupID, w.entered = id, false
-	e := s.groups[id]
+	var g liveGroup
 	var err error
-	if e == nil && s.stored.maybe(id) {
-		if e, err = s.load(now, id); err != nil {
+	if e := s.groups[id]; e != nil {
+		g = e.group
+	} else if s.stored.maybe(id) {
+		if g, err = s.load(now, id); err != nil {
 			return err
 		}
 	}
 	if w.pending, err = s.g.pendingOffsets(s.reader, id); err != nil {
 		return err
 	}
-	switch {
-	case e != nil:
-		w.rules = e.member()
-	default:
-		w.rules = classic.New(s.g.classic, id, now)
+	if g == nil {
+		g = s.g.simple(now, id)
 		if first {
-			w.tally.simple++
+			w.tally.empty[g.Listed().Type]++
 		}
 	}
+	w.rules = g
 	w.entered = true
 	return nil
 }
@@ -250,12 +240,12 @@ func (s *shard) dropOffsets(tx *coordinator.Tx, records []group.Record) {
 	})
 }
 
-// sweepGroups looks at some groups of one protocol, and deletes those that have
+// sweepGroups looks at some groups of one kind, and expires those that have
 // neither members nor offsets.
-func (s *shard) sweepGroups(now time.Time, tx *coordinator.Tx, kind group.ViewKind, count *int64) (done bool, err error) {
+func (s *shard) sweepGroups(now time.Time, tx *coordinator.Tx, l layout) (done bool, err error) {
 	w := &s.sweep
 	n, bytesOut := 0, 0
-	for r, err := range s.reader.ScanFrom([]byte{byte(kind)}, w.cursor) {
+	for r, err := range s.reader.ScanFrom([]byte{byte(l.view)}, w.cursor) {
 		if err != nil {
 			return false, err
 		}
@@ -272,25 +262,24 @@ func (s *shard) sweepGroups(now time.Time, tx *coordinator.Tx, kind group.ViewKi
 		if s.groups[k.Group] != nil {
 			continue // the group has members or a pending join
 		}
-		*count++
+		w.tally.empty[l.typ]++
 		if has, err := hasOffsets(s.reader, k.Group); err != nil {
 			return false, err
 		} else if has {
 			continue
 		}
-		e, err := s.load(now, k.Group)
+		g, err := s.load(now, k.Group)
 		if err != nil {
 			s.damaged(k.Group, err)
 			continue
 		}
-		if e == nil || !e.idle() {
+		if g == nil || !g.Idle() {
 			continue
 		}
-		fx, err := s.bury(now, e)
-		if err != nil {
-			continue
+		fx, ended := g.Expire(now)
+		if ended {
+			w.tally.empty[l.typ]--
 		}
-		*count--
 		bytesOut += size(fx.Records)
 		s.append(tx, fx, func(error) {})
 	}

@@ -96,14 +96,13 @@ func New(id string) *Group {
 // ID is the group's id.
 func (g *Group) ID() string { return g.id }
 
-// Type is group.Consumer.
-func (g *Group) Type() group.Type { return group.Consumer }
+// Listed is the group as ListGroups shows it.
+func (g *Group) Listed() group.Listed {
+	return group.Listed{GroupID: g.id, ProtocolType: group.ConsumerProtocol, State: g.State(), Type: group.Consumer}
+}
 
 // Empty tells whether the group has no members.
 func (g *Group) Empty() bool { return len(g.members) == 0 }
-
-// NumMembers is how many members the group has.
-func (g *Group) NumMembers() int { return len(g.members) }
 
 // topicNames are the names of the topics that members read, in no order.
 func (g *Group) topicNames() iter.Seq[string] {
@@ -141,10 +140,6 @@ func (g *Group) State() group.State {
 // effects have its records too; else nil. A group with a successor takes no more
 // events.
 func (g *Group) Successor() *classic.Group { return g.successor }
-
-// Parked lists the requests that are not answered yet: none ever, as every event
-// answers at once.
-func (g *Group) Parked() []group.Token { return nil }
 
 // Deadline is when Tick is wanted, at the latest; zero: not at all.
 func (g *Group) Deadline() time.Time { return g.next }

@@ -56,8 +56,9 @@ func Groups(g *groupcoord.Groups) prometheus.Collector {
 		out.gauge(groupOffsets, float64(s.Offsets))
 		out.counter(groupCommits, float64(s.Commits))
 		out.counter(groupExpired, float64(s.Expired))
-		out.counter(groupRebalances, float64(s.ClassicRebalances), "classic")
-		out.counter(groupRebalances, float64(s.ConsumerAssignments), "consumer")
+		for typ, n := range s.Rebalances {
+			out.counter(groupRebalances, float64(n), string(typ))
+		}
 	}}
 }
 

@@ -1,0 +1,67 @@
+package groupcoord
+
+import (
+	"iter"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/broker/group/classic"
+)
+
+// classicKind is the kind of the groups whose leader assigns the partitions.
+type classicKind struct{}
+
+func (classicKind) layout() layout {
+	return layout{typ: group.Classic, view: group.ClassicKind, head: group.GroupMetadataRecord, member: group.GroupMetadataRecord}
+}
+
+func (classicKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+	c, err := classic.Load(g.classic, id, now, records)
+	if err != nil {
+		return nil, err
+	}
+	return classicGroup{c}, nil
+}
+
+func (classicKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+	return func(yield func(group.Listed, error) bool) {
+		for e, err := range r.Scan([]byte{byte(group.ClassicKind)}) {
+			if err != nil {
+				yield(group.Listed{}, err)
+				return
+			}
+			k, kerr := group.ParseRecordKey(e.Key)
+			m, merr := group.ParseMetadata(e.Value)
+			if kerr != nil || merr != nil {
+				continue // a request for the group reports the error
+			}
+			if !yield(group.Listed{GroupID: k.Group, ProtocolType: m.ProtocolType, State: group.Empty, Type: group.Classic}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// checkFetch allows any client: classic members do not name themselves in OffsetFetch.
+func (classicKind) checkFetch(*Groups, coordinator.Reader, string, group.OffsetFetchRequest) error {
+	return nil
+}
+
+// rebalances is false: a classic rebalance begins without a record, and is counted
+// by its state.
+func (classicKind) rebalances(group.RecordType) bool { return false }
+
+// classicGroup is the liveGroup of classicKind.
+type classicGroup struct{ *classic.Group }
+
+// simple returns a group that has no record of its own. Its rules hold for an id
+// that has only offsets, and a first join makes it a full classic group.
+func (g *Groups) simple(now time.Time, id string) classicGroup {
+	return classicGroup{classic.New(g.classic, id, now)}
+}
+
+func (c classicGroup) Expire(now time.Time) (group.Effects, bool) {
+	fx, err := c.Delete(now)
+	return fx, err == nil
+}

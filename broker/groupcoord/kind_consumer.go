@@ -1,0 +1,112 @@
+package groupcoord
+
+import (
+	"fmt"
+	"iter"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/broker/group/consumer"
+)
+
+// consumerKind is the kind of the groups of KIP-848.
+type consumerKind struct{}
+
+func (consumerKind) layout() layout {
+	return layout{
+		typ: group.Consumer, view: group.ConsumerKind, set: true,
+		head: group.ConsumerGroupMetadataRecord, member: group.ConsumerMemberMetadataRecord,
+	}
+}
+
+func (consumerKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+	c, err := consumer.Load(now, g.env(id).Config, id, records)
+	if err != nil {
+		return nil, fmt.Errorf("group %q: %w", id, err)
+	}
+	return &consumerGroup{c, g}, nil
+}
+
+func (consumerKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+	return listSets(r, group.ConsumerKind, group.Consumer, group.ConsumerProtocol)
+}
+
+func (k consumerKind) checkFetch(g *Groups, r coordinator.Reader, id string, req group.OffsetFetchRequest) error {
+	if _, ok, err := k.layout().readHead(r, id); err != nil || !ok {
+		return err
+	}
+	if current, ok, err := r.Get(group.RecordKey{Type: group.ConsumerCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey()); err != nil {
+		return err
+	} else if ok {
+		if epoch, err := consumer.MemberEpoch(current.Value); err == nil && epoch == req.MemberEpoch {
+			return nil
+		}
+	}
+	// Slow path: load the group and let it choose the error.
+	records, err := k.layout().read(r, id)
+	if err != nil {
+		return err
+	}
+	c, err := consumer.Load(time.Time{}, g.env(id).Config, id, records)
+	if err != nil {
+		return err
+	}
+	return c.CheckFetch(req.MemberID, req.MemberEpoch)
+}
+
+func (consumerKind) rebalances(t group.RecordType) bool {
+	return t == group.ConsumerTargetAssignmentMetadataRecord
+}
+
+// consumerGroup is the liveGroup of consumerKind. It gives each event the present
+// settings and topics.
+type consumerGroup struct {
+	*consumer.Group
+	groups *Groups
+}
+
+func (c *consumerGroup) env() consumer.Env { return c.groups.env(c.ID()) }
+
+func (c *consumerGroup) Idle() bool { return c.Empty() }
+
+// Parked is empty, because each event answers at once.
+func (c *consumerGroup) Parked() []group.Token { return nil }
+
+func (c *consumerGroup) Tick(now time.Time) group.Effects { return c.Group.Tick(now, c.env()) }
+
+func (c *consumerGroup) Commit(now time.Time, req group.CommitRequest) group.Effects {
+	return c.Group.Commit(now, c.env(), req)
+}
+
+func (c *consumerGroup) Delete(time.Time) (group.Effects, error) { return c.Group.Delete() }
+
+func (c *consumerGroup) Expire(now time.Time) (group.Effects, bool) {
+	fx, err := c.Delete(now)
+	return fx, err == nil
+}
+
+func (c *consumerGroup) Join(now time.Time, req group.JoinRequest) group.Effects {
+	return c.Group.Join(now, c.env(), req)
+}
+
+func (c *consumerGroup) Sync(now time.Time, req group.SyncRequest) group.Effects {
+	return c.Group.Sync(now, c.env(), req)
+}
+
+// Heartbeat is that of the classic protocol.
+func (c *consumerGroup) Heartbeat(now time.Time, req group.HeartbeatRequest) group.Effects {
+	return c.HeartbeatClassic(now, c.env(), req)
+}
+
+func (c *consumerGroup) Leave(now time.Time, req group.LeaveRequest) group.Effects {
+	return c.Group.Leave(now, c.env(), req)
+}
+
+// downgraded returns the classic group that the last event turned g into, or else g.
+func downgraded(g liveGroup) liveGroup {
+	if c, ok := g.(*consumerGroup); ok && c.Successor() != nil {
+		return classicGroup{c.Successor()}
+	}
+	return g
+}
