@@ -10,8 +10,8 @@
 //
 // May not touch: the rules of a group, Kafka's codes, the wire, the log.
 //
-// Goroutines: none of its own. A shard's methods run on the goroutine of the
-// coordinator's shard, one at a time; the methods of Groups on their callers'.
+// Goroutines: a few for the length of a List call. A shard's methods run on the goroutine
+// of the coordinator's shard, one at a time; the methods of Groups on their callers'.
 //
 // Memory: a group without members exists only in the view, so memory grows with
 // members and waiting requests. A fixed-size filter per partition tracks which

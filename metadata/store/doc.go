@@ -7,8 +7,8 @@
 //
 // Goroutines: Pebble's own, of each DB; Close ends them.
 //
-// Files: one folder a DB, written by Pebble alone, in a format version that is
-// fixed here (formatVersion) and rises only with the finalised feature level.
+// Files: one folder a DB, written by Pebble alone, in the format that formatVersion fixes.
+// Opening raises an older database to it, whatever the cluster's level.
 //
 // # Keys
 //
