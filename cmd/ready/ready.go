@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 )
 
 // Line is the content of the ready log line and the ready file.
@@ -27,6 +29,23 @@ type Line struct {
 
 // TierOff is the ready line's tier if no store is configured and no topic is tiered.
 const TierOff = "off"
+
+// Tier returns the ready line's tier: the URL of the store, or TierOff. switchedOff says
+// that the brokers have different stores.
+func Tier(b config.Broker, topics iter.Seq[*image.Topic], switchedOff bool) string {
+	if switchedOff {
+		return TierOff
+	}
+	if b.Store.Explicit || b.TierByDefault || b.TierCompactedByDefault {
+		return b.Store.URL
+	}
+	for topic := range topics {
+		if topic.Tiered {
+			return b.Store.URL
+		}
+	}
+	return TierOff
+}
 
 // Announce writes the ready file and then prints the banner, so the file exists
 // once the banner appears.

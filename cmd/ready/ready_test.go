@@ -3,9 +3,13 @@ package ready
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/config"
+	"strandline/metadata/image"
 )
 
 func TestReadyFileThatCannotBeWrittenIsRefused(t *testing.T) {
@@ -33,4 +37,16 @@ func TestReadyFileThatCannotBeWrittenIsRefused(t *testing.T) {
 	require.NoError(t, CheckFile("ready", nil))
 	require.NoError(t, CheckFile("data/ready", []string{"./data/logs"}))
 	require.Error(t, CheckFile("data/logs/0/ready", []string{"./data/logs"}))
+}
+
+func TestTheTierIsNamedOnceItIsConfiguredOrUsed(t *testing.T) {
+	const url = "file:tier"
+	implied, named := config.Store{URL: url}, config.Store{URL: url, Explicit: true}
+	plain, tiered := slices.Values([]*image.Topic{{}}), slices.Values([]*image.Topic{{}, {Tiered: true}})
+	require.Equal(t, TierOff, Tier(config.Broker{Store: implied}, plain, false))
+	require.Equal(t, url, Tier(config.Broker{Store: implied}, tiered, false))
+	for _, b := range []config.Broker{{Store: named}, {Store: implied, TierByDefault: true}, {Store: implied, TierCompactedByDefault: true}} {
+		require.Equal(t, url, Tier(b, plain, false))
+		require.Equal(t, TierOff, Tier(b, plain, true))
+	}
 }

@@ -74,26 +74,9 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	}
 	b := n.cfg.Broker
 	n.line.Data = strings.Join(b.LogDirs, ", ")
-	n.line.Tier = n.tierInUse()
+	n.line.Tier = ready.Tier(b, n.meta.Image().Topics(), n.location.TierIsOff())
 	n.line.StartMS = time.Since(began).Milliseconds()
 	n.cfg.Logger.Info("broker ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", strings.Join(n.line.Listeners, ","),
 		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "replica_limit", n.descriptors.StatedLimit(), "start_ms", n.line.StartMS)
 	return nil
-}
-
-// tierInUse returns the URL of the store, or ready.TierOff.
-func (n *Node) tierInUse() string {
-	b := &n.cfg.Broker
-	if n.location.TierIsOff() {
-		return ready.TierOff
-	}
-	if b.Store.Explicit || b.TierByDefault || b.TierCompactedByDefault {
-		return b.Store.URL
-	}
-	for topic := range n.meta.Image().Topics() {
-		if topic.Tiered {
-			return b.Store.URL
-		}
-	}
-	return ready.TierOff
 }

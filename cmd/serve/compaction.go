@@ -2,14 +2,12 @@ package serve
 
 import (
 	"context"
-	"iter"
 	"path"
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/keyindex"
 	"strandline/cmd/status/metrics"
 	"strandline/internal/background"
-	"strandline/internal/cluster"
 	tiercompaction "strandline/tiering/compaction"
 )
 
@@ -37,35 +35,13 @@ func (n *Node) startCompactor(context.Context) error {
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
 		Scratch: n.scratch.Create, ScratchRoom: n.scratch.Room, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
 		MakeRoom: func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
-		Replicas: n.compactable, Cleaner: n.replicas.Compaction.Config, MayRewrite: n.mayRewrite, Pace: n.replicas.Compaction.Pace,
-		Held: n.held, Replicated: n.replicated, Urge: n.archiver.Urge,
+		Replicas: replicasAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }),
+		Topic:    n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.Pace,
+		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, Urge: n.archiver.Urge,
 		IndexRoom: n.replicas.Compaction.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.registry.MustRegister(metrics.TierCompaction(n.compactor))
 	n.compactor.Start()
 	n.onClose("compaction of objects", func(context.Context) error { return n.compactor.Close() })
 	return nil
-}
-
-func (n *Node) compactable() iter.Seq[tiercompaction.Replica] {
-	return func(yield func(tiercompaction.Replica) bool) {
-		n.replicas.All()(func(p *partition.Partition) bool { return yield(p) })
-	}
-}
-
-func (n *Node) held(tp cluster.TopicPartition) bool {
-	t, ok := n.meta.Image().TopicByID(tp.Topic)
-	return ok && t.Hold != cluster.NoHold
-}
-
-func (n *Node) replicated(tp cluster.TopicPartition) bool {
-	_, p, ok := n.meta.Image().Partition(tp)
-	return !ok || len(p.Replicas) > 1
-}
-
-func (n *Node) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
-	if err := n.location.MayUpload(); err != nil {
-		return err
-	}
-	return n.sweeper.CheckCatalog(ctx, tp, epoch)
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"strandline/broker/api"
+	"strandline/broker/lifecycle"
 	"strandline/broker/partition"
 	"strandline/broker/replicas"
 	"strandline/internal/cluster"
@@ -64,9 +64,7 @@ func (n *Node) reportCordons(ctx context.Context) {
 	ctx, shown := context.WithCancel(ctx)
 	defer shown()
 	defer n.meta.Subscribe(func(img *image.Image, _ *image.Delta) {
-		want := n.replicas.Cordoned()
-		differs := func(dir cluster.DirectoryID) bool { return img.Cordoned(dir) != slices.Contains(want, dir) }
-		if img.MovementObstacle() != "" || !slices.ContainsFunc(n.dirs.IDs(), differs) {
+		if lifecycle.CordonsSettled(img, n.dirs.IDs(), n.replicas.Cordoned()) {
 			shown()
 		}
 	})()

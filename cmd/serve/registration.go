@@ -65,6 +65,6 @@ func (n *Node) register(ctx context.Context) error {
 func (n *Node) handoverConfig() handover.Config {
 	return handover.Config{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Metadata: n.meta, Roles: n.replicas, Disks: n.disks, Logger: n.cfg.Logger,
-		Replicas: replicasAs(n, func(p *partition.Partition) handover.Replica { return p }),
+		Replicas: replicasAs(n, func(p *partition.Partition) handover.Replica { return p })(),
 	}
 }

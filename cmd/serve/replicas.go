@@ -38,9 +38,11 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	return nil
 }
 
-// replicasAs yields the open replicas as the port that a part declares for them.
-func replicasAs[R any](n *Node, as func(*partition.Partition) R) iter.Seq[R] {
-	return func(yield func(R) bool) {
-		n.replicas.All()(func(p *partition.Partition) bool { return yield(as(p)) })
+// replicasAs lists the open replicas as the port that a part declares for them.
+func replicasAs[R any](n *Node, as func(*partition.Partition) R) func() iter.Seq[R] {
+	return func() iter.Seq[R] {
+		return func(yield func(R) bool) {
+			n.replicas.All()(func(p *partition.Partition) bool { return yield(as(p)) })
+		}
 	}
 }

@@ -61,18 +61,7 @@ func (n *Node) startTier(ctx context.Context) error {
 	})
 	n.remote = remotelog.New(remotelog.Config{
 		Store: n.store, Catalog: n.Catalog(), Submitter: n.meta, Cache: n.cache, ChunkBytes: b.Cache.ChunkBytes,
-		Location: n.ownership.Location, Clustered: n.clustered, CatchUp: n.catchUpCatalog, Logger: n.cfg.Logger,
-		TopicName: func(id cluster.TopicID) (string, bool) {
-			topic, ok := n.meta.Image().TopicByID(id)
-			if !ok {
-				return "", false
-			}
-			return topic.Name, true
-		},
-		OnlyCompacted: func(id cluster.TopicID) bool {
-			topic, ok := n.meta.Image().TopicByID(id)
-			return ok && !config.EffectiveTopic(config.Layers{Topic: topic.Configs}).CleanupPolicy.Delete()
-		},
+		Location: n.ownership.Location, Clustered: n.clustered, CatchUp: n.catchUpCatalog, Logger: n.cfg.Logger, Topic: n.topic,
 	})
 	cancel := n.meta.Catalog().SubscribeCatalog(func(tp cluster.TopicPartition) {
 		if _, exists := n.meta.Image().TopicByID(tp.Topic); !exists {

@@ -2,7 +2,6 @@ package serve
 
 import (
 	"context"
-	"iter"
 
 	"strandline/broker/partition"
 	"strandline/cmd/status/metrics"
@@ -19,7 +18,12 @@ func (n *Node) startArchive(context.Context) error {
 	n.onClose("claim to the object store", n.ownership.Close) // closes after its users
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
-		Replicas: n.archivable, Replica: n.archivableOne, Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
+		Replicas: replicasAs(n, func(p *partition.Partition) archive.Replica { return p }),
+		Replica: func(tp cluster.TopicPartition) (archive.Replica, bool) {
+			p, err := n.replicas.Get(tp)
+			return p, err == nil
+		},
+		Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
 		Ahead:          func() bool { return n.meta.Image().UploadsMayOverlap() },
 		ReadFailures:   n.remote.StateFailures,
 		UploadDeadline: b.TierUploadDeadline, Permit: n.location.MayUpload, Scratch: n.scratch.Create, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
@@ -31,8 +35,8 @@ func (n *Node) startArchive(context.Context) error {
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
 	n.sweeper = sweep.New(sweep.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
-		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return n.meta.Image().TopicByID(id) },
-		Subscribe: n.meta.Subscribe, Replicas: n.sweepable, ClusterID: n.meta.ClusterID(),
+		Replicas: replicasAs(n, func(p *partition.Partition) sweep.Replica { return p }),
+		Topic:    n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
 		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
 		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
 		RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,
@@ -50,25 +54,4 @@ func (n *Node) offer(tp cluster.TopicPartition) {
 	}
 }
 
-// changeableAs is replicasAs without the partitions that are withheld.
-func changeableAs[R any](n *Node, as func(*partition.Partition) R) iter.Seq[R] {
-	return func(yield func(R) bool) {
-		n.replicas.All()(func(p *partition.Partition) bool { return p.Withheld() != nil || yield(as(p)) })
-	}
-}
-
-func (n *Node) sweepable() iter.Seq[sweep.Replica] {
-	return changeableAs(n, func(p *partition.Partition) sweep.Replica { return p })
-}
-
-func (n *Node) archivable() iter.Seq[archive.Replica] {
-	return changeableAs(n, func(p *partition.Partition) archive.Replica { return p })
-}
-
-func (n *Node) archivableOne(tp cluster.TopicPartition) (archive.Replica, bool) {
-	p, err := n.replicas.Get(tp)
-	if err != nil || p.Withheld() != nil {
-		return nil, false
-	}
-	return p, true
-}
+func (n *Node) topic(id cluster.TopicID) (*image.Topic, bool) { return n.meta.Image().TopicByID(id) }

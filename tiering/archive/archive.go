@@ -40,6 +40,9 @@ type Replica interface {
 	AbortedTxns(from, to cluster.Offset) ([]producerstate.AbortedTxn, error)
 	BatchBase(offset cluster.Offset) (cluster.Offset, error)
 	Status() partition.Status
+	// Withheld returns why the partition must not change, or nil. The archiver treats
+	// a withheld replica as one that is not hosted.
+	Withheld() error
 	Leading() (cluster.LeaderEpoch, bool)
 	LocalLogStartOffset() cluster.Offset
 	// CompactedBelow and CompactedTombstonesBelow bound what local compaction may have
@@ -312,9 +315,18 @@ func (a *Archiver) schedule() {
 	}
 }
 
+// replica returns a hosted replica, unless it is withheld.
+func (a *Archiver) replica(tp cluster.TopicPartition) (Replica, bool) {
+	r, ok := a.cfg.Replica(tp)
+	return r, ok && r.Withheld() == nil
+}
+
 func (a *Archiver) scan(eager bool) {
 	hosted := make(map[cluster.TopicPartition]bool)
 	for r := range a.cfg.Replicas() {
+		if r.Withheld() != nil {
+			continue
+		}
 		tp := r.TopicPartition()
 		hosted[tp] = true
 		if a.hasWork(r) {
@@ -426,7 +438,7 @@ func (a *Archiver) succeeded(t *task) {
 func (a *Archiver) finish(t *task, more bool, err error) {
 	topic := "" // of one that left meanwhile
 	if err != nil {
-		if r, ok := a.cfg.Replica(t.tp); ok {
+		if r, ok := a.replica(t.tp); ok {
 			topic = r.Topic()
 		}
 	}

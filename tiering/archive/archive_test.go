@@ -505,6 +505,23 @@ func TestNotTieredIsLeftAlone(t *testing.T) {
 	})
 }
 
+func TestAWithheldPartitionIsLeftAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		r := w.replicas[0]
+		end := r.AddSegment(3, 100).Next
+		r.Withhold(disktest.ErrInjected)
+		w.start()
+		w.a.Wake(r.TP)
+		w.pass(5 * time.Second)
+		require.Empty(t, w.catalog.Requests())
+		require.Empty(t, w.a.Status())
+		r.Withhold(nil)
+		w.pass(5 * time.Second)
+		w.requireArchived(r, end)
+	})
+}
+
 func TestForeignLocationIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)

@@ -23,7 +23,7 @@ func (a *Archiver) admit(ctx context.Context, tp cluster.TopicPartition, segment
 }
 
 func (a *Archiver) stillDue(tp cluster.TopicPartition, segment locallog.SegmentInfo, epoch cluster.LeaderEpoch) bool {
-	r, hosted := a.cfg.Replica(tp)
+	r, hosted := a.replica(tp)
 	if !hosted {
 		return false
 	}

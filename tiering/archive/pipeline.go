@@ -79,7 +79,7 @@ func (p *pipeline) end() cluster.Offset {
 // next turn, which reports it.
 func (p *pipeline) fill(ctx context.Context) {
 	a := p.a
-	if _, hosted := a.cfg.Replica(p.t.tp); !hosted || a.contended() || a.health.Err() != nil || a.cfg.Permit() != nil {
+	if _, hosted := a.replica(p.t.tp); !hosted || a.contended() || a.health.Err() != nil || a.cfg.Permit() != nil {
 		return
 	}
 	layout, err := a.cfg.Ownership.Check(ctx)

@@ -56,7 +56,7 @@ func (a *Archiver) Status() []PartitionStatus {
 	var out []PartitionStatus
 	for r := range a.cfg.Replicas() {
 		st := r.Status()
-		if !st.Tiered || !st.Leading {
+		if !st.Tiered || !st.Leading || r.Withheld() != nil {
 			continue
 		}
 		p := PartitionStatus{

@@ -49,7 +49,7 @@ func (i *intent) usable(epoch cluster.LeaderEpoch, location string) bool {
 
 // step is one turn of a partition; more tells that there may be work left.
 func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
-	r, ok := a.cfg.Replica(t.tp)
+	r, ok := a.replica(t.tp)
 	if !ok {
 		return false, nil
 	}
@@ -120,7 +120,7 @@ func (a *Archiver) situationOf(r Replica) situation {
 // overtaken reports whether a planned upload has become unnecessary. Its records
 // or replica were deleted, or it was published and the response was lost.
 func (a *Archiver) overtaken(tp cluster.TopicPartition, from cluster.Offset) bool {
-	if _, hosted := a.cfg.Replica(tp); !hosted {
+	if _, hosted := a.replica(tp); !hosted {
 		return true
 	}
 	summary, _ := a.cfg.Catalog.Summary(tp)

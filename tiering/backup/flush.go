@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/tiering/location"
@@ -53,10 +54,10 @@ type Flushed struct {
 // Flushes leads flushes across all brokers. Each request takes its run one step further.
 type Flushes struct {
 	Keeper *Keeper
-	// Begin brings the image up to date, or returns why a flush is in vain.
-	Begin func(context.Context) error
-	// Ask calls Keeper.Advance on another broker.
-	Ask func(context.Context, cluster.BrokerID, []Item) ([]Item, error)
+	// CatchUp returns once the metadata has all that the controller has committed.
+	CatchUp  func(context.Context) error
+	Mesh     *peer.Mesh
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 
 	mu   sync.Mutex
 	runs map[string]*flush
@@ -79,7 +80,7 @@ func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
 	run.mu.Lock()
 	defer run.mu.Unlock()
 	if !run.planned {
-		if err := f.Begin(ctx); err != nil {
+		if err := f.begin(ctx); err != nil {
 			return nil, fmt.Errorf("the flush cannot begin: %w", err)
 		}
 		if _, err := f.Keeper.cfg.Ownership.Check(ctx); errors.Is(err, location.ErrForeign) || errors.Is(err, location.ErrCopy) {
@@ -102,7 +103,7 @@ func (f *Flushes) Flush(ctx context.Context, query url.Values) (any, error) {
 // SaveRecovered writes all group offsets and then the snapshot, for a recovery that has
 // restored them (B6). It may be repeated.
 func (f *Flushes) SaveRecovered(ctx context.Context) error {
-	if err := f.Begin(ctx); err != nil {
+	if err := f.begin(ctx); err != nil {
 		return err
 	}
 	img := f.Keeper.cfg.Image()
@@ -120,6 +121,14 @@ func (f *Flushes) SaveRecovered(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// begin brings the image up to date, or returns why a flush is in vain.
+func (f *Flushes) begin(ctx context.Context) error {
+	if err := f.Keeper.cfg.Guard.Ahead(); err != nil {
+		return err
+	}
+	return f.CatchUp(ctx)
 }
 
 func (f *Flushes) run(id string) *flush {
@@ -192,7 +201,7 @@ func (f *Flushes) advance(ctx context.Context, img *image.Image, open []Item) (a
 			}
 			why := "it has no leader; see `strandline cluster status`"
 			if broker != cluster.NoBroker {
-				answer, err := f.Ask(ctx, broker, items)
+				answer, err := f.ask(ctx, broker, items)
 				if err == nil {
 					copy(items, answer)
 					return

@@ -2,12 +2,14 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 )
 
 // Item is one piece of a flush: a partition's records, or a series. The broker that
@@ -31,6 +33,27 @@ type Item struct {
 	// Held says that the store has all that it can get for now. Why gives the reason.
 	Held bool   `json:"held"`
 	Why  string `json:"why"`
+}
+
+const methodFlush = "backup.flush"
+
+// Answer begins to advance the items that other brokers send.
+func (f *Flushes) Answer() {
+	peer.Handle(f.Mesh, methodFlush, peer.InterBroker, func(ctx context.Context, _ peer.Identity, items []Item) ([]Item, error) {
+		if err := f.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+		return f.Keeper.Advance(ctx, items), nil
+	})
+}
+
+// ask calls Keeper.Advance on another broker.
+func (f *Flushes) ask(ctx context.Context, broker cluster.BrokerID, items []Item) ([]Item, error) {
+	to, ok := f.Endpoint(broker)
+	if !ok {
+		return nil, errors.New("it has registered no address")
+	}
+	return peer.Call[[]Item](ctx, f.Mesh, to, methodFlush, items)
 }
 
 // advanceMax bounds one call of Advance.

@@ -23,6 +23,8 @@ type Replica interface {
 	Settings() config.Topic
 	Leading() (cluster.LeaderEpoch, bool)
 	Status() partition.Status
+	// Withheld returns why the partition must not change, or nil.
+	Withheld() error
 	Roll() error
 }
 
@@ -35,10 +37,8 @@ type Config struct {
 	Catalog   watch.Catalog
 	Replicas  func() iter.Seq[Replica]
 	Replica   func(cluster.TopicPartition) (Replica, bool)
-	// Wanted reports whether the cluster uses its store. If not, only a flush writes there.
-	Wanted func() bool
-	// Confirm returns nil once the image is up to date and this broker may change the store.
-	Confirm func(context.Context) error
+	Gate      Gate
+	Guard     Guard
 	// Committed reads the committed offsets in a partition of OffsetsTopic.
 	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error
 	OffsetsTopic string

@@ -110,7 +110,7 @@ func (t *tenure) due(from cluster.Offset, since time.Time) time.Time {
 func (k *Keeper) sealDue(ctx context.Context) {
 	for r := range k.cfg.Replicas() {
 		epoch, leading := r.Leading()
-		if settings := r.Settings(); leading && ctx.Err() == nil && Unbounded(settings) == "" {
+		if settings := r.Settings(); leading && r.Withheld() == nil && ctx.Err() == nil && Unbounded(settings) == "" {
 			k.sealIfDue(r, epoch, settings.TierCopyMaxLag)
 		}
 	}

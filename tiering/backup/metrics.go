@@ -26,7 +26,7 @@ func (k *Keeper) Collectors() []prometheus.Collector {
 		}),
 		gauge("strandline_remote_uncovered_topics", "Topics to which remote.copy.max.lag.ms does not apply. It is 0 in a cluster that does not use its store.", func() float64 {
 			img, count := k.cfg.Image(), 0.0
-			if !k.cfg.Wanted() {
+			if !k.wanted() {
 				return 0
 			}
 			for t := range img.Topics() {
@@ -47,7 +47,7 @@ type total struct {
 func (k *Keeper) total() (sum total) {
 	for r := range k.cfg.Replicas() {
 		settings := r.Settings()
-		if _, leading := r.Leading(); !leading || !settings.Tiered {
+		if _, leading := r.Leading(); !leading || !settings.Tiered || r.Withheld() != nil {
 			continue
 		}
 		s := r.Status()

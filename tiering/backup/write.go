@@ -135,7 +135,7 @@ func (k *Keeper) read(id Series, s *series) (content, error) {
 
 // saveAll brings the series that this broker writes up to date.
 func (k *Keeper) saveAll(ctx context.Context) {
-	if !k.cfg.Wanted() {
+	if !k.wanted() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		for _, s := range k.series {
@@ -227,7 +227,7 @@ func (k *Keeper) write(ctx context.Context, layout manifest.Layout, id Series, s
 			return err
 		}
 	}
-	if err := k.cfg.Confirm(ctx); err != nil {
+	if err := k.confirm(ctx); err != nil {
 		return err
 	}
 	at, writes := k.placeOf(id)

@@ -127,7 +127,7 @@ func (c *Compactor) scan() {
 	for r := range c.cfg.Replicas() {
 		if epoch, leading := r.Leading(); leading && r.Settings().TierCompacted {
 			tp := r.TopicPartition()
-			led[tp] = tenure{r, epoch, c.cfg.Held(tp), r.Withheld() != nil}
+			led[tp] = tenure{r, epoch, c.cfg.held(tp), r.Withheld() != nil}
 		}
 	}
 	c.mu.Lock()
@@ -150,7 +150,7 @@ func (c *Compactor) succeed(old *task, tp cluster.TopicPartition, now tenure) *t
 	t := &task{tenure: now, tp: tp, since: c.cfg.Now(), more: true, unread: map[cluster.SegmentID]unread{}}
 	t.ctx, t.cancel = context.WithCancel(c.ctx)
 	t.compactedBelow = now.replica.CompactedTombstonesBelow()
-	if c.cfg.Replicated(tp) {
+	if c.cfg.replicated(tp) {
 		t.compactedBelow = now.replica.Status().LogEndOffset // no log is compacted once it is tiered
 	}
 	if old != nil {

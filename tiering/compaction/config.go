@@ -12,6 +12,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/watch"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
@@ -43,7 +44,7 @@ const (
 	StepCleanPoint = "clean-point"       // the catalog has the clean point
 )
 
-// Config configures a Compactor. The functions from MayRewrite on, Logger and Now may be nil.
+// Config configures a Compactor. The functions from Urge on, Logger and Now may be nil.
 type Config struct {
 	Store     objstore.Store
 	Ownership *location.Ownership
@@ -65,12 +66,12 @@ type Config struct {
 	Replicas func() iter.Seq[Replica]
 	// Cleaner returns the current log.cleaner.* settings.
 	Cleaner func() config.Cleaner
-	// MayRewrite returns why a partition's objects may not be rewritten now, or nil.
-	MayRewrite func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
-	// Held reports whether a recovery holds a partition. It is then only indexed.
-	Held func(tp cluster.TopicPartition) bool
-	// Replicated reports whether a partition has further replicas.
-	Replicated func(tp cluster.TopicPartition) bool
+	// Topic finds a topic in the current image.
+	Topic func(cluster.TopicID) (*image.Topic, bool)
+	// Permit returns why this broker may not upload now, or nil.
+	Permit func() error
+	// CheckCatalog returns why a partition's catalog may not describe the store, or nil.
+	CheckCatalog func(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error
 	// Urge has the sealed records below an offset uploaded.
 	Urge func(tp cluster.TopicPartition, below cluster.Offset)
 	// Pace waits until so many more bytes may be transferred.
@@ -88,16 +89,6 @@ type Config struct {
 }
 
 func (c *Config) setDefaults() {
-	if c.MayRewrite == nil {
-		c.MayRewrite = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error { return nil }
-	}
-	never := func(cluster.TopicPartition) bool { return false }
-	if c.Held == nil {
-		c.Held = never
-	}
-	if c.Replicated == nil {
-		c.Replicated = never
-	}
 	if c.Urge == nil {
 		c.Urge = func(cluster.TopicPartition, cluster.Offset) {}
 	}

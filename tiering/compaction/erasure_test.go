@@ -38,11 +38,11 @@ func TestEveryWaitCountsAsOverdue(t *testing.T) {
 	}
 	for name, wait := range map[string]wait{
 		"recovery": {Paused, func(w *world, waits *atomic.Bool) {
-			w.cfg.Held = func(cluster.TopicPartition) bool { return waits.Load() }
+			w.cfg.Topic = topicWith(1, waits.Load)
 		}},
 		"store ahead": {Paused, func(w *world, _ *atomic.Bool) { w.replica.Withhold(disktest.ErrInjected) }},
 		"no permission": {WaitingAfterError, func(w *world, waits *atomic.Bool) {
-			w.cfg.MayRewrite = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error {
+			w.cfg.Permit = func() error {
 				return map[bool]error{true: disktest.ErrInjected}[waits.Load()]
 			}
 		}},
@@ -83,7 +83,7 @@ func TestImportCountsAsOverdue(t *testing.T) {
 func TestHeldPartitionWithoutDeadRecordsIsNotOverdue(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.set(func(s *config.Topic) { s.MaxCompactionLag = 20 * time.Second })
-		w.cfg.Held = func(cluster.TopicPartition) bool { return true }
+		w.cfg.Topic = topicWith(1, func() bool { return true })
 		w.object(values("a", 5)...)
 		w.start()
 		w.pass(time.Hour)
@@ -137,7 +137,7 @@ func TestFirstRewriteOfAReplicatedPartitionWaitsForTheLeadersLog(t *testing.T) {
 	inWorld(t, func(w *world) {
 		end := w.replica.AddSegment(50, 1).Next
 		var urged atomic.Int64
-		w.cfg.Replicated = func(cluster.TopicPartition) bool { return true }
+		w.cfg.Topic = topicWith(2, nil)
 		w.cfg.Urge = func(_ cluster.TopicPartition, below cluster.Offset) { urged.Store(int64(below)) }
 		w.object(values("a", 20)...)
 		w.object(values("a", 20)...)

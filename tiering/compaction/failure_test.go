@@ -237,7 +237,7 @@ func TestRewriteAsksForTheRoomThatItNeeds(t *testing.T) {
 func TestRewriteWaitsForRoomAndPermission(t *testing.T) {
 	inWorld(t, func(w *world) {
 		var permitted atomic.Bool
-		w.cfg.MayRewrite = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error {
+		w.cfg.CheckCatalog = func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error {
 			if !permitted.Load() {
 				return disktest.ErrInjected
 			}

@@ -102,7 +102,7 @@ func (r *rewrite) run(ctx context.Context) error {
 
 // permit asks whether this broker may write to the store, before anything is downloaded.
 func (r *rewrite) permit(ctx context.Context) (manifest.Layout, error) {
-	if err := r.cfg.MayRewrite(ctx, r.task.tp, r.task.epoch); err != nil && !planted.On(planted.SwapByDeposedLeader) {
+	if err := r.cfg.mayRewrite(ctx, r.task.tp, r.task.epoch); err != nil && !planted.On(planted.SwapByDeposedLeader) {
 		return manifest.Layout{}, err
 	}
 	return r.cfg.Ownership.Check(ctx)

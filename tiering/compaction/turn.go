@@ -84,7 +84,7 @@ func (t *turn) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if t.task.held || t.cfg.Held(t.task.tp) { // the scan may not have seen it yet
+	if t.task.held || t.cfg.held(t.task.tp) { // the scan may not have seen it yet
 		t.waits = !t.s.indexRoom
 		return nil
 	}

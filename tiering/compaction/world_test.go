@@ -115,6 +115,8 @@ func newWorld(t testing.TB) *world {
 		Submitter: w.catalog, Catalog: w.catalog, Index: w.newIndex(), Scratch: w.scratch, ScratchRoom: w.room.Load,
 		UploadDeadline: time.Minute, DeleteDelay: deleteDelay,
 		Replicas: func() iter.Seq[Replica] { return slices.Values([]Replica{w.replica}) },
+		Topic:    topicWith(1, nil), Permit: func() error { return nil },
+		CheckCatalog: func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error { return nil },
 		// So little memory makes a feed merge several times within an object.
 		Cleaner: func() config.Cleaner {
 			return config.Cleaner{Enabled: true, Threads: 1, Backoff: time.Second, DedupeBytes: 1}

@@ -172,6 +172,14 @@ func (g *Guard) Problem() error {
 	return nil
 }
 
+// Ahead returns Problem if that is an ErrAhead, which waiting does not end.
+func (g *Guard) Ahead() error {
+	if err := g.Problem(); errors.Is(err, ErrAhead) {
+		return err
+	}
+	return nil
+}
+
 // count returns how many partitions are ahead, how many wait for a comparison, and why one waits.
 func (g *Guard) count(all []guardedPartition) (ahead, waiting int, why error) {
 	g.mu.Lock()

@@ -168,7 +168,7 @@ func (l *Log) judge(tp cluster.TopicPartition, seg catalog.Segment, err error) e
 		return err
 	}
 	o := BadObject{Partition: tp, Segment: seg, Err: err, until: time.Now().Add(l.cfg.BadFor)}
-	o.onlyCompacted = l.cfg.OnlyCompacted != nil && l.cfg.OnlyCompacted(tp.Topic)
+	o.onlyCompacted = l.onlyCompacted(tp.Topic)
 	l.counts.badObjects.Add(1)
 	if l.bad.add(o) {
 		l.cfg.Logger.Error("a remote object is damaged or missing; what it holds is not served", "key", seg.Key,

@@ -98,7 +98,7 @@ func (l *Log) describe(f Finding) (BadObject, bool) {
 		return o, true
 	}
 	seg, ok, err := l.cfg.Catalog.Find(f.Partition, f.Segment)
-	o.Segment, o.onlyCompacted = seg, l.cfg.OnlyCompacted != nil && l.cfg.OnlyCompacted(f.Partition.Topic)
+	o.Segment, o.onlyCompacted = seg, l.onlyCompacted(f.Partition.Topic)
 	return o, err != nil || ok && seg.State == catalog.Live
 }
 

@@ -12,6 +12,8 @@ import (
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 	"strandline/tiering/objstore"
@@ -58,25 +60,29 @@ type Config struct {
 	// BadFor is how long an object that was found bad is not read again.
 	BadFor time.Duration
 	Logger *slog.Logger
-	// TopicName is the name of a topic, for log lines; false where it is not known.
-	// Nil: no topic has one.
-	TopicName func(id cluster.TopicID) (name string, ok bool)
-	// OnlyCompacted reports whether a topic's cleanup policy refuses DeleteRecords,
-	// which changes the remedy for a lost object. Nil: no topic's does.
-	OnlyCompacted func(id cluster.TopicID) bool
+	// Topic finds a topic in the current image. Nil: none is known.
+	Topic func(cluster.TopicID) (*image.Topic, bool)
 }
 
 // nameOf returns a topic's name for log lines, or its id.
 func (l *Log) nameOf(id cluster.TopicID) string {
-	if l.cfg.TopicName != nil {
-		if name, ok := l.cfg.TopicName(id); ok {
-			return name
-		}
+	if t, ok := l.cfg.Topic(id); ok {
+		return t.Name
 	}
 	return id.String()
 }
 
+// onlyCompacted reports whether a topic's cleanup policy refuses DeleteRecords, which
+// changes the remedy for a lost object.
+func (l *Log) onlyCompacted(id cluster.TopicID) bool {
+	t, ok := l.cfg.Topic(id)
+	return ok && !config.EffectiveTopic(config.Layers{Topic: t.Configs}).CleanupPolicy.Delete()
+}
+
 func (c *Config) setDefaults() {
+	if c.Topic == nil {
+		c.Topic = image.Empty().TopicByID
+	}
 	if c.ChunkBytes <= 0 {
 		c.ChunkBytes = DefaultChunkBytes
 	}

@@ -26,6 +26,7 @@ import (
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
 	"strandline/metadata/catalog"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/manifest"
@@ -593,7 +594,7 @@ type logLines struct{ b bytes.Buffer }
 
 func (l *logLines) attach(c *remotelog.Config) {
 	c.Logger = slog.New(slog.NewTextHandler(&l.b, &slog.HandlerOptions{Level: slog.LevelError}))
-	c.TopicName = func(cluster.TopicID) (string, bool) { return "orders", true }
+	c.Topic = func(cluster.TopicID) (*image.Topic, bool) { return &image.Topic{Name: "orders"}, true }
 }
 
 // requireOne: an object that stays bad is reported once, with its key and what to

@@ -17,6 +17,7 @@ import (
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/archive/tiertest"
 	"strandline/tiering/objstore"
@@ -309,7 +310,11 @@ func TestReachableEndLooksForReplacements(t *testing.T) {
 }
 
 func TestRemedyForATopicThatRefusesDeleteRecords(t *testing.T) {
-	w := newWorld(t, 16<<20, func(c *remotelog.Config) { c.OnlyCompacted = func(cluster.TopicID) bool { return true } })
+	w := newWorld(t, 16<<20, func(c *remotelog.Config) {
+		c.Topic = func(cluster.TopicID) (*image.Topic, bool) {
+			return &image.Topic{Configs: map[string]string{"cleanup.policy": "compact"}}, true
+		}
+	})
 	r := w.replica(0, 1, 2, 10)
 	require.NoError(t, w.store.Delete(t.Context(), w.live(r)[0].Key))
 	_, err := w.read(r, 0, 1)

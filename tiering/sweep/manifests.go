@@ -51,7 +51,7 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	for r := range s.cfg.Replicas() {
 		tp := r.TopicPartition()
 		epoch, leading := r.Leading()
-		if !leading || !dirty[tp] {
+		if !leading || !dirty[tp] || r.Withheld() != nil {
 			continue
 		}
 		if err := confirmed(); err != nil {

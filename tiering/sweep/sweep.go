@@ -28,6 +28,8 @@ type Replica interface {
 	Settings() config.Topic
 	Leading() (cluster.LeaderEpoch, bool)
 	Status() partition.Status
+	// Withheld returns why the partition must not change, or nil.
+	Withheld() error
 	// AdvanceLogStart makes the offset the log start, durably in the catalog.
 	AdvanceLogStart(ctx context.Context, to cluster.Offset) (cluster.Offset, error)
 }
@@ -218,7 +220,7 @@ func (s *Sweeper) pass(ctx context.Context) {
 			return
 		}
 		tp := r.TopicPartition()
-		if epoch, leading := r.Leading(); leading {
+		if epoch, leading := r.Leading(); leading && r.Withheld() == nil {
 			hosted[tp] = true
 			if t, ok := s.cfg.Topic(tp.Topic); ok && t.Hold != cluster.NoHold {
 				continue

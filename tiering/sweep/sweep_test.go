@@ -330,6 +330,28 @@ func TestTierThatIsOffKeepsWhatTheLeaderLacks(t *testing.T) {
 }
 
 // RT-01: one record stamped far in the future does not keep a topic for ever.
+func TestAWithheldPartitionGetsNoRetentionAndNoManifest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		w.cfg.ManifestInterval = time.Minute
+		r := w.replicas[0]
+		r.AddSegment(20, 100)
+		w.start()
+		w.pass(5 * time.Second)
+		r.AddSegment(20, 100)
+		w.pass(5 * time.Second)
+		r.Withhold(disktest.ErrInjected)
+		before := w.keys("")
+		r.Change(func(s *config.Topic) { s.RetentionTime = time.Second })
+		w.pass(5 * time.Minute)
+		require.Len(t, w.live(r), 2)
+		require.Equal(t, before, w.keys(""))
+		r.Withhold(nil)
+		w.pass(5 * time.Second)
+		require.Empty(t, w.live(r))
+	})
+}
+
 func TestFutureTimestamps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)

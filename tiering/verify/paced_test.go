@@ -13,6 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"strandline/integration/kit/memnet"
+	"strandline/internal/peer"
+	"strandline/metadata/image"
 	"strandline/tiering/objstore"
 	"strandline/tiering/remotelog"
 )
@@ -31,8 +34,10 @@ func (zeros) Get(context.Context, string, int64, int64) (io.ReadCloser, error) {
 func TestCappedRunsShareOneRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		remote := remotelog.New(remotelog.Config{})
+		mesh := peer.New(memnet.New().Host("a"), peer.Identity{})
+		defer mesh.Close()
 		s := NewService(Config{
-			Store: zeros{}, Remote: remote, Tell: func(context.Context, remotelog.Verdict) {},
+			Store: zeros{}, Remote: remote, Image: image.Empty, Mesh: mesh,
 			CatchUp: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, // the test reads in the runs' place
 		})
 		defer s.Close()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -43,8 +44,10 @@ type Config struct {
 	Sweeper *sweep.Sweeper
 	// Remote remembers the findings.
 	Remote *remotelog.Log
-	// Tell calls Remote.Accept on the other brokers that answer.
-	Tell func(context.Context, remotelog.Verdict)
+	// Self, Mesh and Endpoint bring verdicts to the other brokers.
+	Self     cluster.BrokerID
+	Mesh     *peer.Mesh
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
 }
 
 // Request says what a run checks.
@@ -90,6 +93,7 @@ func NewService(cfg Config) *Service {
 	s.capped.SetRate(CappedRate)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.done.Go(s.settleDoubts)
+	peer.Handle(cfg.Mesh, methodVerdict, peer.InterBroker, s.accept)
 	return s
 }
 

@@ -4,14 +4,17 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/tiering/manifest"
 	"strandline/tiering/remotelog"
 )
 
 const (
+	methodVerdict = "verify.verdict"
 	// announceMax bounds the wait for the other brokers to take a verdict.
 	announceMax = 2 * time.Second
 	// doubtsEvery is how often the broker looks for findings that are due for another check.
@@ -49,7 +52,20 @@ func (s *Service) announce(v remotelog.Verdict, began time.Time) {
 	s.cfg.Remote.Accept(v)
 	ctx, cancel := context.WithTimeout(s.ctx, announceMax)
 	defer cancel()
-	s.cfg.Tell(ctx, v)
+	var telling sync.WaitGroup
+	for _, b := range s.cfg.Image().Brokers() {
+		if to, ok := s.cfg.Endpoint(b.ID); ok && b.ID != s.cfg.Self {
+			// A broker that is down or runs an older release goes without it.
+			telling.Go(func() { _, _ = peer.Call[struct{}](ctx, s.cfg.Mesh, to, methodVerdict, v) })
+		}
+	}
+	telling.Wait()
+}
+
+// accept takes the verdict of another broker.
+func (s *Service) accept(_ context.Context, _ peer.Identity, v remotelog.Verdict) (struct{}, error) {
+	s.cfg.Remote.Accept(v)
+	return struct{}{}, nil
 }
 
 // settleDoubts ends the findings whose objects have been mended, until the service closes.

@@ -1,0 +1,78 @@
+package initialusers
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/access"
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+func imageWith(t *testing.T, records ...command.Record) *image.Image {
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{Node: 1}}})
+	require.NoError(t, err)
+	records = append(image.RaiseLevel(command.Level, 2), records...)
+	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: 1, Records: records})
+	require.NoError(t, err)
+	return img
+}
+
+// controller is a node whose image becomes latest when it catches up.
+type controller struct {
+	img, latest *image.Image
+	takes       bool
+	offered     []request.ChangeAccess
+}
+
+func (c *controller) Image() *image.Image { return c.img }
+
+func (c *controller) CatchUp(context.Context) error {
+	c.img = c.latest
+	return nil
+}
+
+func (c *controller) Submit(_ context.Context, req request.Request) (request.Result, error) {
+	c.offered = append(c.offered, req.(request.ChangeAccess))
+	return request.AccessChanged{Changed: []bool{c.takes}}, nil
+}
+
+func TestUsersAreOfferedOnlyToAClusterThatCanTakeThem(t *testing.T) {
+	file := File{Name: "users", Read: func(string) (map[string]string, error) { return map[string]string{"admin": "secret"}, nil }}
+	old := imageWith(t, command.NodeRegistered{Node: request.Node{ID: 2, MaxLevel: image.ClusterLevel}})
+	for logged, c := range map[string]*controller{
+		"their file can be deleted": {latest: image.Empty(), takes: true},
+		"has users already":         {latest: image.Empty()},
+		"wait for a later start":    {latest: old},
+	} {
+		var log bytes.Buffer
+		c.img = image.Empty()
+		require.NoError(t, Offer(t.Context(), c, file, slog.New(slog.NewTextHandler(&log, nil))))
+		require.Contains(t, log.String(), logged)
+		if c.latest == old {
+			require.Empty(t, c.offered)
+			continue
+		}
+		require.Len(t, c.offered, 1)
+		require.True(t, c.offered[0].Seed)
+		require.NotEmpty(t, c.offered[0].Rows)
+	}
+}
+
+func TestTheFileIsNeededOnlyUntilTheClusterHasItsUsers(t *testing.T) {
+	gone, logger := errors.New("no such file"), slog.New(slog.DiscardHandler)
+	file := File{Name: "users", Read: func(string) (map[string]string, error) { return nil, gone }}
+	c := &controller{img: image.Empty(), latest: image.Empty()}
+	require.EqualError(t, Offer(t.Context(), c, file, logger), config.InitialUsersKey+"=users: no such file")
+	require.NoError(t, Offer(t.Context(), c, File{}, logger))
+	c.latest = imageWith(t, command.AccessChanged{Rows: []access.Row{access.SeededRow()}})
+	require.NoError(t, Offer(t.Context(), c, file, logger), "only the controller knew")
+	require.Empty(t, c.offered)
+}

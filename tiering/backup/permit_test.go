@@ -1,0 +1,71 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/metadata/command"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+func imageWith(t *testing.T, records ...command.Record) *image.Image {
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{Node: 1}}})
+	require.NoError(t, err)
+	records = append(image.RaiseLevel(command.Level, 2), records...)
+	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: 1, Records: records})
+	require.NoError(t, err)
+	return img
+}
+
+// permits is a Gate and a Guard with fixed answers.
+type permits struct {
+	inUse, off                    bool
+	upload, sweep, problem, ahead error
+}
+
+func (p permits) InUse() bool                        { return p.inUse }
+func (p permits) TierIsOff() bool                    { return p.off }
+func (p permits) MayUpload() error                   { return p.upload }
+func (p permits) ConfirmSweep(context.Context) error { return p.sweep }
+func (p permits) Problem() error                     { return p.problem }
+func (p permits) Ahead() error                       { return p.ahead }
+
+func (p permits) keeper(img *image.Image, url string) *Keeper {
+	return NewKeeper(Config{
+		Gate: p, Guard: p, Image: func() *image.Image { return img }, Broker: config.Broker{Static: map[string]string{"remote.store.url": url}},
+	})
+}
+
+func TestABackupIsWantedInAStoreThatIsUsedOrNamed(t *testing.T) {
+	require.False(t, permits{}.keeper(nil, "").wanted())
+	require.True(t, permits{inUse: true}.keeper(nil, "").wanted())
+	require.True(t, permits{}.keeper(nil, "s3://b").wanted())
+	require.False(t, permits{off: true}.keeper(nil, "s3://b").wanted())
+}
+
+func TestOnlyAClustersBrokerAsksTheGate(t *testing.T) {
+	no, ctx := errors.New("no"), t.Context()
+	lone, clustered := image.Empty(), imageWith(t, command.NodeRegistered{Node: request.Node{ID: 1}})
+	require.NoError(t, permits{upload: no, sweep: no}.keeper(lone, "").confirm(ctx))
+	require.ErrorIs(t, permits{problem: no}.keeper(lone, "").confirm(ctx), no)
+	require.NoError(t, permits{}.keeper(clustered, "").confirm(ctx))
+	for _, p := range []permits{{problem: no}, {upload: no}, {sweep: no}} {
+		require.ErrorIs(t, p.keeper(clustered, "").confirm(ctx), no)
+	}
+}
+
+func TestAFlushWaitsForAComparisonButNotForARecovery(t *testing.T) {
+	no, caughtUp := errors.New("no"), 0
+	begin := func(p permits) error {
+		f := &Flushes{Keeper: p.keeper(nil, ""), CatchUp: func(context.Context) error { caughtUp++; return nil }}
+		return f.begin(t.Context())
+	}
+	require.ErrorIs(t, begin(permits{problem: no, ahead: no}), no)
+	require.NoError(t, begin(permits{problem: no}))
+	require.Equal(t, 1, caughtUp)
+}

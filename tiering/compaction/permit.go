@@ -1,0 +1,27 @@
+package compaction
+
+import (
+	"context"
+
+	"strandline/internal/cluster"
+)
+
+// held reports whether a recovery holds a partition. It is then only indexed.
+func (c *Config) held(tp cluster.TopicPartition) bool {
+	t, ok := c.Topic(tp.Topic)
+	return ok && t.Hold != cluster.NoHold
+}
+
+// replicated reports whether a partition may have further replicas.
+func (c *Config) replicated(tp cluster.TopicPartition) bool {
+	t, ok := c.Topic(tp.Topic)
+	return !ok || int(tp.Partition) >= len(t.Partitions) || len(t.Partitions[tp.Partition].Replicas) > 1
+}
+
+// mayRewrite returns why a partition's objects may not be rewritten now, or nil.
+func (c *Config) mayRewrite(ctx context.Context, tp cluster.TopicPartition, epoch cluster.LeaderEpoch) error {
+	if err := c.Permit(); err != nil {
+		return err
+	}
+	return c.CheckCatalog(ctx, tp, epoch)
+}

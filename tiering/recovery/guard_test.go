@@ -1,0 +1,20 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+)
+
+func TestAPendingComparisonIsNotAhead(t *testing.T) {
+	w := newWorld(t, "c", 1, nil)
+	w.create("t", 1, nil)
+	g := &Guard{cfg: GuardConfig{Metadata: fixedImage{img: w.img}}, verdicts: verdicts{}}
+	g.active.Store(true)
+	require.ErrorIs(t, g.Problem(), ErrUncompared)
+	require.NoError(t, g.Ahead())
+	g.verdicts.record(cluster.TopicPartition{Topic: idOf("t")}, comparison{ahead: true})
+	require.ErrorIs(t, g.Ahead(), ErrAhead)
+}

@@ -1,0 +1,58 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit/memnet"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/tiering/remotelog"
+)
+
+func imageWith(t *testing.T, records ...command.Record) *image.Image {
+	img, _, err := image.Empty().Apply(image.Position{Index: 1, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Records: []command.Record{command.ControllerStarted{Node: 1}}})
+	require.NoError(t, err)
+	img, _, err = img.Apply(image.Position{Index: 2, Term: 1}, command.Command{Level: command.Level, ControllerEpoch: 1, Sequence: 1, Records: records})
+	require.NoError(t, err)
+	return img
+}
+
+// Y4
+func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		img, network := imageWith(t, command.BrokerRegistered{ID: 1}, command.BrokerRegistered{ID: 2}, command.BrokerRegistered{ID: 3}), memnet.New()
+		told := make(chan remotelog.Verdict, 2)
+		mesh := func(id cluster.BrokerID) *peer.Mesh {
+			host := network.Host(fmt.Sprint("b", id))
+			l, err := host.Listen(":1")
+			require.NoError(t, err)
+			m := peer.New(host, peer.Identity{Node: id})
+			m.Split(l, peer.InterBroker)
+			t.Cleanup(func() { require.NoError(t, m.Close()) })
+			return m
+		}
+		// Broker 2 is down.
+		peer.Handle(mesh(3), "verify.verdict", peer.InterBroker, func(_ context.Context, _ peer.Identity, v remotelog.Verdict) (struct{}, error) {
+			told <- v
+			return struct{}{}, nil
+		})
+		s := NewService(Config{
+			Self: 1, Mesh: mesh(1), Image: func() *image.Image { return img }, Remote: remotelog.New(remotelog.Config{}),
+			Endpoint: func(to cluster.BrokerID) (peer.Endpoint, bool) {
+				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
+			},
+		})
+		defer s.Close()
+		s.announce(remotelog.Verdict{Keys: []string{"mended"}}, time.Now())
+		require.Len(t, told, 1)
+		require.Equal(t, []string{"mended"}, (<-told).Keys)
+	})
+}
