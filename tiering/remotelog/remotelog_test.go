@@ -605,7 +605,7 @@ func (l *logLines) requireOne(t *testing.T, w *world, seg catalog.Segment) {
 	require.Equal(t, 1, strings.Count(text, "\n"), text)
 	require.Contains(t, text, seg.Key)
 	require.Contains(t, text, " topic=orders partition=0 ")
-	require.Contains(t, text, fmt.Sprintf("below offset %d", seg.End))
+	require.Contains(t, text, fmt.Sprintf("seek to offset %d", seg.End))
 	bad := w.log.BadObjects()
 	require.Len(t, bad, 1)
 	require.Equal(t, seg, bad[0].Segment)
