@@ -24,7 +24,6 @@ func (h *Handler) joinGroup(ctx context.Context, c call, req *kmsg.JoinGroupRequ
 		MemberID: req.MemberID, InstanceID: textOf(req.InstanceID), RequireMemberID: req.Version >= 4, CanSkipAssignment: req.Version >= 9,
 		NewMemberID: group.NewMemberID(client.ID, textOf(req.InstanceID), randomText()), Client: client, ProtocolType: req.ProtocolType,
 		SessionTimeout: milliseconds(req.SessionTimeoutMillis), RebalanceTimeout: milliseconds(req.RebalanceTimeoutMillis),
-		Reason: textOf(req.Reason),
 	}
 	if req.Version < 1 {
 		join.RebalanceTimeout = join.SessionTimeout

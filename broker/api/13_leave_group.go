@@ -20,7 +20,7 @@ func (h *Handler) leaveGroup(ctx context.Context, _ call, req *kmsg.LeaveGroupRe
 	}
 	for i := range req.Members {
 		m := &req.Members[i]
-		leave.Members = append(leave.Members, group.LeavingMember{MemberID: m.MemberID, InstanceID: textOf(m.InstanceID), Reason: textOf(m.Reason)})
+		leave.Members = append(leave.Members, group.LeavingMember{MemberID: m.MemberID, InstanceID: textOf(m.InstanceID)})
 	}
 	resp := kmsg.NewPtrLeaveGroupResponse()
 	res, err := h.cfg.Groups.Leave(ctx, req.Group, leave)

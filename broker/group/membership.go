@@ -57,8 +57,6 @@ type JoinRequest struct {
 	// RebalanceTimeout is how long others wait for it; version 0 has none and
 	// uses SessionTimeout.
 	RebalanceTimeout time.Duration
-	// Reason is the client's, for people (KIP-800).
-	Reason string
 }
 
 // NewMemberID is the name of a new member: unique must not come twice.
@@ -138,8 +136,6 @@ type LeaveRequest struct {
 type LeavingMember struct {
 	MemberID   string
 	InstanceID string
-	// Reason is the client's, for people (KIP-800).
-	Reason string
 }
 
 // LeaveResponse has the members of the request, in its order.

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"iter"
 	"time"
 	"unicode/utf16"
 
@@ -18,17 +17,13 @@ type OffsetConfig struct {
 	Retention time.Duration
 }
 
-// Rules is a group as its offsets see it; the groups of both protocols are one.
+// Rules is a group as its offsets see it; each kind of group implements it.
 type Rules interface {
 	// CheckCommit says whether the group takes the commit now. Errors:
 	// ErrCoordinatorNotAvailable, ErrUnknownMember, ErrFencedInstance,
 	// ErrIllegalGeneration, ErrStaleMemberEpoch, ErrUnsupportedVersion,
 	// ErrRebalanceInProgress.
 	CheckCommit(CommitRequest) error
-	// CheckFetch says whether a member of that id and epoch may read offsets;
-	// "" and -1 is a client that is no member. Errors: ErrGroupIDNotFound,
-	// ErrUnknownMember, ErrStaleMemberEpoch.
-	CheckFetch(memberID string, memberEpoch int32) error
 	// CheckOffsetDelete says whether offsets can be deleted at all. Errors:
 	// ErrGroupIDNotFound, ErrNonEmptyGroup.
 	CheckOffsetDelete() error
@@ -149,21 +144,8 @@ type StoredOffset struct {
 	Pending bool
 }
 
-// ExpireOffsets drops the offsets that are no longer needed, and says whether the
-// group has none left. offsets are all of the group; it stops at their first
-// error.
-func ExpireOffsets(now time.Time, cfg OffsetConfig, groupID string, rules Rules, offsets iter.Seq2[StoredOffset, error]) (records []Record, none bool, err error) {
+// OffsetExpired says whether a group no longer needs one of its offsets.
+func OffsetExpired(now time.Time, cfg OffsetConfig, rules Rules, o StoredOffset) bool {
 	expiry, ok := rules.Expiry()
-	none = true
-	for o, err := range offsets {
-		switch {
-		case err != nil:
-			return nil, false, err
-		case ok && !o.Pending && expiry.Expired(now, cfg.Retention, o.CommittedOffset) && !rules.Subscribed(o.Topic):
-			records = append(records, OffsetTombstone(groupID, o.Topic, o.Partition))
-		default:
-			none = false
-		}
-	}
-	return records, none, nil
+	return ok && !o.Pending && expiry.Expired(now, cfg.Retention, o.CommittedOffset) && !rules.Subscribed(o.Topic)
 }

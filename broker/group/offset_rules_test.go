@@ -2,7 +2,6 @@ package group
 
 import (
 	"errors"
-	"iter"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +20,6 @@ type aGroup struct {
 }
 
 func (g aGroup) CheckCommit(CommitRequest) error { return g.refuses }
-func (g aGroup) CheckFetch(string, int32) error  { return g.refuses }
 func (g aGroup) CheckOffsetDelete() error        { return g.refuses }
 func (g aGroup) CheckDelete() error              { return g.refuses }
 func (g aGroup) Subscribed(topic string) bool    { return g.topics[topic] }
@@ -29,23 +27,11 @@ func (g aGroup) Expiry() (Expiry, bool)          { return g.expiry, !g.keeps }
 
 var noon = time.UnixMilli(1_700_000_000_000)
 
-func stored(list ...StoredOffset) iter.Seq2[StoredOffset, error] {
-	return func(yield func(StoredOffset, error) bool) {
-		for _, o := range list {
-			if !yield(o, nil) {
-				return
-			}
-		}
-	}
-}
-
 func offset(topic string, age time.Duration) StoredOffset {
 	return StoredOffset{PartitionName: PartitionName{Topic: topic}, CommittedOffset: CommittedOffset{CommitTime: noon.Add(-age)}}
 }
 
 var errRead = errors.New("a read failed")
-
-func failing(yield func(StoredOffset, error) bool) { yield(StoredOffset{}, errRead) }
 
 func TestCommits(t *testing.T) {
 	cfg := OffsetConfig{MetadataMax: 3}
@@ -116,33 +102,24 @@ func TestExpiry(t *testing.T) {
 		group   aGroup
 		offsets []StoredOffset
 		gone    []string
-		none    bool
 	}{
-		{"nothing there", aGroup{}, nil, nil, true},
-		{"nothing there, and nothing may go", aGroup{keeps: true}, nil, nil, true},
-		{"from the commit on", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", time.Hour-1)}, []string{"a"}, false},
-		{"all", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", 2*time.Hour)}, []string{"a", "b"}, true},
-		{"from when it was empty", aGroup{expiry: Expiry{Since: noon.Add(-time.Hour + 1)}}, []StoredOffset{offset("a", 3*time.Hour)}, nil, false},
-		{"from when it was empty, over", aGroup{expiry: Expiry{Since: noon.Add(-time.Hour)}}, []StoredOffset{offset("a", 0)}, []string{"a"}, true},
-		{"members are there", aGroup{keeps: true}, []StoredOffset{offset("a", 3*time.Hour)}, nil, false},
-		{"somebody reads it", aGroup{topics: map[string]bool{"a": true}}, []StoredOffset{offset("a", 3*time.Hour), offset("b", 3*time.Hour)}, []string{"b"}, false},
-		{"a transaction", aGroup{}, []StoredOffset{pending}, nil, false},
-		{"its own time", aGroup{}, []StoredOffset{explicit, later}, []string{"explicit"}, false},
+		{"from the commit on", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", time.Hour-1)}, []string{"a"}},
+		{"all", aGroup{}, []StoredOffset{offset("a", time.Hour), offset("b", 2*time.Hour)}, []string{"a", "b"}},
+		{"from when it was empty", aGroup{expiry: Expiry{Since: noon.Add(-time.Hour + 1)}}, []StoredOffset{offset("a", 3*time.Hour)}, nil},
+		{"from when it was empty, over", aGroup{expiry: Expiry{Since: noon.Add(-time.Hour)}}, []StoredOffset{offset("a", 0)}, []string{"a"}},
+		{"members are there", aGroup{keeps: true}, []StoredOffset{offset("a", 3*time.Hour)}, nil},
+		{"somebody reads it", aGroup{topics: map[string]bool{"a": true}}, []StoredOffset{offset("a", 3*time.Hour), offset("b", 3*time.Hour)}, []string{"b"}},
+		{"a transaction", aGroup{}, []StoredOffset{pending}, nil},
+		{"its own time", aGroup{}, []StoredOffset{explicit, later}, []string{"explicit"}},
 	} {
-		records, none, err := ExpireOffsets(noon, cfg, "g", c.group, stored(c.offsets...))
-		require.NoError(t, err, c.name)
 		var gone []string
-		for _, r := range records {
-			require.Nil(t, r.Value)
-			k, err := ParseRecordKey(r.Key)
-			require.NoError(t, err)
-			gone = append(gone, k.Topic)
+		for _, o := range c.offsets {
+			if OffsetExpired(noon, cfg, c.group, o) {
+				gone = append(gone, o.Topic)
+			}
 		}
 		require.Equal(t, c.gone, gone, c.name)
-		require.Equal(t, c.none, none, c.name)
 	}
-	_, _, err := ExpireOffsets(noon, cfg, "g", aGroup{}, failing)
-	require.ErrorIs(t, err, errRead)
 }
 
 func TestOffsetsOfADeletedTopic(t *testing.T) {

@@ -1,7 +1,6 @@
 package groupcoord
 
 import (
-	"iter"
 	"slices"
 	"time"
 
@@ -171,15 +170,11 @@ func (s *shard) sweepOffsets(now time.Time, tx *coordinator.Tx) (done bool, err 
 			continue
 		}
 		o.Pending = w.pending[o.PartitionName]
-		some, _, err := group.ExpireOffsets(now, s.g.offsets, k.Group, w.rules, one(o))
-		if err != nil {
-			return false, err
-		}
 		// A tombstone would also drop a pending offset of the next topic of that name.
-		if len(some) == 0 && !o.Pending && w.isGone(img, o) {
-			some = []group.Record{group.OffsetTombstone(k.Group, o.Topic, o.Partition)}
+		if group.OffsetExpired(now, s.g.offsets, w.rules, o) || !o.Pending && w.isGone(img, o) {
+			drop = append(drop, group.OffsetTombstone(k.Group, o.Topic, o.Partition))
+			bytes += size(drop[len(drop)-1:])
 		}
-		drop, bytes = append(drop, some...), bytes+size(some)
 	}
 	s.dropOffsets(tx, drop)
 	w.groupID, w.rules, w.pending, w.entered = "", nil, nil, false
@@ -224,10 +219,6 @@ func (w *sweep) isGone(img *image.Image, o group.StoredOffset) bool {
 	}
 	at, ok := w.deleted[o.Topic]
 	return ok && o.TopicID.IsZero() && o.CommitTime.Before(at)
-}
-
-func one(o group.StoredOffset) iter.Seq2[group.StoredOffset, error] {
-	return func(yield func(group.StoredOffset, error) bool) { yield(o, nil) }
 }
 
 func (s *shard) dropOffsets(tx *coordinator.Tx, records []group.Record) {

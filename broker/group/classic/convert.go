@@ -102,10 +102,10 @@ func Downgrade(cfg Config, id string, now time.Time, generation int32, members [
 }
 
 // Rebalance has all members join again.
-func (g *Group) Rebalance(now time.Time, reason string) group.Effects {
+func (g *Group) Rebalance(now time.Time) group.Effects {
 	ev := &event{now: now}
 	if len(g.members) > 0 && g.state != group.Dead {
-		g.rebalance(ev, reason)
+		g.rebalance(ev)
 	}
 	return ev.Effects
 }

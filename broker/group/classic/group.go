@@ -28,9 +28,6 @@ const newMemberJoinTimeout = 5 * time.Minute
 // from trying all the time.
 const minJoinRetry = time.Second
 
-// maxReason is how much of a client's reason is kept, in bytes (KIP-800).
-const maxReason = 255
-
 // Group is one group.
 type Group struct {
 	cfg Config
@@ -64,7 +61,6 @@ type Group struct {
 
 	newMember bool // one came during the initial rebalance
 	recorded  bool // the log knows the group
-	reason    string
 
 	sessions sessions
 	join     joinTimer
@@ -86,43 +82,20 @@ func New(cfg Config, id string, now time.Time) *Group {
 // ID is the group's id.
 func (g *Group) ID() string { return g.id }
 
-// Type is group.Classic.
-func (g *Group) Type() group.Type { return group.Classic }
-
 // State is the state of the group.
 func (g *Group) State() group.State { return g.state }
 
 // Generation counts the rounds of members joining; 0: there was none.
 func (g *Group) Generation() int32 { return g.generation }
 
-// ProtocolType is the protocol type of the current or former members, or "".
-func (g *Group) ProtocolType() string { return g.protocolType }
-
 // Protocol is the protocol of this generation, or "".
 func (g *Group) Protocol() string { return g.protocol }
-
-// Leader is the member that assigns; "" with no members.
-func (g *Group) Leader() string { return g.leader }
-
-// NumMembers counts members; clients that were told an id are none yet.
-func (g *Group) NumMembers() int { return len(g.members) }
-
-// IsSimple: the group has never had members, only offsets.
-func (g *Group) IsSimple() bool {
-	return g.protocolType == "" && g.state == group.Empty && len(g.pending) == 0
-}
 
 // Idle: Load would bring back all there is, so that the caller may forget the
 // group. A group that the log does not know is forgotten for good.
 func (g *Group) Idle() bool {
 	return g.state == group.Dead || g.state == group.Empty && len(g.pending) == 0
 }
-
-// Reason is why the group rebalanced last, for people.
-func (g *Group) Reason() string { return g.reason }
-
-// SetConfig changes the configuration from now on; timers that run keep theirs.
-func (g *Group) SetConfig(cfg Config) { g.cfg = cfg }
 
 // Parked are the requests that have no answer yet.
 func (g *Group) Parked() []group.Token {

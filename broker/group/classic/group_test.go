@@ -2,7 +2,6 @@ package classic
 
 import (
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -24,21 +23,17 @@ func request(token group.Token, id string) group.JoinRequest {
 func TestWhatAGroupShowsOfItself(t *testing.T) {
 	g := New(generous, "g", start)
 	require.Equal(t, "g", g.ID())
-	require.Equal(t, group.Classic, g.Type())
-	require.NoError(t, g.CheckFetch("", -1))
+	require.Equal(t, group.Classic, g.Listed().Type)
 	require.Empty(t, g.Protocol())
 
 	g.Join(start, request(1, "m1"))
 	g.Tick(start)
 	require.Equal(t, "range", g.Protocol())
-	require.Equal(t, group.ConsumerProtocol, g.ProtocolType())
 	require.Equal(t, group.Listed{GroupID: "g", ProtocolType: "consumer", State: group.CompletingRebalance, Type: group.Classic}, g.Listed())
-	require.NoError(t, g.CheckFetch("anyone", 7))
 
 	g.Upgrade(start)
-	require.ErrorIs(t, g.CheckFetch("", -1), group.ErrGroupIDNotFound)
 	require.ErrorIs(t, g.CheckUpgrade(10), group.ErrGroupIDNotFound)
-	require.Empty(t, g.Rebalance(start, "dead"))
+	require.Empty(t, g.Rebalance(start))
 	_, err := g.Delete(start)
 	require.ErrorIs(t, err, group.ErrGroupIDNotFound)
 }
@@ -54,17 +49,8 @@ func TestANewMembersIDIsNew(t *testing.T) {
 		fx := g.Join(start, request(3, id))
 		require.ErrorIs(t, fx.Replies[0].Err, group.ErrInvalidRequest, id)
 	}
-	require.Equal(t, 1, g.NumMembers())
+	require.Len(t, g.Members(), 1)
 	require.Equal(t, []group.Token{1}, g.Parked())
-}
-
-// A client's reason is kept, but not all of a long one, and no half letter of it.
-func TestReasons(t *testing.T) {
-	g := New(generous, "g", start)
-	req := request(1, "m1")
-	req.Reason = "x" + strings.Repeat("ä", 300)
-	g.Join(start, req)
-	require.Equal(t, "member m1 joins: x"+strings.Repeat("ä", 127), g.Reason())
 }
 
 func TestRecordsThatCannotBeLoaded(t *testing.T) {
@@ -100,8 +86,10 @@ func TestARecordThatContradictsItself(t *testing.T) {
 		ProtocolType: "consumer", Protocol: "range", Leader: "m9", Generation: 1, Members: []group.MemberMetadata{m, twin, namesake},
 	})})
 	require.NoError(t, err)
-	require.Equal(t, 1, g.NumMembers())
-	require.Equal(t, "m1", g.Leader())
+	require.Len(t, g.Members(), 1)
+	recorded, err := group.ParseMetadata(g.Record().Value)
+	require.NoError(t, err)
+	require.Equal(t, "m1", recorded.Leader)
 	check(t, g, nil)
 }
 

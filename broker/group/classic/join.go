@@ -1,7 +1,6 @@
 package classic
 
 import (
-	"strings"
 	"time"
 
 	"strandline/broker/group"
@@ -110,7 +109,7 @@ func (g *Group) admit(ev *event, id string, req group.JoinRequest) {
 	g.add(m, req.ProtocolType)
 	g.parkJoin(ev, m, req.Token)
 	g.heard(ev.now, m, newMemberJoinTimeout)
-	g.rebalance(ev, because("member "+id+" joins", req))
+	g.rebalance(ev)
 }
 
 // joinAgain is for a client that says it is a member.
@@ -126,11 +125,11 @@ func (g *Group) joinAgain(ev *event, req group.JoinRequest) {
 		g.maybeJoined(ev)
 	case !m.same(req.Protocols):
 		g.update(ev, m, req)
-		g.prepare(ev, because("member "+m.id+" has changed", req))
+		g.prepare(ev)
 	case g.state == group.Stable && g.leader == m.id:
 		// The leader may know of changes that no member's metadata show.
 		g.update(ev, m, req)
-		g.prepare(ev, because("leader "+m.id+" joins again", req))
+		g.prepare(ev)
 	default:
 		// Nothing changes: the answer may just have been lost.
 		ev.reply(group.Reply{Token: req.Token, Join: g.joinResponse(m)})
@@ -149,16 +148,4 @@ func (g *Group) joinResponse(m *member) *group.JoinResponse {
 		}
 	}
 	return r
-}
-
-// because says why, with the client's own words.
-func because(what string, req group.JoinRequest) string {
-	said := req.Reason
-	if said == "" {
-		return what
-	}
-	if len(said) > maxReason {
-		said = strings.ToValidUTF8(said[:maxReason], "")
-	}
-	return what + ": " + said
 }

@@ -70,6 +70,6 @@ func (g *Group) restore(now time.Time, metadata group.Metadata) {
 	}
 	g.learnTopics()
 	if len(g.members) > g.cfg.MaxSize {
-		g.prepare(&event{now: now}, "loaded with more members than there may be")
+		g.prepare(&event{now: now})
 	}
 }

@@ -1,7 +1,6 @@
 package classic
 
 import (
-	"strings"
 	"time"
 
 	"strandline/broker/group"
@@ -110,16 +109,14 @@ func (g *Group) Leave(now time.Time, req group.LeaveRequest) group.Effects {
 		return ev.Effects
 	}
 	response := &group.LeaveResponse{}
-	var left []string
+	left := false
 	for _, l := range req.Members {
 		m, err := g.leave(ev, l)
 		response.Members = append(response.Members, group.LeaveResult{MemberID: l.MemberID, InstanceID: l.InstanceID, Err: err})
-		if m != nil {
-			left = append(left, m.id)
-		}
+		left = left || m != nil
 	}
-	if len(left) > 0 {
-		g.rebalance(ev, "left: "+strings.Join(left, ", "))
+	if left {
+		g.rebalance(ev)
 	} else {
 		g.maybeJoined(ev)
 	}

@@ -41,15 +41,6 @@ func (g *Group) CheckCommit(req group.CommitRequest) error {
 	return nil
 }
 
-// CheckFetch implements group.Rules. Any client may fetch offsets, because
-// classic members do not identify themselves in OffsetFetch.
-func (g *Group) CheckFetch(string, int32) error {
-	if g.state == group.Dead {
-		return group.ErrGroupIDNotFound
-	}
-	return nil
-}
-
 // CheckOffsetDelete implements group.Rules. It refuses while the members'
 // subscriptions are unknown.
 func (g *Group) CheckOffsetDelete() error {
@@ -106,15 +97,6 @@ func (g *Group) Delete(now time.Time) (group.Effects, error) {
 		return group.Effects{}, err
 	}
 	return g.die(now), nil
-}
-
-// DeleteIdle is Delete for a group that has no offsets left: not while a client
-// is about to join.
-func (g *Group) DeleteIdle(now time.Time) group.Effects {
-	if g.state != group.Empty || !g.Idle() {
-		return group.Effects{}
-	}
-	return g.die(now)
 }
 
 func (g *Group) die(now time.Time) group.Effects {

@@ -146,15 +146,15 @@ func (s *storm) step() {
 	case n == 38:
 		s.rare()
 	default:
-		s.happened(s.g.Rebalance(s.now, "asked to"))
+		s.happened(s.g.Rebalance(s.now))
 	}
 }
 
 func (s *storm) rare() {
 	switch s.pick(5) {
-	case 0:
+	case 0: // a restart with another limit
 		s.cfg.MaxSize = 1 + s.pick(6)
-		s.g.SetConfig(s.cfg)
+		fallthrough
 	case 1: // another broker takes over
 		clear(s.open)
 		g, err := Load(s.cfg, "g", s.now, s.records)
@@ -165,11 +165,15 @@ func (s *storm) rare() {
 			delete(s.leaders, generation)
 		}
 		s.g, s.last = g, g.generation
-	case 2:
-		s.happened(s.g.DeleteIdle(s.now))
+	case 2: // the coordinator's pass
+		if s.g.Idle() {
+			fx, err := s.g.Delete(s.now)
+			require.NoError(s.t, err)
+			s.happened(fx)
+		}
 		s.revive()
 	case 3:
-		if s.g.CheckUpgrade(4) == nil && s.g.NumMembers() > 0 {
+		if s.g.CheckUpgrade(4) == nil && len(s.g.Members()) > 0 {
 			members := s.g.Members()
 			s.happened(s.g.Upgrade(s.now))
 			g, err := Downgrade(s.cfg, "g", s.now, s.g.generation+1, members, func(Member, string) ([]byte, error) {
@@ -261,7 +265,7 @@ func (s *storm) joined(r group.Reply) {
 	}
 	s.leaders[r.Join.Generation] = r.Join.MemberID
 	require.Equal(s.t, r.Join.MemberID, r.Join.Leader)
-	require.Len(s.t, r.Join.Members, s.g.NumMembers())
+	require.Len(s.t, r.Join.Members, len(s.g.Members()))
 }
 
 // calm checks that, once requests stop, all are answered and the group ends up
@@ -269,7 +273,7 @@ func (s *storm) joined(r group.Reply) {
 func (s *storm) calm() {
 	s.pass(2 * newMemberJoinTimeout)
 	require.Empty(s.t, s.open)
-	require.Zero(s.t, s.g.NumMembers())
+	require.Empty(s.t, s.g.Members())
 	require.Empty(s.t, s.g.pending)
 	require.Zero(s.t, s.g.Deadline())
 	require.Equal(s.t, group.Empty, s.g.State())

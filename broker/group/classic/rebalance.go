@@ -13,16 +13,16 @@ func (g *Group) canRebalance() bool {
 }
 
 // rebalance begins one, or goes on with the one that runs.
-func (g *Group) rebalance(ev *event, reason string) {
+func (g *Group) rebalance(ev *event) {
 	if g.canRebalance() {
-		g.prepare(ev, reason)
+		g.prepare(ev)
 	} else {
 		g.maybeJoined(ev)
 	}
 }
 
 // prepare asks all members to join again.
-func (g *Group) prepare(ev *event, reason string) {
+func (g *Group) prepare(ev *event) {
 	if g.state == group.CompletingRebalance {
 		for _, m := range g.members {
 			m.assignment = nil
@@ -30,7 +30,6 @@ func (g *Group) prepare(ev *event, reason string) {
 		}
 	}
 	g.endSyncs()
-	g.reason = reason
 	first := g.state == group.Empty
 	g.transition(ev.now, group.PreparingRebalance)
 	switch {
@@ -64,9 +63,9 @@ func (g *Group) maybeJoined(ev *event) {
 }
 
 // afterLoss goes on without a member that is gone.
-func (g *Group) afterLoss(ev *event, reason string) {
+func (g *Group) afterLoss(ev *event) {
 	if g.state == group.Stable || g.state == group.CompletingRebalance {
-		g.prepare(ev, reason)
+		g.prepare(ev)
 	} else {
 		g.joinedAfterLoss(ev)
 	}
@@ -155,7 +154,7 @@ func (g *Group) syncTimeout(ev *event) {
 			g.remove(ev, m)
 		}
 	}
-	g.prepare(ev, "members did not ask for their assignments")
+	g.prepare(ev)
 }
 
 // answerSyncAndHear answers a sync that waits; the session begins anew, since it

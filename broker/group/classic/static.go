@@ -21,7 +21,6 @@ func (g *Group) replace(ev *event, m *member, req group.JoinRequest) {
 	g.update(ev, m, req)
 	g.heard(ev.now, m, m.sessionTimeout)
 
-	why := because("static member "+m.id+" takes the place of "+oldID, req)
 	switch {
 	case g.state == group.PreparingRebalance:
 		g.maybeJoined(ev)
@@ -31,7 +30,7 @@ func (g *Group) replace(ev *event, m *member, req group.JoinRequest) {
 		g.answerJoin(ev, m, group.Reply{Join: g.replacedResponse(m, leader, req.CanSkipAssignment)})
 	default:
 		// The leader's assignment would use the old member id.
-		g.prepare(ev, why)
+		g.prepare(ev)
 	}
 }
 

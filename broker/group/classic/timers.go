@@ -119,5 +119,5 @@ func (g *Group) expire(ev *event, s *session) {
 		return
 	}
 	g.remove(ev, m)
-	g.afterLoss(ev, "member "+m.id+" was not heard from")
+	g.afterLoss(ev)
 }

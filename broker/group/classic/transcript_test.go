@@ -22,8 +22,8 @@ import (
 // ask. Each command says what was recorded and answered.
 //
 //	group [delay=3s] [min=6s] [longest=30m] [max=N] [metadata=N] [retention=24h]   a new one
-//	config ...                                  the same arguments, from now on
-//	join REQ [id=M] [instance=I] [requireid] [skip] [session=10s] [rebalance=60s] [type=consumer] protocols=(NAME:TOPIC+TOPIC,...) [reason=WORD]
+//	config ...                                  the same arguments, for the next expire or load
+//	join REQ [id=M] [instance=I] [requireid] [skip] [session=10s] [rebalance=60s] [type=consumer] protocols=(NAME:TOPIC+TOPIC,...)
 //	sync REQ id=M [instance=I] gen=N [type=T] [protocol=P]      lines: member assignment
 //	heartbeat REQ id=M [instance=I] gen=N
 //	leave REQ                                                   lines: id=M instance=I
@@ -77,7 +77,6 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return ""
 	case "config":
 		s.config(d)
-		s.g.SetConfig(s.cfg)
 		return ""
 	case "pass":
 		took, err := time.ParseDuration(d.CmdArgs[0].Key)
@@ -206,11 +205,15 @@ func (s *script) command(d *datadriven.TestData) group.Effects {
 		require.NoError(s.t, err)
 		return fx
 	case "expire":
-		records, none, err := group.ExpireOffsets(s.now, s.cfg.Offsets, "g", s.g, s.offsets())
-		require.NoError(s.t, err)
-		fx := group.Effects{Records: records}
-		if none {
-			fx.Append(s.g.DeleteIdle(s.now))
+		kept := false
+		fx := group.Effects{Records: dropOffsets(s.t, s.offsets(), func(o group.StoredOffset) bool {
+			expired := group.OffsetExpired(s.now, s.cfg.Offsets, s.g, o)
+			kept = kept || !expired
+			return expired
+		})}
+		if !kept && s.g.Idle() {
+			last, _ := s.g.Delete(s.now) // a dead group refuses, and has no effects
+			fx.Append(last)
 		}
 		return fx
 	case "topic-deleted":
@@ -228,7 +231,7 @@ func (s *script) command(d *datadriven.TestData) group.Effects {
 		}
 		return fx
 	case "rebalance":
-		return s.g.Rebalance(s.now, "asked to")
+		return s.g.Rebalance(s.now)
 	case "upgrade":
 		var most int
 		d.ScanArgs(s.t, "max", &most)
@@ -264,7 +267,6 @@ func (s *script) join(d *datadriven.TestData) group.Effects {
 			req.ProtocolType = v[0]
 		}
 	}
-	d.MaybeScanArgs(s.t, "reason", &req.Reason)
 	duration(s.t, d, "session", &req.SessionTimeout)
 	duration(s.t, d, "rebalance", &req.RebalanceTimeout)
 	for _, a := range d.CmdArgs {
@@ -356,8 +358,8 @@ func (s *script) offsets() iter.Seq2[group.StoredOffset, error] {
 
 func (s *script) describe() string {
 	d := s.g.Describe()
-	out := fmt.Sprintf("%s type=%q protocol=%q gen=%d leader=%q members=%d", d.State, d.ProtocolType, d.Protocol, s.g.Generation(), s.g.Leader(), s.g.NumMembers())
-	if s.g.IsSimple() {
+	out := fmt.Sprintf("%s type=%q protocol=%q gen=%d leader=%q members=%d", d.State, d.ProtocolType, d.Protocol, s.g.Generation(), s.g.leader, len(d.Members))
+	if d.ProtocolType == "" && d.State == group.Empty && s.g.Idle() {
 		out += " simple"
 	}
 	if s.g.Idle() {
@@ -365,9 +367,6 @@ func (s *script) describe() string {
 	}
 	if at := s.g.Deadline(); !at.IsZero() {
 		out += " due=" + at.Sub(s.now).String()
-	}
-	if s.g.Reason() != "" {
-		out += "\nreason: " + s.g.Reason()
 	}
 	for _, m := range d.Members {
 		out += fmt.Sprintf("\n%s of %s%s", m.MemberID, m.Client.ID, m.Client.Host)

@@ -96,7 +96,7 @@ func (e *event) joinLast(m *member, said embedded, subscribed bool) (group.JoinR
 	}
 	// No rebalance is needed if every member has its target assignment.
 	resp, again := m.joined(), e.State() != group.Stable
-	return resp, e.downgrade(nil, again, "the last member that spoke the consumer protocol speaks the classic one")
+	return resp, e.downgrade(nil, again)
 }
 
 // checkJoin runs the checks common to all joins and decodes the embedded

@@ -58,7 +58,7 @@ func (e *event) takeOut(gone ...*member) {
 	if len(gone) == 0 {
 		return
 	}
-	if e.mayDowngrade(gone) && e.downgrade(gone, true, "the last member that spoke the consumer protocol has left") == nil {
+	if e.mayDowngrade(gone) && e.downgrade(gone, true) == nil {
 		return
 	}
 	var expressions []string

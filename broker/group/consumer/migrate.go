@@ -113,7 +113,7 @@ func (e *event) mayDowngrade(gone []*member) bool {
 
 // downgrade builds a classic group from all members except gone, each with its
 // target assignment. On ErrInconsistentProtocol nothing has changed.
-func (e *event) downgrade(gone []*member, rebalance bool, reason string) error {
+func (e *event) downgrade(gone []*member, rebalance bool) error {
 	var members []classic.Member
 	for _, id := range sortedKeys(e.members) {
 		m := e.members[id]
@@ -135,7 +135,7 @@ func (e *event) downgrade(gone []*member, rebalance bool, reason string) error {
 	e.bury()
 	e.fx.Records = append(e.fx.Records, to.Record())
 	if rebalance {
-		e.fx.Append(to.Rebalance(e.now, reason))
+		e.fx.Append(to.Rebalance(e.now))
 	}
 	e.successor, e.next = to, time.Time{}
 	return nil
