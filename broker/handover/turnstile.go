@@ -81,3 +81,9 @@ func (t *Turnstile) awaitSilence(ctx context.Context) {
 		}
 	}
 }
+
+// AwaitsFailover reports whether a request asks for leaders. During a failover its answer
+// waits, or it would send the client back to the dead broker.
+func AwaitsFailover(q *wire.Request) bool {
+	return q.Key == wire.KeyMetadata || q.Key == wire.KeyFindCoordinator
+}

@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 
-	"strandline/internal/descriptors"
 	"strandline/metadata/image"
 )
 
@@ -17,13 +16,6 @@ func (n *Node) followPeers(context.Context) error {
 		unsubscribe()
 		return nil
 	})
-	if total := n.descriptors.Total(); total < descriptors.Few {
-		n.cfg.Logger.Warn("few file descriptors (ulimit -n): replicas and connections share them",
-			"limit", total, "replica_limit", n.descriptors.StatedLimit())
-	}
-	if limit, room := n.descriptors.StatedLimit(), n.descriptors.ReplicasLeft(); limit > room {
-		n.cfg.Logger.Warn("the limit of replicas is above what the file descriptors allow, and those beyond stay offline; raise ulimit -n or lower broker.replicas.max",
-			"replica_limit", limit, "room", room)
-	}
+	n.descriptors.WarnOfShortage(n.cfg.Logger)
 	return nil
 }

@@ -103,7 +103,7 @@ func (h handlerOf) Serve(ctx context.Context, c *api.Conn, q *wire.Request, out 
 	if h.n.leadership != nil && h.n.turnstile.Enter(q) {
 		defer h.n.turnstile.Leave()
 	}
-	if h.n.leadership != nil && (q.Key == wire.KeyMetadata || q.Key == wire.KeyFindCoordinator) {
+	if h.n.leadership != nil && handover.AwaitsFailover(q) {
 		h.n.meta.AwaitFailover(ctx)
 	}
 	return h.n.handler.Serve(ctx, c, q, out)

@@ -2,6 +2,7 @@ package descriptors
 
 import (
 	"cmp"
+	"log/slog"
 	"math"
 	"sync/atomic"
 )
@@ -81,6 +82,18 @@ func (b *Budget) SetClients(n int) { b.clients.Store(int64(n)) }
 // ReplicasLeft returns how many more replicas can be opened. That goes beyond the limits, as
 // far as a few clients and new segments still have descriptors.
 func (b *Budget) ReplicasLeft() int { return b.shared() - b.reserve - int(b.replicas.Load()) }
+
+// WarnOfShortage logs what the operator should change. Call it before a replica is opened.
+func (b *Budget) WarnOfShortage(logger *slog.Logger) {
+	if b.total < Few {
+		logger.Warn("few file descriptors (ulimit -n): replicas and connections share them",
+			"limit", b.total, "replica_limit", b.StatedLimit())
+	}
+	if limit, room := b.StatedLimit(), b.ReplicasLeft(); limit > room {
+		logger.Warn("the limit of replicas is above what the file descriptors allow, and those beyond stay offline; raise ulimit -n or lower broker.replicas.max",
+			"replica_limit", limit, "room", room)
+	}
+}
 
 // OpenReplica counts a replica as open, or returns ErrNone. An internal one always counts.
 func (b *Budget) OpenReplica(internal bool) error {

@@ -1,6 +1,8 @@
 package descriptors
 
 import (
+	"bytes"
+	"log/slog"
 	"os"
 	"testing"
 
@@ -78,4 +80,15 @@ func TestLowestFreeIsTheNextDescriptor(t *testing.T) {
 	require.EqualValues(t, next, f.Fd())
 	require.Greater(t, lowestFree(), next)
 	require.Greater(t, OfProcess(), next)
+}
+
+func TestWarningsOfAShortage(t *testing.T) {
+	warnings := func(total, override int) string {
+		var log bytes.Buffer
+		New(total, 100, override).WarnOfShortage(slog.New(slog.NewTextHandler(&log, nil)))
+		return log.String()
+	}
+	require.Empty(t, warnings(Few, 0))
+	require.Contains(t, warnings(Few-1, 0), "few file descriptors")
+	require.Contains(t, warnings(Few, Few), "lower broker.replicas.max")
 }
