@@ -266,7 +266,11 @@ func (k *kit) host(id cluster.TopicID, name string) {
 		}
 		p := partition.New(partition.Config{TopicPartition: tp, Topic: name, Self: self, Settings: settings, Log: log, HighWatermark: cluster.NoOffset})
 		one := []cluster.BrokerID{self}
-		if err := p.Become(context.Background(), partition.Leadership{Leader: self, Replicas: one, ISR: one}); err != nil {
+		finish, err := p.BeginRole(partition.Leadership{Leader: self, Replicas: one, ISR: one})
+		if finish != nil {
+			err = finish(context.Background())
+		}
+		if err != nil {
 			panic(err)
 		}
 		k.real = append(k.real, p)

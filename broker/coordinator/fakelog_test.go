@@ -227,24 +227,23 @@ func (l *fakeLog) compactLocked(below cluster.Offset) {
 		if b.NextOffset() > below || b.IsTransactional() {
 			continue
 		}
-		made := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: b.BaseOffset(), LeaderEpoch: b.PartitionLeaderEpoch()})
-		for r, err := range d.Records(b) {
+		kept, _, err := d.AppendFiltered(nil, b, recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool {
 			switch {
-			case err != nil:
-				panic(err)
 			case latest[string(r.Key)] > r.Offset:
-			case r.Value == nil && !stays[string(r.Key)]:
+				return false
+			case r.Tombstone && !stays[string(r.Key)]:
 				l.compacted = max(l.compacted, r.Offset+1)
-			default:
-				if err := made.AddRecord(r); err != nil {
-					panic(err)
-				}
+				return false
 			}
-		}
-		if err := made.SetLastOffset(b.LastOffset()); err != nil {
+			return true
+		}})
+		if err != nil {
 			panic(err)
 		}
-		l.batches[i] = made.Build()
+		if len(kept) == 0 {
+			kept = b.AppendEmptied(nil)
+		}
+		l.batches[i] = kept
 	}
 }
 

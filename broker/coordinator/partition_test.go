@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -49,7 +48,9 @@ func openPartition(t testing.TB, fs disk.FS, dir string, settings config.Topic, 
 
 func lead(t testing.TB, p *partition.Partition, epoch cluster.LeaderEpoch) {
 	one := []cluster.BrokerID{self}
-	require.NoError(t, p.Become(context.Background(), partition.Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one}))
+	finish, err := p.BeginRole(partition.Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one})
+	require.NoError(t, err)
+	require.Nil(t, finish, "there is no tier to read")
 }
 
 // TestAcknowledgedPairsSurvivePowerLosses runs the runtime over a real replica of
@@ -140,7 +141,9 @@ func TestARealFollowerIsFed(t *testing.T) {
 		}
 		want := k.read(0)
 		require.Len(t, want, 7)
-		require.NoError(t, p.Become(context.Background(), partition.Leadership{Leader: 2, LeaderEpoch: 2, Replicas: []cluster.BrokerID{1, 2}}))
+		finish, err := p.BeginRole(partition.Leadership{Leader: 2, LeaderEpoch: 2, Replicas: []cluster.BrokerID{1, 2}})
+		require.NoError(t, err)
+		require.Nil(t, finish, "there is no tier to read")
 		synctest.Wait()
 		require.ErrorIs(t, k.r.Do(0, nil), ErrNotCoordinator)
 		require.NoError(t, k.r.Close())

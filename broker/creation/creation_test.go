@@ -79,7 +79,7 @@ func (w *world) broker(t *testing.T, net *memnet.Net, id cluster.BrokerID, openi
 	l, err := host.Listen(":1")
 	require.NoError(t, err)
 	mesh := peer.New(host, peer.Identity{Node: id})
-	clients := mesh.Split(l, peer.InterBroker)
+	clients := mesh.Split(l, peer.InterBroker, peer.Guard{})
 	go func() { _, _ = clients.Accept() }()
 	t.Cleanup(func() { _, _ = clients.Close(), mesh.Close() })
 	return New(Config{

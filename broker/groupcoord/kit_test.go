@@ -227,18 +227,22 @@ func (k *kit) open() {
 
 func (k *kit) lead(r *replica, epoch cluster.LeaderEpoch) {
 	one := []cluster.BrokerID{self}
-	require.NoError(k.t, r.Become(context.Background(), partition.Leadership{
+	finish, err := r.BeginRole(partition.Leadership{
 		Leader: self, LeaderEpoch: epoch, PartitionEpoch: cluster.PartitionEpoch(epoch), Replicas: one, ISR: one,
-	}))
+	})
+	require.NoError(k.t, err)
+	require.Nil(k.t, finish, "there is no tier to read")
 }
 
 // resign has this broker lead the partition no more; again has it do so again.
 func (k *kit) resign(r *replica) {
 	k.epoch++
 	two := []cluster.BrokerID{self, 2}
-	require.NoError(k.t, r.Become(context.Background(), partition.Leadership{
+	finish, err := r.BeginRole(partition.Leadership{
 		Leader: 2, LeaderEpoch: k.epoch, PartitionEpoch: cluster.PartitionEpoch(k.epoch), Replicas: two, ISR: two,
-	}))
+	})
+	require.NoError(k.t, err)
+	require.Nil(k.t, finish, "there is no tier to read")
 	synctest.Wait()
 }
 

@@ -38,7 +38,7 @@ func TestDecidedRecordsAreReadWhateverTheRole(t *testing.T) {
 	}
 	for _, role := range []string{"leader", "follower"} {
 		if role == "follower" {
-			require.NoError(t, f.p.Become(context.Background(), Leadership{Leader: 2, LeaderEpoch: 2, Replicas: []cluster.BrokerID{1, 2}}))
+			require.NoError(t, become(context.Background(), f.p, Leadership{Leader: 2, LeaderEpoch: 2, Replicas: []cluster.BrokerID{1, 2}}))
 			st := f.p.LogState()
 			require.False(t, st.Leading)
 			require.EqualValues(t, 2, st.LeaderEpoch)
@@ -71,7 +71,7 @@ func TestDecidedRecordsAreReadWhateverTheRole(t *testing.T) {
 // replica is missing and where the disk has them not yet.
 func TestNothingUndecidedIsRead(t *testing.T) {
 	f := newFixture(t, testSettings())
-	require.NoError(t, f.p.Become(context.Background(), Leadership{
+	require.NoError(t, become(context.Background(), f.p, Leadership{
 		Leader: self, LeaderEpoch: 3, Replicas: []cluster.BrokerID{self, 2}, ISR: []cluster.BrokerID{self, 2},
 	}))
 	_, commit, err := f.p.Append(AppendRequest{Records: f.batch(3), CurrentLeaderEpoch: 3, RequiredAcks: -1, Origin: FromCoordinator})

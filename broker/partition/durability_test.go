@@ -139,7 +139,7 @@ func TestCloseFailsWhatWaits(t *testing.T) {
 	settings.MinInsyncReplicas = 2
 	f := newFixture(t, settings)
 	two := []cluster.BrokerID{self, 2}
-	require.NoError(t, f.p.Become(context.Background(), Leadership{Leader: self, LeaderEpoch: 1, Replicas: two, ISR: two}))
+	require.NoError(t, become(context.Background(), f.p, Leadership{Leader: self, LeaderEpoch: 1, Replicas: two, ISR: two}))
 	_, commit, err := f.p.Append(AppendRequest{Records: f.batch(1), CurrentLeaderEpoch: cluster.NoLeaderEpoch, RequiredAcks: -1})
 	require.NoError(t, err)
 	require.NoError(t, f.p.Close(true))

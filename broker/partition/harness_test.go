@@ -96,7 +96,7 @@ func (f *fixture) open(cfg locallog.Config) {
 func (f *fixture) lead(epoch cluster.LeaderEpoch) {
 	f.t.Helper()
 	one := []cluster.BrokerID{self}
-	require.NoError(f.t, f.p.Become(context.Background(), Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one}))
+	require.NoError(f.t, become(context.Background(), f.p, Leadership{Leader: self, LeaderEpoch: epoch, Replicas: one, ISR: one}))
 }
 
 func leadAlone(t testing.TB, settings config.Topic) *fixture {
@@ -354,4 +354,13 @@ func (f *fixture) pass(d time.Duration) {
 	f.clock.Lock()
 	defer f.clock.Unlock()
 	f.now = f.now.Add(d)
+}
+
+// become gives a replica a role in both steps, as broker/replicas does.
+func become(ctx context.Context, p *Partition, l Leadership) error {
+	finish, err := p.BeginRole(l)
+	if finish != nil {
+		return finish(ctx)
+	}
+	return err
 }

@@ -8,21 +8,11 @@ import (
 	"strandline/internal/cluster"
 )
 
-// Become takes the role that the image gives: leader where Leadership names
+// BeginRole takes the role that the image gives: leader where Leadership names
 // this broker, else follower. An older leader epoch than the present one is
 // ignored; the same one changes the in-sync set only. Calls come one at a time.
 //
-// Becoming leader may read the remote tier (P7) and fails where that fails; the
-// replica then serves nothing and the caller tries again.
-func (p *Partition) Become(ctx context.Context, l Leadership) error {
-	finish, err := p.BeginRole(l)
-	if finish != nil {
-		return finish(ctx)
-	}
-	return err
-}
-
-// BeginRole is the part of Become that needs no store. If it returns a function, the
+// A new leader that must read the remote tier (P7) gets a function that does so. The
 // replica neither leads nor follows until that has succeeded. The function may run
 // beside later role changes, and does nothing if one has overtaken it.
 func (p *Partition) BeginRole(l Leadership) (finish func(context.Context) error, err error) {

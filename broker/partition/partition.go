@@ -154,7 +154,7 @@ func (r *role) minISR(t *config.Topic) int {
 
 type offlineError struct{ err error }
 
-// New wraps an open log in a replica. The replica has no role until Become.
+// New wraps an open log in a replica. The replica has no role until BeginRole.
 func New(cfg Config) *Partition {
 	if cfg.Now == nil {
 		cfg.Now = time.Now

@@ -40,7 +40,6 @@ func (c *current) EndOffset() cluster.Offset         { return c.log.Load().EndOf
 func (c *current) FlushedOffset() cluster.Offset     { return c.log.Load().FlushedOffset() }
 func (c *current) StartOffset() cluster.Offset       { return c.log.Load().StartOffset() }
 func (c *current) LocalStartOffset() cluster.Offset  { return c.log.Load().LocalStartOffset() }
-func (c *current) Epochs() *leaderepoch.List         { return c.log.Load().Epochs() }
 func (c *current) Lost() []locallog.Missing          { return c.log.Load().Lost() }
 func (c *current) Compacted() bool                   { return c.log.Load().Compacted() }
 func (c *current) CompactedBelow() cluster.Offset    { return c.log.Load().CompactedBelow() }

@@ -197,11 +197,11 @@ func TestLeaderRebuildsFromRemote(t *testing.T) {
 	g.remote.down = errors.New("503")
 	one := []cluster.BrokerID{self}
 	leadership := Leadership{Leader: self, LeaderEpoch: 2, Replicas: one, ISR: one}
-	require.ErrorIs(t, g.p.Become(context.Background(), leadership), ErrRemote)
+	require.ErrorIs(t, become(context.Background(), g.p, leadership), ErrRemote)
 	_, err := g.p.Read(consumer(0))
 	require.ErrorIs(t, err, ErrNotLeader)
 	g.remote.down = nil
-	require.NoError(t, g.p.Become(context.Background(), leadership))
+	require.NoError(t, become(context.Background(), g.p, leadership))
 
 	s := g.p.Status()
 	require.Equal(t, []cluster.Offset{0, 12, 12, 12, 12}, []cluster.Offset{s.LogStartOffset, s.LocalLogStartOffset, s.RemoteEndOffset, s.HighWatermark, s.LogEndOffset})

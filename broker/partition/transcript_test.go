@@ -83,7 +83,7 @@ func run(f *fixture, d *datadriven.TestData) (string, error) {
 	}
 	switch d.Cmd {
 	case "become":
-		return f.state(), f.p.Become(ctx, scriptLeadership(f, d))
+		return f.state(), become(ctx, f.p, scriptLeadership(f, d))
 	case "resign":
 		f.p.Resign()
 		return f.state(), nil

@@ -160,7 +160,7 @@ func (c *trio) elect(leader cluster.BrokerID, isr ...cluster.BrokerID) {
 	c.setISR(isr...)
 }
 
-func (c *trio) tell(m *member) { require.NoError(c.t, m.Become(c.t.Context(), c.state)) }
+func (c *trio) tell(m *member) { require.NoError(c.t, become(c.t.Context(), m.Partition, c.state)) }
 
 func (c *trio) tellAll() {
 	for _, m := range c.members {

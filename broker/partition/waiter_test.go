@@ -12,7 +12,7 @@ func TestRoleWaiterIgnoresAppends(t *testing.T) {
 	p, w := newFixture(t, testSettings()).p, NewRoleWaiter()
 	p.AddWaiter(w)
 	alone := []cluster.BrokerID{self}
-	require.NoError(t, p.Become(t.Context(), Leadership{Leader: self, LeaderEpoch: 1, Replicas: alone, ISR: alone}))
+	require.NoError(t, become(t.Context(), p, Leadership{Leader: self, LeaderEpoch: 1, Replicas: alone, ISR: alone}))
 	require.Len(t, w.C, 1)
 	<-w.C
 	ack, err := p.AppendMarker(Marker{ProducerID: 1})

@@ -651,9 +651,10 @@ func TestCompactAndDelete(t *testing.T) {
 		require.Less(t, len(got), 110)
 		index, err := n.m.cfg.Index.Open(cluster.TopicPartition{Topic: topics["compact,delete"]})
 		require.NoError(t, err)
-		for _, s := range index.Segments() {
+		require.NoError(t, index.Retain(func(s keyindex.Segment) bool {
 			require.Greater(t, s.Next, both.LogStartOffset(), "what left the log is forgotten")
-		}
+			return true
+		}))
 		require.Zero(t, n.m.Compaction.Stats().Failures)
 		n.stop()
 	})

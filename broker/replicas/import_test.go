@@ -92,7 +92,16 @@ func TestGapInATieredLogIsALossOnlyAboveTheCompactedPart(t *testing.T) {
 			n = n.next(fs)
 			require.Equal(t, lose, len(n.m.Incomplete()) == 1)
 			_, err := n.get(tp.Topic, 0).Copying(func(l *locallog.Log) error {
-				require.Len(t, l.Missing(), len(l.Lost())+1, "compaction has left a gap")
+				gaps, all := 0, l.Segments()
+				for _, s := range all[:len(all)-1] {
+					v, err := l.Sealed(s.Base)
+					require.NoError(t, err)
+					if v.EndsEarly {
+						gaps++
+					}
+					v.Release()
+				}
+				require.Equal(t, len(l.Lost())+1, gaps, "compaction has left a gap")
 				return nil
 			})
 			require.NoError(t, err)

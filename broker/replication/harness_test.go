@@ -97,7 +97,7 @@ func (w *world) start(id cluster.BrokerID, host, clusterID string) *broker {
 func (b *broker) listen(address string) {
 	l, err := b.host.Listen(address)
 	require.NoError(b.w, err)
-	b.cfg.Mesh.Split(l, peer.InterBroker)
+	b.cfg.Mesh.Split(l, peer.InterBroker, peer.Guard{})
 	b.w.sources.Store(b.cfg.Self, address)
 }
 
@@ -162,9 +162,11 @@ func (r *replica) become(leader cluster.BrokerID, epoch cluster.LeaderEpoch, isr
 	if isr == nil {
 		isr = both
 	}
-	require.NoError(r.b.w, r.Become(context.Background(), partition.Leadership{
+	finish, err := r.BeginRole(partition.Leadership{
 		Leader: leader, LeaderEpoch: epoch, PartitionEpoch: cluster.PartitionEpoch(epoch), Replicas: both, ISR: isr,
-	}))
+	})
+	require.NoError(r.b.w, err)
+	require.Nil(r.b.w, finish, "there is no tier to read")
 	r.b.RoleChanged(r)
 }
 

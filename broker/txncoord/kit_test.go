@@ -109,9 +109,11 @@ func bubbleOn(t *testing.T, fs disk.FS, dir string, run func(t *testing.T, k *ki
 // elect begins a leader epoch. This broker is number 1.
 func (k *kit) elect(leader cluster.BrokerID) {
 	k.epoch++
-	require.NoError(k.t, k.log.Become(k.t.Context(), partition.Leadership{
+	finish, err := k.log.BeginRole(partition.Leadership{
 		Leader: leader, LeaderEpoch: k.epoch, PartitionEpoch: cluster.PartitionEpoch(k.epoch), Replicas: []cluster.BrokerID{1, 2}, ISR: []cluster.BrokerID{leader},
-	}))
+	})
+	require.NoError(k.t, err)
+	require.Nil(k.t, finish, "there is no tier to read")
 	synctest.Wait()
 }
 

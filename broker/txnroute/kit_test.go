@@ -58,7 +58,7 @@ func bubble(t *testing.T, run func(t *testing.T, w *world)) {
 			require.NoError(t, err)
 			mesh := peer.New(b, peer.Identity{Node: id})
 			defer mesh.Close()
-			mesh.Split(l, peer.InterBroker)
+			mesh.Split(l, peer.InterBroker, peer.Guard{})
 			b.Router = New(Config{Self: id, Watch: b, Logs: b, Mesh: mesh, Endpoint: func(to cluster.BrokerID) (peer.Endpoint, bool) {
 				return peer.Endpoint{Node: to, Address: fmt.Sprintf("b%d:1", to)}, true
 			}})

@@ -98,9 +98,6 @@ func (f *Reader) Buffered() bool {
 	return size >= 0 && f.w-f.r-sizeBytes >= int(size)
 }
 
-// Partial tells whether part of a frame has arrived.
-func (f *Reader) Partial() bool { return f.w > f.r }
-
 // Close returns the buffers to their pools.
 func (f *Reader) Close() {
 	f.freeLarge()

@@ -83,7 +83,6 @@ func TestBufferedTellsOfWholeFramesOnly(t *testing.T) {
 	_, err = r.Next()
 	require.NoError(t, err)
 	require.False(t, r.Buffered(), "the third frame lacks a byte")
-	require.True(t, r.Partial())
 	_, err = r.Next()
 	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 }

@@ -41,8 +41,6 @@ type Out struct {
 	// before is the size of regions placed before it.
 	frame, before int
 	regionBytes   int // of all regions
-	// frameRegions is the number of regions placed before the open frame.
-	frameRegions int
 }
 
 // placed is a region to be sent after the first at bytes of Buf.
@@ -82,12 +80,12 @@ func (o *Out) reset() {
 	}
 	o.regions = o.regions[:0]
 	o.Buf = o.Buf[:0]
-	o.frame, o.before, o.regionBytes, o.frameRegions = -1, 0, 0, 0
+	o.frame, o.before, o.regionBytes = -1, 0, 0
 }
 
 // Begin starts a frame with a response header.
 func (o *Out) Begin(correlationID int32, flexible bool) {
-	o.frame, o.before, o.frameRegions = len(o.Buf), o.regionBytes, len(o.regions)
+	o.frame, o.before = len(o.Buf), o.regionBytes
 	o.Buf = append(o.Buf, 0, 0, 0, 0)
 	o.Buf = binary.BigEndian.AppendUint32(o.Buf, uint32(correlationID))
 	if flexible {
@@ -105,15 +103,6 @@ func (o *Out) End() {
 // Bare adds a frame without a response header, as tokens have after SaslHandshake v0.
 func (o *Out) Bare(body []byte) {
 	o.Buf = append(binary.BigEndian.AppendUint32(o.Buf, uint32(len(body))), body...)
-}
-
-// Abort drops the open frame, if there is one, and releases its regions.
-func (o *Out) Abort() {
-	if o.frame < 0 {
-		return
-	}
-	o.Rollback(Mark{o.frame, o.frameRegions, o.before})
-	o.frame = -1
 }
 
 // Mark is a place in an open frame to come back to.

@@ -222,7 +222,7 @@ func TestAClientThatGoesAwayReleasesRegions(t *testing.T) {
 	file.done(t)
 }
 
-func TestAbortAndRollbackReleaseWhatCameAfter(t *testing.T) {
+func TestRollbackReleasesWhatCameAfter(t *testing.T) {
 	file := newSharedFile(t, disk.OS(), folder(t, disk.OS())+"/f", 1<<20)
 	sender, _ := newSender(nil)
 	o := sender.NewOut()
@@ -237,11 +237,7 @@ func TestAbortAndRollbackReleaseWhatCameAfter(t *testing.T) {
 	o.Buf = append(o.Buf, "gone"...)
 	o.Rollback(mark)
 	require.Equal(t, before+9+40000, o.Bytes())
-	o.Abort()
-	o.Abort()
-	require.Equal(t, before, o.Bytes())
 	require.True(t, o.HasRegions())
-	o.Begin(3, false)
 	require.Error(t, sender.Send(o), "an open frame is not sent")
 	o.Free()
 	file.done(t)

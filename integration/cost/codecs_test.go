@@ -163,7 +163,8 @@ func BenchmarkExamine(b *testing.B) {
 				b.SetBytes(int64(size))
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i++ {
-					require.NoError(b, l.batches[i%len(l.batches)].VerifyProduced())
+					_, err := l.batches[i%len(l.batches)].Examine(recordbatch.Rules{})
+					require.NoError(b, err)
 				}
 			})
 		}

@@ -110,7 +110,6 @@ func ParseUUID(s string) (UUID, error) {
 }
 
 func (u UUID) String() string           { return base64.RawURLEncoding.EncodeToString(u[:]) }
-func (u UUID) IsZero() bool             { return u == UUID{} }
 func (t TopicID) String() string        { return UUID(t).String() }
 func (t TopicID) IsZero() bool          { return t == TopicID{} }
 func (d DirectoryID) String() string    { return UUID(d).String() }

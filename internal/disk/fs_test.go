@@ -303,14 +303,17 @@ func TestHandleCache(t *testing.T) {
 		write(t, fs, name, name)
 	}
 	c := disk.NewHandleCache(fs, 2)
-	a, err := c.Get("/a")
+	a, err := c.GetAs("/a", "/a")
 	require.NoError(t, err)
-	for _, name := range []string{"/b", "/c", "/c"} {
-		h, err := c.Get(name)
+	var got []*disk.Handle
+	for _, name := range []string{"/b", "/c", "/c", "/b"} {
+		h, err := c.GetAs(name, name)
 		require.NoError(t, err)
+		got = append(got, h)
 		h.Release()
 	}
-	require.Equal(t, disk.HandleCacheStats{Hits: 1, Opened: 3, Evicted: 1, Open: 2}, c.Stats())
+	require.Same(t, got[1], got[2])
+	require.Same(t, got[0], got[3], "two files stay open")
 	buf := make([]byte, 2)
 	_, err = a.File().ReadAt(buf, 0)
 	require.NoError(t, err, "evicted, still held")
@@ -320,14 +323,17 @@ func TestHandleCache(t *testing.T) {
 
 	c.Drop("/b")
 	c.Drop("/nothing")
-	_, err = c.Get("/none")
+	_, err = c.GetAs("/none", "/none")
 	require.ErrorIs(t, err, os.ErrNotExist)
 	require.NoError(t, c.Close())
 	require.NoError(t, c.Close())
-	h, err := c.Get("/a")
+	h, err := c.GetAs("/a", "/a")
 	require.NoError(t, err)
-	require.Zero(t, c.Stats().Open)
 	h.Release()
+	for _, h := range append(got, h) {
+		_, err = h.File().ReadAt(buf, 0)
+		require.ErrorIs(t, err, os.ErrClosed, "a closed cache keeps no file")
+	}
 }
 
 func TestFault(t *testing.T) {

@@ -17,14 +17,7 @@ type HandleCache struct {
 		closed bool
 		byName map[string]*list.Element
 		recent list.List // of *cachedHandle, most recent first
-		stats  HandleCacheStats
 	}
-}
-
-// HandleCacheStats counts since the start.
-type HandleCacheStats struct {
-	Hits, Opened, Evicted int64
-	Open                  int // in the cache now
 }
 
 type cachedHandle struct {
@@ -39,12 +32,9 @@ func NewHandleCache(fs FS, limit int) *HandleCache {
 	return c
 }
 
-// Get returns the file's handle with a reference that the caller must Release.
-// The file is opened without the cache's lock held.
-func (c *HandleCache) Get(name string) (*Handle, error) { return c.GetAs(name, name) }
-
-// GetAs is Get with a cache key that differs from the file name. It keeps a
-// replaced file and its replacement apart.
+// GetAs returns the file's handle with a reference that the caller must Release.
+// The key keeps a replaced file and its replacement apart. The file is opened
+// without the cache's lock held.
 func (c *HandleCache) GetAs(key, name string) (*Handle, error) {
 	if h := c.lookup(key); h != nil {
 		return h, nil
@@ -71,7 +61,6 @@ func (c *HandleCache) lookup(name string) *Handle {
 	h := e.Value.(*cachedHandle).handle
 	h.Acquire() // the cache's own reference keeps it above zero
 	c.mu.recent.MoveToFront(e)
-	c.mu.stats.Hits++
 	return h
 }
 
@@ -79,7 +68,6 @@ func (c *HandleCache) lookup(name string) *Handle {
 func (c *HandleCache) insert(name string, h *Handle) []*Handle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mu.stats.Opened++
 	if c.mu.closed {
 		return []*Handle{h}
 	}
@@ -104,7 +92,6 @@ func (c *HandleCache) SetLimit(limit int) {
 
 func (c *HandleCache) trimLocked() (out []*Handle) {
 	for c.mu.recent.Len() > c.mu.limit {
-		c.mu.stats.Evicted++
 		out = append(out, c.removeLocked(c.mu.recent.Back()))
 	}
 	return out
@@ -128,15 +115,6 @@ func (c *HandleCache) Drop(name string) {
 	if h != nil {
 		h.Release()
 	}
-}
-
-// Stats returns the counters.
-func (c *HandleCache) Stats() HandleCacheStats {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := c.mu.stats
-	s.Open = c.mu.recent.Len()
-	return s
 }
 
 // Close drops every name. Later Gets open a file of their own each.

@@ -29,7 +29,7 @@ func listening(t *testing.T, id cluster.BrokerID, clusterID string) (*Mesh, Endp
 	}
 	Handle(m, "add", InterBroker, add)
 	Handle(m, "control", Controller, add)
-	return m, Endpoint{Node: id, Address: l.Addr().String()}, m.Split(l, InterBroker)
+	return m, Endpoint{Node: id, Address: l.Addr().String()}, m.Split(l, InterBroker, Guard{})
 }
 
 func TestEachCallGetsItsOwnReply(t *testing.T) {

@@ -44,7 +44,7 @@ func guarded(t *testing.T, self Identity, scope Scope, g Guard, creds Credential
 	}
 	m.Secure(s)
 	Handle(m, "node", Controller, func(context.Context, Identity, int) (int, error) { return int(self.Node), nil })
-	m.SplitGuarded(l, scope, g)
+	m.Split(l, scope, g)
 	return m, Endpoint{Node: self.Node, Address: l.Addr().String()}
 }
 

@@ -29,15 +29,10 @@ const (
 	acceptPause  = 20 * time.Millisecond
 )
 
-// Split serves other nodes on l at once, and returns a listener of the remaining
-// connections. The mesh owns l: closing the result turns away only those.
-func (m *Mesh) Split(l net.Listener, scope Scope) net.Listener {
-	return m.SplitGuarded(l, scope, Guard{})
-}
-
-// SplitGuarded is Split for the nodes that g admits. With TLS, the remaining connections
-// have finished their handshake, and have the methods Principal and NetConn.
-func (m *Mesh) SplitGuarded(l net.Listener, scope Scope, g Guard) net.Listener {
+// Split serves the nodes that g admits on l at once, and returns a listener of the
+// remaining connections. The mesh owns l: closing the result turns away only those.
+// With TLS, they have finished their handshake, and have the methods Principal and NetConn.
+func (m *Mesh) Split(l net.Listener, scope Scope, g Guard) net.Listener {
 	s := &split{mesh: m, guard: g, socket: l, scope: scope, others: make(chan net.Conn), unsorted: make(chan struct{}, unsortedMax)}
 	s.ctx, s.cancel = context.WithCancel(m.ctx)
 	if !m.spawn(func() {

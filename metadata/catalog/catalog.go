@@ -155,7 +155,7 @@ func NewSummary() Summary {
 }
 
 // Reader reads the segments of one partition. State implements it over its
-// store, Table in memory. It may be called from one goroutine at a time. An
+// store. It may be called from one goroutine at a time. An
 // error ends the lookup and is returned as it is.
 type Reader interface {
 	// Segment returns the segment of that id, in whatever state.

@@ -1,4 +1,4 @@
-package catalog
+package catalog_test
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"strandline/internal/cluster"
+	. "strandline/metadata/catalog"
+	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/request"
 )
 
@@ -136,9 +138,9 @@ func draw(t *rapid.T, ctx Context, w *twin, n int) Event {
 // dumb list, and compares everything that can be asked.
 func TestAgainstTwin(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		table, w := NewTable(), &twin{maxTS: -1, lastEpoch: cluster.NoLeaderEpoch}
-		over, overSum := NewOverlay(NewTable()), NewSummary() // everything in flight, nothing stored
-		stored := NewTable()                                  // a part stored, the rest in flight
+		table, w := catalogtest.NewTable(), &twin{maxTS: -1, lastEpoch: cluster.NoLeaderEpoch}
+		over, overSum := NewOverlay(catalogtest.NewTable()), NewSummary() // everything in flight, nothing stored
+		stored := catalogtest.NewTable()                                  // a part stored, the rest in flight
 		behind, inFlight := NewOverlay(stored), []Edit(nil)
 		ctx := Context{LeaderEpoch: 3, NowMs: 100}
 		for n := range rapid.IntRange(1, 40).Draw(t, "events") {
@@ -187,13 +189,13 @@ func TestAgainstTwin(t *testing.T) {
 }
 
 // check asserts the invariants of the package comment.
-func check(t *rapid.T, table *Table, w *twin, before Summary, deleted bool) {
+func check(t *rapid.T, table *catalogtest.Table, w *twin, before Summary, deleted bool) {
 	sum := table.Summary
 	if sum.LogStart < before.LogStart || sum.RemoteEnd < before.RemoteEnd {
 		t.Fatalf("C2: %+v after %+v", sum, before)
 	}
-	if len(w.segments) != len(table.byID) {
-		t.Fatalf("%d segments, twin %d", len(table.byID), len(w.segments))
+	if len(w.segments) != len(table.All()) {
+		t.Fatalf("%d segments, twin %d", len(table.All()), len(w.segments))
 	}
 	end, prefix := cluster.Offset(-1), int64(math.MinInt64)
 	for s := range table.LiveFrom(0) {
@@ -213,13 +215,13 @@ func check(t *rapid.T, table *Table, w *twin, before Summary, deleted bool) {
 		if !ok || got != s {
 			t.Fatalf("segment\n%+v\ntwin\n%+v", got, s)
 		}
-		if got.version() != plainVersion || sum.version() != plainVersion {
+		if !IsPlain(got, sum) {
 			t.Fatalf("C11: %+v or %+v needs level 4", got, sum)
 		}
 	}
 }
 
-func lookups(t *rapid.T, table *Table, w *twin, r Reader) {
+func lookups(t *rapid.T, table *catalogtest.Table, w *twin, r Reader) {
 	for o := w.logStart - 1; o <= w.remoteEnd+1; o++ {
 		var want *Segment
 		for i, s := range w.segments {
@@ -273,7 +275,7 @@ func listed(r Reader) []Segment {
 	return all[:n]
 }
 
-func live(table *Table) iter.Seq[Segment] {
+func live(table *catalogtest.Table) iter.Seq[Segment] {
 	return func(yield func(Segment) bool) {
 		for _, s := range table.All() {
 			if s.State == Live && !yield(s) {
@@ -302,8 +304,13 @@ func TestEffective(t *testing.T) {
 func TestBounds(t *testing.T) {
 	sum := NewSummary()
 	sum.StartedCount = MaxStarted
-	_, err := Apply(Context{}, sum, NewTable(), StartedEvent{DeadlineMs: 5, Span: request.SegmentSpan{End: 1, Key: "k"}})
+	_, err := Apply(Context{}, sum, catalogtest.NewTable(), StartedEvent{DeadlineMs: 5, Span: request.SegmentSpan{End: 1, Key: "k"}})
 	require.ErrorIs(t, err, request.ErrTooManySegments)
-	_, err = Apply(Context{}, NewSummary(), NewTable(), RemovedEvent{IDs: make([]cluster.SegmentID, MaxRemovedIDs+1)})
+	_, err = Apply(Context{}, NewSummary(), catalogtest.NewTable(), RemovedEvent{IDs: make([]cluster.SegmentID, MaxRemovedIDs+1)})
 	require.ErrorIs(t, err, request.ErrInvalidRequest)
+}
+
+func segmentOf(table *catalogtest.Table, id cluster.SegmentID) Segment {
+	s, _, _ := table.Segment(id)
+	return s
 }

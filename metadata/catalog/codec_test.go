@@ -1,4 +1,4 @@
-package catalog
+package catalog_test
 
 import (
 	"encoding/hex"
@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	. "strandline/metadata/catalog"
 	"strandline/metadata/request"
 )
 

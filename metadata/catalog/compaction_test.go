@@ -1,4 +1,4 @@
-package catalog
+package catalog_test
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	. "strandline/metadata/catalog"
 	"strandline/metadata/request"
 )
 
@@ -134,9 +135,9 @@ func TestSwapInheritsFromTheLastInput(t *testing.T) {
 	accepted(t, table, ctx, swapping(func(ev *SwappedEvent) {
 		ev.Inputs, ev.Object.FirstEpoch, ev.Object.LastEpoch, ev.FilteredAt = removed(2, 3).IDs, 2, 3, 30
 	}))
-	out := table.byID[id(9)]
+	out := segmentOf(table, id(9))
 	require.Equal(t, []int64{105, 77, 1, 30}, []int64{out.UploadedMs, out.PrefixMaxTimestamp, out.Generation, int64(out.FilteredAt)})
-	require.EqualValues(t, 110, table.byID[id(3)].ChangedMs, "the deletion delay starts at the swap")
+	require.EqualValues(t, 110, segmentOf(table, id(3)).ChangedMs, "the deletion delay starts at the swap")
 	require.EqualValues(t, 30, table.Summary.Floor)
 }
 

@@ -1,4 +1,4 @@
-package catalog
+package catalog_test
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	. "strandline/metadata/catalog"
+	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/request"
 )
 
@@ -20,7 +22,7 @@ type history struct {
 	t       *testing.T
 	rng     *rand.Rand
 	ctx     Context
-	table   *Table
+	table   *catalogtest.Table
 	sent    []Event
 	serial  int
 	cleanAt map[cluster.Offset]int64 // when each clean point was recorded
@@ -31,7 +33,7 @@ func TestHistoriesKeepTheInvariants(t *testing.T) {
 	taken := map[string]int{}
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := &history{t: t, rng: rand.New(rand.NewPCG(seed, 4)), table: NewTable(), cleanAt: map[cluster.Offset]int64{}, taken: taken}
+			h := &history{t: t, rng: rand.New(rand.NewPCG(seed, 4)), table: catalogtest.NewTable(), cleanAt: map[cluster.Offset]int64{}, taken: taken}
 			for range 120 {
 				h.ctx.NowMs += h.rng.Int64N(6)
 				for _, ev := range h.next() {
@@ -105,7 +107,7 @@ func (h *history) apply(ev Event) {
 		require.ErrorAs(t, err, new(*request.Error))
 		return
 	}
-	require.Equal(t, h.ctx.LeaderEpoch, ev.epoch(), "C4")
+	require.Equal(t, h.ctx.LeaderEpoch, EpochOf(ev), "C4")
 	if !e.Changed {
 		require.Equal(t, Edit{Summary: before}, e)
 		return
@@ -167,7 +169,7 @@ func (h *history) checkStep(ev Event, before Summary, liveBefore []Segment) {
 	t, sum := h.t, h.table.Summary
 	require.True(t, sum.LogStart >= before.LogStart && sum.Generation >= before.Generation, "C2")
 	for _, was := range liveBefore {
-		if s := h.table.byID[was.ID]; s.State == Replaced {
+		if s := segmentOf(h.table, was.ID); s.State == Replaced {
 			require.True(t, before.Generation < s.Generation && s.Generation <= sum.Generation, "C9")
 		}
 	}

@@ -1,4 +1,4 @@
-package catalog
+package catalog_test
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/internal/cluster"
+	. "strandline/metadata/catalog"
+	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/request"
 )
 
@@ -59,15 +61,15 @@ func removed(n ...int) RemovedEvent {
 }
 
 // accepted applies an event that must be taken.
-func accepted(t *testing.T, table *Table, ctx Context, ev Event) Edit {
+func accepted(t *testing.T, table *catalogtest.Table, ctx Context, ev Event) Edit {
 	e, err := Apply(ctx, table.Summary, table, ev)
 	require.NoError(t, err, "%+v", ev)
 	table.Commit(e)
 	return e
 }
 
-func verdictTable(t *testing.T) *Table {
-	table := NewTable()
+func verdictTable(t *testing.T) *catalogtest.Table {
+	table := catalogtest.NewTable()
 	before := Context{LeaderEpoch: 2, NowMs: 100}
 	first := started(1, 0, 10)
 	first.LeaderEpoch, first.Span.LeaderEpoch = 2, 2
@@ -215,7 +217,7 @@ func TestRemovedTwiceInOneEventCountsOnce(t *testing.T) {
 
 // Replaced segments are removed in the same way as expired ones.
 func TestReplacedSegmentsAreRemoved(t *testing.T) {
-	table := NewTable()
+	table := catalogtest.NewTable()
 	table.Commit(Edit{
 		Summary: Summary{DeadCount: 1, DeadBytes: 30},
 		Put:     []Segment{{SegmentSpan: span(1, 0, 10), State: Replaced, Object: object(nil)}},
@@ -251,7 +253,7 @@ func TestRemovable(t *testing.T) {
 }
 
 func TestTableIsOrdered(t *testing.T) {
-	table := NewTable()
+	table := catalogtest.NewTable()
 	want := []Segment{
 		{SegmentSpan: span(5, 0, 10), State: Live},
 		{SegmentSpan: span(1, 10, 20), State: Started},
@@ -339,7 +341,7 @@ func TestReaderErrorsArePassedOn(t *testing.T) {
 // Edits over stored segments, as a compaction would make them: some hide what
 // is stored, one puts another segment in between.
 func TestOverlayOverStoredSegments(t *testing.T) {
-	stored, now := NewTable(), NewTable()
+	stored, now := catalogtest.NewTable(), catalogtest.NewTable()
 	put := func(n int, base, end cluster.Offset, state State) Segment {
 		return Segment{SegmentSpan: span(n, base, end), State: state}
 	}

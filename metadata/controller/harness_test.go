@@ -16,6 +16,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/command"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -29,7 +30,7 @@ type world struct {
 	cfg     Config
 	c       *Controller
 	img     *image.Image
-	tables  map[cluster.TopicPartition]*catalog.Table
+	tables  map[cluster.TopicPartition]*catalogtest.Table
 	deleted map[cluster.TopicID]catalog.DeletedTopic
 	now     time.Time
 	index   uint64
@@ -65,7 +66,7 @@ func newWorld(t testing.TB, props map[string]string) *world {
 	}
 	w := &world{
 		t: t, img: image.Empty(), now: time.UnixMilli(1_000_000),
-		tables: map[cluster.TopicPartition]*catalog.Table{}, deleted: map[cluster.TopicID]catalog.DeletedTopic{},
+		tables: map[cluster.TopicPartition]*catalogtest.Table{}, deleted: map[cluster.TopicID]catalog.DeletedTopic{},
 	}
 	w.cfg = Config{
 		Node: 1, Broker: b, ClusterID: "cluster", Catalog: w, Rand: rand.New(rand.NewPCG(1, 2)),
@@ -83,7 +84,7 @@ func (w *world) Partition(tp cluster.TopicPartition) (catalog.Summary, catalog.R
 	if t, ok := w.tables[tp]; ok {
 		return t.Summary, t, nil
 	}
-	return catalog.NewSummary(), catalog.NewTable(), nil
+	return catalog.NewSummary(), catalogtest.NewTable(), nil
 }
 
 func (w *world) Deleted(id cluster.TopicID) (catalog.DeletedTopic, bool, error) {
@@ -146,7 +147,7 @@ func (w *world) applyCatalog(img *image.Image, now int64, r command.Record) erro
 	}
 	t, ok := w.tables[sc.Partition]
 	if !ok {
-		t = catalog.NewTable()
+		t = catalogtest.NewTable()
 		w.tables[sc.Partition] = t
 	}
 	e, err := catalog.Apply(ctx, t.Summary, t, sc.Event)

@@ -16,8 +16,8 @@
 //     partition epoch rises by one with each change.
 //   - M4 A topic has all its partitions or is not visible.
 //   - M5 A topic id is never used for two topics.
-//   - M6 Load(Entries(i)) = i, and storing each Delta's Entries in turn keeps
-//     the stored entries equal to Entries of the last image.
+//   - M6 After each Delta's Entries were stored in turn, Load gives the last image.
+//     The stored entries depend only on that image.
 //
 // Errors: *RefusedError for a command that does not follow from the image;
 // *command.UnknownRecordError for a level that this build lacks.

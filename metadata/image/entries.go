@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
@@ -69,44 +68,6 @@ func (e *CorruptError) Error() string {
 // MetaEntry is the entry that changes with every applied Raft entry.
 func (i *Image) MetaEntry() Entry { return Entry{Key: []byte{metaKey}, Value: appendMeta(i.meta)} }
 
-// Entries gives the whole image as entries, sorted by key.
-func (i *Image) Entries() iter.Seq[Entry] {
-	return func(yield func(Entry) bool) {
-		if !yield(i.MetaEntry()) {
-			return
-		}
-		for _, b := range i.brokers {
-			if !yield(Entry{numberKey(brokerKey, nil, int32(b.ID)), appendBroker(b)}) {
-				return
-			}
-		}
-		ids := slices.SortedFunc(maps.Keys(i.configs), func(a, b cluster.BrokerID) int {
-			return int(int64(uint32(a)) - int64(uint32(b))) // the order of their keys
-		})
-		for _, id := range ids {
-			if !yield(i.configEntry(id)) {
-				return
-			}
-		}
-		for r := range i.access.Rows() {
-			if !yield(accessEntry(r)) {
-				return
-			}
-		}
-		for id := range i.ConfiguredGroups() {
-			if !yield(i.groupEntry(id)) {
-				return
-			}
-		}
-		for _, e := range append(i.movementEntries(), i.nodeEntries()...) {
-			if !yield(e) {
-				return
-			}
-		}
-		i.topicEntries(yield)
-	}
-}
-
 func (i *Image) nodeEntries() []Entry {
 	var entries []Entry
 	for _, n := range i.nodes {
@@ -117,36 +78,6 @@ func (i *Image) nodeEntries() []Entry {
 
 func (i *Image) groupEntry(id string) Entry {
 	return Entry{Key: append([]byte{groupKey}, id...), Value: command.AppendStrings([]byte{entryVersion}, i.GroupConfig(id))}
-}
-
-func (i *Image) topicEntries(yield func(Entry) bool) {
-	for id, t := range walk(i.byID, "") {
-		for n, p := range t.Partitions {
-			if !yield(Entry{numberKey(partitionKey, id, int32(n)), appendPartition(p)}) {
-				return
-			}
-		}
-	}
-	pendingIDs := slices.SortedFunc(maps.Keys(i.pending), func(a, b cluster.TopicID) int {
-		return slices.Compare(a[:], b[:])
-	})
-	for _, id := range pendingIDs {
-		if !yield(Entry{topicID(pendingKey, id), appendPending(i.pending[id])}) {
-			return
-		}
-	}
-	for _, id := range pendingIDs {
-		for n, p := range i.pending[id].partitions {
-			if !yield(Entry{numberKey(pendingPart, id[:], i.pending[id].first+int32(n)), appendPartition(p)}) {
-				return
-			}
-		}
-	}
-	for id, t := range walk(i.byID, "") {
-		if !yield(Entry{append([]byte{topicKey}, id...), appendTopic(t, int32(len(t.Partitions)))}) {
-			return
-		}
-	}
 }
 
 func (i *Image) configEntry(id cluster.BrokerID) Entry {

@@ -1,8 +1,10 @@
 package image
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,7 +39,9 @@ func TestGoldenEntries(t *testing.T) {
 
 func golden(t *testing.T, img *Image, file string) {
 	var text strings.Builder
-	for e := range img.Entries() {
+	put, _ := Diff(Empty(), img).Entries()
+	slices.SortFunc(put, func(a, b Entry) int { return bytes.Compare(a.Key, b.Key) })
+	for _, e := range put {
 		fmt.Fprintf(&text, "%x %x\n", e.Key, e.Value)
 	}
 	if os.Getenv("REWRITE_GOLDEN") != "" {

@@ -15,6 +15,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/metadata/image"
 	"strandline/metadata/node"
 	"strandline/metadata/request"
 	"strandline/metadata/store"
@@ -91,7 +92,7 @@ func requireOneState(t *testing.T, all ...*restorable) {
 	t.Helper()
 	requireOneImage(t, all...)
 	for _, r := range all {
-		require.Zero(t, r.Status().Counts.Refused, r.name)
+		require.Zero(t, r.Counts().Refused, r.name)
 	}
 }
 
@@ -101,9 +102,11 @@ func requireOneImage(t *testing.T, all ...*restorable) {
 	for _, r := range all {
 		require.NoError(t, r.ask(nil))
 		var entries []string
-		for e := range r.Image().Entries() {
+		put, _ := image.Diff(image.Empty(), r.Image()).Entries()
+		for _, e := range put {
 			entries = append(entries, fmt.Sprintf("%q=%q", e.Key, e.Value))
 		}
+		slices.Sort(entries)
 		if first == nil {
 			first = entries
 		}
@@ -135,10 +138,10 @@ func TestNewestBackupStartsLast(t *testing.T) {
 				for i := range topics {
 					create(t, a.Node, fmt.Sprint("after-", i))
 				}
-				term := a.Status().Quorum.Term
+				term := a.Raft().Term
 				c.spawn()
 				require.ErrorIs(t, all[2].ended(), node.ErrDiverged)
-				require.Equal(t, term, a.Status().Quorum.Term, "the others are not disturbed")
+				require.Equal(t, term, a.Raft().Term, "the others are not disturbed")
 
 				a.stop()
 				c.spawn()

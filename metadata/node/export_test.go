@@ -1,6 +1,12 @@
 package node
 
-import "errors"
+import (
+	"errors"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/quorum"
+	"strandline/metadata/state"
+)
 
 // CloseWhole closes a failed node whose stores still work. Close would leave their
 // goroutines running, which a synctest bubble does not allow.
@@ -14,3 +20,13 @@ func (n *Node) CloseWhole() {
 		n.live.wg.Wait()
 	})
 }
+
+// DirectoryID is the id of metadata.log.dir.
+func (n *Node) DirectoryID() cluster.DirectoryID { return n.dir.directoryID }
+
+// Raft and Counts show the figures of the node's parts.
+func (n *Node) Raft() quorum.Status  { return n.quorum.Status() }
+func (n *Node) Counts() state.Counts { return n.state.Counts() }
+
+// Snapshot takes now the snapshot that the quorum would take at its limits.
+func (n *Node) Snapshot() error { return n.quorum.Snapshot() }

@@ -76,7 +76,7 @@ func listenAs(t *testing.T, host *memnet.Host, id cluster.BrokerID) *peer.Mesh {
 	mesh := peer.New(host, peer.Identity{Node: id})
 	l, err := host.Listen(":9093")
 	require.NoError(t, err)
-	mesh.Split(l, peer.Controller)
+	mesh.Split(l, peer.Controller, peer.Guard{})
 	t.Cleanup(func() { assert.NoError(t, mesh.Close()) })
 	return mesh
 }

@@ -115,7 +115,7 @@ func (m *machine) spawn() *machine {
 	l, err := host.Listen(own.Address())
 	require.NoError(t, err)
 	m.mesh = peer.New(host, peer.Identity{Node: cluster.BrokerID(b.NodeID), Version: "v7"})
-	m.mesh.Split(l, peer.Controller)
+	m.mesh.Split(l, peer.Controller, peer.Guard{})
 	cfg := small(node.Config{FS: m.fs, Dir: dir, Broker: b, Mesh: m.mesh, Logger: slog.New(slog.NewTextHandler(&m.log, nil))})
 	if m.change != nil {
 		m.change(&cfg)

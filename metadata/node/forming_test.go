@@ -293,7 +293,7 @@ func TestNodeFarBehindReturns(t *testing.T) {
 		f.net.MendAll()
 		require.NoError(t, c.ask(nil))
 		synctest.Wait()
-		require.NotZero(t, c.Status().Counts.Restores)
+		require.NotZero(t, c.Counts().Restores)
 		require.EqualValues(t, 100, topics.Load())
 		require.NotZero(t, segments.Load())
 

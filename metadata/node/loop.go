@@ -68,7 +68,6 @@ type loop struct {
 	stopped  chan struct{}
 	led      chan struct{} // closed once a tenure has started
 	ledOnce  sync.Once
-	hits     atomic.Int64 // times that inFlightMax held requests back
 	wg       sync.WaitGroup
 	// foundIndex is the image index before the first tenure. It is set before led is closed.
 	foundIndex uint64
@@ -132,7 +131,6 @@ func (l *loop) run() {
 		}
 		requests := l.requests
 		if l.inFlight >= inFlightMax {
-			l.hits.Add(1)
 			requests = nil
 		}
 		select {

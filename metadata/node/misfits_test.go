@@ -18,7 +18,7 @@ func TestMisfitsLeaveTheClusterAlone(t *testing.T) {
 	onFarm(t, func(t *testing.T, f *farm, a, b, c *machine) {
 		d := f.add(4)
 		f.up(a, b, c, d)
-		before := a.Status().Quorum
+		before := a.Raft()
 		for id, original := range map[int]*machine{1: a, 2: b, 4: d} {
 			for _, settings := range [][]string{nil, {"controller.quorum.voters=", "controller.quorum.bootstrap.servers=m3:9093"}} {
 				twin := f.add(id, settings...)
@@ -49,7 +49,7 @@ func TestMisfitsLeaveTheClusterAlone(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, reply.Refusal, "install version v7 or later")
 
-		after := a.Status().Quorum
+		after := a.Raft()
 		require.Equal(t, [2]uint64{before.Term, before.LastIndex}, [2]uint64{after.Term, after.LastIndex})
 
 		d.stop()

@@ -149,9 +149,6 @@ func (n *Node) ClusterID() string { return n.dir.clusterID }
 // FoundIndex is the index of a lone broker's last command before this start, once Start returned.
 func (n *Node) FoundIndex() uint64 { return n.loop.foundIndex }
 
-// DirectoryID is the id of metadata.log.dir, once Start returned.
-func (n *Node) DirectoryID() cluster.DirectoryID { return n.dir.directoryID }
-
 // Image implements watch.Watch, as do the methods below.
 func (n *Node) Image() *image.Image { return n.state.Image() }
 
@@ -178,23 +175,6 @@ type nodeCatalog struct {
 func (c nodeCatalog) SubscribeCatalog(fn func(tp cluster.TopicPartition)) (cancel func()) {
 	return c.dispatch.subscribeCatalog(fn)
 }
-
-// Status describes the metadata plane for people.
-type Status struct {
-	Quorum quorum.Status
-	Counts state.Counts
-	// LimitHits counts the times that requests had to wait because too many
-	// were in flight.
-	LimitHits int64
-}
-
-// Status returns the current figures, once Start returned.
-func (n *Node) Status() Status {
-	return Status{Quorum: n.quorum.Status(), Counts: n.state.Counts(), LimitHits: n.loop.hits.Load()}
-}
-
-// Snapshot takes a snapshot of the state and shortens the Raft log now.
-func (n *Node) Snapshot() error { return n.quorum.Snapshot() }
 
 // Close ends the node in order: requests in flight are answered first. Of a
 // node that has failed it closes no store. A second Close answers the

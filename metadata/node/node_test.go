@@ -36,7 +36,7 @@ func TestStartsFastAndComesBack(t *testing.T) {
 	require.False(t, n.DirectoryID().IsZero())
 	register(t, n)
 	topic := create(t, n, "t")
-	require.Equal(t, "Leader", n.Status().Quorum.State)
+	require.Equal(t, "Leader", n.Raft().State)
 	epoch := n.Image().ControllerEpoch()
 	require.NoError(t, n.Close())
 	require.NoError(t, n.Close())
@@ -173,12 +173,12 @@ func TestRestartReplaysTheRest(t *testing.T) {
 	for i := range 5 {
 		create(t, n, fmt.Sprintf("b%d", i))
 	}
-	before := n.Status().Counts.Applied
+	before := n.Counts().Applied
 	require.Positive(t, before)
 	require.NoError(t, n.Close())
 	n = mustStart(t, fs)
 	require.Equal(t, 25, n.Image().TopicCount())
-	c := n.Status().Counts
+	c := n.Counts()
 	require.LessOrEqual(t, c.Applied, uint64(2), "the state had everything: only the new tenure was applied")
 	require.LessOrEqual(t, c.Skipped, uint64(10))
 	require.NoError(t, n.Close())

@@ -424,7 +424,6 @@ type Status struct {
 	LastIndex uint64
 	Committed uint64
 	Applied   uint64
-	Log       store.Stats
 }
 
 // Status returns the current figures.
@@ -432,7 +431,6 @@ func (q *Quorum) Status() Status {
 	return Status{
 		State: q.raft.State().String(), Leader: q.Leader(), Term: q.raft.CurrentTerm(),
 		LastIndex: q.raft.LastIndex(), Committed: q.raft.CommitIndex(), Applied: q.raft.AppliedIndex(),
-		Log: q.db.Stats(),
 	}
 }
 

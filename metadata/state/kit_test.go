@@ -12,6 +12,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/metadata/catalog"
+	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/command"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -105,9 +106,11 @@ func published(tp cluster.TopicPartition, id int, maxTimestamp int64) command.Se
 // entries is the whole image in its stored form.
 func entries(i *image.Image) []string {
 	var out []string
-	for e := range i.Entries() {
+	put, _ := image.Diff(image.Empty(), i).Entries()
+	for _, e := range put {
 		out = append(out, fmt.Sprintf("%q=%q", e.Key, e.Value))
 	}
+	slices.Sort(out)
 	return out
 }
 
@@ -141,17 +144,17 @@ func contents(t require.TestingT, s *state.State) []string {
 type workload struct {
 	rng    *rand.Rand
 	topics []int
-	tables map[cluster.TopicPartition]*catalog.Table
+	tables map[cluster.TopicPartition]*catalogtest.Table
 	next   int // topic and segment number
 }
 
 func newWorkload(seed uint64) *workload {
-	return &workload{rng: rand.New(rand.NewPCG(seed, 1)), tables: map[cluster.TopicPartition]*catalog.Table{}}
+	return &workload{rng: rand.New(rand.NewPCG(seed, 1)), tables: map[cluster.TopicPartition]*catalogtest.Table{}}
 }
 
-func (w *workload) table(tp cluster.TopicPartition) *catalog.Table {
+func (w *workload) table(tp cluster.TopicPartition) *catalogtest.Table {
 	if w.tables[tp] == nil {
-		w.tables[tp] = catalog.NewTable()
+		w.tables[tp] = catalogtest.NewTable()
 	}
 	return w.tables[tp]
 }

@@ -246,9 +246,6 @@ func (s *State) Counts() Counts {
 	}
 }
 
-// Stats describes the live database.
-func (s *State) Stats() store.Stats { return s.current().Stats() }
-
 func (s *State) current() *store.DB {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -38,7 +38,7 @@ type filter struct {
 // object's producer state. Without one, each producer's first marker stays.
 func (f *filter) follows(snapshot []byte) {
 	producers := producerstate.New(producerstate.Config{})
-	f.blind = producers.Load(snapshot, f.base, time.Time{}) != nil
+	f.blind = producers.Load(snapshot, time.Time{}) != nil
 	for _, e := range producers.Entries() {
 		if e.CurrentTxnFirst != cluster.NoOffset {
 			f.needsMarker[e.ProducerID] = true

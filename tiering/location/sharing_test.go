@@ -37,7 +37,7 @@ func newBrokers(t *testing.T, cfg location.CheckerConfig, stores ...objstore.Sto
 		mesh := peer.New(b.host, peer.Identity{Node: b.endpoint.Node})
 		l, err := b.host.Listen(b.endpoint.Address)
 		require.NoError(t, err)
-		mesh.Split(l, peer.Controller)
+		mesh.Split(l, peer.Controller, peer.Guard{})
 		cfg.Mesh, cfg.Store, cfg.Logger, cfg.Forming = mesh, store, slog.New(slog.DiscardHandler), no
 		cfg.Others = func() (others []location.Broker) {
 			for _, other := range all {

@@ -36,7 +36,7 @@ func TestOffsetsReachTheirGroupsCoordinator(t *testing.T) {
 					return nil
 				},
 			}
-			c.Mesh.Split(l, peer.InterBroker)
+			c.Mesh.Split(l, peer.InterBroker, peer.Guard{})
 			t.Cleanup(func() { require.NoError(t, c.Mesh.Close()) })
 			c.Answer()
 			return c

@@ -208,7 +208,7 @@ func (p *surveyed) readObjects(ctx context.Context, w manifest.Writer, known wat
 
 func highestProducer(x *segmentobject.Index) (highest cluster.ProducerID) {
 	producers := producerstate.New(producerstate.Config{})
-	_ = producers.Load(x.ProducerSnapshot(), x.Footer().End, time.Time{}) // the gap stands in for a missing one
+	_ = producers.Load(x.ProducerSnapshot(), time.Time{}) // the gap stands in for a missing one
 	for _, e := range producers.Entries() {
 		if e.ProducerID < plausibleGaps*plausibleGaps*producerIDGap {
 			highest = max(highest, e.ProducerID)

@@ -8,32 +8,8 @@ import (
 
 type counts struct {
 	reads, readBytes, readErrors atomic.Int64
-	opens, badObjects            atomic.Int64
-	sequential, aheadChunks      atomic.Int64
-	aheadDenied                  atomic.Int64
-}
-
-// Stats is a snapshot of the counters.
-type Stats struct {
-	Reads, ReadBytes, ReadErrors int64
-	// Opens counts ranges asked of the store: GETs, retries apart.
-	Opens      int64
-	BadObjects int64
-	// SequentialReads went on where another had ended.
-	SequentialReads int64
-	// AheadChunks were asked for ahead of a reader, AheadDenied were read while the budget
-	// kept a window small.
-	AheadChunks, AheadDenied int64
-}
-
-// Stats returns the counters.
-func (l *Log) Stats() Stats {
-	c := &l.counts
-	return Stats{
-		Reads: c.reads.Load(), ReadBytes: c.readBytes.Load(), ReadErrors: c.readErrors.Load(),
-		Opens: c.opens.Load(), BadObjects: c.badObjects.Load(), SequentialReads: c.sequential.Load(),
-		AheadChunks: c.aheadChunks.Load(), AheadDenied: c.aheadDenied.Load(),
-	}
+	badObjects                   atomic.Int64
+	aheadChunks, aheadDenied     atomic.Int64
 }
 
 // Collectors returns the metrics for the caller to register.

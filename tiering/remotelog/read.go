@@ -132,7 +132,6 @@ func (l *Log) readSegment(ctx context.Context, reader *reader, seg catalog.Segme
 	chunk, chunks := l.cfg.ChunkBytes, int64(randomChunks)
 	if sequential {
 		chunks = sequentialChunks
-		l.counts.sequential.Add(1)
 	}
 	to := min(max(reach, start+max(1, int64(rd.MaxBytes))), (start/chunk+chunks)*chunk)
 	if sequential {

@@ -491,7 +491,7 @@ func TestSequentialReadersReadAhead(t *testing.T) {
 		require.True(t, bytes.Equal(local(r, 0), got))
 		require.LessOrEqual(t, waited, 3, "across segments too")
 		require.LessOrEqual(t, w.store.bytes.Load(), int64(len(got))*105/100, "no chunk twice")
-		require.Positive(t, w.log.Stats().SequentialReads)
+		require.Positive(t, w.log.AheadChunksTotal())
 	})
 }
 
@@ -574,7 +574,7 @@ func testBadObjects(t *testing.T, valueBytes int) {
 				_, err = w.read(r, 0, 1<<20)
 				require.ErrorIs(t, err, partition.ErrRemote)
 				require.Equal(t, gets, w.store.gets.Load(), "not asked for again at once")
-				require.EqualValues(t, 1, w.log.Stats().BadObjects)
+				require.EqualValues(t, 1, w.log.BadObjectsTotal())
 				time.Sleep(remotelog.DefaultBadFor + time.Second) // on the fake clock
 				_, err = w.read(r, 0, 1<<20)
 				require.ErrorIs(t, err, partition.ErrRemote)
@@ -701,7 +701,7 @@ func TestObjectThatIsNotFoundOnce(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, slice)
 	require.Equal(t, []string{"get", "catch up", "get"}, order[:3])
-	require.Zero(t, w.log.Stats().BadObjects)
+	require.Zero(t, w.log.BadObjectsTotal())
 	require.Empty(t, w.log.BadObjects())
 
 	// One that stays missing is asked for twice, and then left alone.
@@ -731,7 +731,7 @@ func TestStoreThatIsAway(t *testing.T) {
 	_, err := w.read(r, 0, 100)
 	require.ErrorIs(t, err, partition.ErrRemote)
 	require.ErrorIs(t, err, objstore.ErrUnavailable)
-	require.Zero(t, w.log.Stats().BadObjects)
+	require.Zero(t, w.log.BadObjectsTotal())
 	w.store.before = nil
 	require.True(t, bytes.Equal(local(r, 0), w.readAll(r, 0, 1<<20)), "at once")
 }

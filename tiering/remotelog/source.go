@@ -33,7 +33,6 @@ func (s *source) Open(ctx context.Context, position, n int64) (io.ReadCloser, er
 		}
 		s.loaded.Store(x.Short())
 	}
-	s.log.counts.opens.Add(1)
 	return s.log.cfg.Store.Get(ctx, s.seg.Key, position, n)
 }
 

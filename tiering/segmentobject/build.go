@@ -210,9 +210,6 @@ func (o *Object) RangeCRC32C(off, n int64) (uint32, bool) {
 // Summary returns the catalog entry for PublishSegment.
 func (o *Object) Summary() request.ObjectSummary { return o.sum }
 
-// Footer returns the object's footer. The caller must not change it.
-func (o *Object) Footer() *Footer { return o.footer }
-
 // ContentType is the MIME type of segment objects.
 const ContentType = "application/vnd.strandline.segment"
 

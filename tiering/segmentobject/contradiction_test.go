@@ -196,13 +196,10 @@ func TestChunksOfAnySize(t *testing.T) {
 		x, err := segmentobject.Verify(t.Context(), storeBytes(t, b), "k.seg", -1)
 		require.NoError(t, err, "chunks of %d bytes", chunk)
 		require.NoError(t, x.VerifyChunks(0, s.bytes))
-		require.NoError(t, x.VerifyChunksAt(0, bytes.NewReader(s.bytes), 0, n))
 		require.Len(t, x.Footer().ChunkCRC32C, int((n+chunk-1)/chunk))
 		if chunk < n {
-			for _, r := range []segmentobject.Range{{Start: 0, End: 1}, {Start: chunk - 1, End: chunk}, {Start: 1, End: chunk}} {
-				require.Equal(t, segmentobject.Range{Start: 0, End: chunk}, x.Align(r))
-			}
-			require.Equal(t, segmentobject.Range{Start: 0, End: min(2*chunk, n)}, x.Align(segmentobject.Range{Start: chunk - 1, End: chunk + 1}))
+			require.NoError(t, x.VerifyChunks(0, s.bytes[:chunk]))
+			require.NoError(t, x.VerifyChunks(chunk, s.bytes[chunk:min(2*chunk, n)]))
 		}
 	}
 }
@@ -697,7 +694,6 @@ func TestReadsThatFailAreNoCorruption(t *testing.T) {
 	broken := errors.New("the disk is broken")
 	at := int64(segmentobject.ChunkBytes + 77)
 	whole := build(t, s.source())
-	x := mustIndex(t, whole)
 	for _, c := range []struct {
 		name string
 		err  error
@@ -723,14 +719,11 @@ func TestReadsThatFailAreNoCorruption(t *testing.T) {
 		n, err = o.ReadAt(p, 200)
 		require.EqualValues(t, at-200, n, c.name)
 		require.ErrorIs(t, err, c.want, c.name)
-
-		err = x.VerifyChunksAt(0, flaky{s.bytes, at, c.err}, 0, 2*segmentobject.ChunkBytes)
-		require.ErrorIs(t, err, c.want, c.name)
-		require.NotErrorIs(t, err, segmentobject.ErrCorrupt)
-		require.NoError(t, x.VerifyChunksAt(0, flaky{s.bytes, at, c.err}, 0, segmentobject.ChunkBytes))
 	}
 	// A reader may say that it ended together with the last bytes.
-	require.NoError(t, x.VerifyChunksAt(0, eofReader{s.bytes}, 0, int64(len(s.bytes))))
+	src := s.source()
+	src.Batches = eofReader{s.bytes}
+	require.Equal(t, s.bytes, readBody(t, build(t, src))[:len(s.bytes)])
 	store := mem.New()
 	_, err := store.Put(context.Background(), "k.seg", whole, objstore.PutOptions{})
 	require.NoError(t, err)

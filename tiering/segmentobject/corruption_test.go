@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"flag"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -48,7 +47,6 @@ func TestEveryCorruptByteIsFound(t *testing.T) {
 		require.NoError(t, err)
 		err = x.VerifyChunks(0, bad[:sum.SegmentBytes])
 		requireDetected(t, err, i)
-		require.Error(t, x.VerifyChunksAt(0, bytes.NewReader(bad), 0, sum.SegmentBytes))
 	}
 }
 
@@ -91,20 +89,15 @@ func TestTruncatedAndForeignObjects(t *testing.T) {
 func TestVerifyChunksRanges(t *testing.T) {
 	s := makeSample(0, 40, 100_000, 13)
 	x := mustIndex(t, build(t, s.source()))
-	c, n := x.ChunkBytes(), int64(len(s.bytes))
+	c, n := x.Footer().ChunkBytes, int64(len(s.bytes))
 	require.Greater(t, n, 3*c)
 	require.NoError(t, x.VerifyChunks(0, s.bytes))
 	require.NoError(t, x.VerifyChunks(c, s.bytes[c:3*c]))
 	require.NoError(t, x.VerifyChunks(n/c*c, s.bytes[n/c*c:]))
-	require.NoError(t, x.VerifyChunksAt(c, bytes.NewReader(s.bytes), c, c))
-	require.NoError(t, x.VerifyChunksAt(c, bytes.NewReader(s.bytes[c:]), 0, c))
 	require.Error(t, x.VerifyChunks(0, s.bytes[:c-1]))
 	require.Error(t, x.VerifyChunks(1, s.bytes[1:c]))
 	require.Error(t, x.VerifyChunks(n/c*c, append(bytes.Clone(s.bytes[n/c*c:]), 0)))
 	require.ErrorIs(t, x.VerifyChunks(0, s.bytes[c:2*c]), segmentobject.ErrCorrupt)
-	require.ErrorIs(t, x.VerifyChunksAt(0, bytes.NewReader(s.bytes[:c/2]), 0, c), io.ErrUnexpectedEOF, "a short file says nothing of the object")
-	require.Equal(t, segmentobject.Range{Start: c, End: 2 * c}, x.Align(segmentobject.Range{Start: c + 5, End: c + 6}))
-	require.Equal(t, segmentobject.Range{Start: 0, End: n}, x.Align(segmentobject.Range{Start: c - 1, End: n - 1}))
 }
 
 // TestVerifyChunksTakesWholeChunksOnly: any other range is a caller error, not
@@ -112,7 +105,7 @@ func TestVerifyChunksRanges(t *testing.T) {
 func TestVerifyChunksTakesWholeChunksOnly(t *testing.T) {
 	s := makeSample(0, 40, 100_000, 13)
 	x := mustIndex(t, build(t, s.source()))
-	c, n := x.ChunkBytes(), int64(len(s.bytes))
+	c, n := x.Footer().ChunkBytes, int64(len(s.bytes))
 	for _, r := range []struct {
 		position, n int64
 		ok          bool
@@ -133,14 +126,12 @@ func TestVerifyChunksTakesWholeChunksOnly(t *testing.T) {
 		{0, n - 1, false},
 		{n / c * c, c, false},
 		{(n/c + 1) * c, c, false},
-		{c, -c, false},
-		{2 * c, -1, false},
 	} {
-		from := max(min(r.position, n), 0)
-		err := x.VerifyChunksAt(r.position, bytes.NewReader(s.bytes[from:]), 0, r.n)
+		b := make([]byte, r.n)
+		copy(b, s.bytes[max(min(r.position, n), 0):])
+		err := x.VerifyChunks(r.position, b)
 		require.Equal(t, r.ok, err == nil, "%+v: %v", r, err)
 		require.NotErrorIs(t, err, segmentobject.ErrCorrupt)
-		require.NotErrorIs(t, err, io.ErrUnexpectedEOF, "it was not even read")
 	}
 }
 

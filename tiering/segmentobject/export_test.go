@@ -37,3 +37,6 @@ const (
 
 // SourceForTesting is where an object reads its batches from.
 func SourceForTesting(o *Object) *io.ReaderAt { return &o.src.Batches }
+
+// Footer returns the object's footer. The caller must not change it.
+func (o *Object) Footer() *Footer { return o.footer }

@@ -2,9 +2,7 @@ package segmentobject
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"sync"
 
 	"strandline/broker/storage/leaderepoch"
@@ -181,9 +179,6 @@ func (x *Index) take(s Section, data []byte) error {
 	return nil
 }
 
-// Key is the object's key.
-func (x *Index) Key() string { return x.key }
-
 // Bytes is about the memory that the index holds.
 func (x *Index) Bytes() int64 { return x.bytes }
 
@@ -261,56 +256,16 @@ func (x *Index) ProducerSnapshot() []byte { return x.snapshot }
 // Epochs is the leader epoch list up to End. The caller does not change it.
 func (x *Index) Epochs() []leaderepoch.Entry { return x.epochs }
 
-// ChunkBytes is the unit in which the batches' checksums are kept.
-func (x *Index) ChunkBytes() int64 { return x.footer.ChunkBytes }
-
-// Align widens a range to whole chunks, within the batches.
-func (x *Index) Align(r Range) Range {
-	c := x.footer.ChunkBytes
-	return Range{r.Start / c * c, min((r.End+c-1)/c*c, x.footer.SegmentBytes)}
-}
-
 // VerifyChunks compares b, the batches' bytes from position on, with the chunk
-// checksums. position is a multiple of ChunkBytes; b ends at such a multiple or
+// checksums. position is a multiple of Footer.ChunkBytes; b ends at such a multiple or
 // at the end of the batches.
 func (x *Index) VerifyChunks(position int64, b []byte) error {
-	return x.verifyChunks(position, int64(len(b)), func(at, n int64) (uint32, error) {
-		return objstore.CRC32C(b[at : at+n]), nil
-	})
-}
-
-// VerifyChunksAt is VerifyChunks for n bytes that lie in a file: r holds them
-// from at on.
-func (x *Index) VerifyChunksAt(position int64, r io.ReaderAt, at, n int64) error {
-	buf := make([]byte, max(min(n, 128<<10), 0))
-	return x.verifyChunks(position, n, func(off, n int64) (crc uint32, err error) {
-		for n > 0 && err == nil {
-			b := buf[:min(n, int64(len(buf)))]
-			var got int
-			got, err = r.ReadAt(b, at+off)
-			switch {
-			case got == len(b):
-				err = nil
-			case err == nil || errors.Is(err, io.EOF):
-				err = io.ErrUnexpectedEOF
-			}
-			crc = objstore.UpdateCRC32C(crc, b[:got])
-			off, n = off+int64(got), n-int64(got)
-		}
-		return crc, err
-	})
-}
-
-func (x *Index) verifyChunks(position, n int64, sum func(off, n int64) (uint32, error)) error {
-	c, end := x.footer.ChunkBytes, position+n
-	if position < 0 || position%c != 0 || end%c != 0 && end != x.footer.SegmentBytes || end > x.footer.SegmentBytes || n < 0 {
+	c, end := x.footer.ChunkBytes, position+int64(len(b))
+	if position < 0 || position%c != 0 || end%c != 0 && end != x.footer.SegmentBytes || end > x.footer.SegmentBytes {
 		return fmt.Errorf("verify chunks: [%d, %d) of %d bytes is not made of whole chunks of %d", position, end, x.footer.SegmentBytes, c)
 	}
 	for pos := position; pos < end; pos += c {
-		got, err := sum(pos-position, min(c, end-pos))
-		if err != nil {
-			return err
-		}
+		got := objstore.CRC32C(b[pos-position:][:min(c, end-pos)])
 		if want := x.footer.ChunkCRC32C[pos/c]; got != want {
 			return corrupt(x.key, pos, "chunk checksum: stored %08x, computed %08x", want, got)
 		}

@@ -103,9 +103,6 @@ func TestKeysAreTheSameWithAndWithoutABlock(t *testing.T) {
 	require.Equal(t, want, outline(got))
 	require.NotNil(t, got[1].Key, "an empty key is a key")
 	require.Equal(t, recordbatch.HeaderBytes, got[len(got)-1].Bytes)
-	local, err := collect(o.Keys(t.Context()))
-	require.NoError(t, err)
-	require.Equal(t, got, local)
 
 	src.KeyScratch = nil
 	o = build(t, src)
@@ -235,9 +232,12 @@ func TestALargeKeyBlockIsStreamed(t *testing.T) {
 	block := o.Summary().IndexPosition - o.Summary().SegmentBytes
 	require.Greater(t, block, int64(28<<20))
 	require.Less(t, slices.Max(probe.heap)-probe.heap[0], block/2, "growth while the block is written")
+	store := bodyStore{body: o}
+	x, err := segmentobject.ReadIndex(t.Context(), store, "k.seg", o.Summary())
+	require.NoError(t, err)
 	before := heapBytes()
 	var next cluster.Offset
-	for e, err := range o.Keys(t.Context()) {
+	for e, err := range x.Keys(t.Context(), store) {
 		if err != nil || e.Offset != next {
 			t.Fatalf("entry %d is at offset %d: %v", next, e.Offset, err)
 		}
@@ -292,7 +292,7 @@ func TestStreamsYieldNothingWrong(t *testing.T) {
 		bad := bytes.Clone(body)
 		bad[i] ^= 1 << (i % 8)
 		store := storeBytes(t, bad)
-		_, err := store.Put(t.Context(), x.Key(), objstore.NewBytesBody(bad), objstore.PutOptions{})
+		_, err := store.Put(t.Context(), "k", objstore.NewBytesBody(bad), objstore.PutOptions{})
 		require.NoError(t, err)
 		if i >= sum.SegmentBytes {
 			got, err := collect(x.Keys(t.Context(), store))
@@ -382,4 +382,14 @@ func FuzzKeyBlock(f *testing.F) {
 			next = e.Offset + 1
 		}
 	})
+}
+
+// bodyStore serves one object without a copy of it in memory.
+type bodyStore struct {
+	objstore.Store
+	body objstore.Body
+}
+
+func (s bodyStore) Get(_ context.Context, _ string, position, n int64) (io.ReadCloser, error) {
+	return io.NopCloser(io.NewSectionReader(s.body, position, n)), nil
 }

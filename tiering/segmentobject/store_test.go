@@ -52,8 +52,9 @@ func TestThroughMinIO(t *testing.T) {
 	middle := (s.base + s.end) / 2
 	r, ok := x.Find(middle)
 	require.True(t, ok)
-	r = x.Align(r)
-	require.LessOrEqual(t, r.End-r.Start, 2*x.ChunkBytes(), "one record costs one range over at most two chunks")
+	c := x.Footer().ChunkBytes
+	r = segmentobject.Range{Start: r.Start / c * c, End: min((r.End+c-1)/c*c, x.Footer().SegmentBytes)}
+	require.LessOrEqual(t, r.End-r.Start, 2*c, "one record costs one range over at most two chunks")
 	b, err := objstore.ReadRange(t.Context(), store, "t/0.seg", r.Start, r.End-r.Start)
 	require.NoError(t, err)
 	require.NoError(t, x.VerifyChunks(r.Start, b))

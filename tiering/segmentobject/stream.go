@@ -133,22 +133,7 @@ func (x *Index) IsAborted(b recordbatch.Batch) bool { return x.abortedSet().hold
 // the key block, or the batches if there is none; the entries are the same. An
 // error is the last pair.
 func (x *Index) Keys(ctx context.Context, s objstore.Store) iter.Seq2[KeyEntry, error] {
-	return x.keys(ctx, fromStore(s, x.key))
-}
-
-// Keys is Index.Keys for an object that is not stored yet: it reads local files.
-func (o *Object) Keys(ctx context.Context) iter.Seq2[KeyEntry, error] {
-	x, err := parseIndex("", o.tail, o.Size())
-	if err != nil {
-		return func(yield func(KeyEntry, error) bool) { yield(KeyEntry{}, err) }
-	}
-	return x.keys(ctx, func(_ context.Context, b []byte, position int64) error {
-		_, err := o.ReadAt(b, position)
-		return err
-	})
-}
-
-func (x *Index) keys(ctx context.Context, get getRange) iter.Seq2[KeyEntry, error] {
+	get := fromStore(s, x.key)
 	if x.HasKeyBlock() {
 		return x.keyBlock(ctx, get)
 	}

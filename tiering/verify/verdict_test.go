@@ -35,7 +35,7 @@ func TestAVerdictReachesTheBrokersThatAnswer(t *testing.T) {
 			l, err := host.Listen(":1")
 			require.NoError(t, err)
 			m := peer.New(host, peer.Identity{Node: id})
-			m.Split(l, peer.InterBroker)
+			m.Split(l, peer.InterBroker, peer.Guard{})
 			t.Cleanup(func() { require.NoError(t, m.Close()) })
 			return m
 		}

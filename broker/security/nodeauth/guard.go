@@ -24,7 +24,7 @@ func (a *Auth) Share(mesh *peer.Mesh, name string, l net.Listener) net.Listener 
 	} else if _, listens := b.ControllerListener(); !listens {
 		scope |= peer.Controller
 	}
-	return mesh.SplitGuarded(l, scope, a.guard(name))
+	return mesh.Split(l, scope, a.guard(name))
 }
 
 func (a *Auth) takesNodes(listener string) bool {

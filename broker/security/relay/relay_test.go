@@ -51,7 +51,7 @@ func twoBrokers(t *testing.T, second *config.Broker) *Relay {
 		})
 	}
 	mesh, _ := start(2, second)
-	shared := mesh.SplitGuarded(socket, peer.InterBroker, peer.Guard{})
+	shared := mesh.Split(socket, peer.InterBroker, peer.Guard{})
 	t.Cleanup(func() { _ = shared.Close() })
 	_, first := start(1, &config.Broker{})
 	return first

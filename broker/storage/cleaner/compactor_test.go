@@ -172,8 +172,7 @@ func TestAbortedDataThatStays(t *testing.T) {
 	all := values(recordsOf(t, b.batches(0)))
 	require.Contains(t, all, "20 aborted=1")
 	require.Contains(t, all, "41 marker")
-	aborted, err := b.log.AbortedTxns(0, 41)
-	require.NoError(t, err)
+	aborted := b.aborted(0, 41)
 	require.Len(t, aborted, 1)
 	// A marker whose transaction left nothing gets its time; the other one waits.
 	for _, batch := range b.batches(41) {

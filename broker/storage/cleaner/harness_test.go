@@ -1,6 +1,7 @@
 package cleaner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -106,11 +107,22 @@ func (b *bench) Decided() cluster.Offset {
 
 // stable is the last stable offset, everything appended being committed.
 func (b *bench) stable() cluster.Offset {
-	b.log.Producers().AdvanceHighWatermark(b.log.EndOffset())
-	if first, ok := b.log.Producers().FirstUnstableOffset(); ok {
-		return first
+	var u producerstate.Unstable
+	b.log.Producers().CopyUnstable(&u)
+	return u.StableAt(b.log.EndOffset())
+}
+
+// aborted is what read_committed fetches of [from, to) are told, in the order of the markers.
+func (b *bench) aborted(from, to cluster.Offset) (txns []producerstate.AbortedTxn) {
+	for from < to {
+		s, err := b.log.ReadCommitted(from, to, 1<<20, true)
+		require.NoError(b.t, err)
+		txns = append(txns, s.Aborted...)
+		from = max(from+1, s.NextOffset)
+		s.Release()
 	}
-	return b.log.EndOffset()
+	slices.SortFunc(txns, func(x, y producerstate.AbortedTxn) int { return cmp.Compare(x.Last, y.Last) })
+	return slices.Compact(txns)
 }
 
 func (b *bench) Step(fn func(l *locallog.Log) error) (int64, error) {
@@ -268,8 +280,7 @@ func recordsOf(t testing.TB, batches []recordbatch.Batch) []record {
 // the list of aborted transactions and the markers.
 func (b *bench) committed(from cluster.Offset) []record {
 	b.t.Helper()
-	aborted, err := b.log.AbortedTxns(from, b.log.EndOffset())
-	require.NoError(b.t, err)
+	aborted := b.aborted(from, b.log.EndOffset())
 	return committedOf(b.t, b.batches(from), aborted, b.stable())
 }
 

@@ -62,7 +62,8 @@ func (h *history) append() {
 	}
 	b := recordbatch.NewBuilder(o)
 	for i := range 1 + h.rng.IntN(6) {
-		require.NoError(h.t, b.AddRecord(h.record(o.BaseOffset+cluster.Offset(i))))
+		r := h.record(o.BaseOffset + cluster.Offset(i))
+		b.Add(r.Timestamp, r.Key, r.Value, r.Headers...)
 	}
 	batch := b.Build()
 	if id < 4 {
@@ -186,7 +187,7 @@ func (h *history) checkTimestamps() {
 	for range 5 {
 		ts := startTime.UnixMilli() + h.rng.Int64N(h.now.Sub(startTime).Milliseconds()+60)
 		want, any := first(func(r record) bool { return r.Timestamp >= ts && r.Offset >= h.start })
-		got, ok, err := h.log.OffsetForTimestamp(ts, h.log.EndOffset())
+		got, ok, err := h.log.OffsetForTimestampFrom(ts, 0, h.log.EndOffset())
 		require.NoError(h.t, err)
 		require.Equal(h.t, any, ok, "timestamp %d", ts)
 		if ok {

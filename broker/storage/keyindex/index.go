@@ -310,9 +310,6 @@ func (x *Index) nextID(db *store.DB) (uint32, error) {
 	return next, b.Commit(store.NoSync)
 }
 
-// Segments are those that the index knows, by base offset.
-func (p *Partition) Segments() []Segment { return slices.Clone(p.segments) }
-
 // Segment returns the counts of the segment with that base offset.
 func (p *Partition) Segment(base cluster.Offset) (Segment, bool) {
 	i, ok := p.find(base)

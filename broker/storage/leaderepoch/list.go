@@ -64,15 +64,6 @@ func (l *List) Earliest() (Entry, bool) {
 	return l.entries[0], true
 }
 
-// Previous is the entry with the highest epoch below epoch.
-func (l *List) Previous(epoch cluster.LeaderEpoch) (Entry, bool) {
-	i := l.searchEpoch(epoch)
-	if i == 0 {
-		return Entry{}, false
-	}
-	return l.entries[i-1], true
-}
-
 // Len is the number of entries.
 func (l *List) Len() int { return len(l.entries) }
 
@@ -148,9 +139,6 @@ func (l *List) Range(start, end cluster.Offset) *List {
 	c.TruncateFromEnd(end)
 	return c
 }
-
-// Clear removes all entries.
-func (l *List) Clear() { l.entries = nil }
 
 // Entries are copies of the entries in rising order.
 func (l *List) Entries() []Entry { return slices.Clone(l.entries) }

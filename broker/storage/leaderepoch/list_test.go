@@ -120,14 +120,7 @@ func TestRangeLeavesTheList(t *testing.T) {
 	require.Equal(t, all, l.Entries())
 	first, _ := l.Earliest()
 	require.Equal(t, all[0], first)
-	previous, ok := l.Previous(7)
-	require.True(t, ok)
-	require.Equal(t, all[1], previous)
-	_, ok = l.Previous(2)
-	require.False(t, ok)
-	l.Clear()
-	require.Zero(t, l.Len())
-	_, ok = l.Earliest()
+	_, ok := list().Earliest()
 	require.False(t, ok)
 }
 

@@ -12,20 +12,10 @@ import (
 
 var errOtherTxns = errors.New("not what the batches say")
 
-// AbortedTxns lists the aborted transactions that overlap from (inclusive) to to
-// (exclusive). A transaction index that cannot be read is made anew from the batches.
-// A fetch uses ReadCommitted instead.
-func (l *Log) AbortedTxns(from, to cluster.Offset) (txns []producerstate.AbortedTxn, err error) {
-	err = l.consistently(func(s *segments) error {
-		txns, err = l.abortedIn(s, from, to, false)
-		return err
-	})
-	return txns, err
-}
-
-// CheckedAbortedTxns is AbortedTxns for archiving. A sealed segment's transaction
-// index from an earlier process may be readable but wrong. It is checked against
-// the batches once, and rebuilt if it differs.
+// CheckedAbortedTxns lists the aborted transactions that overlap [from, to), for
+// archiving; a fetch uses ReadCommitted. A sealed segment's transaction index from an
+// earlier process may be readable but wrong. It is checked against the batches once,
+// and rebuilt if it differs or cannot be read.
 func (l *Log) CheckedAbortedTxns(from, to cluster.Offset) (txns []producerstate.AbortedTxn, err error) {
 	err = l.consistently(func(s *segments) error {
 		txns, err = l.abortedIn(s, from, to, true)

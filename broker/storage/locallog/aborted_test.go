@@ -3,6 +3,7 @@ package locallog
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -130,7 +131,7 @@ func TestCopyKeepsAMarkerBelowTheLogStart(t *testing.T) {
 	_, err = l.CopyOn(dst, 1<<20)
 	require.NoError(t, err)
 	require.NoError(t, l.EndCopy(dst))
-	require.False(t, openLog(t, cfg).Producers().HasOpenTxn(1), "after a recovery")
+	require.False(t, hasOpenTxn(openLog(t, cfg), 1), "after a recovery")
 }
 
 func TestCopyThatMissedAMarkerStartsOver(t *testing.T) {
@@ -151,4 +152,10 @@ func TestCopyThatMissedAMarkerStartsOver(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, l.EndOffset(), dst.EndOffset())
 	require.ErrorIs(t, l.EndCopy(dst), ErrOvertaken)
+}
+
+func hasOpenTxn(l *Log, id cluster.ProducerID) bool {
+	return slices.ContainsFunc(l.Producers().Entries(), func(e producerstate.Entry) bool {
+		return e.ProducerID == id && e.CurrentTxnFirst != cluster.NoOffset
+	})
 }

@@ -130,7 +130,7 @@ func TestReadersBesideTheWriter(t *testing.T) {
 				t.Errorf("read %d: %s", from, wrong)
 				return
 			}
-			if _, _, err := l.OffsetForTimestamp(startTime.UnixMilli()+int64(from), end); err != nil {
+			if _, _, err := l.OffsetForTimestampFrom(startTime.UnixMilli()+int64(from), 0, end); err != nil {
 				t.Errorf("timestamp of %d: %v", from, err)
 			}
 			if _, err := l.AbortedTxns(from, end); err != nil {

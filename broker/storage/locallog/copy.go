@@ -113,7 +113,7 @@ func (l *Log) EndCopy(dst *Log) error {
 	if dst.purges.Load() != l.purges.Load() {
 		return fmt.Errorf("%w: compaction removed tombstones or markers that the copy may need", ErrOvertaken)
 	}
-	if err := dst.producers.Load(l.producers.Snapshot(), end, l.now()); err != nil {
+	if err := dst.producers.Load(l.producers.Snapshot(), l.now()); err != nil {
 		return &SourceError{err}
 	}
 	dst.SetStartOffset(l.StartOffset())

@@ -38,7 +38,7 @@ func TestIndexesCutWithoutStamps(t *testing.T) {
 			l = openLog(t, cfg)
 		}
 		for o := range l.EndOffset() {
-			found, _, err := l.OffsetForTimestamp(startTime.UnixMilli()+int64(o), l.EndOffset())
+			found, _, err := l.OffsetForTimestampFrom(startTime.UnixMilli()+int64(o), 0, l.EndOffset())
 			require.NoError(t, err)
 			require.Equal(t, o, found.Offset)
 		}

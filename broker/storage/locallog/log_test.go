@@ -259,7 +259,6 @@ func TestCleanReopenScansNothing(t *testing.T) {
 	require.Equal(t, want[len(want)-1].NextOffset(), l.EndOffset())
 	require.Equal(t, l.EndOffset(), l.FlushedOffset())
 	requireBatches(t, want, readAll(t, l, 0, 10_000))
-	require.Equal(t, l.EndOffset(), l.Producers().MapEnd())
 	appendBatch(t, l, 3)
 }
 
@@ -478,7 +477,7 @@ func TestProducerStateAndSnapshots(t *testing.T) {
 	view, err := l.Sealed(infos[1].Base)
 	require.NoError(t, err)
 	m := producerstate.New(producerstate.Config{})
-	require.NoError(t, m.Load(view.ProducerSnapshot, infos[2].Base, startTime))
+	require.NoError(t, m.Load(view.ProducerSnapshot, startTime))
 	require.Equal(t, infos[2].Base-1, m.Entries()[0].LastOffset)
 	view.Release()
 
@@ -494,7 +493,7 @@ func TestProducerStateAndSnapshots(t *testing.T) {
 	}
 	view, err = l.Sealed(infos[1].Base)
 	require.NoError(t, err)
-	require.NoError(t, m.Load(view.ProducerSnapshot, infos[2].Base, startTime))
+	require.NoError(t, m.Load(view.ProducerSnapshot, startTime))
 	require.Equal(t, infos[2].Base-1, m.Entries()[0].LastOffset)
 	view.Release()
 	require.NoError(t, l.Close(true))
@@ -566,5 +565,5 @@ func TestAbortedTransactions(t *testing.T) {
 	got, err := l.AbortedTxns(0, 1<<40)
 	require.NoError(t, err)
 	require.Equal(t, all[:10], got)
-	require.True(t, l.Producers().HasOpenTxn(all[10].ProducerID))
+	require.True(t, hasOpenTxn(l, all[10].ProducerID))
 }

@@ -13,13 +13,8 @@ type Found struct {
 	LeaderEpoch cluster.LeaderEpoch
 }
 
-// OffsetForTimestamp finds the first local record at or above the log start and
-// below bound whose timestamp is at least ts.
-func (l *Log) OffsetForTimestamp(ts int64, bound cluster.Offset) (Found, bool, error) {
-	return l.OffsetForTimestampFrom(ts, 0, bound)
-}
-
-// OffsetForTimestampFrom is OffsetForTimestamp without the records below from.
+// OffsetForTimestampFrom finds the first local record whose timestamp is at least ts.
+// It looks at or above both from and the log start, and below bound.
 func (l *Log) OffsetForTimestampFrom(ts int64, from, bound cluster.Offset) (Found, bool, error) {
 	var found Found
 	var ok bool

@@ -23,7 +23,7 @@ import (
 // FE-07: stamps inside a batch; FE-09: nothing is new enough.
 func TestTimestampsInsideABatch(t *testing.T) {
 	l := openLog(t, config(disktest.NewCrash(1)))
-	_, ok, err := l.OffsetForTimestamp(0, l.EndOffset())
+	_, ok, err := l.OffsetForTimestampFrom(0, 0, l.EndOffset())
 	require.NoError(t, err)
 	require.False(t, ok, "an empty log")
 	_, ok, err = l.MaxTimestamp(l.EndOffset())
@@ -39,14 +39,14 @@ func TestTimestampsInsideABatch(t *testing.T) {
 		_, err := l.Append(b.Build())
 		require.NoError(t, err)
 		for ts, want := range map[int64]cluster.Offset{1: 0, 2: 0, 3: 1, 4: 1, 5: 2, 6: 2, 7: 3, 8: 3} {
-			f, ok, err := l.OffsetForTimestamp(ts+shift, l.EndOffset())
+			f, ok, err := l.OffsetForTimestampFrom(ts+shift, 0, l.EndOffset())
 			require.NoError(t, err)
 			require.True(t, ok)
 			require.Equal(t, base+want, f.Offset)
 			require.Equal(t, 2*(int64(want)+1)+shift, f.Timestamp)
 			require.Equal(t, cluster.LeaderEpoch(2), f.LeaderEpoch)
 		}
-		_, ok, err = l.OffsetForTimestamp(9+shift, l.EndOffset())
+		_, ok, err = l.OffsetForTimestampFrom(9+shift, 0, l.EndOffset())
 		require.NoError(t, err)
 		require.False(t, ok)
 		f, ok, err := l.MaxTimestamp(l.EndOffset())
@@ -59,7 +59,7 @@ func TestTimestampsInsideABatch(t *testing.T) {
 	require.True(t, ok)
 	require.Equal(t, cluster.Offset(3), f.Offset, "below the bound only")
 	l.SetStartOffset(2)
-	f, ok, err = l.OffsetForTimestamp(1, l.EndOffset())
+	f, ok, err = l.OffsetForTimestampFrom(1, 0, l.EndOffset())
 	require.NoError(t, err)
 	require.True(t, ok)
 	require.Equal(t, cluster.Offset(2), f.Offset, "not below the log start")

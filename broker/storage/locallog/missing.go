@@ -12,12 +12,9 @@ import (
 // Missing is a range of offsets that no batch of the log has.
 type Missing struct{ From, To cluster.Offset } // To is exclusive
 
-// Missing returns the ranges between two segments that Open found without
-// batches: gaps left by compaction or by a removed file. With Config.Replicated the
-// last range may be a lost tail.
-func (l *Log) Missing() []Missing { return l.missing }
-
-// Lost returns the ranges of Missing that compaction does not explain.
+// Lost returns the ranges between two segments that Open found without batches, and
+// that compaction does not explain. With Config.Replicated the last range may be a
+// lost tail.
 func (l *Log) Lost() []Missing {
 	if len(l.missing) == 0 {
 		return nil

@@ -103,10 +103,10 @@ func TestMissingBetweenSegmentsIsFound(t *testing.T) {
 				change(dir, bases)
 			}, nil)
 			require.NoError(t, err)
-			require.Equal(t, []Missing{want}, l.Missing())
+			require.Equal(t, []Missing{want}, l.Lost())
 		})
 	}
 	l, _, err := damaged(t, func(string, []cluster.Offset) {}, nil)
 	require.NoError(t, err)
-	require.Empty(t, l.Missing())
+	require.Empty(t, l.Lost())
 }

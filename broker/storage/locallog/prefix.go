@@ -29,7 +29,6 @@ func (l *Log) BeginPrefix(first, next cluster.Offset) (*Prefix, error) {
 		return nil, err
 	}
 	producers := producerstate.New(l.config.Producers)
-	producers.Reset(first)
 	return &Prefix{rw, producers}, nil
 }
 

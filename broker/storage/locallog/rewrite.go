@@ -112,12 +112,6 @@ func (l *Log) trouble(doing string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrRewrite, doing, err)
 }
 
-// Base and Next are the run's bounds, Next exclusive.
-func (rw *Rewrite) Base() cluster.Offset { return rw.first }
-
-// Next is the exclusive end of the run.
-func (rw *Rewrite) Next() cluster.Offset { return rw.next }
-
 // Append writes whole batches, in order. Where the new segment would become larger
 // with them than segment.bytes, or its index than its size, they begin another.
 func (rw *Rewrite) Append(batches []byte) error {
@@ -170,15 +164,6 @@ func (rw *Rewrite) AddAborted(t producerstate.AbortedTxn) { rw.outs[len(rw.outs)
 
 // Files is how many segments it makes so far.
 func (rw *Rewrite) Files() int { return len(rw.outs) }
-
-// Bytes is how much was appended.
-func (rw *Rewrite) Bytes() int64 {
-	var n int64
-	for _, s := range rw.outs {
-		n += s.Bytes()
-	}
-	return n
-}
 
 // SyncSome syncs the output so far, to keep later syncs short.
 func (rw *Rewrite) SyncSome() error {

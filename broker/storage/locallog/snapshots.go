@@ -91,7 +91,6 @@ func (l *Log) producersFrom(o cluster.Offset, row []*segment.Segment) (m *produc
 	if len(row) > 0 {
 		from = min(o, row[0].Base())
 	}
-	m.Reset(from)
 	for _, at := range slices.Backward(l.snapshotOffsets()) {
 		if at > o || at < from {
 			continue
@@ -120,7 +119,7 @@ func (l *Log) loadSnapshot(m *producerstate.Manager, at cluster.Offset) error {
 	if err := l.checkSnapshot(data, at); err != nil {
 		return err
 	}
-	return m.Load(data, at, l.now())
+	return m.Load(data, l.now())
 }
 
 // replay updates m with the batches from from (inclusive) to to (exclusive).

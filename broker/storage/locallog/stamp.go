@@ -91,7 +91,7 @@ func (l *Log) checkSnapshot(data []byte, o cluster.Offset) error {
 		return nil
 	}
 	m := producerstate.New(l.config.Producers)
-	if err := m.Load(data, o, l.now()); err != nil {
+	if err := m.Load(data, l.now()); err != nil {
 		return err
 	}
 	for _, e := range m.Entries() {

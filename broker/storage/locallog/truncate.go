@@ -167,9 +167,8 @@ func (l *Log) Reset(start cluster.Offset, epochs []leaderepoch.Entry, snapshot [
 		return err
 	}
 	producers := producerstate.New(l.config.Producers)
-	producers.Reset(start)
 	if len(snapshot) > 0 {
-		if err := producers.Load(snapshot, start, l.now()); err != nil {
+		if err := producers.Load(snapshot, l.now()); err != nil {
 			return err
 		}
 	}

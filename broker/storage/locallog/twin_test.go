@@ -122,7 +122,7 @@ func (w *twin) checkTime(t *testing.T, l *Log, o, bound cluster.Offset) {
 			want = max(b.BaseOffset(), o, l.StartOffset())
 		}
 	}
-	f, ok, err := l.OffsetForTimestamp(ts, bound)
+	f, ok, err := l.OffsetForTimestampFrom(ts, 0, bound)
 	require.NoError(t, err)
 	require.Equal(t, want != cluster.NoOffset && want < bound, ok, "timestamp of offset %d below %d", o, bound)
 	if ok {

@@ -12,7 +12,7 @@
 // The leader asks Check about a client's batch, assigns offsets, appends, and
 // calls Update. A follower, and recovery, call Update alone, for every batch,
 // those without a producer id included, in offset order. After truncation the
-// owner resets the manager, loads the latest snapshot at or below the end, and
+// owner makes a new manager, loads the latest snapshot at or below the end, and
 // updates it with the batches from there.
 //
 // # Invariants
@@ -25,7 +25,7 @@
 //     number, because idle producers are forgotten (KIP-360).
 //   - S3 A producer with an open transaction is never forgotten.
 //   - S4 Check changes nothing.
-//   - S5 FirstUnstableOffset is the first offset of a transaction that is open,
+//   - S5 Unstable.StableAt stops at the first offset of a transaction that is open,
 //     or whose marker is not below the high watermark.
 //   - S6 Verifications.Check lets a batch open a transaction only if no marker that
 //     could have ended it was appended since Begin.

@@ -81,7 +81,7 @@ func TestUnknownProducerMayBeginAnywhere(t *testing.T) {
 	require.Zero(t, l.m.Expire(l.now))
 	l.now = l.now.Add(1)
 	require.Equal(t, 1, l.m.Expire(l.now))
-	require.Zero(t, l.m.Len())
+	require.Empty(t, l.m.Entries())
 	l.accepts(7, 0, 7, 8)
 	l.duplicate(7, 7, 0, 7, 8)
 	l.refuses(producerstate.ErrOutOfOrderSequence, 7, 0, 16, 1)
@@ -99,7 +99,7 @@ func TestExpiryCountsFromTheLastBatchNotItsTimestamps(t *testing.T) {
 	require.Equal(t, 1, l.m.Expire(l.now))
 	l.duplicate(2, 1, 0, 1, 1)
 
-	l.m.SetConfig(producerstate.Config{Expiration: time.Second})
+	l.m.SetExpiration(time.Second)
 	require.Equal(t, 1, l.m.Expire(l.now))
 }
 
@@ -118,22 +118,8 @@ func TestNobodyIsLeftOutOfExpiry(t *testing.T) {
 
 	l.accepts(6, 0, 0, 1)
 	restarted := producerstate.New(producerstate.Config{Expiration: time.Minute})
-	require.NoError(t, restarted.Load(l.m.Snapshot(), l.m.MapEnd(), l.now))
+	require.NoError(t, restarted.Load(l.m.Snapshot(), l.now))
 	require.Equal(t, 1, restarted.Expire(l.now.Add(time.Minute)))
-}
-
-func TestResetForgetsEverything(t *testing.T) {
-	l := newLog(t, producerstate.Config{Expiration: time.Minute})
-	for id := cluster.ProducerID(1); id <= 2; id++ {
-		_, err := l.append(batch(id, 0, 0, 1, true))
-		require.NoError(t, err)
-	}
-	l.store(marker(2, 0, 0, recordbatch.ControlCommit))
-	l.m.Reset(4)
-	require.EqualValues(t, 4, l.m.MapEnd())
-	require.Empty(t, l.m.Entries())
-	require.EqualValues(t, -1, l.unstable())
-	require.Zero(t, l.m.Expire(l.now.Add(time.Minute)))
 }
 
 func TestProducersAreBounded(t *testing.T) {
@@ -143,9 +129,8 @@ func TestProducersAreBounded(t *testing.T) {
 	for id := cluster.ProducerID(2); id <= 4; id++ {
 		l.accepts(id, 0, 0, 1)
 	}
-	require.Equal(t, 3, l.m.Len())
-	require.EqualValues(t, 1, l.m.Evicted())
-	require.True(t, l.m.HasOpenTxn(1))
+	require.Equal(t, []cluster.ProducerID{1, 3, 4}, ids(l.m))
+	require.NotEqual(t, cluster.NoOffset, entry(t, l.m, 1).CurrentTxnFirst)
 	l.accepts(3, 0, 1, 1)
 	l.accepts(5, 0, 0, 1) // now 4 has been idle longest
 	l.duplicate(5, 5, 0, 0, 1)
@@ -156,7 +141,7 @@ func TestProducersAreBounded(t *testing.T) {
 		_, err := all.append(batch(id, 0, 0, 1, true))
 		require.NoError(t, err)
 	}
-	require.Equal(t, 3, all.m.Len(), "open transactions stay, whatever the bound")
+	require.Len(t, all.m.Entries(), 3, "open transactions stay, whatever the bound")
 }
 
 func ids(m *producerstate.Manager) []cluster.ProducerID {
@@ -167,7 +152,7 @@ func ids(m *producerstate.Manager) []cluster.ProducerID {
 	return out
 }
 
-func TestBatchesWithoutProducerOnlyMoveTheEnd(t *testing.T) {
+func TestBatchesWithoutProducerLeaveNoState(t *testing.T) {
 	l := newLog(t, producerstate.Config{})
 	b := recordbatch.NewBuilder(recordbatch.Options{})
 	b.Add(1, nil, nil)
@@ -176,12 +161,7 @@ func TestBatchesWithoutProducerOnlyMoveTheEnd(t *testing.T) {
 		require.NoError(t, err)
 		require.Zero(t, v)
 	}
-	require.EqualValues(t, 3, l.m.MapEnd())
-	require.Zero(t, l.m.Len())
-	l.m.AdvanceLogStart(9)
-	require.EqualValues(t, 9, l.m.MapEnd())
-	l.m.Reset(4)
-	require.EqualValues(t, 4, l.m.MapEnd())
+	require.Empty(t, l.m.Entries())
 }
 
 // A follower does not validate batches that the leader accepted.
@@ -263,7 +243,7 @@ func TestAgreesWithWholeHistory(t *testing.T) {
 			}
 			if rapid.IntRange(0, 9).Draw(t, "restart") == 0 {
 				restarted := producerstate.New(producerstate.Config{})
-				require.NoError(t, restarted.Load(l.m.Snapshot(), l.m.MapEnd(), l.now))
+				require.NoError(t, restarted.Load(l.m.Snapshot(), l.now))
 				require.Equal(t, l.m.Entries(), restarted.Entries())
 				l.m = restarted
 			}

@@ -38,7 +38,7 @@ var (
 	ErrCoordinatorFenced = errors.New("transaction coordinator epoch is fenced")
 )
 
-// Config are a manager's limits; SetConfig changes them live.
+// Config are a manager's limits.
 type Config struct {
 	// Expiration is how long a producer may write nothing before it is
 	// forgotten (producer.id.expiration.ms); 0 means DefaultExpiration.
@@ -116,8 +116,6 @@ type Manager struct {
 	idle      idleList // longest idle first
 	open      []openTxn
 	ended     []EndedTxn // markers at or above the high watermark, by First
-	mapEnd    cluster.Offset
-	evicted   int64
 }
 
 type openTxn struct {
@@ -126,38 +124,9 @@ type openTxn struct {
 	since    time.Time
 }
 
-// New makes a manager that knows no producer, of a log that starts at 0.
+// New makes a manager that knows no producer.
 func New(c Config) *Manager {
-	m := &Manager{config: c.withDefaults()}
-	m.Reset(0)
-	return m
-}
-
-// SetConfig changes the limits; they hold from the next Update or Expire.
-func (m *Manager) SetConfig(c Config) { m.config = c.withDefaults() }
-
-// Reset forgets everything; the next Update is expected at start.
-func (m *Manager) Reset(start cluster.Offset) {
-	m.producers = make(map[cluster.ProducerID]*producer)
-	m.idle = idleList{}
-	m.open, m.ended = nil, nil
-	m.mapEnd = start
-}
-
-// MapEnd is one past the last offset that Update saw. Snapshots are named after
-// it.
-func (m *Manager) MapEnd() cluster.Offset { return m.mapEnd }
-
-// Len is the number of producers.
-func (m *Manager) Len() int { return len(m.producers) }
-
-// Evicted counts the producers forgotten because of ProducersMax.
-func (m *Manager) Evicted() int64 { return m.evicted }
-
-// HasOpenTxn reports whether a producer has a transaction open here.
-func (m *Manager) HasOpenTxn(id cluster.ProducerID) bool {
-	p := m.producers[id]
-	return p != nil && p.txnFirst != cluster.NoOffset
+	return &Manager{config: c.withDefaults(), producers: map[cluster.ProducerID]*producer{}}
 }
 
 // Check judges a batch that a client sent, or a marker that a transaction
@@ -223,9 +192,8 @@ func (m *Manager) checkMarker(p *producer, b recordbatch.Batch) error {
 // Update takes in a batch that has been appended at the offsets it carries, at
 // the time now. It returns the transaction that the batch ended, if any. It does
 // not validate, because the leader already accepted the batch. An error means
-// that a marker cannot be read; the batch then counts for nothing but MapEnd.
+// that a marker cannot be read; the batch then counts for nothing.
 func (m *Manager) Update(b recordbatch.Batch, now time.Time) (EndedTxn, bool, error) {
-	m.mapEnd = b.NextOffset()
 	if !b.HasProducerID() {
 		return EndedTxn{}, false, nil
 	}
@@ -291,7 +259,6 @@ func (m *Manager) touch(p *producer, now time.Time) {
 		next := old.newer
 		if old != p && old.txnFirst == cluster.NoOffset {
 			m.forget(old)
-			m.evicted++
 		}
 		old = next
 	}

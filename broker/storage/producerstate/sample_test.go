@@ -58,7 +58,6 @@ func (l *log) store(b recordbatch.Batch) (producerstate.EndedTxn, bool) {
 	ended, ok, err := l.m.Update(b, l.now)
 	require.NoError(l.t, err)
 	l.end = b.NextOffset()
-	require.Equal(l.t, l.end, l.m.MapEnd())
 	return ended, ok
 }
 

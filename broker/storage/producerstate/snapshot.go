@@ -44,7 +44,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Snapshot is the content of a .snapshot file for the state at MapEnd: Kafka's
+// Snapshot is the content of a .snapshot file for the present state: Kafka's
 // version 1, and behind it, where Kafka does not look, the batches before the
 // last of each producer, without which S1 would not outlive a restart.
 func (m *Manager) Snapshot() []byte {
@@ -121,10 +121,10 @@ func appendHistory(out []byte, producers []*producer) []byte {
 	return out
 }
 
-// Load replaces the state by that of a snapshot taken at end, which Kafka may
-// have written. To Expire, its producers were last seen now. After an error the
+// Load replaces the state by that of a snapshot, which Kafka may have
+// written. To Expire, its producers were last seen now. After an error the
 // manager is as it was.
-func (m *Manager) Load(data []byte, end cluster.Offset, now time.Time) error {
+func (m *Manager) Load(data []byte, now time.Time) error {
 	loaded := New(m.config)
 	r := &snapshotReader{data: data}
 	if err := loaded.readEntries(r, now); err != nil {
@@ -133,7 +133,6 @@ func (m *Manager) Load(data []byte, end cluster.Offset, now time.Time) error {
 	if err := loaded.readHistory(r); err != nil {
 		return err
 	}
-	loaded.mapEnd, loaded.evicted = end, m.evicted
 	*m = *loaded
 	return nil
 }

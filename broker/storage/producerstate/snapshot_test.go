@@ -19,17 +19,14 @@ func TestReadsAndWritesKafkasSnapshot(t *testing.T) {
 	data, err := os.ReadFile("testdata/kafka.snapshot")
 	require.NoError(t, err)
 	m := producerstate.New(producerstate.Config{})
-	require.NoError(t, m.Load(data, 130, start))
-	require.EqualValues(t, 130, m.MapEnd())
+	require.NoError(t, m.Load(data, start))
 	require.Equal(t, []producerstate.Entry{
 		{ProducerID: 1, ProducerEpoch: 0, CoordinatorEpoch: -1, LastSequence: 9, LastOffset: 109, LastTimestamp: 1700000000001, CurrentTxnFirst: -1},
 		{ProducerID: 2, ProducerEpoch: 5, CoordinatorEpoch: 7, LastSequence: 3, LastOffset: 124, LastTimestamp: 1700000000002, CurrentTxnFirst: 120},
 		{ProducerID: 3, ProducerEpoch: 1, CoordinatorEpoch: 2, LastSequence: -1, LastOffset: -1, LastTimestamp: 1700000000003, CurrentTxnFirst: -1},
 	}, m.Entries())
 	require.Equal(t, data, m.Snapshot(), "byte for byte")
-	first, ok := m.FirstUnstableOffset()
-	require.True(t, ok)
-	require.EqualValues(t, 120, first)
+	require.EqualValues(t, 120, stableAt(m, 130))
 
 	v, err := m.Check(batch(2, 5, 2147483647, 5, true)) // wrapped within the batch
 	require.NoError(t, err)
@@ -52,7 +49,7 @@ func TestDuplicatesAreFoundAfterARestart(t *testing.T) {
 	l.store(marker(10, 0, 4, recordbatch.ControlAbort))
 
 	restarted := producerstate.New(producerstate.Config{})
-	require.NoError(t, restarted.Load(l.m.Snapshot(), l.m.MapEnd(), l.now))
+	require.NoError(t, restarted.Load(l.m.Snapshot(), l.now))
 	require.Equal(t, l.m.Entries(), restarted.Entries())
 	require.Equal(t, l.m.Snapshot(), restarted.Snapshot())
 	l.m = restarted
@@ -80,9 +77,8 @@ func TestEmptySnapshot(t *testing.T) {
 	m := producerstate.New(producerstate.Config{})
 	data := m.Snapshot()
 	require.Len(t, data, 10)
-	require.NoError(t, m.Load(data, 5, start))
-	require.Zero(t, m.Len())
-	require.EqualValues(t, 5, m.MapEnd())
+	require.NoError(t, m.Load(data, start))
+	require.Empty(t, m.Entries())
 }
 
 // sealSnapshot computes the checksum again.
@@ -104,12 +100,11 @@ func TestLoadRefusesDamageAndKeepsTheState(t *testing.T) {
 
 	refuse := func(data []byte, what string, args ...any) {
 		t.Helper()
-		err := l.m.Load(data, 99, start)
+		err := l.m.Load(data, start)
 		require.ErrorIs(t, err, producerstate.ErrCorruptSnapshot, append([]any{what}, args...)...)
 		var at *producerstate.SnapshotError
 		require.ErrorAs(t, err, &at)
 		require.Equal(t, before, l.m.Entries())
-		require.EqualValues(t, 5, l.m.MapEnd())
 	}
 	history := 10 + 2*46
 	for n := range good {
@@ -137,8 +132,8 @@ func TestLoadRefusesDamageAndKeepsTheState(t *testing.T) {
 	refuse(patch(history+16, 9), "earlier batches of a producer without any")
 	refuse(patch(history+17, 0), "no earlier batches")
 	refuse(patch(history+17, 5), "too many earlier batches")
-	require.NoError(t, l.m.Load(patch(history+4, 2), 5, start), "a later version is passed over")
-	require.NoError(t, l.m.Load(patch(history, 0), 5, start), "so is what is not ours")
+	require.NoError(t, l.m.Load(patch(history+4, 2), start), "a later version is passed over")
+	require.NoError(t, l.m.Load(patch(history, 0), start), "so is what is not ours")
 }
 
 // Each kind of damage is named where it is, in entries alone and behind them.
@@ -168,7 +163,7 @@ func TestDamageIsNamed(t *testing.T) {
 		if c.seal {
 			data = sealSnapshot(data)
 		}
-		err := producerstate.New(producerstate.Config{}).Load(data, 1, start)
+		err := producerstate.New(producerstate.Config{}).Load(data, start)
 		require.ErrorContains(t, err, c.cause)
 		var at *producerstate.SnapshotError
 		require.ErrorAs(t, err, &at)
@@ -196,12 +191,12 @@ func FuzzLoad(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		m := producerstate.New(producerstate.Config{})
-		if m.Load(sealSnapshot(bytes.Clone(data)), 1, start) != nil {
+		if m.Load(sealSnapshot(bytes.Clone(data)), start) != nil {
 			return
 		}
 		snapshot := m.Snapshot()
 		again := producerstate.New(producerstate.Config{})
-		if err := again.Load(snapshot, 1, start); err != nil {
+		if err := again.Load(snapshot, start); err != nil {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(snapshot, again.Snapshot()) {

@@ -48,16 +48,6 @@ func (u *Unstable) StableAt(hw cluster.Offset) cluster.Offset {
 	return stable
 }
 
-// FirstUnstableOffset bounds the last stable offset (S5); false where nothing
-// is unstable.
-func (m *Manager) FirstUnstableOffset() (cluster.Offset, bool) {
-	first, ok := m.FirstUndecidedOffset()
-	if len(m.ended) > 0 && (!ok || m.ended[0].First < first) {
-		return m.ended[0].First, true
-	}
-	return first, ok
-}
-
 // FirstUndecidedOffset is the first offset of the earliest open transaction.
 func (m *Manager) FirstUndecidedOffset() (cluster.Offset, bool) {
 	if len(m.open) == 0 {
@@ -73,13 +63,6 @@ func (m *Manager) AdvanceHighWatermark(hw cluster.Offset) {
 		return
 	}
 	m.ended = slices.DeleteFunc(m.ended, func(e EndedTxn) bool { return e.Last < hw })
-}
-
-// AdvanceLogStart says that the log now starts at start. Producers stay known:
-// they expire by time.
-func (m *Manager) AdvanceLogStart(start cluster.Offset) {
-	m.AdvanceHighWatermark(start)
-	m.mapEnd = max(m.mapEnd, start)
 }
 
 // DropTxns forgets the open transactions for which gone holds.

@@ -12,10 +12,19 @@ import (
 	"strandline/internal/cluster"
 )
 
+func stableAt(m *producerstate.Manager, hw cluster.Offset) cluster.Offset {
+	var u producerstate.Unstable
+	m.CopyUnstable(&u)
+	return u.StableAt(hw)
+}
+
+// unstable is the first offset that is not stable when the whole log is replicated.
+// It is NoOffset if there is none.
 func (l *log) unstable() cluster.Offset {
-	o, ok := l.m.FirstUnstableOffset()
-	require.Equal(l.t, ok, o != cluster.NoOffset)
-	return o
+	if o := stableAt(l.m, l.end); o < l.end {
+		return o
+	}
+	return cluster.NoOffset
 }
 
 func TestTransactionHoldsTheStableOffsetUntilItsMarkerIsReplicated(t *testing.T) {
@@ -33,15 +42,16 @@ func TestTransactionHoldsTheStableOffsetUntilItsMarkerIsReplicated(t *testing.T)
 	ended, ok := l.store(marker(2, 0, 3, recordbatch.ControlCommit)) // 15
 	require.True(t, ok)
 	require.Equal(t, producerstate.EndedTxn{ProducerID: 2, First: 5, Last: 15, LastStableOffset: 16}, ended)
-	require.False(t, l.m.HasOpenTxn(2))
+	require.Equal(t, cluster.NoOffset, entry(t, l.m, 2).CurrentTxnFirst)
 	undecided, ok := l.m.FirstUndecidedOffset()
 	require.False(t, ok)
 	require.EqualValues(t, -1, undecided)
-	require.EqualValues(t, 5, l.unstable(), "S5: the marker is not replicated yet")
+	require.EqualValues(t, 5, stableAt(l.m, 10), "S5: the marker is not replicated yet")
 	l.m.AdvanceHighWatermark(15)
-	require.EqualValues(t, 5, l.unstable())
+	require.EqualValues(t, 5, stableAt(l.m, 15))
+	require.EqualValues(t, 16, stableAt(l.m, 16))
 	l.m.AdvanceHighWatermark(16)
-	require.EqualValues(t, -1, l.unstable())
+	require.EqualValues(t, 15, stableAt(l.m, 15), "a replicated marker is forgotten")
 	require.EqualValues(t, 3, entry(t, l.m, 2).CoordinatorEpoch)
 
 	_, err = l.append(batch(2, 0, 10, 1, true))
@@ -62,10 +72,9 @@ func TestAbortedTransactionsForTheIndex(t *testing.T) {
 	require.EqualValues(t, 2, ended.LastStableOffset)
 	ended, _ = l.store(marker(3, 0, 0, recordbatch.ControlAbort)) // 5
 	require.EqualValues(t, 6, ended.LastStableOffset)
-	require.EqualValues(t, 0, l.unstable())
+	require.EqualValues(t, 0, stableAt(l.m, 4))
 	l.m.AdvanceHighWatermark(5)
-	require.EqualValues(t, 2, l.unstable())
-	l.m.AdvanceLogStart(6)
+	require.EqualValues(t, 2, stableAt(l.m, 5))
 	require.EqualValues(t, -1, l.unstable())
 
 	_, ok = l.store(marker(3, 0, 0, recordbatch.ControlAbort))
@@ -114,7 +123,7 @@ func TestCoordinatorsBatchesHaveNoSequence(t *testing.T) {
 	l.store(offsets(2))
 	require.ErrorIs(t, l.m.CheckFromCoordinator(offsets(1)), producerstate.ErrInvalidProducerEpoch)
 	require.ErrorIs(t, l.m.CheckFromCoordinator(batch(1, 2, recordbatch.NoSequence, 1, false)), producerstate.ErrInvalidTxnState)
-	require.True(t, l.m.HasOpenTxn(1))
+	require.NotEqual(t, cluster.NoOffset, entry(t, l.m, 1).CurrentTxnFirst)
 }
 
 // control is a control batch that is no marker: of another type, or broken.
@@ -126,7 +135,7 @@ func control(epoch cluster.ProducerEpoch, key []byte) recordbatch.Batch {
 	return b.Build()
 }
 
-func TestControlBatchesThatAreNoMarkersOnlyMoveTheEnd(t *testing.T) {
+func TestControlBatchesThatAreNoMarkersChangeNothing(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		key  []byte
@@ -147,7 +156,6 @@ func TestControlBatchesThatAreNoMarkersOnlyMoveTheEnd(t *testing.T) {
 				_, ended, err := l.m.Update(b, l.now)
 				require.ErrorIs(t, err, c.want)
 				require.False(t, ended)
-				require.EqualValues(t, 10, l.m.MapEnd())
 				require.Equal(t, before, l.m.Entries())
 			}
 			require.EqualValues(t, 0, l.unstable())
@@ -198,13 +206,13 @@ func TestStableOffsetAgreesWithTheListOfTransactions(t *testing.T) {
 				hw = cluster.Offset(rapid.Int64Range(int64(hw), int64(l.end)).Draw(t, "high watermark"))
 				l.m.AdvanceHighWatermark(hw)
 			}
-			want := cluster.NoOffset
+			want := hw
 			for _, x := range txns {
-				if (x.marker < 0 || x.marker >= hw) && (want < 0 || x.first < want) {
-					want = x.first
+				if x.marker < 0 || x.marker >= hw {
+					want = min(want, x.first)
 				}
 			}
-			require.Equal(t, want, l.unstable())
+			require.Equal(t, want, stableAt(l.m, hw))
 		}
 	})
 }

@@ -2,15 +2,9 @@ package recordbatch
 
 import (
 	"encoding/binary"
-	"errors"
-	"fmt"
 
 	"strandline/internal/cluster"
 )
-
-// ErrBadOffset refuses a record whose offset a batch cannot hold: at or below
-// the one before it, or too far above the base.
-var ErrBadOffset = errors.New("offset does not fit the batch")
 
 // Producer identifies an idempotent producer and the batch's place in its
 // sequence.
@@ -42,7 +36,7 @@ type Builder struct {
 	options        Options
 	records        []byte
 	count          int32
-	lastDelta      int32 // of the last record, or what SetLastOffset says; -1 at first
+	lastDelta      int32 // of the last record; -1 at first
 	firstTimestamp int64
 	maxTimestamp   int64
 }
@@ -65,43 +59,15 @@ func (b *Builder) Reset(o Options) {
 
 // Add appends a record at the next offset. A nil key or value is null.
 func (b *Builder) Add(timestamp int64, key, value []byte, headers ...Header) {
-	b.add(0, b.lastDelta+1, timestamp, key, value, headers)
-}
-
-// AddRecord appends a record at its own offset, which may leave a gap, with its
-// attributes and everything else as it is (B5). OffsetDelta does not matter. It
-// returns ErrBadOffset, and then has changed nothing.
-func (b *Builder) AddRecord(r Record) error {
-	delta, ok := offsetDeltaOf(b.options.BaseOffset, r.Offset)
-	if !ok || delta <= b.lastDelta {
-		return fmt.Errorf("%w: %d in a batch from %d", ErrBadOffset, r.Offset, b.options.BaseOffset)
-	}
-	b.add(r.Attributes, delta, r.Timestamp, r.Key, r.Value, r.Headers)
-	return nil
-}
-
-func (b *Builder) add(attributes int8, delta int32, timestamp int64, key, value []byte, headers []Header) {
 	if b.count == 0 && b.options.DeleteHorizon == 0 {
 		b.firstTimestamp = timestamp
 	}
 	if timestamp > b.maxTimestamp {
 		b.maxTimestamp = timestamp
 	}
-	b.records = appendRecord(b.records, attributes, timestamp-b.firstTimestamp, delta, key, value, headers)
+	b.lastDelta++
+	b.records = appendRecord(b.records, timestamp-b.firstTimestamp, b.lastDelta, key, value, headers)
 	b.count++
-	b.lastDelta = delta
-}
-
-// SetLastOffset says that the batch reaches to o although the records there are
-// gone, as compaction must to keep a batch's range. It returns ErrBadOffset
-// below the last record.
-func (b *Builder) SetLastOffset(o cluster.Offset) error {
-	delta, ok := offsetDeltaOf(b.options.BaseOffset, o)
-	if !ok || delta < b.lastDelta {
-		return fmt.Errorf("%w: last offset %d in a batch from %d", ErrBadOffset, o, b.options.BaseOffset)
-	}
-	b.lastDelta = delta
-	return nil
 }
 
 // Count is the number of records so far.

@@ -20,7 +20,7 @@
 //     because the checksum does not cover them. SetLogAppendTime and
 //     SetCreateTime compute it again.
 //   - B4 Decompression never yields more bytes than it was allowed.
-//   - B5 A record read and added to a Builder again is the same record: offset,
+//   - B5 A record that AppendFiltered keeps is the same record: offset,
 //     timestamp, key, value and headers, null told from empty.
 //   - B6 The memory that Examine uses depends neither on how far a batch
 //     expands nor on the number of callers.

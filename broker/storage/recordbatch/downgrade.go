@@ -22,9 +22,6 @@ type Downgraded struct {
 	Full bool
 }
 
-// SetLimit is the decoder's (B4).
-func (g *Downgrader) SetLimit(bytesMax int) { g.d.SetLimit(bytesMax) }
-
 // Append appends the records of a batch at from or above to dst as messages of
 // format v0 or v1 with their own offsets, as many as fit bytesMax bytes; with
 // oneAtLeast the first even where it does not. A compressed batch becomes one

@@ -162,7 +162,7 @@ func TestFranzGoReadsWhatWeWrite(t *testing.T) {
 	})
 }
 
-// CO-05: a decoded and rebuilt record equals the produced one: key, value,
+// CO-05: a record that compaction keeps equals the produced one: key, value,
 // headers, timestamp and offset, null told from empty, whatever was dropped.
 func TestSurvivorsOfARewriteAreWhatWasProduced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -175,18 +175,18 @@ func TestSurvivorsOfARewriteAreWhatWasProduced(t *testing.T) {
 		b := source.Build()
 
 		var want []recordbatch.Record
-		rewritten := recordbatch.NewBuilder(recordbatch.Options{Codec: codecs[rapid.IntRange(0, 4).Draw(t, "new codec")], BaseOffset: base})
-		i := 0
-		for r, err := range new(recordbatch.Decoder).Records(b) {
-			require.NoError(t, err)
-			if rapid.Bool().Draw(t, "keep") {
-				require.NoError(t, rewritten.AddRecord(r))
-				want = append(want, records[i])
+		kept, _, err := new(recordbatch.Decoder).AppendFiltered(nil, b, recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool {
+			keep := rapid.Bool().Draw(t, "keep")
+			if keep {
+				want = append(want, records[r.Offset-base])
 			}
-			i++
+			return keep
+		}})
+		require.NoError(t, err)
+		if len(want) == 0 {
+			kept = b.AppendEmptied(kept)
 		}
-		require.NoError(t, rewritten.SetLastOffset(b.LastOffset()))
-		out := rewritten.Build()
+		out := recordbatch.Batch(kept)
 		require.NoError(t, out.Verify())
 		require.Equal(t, b.BaseOffset(), out.BaseOffset())
 		require.Equal(t, b.NextOffset(), out.NextOffset(), "the range stays, so that no offset is ever asked for in vain")
@@ -196,13 +196,9 @@ func TestSurvivorsOfARewriteAreWhatWasProduced(t *testing.T) {
 	})
 }
 
-func TestBuilderRefusesOffsets(t *testing.T) {
+func TestBuilderCountsAndStartsAgain(t *testing.T) {
 	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 10})
-	require.NoError(t, b.AddRecord(recordbatch.Record{Offset: 12}))
-	for _, o := range []cluster.Offset{9, 11, 12, 10 + 1<<31} {
-		require.ErrorIs(t, b.AddRecord(recordbatch.Record{Offset: o}), recordbatch.ErrBadOffset)
-	}
-	require.ErrorIs(t, b.SetLastOffset(11), recordbatch.ErrBadOffset)
+	b.Add(0, nil, nil)
 	require.Equal(t, 1, b.Count())
 	require.Equal(t, len(b.Build()), b.UncompressedBytes())
 

@@ -114,9 +114,6 @@ func TestNumbersOfEveryLength(t *testing.T) {
 		want = append(want, r)
 	}
 	require.Equal(t, want, decode(t, b.Build()))
-	require.ErrorIs(t, b.AddRecord(recordbatch.Record{Offset: 7 + math.MaxInt32 + 1}), recordbatch.ErrBadOffset)
-	require.ErrorIs(t, b.SetLastOffset(7+math.MaxInt32+1), recordbatch.ErrBadOffset)
-	require.ErrorIs(t, recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 7}).SetLastOffset(6), recordbatch.ErrBadOffset)
 }
 
 // A compressed marker is readable.

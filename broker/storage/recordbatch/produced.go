@@ -38,12 +38,6 @@ type Findings struct {
 	Misnumbered bool
 }
 
-// VerifyProduced is Examine without a topic's rules.
-func (b Batch) VerifyProduced() error {
-	_, err := b.Examine(Rules{})
-	return err
-}
-
 // Examine checks a batch that a client sent, and reads every record (B2, B6).
 // It returns the errors of Verify, and ErrInvalid unless all of this holds:
 //

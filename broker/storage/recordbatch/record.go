@@ -2,7 +2,6 @@ package recordbatch
 
 import (
 	"encoding/binary"
-	"math"
 
 	"strandline/internal/cluster"
 )
@@ -213,9 +212,9 @@ func recordBytes(timestampDelta int64, offsetDelta int32, key, value []byte, hea
 	return n
 }
 
-func appendRecord(dst []byte, attributes int8, timestampDelta int64, offsetDelta int32, key, value []byte, headers []Header) []byte {
+func appendRecord(dst []byte, timestampDelta int64, offsetDelta int32, key, value []byte, headers []Header) []byte {
 	dst = binary.AppendVarint(dst, int64(recordBytes(timestampDelta, offsetDelta, key, value, headers)))
-	dst = append(dst, byte(attributes))
+	dst = append(dst, 0) // no attribute of a record is defined
 	dst = binary.AppendVarint(dst, timestampDelta)
 	dst = binary.AppendVarint(dst, int64(offsetDelta))
 	dst = appendVarbytes(dst, key)
@@ -252,10 +251,4 @@ func varbytesBytes(b []byte) int {
 		return 1
 	}
 	return varlongBytes(int64(len(b))) + len(b)
-}
-
-// offsetDeltaOf is false where an offset is not within an int32 above base.
-func offsetDeltaOf(base, o cluster.Offset) (int32, bool) {
-	d := int64(o) - int64(base)
-	return int32(d), o >= base && d >= 0 && d <= math.MaxInt32
 }

@@ -15,9 +15,9 @@ func skimSample() (p []byte, count int32) {
 	fields := [][]byte{{2}, long, {}, nil}
 	for i := range int32(8) {
 		headers := []Header{{Key: "a"}, {Key: "", Value: []byte{1}}}[:i%3]
-		p = appendRecord(p, 0, int64(i*i*20-30), i, fields[i%4], fields[(i+i/4)%4], headers)
+		p = appendRecord(p, int64(i*i*20-30), i, fields[i%4], fields[(i+i/4)%4], headers)
 	}
-	return appendRecord(p, 0, 0, 8, nil, long, nil), 8
+	return appendRecord(p, 0, 8, nil, long, nil), 8
 }
 
 var skimRules = []examination{
@@ -68,16 +68,16 @@ func TestSkimAgreesWithCursorOnLongNumbers(t *testing.T) {
 	for _, edge := range []int{1 << 6, 1 << 13, 1 << 20} {
 		for _, n := range []int{edge - 1, edge} {
 			long := make([]byte, n)
-			p := appendRecord(nil, 0, int64(n), 0, nil, nil, nil)
-			p = appendRecord(p, 0, int64(-n-1), 1, long, nil, nil)
-			p = appendRecord(p, 0, 0, 2, nil, long, nil)
-			p = appendRecord(p, 0, 0, 3, nil, nil, []Header{{Key: string(long), Value: long}})
+			p := appendRecord(nil, int64(n), 0, nil, nil, nil)
+			p = appendRecord(p, int64(-n-1), 1, long, nil, nil)
+			p = appendRecord(p, 0, 2, nil, long, nil)
+			p = appendRecord(p, 0, 3, nil, nil, []Header{{Key: string(long), Value: long}})
 			requireCursorAgrees(t, append(p, make([]byte, skimBytes)...), 4)
 		}
 	}
 	var p []byte
 	for i := range int32(1<<13 + 10) {
-		p = appendRecord(p, 0, int64(i), i, nil, nil, nil)
+		p = appendRecord(p, int64(i), i, nil, nil, nil)
 	}
 	requireCursorAgrees(t, p, 1<<13+10)
 }

@@ -106,7 +106,7 @@ func TestWorkspaceGrowsAndThenAllocatesNothing(t *testing.T) {
 
 func TestHugeBatchIsCheckedInBoundedMemory(t *testing.T) {
 	const count = 512
-	frame := Zstd.Compress(nil, appendRecord(nil, 0, 0, 0, []byte("key"), make([]byte, 1<<20), nil))
+	frame := Zstd.Compress(nil, appendRecord(nil, 0, 0, []byte("key"), make([]byte, 1<<20), nil))
 	b := withPayload(batchAt(None, nil, make([]int64, count)...), Zstd, bytes.Repeat(frame, count))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -127,7 +127,7 @@ func TestLookupInABatchThatWasStoredUnchecked(t *testing.T) {
 		good := batchAt(None, nil, 10, 20, 30)
 		var sameDelta []byte
 		for delta := range int64(3) {
-			sameDelta = appendRecord(sameDelta, 0, 10*delta, 0, nil, nil, nil)
+			sameDelta = appendRecord(sameDelta, 10*delta, 0, nil, nil, nil)
 		}
 		for name, c := range map[string]struct {
 			payload []byte

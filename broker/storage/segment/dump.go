@@ -71,7 +71,7 @@ func Dump(fs disk.FS, name string, deep bool, emit func(Item) error) error {
 		}
 		return err
 	}
-	return dumpSnapshot(name, data, base, emit)
+	return dumpSnapshot(name, data, emit)
 }
 
 func dumpLog(fs disk.FS, name string, base cluster.Offset, deep bool, emit func(Item) error) error {
@@ -212,9 +212,9 @@ func (v *view) checkTime(e TimeEntry) error {
 	return nil
 }
 
-func dumpSnapshot(name string, data []byte, at cluster.Offset, emit func(Item) error) error {
+func dumpSnapshot(name string, data []byte, emit func(Item) error) error {
 	m := producerstate.New(producerstate.Config{ProducersMax: len(data) + 1})
-	if err := m.Load(data, at, time.Time{}); err != nil {
+	if err := m.Load(data, time.Time{}); err != nil {
 		var where *producerstate.SnapshotError
 		if errors.As(err, &where) {
 			return &CorruptError{name, int64(where.Position), err}

@@ -348,9 +348,7 @@ func TestOffsetsMustRise(t *testing.T) {
 // TestBatchesOfAHeaderOnly: compaction leaves batches without a record; one may be
 // the last, and one that says that it is shorter than a header is none.
 func TestBatchesOfAHeaderOnly(t *testing.T) {
-	b := recordbatch.NewBuilder(recordbatch.Options{BaseOffset: 7})
-	require.NoError(t, b.SetLastOffset(9))
-	empty := b.Build()
+	empty := recordbatch.Batch(batchAtOffset(7, 3, 1).AppendEmptied(nil))
 	require.Equal(t, recordbatch.HeaderBytes, empty.Bytes())
 	log := append(batchAtOffset(5, 2, 1), empty...)
 	w := headerWalk{src: bytes.NewReader(log), name: "x.log", limit: int64(len(log))}

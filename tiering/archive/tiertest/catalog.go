@@ -11,6 +11,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/catalog"
+	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/request"
 	"strandline/metadata/watch"
 )
@@ -23,7 +24,7 @@ type Catalog struct {
 	Refuse func(req request.Request, done bool) error
 
 	mu      sync.Mutex
-	tables  map[cluster.TopicPartition]*catalog.Table
+	tables  map[cluster.TopicPartition]*catalogtest.Table
 	epochs  map[cluster.TopicPartition]cluster.LeaderEpoch
 	deleted map[cluster.TopicID]catalog.DeletedTopic
 	subs    map[int]func(cluster.TopicPartition)
@@ -39,7 +40,7 @@ var (
 // NewCatalog returns an empty catalog.
 func NewCatalog() *Catalog {
 	return &Catalog{
-		tables: make(map[cluster.TopicPartition]*catalog.Table), epochs: make(map[cluster.TopicPartition]cluster.LeaderEpoch),
+		tables: make(map[cluster.TopicPartition]*catalogtest.Table), epochs: make(map[cluster.TopicPartition]cluster.LeaderEpoch),
 		deleted: make(map[cluster.TopicID]catalog.DeletedTopic), subs: make(map[int]func(cluster.TopicPartition)),
 	}
 }
@@ -109,7 +110,7 @@ func (c *Catalog) Submit(ctx context.Context, req request.Request) (request.Resu
 	if forget, ok := req.(request.RemoveDeletedTopic); ok {
 		c.mu.Lock()
 		delete(c.deleted, forget.Topic)
-		maps.DeleteFunc(c.tables, func(tp cluster.TopicPartition, _ *catalog.Table) bool { return tp.Topic == forget.Topic })
+		maps.DeleteFunc(c.tables, func(tp cluster.TopicPartition, _ *catalogtest.Table) bool { return tp.Topic == forget.Topic })
 		c.mu.Unlock()
 		return nil, nil
 	}
@@ -133,7 +134,7 @@ func (c *Catalog) apply(tp cluster.TopicPartition, ev catalog.Event) (request.Re
 	defer c.mu.Unlock()
 	t := c.tables[tp]
 	if t == nil {
-		t = catalog.NewTable()
+		t = catalogtest.NewTable()
 	}
 	_, deleted := c.deleted[tp.Topic]
 	edit, err := catalog.Apply(catalog.Context{
@@ -153,11 +154,11 @@ func (c *Catalog) apply(tp cluster.TopicPartition, ev catalog.Event) (request.Re
 }
 
 // table returns a partition's table, or an empty one.
-func (c *Catalog) table(tp cluster.TopicPartition) *catalog.Table {
+func (c *Catalog) table(tp cluster.TopicPartition) *catalogtest.Table {
 	if t := c.tables[tp]; t != nil {
 		return t
 	}
-	return catalog.NewTable()
+	return catalogtest.NewTable()
 }
 
 // Summary implements watch.Catalog, as do the methods below.

@@ -78,14 +78,19 @@ func randomLog(t *testing.T, random *rand.Rand) (log fakeLog, committed []record
 		o := recordbatch.Options{BaseOffset: offset, Codec: recordbatch.Codec(2 * random.IntN(2)), Transactional: random.IntN(3) == 0, Producer: &recordbatch.Producer{ID: 7}}
 		abort, b := o.Transactional && random.IntN(2) == 0, recordbatch.NewBuilder(o)
 		for range 1 + random.IntN(12) {
-			now, offset = now+random.Int64N(9)-3, offset+cluster.Offset(random.IntN(2))
+			if now += random.Int64N(9) - 3; random.IntN(2) == 0 {
+				b.Add(now, nil, nil) // compaction makes a gap of it
+				offset++
+			}
 			r := recordbatch.Record{Offset: offset, Timestamp: now, Key: []byte{byte('a' + random.IntN(4))}, Value: make([]byte, []int{0, 10, 10, 60 << 10}[random.IntN(4)])}
-			require.NoError(t, b.AddRecord(r))
+			b.Add(r.Timestamp, r.Key, r.Value)
 			if offset++; !abort {
 				committed = append(committed, r)
 			}
 		}
-		log.batches = append(log.batches, b.Build())
+		compacted, _, err := new(recordbatch.Decoder).AppendFiltered(nil, b.Build(), recordbatch.Filter{Keep: func(r recordbatch.KeyedRecord) bool { return r.Key != nil }})
+		require.NoError(t, err)
+		log.batches = append(log.batches, compacted)
 		if o.Transactional {
 			marker := recordbatch.Marker{Type: recordbatch.ControlCommit}
 			if abort {

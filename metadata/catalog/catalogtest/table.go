@@ -1,4 +1,5 @@
-package catalog
+// Package catalogtest has a catalog.Reader in memory, for tests.
+package catalogtest
 
 import (
 	"iter"
@@ -6,23 +7,23 @@ import (
 	"sort"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/catalog"
 )
 
-// Table holds one partition in memory: a Reader for tests and for small
-// catalogs. The zero value is not usable; see NewTable.
+// Table holds one partition in memory. The zero value is not usable; see NewTable.
 type Table struct {
-	Summary Summary
+	Summary catalog.Summary
 	live    []cluster.SegmentID // by base offset
-	byID    map[cluster.SegmentID]Segment
+	byID    map[cluster.SegmentID]catalog.Segment
 }
 
 // NewTable returns an empty partition.
 func NewTable() *Table {
-	return &Table{Summary: NewSummary(), byID: map[cluster.SegmentID]Segment{}}
+	return &Table{Summary: catalog.NewSummary(), byID: map[cluster.SegmentID]catalog.Segment{}}
 }
 
 // Commit carries out an edit.
-func (t *Table) Commit(e Edit) {
+func (t *Table) Commit(e catalog.Edit) {
 	t.Summary = e.Summary
 	for _, id := range e.Delete {
 		t.unlink(id)
@@ -31,14 +32,14 @@ func (t *Table) Commit(e Edit) {
 	for _, s := range e.Put {
 		t.unlink(s.ID)
 		t.byID[s.ID] = s
-		if s.State == Live {
+		if s.State == catalog.Live {
 			t.live = slices.Insert(t.live, t.firstFrom(s.Base), s.ID)
 		}
 	}
 }
 
 func (t *Table) unlink(id cluster.SegmentID) {
-	if s, ok := t.byID[id]; ok && s.State == Live {
+	if s, ok := t.byID[id]; ok && s.State == catalog.Live {
 		at := t.firstFrom(s.Base)
 		t.live = slices.Delete(t.live, at, at+1)
 	}
@@ -50,12 +51,12 @@ func (t *Table) firstFrom(o cluster.Offset) int {
 }
 
 // All gives every segment, by base offset and then by id.
-func (t *Table) All() []Segment {
-	all := make([]Segment, 0, len(t.byID))
+func (t *Table) All() []catalog.Segment {
+	all := make([]catalog.Segment, 0, len(t.byID))
 	for _, s := range t.byID {
 		all = append(all, s)
 	}
-	slices.SortFunc(all, func(a, b Segment) int {
+	slices.SortFunc(all, func(a, b catalog.Segment) int {
 		if a.Base != b.Base {
 			return int(max(-1, min(1, a.Base-b.Base)))
 		}
@@ -64,24 +65,24 @@ func (t *Table) All() []Segment {
 	return all
 }
 
-// Segment implements Reader.
-func (t *Table) Segment(id cluster.SegmentID) (Segment, bool, error) {
+// Segment implements catalog.Reader.
+func (t *Table) Segment(id cluster.SegmentID) (catalog.Segment, bool, error) {
 	s, ok := t.byID[id]
 	return s, ok, nil
 }
 
-// LiveAtOrBefore implements Reader.
-func (t *Table) LiveAtOrBefore(o cluster.Offset) (Segment, bool, error) {
+// LiveAtOrBefore implements catalog.Reader.
+func (t *Table) LiveAtOrBefore(o cluster.Offset) (catalog.Segment, bool, error) {
 	at := sort.Search(len(t.live), func(i int) bool { return t.byID[t.live[i]].Base > o })
 	if at == 0 {
-		return Segment{}, false, nil
+		return catalog.Segment{}, false, nil
 	}
 	return t.byID[t.live[at-1]], true, nil
 }
 
-// LiveFrom implements Reader.
-func (t *Table) LiveFrom(o cluster.Offset) iter.Seq2[Segment, error] {
-	return func(yield func(Segment, error) bool) {
+// LiveFrom implements catalog.Reader.
+func (t *Table) LiveFrom(o cluster.Offset) iter.Seq2[catalog.Segment, error] {
+	return func(yield func(catalog.Segment, error) bool) {
 		for _, id := range t.live[t.firstFrom(o):] {
 			if !yield(t.byID[id], nil) {
 				return

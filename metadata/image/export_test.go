@@ -1,0 +1,78 @@
+package image
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"strandline/internal/cluster"
+)
+
+// Entries gives the whole image as entries, sorted by key. It walks the image
+// without a Delta, so the tests can hold the entries of deltas against it (M6).
+func (i *Image) Entries() iter.Seq[Entry] {
+	return func(yield func(Entry) bool) {
+		if !yield(i.MetaEntry()) {
+			return
+		}
+		for _, b := range i.brokers {
+			if !yield(Entry{numberKey(brokerKey, nil, int32(b.ID)), appendBroker(b)}) {
+				return
+			}
+		}
+		ids := slices.SortedFunc(maps.Keys(i.configs), func(a, b cluster.BrokerID) int {
+			return int(int64(uint32(a)) - int64(uint32(b))) // the order of their keys
+		})
+		for _, id := range ids {
+			if !yield(i.configEntry(id)) {
+				return
+			}
+		}
+		for r := range i.access.Rows() {
+			if !yield(accessEntry(r)) {
+				return
+			}
+		}
+		for id := range i.ConfiguredGroups() {
+			if !yield(i.groupEntry(id)) {
+				return
+			}
+		}
+		for _, e := range append(i.movementEntries(), i.nodeEntries()...) {
+			if !yield(e) {
+				return
+			}
+		}
+		i.topicEntries(yield)
+	}
+}
+
+func (i *Image) topicEntries(yield func(Entry) bool) {
+	for id, t := range walk(i.byID, "") {
+		for n, p := range t.Partitions {
+			if !yield(Entry{numberKey(partitionKey, id, int32(n)), appendPartition(p)}) {
+				return
+			}
+		}
+	}
+	pendingIDs := slices.SortedFunc(maps.Keys(i.pending), func(a, b cluster.TopicID) int {
+		return slices.Compare(a[:], b[:])
+	})
+	for _, id := range pendingIDs {
+		if !yield(Entry{topicID(pendingKey, id), appendPending(i.pending[id])}) {
+			return
+		}
+	}
+	for _, id := range pendingIDs {
+		for n, p := range i.pending[id].partitions {
+			if !yield(Entry{numberKey(pendingPart, id[:], i.pending[id].first+int32(n)), appendPartition(p)}) {
+				return
+			}
+		}
+	}
+	for id, t := range walk(i.byID, "") {
+		if !yield(Entry{append([]byte{topicKey}, id...), appendTopic(t, int32(len(t.Partitions)))}) {
+			return
+		}
+	}
+}
