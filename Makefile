@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint bench bench-tier docs clean \
+.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier docs clean \
   test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
@@ -77,7 +77,7 @@ test-rest: tools ## the tests that make test leaves out; a missing tool is a fai
 test-all: tools ## make test and make test-rest in one run, with the race detector
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
 
-tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, Chromium, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint
+tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, Chromium, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint, deadcode
 	./integration/tools.sh
 
 test-deploy: tools tools-deploy ## the tests of Terraform, packages, container, Kubernetes and dashboards; some need root
@@ -162,14 +162,23 @@ fuzz: ## every fuzz target for FUZZTIME, one after the other
 	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$dir || exit 1; \
 	  done; done
 
-# Where `make tools` has not installed the linter, go run builds it.
+# Where `make tools` has not installed a linter, go run builds it.
 TOOLBIN = $(or $(shell $(GO) env GOBIN),$(firstword $(subst :, ,$(shell $(GO) env GOPATH)))/bin)
 LINT_VERSION = $(shell sed -n 's/^lint_version=//p' integration/tools.sh)
 GOLANGCI = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v golangci-lint),$(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$(LINT_VERSION))
 # The linter's cache holds paths. Shared between checkouts, it misses the nolint comments of one that is gone.
 LINT = $(STATIC) GOLANGCI_LINT_CACHE='$(CURDIR)/bin/lint-cache' $(GOLANGCI) run
+DEADCODE_VERSION = $(shell sed -n 's/^deadcode_version=//p' integration/tools.sh)
+DEADCODE = $(or $(shell PATH="$(TOOLBIN):$$PATH"; command -v deadcode),$(GO) run golang.org/x/tools/cmd/deadcode@$(DEADCODE_VERSION))
+KEPT := integration/archrules/kept.txt
 
-lint: ## golangci-lint on all code, also that behind build tags or for other systems
+# deadcode exits with 0 whatever it finds, so awk fails for a name that KEPT lacks.
+deadcode: ## fail for a function that the binary cannot reach
+	set -o pipefail; $(STATIC) $(DEADCODE) -tags steps -filter '^strandline/' \
+	  -f '{{range .Funcs}}{{printf "%s.%s %s\n" $$.Path .Name .Position}}{{end}}' ./cmd/strandline | \
+	  awk 'NR == FNR { kept["strandline/" $$1]; next } NF && !($$1 in kept) { print $$2 ": the product never calls " $$1; dead = 1 } END { exit dead }' $(KEPT) -
+
+lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) ./...
 	$(LINT) --build-tags steps ./cmd/...
 	$(LINT) --build-tags planted ./internal/planted ./tiering/compaction ./integration/simulation

@@ -6,7 +6,7 @@
 #   MinIO, SeaweedFS, Garage,          conda-forge, into ~/.cache/strandline, with
 #   golangci-lint                      links in Go's bin folder. Without micromamba,
 #                                      go install builds MinIO and golangci-lint
-#   versitygw                          go install
+#   versitygw, deadcode                go install
 #   Apache Kafka's broker and tools    Maven, into ~/.cache/strandline
 #   Kafka Streams, and tools of 2.8    Maven, into ~/.cache/strandline
 #   Kafka Connect with file connectors Maven, into ~/.cache/strandline
@@ -23,6 +23,7 @@ kafka_version=4.4.0
 connect_version=4.3.0
 kafka_2_version=2.8.2
 lint_version=2.12.2
+deadcode_version=v0.44.0
 conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
 minio_source_version=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw_version=v1.8.0
@@ -157,6 +158,7 @@ program() {
 }
 
 program golangci-lint "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$lint_version"
+program deadcode "golang.org/x/tools/cmd/deadcode@$deadcode_version"
 program minio "github.com/minio/minio@$minio_source_version"
 program weed   # replace directives in its go.mod often break go install
 program garage # written in Rust
