@@ -21,11 +21,11 @@ const methodsMax = 90
 // Lower a number or delete a row when a type shrinks. Never raise one or add one.
 var largeTypes = map[string]int{
 	"broker/api.Handler":             157,
-	"broker/partition.Partition":     196,
+	"broker/partition.Partition":     195,
 	"broker/replicas.Manager":        95,
-	"broker/storage/locallog.Log":    157,
+	"broker/storage/locallog.Log":    154,
 	"metadata/controller.Controller": 122,
-	"metadata/node.Node":             114,
+	"metadata/node.Node":             111,
 }
 
 // countMethods adds the methods that a file declares to counts, by package and type.
