@@ -27,7 +27,7 @@ type producerIDs struct {
 //
 // Versions: 3 and later name the id that the producer has; without a
 // transactional id it gets a new one all the same. 4 knows PRODUCER_FENCED. 6 adds
-// two-phase commit and is not advertised, as in Kafka; see initTwoPhase.
+// two-phase commit and is not advertised, as in Kafka; see initProducerIDOrTwoPhase.
 func (h *Handler) initProducerID(ctx context.Context, c call, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = int64(cluster.NoProducerID), int16(cluster.NoProducerEpoch)

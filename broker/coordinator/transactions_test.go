@@ -12,7 +12,7 @@ import (
 	"strandline/internal/disk/disktest"
 )
 
-// pendingOf lists what is pending as an event sees it, or as a committed read
+// pending lists what is pending as an event sees it, or as a committed read
 // does.
 func (k *kit) pending(committed bool) []string {
 	out := []string{}

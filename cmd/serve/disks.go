@@ -15,7 +15,7 @@ func (n *Node) watchedDirs() []string {
 	return dirs
 }
 
-// watchDisks puts the watchdog under all of the node's file access.
+// watchDisks puts the watchdog under the node's access to its directories.
 func (n *Node) watchDisks() {
 	n.disks = disk.StartWatchdog(n.cfg.FS, disk.WatchdogConfig{Dirs: n.watchedDirs(), Limit: n.cfg.Broker.DiskHangTimeout, Probing: n.servesCluster, Changed: n.diskChanged})
 	n.cfg.FS = n.disks

@@ -48,7 +48,7 @@ var table = map[string][]string{
 	"metadata/state":      {"metadata/image", "metadata/request", "metadata/command", "metadata/catalog", "metadata/store", "internal/disk"},
 	"metadata/quorum":     {"metadata/store", "internal/disk"},
 	"metadata/watch":      {"metadata/image", "metadata/command", "metadata/catalog", "metadata/request"},
-	"metadata/node":       {"internal/background", "internal/disk", "internal/peer", "metadata/..."},
+	"metadata/node":       {"internal/disk", "internal/peer", "metadata/command", "metadata/controller", "metadata/image", "metadata/moves", "metadata/quorum", "metadata/request", "metadata/state", "metadata/watch"},
 
 	"broker/storage/recordbatch":   {},
 	"broker/storage/leaderepoch":   {},
@@ -233,8 +233,7 @@ func allowed(pkg, imported string) bool {
 		return true
 	}
 	return slices.ContainsFunc(table[row(pkg)], func(a string) bool {
-		return a == imported || strings.HasPrefix(imported, a+"/") ||
-			strings.HasSuffix(a, "/...") && strings.HasPrefix(imported, strings.TrimSuffix(a, "..."))
+		return a == imported || strings.HasPrefix(imported, a+"/")
 	})
 }
 

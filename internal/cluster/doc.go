@@ -23,7 +23,7 @@
 //     bare "epoch".
 //   - Segment: a log file from its base offset; the active one is being
 //     written, a sealed one is immutable.
-//   - Object, ObjectKey: a thing in an object store, and its name.
+//   - Object: a thing in an object store.
 //   - Catalog: the authoritative list of remote segments. Manifest: a copy of one
 //     partition's list, stored in the bucket.
 package cluster

@@ -18,7 +18,7 @@
 //
 // An Effective key is implemented. An Ignored key is accepted with one warning.
 // An Unsafe key (such as a Java plugin) stops the server from starting unless it has
-// its default value, or no listener would use it (see unusedSecurityKey).
+// its default value.
 //
 // # Invariants
 //

@@ -5,6 +5,8 @@
 // order of requests, expiry and re-authentication (KIP-368). broker/server reads and
 // writes the frames.
 //
+// Goroutines: one for each OAUTHBEARER mechanism, which rereads the signing keys.
+//
 // Rules:
 //   - A failed exchange stays failed, and only its last step yields a principal.
 //   - Passwords and proofs are compared in constant time. An unknown user gets the same

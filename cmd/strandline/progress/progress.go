@@ -25,9 +25,9 @@ const (
 // Bar is a one-line progress bar. It draws only on a terminal, and only after
 // progressDelay. Its methods are safe for concurrent use.
 //
-//	bar := startProgress(os.Stderr, "object", totalBytes)
-//	defer bar.stop()
-//	bar.add(1, size)
+//	bar := Start(os.Stderr, "object", totalBytes)
+//	defer bar.Stop()
+//	bar.Add(1, size)
 type Bar struct {
 	unit                string
 	Items, Bytes, Total atomic.Int64
