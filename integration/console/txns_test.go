@@ -47,7 +47,7 @@ func TestTransactionsPage(t *testing.T) {
 
 	// The commit's marker counts as lag, but is no unread record.
 	name := unique(t, "settled")
-	commitOffsets(t, c, name, topic, 1)
+	commitOffsets(t, c, name, topic, 1, 2)
 	b.Open(groupPath(name))
 	b.Reloading("#lag", "1")
 	b.Reloading("#behind", "caught up")
