@@ -345,8 +345,8 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 	return nil
 }
 
-// dropRevoked denies the parts whose right was revoked while the fetch waited. It follows the
-// last read, so no record that was written after a revocation is returned.
+// dropRevoked checks Read on each partition's topic again, if the ACLs changed during the wait.
+// It runs after the last read, so the response has no record from after a revocation.
 func (f *fetching) dropRevoked() {
 	if f.h.cfg.Authorizer == nil || f.h.cfg.Cluster.Image().Access().ACLs == f.img.Access().ACLs {
 		return

@@ -9,7 +9,7 @@ import (
 	"strandline/broker/group/classic"
 )
 
-// classicKind is the kind of the groups whose leader assigns the partitions.
+// classicKind implements kind for the classic protocol, in which the group leader assigns the partitions.
 type classicKind struct{}
 
 func (classicKind) layout() layout {

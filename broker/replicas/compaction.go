@@ -112,7 +112,7 @@ type CompactionOutlook struct {
 	Seen bool
 }
 
-// outlook describes a replica whose topic is compacted.
+// outlook returns the compaction status of a replica of a compacted topic.
 func (c *Compaction) outlook(tp cluster.TopicPartition) *CompactionOutlook {
 	o := &CompactionOutlook{}
 	if c.enabled() {
@@ -313,7 +313,7 @@ func compacts(t config.Topic) bool { return t.CleanupPolicy.Compact() && !t.Tier
 // errNotCompacted ends a pass whose topic is not compacted any more.
 var errNotCompacted = errors.New("topic is not compacted any more")
 
-// errOverdue ends a pass whose thread has a low priority, which cannot be raised.
+// errOverdue cancels an overdue low-priority pass, because a thread's priority cannot be raised.
 var errOverdue = errors.New("max.compaction.lag.ms is exceeded")
 
 // errUnconfirmed ends a pass that cannot reach the controller.

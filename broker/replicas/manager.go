@@ -38,8 +38,8 @@ type Config struct {
 	Keeper        partition.LogStartKeeper // nil: no tier
 	// Descriptors bounds the open logs and their files. Nil: no bound.
 	Descriptors *descriptors.Budget
-	// Handles keeps descriptors of sealed segments, for all logs. Nil: one whose size
-	// follows Descriptors.
+	// Handles caches the file descriptors of sealed segments, for all logs. If it is nil,
+	// Descriptors sets the size of a new cache.
 	Handles *disk.HandleCache
 	Now     func() time.Time // nil: time.Now
 	Logger  *slog.Logger     // nil: none

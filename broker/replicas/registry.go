@@ -37,7 +37,7 @@ func (g *registry) lookup(tp cluster.TopicPartition) *replica {
 	return r
 }
 
-// open returns a replica whose log is open, or ErrUnknownPartition or ErrOffline.
+// open returns the partition's online replica, or ErrUnknownPartition or ErrOffline.
 func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
 	r := g.lookup(tp)
 	if r == nil {
@@ -56,7 +56,7 @@ func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 	}
 }
 
-// openIn returns a directory's replicas whose logs are open.
+// openIn returns the replicas with an open log in a log directory.
 func (g *registry) openIn(d *dir) (here []*replica) {
 	for _, r := range g.all() {
 		if r.dir == d && r.p != nil {

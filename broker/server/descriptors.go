@@ -19,8 +19,8 @@ type Descriptors interface {
 	ReplicasLeft() int
 }
 
-// followShare closes idle connections whose descriptors new replicas need, and wakes the
-// listeners that wait for room.
+// followShare closes idle connections above Descriptors.ClientsMax, and wakes the accept
+// loops that wait for a free connection slot.
 func (s *Server) followShare() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -25,7 +25,7 @@ func imageWith(t *testing.T, records ...command.Record) *image.Image {
 	return img
 }
 
-// controller is a node whose image becomes latest when it catches up.
+// controller is a fake metadata node. Catching up replaces img with latest.
 type controller struct {
 	img, latest *image.Image
 	takes       bool

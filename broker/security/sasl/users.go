@@ -74,7 +74,7 @@ func (o *ownLogin) credential(like access.Credential) access.Credential {
 	return o.last
 }
 
-// UsersChanged ends the connections whose SCRAM credential was deleted.
+// UsersChanged closes each connection that logged in with a deleted SCRAM credential.
 func (s *Service) UsersChanged() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
