@@ -50,12 +50,10 @@ func (p *planner) findTopics() []*foundTopic {
 	for id := range v.topics {
 		find(id)
 	}
-	takeDeleted := func(s *backup.Snapshot) {
-		for id, d := range s.Deleted {
-			if t := all[cluster.TopicID(id)]; t != nil {
-				t.own, t.Replication, t.TieredByDefault = d.Configs, d.Replication, d.TieredByDefault
-				t.clusterID, t.described, t.seenMs = s.ClusterID, true, d.DeletedMs
-			}
+	takeDeleted := func(clusterID string, id cluster.TopicID, d image.DeletedTopic) {
+		if t := all[id]; t != nil {
+			t.own, t.Replication, t.TieredByDefault = d.Configs, d.Replication, d.TieredByDefault
+			t.clusterID, t.described, t.seenMs = clusterID, true, d.DeletedMs
 		}
 	}
 	for i := range slices.Backward(v.backups) {
@@ -63,10 +61,14 @@ func (p *planner) findTopics() []*foundTopic {
 			for n := range b.Snapshot.Topics {
 				find(cluster.TopicID(b.Snapshot.Topics[n].ID)).takeSnapshot(b, &b.Snapshot.Topics[n])
 			}
-			takeDeleted(b.Snapshot)
+			for id, d := range b.Snapshot.Deleted {
+				takeDeleted(b.Snapshot.ClusterID, cluster.TopicID(id), d)
+			}
 		}
 	}
-	takeDeleted(p.current)
+	for id, d := range v.img.DeletedTopics() {
+		takeDeleted(v.img.ClusterID(), id, d)
+	}
 	for id, partitions := range v.topics {
 		find(id).takePartitions(partitions)
 	}

@@ -12,7 +12,6 @@ import (
 	"strandline/metadata/access"
 	"strandline/metadata/config"
 	"strandline/metadata/request"
-	"strandline/tiering/backup"
 	"strandline/tiering/manifest"
 )
 
@@ -31,8 +30,6 @@ type planner struct {
 	Request
 	*survey
 	window time.Duration
-	// current describes this cluster.
-	current *backup.Snapshot
 	// static and defaults are this cluster's broker configs after the recovery: from its file, and dynamic.
 	static, defaults map[string]string
 	topicDefaults    config.TopicDefaults
@@ -57,7 +54,7 @@ type planner struct {
 
 func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 	p := &planner{
-		Request: r, survey: v, window: b.TierRecoveryWindow, current: backup.Describe(v.img, b), generation: v.owner.Generation,
+		Request: r, survey: v, window: b.TierRecoveryWindow, generation: v.owner.Generation,
 		static: v.img.WithDefaults(b.Static), defaults: overlaid(v.img.BrokerConfig(cluster.NoBroker), nil),
 		plan:     Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
 		counters: request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
