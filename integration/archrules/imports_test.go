@@ -59,6 +59,7 @@ var table = map[string][]string{
 	"broker/storage/keyindex":      {"internal/background", "internal/disk", "metadata/store", "broker/storage/recordbatch"},
 	"broker/storage/cleaner":       {"internal/background", "internal/disk", "broker/storage/locallog", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/keyindex"},
 	"broker/storage/logdir":        {"internal/disk", "broker/storage/segment"},
+	"broker/bundle":                {"internal/varint"},
 	"broker/loglevel":              {},
 	"broker/throttles":             {"metadata/image", "internal/ratelimit"},
 	"broker/replicas":              {"internal/descriptors", "broker/throttles", "broker/storage/logdir", "internal/ratelimit", "internal/background", "internal/disk", "metadata/image", "metadata/watch", "broker/storage/locallog", "broker/storage/segment", "broker/storage/producerstate", "broker/partition", "broker/replication", "broker/storage/cleaner", "broker/storage/keyindex", "metadata/store"},

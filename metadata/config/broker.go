@@ -86,6 +86,7 @@ type Broker struct {
 
 	Nodes  Nodes
 	Store  Store
+	Bucket Bucket
 	Cache  Cache
 	Groups Groups
 

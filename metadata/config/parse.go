@@ -238,7 +238,7 @@ func store(b *Broker, v values) error {
 	s.AccessKeyID, s.SecretAccessKey = v.text("remote.store.access.key.id"), v.text("remote.store.secret.access.key")
 	s.Checksum, s.StorageClass = v.text("remote.store.checksum"), v.text("remote.store.storage.class")
 	s.PartBytes, s.RequestTimeout = min(v.int64("remote.store.part.size.bytes"), partBytesMax), v.timeout("remote.store.request.timeout.ms")
-	s.Prices = v.prices()
+	s.Prices, b.Bucket = v.prices(), v.bucket()
 	b.Cache = Cache{
 		Dir: v.text("remote.cache.dir"), LimitBytes: v.bytes("remote.cache.size.bytes"), ChunkBytes: v.bytes("remote.chunk.size.bytes"),
 	}

@@ -63,6 +63,9 @@ type Topic struct {
 	// TierCopyMaxLag bounds the age of a decided record that is not in the store.
 	TierCopyMaxLag time.Duration // remote.copy.max.lag.ms; Forever for -1
 
+	// Bucket says that write.path is bucket. Only the topic itself sets it, so all brokers agree.
+	Bucket bool
+
 	SegmentBytes  int64 // internal.segment.bytes where set
 	SegmentAge    time.Duration
 	SegmentJitter time.Duration
@@ -270,6 +273,7 @@ func EffectiveTopic(l Layers) Topic {
 		ProducerIDExpiration: duration(l.BrokerInt("producer.id.expiration.ms")),
 		VerifyTransactions:   l.brokerValue("transaction.partition.verification.enable") != false,
 	}
+	t.Bucket = l.Topic[WritePathKey] == WritePathBucket
 	t.TierCompacted = t.Tiered && l.compactsItself()
 	t.CompressionType = l.resolve(topicTable.byName["compression.type"]).text
 	if l.resolve(topicTable.byName["message.timestamp.type"]).text == "LogAppendTime" {

@@ -136,6 +136,8 @@ func topicKeys() []Key {
 		def("unclean.leader.election.enable", Bool, "false", nil,
 			"Whether a replica that may lack acknowledged records can become leader when no other is left.").
 			synonyms("unclean.leader.election.enable"),
+		def(WritePathKey, String, WritePathDirect, oneOf{WritePathDirect, WritePathBucket},
+			"How records travel between zones: direct, or through the object store. bucket avoids the charges for that traffic, and adds about 0.4 s to a write.").ours(),
 	}
 }
 

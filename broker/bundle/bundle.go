@@ -1,0 +1,114 @@
+package bundle
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/crc32"
+
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
+)
+
+// ID names a bundle. No ID is used twice (B3).
+type ID struct {
+	Minute      int64 // of its PUT, since 1970
+	Broker      cluster.BrokerID
+	Incarnation uint64 // random for each run of the broker
+	Number      uint64
+}
+
+// Span is the range of a bundle that one broker downloads. It covers all batches of the
+// partitions that the broker hosts.
+type Span struct {
+	Bundle           ID
+	Position, Length int
+}
+
+// Ref locates the batches of one append for one broker. They lie within the Span.
+type Ref struct {
+	Span             Span
+	Position, Length int    // in the bundle
+	CRC              uint32 // see Checksum
+}
+
+// Part is the input for a bundle: the batches of one append.
+type Part struct {
+	Records  []byte
+	Replicas []cluster.BrokerID // the brokers that will read them
+}
+
+// Written is a bundle that the store holds.
+type Written struct {
+	ID ID
+	// Bytes is the whole object. It must not be changed.
+	Bytes []byte
+	// Positions has the position of each part in Bytes.
+	Positions []int
+	// Spans has an entry for each broker that a part names.
+	Spans map[cluster.BrokerID]Span
+}
+
+// Store writes and reads bundles. Its methods may be called from several goroutines.
+type Store interface {
+	// Writable is false from a failed Put until a probe succeeds.
+	Writable() bool
+	// Put stores the parts as one bundle, and does not keep them. It returns within
+	// bucket.write.timeout.ms. This broker can then read its Span without a download.
+	Put(ctx context.Context, parts []Part) (*Written, error)
+	// Readable is false from a failed download until a probe succeeds.
+	Readable() bool
+	// Prefetch starts to download a span, unless it is in memory or on its way. It does not block.
+	Prefetch(s Span)
+	// Read appends the referenced bytes to dst, after it has checked their CRC. It shares
+	// the download of the span, and returns within bucket.write.timeout.ms. While the store
+	// is not Readable, it fails at once for a span that is not in memory.
+	Read(ctx context.Context, dst []byte, r Ref) ([]byte, error)
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Checksum covers all bytes of the batches. Kafka's own CRC leaves out the first fields.
+func Checksum(records []byte) uint32 { return crc32.Checksum(records, castagnoli) }
+
+// lengthMax bounds the positions and lengths that a reader accepts.
+const lengthMax = 1 << 30
+
+// AppendTo encodes the span for another broker.
+func (s Span) AppendTo(b []byte) []byte {
+	b = varint.Int(varint.Int(b, s.Bundle.Minute), int64(s.Bundle.Broker))
+	b = varint.Uint(varint.Uint(b, s.Bundle.Incarnation), s.Bundle.Number)
+	return varint.Uint(varint.Uint(b, uint64(s.Position)), uint64(s.Length))
+}
+
+// ReadSpan decodes what Span.AppendTo wrote.
+func ReadSpan(in *varint.Reader) Span {
+	id := ID{Minute: in.Int(), Broker: cluster.BrokerID(in.Int32()), Incarnation: in.Uint(), Number: in.Uint()}
+	return Span{Bundle: id, Position: readLength(in), Length: readLength(in)}
+}
+
+// AppendTo encodes the reference for another broker.
+func (r Ref) AppendTo(b []byte) []byte {
+	b = varint.Uint(varint.Uint(r.Span.AppendTo(b), uint64(r.Position)), uint64(r.Length))
+	return binary.BigEndian.AppendUint32(b, r.CRC)
+}
+
+// ReadRef decodes what Ref.AppendTo wrote.
+func ReadRef(in *varint.Reader) Ref {
+	r := Ref{Span: ReadSpan(in), Position: readLength(in), Length: readLength(in)}
+	if crc := in.Bytes(4); len(crc) == 4 {
+		r.CRC = binary.BigEndian.Uint32(crc)
+	}
+	if r.Position < r.Span.Position || r.Position+r.Length > r.Span.Position+r.Span.Length {
+		in.Fail("a reference outside its span")
+	}
+	return r
+}
+
+func readLength(in *varint.Reader) int {
+	n := in.Uint()
+	if n > lengthMax {
+		in.Fail("a range beyond any bundle")
+		return 0
+	}
+	return int(n)
+}

@@ -1,0 +1,40 @@
+package config
+
+import "time"
+
+// The topic key that selects the way of a topic's records between brokers, and its values.
+const (
+	WritePathKey    = "write.path"
+	WritePathDirect = "direct"
+	WritePathBucket = "bucket"
+)
+
+// Bucket holds a broker's settings for topics with write.path=bucket.
+type Bucket struct {
+	Linger      time.Duration // bucket.write.linger.ms
+	MaxBytes    int           // bucket.write.max.bytes
+	MinBytes    int           // bucket.write.min.bytes
+	Timeout     time.Duration // bucket.write.timeout.ms
+	BufferBytes int           // bucket.write.buffer.bytes
+	Retention   time.Duration // bucket.write.retention.ms
+}
+
+func bucketKeys() []Key {
+	return []Key{
+		def("bucket.write.linger.ms", Int, "250", within{0, 10_000}, "Age at which a bundle of bucket topics is closed and written.").ours(),
+		def("bucket.write.max.bytes", Int, "8388608", within{1, 256 << 20}, "Size at which a bundle is closed and written.").ours(),
+		def("bucket.write.min.bytes", Int, "131072", atLeast(0),
+			"A smaller bundle goes direct, because its requests would cost more than its traffic. 0 writes every bundle.").ours(),
+		def("bucket.write.timeout.ms", Int, "2000", within{1, 20_000}, "How long a broker waits for the store to take or return a bundle. Records then go direct.").ours(),
+		def("bucket.write.buffer.bytes", Long, "268435456", atLeast(1<<20),
+			"Memory for the records of bucket topics. Half is for unanswered writes, and producers pause when it is full. Half is for downloads.").ours(),
+		def("bucket.write.retention.ms", Long, "300000", atLeast(1000), "Age at which a bundle is deleted. No acknowledged record depends on a bundle.").ours(),
+	}
+}
+
+func (v values) bucket() Bucket {
+	return Bucket{
+		Linger: v.ms("bucket.write.linger.ms"), MaxBytes: int(v.int64("bucket.write.max.bytes")), MinBytes: int(v.int64("bucket.write.min.bytes")),
+		Timeout: v.ms("bucket.write.timeout.ms"), BufferBytes: int(v.bytes("bucket.write.buffer.bytes")), Retention: v.timeout("bucket.write.retention.ms"),
+	}
+}
