@@ -11,6 +11,7 @@ import (
 
 	"strandline/broker/fetchsession"
 	"strandline/broker/partition"
+	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
@@ -33,6 +34,7 @@ type fetching struct {
 	img      *image.Image
 	code     int16 // of the whole request
 	session  fetchSession
+	meter    traffic.Client
 	parts    []fetchPart
 	bytes    int // of records found
 	maxBytes int
@@ -93,6 +95,7 @@ func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (Deferred, err
 		f.free()
 		return nil, err
 	}
+	f.meter = meterOf(h, c, f.req.Rack)
 	f.call.detach()
 	if f.prepare(); f.code != codeNone {
 		c.Quota.Finish()

@@ -5,6 +5,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/producerstate"
+	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 )
@@ -144,6 +145,7 @@ func (e *fetchEncoder) found(index int32, p *fetchPart) bool {
 	e.bytesLen(size)
 	if hosted, ok := p.partition.(Hosted); ok && size > 0 {
 		hosted.Traffic().Out.Add(int64(size))
+		e.f.meter.Count(traffic.Consume, p.topic.ID, size)
 	}
 	tier := wire.LocalTier
 	if r.Tier == partition.Remote {

@@ -5,6 +5,7 @@ import (
 
 	"strandline/broker/quota"
 	"strandline/broker/security/authorizer"
+	"strandline/broker/traffic"
 	"strandline/broker/wire"
 )
 
@@ -35,6 +36,8 @@ type Conn struct {
 	remoteTurn remoteTurn
 
 	memo authorizer.Memo
+
+	metered traffic.Conn
 }
 
 // Anonymous is the principal of a connection without a login or a certificate.

@@ -16,6 +16,7 @@ import (
 	"strandline/broker/fetchsession"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
+	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/internal/ratelimit"
@@ -77,6 +78,8 @@ type Config struct {
 	Act func(ctx context.Context, caller authorizer.Rights, path string) []byte
 	// Conversions, if set, counts converted records.
 	Conversions *Conversions
+	// Traffic counts the bytes between zones. It may be nil.
+	Traffic *traffic.Meter
 	// Errors counts the error codes in responses. It may be nil.
 	Errors *ErrorCounts
 	// RemoteFetchLimit bounds the bytes that fetches get from the remote tier; nil: no limit.

@@ -30,6 +30,7 @@ import (
 	"strandline/broker/storage/keyindex"
 	"strandline/broker/storage/logdir"
 	"strandline/broker/throttles"
+	"strandline/broker/traffic"
 	"strandline/broker/txncoord"
 	"strandline/broker/txnroute"
 	"strandline/cmd/console/door"
@@ -119,6 +120,7 @@ type Node struct {
 	door       *door.Door
 	store      objstore.Store
 	meter      billing.Meter
+	traffic    *traffic.Meter // nil without broker.rack
 	location   *location.Gate
 	ownership  *location.Ownership
 	remote     *remotelog.Log
@@ -189,6 +191,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.descriptors = descriptors.New(descriptors.OfProcess(), int(cfg.Broker.OffsetsTopic.Partitions)+int(cfg.Broker.Transactions.Partitions), int(cfg.Broker.ReplicasMax))
 	n.audit = audit.New(cfg.Logger, n.registry)
 	n.authorizer = n.newAuthorizer()
+	n.traffic = traffic.New(cfg.Broker.Rack, n.Image)
 	n.watchDisks()
 	n.keepBallast(onDisk)
 	if !cfg.Broker.HasRole(config.RoleBroker) {

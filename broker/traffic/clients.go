@@ -1,0 +1,146 @@
+package traffic
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"strandline/internal/cluster"
+)
+
+const (
+	// clientsMax bounds the table of clients without a zone. A full table drops its smaller half.
+	clientsMax = 1024
+	// nameMax is how many bytes of a client id or a principal the table keeps.
+	nameMax = 200
+)
+
+// Identity names a client. ClientID is the client's own text and may hold any character.
+type Identity struct {
+	ClientID  string `json:"clientId"`
+	Host      string `json:"host"`
+	Principal string `json:"principal"`
+}
+
+// Conn holds the identity of one connection. Its zero value is ready for use.
+type Conn struct{ last *caller }
+
+type caller struct {
+	Identity
+	rawID   string
+	pending atomic.Int64 // bytes that the table lacks, because its lock was taken
+}
+
+// Client counts the bytes of one request. It may outlive the request's frame, and any
+// goroutine may use it. The zero value counts nothing.
+type Client struct {
+	meter  *Meter
+	reach  Reach
+	caller *caller // if reach is Unknown
+}
+
+// Client describes the sender of a request. A zone in which no broker runs counts as no
+// zone, because it may be another name for this one. Only the connection's reader may call it.
+func (m *Meter) Client(c *Conn, zone string, clientID []byte, principal, remote string) Client {
+	switch {
+	case m == nil:
+		return Client{}
+	case zone == m.zone:
+		return Client{meter: m, reach: Inside}
+	case zone != "":
+		for _, b := range m.image().Brokers() {
+			if b.Rack == zone {
+				return Client{meter: m, reach: Across}
+			}
+		}
+	}
+	clientID = clientID[:min(len(clientID), nameMax)]
+	if c.last == nil || c.last.rawID != string(clientID) {
+		host, _, err := net.SplitHostPort(remote)
+		if err != nil {
+			host = remote
+		}
+		id := string(clientID)
+		principal = strings.Clone(principal[:min(len(principal), nameMax)])
+		c.last = &caller{Identity: Identity{strings.ToValidUTF8(id, "?"), host, strings.ToValidUTF8(principal, "?")}, rawID: id}
+	}
+	return Client{meter: m, reach: Unknown, caller: c.last}
+}
+
+// Count counts bytes that the client produced or consumed.
+func (c Client) Count(cause Cause, topic cluster.TopicID, bytes int) {
+	if c.meter == nil || bytes <= 0 {
+		return
+	}
+	c.meter.add(Flow{topic, cause, c.reach}, bytes)
+	if c.reach != Unknown {
+		return
+	}
+	c.caller.pending.Add(int64(bytes))
+	if t := &c.meter.clients; t.mu.TryLock() {
+		t.addLocked(c.caller.Identity, c.caller.pending.Swap(0))
+		t.mu.Unlock()
+	}
+}
+
+type clientRow struct {
+	bytes  int64
+	weight int64 // bytes, halved by each Age
+}
+
+type clientTable struct {
+	mu      sync.Mutex
+	rows    map[Identity]clientRow
+	weights []int64 // scratch
+}
+
+func (t *clientTable) addLocked(id Identity, bytes int64) {
+	row, ok := t.rows[id]
+	if !ok && len(t.rows) >= clientsMax {
+		t.halveLocked()
+	}
+	t.rows[id] = clientRow{row.bytes + bytes, row.weight + bytes}
+}
+
+func (t *clientTable) halveLocked() {
+	t.weights = t.weights[:0]
+	for _, row := range t.rows {
+		t.weights = append(t.weights, row.weight)
+	}
+	slices.Sort(t.weights)
+	for id, row := range t.rows {
+		if row.weight <= t.weights[len(t.weights)/2] {
+			delete(t.rows, id)
+		}
+	}
+}
+
+// Clients returns the bytes of the largest clients without a zone. A count may be too low:
+// it starts again if the table has dropped the client, and it may lack the latest request.
+func (m *Meter) Clients() map[Identity]float64 {
+	clients := map[Identity]float64{}
+	if m == nil {
+		return clients
+	}
+	m.clients.mu.Lock()
+	defer m.clients.mu.Unlock()
+	for id, row := range m.clients.rows {
+		clients[id] = float64(row.bytes)
+	}
+	return clients
+}
+
+// Age halves the weight of past bytes, so that clients that have left give way to new ones
+// in a full table.
+func (m *Meter) Age() {
+	if m == nil {
+		return
+	}
+	m.clients.mu.Lock()
+	defer m.clients.mu.Unlock()
+	for id, row := range m.clients.rows {
+		m.clients.rows[id] = clientRow{row.bytes, row.weight / 2}
+	}
+}

@@ -1,0 +1,101 @@
+package traffic
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// Cause says why bytes travel.
+type Cause uint8
+
+// The causes.
+const (
+	Produce     Cause = iota // from a producer to a broker
+	Consume                  // from a broker to a consumer
+	Replication              // from a leader to a follower
+	Forward                  // from the broker that received a bucket topic's records to the leader
+	causes
+)
+
+func (c Cause) String() string { return [...]string{"produce", "consume", "replication", "forward"}[c] }
+
+// Reach says where the other end is.
+type Reach uint8
+
+// The reaches. Only the bytes of clients are counted as Inside or Unknown.
+const (
+	Across  Reach = iota // in another zone
+	Unknown              // a client without a zone
+	Inside               // in this broker's zone
+	reaches
+)
+
+// Flow is one counter of a Meter.
+type Flow struct {
+	Topic cluster.TopicID
+	Cause Cause
+	Reach Reach
+}
+
+type counters [causes][reaches]atomic.Int64
+
+// Meter counts one broker's bytes. It is safe for concurrent use. A nil Meter counts nothing.
+type Meter struct {
+	zone    string
+	image   func() *image.Image
+	topics  sync.Map // cluster.TopicID to *counters
+	clients clientTable
+}
+
+// New returns the meter of a broker in a zone, or nil without a zone.
+func New(zone string, latest func() *image.Image) *Meter {
+	if zone == "" {
+		return nil
+	}
+	return &Meter{zone: zone, image: latest, clients: clientTable{rows: map[Identity]clientRow{}}}
+}
+
+// Sent counts bytes that this broker sends to another, if that one is in another zone.
+func (m *Meter) Sent(cause Cause, topic cluster.TopicID, to cluster.BrokerID, bytes int) {
+	if m == nil || bytes <= 0 {
+		return
+	}
+	if b, ok := m.image().Broker(to); ok && b.Rack != "" && b.Rack != m.zone {
+		m.add(Flow{topic, cause, Across}, bytes)
+	}
+}
+
+func (m *Meter) add(f Flow, bytes int) {
+	c, ok := m.topics.Load(f.Topic)
+	if !ok {
+		c, _ = m.topics.LoadOrStore(f.Topic, new(counters))
+	}
+	c.(*counters)[f.Cause][f.Reach].Add(int64(bytes))
+}
+
+// Flows returns the bytes since the start, without empty flows. It drops deleted topics.
+func (m *Meter) Flows() map[Flow]float64 {
+	flows := map[Flow]float64{}
+	if m == nil {
+		return flows
+	}
+	m.topics.Range(func(key, value any) bool {
+		topic, c := key.(cluster.TopicID), value.(*counters)
+		if _, ok := m.image().TopicByID(topic); !ok {
+			m.topics.Delete(key)
+			return true
+		}
+		for cause := range causes {
+			for reach := range reaches {
+				if bytes := c[cause][reach].Load(); bytes > 0 {
+					flows[Flow{topic, cause, reach}] = float64(bytes)
+				}
+			}
+		}
+		return true
+	})
+	return flows
+}
