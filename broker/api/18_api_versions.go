@@ -17,7 +17,8 @@ import (
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 // apiVersions answers with the table of APIs.
-func (h *Handler) apiVersions(_ context.Context, _ call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+func (h *Handler) apiVersions(_ context.Context, c call, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
+	c.zone.command = req.ClientSoftwareName == CommandSoftware
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = h.checkClient(req); resp.ErrorCode == codeNone {
 		h.describeVersions(resp, req.Version)

@@ -7,6 +7,7 @@ import (
 	"strandline/broker/security/authorizer"
 	"strandline/broker/traffic"
 	"strandline/broker/wire"
+	"strandline/broker/zone"
 )
 
 // Conn is the handlers' state for one connection. A Deferred may read the fields that
@@ -38,6 +39,7 @@ type Conn struct {
 	memo authorizer.Memo
 
 	metered traffic.Conn
+	zone    zoneMemo
 }
 
 // Anonymous is the principal of a connection without a login or a certificate.
@@ -48,6 +50,8 @@ const Anonymous = "User:ANONYMOUS"
 type call struct {
 	*Conn
 	wire.Request
+	// from is where the client ran when the request arrived.
+	from zone.Client
 }
 
 // detach drops the views of the frame, which a Deferred outlives.

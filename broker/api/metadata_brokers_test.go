@@ -44,7 +44,7 @@ func TestMetadataListsAFencedBrokerForOneSession(t *testing.T) {
 			apply(command.BrokerState{ID: 1, Epoch: b.Epoch, Fenced: fenced})
 		}
 		ask := func(clientID string) *kmsg.MetadataResponse {
-			return h.metadata(t.Context(), call{&Conn{Listener: "PLAINTEXT"}, wire.Request{ClientID: []byte(clientID)}}, kmsg.NewPtrMetadataRequest())
+			return h.metadata(t.Context(), call{Conn: &Conn{Listener: "PLAINTEXT"}, Request: wire.Request{ClientID: []byte(clientID)}}, kmsg.NewPtrMetadataRequest())
 		}
 		apply(command.ControllerStarted{Node: 1}, command.ClusterCreated{ClusterID: "c"})
 		register(1)

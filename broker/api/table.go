@@ -417,12 +417,13 @@ func (h *Handler) Serve(ctx context.Context, c *Conn, q *wire.Request, out *wire
 	if err := api.CheckShape(q); err != nil {
 		return nil, err
 	}
+	arrived := call{Conn: c, Request: *q, from: locate(h, c, q.ClientID)}
 	if h.cfg.Authorizer != nil {
-		if admitted, err := h.admit(call{c, *q}, byKey[q.Key].needs, out); !admitted {
+		if admitted, err := h.admit(arrived, byKey[q.Key].needs, out); !admitted {
 			return nil, err
 		}
 	}
-	return byKey[q.Key].serve(h, ctx, call{c, *q}, out)
+	return byKey[q.Key].serve(h, ctx, arrived, out)
 }
 
 // message is a pointer to a request type of kmsg.

@@ -14,6 +14,7 @@ type Broker struct {
 	NodeID int32
 	Roles  []string // process.roles
 	Rack   string
+	Zones  Zones
 
 	LogDirs        []string
 	MetadataLogDir string

@@ -56,6 +56,10 @@ type Connection struct {
 	hungUp atomic.Pointer[string]
 }
 
+// Steerable lets brokers send a connection to the replicas in its zone, as they do with any
+// client. Without it, the connection sees the true leaders of bucket topics.
+func Steerable() kgo.Opt { return kgo.SoftwareNameAndVersion(api.CommandClientID, "unknown") }
+
 // Connect creates a client. The returned context ends with ctx or with an abort.
 // The client outlives ctx, so a consumer can still commit after a signal.
 func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, *Connection, error) {
@@ -64,6 +68,7 @@ func (c *Flags) Connect(ctx context.Context, opts ...kgo.Opt) (context.Context, 
 	conn := &Connection{Flags: c, Life: life, Abort: func(err error) { endLife(err); cancel(err) }}
 	base := []kgo.Opt{
 		kgo.SeedBrokers(c.brokers.seeds(c.Seeds)...), kgo.ClientID(defaultClientID), kgo.WithContext(life), kgo.Dialer(conn.dial), kgo.DisableClientMetrics(),
+		kgo.SoftwareNameAndVersion(api.CommandSoftware, "unknown"),
 		kgo.RetryTimeout(c.Timeout), kgo.RequestRetries(3), kgo.RequestTimeoutOverhead(min(max(c.Timeout/3, 10*time.Second), 15*time.Minute)),
 		// Short pauses let a command notice a restarted broker well within --timeout.
 		kgo.MetadataMinAge(time.Second),

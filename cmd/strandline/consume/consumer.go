@@ -32,7 +32,7 @@ func (f *consumeFlags) newConsumer(ctx context.Context, topic string, opts ...kg
 	if f.isolation == client.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	ctx, conn, err := f.Connect(ctx, append(opts, kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords())...)
+	ctx, conn, err := f.Connect(ctx, append(opts, client.Steerable(), kgo.FetchMaxBytes(16<<20), kgo.KeepControlRecords())...)
 	if err != nil {
 		return nil, nil, err
 	}

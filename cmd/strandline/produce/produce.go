@@ -156,7 +156,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	if err != nil {
 		return err
 	}
-	opts = append(opts, kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))
+	opts = append(opts, client.Steerable(), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchMaxBytes(int32(limits.clientBytes())))
 	ctx, conn, err := p.Connect(ctx, opts...)
 	if err != nil {
 		return err

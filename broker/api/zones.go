@@ -1,0 +1,49 @@
+package api
+
+import (
+	"net/netip"
+
+	"strandline/broker/zone"
+	"strandline/metadata/image"
+)
+
+// CommandSoftware is the software name that the strandline commands send in ApiVersions, unless
+// they produce or consume. Such a connection sees the true leaders, whatever its client id is.
+const CommandSoftware = "strandline-admin"
+
+// zoneMemo is the zone of a connection's last request, with what it depends on. Only the
+// connection's reader goroutine uses it.
+type zoneMemo struct {
+	clientID string
+	brokers  []*image.Broker
+	client   zone.Client
+	command  bool // the client has named CommandSoftware
+}
+
+// locate returns the zone of a request's client. It allocates only if the client id or the
+// image's brokers have changed since the connection's last request.
+func locate(h *Handler, c *Conn, clientID []byte) zone.Client {
+	if c.Console { // its address is the browser's
+		return zone.Client{}
+	}
+	m, brokers := &c.zone, h.cfg.Cluster.Image().Brokers()
+	if len(brokers) == 0 {
+		return zone.Client{}
+	}
+	// Images share the slice until a broker changes.
+	if len(brokers) != len(m.brokers) || &brokers[0] != &m.brokers[0] || string(clientID) != m.clientID {
+		remote, _ := netip.ParseAddrPort(c.Remote)
+		m.clientID, m.brokers = string(clientID), brokers
+		m.client = zone.Of(h.cfg.Broker.Zones, brokers, m.clientID, remote.Addr(), c.Listener)
+	}
+	return zone.Client{Zone: m.client.Zone, Steered: m.client.Steered && !m.command}
+}
+
+// zoneOf returns the zone to which a request's client is steered, or "". For the zone that
+// the client runs in, read c.from.Zone. Both outlast detach.
+func zoneOf(_ *Handler, c call) string {
+	if !c.from.Steered {
+		return ""
+	}
+	return c.from.Zone
+}

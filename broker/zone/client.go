@@ -1,0 +1,91 @@
+package zone
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// marker precedes the zone in a client id.
+const marker = "zone="
+
+// Client is where a client runs. The zero value is a client without a zone.
+type Client struct {
+	// Zone is "" if nothing tells it. The settings may name a zone that has no broker.
+	Zone string
+	// Steered says that the client is sent to the replicas in Zone.
+	Steered bool
+}
+
+// Of finds a client's zone. The first of its id, its address and its listener that names
+// the rack of a broker decides. With zone=none in the id, the client is not steered, but
+// the address or the listener still tells its zone.
+func Of(rules config.Zones, brokers []*image.Broker, clientID string, address netip.Addr, listener string) Client {
+	named := inID(clientID, brokers)
+	if named != "" && named != config.NoZone {
+		return Client{Zone: named, Steered: true}
+	}
+	var c Client
+	for _, zone := range [...]string{inNetworks(rules.Networks, address), rules.Listeners[listener]} {
+		if zone != "" && slices.ContainsFunc(brokers, func(b *image.Broker) bool { return b.Rack == zone }) {
+			return Client{Zone: zone, Steered: named == ""}
+		}
+		if c.Zone == "" {
+			c.Zone = zone
+		}
+	}
+	return c
+}
+
+// inID returns the rack, or config.NoZone, after the first "zone=" that is followed by one.
+// Kafka Streams and MirrorMaker append to the id, so any character but a letter or a digit
+// may follow the name, and the longest name wins.
+func inID(id string, brokers []*image.Broker) string {
+	for from := 0; ; {
+		at := strings.Index(id[from:], marker)
+		if at < 0 {
+			return ""
+		}
+		at += from
+		from = at + len(marker)
+		if at > 0 && alphanumeric(id[at-1]) {
+			continue
+		}
+		found := ""
+		if startsWithWord(id[from:], config.NoZone) {
+			found = config.NoZone
+		}
+		for _, b := range brokers {
+			if len(b.Rack) > len(found) && startsWithWord(id[from:], b.Rack) {
+				found = b.Rack
+			}
+		}
+		if found != "" {
+			return found
+		}
+	}
+}
+
+func startsWithWord(text, word string) bool {
+	rest, ok := strings.CutPrefix(text, word)
+	return ok && (rest == "" || !alphanumeric(rest[0]))
+}
+
+func alphanumeric(c byte) bool {
+	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
+}
+
+// inNetworks returns the zone of the smallest network that holds an address, or "".
+func inNetworks(networks []config.ZoneNetwork, address netip.Addr) string {
+	address = address.Unmap().WithZone("")
+	zone, bits := "", -1
+	for _, n := range networks {
+		if n.Network.Bits() > bits && n.Network.Contains(address) {
+			zone, bits = n.Zone, n.Network.Bits()
+		}
+	}
+	return zone
+}

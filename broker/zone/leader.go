@@ -1,0 +1,51 @@
+package zone
+
+import (
+	"encoding/binary"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// Leader returns the broker that a client in a zone is given as the leader of a partition
+// of t. That is the true leader for the zone "", if the leader is in the zone, and if no
+// replica there can serve the listener. Leader does not allocate.
+//
+// Several replicas in one zone share the partitions. When one of them leaves the ISR, only
+// its own partitions get another broker.
+func Leader(img *image.Image, t *image.Topic, partition int32, zone, listener string) cluster.BrokerID {
+	p := t.Partitions[partition]
+	if zone == "" || !t.Bucket() {
+		return p.Leader
+	}
+	leader, ok := img.Broker(p.Leader)
+	if !ok || leader.Fenced || serves(leader, zone, listener) {
+		return p.Leader
+	}
+	named, highest := p.Leader, uint64(0)
+	for _, id := range p.ISR {
+		if b, ok := img.Broker(id); ok && b.Active() && serves(b, zone, listener) && !p.FailedOn(b) {
+			if w := weight(t.ID, partition, id); w >= highest {
+				named, highest = id, w
+			}
+		}
+	}
+	return named
+}
+
+func serves(b *image.Broker, zone, listener string) bool {
+	if b.Rack != zone {
+		return false
+	}
+	_, ok := b.Listener(listener)
+	return ok
+}
+
+// weight ranks the replicas of a partition (rendezvous hashing). No two have the same
+// weight. Brokers of different releases must agree on it (Z1), so it may never change.
+func weight(topic cluster.TopicID, partition int32, id cluster.BrokerID) uint64 {
+	x := binary.BigEndian.Uint64(topic[:]) ^ uint64(uint32(partition))<<32 ^ uint64(uint32(id))
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9 // the finalizer of SplitMix64
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}

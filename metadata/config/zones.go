@@ -1,0 +1,91 @@
+package config
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+const (
+	zoneNetworks  = "client.zone.networks"
+	zoneListeners = "client.zone.listeners"
+)
+
+// NoZone is the zone in the id of a client that wants to see the true leaders.
+const NoZone = "none"
+
+// Zones tells the zones of the clients that do not name one in their id.
+type Zones struct {
+	Networks  []ZoneNetwork     // client.zone.networks
+	Listeners map[string]string // client.zone.listeners: the zone by listener name
+}
+
+// ZoneNetwork is one entry of client.zone.networks.
+type ZoneNetwork struct {
+	Zone    string
+	Network netip.Prefix
+}
+
+func zoneKeys() []Key {
+	return []Key{
+		def(zoneNetworks, List, "", nil,
+			"The zones of clients by address, as ZONE=CIDR separated by commas. A zone is a broker.rack, and the smallest matching network counts. "+
+				"`zone=NAME` in a client's id comes first. Set the same value on every broker.").ours(),
+		def(zoneListeners, List, "", nil,
+			"The zones of clients by listener, as ZONE=LISTENER separated by commas. It applies where a client's id and address tell no zone. "+
+				"Set the same value on every broker.").ours(),
+	}
+}
+
+// zones runs after listeners.
+func zones(b *Broker, v values) error {
+	for _, entry := range v.list(zoneNetworks) {
+		zone, text, err := zoneEntry(zoneNetworks, entry, "ZONE=CIDR, such as us-east-1a=10.0.0.0/20")
+		if err != nil {
+			return err
+		}
+		network, err := netip.ParsePrefix(text)
+		if err != nil || network.Addr().Is4In6() {
+			return keyErr(zoneNetworks, "%s: %q is not a network such as 10.0.0.0/20 or 2001:db8::/64; each network needs its own ZONE=", zoneNetworks, text)
+		}
+		network = network.Masked()
+		for _, other := range b.Zones.Networks {
+			if other.Network == network && other.Zone != zone {
+				return keyErr(zoneNetworks, "%s: %s is in both %s and %s", zoneNetworks, network, other.Zone, zone)
+			}
+		}
+		b.Zones.Networks = append(b.Zones.Networks, ZoneNetwork{Zone: zone, Network: network})
+	}
+	for _, entry := range v.list(zoneListeners) {
+		zone, name, err := zoneEntry(zoneListeners, entry, "ZONE=LISTENER, such as us-east-1a=CLIENTS_A")
+		if err != nil {
+			return err
+		}
+		name = strings.ToUpper(name)
+		if b.HasRole(RoleBroker) && !slices.ContainsFunc(b.Listeners, func(l Endpoint) bool { return l.Name == name }) {
+			return keyErr(zoneListeners, "%s: %s is not in listeners; the form is ZONE=LISTENER", zoneListeners, name)
+		}
+		if other, ok := b.Zones.Listeners[name]; ok && other != zone {
+			return keyErr(zoneListeners, "%s: %s is in both %s and %s", zoneListeners, name, other, zone)
+		}
+		if b.Zones.Listeners == nil {
+			b.Zones.Listeners = map[string]string{}
+		}
+		b.Zones.Listeners[name] = zone
+	}
+	return nil
+}
+
+// zoneEntry splits ZONE=VALUE at the last "=", since a rack may contain one.
+func zoneEntry(key, entry, form string) (zone, value string, err error) {
+	if at := strings.LastIndexByte(entry, '='); at >= 0 {
+		zone, value = strings.TrimSpace(entry[:at]), strings.TrimSpace(entry[at+1:])
+	}
+	switch {
+	case zone == "" || value == "":
+		return "", "", keyErr(key, "%s: %q is not of the form %s", key, entry, form)
+	case zone == NoZone:
+		return "", "", keyErr(key, "%s: %s is not a zone; a client turns steering off with zone=%s in its client.id", key, NoZone, NoZone)
+	}
+	return zone, value, nil
+}
