@@ -50,6 +50,7 @@ import (
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 	"strandline/tiering/billing"
+	"strandline/tiering/bundlestore"
 	tiercompaction "strandline/tiering/compaction"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
@@ -124,6 +125,7 @@ type Node struct {
 	location   *location.Gate
 	ownership  *location.Ownership
 	remote     *remotelog.Log
+	bundles    *bundlestore.Store
 	replicas   *replicas.Manager
 	authorizer *authorizer.Authorizer // nil without authorizer.class.name
 	handler    *api.Handler
@@ -214,6 +216,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.openViews,
 		n.openKeyIndex,
 		n.startTier,
+		n.openBundles,
 		n.startGuard,
 		n.startRouter,
 		n.startGroups,

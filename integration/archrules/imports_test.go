@@ -95,6 +95,7 @@ var table = map[string][]string{
 	"tiering/manifest":      {"metadata/request", "metadata/catalog", "metadata/image", "tiering/objstore", "broker/storage/leaderepoch"},
 	"tiering/upload":        {"tiering/objstore", "tiering/segmentobject"},
 	"tiering/billing":       {},
+	"tiering/bundlestore":   {"broker/bundle", "tiering/manifest", "tiering/objstore"},
 	"tiering/rangecache":    {"internal/disk"},
 	"tiering/remotelog":     archive,
 	"tiering/archive":       append([]string{"internal/ratelimit", "tiering/upload"}, archive...),
@@ -120,7 +121,7 @@ var table = map[string][]string{
 		"broker/admin", "broker/api", "broker/security/audit", "broker/security/authorizer", "broker/coordinator", "broker/creation", "broker/groupcoord", "broker/handover",
 		"broker/storage/keyindex", "broker/lifecycle", "broker/storage/logdir", "broker/partition", "broker/storage/recordbatch", "broker/replicas",
 		"broker/security/nodeauth", "broker/replication", "broker/throttles", "broker/security/sasl", "broker/server", "broker/txncoord", "broker/txn", "broker/txnroute", "broker/wire",
-		"tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/location", "tiering/objstore",
+		"tiering/archive", "tiering/backup", "tiering/billing", "tiering/bundlestore", "tiering/compaction", "tiering/location", "tiering/objstore",
 		"tiering/rangecache", "tiering/recovery", "tiering/remotelog", "tiering/segmentobject", "tiering/sweep", "tiering/verify",
 	},
 
@@ -147,7 +148,7 @@ var table = map[string][]string{
 		"internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit", "broker/coordinator", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication", "broker/throttles",
 		"broker/server", "broker/txncoord", "cmd/report", "cmd/status", "internal/cluster", "metadata/image", "internal/ratelimit",
 		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
-		"tiering/remotelog", "tiering/sweep",
+		"tiering/bundlestore", "tiering/remotelog", "tiering/sweep",
 	},
 
 	"cmd/strandline":          {"cmd/console", "cmd/crash", "cmd/serve", "cmd/status/metrics", "broker/admin", "broker/api", "broker/storage/segment", "internal/disk", "tiering/manifest", "tiering/segmentobject"},

@@ -1,6 +1,7 @@
 package location
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -129,6 +130,20 @@ func (o *Ownership) Check(ctx context.Context) (manifest.Layout, error) {
 		return manifest.Layout{}, err
 	}
 	return layout, nil
+}
+
+// MayWrite is nil if the last check found that this process may upload (O1, O2). It does
+// not ask the store.
+func (o *Ownership) MayWrite() error {
+	o.mu.Lock()
+	err, known := o.foreign, o.owner.LocationID != ""
+	o.mu.Unlock()
+	if err == nil && !known {
+		err = fmt.Errorf("%w yet", ErrUnsettled)
+	}
+	o.lease.mu.Lock()
+	defer o.lease.mu.Unlock()
+	return cmp.Or(o.lease.lostErr, err)
 }
 
 func (o *Ownership) checkOwner(ctx context.Context) (manifest.Layout, error) {

@@ -26,7 +26,10 @@ const (
 	runName      = "run-"
 )
 
-// Root is the prefix of everything but owner objects.
+// BundlePrefix is the prefix of the bundles of bucket topics. It lies outside every Root.
+func BundlePrefix(store objstore.Location) string { return store.Key("bundles") + "/" }
+
+// Root is the prefix of everything but owner objects and bundles.
 func (l Layout) Root() string { return l.Store.Key(l.Location) + "/" }
 
 // PartitionPrefix is the prefix of everything of a partition.

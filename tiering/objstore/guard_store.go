@@ -45,6 +45,19 @@ func NewGuard(inner Store, cfg GuardConfig) *Guard {
 	return g
 }
 
+// Apart returns a second guard of s's driver, for callers that give up within seconds. Its
+// requests have their own limits, are tried twice, and do not count for s's Hanging. It shares
+// s's metrics, and is closed with s. A store without a guard is returned as it is.
+func Apart(s Store) Store {
+	g, guarded := s.(*Guard)
+	if !guarded {
+		return s
+	}
+	cfg := g.cfg
+	cfg.Attempts, cfg.Concurrency = 2, nil
+	return NewGuard(g.inner, cfg)
+}
+
 func (c GuardConfig) withDefaults() GuardConfig {
 	d := DefaultGuard()
 	if c.RequestTimeout <= 0 {

@@ -19,6 +19,7 @@ import (
 	"strandline/internal/keystore"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
+	"strandline/tiering/bundlestore"
 	"strandline/tiering/objstore"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/remotelog"
@@ -51,6 +52,7 @@ func describeMetrics() ([]metricDesc, error) {
 	_, _ = keystore.OpenSet(nil, nil, r)
 	_, _ = sasl.New(sasl.Config{Registry: r})
 	objstore.NewMetrics(r)
+	bundlestore.NewMetrics(r)
 	replication.DescribeMetrics(r)
 	throttles.New(throttles.Config{Registry: r})
 	api.NewConversions(r)

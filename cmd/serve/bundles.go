@@ -1,0 +1,25 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+
+	"strandline/internal/cluster"
+	"strandline/tiering/bundlestore"
+	"strandline/tiering/objstore"
+)
+
+// openBundles prepares the writes and downloads of bucket topics. It sends no request.
+func (n *Node) openBundles(context.Context) error {
+	b := n.cfg.Broker
+	n.bundles = bundlestore.New(bundlestore.Config{
+		Store: objstore.Apart(n.store), Broker: cluster.BrokerID(b.NodeID), Settings: b.Bucket,
+		Permit:  func() error { return cmp.Or(n.ownership.MayWrite(), n.location.MayUpload()) },
+		Metrics: bundlestore.NewMetrics(n.registry), Logger: n.cfg.Logger, Now: n.cfg.Now,
+	})
+	n.onClose("bundles", func(context.Context) error {
+		n.bundles.Close()
+		return nil
+	})
+	return nil
+}

@@ -1,0 +1,68 @@
+package bundlestore
+
+import (
+	"time"
+
+	"strandline/internal/backoff"
+)
+
+const (
+	// The first probe after a failure waits between these bounds. The wait doubles each time
+	// that the store fails again before it has served trustAfter requests in a row.
+	holdMin    = 500 * time.Millisecond
+	holdMax    = time.Minute
+	trustAfter = 8
+	// probeEvery is the pause after a failed probe.
+	probeEvery = time.Second
+	// wantedFor is how long a refused call counts as demand, for the metric.
+	wantedFor = time.Minute
+)
+
+// breaker decides whether requests of one verb are sent (U2). Its zero value sends them.
+type breaker struct {
+	cause error // why requests are not sent; nil while they are
+	// period counts the changes of state. The outcome of a request counts only within the
+	// period in which it began.
+	period    int
+	strikes   int
+	successes int // in a row
+	probing   bool
+	probeAt   time.Time
+	refused   time.Time // the last call that was refused
+}
+
+// record notes the outcome of a request, and reports whether it stops further ones.
+func (b *breaker) record(period int, err error, now time.Time) (tripped bool) {
+	switch {
+	case period != b.period:
+	case err != nil:
+		b.cause, b.refused, b.probeAt = err, now, now.Add(backoff.Pause(b.strikes, holdMin, holdMax))
+		b.period, b.strikes, b.successes = b.period+1, b.strikes+1, 0
+		return true
+	default:
+		if b.successes++; b.successes >= trustAfter {
+			b.strikes = 0
+		}
+	}
+	return false
+}
+
+// refuse notes a refused call, and reports whether the caller must start a probe.
+func (b *breaker) refuse(now time.Time) (probe bool) {
+	b.refused = now
+	probe = !b.probing && !now.Before(b.probeAt)
+	b.probing = b.probing || probe
+	return probe
+}
+
+func (b *breaker) probed(err error, now time.Time) {
+	b.probing, b.probeAt = false, now.Add(probeEvery)
+	if b.cause = err; err == nil {
+		b.period++
+	}
+}
+
+// refusing reports whether calls were refused lately, and still would be.
+func (b *breaker) refusing(now time.Time) bool {
+	return b.cause != nil && now.Sub(b.refused) < wantedFor
+}

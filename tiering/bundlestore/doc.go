@@ -1,0 +1,21 @@
+// Package bundlestore writes, downloads and deletes the bundles of bucket topics. It
+// implements the port of broker/bundle over an object store.
+//
+// Owns: the objects under bundles/ (see FORMAT.md), and the downloaded spans in memory.
+// May not touch: any other object. It does not parse the batches.
+//
+// Invariants, besides those of broker/forward:
+//
+//   - U1 Put and Read return within the timeout, even if the driver does not.
+//   - U2 After a failure, calls fail at once until a probe succeeds. Only a call starts a
+//     probe, so an idle broker sends none.
+//   - U3 Spans in memory and on their way take at most half of bucket.write.buffer.bytes.
+//   - U4 A bundle is written only into a store that is this cluster's, and that no
+//     other broker is known to lack.
+//
+// Goroutines: one for each request in flight. Close ends them. A timer runs while a span
+// is in memory.
+//
+// Errors: those of the object store, ErrUnavailable, ErrNoRoom and ErrDamaged. After any of
+// them the caller moves the records direct.
+package bundlestore

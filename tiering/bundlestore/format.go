@@ -1,0 +1,49 @@
+package bundlestore
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"strandline/broker/bundle"
+	"strandline/internal/cluster"
+	"strandline/tiering/manifest"
+	"strandline/tiering/objstore"
+)
+
+const (
+	header       = "SLBU\x01" // magic and version
+	minuteLayout = "20060102T1504"
+)
+
+func keyOf(where objstore.Location, id bundle.ID) string {
+	minute := time.Unix(id.Minute*60, 0).UTC().Format(minuteLayout)
+	return fmt.Sprintf("%s%s/%d-%016x-%010d", manifest.BundlePrefix(where), minute, id.Broker, id.Incarnation, id.Number)
+}
+
+// assemble copies the parts into a bundle, which has no ID yet.
+func assemble(parts []bundle.Part) *bundle.Written {
+	size, order, sets := len(header), make([]int, len(parts)), make([][]cluster.BrokerID, len(parts))
+	for i, p := range parts {
+		size += len(p.Records)
+		order[i], sets[i] = i, slices.Clone(p.Replicas)
+		slices.Sort(sets[i])
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return slices.Compare(sets[a], sets[b]) })
+	w := &bundle.Written{
+		Bytes: append(make([]byte, 0, size), header...), Positions: make([]int, len(parts)), Spans: map[cluster.BrokerID]bundle.Span{},
+	}
+	for _, i := range order {
+		w.Positions[i] = len(w.Bytes)
+		w.Bytes = append(w.Bytes, parts[i].Records...)
+		for _, broker := range sets[i] {
+			span, begun := w.Spans[broker]
+			if !begun {
+				span.Position = w.Positions[i]
+			}
+			span.Length = len(w.Bytes) - span.Position
+			w.Spans[broker] = span
+		}
+	}
+	return w
+}

@@ -1,0 +1,142 @@
+package bundlestore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/broker/bundle"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/tiering/objstore"
+)
+
+// Errors of Put and Read, besides those of the object store.
+var (
+	ErrUnavailable = errors.New("the object store is not used for bundles at present")
+	ErrNoRoom      = errors.New("the download does not fit into half of bucket.write.buffer.bytes")
+	ErrDamaged     = errors.New("the bundle does not hold the referenced batches")
+
+	errTimeout = errors.New("the object store did not answer within bucket.write.timeout.ms")
+)
+
+// probeBytesMax bounds a probe. Below that it is as large as the request that failed, because
+// a slow store may still serve tiny objects in time.
+const probeBytesMax = 1 << 20
+
+// Config configures a Store.
+type Config struct {
+	// Store should have limits of its own; see objstore.Apart.
+	Store    objstore.Store
+	Broker   cluster.BrokerID
+	Settings config.Bucket
+	// Permit returns why no bundle may be written now (U4), or nil. It must not block.
+	Permit  func() error
+	Metrics *Metrics
+	Logger  *slog.Logger
+	Now     func() time.Time // for the minute in a key
+}
+
+// side is the state of the writes or of the downloads.
+type side struct {
+	breaker
+	verb objstore.Verb
+	// probe repeats the request that failed, in a form that changes nothing.
+	probe func(context.Context) error
+}
+
+// Store implements bundle.Store.
+type Store struct {
+	cfg         Config
+	incarnation uint64
+	number      atomic.Uint64
+	ctx         context.Context
+	cancel      context.CancelFunc
+	running     sync.WaitGroup
+
+	mu            sync.Mutex
+	writes, reads side
+	forbidden     bool          // by Permit, at the last call
+	usualPut      time.Duration // a moving average
+	misses        int           // downloads in a row that found no bundle
+	cache         cache
+}
+
+var _ bundle.Store = (*Store)(nil)
+
+// New returns a Store that has sent no request.
+func New(cfg Config) *Store {
+	s := &Store{cfg: cfg, incarnation: rand.Uint64(), writes: side{verb: objstore.VerbPut}, reads: side{verb: objstore.VerbGet}}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.cache = cache{limit: cfg.Settings.BufferBytes / 2, entries: map[bundle.Span]*entry{}}
+	cfg.Metrics.store.Store(s)
+	return s
+}
+
+// Close cancels the requests in flight and waits for them. Later calls fail.
+func (s *Store) Close() {
+	s.mu.Lock()
+	s.cancel()
+	if s.cache.timer != nil {
+		s.cache.timer.Stop()
+	}
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// spawn runs f in a goroutine that Close waits for, unless the Store is closed. mu is held.
+func (s *Store) spawn(f func()) {
+	if s.ctx.Err() == nil {
+		s.running.Go(f)
+	}
+}
+
+// bounded runs a request, and returns at the timeout even if the request does not (U1). Only
+// a goroutine from spawn may call it.
+func (s *Store) bounded(request func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	done, timeout := make(chan error, 1), time.NewTimer(s.cfg.Settings.Timeout)
+	defer timeout.Stop()
+	s.running.Go(func() { done <- request(ctx) })
+	select {
+	case err := <-done:
+		return err
+	case <-timeout.C:
+		return errTimeout
+	}
+}
+
+// admit returns why no request may be sent now, and starts a probe if one is due. mu is held.
+func (s *Store) admit(d *side) error {
+	if s.ctx.Err() != nil {
+		return objstore.ErrClosed
+	}
+	if d.cause == nil {
+		return nil
+	}
+	if probe := d.probe; d.refuse(time.Now()) {
+		s.spawn(func() {
+			err := s.bounded(probe)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if d.probed(err, time.Now()); err == nil {
+				s.cfg.Logger.Info("bucket topics use the object store again", "verb", d.verb)
+			}
+		})
+	}
+	return fmt.Errorf("%w: %w", ErrUnavailable, d.cause)
+}
+
+// record notes the outcome of a request that began in the given period. mu is held.
+func (s *Store) record(d *side, period int, err error, probe func(context.Context) error) {
+	if s.ctx.Err() == nil && d.record(period, err, time.Now()) {
+		d.probe = probe
+		s.cfg.Logger.Warn("bucket topics go direct until the object store works again, and their traffic between zones is billed", "verb", d.verb, "error", err)
+	}
+}
