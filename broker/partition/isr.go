@@ -72,6 +72,17 @@ func (s *syncState) find(id cluster.BrokerID) *follower {
 	return nil
 }
 
+// renew carries the state into the next leader epoch of the same leader. It forgets the
+// followers that stay outside the ISR, because they may have been removed and added again.
+func (s *syncState) renew(epoch cluster.LeaderEpoch) {
+	s.leaderEpoch = epoch
+	for i := range s.followers {
+		if f := &s.followers[i]; !f.counts() {
+			*f = follower{id: f.id, owedSince: f.owedSince}
+		}
+	}
+}
+
 // adopt takes the state from the image. It reports how the ISR changed within one
 // leader epoch.
 func (s *syncState) adopt(l Leadership, now time.Time) (shrank, grew bool) {

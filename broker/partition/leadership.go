@@ -48,6 +48,8 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 		p.setRole(&role{Leadership: l}, old.leading)
 	case same && old.leading:
 		p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart}, false)
+	case old.leading && l.LeaderEpoch == old.LeaderEpoch+1 && (l.Bucket || old.Bucket):
+		renew(p, old, l)
 	case same && old.elected && l.PartitionEpoch == old.PartitionEpoch:
 		return old
 	default:
@@ -56,6 +58,19 @@ func (p *Partition) enterRole(l Leadership) (elected *role) {
 		p.setRole(elected, old.leading)
 	}
 	return elected
+}
+
+// renew continues a tenure under the next leader epoch; writeMu is held. No other replica
+// can have led in between, so pending acks, verifications and the ISR's progress stay valid.
+func renew(p *Partition, old *role, l Leadership) {
+	p.log.AssignEpoch(l.LeaderEpoch) // P3
+	p.mu.Lock()
+	p.mu.sync.renew(l.LeaderEpoch)
+	p.mu.Unlock()
+	p.setRole(&role{Leadership: l, leading: true, epochStart: old.epochStart}, false)
+	p.offered.Store(0) // the uploads of the old epoch are fenced
+	p.handOverSealed()
+	p.offerImport()
 }
 
 // Role returns the leadership that the replica last took. Its Leader is NoBroker after

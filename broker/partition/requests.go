@@ -184,6 +184,9 @@ type Leadership struct {
 	Adding         []cluster.BrokerID // the replicas that a reassignment is adding
 	// MinISR is the minimum by which the controller keeps ELR; 0: the topic's setting applies.
 	MinISR int
+	// Bucket says that the topic had write.path=bucket when this state was made. Its leader
+	// epoch then also rises under the same leader (B8).
+	Bucket bool
 }
 
 // Status describes the replica for tools.

@@ -35,6 +35,7 @@ func TestReplicasUnderFaults(t *testing.T) {
 					settings.FlushMessages = 1
 				}
 				s := &storm{trio: newTrio(t, seed, settings), waiting: map[*PendingAck]recordbatch.Batch{}}
+				s.state.Bucket = seed%5 == 4
 				for range 600 {
 					s.step(s.members[s.rng.IntN(3)])
 					s.check()

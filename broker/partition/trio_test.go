@@ -150,13 +150,16 @@ func (c *trio) decide(p ISRProposal) error {
 }
 
 func (c *trio) setISR(isr ...cluster.BrokerID) {
+	if c.state.Bucket && !slices.Equal(isr, c.state.ISR) {
+		c.state.LeaderEpoch++
+	}
 	c.state.ISR = isr
 	c.state.PartitionEpoch++
 }
 
 func (c *trio) elect(leader cluster.BrokerID, isr ...cluster.BrokerID) {
 	c.state.Leader = leader
-	c.state.LeaderEpoch++
+	c.state.LeaderEpoch, c.state.ISR = c.state.LeaderEpoch+1, isr
 	c.setISR(isr...)
 }
 

@@ -92,7 +92,7 @@ func (m *Manager) announceRoles() { close(*m.roleChange.Swap(new(make(chan struc
 // beginRole does the local part of a role change; r.role is locked.
 func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err error) {
 	img := m.cfg.Watch.Image()
-	_, want, ok := img.Partition(r.TopicPartition())
+	topic, want, ok := img.Partition(r.TopicPartition())
 	mayLead := m.mayLead(img)
 	switch {
 	case !ok, want == r.role.taken && mayLead == r.role.mayLead:
@@ -107,7 +107,7 @@ func (m *Manager) beginRole(r *replica) (finish func(context.Context) error, err
 		}
 		finish, err = r.p.BeginRole(partition.Leadership{
 			Leader: want.Leader, LeaderEpoch: want.LeaderEpoch, PartitionEpoch: want.PartitionEpoch,
-			Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR),
+			Replicas: want.Replicas, ISR: want.ISR, ELR: want.ELR, Adding: want.Adding, MinISR: int(want.MinISR), Bucket: topic.Bucket(),
 		})
 		if err == nil {
 			err = m.mendHole(r, want)
