@@ -176,6 +176,13 @@ var nodeRows = map[string]func(t *testing.T){
 			require.Equal(t, kmsg.ConfigSourceDefaultConfig, c.Source)
 		}
 	},
+	"log.write.path": func(t *testing.T) {
+		for _, path := range []string{"bucket", "direct"} {
+			n := with(t, "log.write.path="+path)
+			require.Equal(t, path, *n.describe(ofTopic, n.create(1))["write.path"].Value)
+			require.Equal(t, "direct", *n.describe(ofTopic, n.create(1, "write.path=direct"))["write.path"].Value)
+		}
+	},
 	// The default is five minutes.
 	"log.retention.check.interval.ms": func(t *testing.T) { with(t).passed() },
 	"log.retention.hours":             oldGoes("log.retention.hours=1"),

@@ -213,7 +213,7 @@ func TestUnknownRecord(t *testing.T) {
 		var ue *UnknownRecordError
 		require.True(t, errors.As(err, &ue), "%v", err)
 		require.Equal(t, Level+1, ue.Needs)
-		require.ErrorContains(t, err, "supports level 5 of strandline.version")
+		require.ErrorContains(t, err, "supports level 6 of strandline.version")
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Level is the highest metadata level (feature "strandline.version") that this build
 // reads. It writes the level that the cluster has finalised.
-const Level cluster.FeatureLevel = 4
+const Level cluster.FeatureLevel = 5
 
 // ErrAboveLevel is returned by Encode for a record that the command's level lacks.
 var ErrAboveLevel = errors.New("record does not belong to the command's level")

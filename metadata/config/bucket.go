@@ -9,6 +9,8 @@ const (
 	WritePathBucket = "bucket"
 )
 
+const defaultWritePathKey = "log.write.path"
+
 // Bucket holds a broker's settings for topics with write.path=bucket.
 type Bucket struct {
 	Linger      time.Duration // bucket.write.linger.ms
@@ -21,6 +23,8 @@ type Bucket struct {
 
 func bucketKeys() []Key {
 	return []Key{
+		def(defaultWritePathKey, String, WritePathDirect, oneOf{WritePathDirect, WritePathBucket},
+			"The write.path that a new topic gets if it sets none. bucket applies once every node supports it and the brokers share a store, and never to internal topics.").ours(),
 		def("bucket.write.linger.ms", Int, "250", within{0, 10_000}, "Age at which a bundle of bucket topics is closed and written.").ours(),
 		def("bucket.write.max.bytes", Int, "8388608", within{1, 256 << 20}, "Size at which a bundle is closed and written.").ours(),
 		def("bucket.write.min.bytes", Int, "131072", atLeast(0),

@@ -43,7 +43,7 @@ func (b *Broker) SharedDefaults() map[string]string {
 	}
 	for _, key := range []string{
 		"num.partitions", "default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
-		"min.insync.replicas", "unclean.leader.election.enable", "log.remote.storage.compacted.enable",
+		"min.insync.replicas", "unclean.leader.election.enable", "log.remote.storage.compacted.enable", defaultWritePathKey,
 	} {
 		if value, set := b.Static[key]; set {
 			shared[key] = value
@@ -60,6 +60,8 @@ type TopicDefaults struct {
 	Tiered      bool
 	// TieredCompacted takes the place of Tiered for compacted topics.
 	TieredCompacted bool
+	// Bucket says that log.write.path is bucket.
+	Bucket bool
 
 	offsetsReplication, transactionsReplication int
 }
@@ -81,7 +83,7 @@ func (b *Broker) TopicDefaults(static map[string]string) TopicDefaults {
 		Partitions: v.int32("num.partitions"), offsetsReplication: int(v.int64("offsets.topic.replication.factor")),
 		transactionsReplication: int(v.int64("transaction.state.log.replication.factor")),
 		Voters:                  max(voters, b.ConfiguredVoters()), Tiered: b.TierByDefault,
-		TieredCompacted: v.bool("log.remote.storage.compacted.enable"),
+		TieredCompacted: v.bool("log.remote.storage.compacted.enable"), Bucket: v.text(defaultWritePathKey) == WritePathBucket,
 	}
 	d.Replication = min(fullReplication, d.Voters)
 	if _, set := static["default.replication.factor"]; set {

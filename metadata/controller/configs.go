@@ -127,6 +127,10 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err != nil {
 		return nil, err
 	}
+	epochs, err := c.switchWritePath(t, after, a.NoTier)
+	if err != nil {
+		return nil, err
+	}
 	rec := command.ConfigsChanged{Kind: a.Kind, Topic: t.ID, Broker: cluster.NoBroker, Changes: diff}
 	switch {
 	case len(diff) == 0:
@@ -134,9 +138,9 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	case command.Size(rec) > command.RecordsMaxBytes:
 		return nil, request.Refuse(request.ErrInvalidConfig, "The changes of topic %s are too large together.", a.Name)
 	case changes(rec, minISRKey):
-		return slices.Concat(switches, []command.Record{rec}, c.clearELR(t)), nil
+		return slices.Concat(switches, []command.Record{rec}, epochs, c.clearELR(t)), nil
 	}
-	return append(switches, rec), nil
+	return slices.Concat(switches, []command.Record{rec}, epochs), nil
 }
 
 func (c *Controller) checkTopicConfigs(overrides map[string]string, l config.Layers, wasTiered bool) error {
@@ -286,7 +290,7 @@ func apply(
 	for _, op := range a.Ops {
 		switch op.Op {
 		case request.ConfigSet:
-			after[op.Key] = op.Value
+			after[op.Key] = storedValue(op.Key, op.Value)
 		case request.ConfigDelete:
 			delete(after, op.Key)
 		case request.ConfigAppend, request.ConfigSubtract:

@@ -151,7 +151,8 @@ func (d *draft) change() (command.PartitionChange, bool) {
 	}
 	d.PartitionEpoch++
 	// A removed replica deletes its log, so the leader must forget how far it was.
-	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 {
+	// The ISR of a bucket topic decides the leaders that clients are told (B8).
+	if d.Leader != old.Leader || len(without(old.Replicas, d.Replicas)) > 0 || d.topic.Bucket() && !slices.Equal(d.ISR, old.ISR) {
 		d.LeaderEpoch++
 	}
 	change := command.PartitionChange{
@@ -164,6 +165,14 @@ func (d *draft) change() (command.PartitionChange, bool) {
 		}
 	}
 	return change, true
+}
+
+// withLeaderEpoch returns the change that only raises a partition's epochs.
+func withLeaderEpoch(number int32, p *image.Partition, epoch cluster.LeaderEpoch) command.PartitionChange {
+	return command.PartitionChange{
+		Partition: number, PartitionEpoch: p.PartitionEpoch + 1, Leader: p.Leader, LeaderEpoch: epoch,
+		ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
+	}
 }
 
 func filter(ids []cluster.BrokerID, keep func(cluster.BrokerID) bool) []cluster.BrokerID {

@@ -47,7 +47,10 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 		return err
 	}
 	purpose := "transactions; releases without them"
-	if level == image.CompactionLevel {
+	switch level {
+	case image.BucketLevel:
+		purpose = "bucket topics; releases without them"
+	case image.CompactionLevel:
 		purpose = "compaction in the tier, overlapping uploads, moves, users, ACLs and quotas; releases without them"
 	}
 	c.log.Info("metadata level raised for "+purpose+" are refused from now on",
@@ -95,7 +98,7 @@ func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) 
 	return ""
 }
 
-// levelRefusal allows the raises for transactions and compaction. Only a join sets the
+// levelRefusal allows the raises that features make. Only a join sets the
 // level of a cluster, because the directories must be marked first.
 func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 	switch {
@@ -105,6 +108,8 @@ func (c *Controller) levelRefusal(want, now cluster.FeatureLevel) string {
 		return c.img.TransactionsObstacle()
 	case want == image.CompactionLevel:
 		return c.img.CompactionObstacle()
+	case want == image.BucketLevel:
+		return c.img.BucketObstacle()
 	case want > now:
 		return "This level is set when a second node joins."
 	}

@@ -44,6 +44,9 @@ func (c *Controller) recoverTopics(r request.RecoverTopics) error {
 		}
 		records = append(records, more...)
 	}
+	if err := c.allowBucketTopics(records); err != nil {
+		return err
+	}
 	if err := c.allowRecovery(); err != nil {
 		return err
 	}

@@ -56,10 +56,7 @@ func (c *Controller) raiseCounters(r request.RaiseCounters) error {
 	for t := range c.img.Topics() {
 		for n, p := range t.Partitions {
 			if epoch := r.LeaderEpochs[cluster.TopicPartition{Topic: t.ID, Partition: int32(n)}]; epoch > p.LeaderEpoch {
-				pack.add(t.ID, command.PartitionChange{
-					Partition: int32(n), PartitionEpoch: p.PartitionEpoch + 1, Leader: p.Leader, LeaderEpoch: epoch,
-					ISR: p.ISR, ELR: p.ELR, LastKnownELR: p.LastKnownELR,
-				})
+				pack.add(t.ID, withLeaderEpoch(int32(n), p, epoch))
 			}
 		}
 	}

@@ -90,6 +90,7 @@ func (c *Controller) createTopic(
 		return nil
 	}
 	internal := nt.Internal || cluster.InternalTopic(nt.Name)
+	nt.Configs = c.withWritePath(nt, internal)
 	layers := c.layers(nt.Configs, false)
 	defaults := c.defaults()
 	layers.TieredByDefault = !internal && nt.NoTier == "" &&
@@ -102,6 +103,11 @@ func (c *Controller) createTopic(
 	}
 	if tierCompacted(nt.Configs, layers.TieredByDefault) {
 		if out.Err = c.checkMayCompactInTier(nt.Name, internal); out.Err != nil {
+			return nil
+		}
+	}
+	if usesBucket(nt.Configs) {
+		if out.Err = c.checkMayUseBucket(nt.Name, internal, nt.NoTier); out.Err != nil {
 			return nil
 		}
 	}

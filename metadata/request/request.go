@@ -118,7 +118,7 @@ type NewTopic struct {
 	Assignment  [][]cluster.BrokerID // by partition; nil: placed by the controller
 	Configs     map[string]string
 	Internal    bool
-	// NoTier, if set, says why the topic must not become tiered.
+	// NoTier, if set, says why the topic must not become tiered, or a bucket topic.
 	NoTier string
 }
 
@@ -196,7 +196,7 @@ type AlterConfig struct {
 	// Replace makes the operations the whole set of overrides (AlterConfigs),
 	// instead of changes to it.
 	Replace bool
-	// NoTier, if set, says why the topic must not become tiered.
+	// NoTier, if set, says why the topic must not become tiered, or a bucket topic.
 	NoTier string
 	// LocalStarts holds what the in-sync replicas have on disk. A change that switches
 	// the topic's tier off needs it, and so does an import over an earlier tier's objects.

@@ -6,18 +6,19 @@ import (
 	"strings"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
 )
 
-// LimitTier marks a request that could tier a topic while the tier is off.
+// LimitTier marks a request that could tier a topic, or make a bucket topic, while the tier is off.
 func (g *Gate) LimitTier(ctx context.Context, req request.Request) request.Request {
 	if !g.cfg.Metadata().Image().Clustered() {
 		return req
 	}
 	switch req := req.(type) {
 	case request.CreateTopics:
-		why := g.whyNoTier(ctx, slices.ContainsFunc(req.Topics, g.wantsTier))
+		why := g.whyNoTier(ctx, slices.ContainsFunc(req.Topics, g.wantsTier) || slices.ContainsFunc(req.Topics, g.wantsBucket))
 		req.Topics = slices.Clone(req.Topics)
 		for i := range req.Topics {
 			req.Topics[i].NoTier = why
@@ -25,7 +26,9 @@ func (g *Gate) LimitTier(ctx context.Context, req request.Request) request.Reque
 		return req
 	case request.AlterConfigs:
 		why := g.whyNoTier(ctx, slices.ContainsFunc(req.Resources, func(a request.AlterConfig) bool {
-			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool { return op.Key == image.TierKey })
+			return slices.ContainsFunc(a.Ops, func(op request.ConfigOp) bool {
+				return op.Key == image.TierKey || op.Key == config.WritePathKey && isBucket(op.Value)
+			})
 		}))
 		req.Resources = slices.Clone(req.Resources)
 		for i := range req.Resources {
@@ -42,6 +45,15 @@ func (g *Gate) wantsTier(t request.NewTopic) bool {
 	}
 	return (g.cfg.Broker.TierByDefault || g.cfg.Broker.TierCompactedByDefault) && !cluster.InternalTopic(t.Name)
 }
+
+func (g *Gate) wantsBucket(t request.NewTopic) bool {
+	if value, set := t.Configs[config.WritePathKey]; set {
+		return isBucket(value)
+	}
+	return g.cfg.Broker.TopicDefaults(g.cfg.Metadata().Image().WithDefaults(g.cfg.Broker.Static)).Bucket && !cluster.InternalTopic(t.Name)
+}
+
+func isBucket(value string) bool { return strings.TrimSpace(value) == config.WritePathBucket }
 
 // whyNoTier returns "" if topics may become tiered. Only a request that wants the
 // tier waits for a comparison.

@@ -24,7 +24,7 @@ import (
 // otherValue returns a value of a topic config that is valid and not its default.
 func otherValue(t *testing.T, k config.Key) string {
 	number, _ := strconv.ParseInt(k.Default, 10, 64)
-	for _, value := range []string{"true", "compact", "LogAppendTime", "zstd", "*", "0.25", strconv.FormatInt(number/2, 10), "2", "2097152"} {
+	for _, value := range []string{"true", "compact", "LogAppendTime", "zstd", "bucket", "*", "0.25", strconv.FormatInt(number/2, 10), "2", "2097152"} {
 		l := config.Layers{Topic: map[string]string{k.Name: value}}
 		if value != k.Default && config.ValidateTopic(config.TopicCheck{Layers: l, TierAvailable: true}) == nil {
 			return value
