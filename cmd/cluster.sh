@@ -26,6 +26,7 @@ say() { printf 'cluster | %s\n' "$@"; }
 client_port() { echo $((port + ports_each * ($1 - 1))); }
 controller_port() { echo $(($(client_port "$1") + 1)); }
 last_port() { echo $(($(client_port "$1") + ports_each - 1)); }
+zone() { echo abc | cut -c "$1"; }
 admin_port() { echo $((admin == 0 ? 0 : admin + $1 - 1)); }
 
 # set_command sets the array `command` to what starts a broker.
@@ -67,6 +68,7 @@ controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://localhost:$(client_port "$1"),CONTROLLER://localhost:$(controller_port "$1")
 EOF
   cat <<EOF
+broker.rack=$(zone "$1")
 admin.listeners=http${secure:+s}://localhost:$(admin_port "$1")
 log.dirs=$root/$1/logs
 metadata.log.dir=$root/$1/metadata
@@ -148,7 +150,7 @@ summary() {
   setting="STRANDLINE_BOOTSTRAP=localhost:$(client_port 1),localhost:$(client_port 2),localhost:$(client_port 3)"
   [ -z "$secure" ] || setting=$(printf 'STRANDLINE_COMMAND_CONFIG=%q' "$root/security/admin/client.properties")
   say "" "three brokers are ready, with data and tier in $dir"
-  for id in $nodes; do say "  broker $id  localhost:$(client_port "$id")  pid ${pids[$id]}"; done
+  for id in $nodes; do say "  broker $id  localhost:$(client_port "$id")  zone $(zone "$id")  pid ${pids[$id]}"; done
   say "  console   $(sed 's/.*"admin":"\([^"]*\)".*/\1/' "$dir/1/ready.json")"
   [ -z "$secure" ] || say "            log in as admin, with the password in $dir/security/ca/cluster.properties"
   cat <<EOF

@@ -51,6 +51,7 @@ func makeCluster(t *testing.T, secure string) {
 		pid, _ := strconv.Atoi(number)
 		pids = append(pids, pid)
 	}
+	printed(`zone a  pid(?s:.*)zone b  pid(?s:.*)zone c  pid`)
 	printed(`node 3  \| .*broker ready`)
 
 	out, err := script().CombinedOutput()
