@@ -30,6 +30,7 @@ func TestAWSThreeZones(t *testing.T) {
 	r.expectEmptyPlan()
 	bucket, brokers := tfOutput[string](r.tfRoot, "bucket"), r.brokers()
 	assert.Contains(t, r.run("state", "show", `module.strandline.aws_instance.broker["1"]`), tierCompacted+"=true")
+	assert.Contains(t, r.userData(brokers["1"]), "\nclient.zone.networks=us-east-1a=10.90.0.0/20,us-east-1b=10.90.16.0/20,us-east-1c=10.90.32.0/20\n")
 	assert.Equal(t, "internal", r.aws("LoadBalancers[].Scheme", "elbv2 describe-load-balancers"))
 	assert.Equal(t, "required required required", r.aws("Reservations[].Instances[].MetadataOptions.HttpTokens", "ec2 describe-instances"))
 	assert.Equal(t, "tier/ 1 None None tier/owner/ None 1 None tier/ None 1 None", r.aws(
@@ -171,6 +172,7 @@ func TestAWSExistingVPC(t *testing.T) {
 	for i, zone := range "abc" {
 		subnets = append(subnets, r.aws("Subnet.SubnetId", fmt.Sprintf("ec2 create-subnet --vpc-id %s --cidr-block 10.1.%d.0/24 --availability-zone us-east-1%c", vpc, i, zone)))
 	}
+	r.aws("@", "ec2 create-subnet --cidr-block 10.1.9.0/24 --availability-zone us-east-1a --vpc-id "+vpc) // has only clients
 	r.vars["vpc_id"], r.vars["subnet_ids"], r.vars["client_cidrs"], r.vars["deletion_protection"] = vpc, subnets, []string{"10.1.0.0/16"}, false
 	r.vars["s3_endpoint_route_table_ids"] = []string{r.aws("RouteTable.RouteTableId", "ec2 create-route-table --vpc-id "+vpc)}
 	r.refuses("DNS hostnames", "plan")
@@ -181,6 +183,7 @@ func TestAWSExistingVPC(t *testing.T) {
 	r.apply()
 	r.expectEmptyPlan()
 	assert.Equal(t, "us-east-1c", r.brokers()["3"].Zone)
+	assert.Contains(t, r.userData(r.brokers()["3"]), "\nclient.zone.networks=us-east-1a=10.1.0.0/24,us-east-1a=10.1.9.0/24,us-east-1b=10.1.1.0/24,us-east-1c=10.1.2.0/24\n")
 
 	// A caller's depends_on postpones the module's data sources, which must replace nothing.
 	main := filepath.Join(r.dir, "main.tf")
@@ -191,5 +194,5 @@ func TestAWSExistingVPC(t *testing.T) {
 	tfWrite(t, main, string(text))
 
 	r.destroy()
-	assert.Equal(t, "3", r.aws("length(Subnets)", "ec2 describe-subnets --filters Name=vpc-id,Values="+vpc))
+	assert.Equal(t, "4", r.aws("length(Subnets)", "ec2 describe-subnets --filters Name=vpc-id,Values="+vpc))
 }

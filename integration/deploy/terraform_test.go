@@ -146,6 +146,7 @@ func TestTerraformAWSInputs(t *testing.T) {
 		`client_cidrs=["0.0.0.0/0"]`:         "client_cidrs must be private",
 		`client_cidrs=["192.168.0.0/15"]`:    "client_cidrs must be private",
 		`admin_cidrs=["172.16.0.0/11"]`:      "admin_cidrs must be private",
+		`client_subnet_ids=["private"]`:      "subnet-0123",
 		`volume={size_gib=10,iops=6000}`:     "500 per GiB",
 		`binary={url="file:///s",sha256=""}`: "binary.url must be",
 

@@ -4,6 +4,13 @@ provider "aws" {
   region = var.region
 }
 
+data "aws_subnets" "all" {
+  filter {
+    name   = "vpc-id"
+    values = [var.vpc_id]
+  }
+}
+
 module "strandline" {
   source = "../../modules/aws"
 
@@ -12,8 +19,9 @@ module "strandline" {
     subnet_ids                  = var.subnet_ids
     s3_endpoint_route_table_ids = var.s3_endpoint_route_table_ids
   }
-  client_cidrs  = var.client_cidrs
-  load_balancer = true
+  client_cidrs      = var.client_cidrs
+  client_subnet_ids = data.aws_subnets.all.ids
+  load_balancer     = true
 
   binary              = { url = var.binary_url, sha256 = var.binary_sha256 }
   ssh_endpoint        = var.ssh_endpoint

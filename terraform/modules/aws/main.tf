@@ -26,6 +26,7 @@ module "layout" {
   zones        = local.zones
   broker_count = var.broker_count
   domain       = local.domain
+  subnets      = [for s in local.subnets : { zone = s.availability_zone, cidr = s.cidr_block }]
 }
 
 module "machines" {
@@ -44,5 +45,7 @@ module "machines" {
   ports       = local.ports
   security    = local.secure ? { url = var.security_url, port = local.certificate_port } : null
   store       = { bucket = aws_s3_bucket.tier.bucket, prefix = local.prefix, region = local.region }
-  settings    = local.settings
+
+  # A client's address gives its zone, so bucket topics need no setting in the clients.
+  settings = merge({ "client.zone.networks" = module.layout.zone_networks }, local.settings)
 }

@@ -5,6 +5,7 @@ locals {
   vpc_id     = local.own_vpc ? aws_vpc.this[0].id : var.existing_vpc.id
   subnet_ids = local.own_vpc ? aws_subnet.private[*].id : var.existing_vpc.subnet_ids
   zones      = local.own_vpc ? var.zones : data.aws_subnet.existing[*].availability_zone
+  subnets    = concat(aws_subnet.private, data.aws_subnet.existing, data.aws_subnet.clients)
 
   s3_route_table_ids = local.own_vpc ? aws_route_table.private[*].id : var.existing_vpc.s3_endpoint_route_table_ids
 }
@@ -35,6 +36,12 @@ data "aws_subnet" "existing" {
       error_message = "${self.id} assigns public addresses. The brokers have private names only, so use private subnets."
     }
   }
+}
+
+# The module does not list the VPC's subnets itself: a caller's depends_on would make their number unknown in a plan.
+data "aws_subnet" "clients" {
+  count = length(var.client_subnet_ids)
+  id    = var.client_subnet_ids[count.index]
 }
 
 resource "aws_vpc" "this" {

@@ -110,6 +110,18 @@ variable "client_cidrs" {
   }
 }
 
+variable "client_subnet_ids" {
+  description = "Subnets of clients, besides those of the brokers. The brokers then know these clients' zones by their addresses. This opens no port. A change reaches a broker when its instance is replaced."
+  type        = list(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for id in var.client_subnet_ids : startswith(id, "subnet-")])
+    error_message = "client_subnet_ids takes ids such as subnet-0123, not names."
+  }
+}
+
 variable "admin_cidrs" {
   description = "Networks that may reach health checks, metrics and profiles on port 9644, besides the members of the clients' security group."
   type        = list(string)

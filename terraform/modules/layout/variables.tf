@@ -30,3 +30,10 @@ variable "domain" {
     error_message = "Write the domain in lower case and without a final dot, like orders.strandline.internal."
   }
 }
+
+variable "subnets" {
+  description = "Subnets in which clients may run. One without IPv4 addresses has an empty cidr."
+  type        = list(object({ zone = string, cidr = string }))
+  default     = []
+  nullable    = false
+}

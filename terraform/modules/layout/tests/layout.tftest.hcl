@@ -26,6 +26,24 @@ run "more_brokers_move_none" {
   }
 }
 
+run "names_the_networks_of_its_zones" {
+  command = plan
+  variables {
+    subnets = [
+      { zone = "b", cidr = "10.0.1.0/24" },
+      { zone = "a", cidr = "10.0.9.0/24" },
+      { zone = "a", cidr = "10.0.0.0/24" },
+      { zone = "b", cidr = "10.0.1.0/24" },
+      { zone = "c", cidr = "" },
+      { zone = "d", cidr = "10.0.3.0/24" },
+    ]
+  }
+  assert {
+    condition     = output.zone_networks == "a=10.0.0.0/24,a=10.0.9.0/24,b=10.0.1.0/24"
+    error_message = "Each IPv4 subnet in a zone of the brokers should be listed once, in order."
+  }
+}
+
 run "refuses_no_zone" {
   command = plan
   variables {
