@@ -39,14 +39,14 @@ func (p *production) nameLeader(t *kmsg.ProduceResponseTopic, result *kmsg.Produ
 	if code != codeNone || int(result.Partition) >= len(topic.Partitions) { // deleted meanwhile
 		return
 	}
-	leader := topic.Partitions[result.Partition]
-	result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = int32(leader.Leader), int32(leader.LeaderEpoch)
+	leader, epoch := leaderHint(p.h, p.call, img, topic, result.Partition, result.ErrorCode)
+	result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = int32(leader), int32(epoch)
 	for i := range p.resp.Brokers {
-		if p.resp.Brokers[i].NodeID == int32(leader.Leader) {
+		if p.resp.Brokers[i].NodeID == int32(leader) {
 			return
 		}
 	}
-	if e, ok := endpointOf(img, leader.Leader, p.call.Listener); ok {
+	if e, ok := endpointOf(img, leader, p.call.Listener); ok {
 		b := kmsg.NewProduceResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = e.id, e.host, e.port, e.rack
 		p.resp.Brokers = append(p.resp.Brokers, b)

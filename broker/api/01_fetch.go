@@ -42,6 +42,7 @@ type fetching struct {
 	failed   bool // a read failed: answer now
 	remote   bool // parts wait for the remote tier
 	doubtful bool // parts wait for confirmRange
+	lacking  bool // parts wait for askRange
 	follower bool // the request has a replica id
 	denied   bool // the caller may not act as a follower
 	deadline time.Time
@@ -80,7 +81,8 @@ type fetchPart struct {
 	redirect  *image.Broker // the replica that the consumer should read instead
 	known     bool          // result has offsets
 	doubtful  bool          // this log lacks the consumer's position
-	left      bool          // omitted from the response: unchanged in this session
+	position  position
+	left      bool // omitted from the response: unchanged in this session
 }
 
 // readsRemote reports whether the part needs a remote read and has a budget for it.
@@ -109,7 +111,7 @@ func (h *Handler) fetch(_ context.Context, c call, out *wire.Out) (Deferred, err
 	}
 	f.readLocal()
 	c.Quota.Finish()
-	if !f.remote && !f.doubtful && f.enough(time.Now()) {
+	if !f.remote && !f.doubtful && !f.lacking && f.enough(time.Now()) {
 		f.write(out)
 		f.free()
 		return nil, nil
@@ -212,6 +214,9 @@ func (f *fetching) find(p *fetchPart, topic *image.Topic, replica cluster.Broker
 	if p.code == codeNone && replica != debuggingReplica && f.h.leftBehind(p.image) {
 		p.code = codeNotLeaderOrFollower
 	}
+	if p.code == codeNone && replica != debuggingReplica {
+		steerFetch(f, p)
+	}
 	f.failed = f.failed || p.code != codeNone
 }
 
@@ -233,7 +238,7 @@ func (f *fetching) readParts(reserveRemote bool) {
 		}
 		// Before version 3 a request has no limit but those of its partitions.
 		p.read.MaxBytes, p.read.MinOneBatch = min(p.maxBytes, budget), first || f.req.Version < 3
-		res, err := p.partition.Read(p.read)
+		res, err := readPart(f, p)
 		if err != nil {
 			p.code = f.codeOfRead(p, err)
 			f.failed = true
@@ -318,6 +323,9 @@ func (f *fetching) Complete(ctx context.Context, out *wire.Out) error {
 		}
 		if _, old := f.oldFormat(); old {
 			f.downgrade(ctx)
+		}
+		if f.lacking {
+			askRange(ctx, f)
 		}
 		if f.doubtful {
 			f.confirmRange(ctx)
@@ -462,7 +470,7 @@ func (f *fetching) rereadLocal() {
 			continue
 		}
 		p.read.MaxBytes, p.read.MinOneBatch = min(p.maxBytes, f.maxBytes-f.bytes), f.bytes == 0
-		res, err := p.partition.Read(p.read)
+		res, err := readPart(f, p)
 		if err != nil {
 			p.code = f.codeOfRead(p, err)
 			f.failed = true

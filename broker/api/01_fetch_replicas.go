@@ -28,11 +28,12 @@ func codeForFollower(p *image.Partition, id cluster.BrokerID) int16 {
 }
 
 // redirects reports whether the leader sends the consumer to an in-sync replica in the
-// consumer's rack (KIP-392). It then drops the records that were read.
+// consumer's rack (KIP-392). It then drops the records that were read. A consumer that Metadata
+// steers is not redirected as well.
 func (f *fetching) redirects(p *fetchPart) bool {
 	self, r := &f.h.cfg.Broker, &p.result
 	if !self.RackAwareReads || f.req.Rack == "" || f.req.Rack == self.Rack ||
-		p.image.Leader != cluster.BrokerID(self.NodeID) || p.read.Offset > r.HighWatermark {
+		p.image.Leader != cluster.BrokerID(self.NodeID) || p.read.Offset > r.HighWatermark || f.call.from.Steered && p.topic.Bucket() {
 		return false
 	}
 	for _, id := range p.image.ISR {

@@ -210,20 +210,21 @@ func (e *fetchEncoder) leaderTag(p *fetchPart) {
 	// The leader may have changed during a long poll.
 	e.f.img = e.f.h.cfg.Cluster.Image()
 	if t, ok := e.f.img.TopicByID(p.key.ID); ok {
-		p.image = t.Partitions[p.key.Partition]
+		p.topic = t
 	}
+	leader, epoch := leaderHint(e.f.h, e.f.call, e.f.img, p.topic, p.key.Partition, p.code)
 	e.uvarint(1) // one tag: number 1, 9 bytes
 	e.uvarint(1)
 	e.uvarint(9)
-	e.int32(int32(p.image.Leader))
-	e.int32(int32(p.image.LeaderEpoch))
+	e.int32(int32(leader))
+	e.int32(int32(epoch))
 	e.uvarint(0)
 	for _, id := range e.others {
-		if id == p.image.Leader {
+		if id == leader {
 			return
 		}
 	}
-	e.others = append(e.others, p.image.Leader)
+	e.others = append(e.others, leader)
 }
 
 // leaders ends the response with the endpoints of the leaders named in it.

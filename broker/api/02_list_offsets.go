@@ -33,6 +33,7 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 	var (
 		lookups sync.WaitGroup
 		slots   = make(chan struct{}, lookupsAtOnce)
+		leaders offsetErrands
 	)
 	twice := repeated(req.Topics)
 	for i := range req.Topics {
@@ -60,6 +61,11 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			case !knowsTimestamp(req.Version, a.Timestamp):
 				p.ErrorCode = codeUnsupportedVersion
 			case code != codeNone:
+			case req.ReplicaID != debuggingReplica && forwards(h, c, topic, a.Partition):
+				p.ErrorCode = codeNotLeaderOrFollower
+				to := leaders.add(topic, a.Partition, p)
+				to.ReplicaID, to.IsolationLevel, to.TimeoutMillis = req.ReplicaID, req.IsolationLevel, forwardedTimeout(ctx)
+				to.Topics = append(to.Topics, kmsg.ListOffsetsRequestTopic{Topic: asked.Topic, Partitions: asked.Partitions[j : j+1]})
 			case a.Timestamp >= 0:
 				slots <- struct{}{}
 				lookups.Add(1)
@@ -76,8 +82,36 @@ func (h *Handler) listOffsets(ctx context.Context, c call, req *kmsg.ListOffsets
 			resp.Topics = append(resp.Topics, t)
 		}
 	}
+	askOffsets(ctx, h, req.Version, leaders)
 	lookups.Wait()
 	return resp
+}
+
+type offsetErrands = errands[kmsg.ListOffsetsRequest, kmsg.ListOffsetsResponseTopicPartition]
+
+// askOffsets waits long only for a lookup by time, which may read the remote tier.
+func askOffsets(ctx context.Context, h *Handler, version int16, leaders offsetErrands) {
+	if len(leaders) == 0 {
+		return
+	}
+	byTime := false
+	for _, to := range leaders {
+		for _, t := range to.req.Topics {
+			at := t.Partitions[0].Timestamp
+			byTime = byTime || at >= 0 || at == partition.MaxTimestamp
+		}
+	}
+	if !byTime {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, quickForwardMax)
+		defer cancel()
+	}
+	askLeaders(ctx, h, version, leaders, func(r *kmsg.ListOffsetsResponse) (all []kmsg.ListOffsetsResponseTopicPartition) {
+		for _, t := range r.Topics {
+			all = append(all, t.Partitions...)
+		}
+		return all
+	})
 }
 
 func noOffset(index int32, code int16) kmsg.ListOffsetsResponseTopicPartition {

@@ -185,25 +185,25 @@ func (h *Handler) describeTopic(img *image.Image, t *image.Topic, c call, req *k
 	for i, p := range t.Partitions {
 		q := &m.Partitions[i]
 		q.Partition, q.LeaderEpoch = int32(i), int32(p.LeaderEpoch)
-		q.Leader, q.ErrorCode = h.leaderOn(c.Conn, img, p)
+		q.Leader, q.ErrorCode = h.leaderOn(c.Conn, img, p, namedLeader(h, c, img, t, int32(i)))
 		q.Replicas, q.ISR, q.OfflineReplicas = ids(p.Replicas), ids(p.ISR), offline(img, p)
 	}
 	return m
 }
 
 // leaderFor is a partition's leader as clients of a listener may see it.
-func leaderFor(img *image.Image, p *image.Partition, listener string) (int32, int16) {
-	if p.Leader == cluster.NoBroker {
+func leaderFor(img *image.Image, leader cluster.BrokerID, listener string) (int32, int16) {
+	if leader == cluster.NoBroker {
 		return int32(cluster.NoBroker), codeLeaderNotAvailable
 	}
-	b, ok := img.Broker(p.Leader)
+	b, ok := img.Broker(leader)
 	if !ok || b.Fenced {
 		return int32(cluster.NoBroker), codeLeaderNotAvailable
 	}
 	if _, ok := endpointOn(b, listener); !ok {
 		return int32(cluster.NoBroker), codeListenerNotFound
 	}
-	return int32(p.Leader), codeNone
+	return int32(leader), codeNone
 }
 
 // offline lists the replicas on brokers or directories that are not there.

@@ -115,7 +115,7 @@ func (h *Handler) coordinatorOf(img *image.Image, c call, kind int8, key string)
 		return nowhere, codeCoordinatorNotAvailable
 	}
 	p := t.Partitions[cluster.CoordinatorPartition(key, int32(len(t.Partitions)))]
-	leader, code := h.leaderOn(c.Conn, img, p)
+	leader, code := h.leaderOn(c.Conn, img, p, p.Leader)
 	if code != codeNone {
 		return nowhere, codeCoordinatorNotAvailable
 	}

@@ -21,6 +21,7 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	var deletions sync.WaitGroup
+	var leaders errands[kmsg.DeleteRecordsRequest, kmsg.DeleteRecordsResponseTopicPartition]
 	slots := make(chan struct{}, deletionsAtOnce)
 	for i := range req.Topics {
 		asked := &req.Topics[i]
@@ -34,6 +35,13 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 		for j := range asked.Partitions {
 			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode, p.LowWatermark = a.Partition, code, int64(cluster.NoOffset)
+			if code == codeNone && forwards(h, c, topic, a.Partition) {
+				p.ErrorCode = codeRequestTimedOut // without an answer, the records may be deleted
+				to := leaders.add(topic, a.Partition, p)
+				to.TimeoutMillis = forwardedTimeout(ctx)
+				to.Topics = append(to.Topics, kmsg.DeleteRecordsRequestTopic{Topic: asked.Topic, Partitions: asked.Partitions[j : j+1]})
+				continue
+			}
 			var replica Partition
 			if code == codeNone {
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
@@ -52,6 +60,12 @@ func (h *Handler) deleteRecords(ctx context.Context, c call, req *kmsg.DeleteRec
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
+	askLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DeleteRecordsResponse) (all []kmsg.DeleteRecordsResponseTopicPartition) {
+		for _, t := range r.Topics {
+			all = append(all, t.Partitions...)
+		}
+		return all
+	})
 	deletions.Wait()
 	return resp
 }

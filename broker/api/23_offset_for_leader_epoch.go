@@ -7,14 +7,16 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
+	"strandline/metadata/image"
 )
 
 // offsetForLeaderEpoch tells where leader epochs ended.
 //
 // Versions: 3 adds the replica, which changes nothing here.
-func (h *Handler) offsetForLeaderEpoch(_ context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
+func (h *Handler) offsetForLeaderEpoch(ctx context.Context, c call, req *kmsg.OffsetForLeaderEpochRequest) *kmsg.OffsetForLeaderEpochResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	var leaders epochErrands
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewOffsetForLeaderEpochResponseTopic()
@@ -23,12 +25,14 @@ func (h *Handler) offsetForLeaderEpoch(_ context.Context, c call, req *kmsg.Offs
 		if !h.mayEither(c, access.ClusterAction, access.Describe, asked.Topic) {
 			code = codeTopicAuthorizationFailed
 		}
+		t.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(asked.Partitions))
 		for j := range asked.Partitions {
-			a := &asked.Partitions[j]
-			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
+			a, p := &asked.Partitions[j], &t.Partitions[j]
 			p.Partition, p.ErrorCode = a.Partition, code
 			p.LeaderEpoch, p.EndOffset = int32(cluster.NoLeaderEpoch), int64(cluster.NoOffset)
-			if code == codeNone {
+			if code == codeNone && forwards(h, c, topic, a.Partition) {
+				forwardEpoch(&leaders, topic, p, *a)
+			} else if code == codeNone {
 				var replica Partition
 				replica, p.ErrorCode = h.replica(topic, a.Partition)
 				if p.ErrorCode == codeNone && (h.outdated(topic.Partitions[a.Partition]) || h.leftBehind(topic.Partitions[a.Partition])) {
@@ -41,9 +45,30 @@ func (h *Handler) offsetForLeaderEpoch(_ context.Context, c call, req *kmsg.Offs
 					}
 				}
 			}
-			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
+	askEpochEnds(ctx, h, leaders)
 	return resp
+}
+
+type epochErrands = errands[kmsg.OffsetForLeaderEpochRequest, kmsg.OffsetForLeaderEpochResponseTopicPartition]
+
+func forwardEpoch(leaders *epochErrands, t *image.Topic, result *kmsg.OffsetForLeaderEpochResponseTopicPartition, asked kmsg.OffsetForLeaderEpochRequestTopicPartition) {
+	result.ErrorCode = codeNotLeaderOrFollower
+	to := leaders.add(t, asked.Partition, result)
+	to.ReplicaID = int32(cluster.NoBroker)
+	to.Topics = append(to.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{asked}})
+}
+
+func askEpochEnds(ctx context.Context, h *Handler, leaders epochErrands) {
+	const version = 4 // has every field of the earlier ones
+	ctx, cancel := context.WithTimeout(ctx, quickForwardMax)
+	defer cancel()
+	askLeaders(ctx, h, version, leaders, func(r *kmsg.OffsetForLeaderEpochResponse) (all []kmsg.OffsetForLeaderEpochResponseTopicPartition) {
+		for _, t := range r.Topics {
+			all = append(all, t.Partitions...)
+		}
+		return all
+	})
 }

@@ -19,7 +19,8 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 	defer cancel()
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	acks := map[*int16]PendingAck{} // by their codes in resp
-	rights := h.rights(c)
+	var leaders errands[kmsg.WriteTxnMarkersRequest, kmsg.WriteTxnMarkersResponseMarkerTopicPartition]
+	img, rights := h.cfg.Cluster.Image(), h.rights(c)
 	permitted := rights.Has(access.ClusterAction, access.Cluster, access.ClusterName) || rights.May(access.Alter, access.Cluster, access.ClusterName)
 	for _, asked := range req.Markers {
 		marker := partition.Marker{
@@ -34,6 +35,13 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 					results[i].Partition, results[i].ErrorCode = index, codeClusterAuthorizationFailed
 					continue
 				}
+				if topic, ok := img.Topic(t.Topic); ok && forwards(h, c, topic, index) {
+					results[i].Partition, results[i].ErrorCode = index, codeRequestTimedOut // without an answer, the marker may be written
+					to, one := leaders.add(topic, index, &results[i]), asked
+					one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: t.Topic, Partitions: []int32{index}}}
+					to.Markers = append(to.Markers, one)
+					continue
+				}
 				ack, code := h.writeMarker(t.Topic, index, marker)
 				if results[i].Partition, results[i].ErrorCode = index, code; ack != nil {
 					acks[&results[i].ErrorCode] = ack
@@ -43,6 +51,14 @@ func (h *Handler) writeTxnMarkers(ctx context.Context, c call, req *kmsg.WriteTx
 		}
 		resp.Markers = append(resp.Markers, m)
 	}
+	askLeaders(ctx, h, req.Version, leaders, func(r *kmsg.WriteTxnMarkersResponse) (all []kmsg.WriteTxnMarkersResponseMarkerTopicPartition) {
+		for _, m := range r.Markers {
+			for _, t := range m.Topics {
+				all = append(all, t.Partitions...)
+			}
+		}
+		return all
+	})
 	for code, ack := range acks {
 		select {
 		case <-ack.Done():

@@ -5,14 +5,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/access"
 )
 
 // describeProducers lists the producers that this broker's replicas remember. Followers
-// answer too, which kafka-transactions find-hanging --broker-id relies on.
-func (h *Handler) describeProducers(_ context.Context, c call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
+// answer too, which kafka-transactions find-hanging --broker-id relies on. Only a follower that
+// is the client's named leader asks the leader.
+func (h *Handler) describeProducers(ctx context.Context, c call, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	img := h.cfg.Cluster.Image()
+	var leaders errands[kmsg.DescribeProducersRequest, kmsg.DescribeProducersResponseTopicPartition]
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewDescribeProducersResponseTopic()
@@ -26,19 +29,33 @@ func (h *Handler) describeProducers(_ context.Context, c call, req *kmsg.Describ
 		} else if code != codeNone {
 			bad = refused(code, textUnknownTopic)
 		}
-		for _, n := range asked.Partitions {
-			p := kmsg.NewDescribeProducersResponseTopicPartition()
+		t.Partitions = make([]kmsg.DescribeProducersResponseTopicPartition, len(asked.Partitions))
+		for j, n := range asked.Partitions {
+			p := &t.Partitions[j]
 			p.Partition, p.ErrorCode, p.ErrorMessage = n, bad.code, bad.text
-			if bad.code == codeNone {
+			switch {
+			case bad.code != codeNone:
+			case forwards(h, c, topic, n) && namedLeader(h, c, img, topic, n) == cluster.BrokerID(h.cfg.Broker.NodeID):
+				p.ErrorCode = codeNotLeaderOrFollower
+				to := leaders.add(topic, n, p)
+				to.Topics = append(to.Topics, kmsg.DescribeProducersRequestTopic{Topic: asked.Topic, Partitions: []int32{n}})
+			default:
 				var replica Partition
 				if replica, p.ErrorCode = h.replica(topic, n); p.ErrorCode == codeNone {
-					producersOf(&p, replica)
+					producersOf(p, replica)
 				}
 			}
-			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
+	ctx, cancel := context.WithTimeout(ctx, quickForwardMax)
+	defer cancel()
+	askLeaders(ctx, h, req.Version, leaders, func(r *kmsg.DescribeProducersResponse) (all []kmsg.DescribeProducersResponseTopicPartition) {
+		for _, t := range r.Topics {
+			all = append(all, t.Partitions...)
+		}
+		return all
+	})
 	return resp
 }
 

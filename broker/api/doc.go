@@ -12,7 +12,7 @@
 //
 // Goroutines: a fetch reads several remote partitions in parallel, and
 // Deferred.Complete waits for them. ListOffsets, DeleteRecords and DeleteGroups also work
-// on several items at once. Up to AutoCreateMax goroutines create topics automatically, and
+// on several items at once, and a forwarded request calls its leaders at once. Up to AutoCreateMax goroutines create topics automatically, and
 // Handler.Close waits for them.
 //
 // Errors: Serve returns an error only where the connection must be closed: for a request
@@ -35,4 +35,6 @@
 //	    max_bytes and the first batch returned.
 //	A4  Config.RemoteFetchLimit delays only the remote parts of a fetch, and never
 //	    causes an error code.
+//	A5  A request for a bucket topic is forwarded at most once. The broker that the
+//	    client asked checks the rights and writes the audit log.
 package api

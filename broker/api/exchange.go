@@ -31,6 +31,9 @@ type Conn struct {
 	// so that the client asks another broker.
 	Dismissed bool
 
+	// forwarded says that another broker has passed the request on, and has authorized it.
+	forwarded bool
+
 	// holds has its own lock: deferred responses use it too.
 	holds holds
 

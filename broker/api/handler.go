@@ -51,6 +51,8 @@ type Config struct {
 	ReportCordons func(context.Context)
 	// Verifier is asked about transactional batches.
 	Verifier Verifier
+	// AskLeader calls AnswerForwarded on another broker. It may be nil.
+	AskLeader func(ctx context.Context, to cluster.BrokerID, f Forwarded) ([]byte, error)
 	// Leadership is nil for a lone broker.
 	Leadership Leadership
 	// Transactions coordinates transactional ids; nil: none.

@@ -69,12 +69,12 @@ func (h *Handler) blocked(t *image.Topic, partition int32) bool {
 
 // leaderOn is leaderFor, except that a broker without a lease does not name itself. A
 // client prefers an open connection for its next question, so the answer is the last on c.
-func (h *Handler) leaderOn(c *Conn, img *image.Image, p *image.Partition) (int32, int16) {
-	if p.Leader == cluster.BrokerID(h.cfg.Broker.NodeID) && h.outdated(p) {
+func (h *Handler) leaderOn(c *Conn, img *image.Image, p *image.Partition, named cluster.BrokerID) (int32, int16) {
+	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && h.outdated(p) {
 		c.Dismissed = true
 		return int32(cluster.NoBroker), codeLeaderNotAvailable
 	}
-	return leaderFor(img, p, c.Listener)
+	return leaderFor(img, named, c.Listener)
 }
 
 // deposedAsCoordinator reports whether another broker may coordinate a group.

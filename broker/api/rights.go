@@ -71,6 +71,9 @@ func (r rule) String() string {
 
 // rights returns the checks for a request's caller.
 func (h *Handler) rights(c call) authorizer.Rights {
+	if c.forwarded {
+		return authorizer.Rights{}
+	}
 	return authorizer.Rights{
 		Caller: audit.Caller{Principal: c.Principal, Remote: c.Remote, Listener: c.Listener}, Authorizer: h.cfg.Authorizer, API: byKey[c.Key].Name,
 		Console: c.Console,
@@ -137,7 +140,7 @@ func (h *Handler) mayEither(c call, clusterOp, op access.Operation, topic string
 func (h *Handler) permittedTopic(c call, op access.Operation, img *image.Image, byID bool, name string, id [16]byte) (*image.Topic, int16) {
 	topic, code := topicFor(img, byID, name, id)
 	switch {
-	case h.cfg.Authorizer == nil, code == codeUnknownTopicID:
+	case h.cfg.Authorizer == nil, c.forwarded, code == codeUnknownTopicID:
 	case code == codeNone && !c.memo.May(h.rights(c), op, topic.Name), code != codeNone && !h.rights(c).May(op, access.Topic, name):
 		return nil, codeTopicAuthorizationFailed
 	}

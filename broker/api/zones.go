@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"strandline/broker/zone"
+	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
 
@@ -18,6 +19,9 @@ type zoneMemo struct {
 	brokers  []*image.Broker
 	client   zone.Client
 	command  bool // the client has named CommandSoftware
+	// named holds the partitions that were fetched without a leader epoch while this broker
+	// was their named leader.
+	named map[cluster.TopicPartition]struct{}
 }
 
 // locate returns the zone of a request's client. It allocates only if the client id or the
@@ -46,4 +50,20 @@ func zoneOf(_ *Handler, c call) string {
 		return ""
 	}
 	return c.from.Zone
+}
+
+// namedLeader returns the broker that a request's client is given as a partition's leader.
+func namedLeader(h *Handler, c call, img *image.Image, t *image.Topic, partition int32) cluster.BrokerID {
+	return zone.Leader(img, t, partition, zoneOf(h, c), c.Listener)
+}
+
+// leaderHint returns the leader to name beside the error code of a Produce or a Fetch. For
+// a bucket topic, a broker does not name itself without a lease, nor while it refuses the
+// partition: a client follows a hint without a pause.
+func leaderHint(h *Handler, c call, img *image.Image, t *image.Topic, partition int32, code int16) (cluster.BrokerID, cluster.LeaderEpoch) {
+	p, named := t.Partitions[partition], namedLeader(h, c, img, t, partition)
+	if named == cluster.BrokerID(h.cfg.Broker.NodeID) && t.Bucket() && (code == codeNotLeaderOrFollower || h.outdated(p)) {
+		return cluster.NoBroker, cluster.NoLeaderEpoch
+	}
+	return named, p.LeaderEpoch
 }

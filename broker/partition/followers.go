@@ -61,6 +61,7 @@ func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offse
 		p.mu.Unlock()
 		return false, err
 	}
+	f.silence = 0
 	moved := !f.known || f.end != req.Offset
 	if f.start != req.ReplicaLogStart {
 		wakeAll(p.mu.waiters) // for awaitLogStart
@@ -100,7 +101,8 @@ func (p *Partition) admitFetch(f *follower, req ReadRequest, electable bool) err
 
 // CheckISR proposes to remove the followers for which a record has waited longer than
 // lagMax, and repeats failed proposals. Call it several times within lagMax, with the
-// monotonic clock. A follower that has all records stays in sync without fetching.
+// monotonic clock. A follower that has all records stays in sync without fetching,
+// except in a bucket topic.
 func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) {
 	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.online() != nil {
 		return
@@ -108,7 +110,11 @@ func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) {
 	var proposal *ISRProposal
 	p.mu.Lock()
 	if r := p.role.Load(); r.leading {
-		proposal = p.proposalLocked(r, p.mu.sync.lagging(p.leaderLogLocked(r), lagMax, now), now)
+		late := p.mu.sync.lagging(p.leaderLogLocked(r), lagMax, now)
+		if p.settings.Load().Bucket {
+			late = p.mu.sync.silent(late, lagMax, now)
+		}
+		proposal = p.proposalLocked(r, late, now)
 	}
 	p.mu.Unlock()
 	p.send(proposal)

@@ -15,6 +15,9 @@ const (
 	// lostAfter is how long a member may fetch below the high watermark. One such
 	// fetch may be a late duplicate. If it goes on, the member has lost records.
 	lostAfter = 2 * time.Second
+	// FollowerReadEvery is how often a follower's session must read a partition without news.
+	// The session may add one long poll, which is at most a quarter of the lag time.
+	FollowerReadEvery = 2 * time.Second
 )
 
 // follower is the leader's knowledge of another replica.
@@ -38,6 +41,9 @@ type follower struct {
 	// movedAt tell whether that copy still advances.
 	copyUntil, checkedEnd cluster.Offset
 	movedAt               time.Time
+
+	// silence is how long the periodic check has seen no fetch.
+	silence time.Duration
 }
 
 // counts reports whether the high watermark waits for the follower (P8).
@@ -53,8 +59,9 @@ type syncState struct {
 	partitionEpoch cluster.PartitionEpoch
 	followers      []follower
 	// waiting says that a proposal is unanswered, or accepted and not in the image yet.
-	waiting  bool
-	failedAt time.Time
+	waiting   bool
+	failedAt  time.Time
+	checkedAt time.Time // of the last call of silent
 }
 
 // leaderLog holds the leader's offsets.
@@ -140,6 +147,23 @@ func (s *syncState) lagging(log leaderLog, lagMax time.Duration, now time.Time) 
 		}
 		lag := now.Sub(f.owedSince)
 		if f.inSync && (lag > lagMax || lag > lostAfter && f.known && f.end < log.mark) {
+			late = append(late, f.id)
+		}
+	}
+	return late
+}
+
+// silent adds the members that have stopped fetching to late. A bucket topic's clients are
+// sent to its members, so one that is cut off must leave even if the log is idle.
+//
+// A long gap between two checks counts only in part. The leader's own process was paused
+// then, and has not read the fetches that wait for it.
+func (s *syncState) silent(late []cluster.BrokerID, lagMax time.Duration, now time.Time) []cluster.BrokerID {
+	step := min(now.Sub(s.checkedAt), max(lagMax/4, FollowerReadEvery/4))
+	s.checkedAt = now
+	for i := range s.followers {
+		f := &s.followers[i]
+		if f.silence += step; f.inSync && f.silence-2*FollowerReadEvery > lagMax && !slices.Contains(late, f.id) {
 			late = append(late, f.id)
 		}
 	}

@@ -75,7 +75,7 @@ func (p *Partition) reader(epoch cluster.LeaderEpoch, anyReplica bool) (*role, e
 // followerMayServe leaves offsets past this log to the leader. ErrOffsetOutOfRange from a
 // follower that lags could make a consumer give up a valid position.
 func (p *Partition) followerMayServe(req ReadRequest) bool {
-	return req.AnyReplica && req.Replica < 0 && req.Offset <= p.log.EndOffset()
+	return req.AnyReplica && req.Replica < 0 && (req.PastEnd || req.Offset <= p.log.EndOffset())
 }
 
 // attempts bounds how often a read starts over because a trim overtook it. A
@@ -87,7 +87,7 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 	for range attempts {
 		b := p.bounds()
 		if req.Offset < b.start || req.Offset > b.end {
-			return ReadResult{}, p.outOfRange(req.Offset, b)
+			return p.result(req, b, ReadResult{}), p.outOfRange(req.Offset, b)
 		}
 		bound := b.visible(req.Replica, req.ReadCommitted)
 		if req.Offset >= bound {

@@ -85,6 +85,9 @@ type ReadRequest struct {
 	ReplicaLogStart cluster.Offset
 	// AnyReplica lets a follower serve a consumer, up to its own high watermark.
 	AnyReplica bool
+	// PastEnd makes that follower answer an offset past its log with ErrPastEnd and its
+	// offsets, and not with ErrNotLeader. The caller must then ask the leader.
+	PastEnd bool
 }
 
 // ReadResult is the result of a read. Offsets are always set where the error is

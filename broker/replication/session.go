@@ -23,7 +23,8 @@ const linger = 5 * time.Millisecond
 
 // sweepEvery is how often unchanged partitions are read too. A read that overlaps a
 // compaction can come back empty, and no waiter announces that it would now succeed.
-const sweepEvery = 2 * time.Second
+// The read also tells the leader of a bucket topic that the follower still fetches.
+const sweepEvery = partition.FollowerReadEvery
 
 // responseBytesMax keeps a response and its last batch within a frame's length.
 const responseBytesMax = 1 << 30

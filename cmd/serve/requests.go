@@ -14,6 +14,7 @@ import (
 	"strandline/broker/wire"
 	"strandline/cmd/status/metrics"
 	"strandline/internal/cluster"
+	"strandline/internal/peer"
 	"strandline/metadata/access"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -34,9 +35,12 @@ func (n *Node) serve(context.Context) error {
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{creation.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.status.PageForClient, Act: n.act,
-		Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
+		AskLeader: askLeader(n), Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
+	})
+	peer.Handle(n.mesh, api.ForwardMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, f api.Forwarded) ([]byte, error) {
+		return api.AnswerForwarded(ctx, n.handler, f)
 	})
 	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
 	n.onClose("transactions", n.closeTransactions)
@@ -54,6 +58,17 @@ func (n *Node) serve(context.Context) error {
 	n.metrics.DeclareLimit(metrics.LimitSeries)
 	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.Lag(n.status, n.groups, n.metrics.LimitHit))...)
 	return nil
+}
+
+// askLeader returns api.Config.AskLeader.
+func askLeader(n *Node) func(context.Context, cluster.BrokerID, api.Forwarded) ([]byte, error) {
+	return func(ctx context.Context, id cluster.BrokerID, f api.Forwarded) ([]byte, error) {
+		to, ok := n.brokerEndpoint(id)
+		if !ok {
+			return nil, fmt.Errorf("broker %d has no inter-broker listener", id)
+		}
+		return peer.Call[[]byte](ctx, n.mesh, to, api.ForwardMethod, f)
+	}
 }
 
 // followQuotas applies the stored quotas, now and whenever they change.

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+)
+
+// steerFetch lets an in-sync follower of a bucket topic serve a consumer, and sends the
+// consumer away once if this broker has ceased to be its named leader. Only the connection's
+// reader calls it.
+//
+// A consumer that sends a leader epoch needs no help: the epoch rises with each change of
+// the named leader. A consumer that comes back, or was never named this broker, is served.
+// Its Metadata requests may show another zone, so a refusal could repeat for ever.
+func steerFetch(f *fetching, p *fetchPart) {
+	index, bucket := p.key.Partition, p.topic.Bucket()
+	if bucket && standsIn(f.h, p.topic, index) {
+		p.read.AnyReplica, p.read.PastEnd = true, true
+	}
+	if p.read.CurrentLeaderEpoch != cluster.NoLeaderEpoch || !bucket && !f.call.from.Steered || len(p.image.Replicas) == 1 {
+		return
+	}
+	memo, tp := &f.call.zone, cluster.TopicPartition{Topic: p.topic.ID, Partition: index}
+	_, was := memo.named[tp]
+	switch is := namedLeader(f.h, f.call, f.img, p.topic, index) == cluster.BrokerID(f.h.cfg.Broker.NodeID); {
+	case was && !is:
+		delete(memo.named, tp)
+		p.code = codeNotLeaderOrFollower
+	case is && !was:
+		if memo.named == nil || len(memo.named) >= 2*f.img.PartitionCount() { // most are of deleted topics
+			memo.named = map[cluster.TopicPartition]struct{}{}
+		}
+		memo.named[tp] = struct{}{}
+	}
+}
+
+// readPart reads a part from the local log. A follower that stands in for the leader cannot
+// judge a position that its own log lacks. It returns no records, and leaves that to askRange.
+func readPart(f *fetching, p *fetchPart) (partition.ReadResult, error) {
+	res, err := p.partition.Read(p.read)
+	if p.read.PastEnd && (errors.Is(err, partition.ErrPastEnd) || res.Diverging != nil) {
+		res.Diverging, err = nil, nil
+		if p.position == held {
+			p.position, f.lacking = lacked, true
+		}
+	}
+	return res, err
+}
+
+// position says what a follower knows about a consumer's position.
+type position uint8
+
+const (
+	held   position = iota // the follower's log has it
+	lacked                 // the leader must be asked
+	judged                 // the leader has been asked during this fetch
+)
+
+// askRange asks the leaders about the positions that this follower lacks. A part with a
+// valid position goes on waiting for the follower to catch up. The others get the answer
+// that the leader would give, which confirmRange must then check.
+func askRange(ctx context.Context, f *fetching) {
+	var asks epochErrands
+	ends := make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(f.parts))
+	for i := range f.parts {
+		if p := &f.parts[i]; p.position == lacked {
+			epoch := p.read.LastFetchedEpoch
+			if epoch < 0 {
+				epoch = p.image.LeaderEpoch // which ends with the leader's log
+			}
+			forwardEpoch(&asks, p.topic, &ends[i], kmsg.OffsetForLeaderEpochRequestTopicPartition{
+				Partition: p.key.Partition, CurrentLeaderEpoch: int32(p.image.LeaderEpoch), LeaderEpoch: int32(epoch),
+			})
+		}
+	}
+	askEpochEnds(ctx, f.h, asks)
+	f.lacking = false
+	for i := range f.parts {
+		p := &f.parts[i]
+		if p.position != lacked {
+			continue
+		}
+		p.position = judged
+		epoch, end := cluster.LeaderEpoch(ends[i].LeaderEpoch), cluster.Offset(ends[i].EndOffset)
+		switch {
+		case ends[i].ErrorCode != codeNone:
+			p.code, f.failed = codeNotLeaderOrFollower, true
+			continue
+		case end >= p.read.Offset && epoch >= p.read.LastFetchedEpoch:
+			continue
+		case end >= 0 && p.read.LastFetchedEpoch >= 0:
+			p.result.Diverging = &partition.Divergence{LeaderEpoch: epoch, EndOffset: end}
+		default:
+			p.code, f.failed = codeOffsetOutOfRange, true
+		}
+		if f.h.cfg.Leadership != nil {
+			p.doubtful, f.doubtful = true, true
+		}
+	}
+}
