@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 	"strandline/tiering/bundlestore"
 	"strandline/tiering/objstore"
 )
@@ -19,6 +20,20 @@ func (n *Node) openBundles(context.Context) error {
 	})
 	n.onClose("bundles", func(context.Context) error {
 		n.bundles.Close()
+		return nil
+	})
+	return nil
+}
+
+// deleteBundles begins to delete old bundles. It stops before the claim is released.
+func (n *Node) deleteBundles(context.Context) error {
+	stop := n.bundles.StartDeleter(bundlestore.DeleterConfig{
+		Claim: n.ownership, Confirm: n.location.MayDelete,
+		Used:        func() bool { return n.meta.Image().Level() >= image.BucketLevel },
+		Responsible: func() bool { return n.location.TierIsOff() || n.location.Responsible() },
+	})
+	n.onClose("deletion of bundles", func(context.Context) error {
+		stop()
 		return nil
 	})
 	return nil

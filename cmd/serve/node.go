@@ -230,6 +230,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.trustACLs,
 		n.seedUsers,
 		n.startArchive,
+		n.deleteBundles,
 		n.startCompactor,
 		n.offerRecovery,
 		n.startBackup,

@@ -12,9 +12,11 @@
 //   - U3 Spans in memory and on their way take at most half of bucket.write.buffer.bytes.
 //   - U4 A bundle is written only into a store that is this cluster's, and that no
 //     other broker is known to lack.
+//   - U5 A bundle's age is measured on the store's clock. It is deleted under this broker's
+//     claim, and not before its retention has passed.
 //
-// Goroutines: one for each request in flight. Close ends them. A timer runs while a span
-// is in memory.
+// Goroutines: one for each request in flight, which Close ends, and one that deletes. A timer
+// runs while a span is in memory.
 //
 // Errors: those of the object store, ErrUnavailable, ErrNoRoom and ErrDamaged. After any of
 // them the caller moves the records direct.

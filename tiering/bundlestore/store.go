@@ -55,6 +55,7 @@ type Store struct {
 	cfg         Config
 	incarnation uint64
 	number      atomic.Uint64
+	uses        atomic.Uint64 // PUTs and downloads that have ended
 	ctx         context.Context
 	cancel      context.CancelFunc
 	running     sync.WaitGroup

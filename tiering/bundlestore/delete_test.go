@@ -1,0 +1,186 @@
+package bundlestore
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/faultstore"
+	"strandline/tiering/objstore/mem"
+)
+
+// skewed is a store with another clock, whose stamps are whole seconds like those of S3.
+type skewed struct {
+	objstore.Store
+	by time.Duration
+}
+
+func (s skewed) List(ctx context.Context, prefix, after string) iter.Seq2[objstore.Info, error] {
+	return func(yield func(objstore.Info, error) bool) {
+		for info, err := range s.Store.List(ctx, prefix, after) {
+			if info.Modified = info.Modified.Add(s.by).Truncate(time.Second); !yield(info, err) {
+				return
+			}
+		}
+	}
+}
+
+// sweeping is a broker that holds a real claim and runs a deleter. The renewals of the claim
+// bypass its faults.
+type sweeping struct {
+	*broker
+	unused, excused, overruled atomic.Bool
+}
+
+func newSweeping(t *testing.T, store objstore.Store, clusterID string, retention time.Duration) *sweeping {
+	b := &sweeping{broker: newBroker(t, 1, store, func(cfg *Config) { cfg.Settings.Retention = retention })}
+	claim := location.NewOwnership(location.OwnershipConfig{Store: store, ClusterID: clusterID, Lease: location.LeaseConfig{Interval: 10 * time.Second, Broker: 1}})
+	claim.Start()
+	synctest.Wait()
+	stop := b.StartDeleter(DeleterConfig{
+		Claim: claim, Used: func() bool { return !b.unused.Load() }, Responsible: func() bool { return !b.excused.Load() },
+		Confirm: func(context.Context) error {
+			if b.overruled.Load() {
+				return location.ErrUnsettled
+			}
+			return nil
+		},
+	})
+	t.Cleanup(func() {
+		stop()
+		require.NoError(t, claim.Close(context.Background()))
+	})
+	return b
+}
+
+func noBundles(t *testing.T, store objstore.Store) func() bool {
+	return func() bool { return len(keys(t, store, "bundles/")) == 0 }
+}
+
+func TestBundlesGoSoonAfterTheirRetention(t *testing.T) {
+	for retention, late := range map[time.Duration]time.Duration{time.Second: 2500 * time.Millisecond, time.Minute: 14 * time.Second} {
+		for _, skew := range []time.Duration{0, time.Hour + 300*time.Millisecond, -time.Hour} {
+			inBubble(t, fmt.Sprint(retention, skew), func(t *testing.T) {
+				store := skewed{mem.New(), skew}
+				b, born := newSweeping(t, store, "c", retention), map[string]time.Time{}
+				step := retention / 7
+				for i := 0; i < 40 || len(born) > 0; i++ {
+					if i < 16 || i == 39 { // a load, a pause, and a single bundle
+						born[keyOf(store.Location(), b.mustWrite(10).Span.Bundle)] = time.Now()
+					}
+					pass(step)
+					for key, at := range born {
+						if _, err := store.Head(t.Context(), key); err == nil {
+							require.Less(t, time.Since(at), retention+late)
+						} else {
+							require.GreaterOrEqual(t, time.Since(at), retention)
+							delete(born, key)
+						}
+					}
+				}
+				require.EqualValues(t, 17, b.metric("bundles_total", "ok", "delete"))
+			})
+		}
+	}
+}
+
+func TestAnIdleDeleterListsOnceInARetention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New()
+		b := newSweeping(t, store, "c", 5*time.Minute)
+		pass(time.Hour)
+		require.Equal(t, 12, b.faults.AllCalls())
+		pass(time.Minute)
+		newBroker(t, 2, store).mustWrite(10)
+		require.InDelta(t, 330, until(t, noBundles(t, store)).Seconds(), 30, "a bundle that this broker never read")
+	})
+}
+
+func TestWithoutBucketTopicsOnlyLeftoversAreDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New()
+		former := newBroker(t, 2, store)
+		for range 2*deleteBatch + 1 {
+			former.mustWrite(1)
+		}
+		others := []string{"bundles/20000101T0000/notes", "bundles/owner/00000000000000000001"}
+		for _, key := range others {
+			_, err := store.Put(t.Context(), key, objstore.NewBytesBody([]byte("x")), objstore.PutOptions{})
+			require.NoError(t, err)
+		}
+		pass(time.Hour)
+		young := keyOf(store.Location(), former.mustWrite(1).Span.Bundle)
+
+		b := newSweeping(t, store, "c", 5*time.Minute)
+		b.unused.Store(true)
+		b.excused.Store(true)
+		pass(claimCheckEvery)
+		require.ElementsMatch(t, append(others, young), keys(t, store, "bundles/"), "a start does not renew the age")
+		require.Equal(t, 3, b.faults.Calls(objstore.VerbDelete))
+		pass(6 * time.Minute)
+		require.Equal(t, others, keys(t, store, "bundles/"))
+		calls := b.faults.AllCalls()
+		pass(2 * time.Hour)
+		require.Equal(t, calls, b.faults.AllCalls())
+	})
+}
+
+func TestOnlyTheResponsibleBrokerDeletesUnderItsClaim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := mem.New()
+		b, foreign := newSweeping(t, store, "c", time.Second), newSweeping(t, store, "another", time.Second)
+		b.excused.Store(true)
+		b.mustWrite(10)
+		pass(time.Minute)
+		require.Zero(t, b.faults.Calls(objstore.VerbList))
+
+		b.overruled.Store(true)
+		b.excused.Store(false)
+		pass(time.Minute)
+		require.Len(t, keys(t, store, "bundles/"), 1)
+		require.Equal(t, 1, b.logged("WARN"))
+
+		b.overruled.Store(false)
+		require.LessOrEqual(t, until(t, noBundles(t, store)), passEveryMin)
+		require.Zero(t, foreign.faults.AllCalls())
+	})
+}
+
+func TestDeletionGoesOnAfterEachFailure(t *testing.T) {
+	for _, afterEffect := range []bool{false, true} {
+		for i, injected := 0, true; injected; i++ {
+			synctest.Test(t, func(t *testing.T) {
+				shared := faultstore.New(mem.New(), 1)
+				b, writer := newSweeping(t, shared, "c", time.Second), newBroker(t, 2, shared)
+				writer.mustWrite(10)
+				pass(passEveryMin / 2)
+				writer.mustWrite(10)
+				count := shared.Add(faultstore.Rule{From: i, Count: 1, Class: objstore.ErrUnavailable, AfterEffect: afterEffect})
+				pass(4 * time.Second)
+				injected = count() > 0
+				shared.Clear()
+				require.Empty(t, keys(t, shared, "bundles/"), "operation %d", i)
+				require.Equal(t, count(), b.logged("WARN"))
+				require.True(t, injected || i > 4)
+			})
+		}
+	}
+}
+
+func TestAStampFromTheFutureIsForgotten(t *testing.T) {
+	var c storeClock
+	now := time.Now()
+	c.saw(now.Add(time.Hour), now)
+	c.saw(now.Add(time.Second), now.Add(time.Second))
+	require.Equal(t, time.Hour, c.reached(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
+	c.forget(now.Add(time.Minute), time.Minute)
+	require.Zero(t, c.reached(now.Add(time.Minute)).Sub(now.Add(time.Minute)))
+}
