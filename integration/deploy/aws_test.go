@@ -33,7 +33,7 @@ func TestAWSThreeZones(t *testing.T) {
 	assert.Contains(t, r.userData(brokers["1"]), "\nclient.zone.networks=us-east-1a=10.90.0.0/20,us-east-1b=10.90.16.0/20,us-east-1c=10.90.32.0/20\n")
 	assert.Equal(t, "internal", r.aws("LoadBalancers[].Scheme", "elbv2 describe-load-balancers"))
 	assert.Equal(t, "required required required", r.aws("Reservations[].Instances[].MetadataOptions.HttpTokens", "ec2 describe-instances"))
-	assert.Equal(t, "tier/ 1 None None tier/owner/ None 1 None tier/ None 1 None", r.aws(
+	assert.Equal(t, "tier/ 1 None None tier/owner/ None 1 None tier/bundles/ None 1 None tier/ None 1 None", r.aws(
 		"Rules[].[Filter.Prefix,AbortIncompleteMultipartUpload.DaysAfterInitiation,NoncurrentVersionExpiration.NoncurrentDays,Expiration.Days]",
 		"s3api get-bucket-lifecycle-configuration --bucket "+bucket))
 	t.Run("the instances' user data runs the main job", func(t *testing.T) {

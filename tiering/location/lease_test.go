@@ -190,12 +190,14 @@ func (p *testProcess) requireWaiting(t *testing.T) {
 	require.ErrorIs(t, p.Delete(t.Context(), "x"), ErrUnsettled)
 	_, err := p.Check(t.Context())
 	require.NoError(t, err, "uploads go on")
+	require.NoError(t, p.MayWrite())
 	require.Empty(t, p.errorLines())
 }
 
 func (p *testProcess) requireRefused(t *testing.T) {
 	t.Helper()
 	require.ErrorIs(t, p.MayDelete(), ErrCopy)
+	require.ErrorIs(t, p.MayWrite(), ErrCopy)
 	require.ErrorIs(t, p.Delete(t.Context(), "x"), ErrCopy)
 	_, err := p.Check(t.Context())
 	require.ErrorIs(t, err, ErrCopy)

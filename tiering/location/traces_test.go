@@ -72,6 +72,20 @@ func TestOwnDataWithoutAnOwnerIsClaimedAgain(t *testing.T) {
 	}
 }
 
+func TestBundlesHideNoDataAndAreNoData(t *testing.T) {
+	store := mem.New()
+	for i := range searchLists*searchKeys + 1 {
+		overwrite(t, store, fmt.Sprintf("%s20200101T0000/1-00000000000000ab-%010d", manifest.BundlePrefix(store.Location()), i), "x")
+	}
+	o := NewOwnership(OwnershipConfig{Store: store, ClusterID: "new"})
+	folders, err := o.dataFolders(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, folders)
+	putSegment(t, store, "loc")
+	_, err = o.Check(t.Context())
+	require.ErrorIs(t, err, ErrForeign)
+}
+
 func TestUnrelatedObjectsAreNoClustersData(t *testing.T) {
 	store := mem.New()
 	for _, key := range []string{"readme", "db/backup/monday", "a/b/c/d/e.seg"} {

@@ -173,6 +173,23 @@ func TestSecondCopyRemovesReplacedSegments(t *testing.T) {
 	f.requireCopy(t, 3)
 }
 
+func TestBundlesAreNotCopied(t *testing.T) {
+	f := newFixture(t)
+	want, err := Prepare(t.Context(), f.from, f.to, time.Minute)
+	require.NoError(t, err)
+	_, err = f.from.Put(t.Context(), manifest.BundlePrefix(f.from.Location())+"20200101T0000/1-00000000000000ab-0000000001", bytes.NewReader([]byte("x")), objstore.PutOptions{})
+	require.NoError(t, err)
+	p, err := Prepare(t.Context(), f.from, f.to, time.Minute)
+	require.NoError(t, err)
+	require.Equal(t, want.Bytes, p.Bytes)
+	_, err = p.Copy(t.Context(), func(int64) {})
+	require.NoError(t, err)
+	f.requireCopy(t, 3)
+	for info := range f.to.List(t.Context(), manifest.BundlePrefix(f.to.Location()), "") {
+		t.Errorf("%s was copied", info.Key)
+	}
+}
+
 func TestDamagedSourceIsNamed(t *testing.T) {
 	f := newFixture(t)
 	damage(t, f.from, f.segments[0].Key)

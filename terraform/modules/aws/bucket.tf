@@ -75,6 +75,19 @@ resource "aws_s3_bucket_lifecycle_configuration" "tier" {
     }
   }
 
+  # A deleted bundle is of no use to a recovery, and bundles hold every byte of the bucket topics.
+  rule {
+    id     = "old-bundles"
+    status = "Enabled"
+
+    filter {
+      prefix = "${local.prefix}/bundles/"
+    }
+    noncurrent_version_expiration {
+      noncurrent_days = 1
+    }
+  }
+
   rule {
     id     = "deleted-objects"
     status = "Enabled"
