@@ -10,10 +10,9 @@ import (
 	"strandline/internal/varint"
 )
 
-// The kinds of calls. A ping, or a kind that is not known, gets an empty reply.
+// The kinds of calls. A kind that is not known, gets an empty reply.
 const (
-	kindPing byte = iota
-	kindMarkers
+	kindMarkers byte = iota + 1
 	kindVerify
 )
 
@@ -75,10 +74,6 @@ func readReply(in *varint.Reader) reply {
 	}
 	return r
 }
-
-type ping struct{}
-
-func (ping) appendTo(b []byte) []byte { return append(b, kindPing) }
 
 // markerCall asks a broker to write a marker to partitions that it leads.
 type markerCall struct {

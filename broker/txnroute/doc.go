@@ -2,25 +2,22 @@
 // leaders. A coordinator sends markers to the leaders. A leader asks a coordinator
 // whether a partition belongs to a transaction. A call to this broker uses no socket.
 //
-// Owns: finding leaders and coordinators in the image, retries, the order of
-// markers, and one stream to each broker that it calls.
+// Owns: finding leaders and coordinators in the image, retries, and the order of
+// markers.
 //
 // May not touch: the state of transactions, Kafka's codes, log files.
 //
 // # Format
 //
-// The called broker sends an empty reply with id 0 once it has taken the stream. Then
-// calls go one way and replies the other, in any order. Numbers are those of
+// Calls travel on the streams of internal/peer/ordered. Numbers are those of
 // internal/varint. Readers ignore bytes after the fields that they know.
 //
-//	frame: length u32 BE | call id u64 BE | body
 //	call:  kind | its fields (codec.go)
 //	reply: count | one code for each partition of the call
 //
 // # Goroutines
 //
-// Three per outgoing stream, two per incoming one, and one per call being served.
-// Close ends them all.
+// One per call being served, and those of the streams. Close ends them all.
 //
 // # Invariants
 //

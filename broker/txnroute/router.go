@@ -2,6 +2,7 @@ package txnroute
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -10,10 +11,15 @@ import (
 	"strandline/broker/txn"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
+	"strandline/internal/peer/ordered"
+	"strandline/internal/varint"
 	"strandline/metadata/image"
 )
 
 const (
+	streamKind = "transactions"
+	// bytesMax bounds a frame, and the frames that wait to be written.
+	bytesMax = 64 << 20
 	// callsMax bounds the unanswered calls of one stream, and those that a broker
 	// serves. A call above it is refused and tried again.
 	callsMax = 1 << 16
@@ -46,14 +52,13 @@ type Router struct {
 	ctx         context.Context // ends with Close
 	cancel      context.CancelFunc
 	unsubscribe func()
+	streams     *ordered.Streams
 	workers     sync.WaitGroup
 	coordinator atomic.Pointer[Coordinator]
 	changed     atomic.Pointer[chan struct{}] // closed when topics or brokers change
 	serving     atomic.Int64
 
 	mu        sync.Mutex
-	outgoing  map[cluster.BrokerID]*link
-	incoming  map[cluster.BrokerID]*stream
 	appending map[cluster.ProducerID]bool
 	// newest holds the highest coordinator epoch of the markers seen so far, by
 	// partition of txn.Topic. It can be ahead of the image.
@@ -70,13 +75,15 @@ func New(cfg Config) *Router {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Router{
-		cfg: cfg, outgoing: map[cluster.BrokerID]*link{}, incoming: map[cluster.BrokerID]*stream{},
-		appending: map[cluster.ProducerID]bool{}, newest: map[cluster.TopicPartition]cluster.LeaderEpoch{},
+		cfg: cfg, appending: map[cluster.ProducerID]bool{}, newest: map[cluster.TopicPartition]cluster.LeaderEpoch{},
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.changed.Store(new(make(chan struct{})))
+	r.streams = ordered.New(ordered.Config{
+		Mesh: cfg.Mesh, Kind: streamKind, Endpoint: cfg.Endpoint, BytesMax: bytesMax, CallsMax: callsMax, Accept: r.accept, Logger: cfg.Logger,
+	})
 	r.unsubscribe = cfg.Watch.Subscribe(r.follow)
-	cfg.Mesh.HandleStream(streamKind, peer.InterBroker, r.accept)
+	r.streams.Listen()
 	return r
 }
 
@@ -92,6 +99,7 @@ func (r *Router) Close() error {
 	if open {
 		r.unsubscribe()
 	}
+	r.streams.Close()
 	r.workers.Wait()
 	return nil
 }
@@ -101,14 +109,38 @@ func (r *Router) follow(_ *image.Image, d *image.Delta) {
 	if len(d.Topics)+len(d.Brokers) == 0 {
 		return
 	}
-	r.mu.Lock()
 	for _, b := range d.Brokers {
-		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) && r.outgoing[b.Old.ID] != nil {
-			r.outgoing[b.Old.ID].end()
+		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {
+			r.streams.Drop(b.Old.ID)
 		}
 	}
-	r.mu.Unlock()
 	close(*r.changed.Swap(new(make(chan struct{}))))
+}
+
+// caller waits for the reply to a call.
+type caller struct {
+	partitions int
+	answer     func(reply) // does not block
+}
+
+// call sends a call to another broker, at most once. It does not block.
+func (r *Router) call(ctx context.Context, to cluster.BrokerID, b body, c caller) {
+	fail := func() { c.answer(all(c.partitions, errUnreachable)) }
+	err := r.streams.Call(ctx, to, b.appendTo, ordered.Caller{Fail: fail, Reply: func(in *varint.Reader) bool {
+		answer := readReply(in)
+		if len(answer) != c.partitions {
+			answer = all(c.partitions, errFailed)
+		}
+		last := !answer.has(errPending)
+		c.answer(answer)
+		return last
+	}})
+	if errors.Is(err, ordered.ErrBusy) {
+		r.cfg.LimitHit(LimitCalls)
+		c.answer(all(c.partitions, errBusy))
+	} else if err != nil {
+		fail()
+	}
 }
 
 // image returns the image, and a channel that is closed when it is outdated.

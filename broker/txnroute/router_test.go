@@ -26,8 +26,7 @@ func TestMarkersTakeOneCallPerBrokerAndOneRoundTrip(t *testing.T) {
 		require.NoError(t, r.WriteMarkers(t.Context(), m, partitions))
 		w.expect("7>t-0@1", "7>t-1@2", "7>t-2@3", "7>t-3@1", "7>t-4@2", "7>t-5@3")
 		require.Equal(t, []Marker{m, m, m, m, m, m}, w.markers)
-		require.Len(t, r.outgoing, 2)
-		require.EqualValues(t, 1, r.outgoing[2].lastID)
+		require.Len(t, newDelivery(r.Router, m, partitions).plan(w.img.Load()), 3)
 
 		w.net.SetLatency(time.Millisecond)
 		began := time.Now()
@@ -237,7 +236,7 @@ func TestMalformedCallEndsTheStream(t *testing.T) {
 		for size := range whole {
 			c, _, err := w.brokers[1].cfg.Mesh.Open(t.Context(), to, streamKind)
 			require.NoError(t, err)
-			_, err = c.Write(append([]byte{3: byte(size), headBytes - 1: 1}, whole[:size]...))
+			_, err = c.Write(append([]byte{3: byte(size), 11: 1}, whole[:size]...))
 			require.NoError(t, err)
 			_, _ = io.Copy(io.Discard, c)
 		}

@@ -2,48 +2,31 @@ package txnroute
 
 import (
 	"context"
-	"net"
 	"slices"
 
 	"strandline/broker/partition"
 	"strandline/broker/txn"
 	"strandline/internal/cluster"
-	"strandline/internal/peer"
+	"strandline/internal/peer/ordered"
 	"strandline/internal/varint"
 )
 
-// accept serves the calls of another broker, and ends that broker's older stream (R3).
-func (r *Router) accept(conn net.Conn, from peer.Identity) {
-	s := newStream(r.ctx)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.ctx.Err() != nil {
-		_ = conn.Close()
-		return
-	}
-	if old := r.incoming[from.Node]; old != nil {
-		old.end()
-	}
-	r.incoming[from.Node] = s
-	s.send(0, reply{})
-	r.workers.Go(func() { s.write(conn) })
-	r.workers.Go(func() { s.read(conn, func(id uint64, in *varint.Reader) { r.dispatch(s, id, in) }) })
-}
-
-// dispatch starts to serve one call. It does not block (R5).
-func (r *Router) dispatch(s *stream, id uint64, in *varint.Reader) {
-	answer := func(outcome reply) { s.send(id, outcome) }
-	switch in.Byte() {
-	case kindMarkers:
-		if c := readMarkerCall(in); !in.Failed() {
-			r.serveMarkers(s.ctx, c, answer)
+// accept serves the calls of another broker's stream, without blocking (R5).
+func (r *Router) accept(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
+	return func(in *varint.Reader, send func(ordered.Body)) {
+		answer := func(outcome reply) { send(outcome.appendTo) }
+		switch in.Byte() {
+		case kindMarkers:
+			if c := readMarkerCall(in); !in.Failed() {
+				r.serveMarkers(ctx, c, answer)
+			}
+		case kindVerify:
+			if c := readVerifyCall(in); !in.Failed() && !r.spawn(func() { answer(r.serveVerify(ctx, c)) }) {
+				answer(all(len(c.Partitions), errBusy))
+			}
+		default:
+			answer(nil)
 		}
-	case kindVerify:
-		if c := readVerifyCall(in); !in.Failed() && !r.spawn(func() { answer(r.serveVerify(s.ctx, c)) }) {
-			answer(all(len(c.Partitions), errBusy))
-		}
-	default:
-		answer(nil)
 	}
 }
 

@@ -1,4 +1,4 @@
-package txnroute
+package ordered
 
 import (
 	"bufio"
@@ -13,11 +13,7 @@ import (
 )
 
 const (
-	streamKind = "transactions"
-	headBytes  = 12
-	// bytesMax bounds a frame, and the frames that wait to be written. A stream that
-	// exceeds it is closed.
-	bytesMax = 64 << 20
+	headBytes = 12
 	// keptBytesMax bounds the buffers that a stream keeps.
 	keptBytesMax = 64 << 10
 )
@@ -25,32 +21,36 @@ const (
 // stream is one end of a connection. Frames that are sent during a write share the
 // next one.
 type stream struct {
-	ctx    context.Context
-	end    context.CancelFunc
-	filled chan struct{} // cap 1
+	ctx      context.Context
+	end      context.CancelFunc
+	filled   chan struct{} // cap 1
+	bytesMax int
 
 	mu  sync.Mutex
 	out []byte
 }
 
-func newStream(ctx context.Context) *stream {
-	s := &stream{filled: make(chan struct{}, 1)}
+func newStream(ctx context.Context, bytesMax int) *stream {
+	s := &stream{filled: make(chan struct{}, 1), bytesMax: bytesMax}
 	s.ctx, s.end = context.WithCancel(ctx)
 	return s
 }
 
 // send queues a frame. It does not block.
-func (s *stream) send(id uint64, b body) {
+func (s *stream) send(id uint64, b Body) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := len(s.out)
-	if at > bytesMax {
+	if at > s.bytesMax {
 		s.end()
 		return
 	}
-	s.out = b.appendTo(binary.BigEndian.AppendUint64(append(s.out, 0, 0, 0, 0), id))
+	s.out = b(binary.BigEndian.AppendUint64(append(s.out, 0, 0, 0, 0), id))
 	binary.BigEndian.PutUint32(s.out[at:], uint32(len(s.out)-at-headBytes))
-	poke(s.filled)
+	select {
+	case s.filled <- struct{}{}:
+	default:
+	}
 }
 
 // write writes the queued frames until the stream ends.
@@ -86,7 +86,7 @@ func (s *stream) read(c net.Conn, take func(id uint64, in *varint.Reader)) {
 	for {
 		_, err := io.ReadFull(r, head[:])
 		size := binary.BigEndian.Uint32(head[:])
-		if err != nil || size > bytesMax {
+		if err != nil || int64(size) > int64(s.bytesMax) {
 			return
 		}
 		frame = slices.Grow(recycle(frame), int(size))[:size]

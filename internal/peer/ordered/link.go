@@ -1,0 +1,129 @@
+package ordered
+
+import (
+	"context"
+	"time"
+
+	"strandline/internal/cluster"
+	"strandline/internal/varint"
+)
+
+// A link with unanswered calls sends a ping after each silent beat. It ends after
+// silentMax such beats. So a slow call needs no timeout of its own.
+const (
+	beat      = time.Second
+	silentMax = 4
+)
+
+// link is the calling end of a stream. Streams.mu guards its fields.
+type link struct {
+	*stream
+	lastID uint64
+	calls  map[uint64]Caller
+	silent int // beats since the last frame
+}
+
+// Caller takes the outcome of a call. Its functions must not block. They run without a
+// lock of this package, and never within Call. The zero Caller expects no reply.
+type Caller struct {
+	// Reply takes a reply, and returns false if another one follows.
+	Reply func(in *varint.Reader) (last bool)
+	// Fail is called if the stream ends before the last reply.
+	Fail func()
+}
+
+// Call sends a call to another broker. It does not block.
+func (s *Streams) Call(ctx context.Context, to cluster.BrokerID, b Body, c Caller) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// Checked under the lock, so a cancelled call cannot follow the one that replaces it.
+	if ctx.Err() != nil || s.ctx.Err() != nil {
+		return ErrEnded
+	}
+	l := s.outgoing[to]
+	if l == nil || l.ctx.Err() != nil {
+		l = &link{stream: newStream(s.ctx, s.cfg.BytesMax), calls: map[uint64]Caller{}}
+		s.outgoing[to] = l
+		s.workers.Go(func() { s.connect(l, to) })
+	}
+	if len(l.calls) >= s.cfg.CallsMax {
+		return ErrBusy
+	}
+	l.lastID++
+	if c.Reply != nil {
+		l.calls[l.lastID] = c
+	}
+	l.send(l.lastID, b)
+	return nil
+}
+
+// connect opens a link and reads its replies until it ends.
+func (s *Streams) connect(l *link, to cluster.BrokerID) {
+	defer s.disconnect(l)
+	endpoint, ok := s.cfg.Endpoint(to)
+	if !ok {
+		return
+	}
+	conn, _, err := s.cfg.Mesh.Open(l.ctx, endpoint, s.cfg.Kind)
+	if err != nil {
+		s.cfg.Logger.Debug("cannot open a stream", "stream", s.cfg.Kind, "broker", to, "err", err)
+		return
+	}
+	s.workers.Go(func() { s.watch(l) })
+	taken := false
+	l.read(conn, func(id uint64, in *varint.Reader) {
+		if !taken { // the broker has closed our older streams (O2)
+			taken = true
+			s.workers.Go(func() { l.write(conn) })
+		}
+		s.replied(l, id, in)
+	})
+}
+
+func (s *Streams) replied(l *link, id uint64, in *varint.Reader) {
+	s.mu.Lock()
+	c, ok := l.calls[id]
+	l.silent = 0
+	s.mu.Unlock()
+	if ok && c.Reply(in) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(l.calls, id)
+	}
+}
+
+// disconnect ends a link and fails its calls.
+func (s *Streams) disconnect(l *link) {
+	l.end()
+	s.mu.Lock()
+	calls := l.calls
+	l.calls = nil
+	s.mu.Unlock()
+	for _, c := range calls {
+		c.Fail()
+	}
+}
+
+// watch closes a link when the other broker stops responding.
+func (s *Streams) watch(l *link) {
+	tick := time.NewTicker(beat)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-l.ctx.Done():
+			return
+		}
+		s.mu.Lock()
+		if len(l.calls) > 0 {
+			l.silent++
+		}
+		silent := l.silent
+		s.mu.Unlock()
+		if silent > silentMax {
+			l.end()
+		} else if silent > 0 {
+			l.send(0, ping)
+		}
+	}
+}
