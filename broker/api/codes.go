@@ -140,6 +140,7 @@ var codes = []struct {
 	{partition.ErrCoordinatorFenced, codeCoordinatorFenced},
 	// Retriable: the retry gets the coordinator's present answer.
 	{partition.ErrUnverified, codeNotEnoughReplicas},
+	{partition.ErrSendAgain, codeNotEnoughReplicas},
 	{partition.ErrNotEnoughReplicas, codeNotEnoughReplicas},
 	{partition.ErrNotEnoughReplicasAfterAppend, codeNotEnoughReplicasAppended},
 	{partition.ErrPolicyViolation, codePolicyViolation},

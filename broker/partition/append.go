@@ -29,7 +29,7 @@ func (p *Partition) Append(req AppendRequest) (AppendResult, *PendingAck, error)
 	}
 	s := scratches.Get().(*scratch)
 	defer s.free()
-	form, err := p.conform(req, settings, s)
+	form, err := former{p.name, p.cfg.Now}.conform(req, settings, s)
 	if err != nil {
 		return AppendResult{}, nil, err
 	}
@@ -52,6 +52,10 @@ func (p *Partition) afterAppend(req AppendRequest, result AppendResult, rolled b
 	defer p.mu.Unlock()
 	r := p.role.Load()
 	p.takeEndLocked(r)
+	if f := req.Forwarded; f != nil && f.Bundled.Spans != nil && !result.Duplicate {
+		p.mu.references.trim(p.HighWatermark())
+		p.mu.references.add(req.Records, f.Bundled)
+	}
 	wakeAll(p.mu.followerWaiters)
 	unflushed := int64(p.log.EndOffset() - p.log.FlushedOffset())
 	due := flushed(settings) || unflushed >= settings.FlushMessages || soleCopyOfTxn(r, req.Records)
@@ -126,7 +130,7 @@ func (p *Partition) Withheld() error {
 }
 
 // refusal maps a recordbatch error to this package's errors.
-func (p *Partition) refusal(err error) error {
+func refusal(name string, err error) error {
 	var rejected *recordbatch.RejectedError
 	switch {
 	case errors.As(err, &rejected):
@@ -137,15 +141,15 @@ func (p *Partition) refusal(err error) error {
 		for _, r := range rejected.Records {
 			out.Records = append(out.Records, RecordError{BatchIndex: r.Index, Message: r.Message})
 		}
-		return fmt.Errorf("%s: %w", p.name, out)
+		return fmt.Errorf("%s: %w", name, out)
 	case errors.Is(err, recordbatch.ErrInvalid), errors.Is(err, recordbatch.ErrBadCount):
-		return p.wrap(ErrInvalidRecord, err)
+		return wrap(name, ErrInvalidRecord, err)
 	case errors.Is(err, recordbatch.ErrBadMagic):
-		return p.wrap(ErrUnsupportedMagic, err)
+		return wrap(name, ErrUnsupportedMagic, err)
 	case errors.Is(err, recordbatch.ErrUnknownCodec):
-		return p.wrap(ErrUnsupportedCompression, err)
+		return wrap(name, ErrUnsupportedCompression, err)
 	}
-	return p.wrap(ErrCorruptBatch, err)
+	return wrap(name, ErrCorruptBatch, err)
 }
 
 // writeLocked appends; writeMu is held. The flag says that the append sealed a
@@ -175,7 +179,7 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 	for rest := req.Records; len(rest) > 0; {
 		var b recordbatch.Batch
 		if b, rest, err = recordbatch.First(rest); err != nil {
-			return AppendResult{}, false, p.refusal(err)
+			return AppendResult{}, false, refusal(p.name, err)
 		}
 		b.SetBaseOffset(next)
 		b.SetPartitionLeaderEpoch(r.LeaderEpoch)
@@ -201,7 +205,7 @@ func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (
 	for rest := req.Records; len(rest) > 0; {
 		b, more, err := recordbatch.First(rest)
 		if err != nil {
-			return verdict, p.refusal(err)
+			return verdict, refusal(p.name, err)
 		}
 		rest = more
 		if !b.HasProducerID() {
@@ -211,6 +215,9 @@ func (p *Partition) checkProducers(req *AppendRequest, settings *config.Topic) (
 			verdict, err = p.log.Producers().Check(b)
 		} else {
 			err = p.log.Producers().CheckFromCoordinator(b)
+		}
+		if err == nil && req.Origin == FromClient && !verdict.Duplicate {
+			err = p.checkWay(req, b)
 		}
 		if err == nil && b.IsTransactional() && !verdict.Duplicate {
 			err = p.checkTxn(req, b, settings)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"strandline/broker/storage/recordbatch"
 	"strandline/metadata/config"
@@ -37,15 +38,21 @@ type conformed struct {
 	upgraded, recompressed int // records
 }
 
+// former brings appends into their stored form.
+type former struct {
+	name string // of the partition, for messages
+	now  func() time.Time
+}
+
 // conform checks each batch and brings it into its stored form. Message sets of
 // the old formats become batches. A batch is compressed anew if it is irregular
 // or the topic wants another codec. Other batches are not copied. The result is
 // valid until the scratch is freed.
-func (p *Partition) conform(req AppendRequest, settings *config.Topic, s *scratch) (conformed, error) {
+func (f former) conform(req AppendRequest, settings *config.Topic, s *scratch) (conformed, error) {
 	rules := recordbatch.Rules{
 		KeysRequired:    settings.CleanupPolicy.Compact(),
 		LogAppendTime:   settings.TimestampType == config.LogAppendTime,
-		CheckTimestamps: true, Now: p.cfg.Now(),
+		CheckTimestamps: true, Now: f.now(),
 		TimestampBefore: settings.TimestampBeforeMax, TimestampAfter: settings.TimestampAfterMax,
 		RecordBytesMax: int(settings.MaxDecompressedBytes),
 	}
@@ -54,28 +61,28 @@ func (p *Partition) conform(req AppendRequest, settings *config.Topic, s *scratc
 		err error
 	)
 	switch {
-	case req.Origin != FromClient:
-		out, err = p.verify(req.Records)
+	case req.Origin != FromClient, req.Forwarded != nil:
+		out, err = f.verify(req.Records)
 	case req.MessageSet:
-		out, err = p.upgrade(req.Records, settings, &rules, s)
+		out, err = f.upgrade(req.Records, settings, &rules, s)
 	default:
-		out, err = p.examine(req.Records, settings, &rules, s)
+		out, err = f.examine(req.Records, settings, &rules, s)
 	}
 	if err == nil && int64(len(out.records)) > settings.SegmentBytes {
-		err = fmt.Errorf("%s: %w: %d bytes, segment.bytes %d", p.name, ErrRecordListTooLarge, len(out.records), settings.SegmentBytes)
+		err = fmt.Errorf("%s: %w: %d bytes, segment.bytes %d", f.name, ErrRecordListTooLarge, len(out.records), settings.SegmentBytes)
 	}
 	return out, err
 }
 
-// verify checks batches that this broker made.
-func (p *Partition) verify(records []byte) (conformed, error) {
+// verify checks batches that a broker has made or prepared.
+func (f former) verify(records []byte) (conformed, error) {
 	for rest, first := records, true; len(rest) > 0 || first; first = false {
 		b, more, err := recordbatch.First(rest)
 		if err == nil {
 			err = b.Verify()
 		}
 		if err != nil {
-			return conformed{}, p.refusal(err)
+			return conformed{}, refusal(f.name, err)
 		}
 		rest = more
 	}
@@ -84,43 +91,43 @@ func (p *Partition) verify(records []byte) (conformed, error) {
 
 // examine checks the one batch that a client sent. The size limit applies both
 // before and after recompression.
-func (p *Partition) examine(records []byte, settings *config.Topic, rules *recordbatch.Rules, s *scratch) (conformed, error) {
+func (f former) examine(records []byte, settings *config.Topic, rules *recordbatch.Rules, s *scratch) (conformed, error) {
 	if size, err := recordbatch.PeekBytes(records); err == nil {
-		if err := p.tooLarge(size, settings); err != nil {
+		if err := f.tooLarge(size, settings); err != nil {
 			return conformed{}, err
 		}
 	}
 	b, rest, err := recordbatch.First(records)
 	if err != nil {
-		return conformed{}, p.refusal(err)
+		return conformed{}, refusal(f.name, err)
 	}
 	if len(rest) > 0 {
-		return conformed{}, fmt.Errorf("%s: %w: more than one batch for a partition", p.name, ErrInvalidRecord)
+		return conformed{}, fmt.Errorf("%s: %w: more than one batch for a partition", f.name, ErrInvalidRecord)
 	}
 	found, err := examineOne(b, rules)
 	if errors.Is(err, recordbatch.ErrBadCompression) {
-		return conformed{}, p.wrap(ErrBadCompression, err)
+		return conformed{}, wrap(f.name, ErrBadCompression, err)
 	}
 	if err != nil {
-		return conformed{}, p.refusal(err)
+		return conformed{}, refusal(f.name, err)
 	}
 	codec, level := target(settings, b.Compression())
 	// Apache Kafka renumbers records only when it changes their codec.
 	if codec == b.Compression() && found.Misnumbered {
-		return conformed{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on", p.name, ErrBadCompression)
+		return conformed{}, fmt.Errorf("%s: %w: the offset deltas are not 0, 1, 2 and so on", f.name, ErrBadCompression)
 	}
 	if codec == b.Compression() && !found.Irregular {
 		return conformed{records: records}, nil
 	}
 	if s.stored, err = b.AppendRewritten(s.stored[:0], found, codec, level); err != nil {
-		return conformed{}, p.refusal(err)
+		return conformed{}, refusal(f.name, err)
 	}
-	return conformed{records: s.stored, recompressed: int(b.RecordCount())}, p.tooLarge(len(s.stored), settings)
+	return conformed{records: s.stored, recompressed: int(b.RecordCount())}, f.tooLarge(len(s.stored), settings)
 }
 
 // upgrade makes batches of a message set, with the set's codec where the topic
 // wants the producer's. A set whose records fit no single batch becomes several.
-func (p *Partition) upgrade(set []byte, settings *config.Topic, rules *recordbatch.Rules, s *scratch) (conformed, error) {
+func (f former) upgrade(set []byte, settings *config.Topic, rules *recordbatch.Rules, s *scratch) (conformed, error) {
 	var (
 		up  recordbatch.Upgraded
 		err error
@@ -128,10 +135,10 @@ func (p *Partition) upgrade(set []byte, settings *config.Topic, rules *recordbat
 	s.decoder.SetLimit(int(settings.MaxDecompressedBytes))
 	s.plain, up, err = s.decoder.AppendUpgraded(s.plain[:0], set, int(settings.MaxMessageBytes))
 	if err != nil {
-		return conformed{}, p.refusal(err)
+		return conformed{}, refusal(f.name, err)
 	}
 	if up.Messages == 0 {
-		return conformed{}, fmt.Errorf("%s: %w: no message", p.name, ErrInvalidRecord)
+		return conformed{}, fmt.Errorf("%s: %w: no message", f.name, ErrInvalidRecord)
 	}
 	out := conformed{records: s.plain, upgraded: up.Messages}
 	codec, level := target(settings, up.Codec)
@@ -142,7 +149,7 @@ func (p *Partition) upgrade(set []byte, settings *config.Topic, rules *recordbat
 			_, err = examineOne(b, rules)
 		}
 		if err != nil {
-			return conformed{}, p.refusal(err)
+			return conformed{}, refusal(f.name, err)
 		}
 		size := len(b)
 		if codec != recordbatch.None {
@@ -150,7 +157,7 @@ func (p *Partition) upgrade(set []byte, settings *config.Topic, rules *recordbat
 			s.stored = b.AppendCompressed(s.stored, codec, level)
 			size, out.records = len(s.stored)-at, s.stored
 		}
-		if err := p.tooLarge(size, settings); err != nil {
+		if err := f.tooLarge(size, settings); err != nil {
 			return conformed{}, err
 		}
 	}
@@ -183,9 +190,9 @@ func target(settings *config.Topic, produced recordbatch.Codec) (recordbatch.Cod
 	return codec, codec.DefaultLevel()
 }
 
-func (p *Partition) tooLarge(bytes int, settings *config.Topic) error {
+func (f former) tooLarge(bytes int, settings *config.Topic) error {
 	if bytes > int(settings.MaxMessageBytes) {
-		return fmt.Errorf("%s: %w: %d bytes, max.message.bytes %d", p.name, ErrMessageTooLarge, bytes, settings.MaxMessageBytes)
+		return fmt.Errorf("%s: %w: %d bytes, max.message.bytes %d", f.name, ErrMessageTooLarge, bytes, settings.MaxMessageBytes)
 	}
 	return nil
 }

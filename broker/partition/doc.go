@@ -66,6 +66,9 @@
 //     stays whole until the tier has every offset at which it may lack a tombstone.
 //   - P16 A segment that starts below the floor is sealed, and is removed as soon as
 //     P4 allows it.
+//   - P17 (B6) A forwarded transactional batch is not appended after a marker of its producer
+//     that the receiver's log lacked when the batch arrived there.
+//   - P18 In a bucket topic, the first batch of a producer is not overtaken by a later one.
 //
 // # Errors
 //

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"strandline/broker/storage/producerstate"
 )
 
 // Outcomes that broker/api maps to Kafka codes.
@@ -52,6 +54,8 @@ var (
 	// ErrUnverified: a batch would open a transaction without a valid guard. Nothing
 	// was appended, and the batch may be verified again.
 	ErrUnverified = errors.New("unverified transaction")
+	// ErrSendAgain: a batch of a bucket topic may have been overtaken. Nothing was appended.
+	ErrSendAgain = producerstate.ErrSendAgain
 	// ErrCoordinatorFenced: a marker of a former transaction coordinator.
 	ErrCoordinatorFenced = errors.New("fenced transaction coordinator")
 	// ErrNotEnoughReplicas: the in-sync set is below min.insync.replicas, and

@@ -22,6 +22,8 @@ type FetchPosition struct {
 	// Unsynced says that the position must not be sent yet, because the leader would
 	// take it as durable. Call AwaitSynced and ask again.
 	Unsynced bool
+	// Bucket says that the topic has write.path=bucket.
+	Bucket bool
 }
 
 // Fetched is a leader's answer without an error or a divergence.
@@ -45,7 +47,7 @@ func (p *Partition) FetchPosition() (FetchPosition, bool) {
 	b := p.bounds()
 	at := FetchPosition{
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, Offset: b.end, LastEpoch: cluster.NoLeaderEpoch,
-		LogStartOffset: b.start, HighWatermark: b.mark, Unsynced: p.unsynced(b),
+		LogStartOffset: b.start, HighWatermark: b.mark, Unsynced: p.unsynced(b), Bucket: p.settings.Load().Bucket,
 	}
 	if epoch, ok := p.log.EpochAt(b.end - 1); ok && b.start < b.end && !planted.On(planted.SkipTruncation) {
 		at.LastEpoch = epoch

@@ -24,7 +24,12 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 	if err != nil {
 		return ReadResult{}, err
 	}
-	result, err := p.readLocal(req)
+	var result ReadResult
+	if req.TakesReferences && electable {
+		result, err = p.readReferences(req)
+	} else {
+		result, err = p.readLocal(req)
+	}
 	switch {
 	case err != nil:
 		return ReadResult{}, err

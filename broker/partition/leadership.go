@@ -124,6 +124,9 @@ func (p *Partition) setRole(r *role, reset bool) {
 	if reset {
 		p.failAcksLocked(p.wrap(ErrNotLeader, nil))
 	}
+	if !r.leading && !r.elected { // the log may now be truncated
+		p.mu.references = nil
+	}
 	if r.leading {
 		p.hasLed = true
 		shrank, grew := p.mu.sync.adopt(r.Leadership, time.Now())

@@ -109,6 +109,10 @@ type Partition struct {
 	copied copyStep
 	// verifications are those of this tenure; under writeMu.
 	verifications producerstate.Verifications
+	// newcomers applies from the first write.path=bucket on (everBucket), because batches
+	// may still be on their way after a switch back; under writeMu.
+	newcomers  producerstate.Newcomers
+	everBucket atomic.Bool
 
 	flushers sync.WaitGroup
 	ctx      context.Context // ends with Close
@@ -120,6 +124,7 @@ type Partition struct {
 		roleWaiters              map[*Waiter]struct{} // nil until there is one
 		sync                     syncState            // as leader
 		leaderMark               cluster.Offset       // as follower: the leader's high watermark, within this log
+		references               references           // as leader
 		// end is the log's end offset as far as txns takes it into account.
 		end  cluster.Offset
 		txns producerstate.Unstable
@@ -171,6 +176,7 @@ func New(cfg Config) *Partition {
 	p.mu.followerWaiters = map[*Waiter]struct{}{}
 	settings := cfg.Settings
 	p.settings.Store(&settings)
+	p.everBucket.Store(settings.Bucket)
 	p.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})
 	if cfg.Remote != nil {
 		// Without a catalog entry, the partition has no remote data.
@@ -217,6 +223,7 @@ func (p *Partition) FlushedOffset() cluster.Offset { return p.log.FlushedOffset(
 
 // SetConfig changes the topic's effective configuration while the replica runs.
 func (p *Partition) SetConfig(settings config.Topic) {
+	p.everBucket.CompareAndSwap(false, settings.Bucket)
 	if was := p.settings.Swap(&settings); was.CleanupPolicy.Compact() && !was.Tiered && !settings.CleanupPolicy.Compact() {
 		p.compactedUntil.Store(int64(p.log.EndOffset()))
 	}
@@ -304,11 +311,13 @@ func (p *Partition) storage(err error) error {
 	return p.fail(err)
 }
 
-func (p *Partition) wrap(kind, cause error) error {
+func (p *Partition) wrap(kind, cause error) error { return wrap(p.name, kind, cause) }
+
+func wrap(name string, kind, cause error) error {
 	if cause == nil || errors.Is(cause, kind) {
-		return fmt.Errorf("%s: %w", p.name, errors.Join(kind))
+		return fmt.Errorf("%s: %w", name, errors.Join(kind))
 	}
-	return fmt.Errorf("%s: %w: %w", p.name, kind, cause)
+	return fmt.Errorf("%s: %w: %w", name, kind, cause)
 }
 
 // Close stops serving, fails pending requests and closes the log. With clean it

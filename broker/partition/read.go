@@ -90,6 +90,9 @@ func (p *Partition) readLocal(req ReadRequest) (ReadResult, error) {
 			return p.result(req, b, ReadResult{}), p.outOfRange(req.Offset, b)
 		}
 		bound := b.visible(req.Replica, req.ReadCommitted)
+		if req.below != nil {
+			bound = min(bound, *req.below)
+		}
 		if req.Offset >= bound {
 			return p.result(req, b, ReadResult{}), nil
 		}

@@ -40,6 +40,8 @@ type AppendRequest struct {
 	TxnVersion int16
 	// Guard comes from BeginVerification, if Records is a transactional batch.
 	Guard producerstate.Guard
+	// Forwarded is set if Records comes from Prepare.
+	Forwarded *Forwarded
 }
 
 // AppendResult is the outcome of an append.
@@ -88,6 +90,10 @@ type ReadRequest struct {
 	// PastEnd makes that follower answer an offset past its log with ErrPastEnd and its
 	// offsets, and not with ErrNotLeader. The caller must then ask the leader.
 	PastEnd bool
+	// TakesReferences says that a follower can read bundles.
+	TakesReferences bool
+
+	below *cluster.Offset // bounds the read, if set
 }
 
 // ReadResult is the result of a read. Offsets are always set where the error is
@@ -111,6 +117,8 @@ type ReadResult struct {
 	// TombstonesBelow tells a follower that tombstones below this offset may be missing
 	// from the leader's log. It is 0 if that cannot concern the follower.
 	TombstonesBelow cluster.Offset
+	// References replace the regions for a follower that takes them. Bytes is then 0.
+	References []Reference
 }
 
 // Divergence is the end of the newest epoch that both logs may share.

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"strandline/broker/storage/producerstate"
@@ -101,6 +102,8 @@ func (p *Partition) producerError(err error) error {
 		return p.wrap(ErrInvalidTxnState, err)
 	case errors.Is(err, producerstate.ErrCoordinatorFenced):
 		return p.wrap(ErrCoordinatorFenced, err)
+	case errors.Is(err, producerstate.ErrSendAgain):
+		return fmt.Errorf("%s: %w", p.name, err)
 	case errors.Is(err, producerstate.ErrUnverified):
 		return p.wrap(ErrUnverified, err)
 	}

@@ -15,5 +15,7 @@ const (
 	MarkerToOnePartition Bug = "marker-to-one-partition"
 	PendingOffsetVisible Bug = "pending-offset-visible"
 	PurgeTombstoneEarly  Bug = "purge-tombstone-early"
+	BundlesOutOfOrder    Bug = "bundles-out-of-order"
+	BatchAfterItsMarker  Bug = "batch-after-its-marker"
 	SwapByDeposedLeader  Bug = "swap-by-deposed-leader"
 )

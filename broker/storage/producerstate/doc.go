@@ -29,10 +29,12 @@
 //     or whose marker is not below the high watermark.
 //   - S6 Verifications.Check lets a batch open a transaction only if no marker that
 //     could have ended it was appended since Begin.
+//   - S7 Newcomers.Check accepts an unknown producer above sequence 0 only at the lowest
+//     sequence that it has refused.
 //
 // # Errors
 //
-// ErrOutOfOrderSequence, ErrInvalidProducerEpoch, ErrInvalidTxnState, ErrUnverified and
-// ErrCoordinatorFenced refuse a batch. Load returns errors that match
+// ErrOutOfOrderSequence, ErrInvalidProducerEpoch, ErrInvalidTxnState, ErrUnverified,
+// ErrSendAgain and ErrCoordinatorFenced refuse a batch. Load returns errors that match
 // ErrCorruptSnapshot; the owner then deletes the file and takes an older one.
 package producerstate

@@ -231,7 +231,7 @@ func (m *Manager) updateMarker(b recordbatch.Batch, now time.Time) (EndedTxn, bo
 		m.closeTxn(ended)
 	}
 	p.setEpoch(b.ProducerEpoch())
-	p.coordinatorEpoch = marker.CoordinatorEpoch
+	p.coordinatorEpoch, p.afterMarker = marker.CoordinatorEpoch, b.NextOffset()
 	p.lastTimestamp = b.MaxTimestamp()
 	p.txnFirst = cluster.NoOffset
 	m.touch(p, now)

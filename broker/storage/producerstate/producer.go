@@ -30,6 +30,7 @@ type producer struct {
 	coordinatorEpoch int32
 	lastTimestamp    int64
 	txnFirst         cluster.Offset
+	afterMarker      cluster.Offset // see Manager.AfterMarker
 	lastSeen         time.Time
 
 	batches      [BatchesKept]batchMeta // of this epoch, oldest first

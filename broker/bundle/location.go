@@ -1,0 +1,17 @@
+package bundle
+
+import "strandline/internal/cluster"
+
+// Location is the place of one append's batches in a bundle.
+type Location struct {
+	Spans            map[cluster.BrokerID]Span // shared; must not be changed
+	Position, Length int
+	CRC              uint32
+}
+
+// For returns the reference for a broker, or false if its span lacks the batches.
+func (l Location) For(reader cluster.BrokerID) (Ref, bool) {
+	s, ok := l.Spans[reader]
+	return Ref{Span: s, Position: l.Position, Length: l.Length, CRC: l.CRC},
+		ok && l.Position >= s.Position && l.Position+l.Length <= s.Position+s.Length
+}

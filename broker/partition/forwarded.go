@@ -1,0 +1,75 @@
+package partition
+
+import (
+	"bytes"
+	"fmt"
+
+	"strandline/broker/bundle"
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/internal/planted"
+)
+
+// Forwarded describes batches that Prepare has checked on a replica, perhaps on another one.
+type Forwarded struct {
+	Arrival Arrival
+	// Bundled is where followers find the batches. Its Spans are nil if no bundle has them.
+	Bundled bundle.Location
+}
+
+// Arrival is the end of the receiving replica's log when a batch arrived there.
+type Arrival struct {
+	End       cluster.Offset      // NoOffset: not checked
+	LastEpoch cluster.LeaderEpoch // NoLeaderEpoch in an empty log
+}
+
+// Prepared is a client's append in its stored form.
+type Prepared struct {
+	Records                []byte // a copy
+	Arrival                Arrival
+	Upgraded, Recompressed int // as in AppendResult
+}
+
+// Prepare checks and converts a client's records as Append would, in any role. The leader
+// then stores the result unchanged, apart from the header.
+func (p *Partition) Prepare(req AppendRequest) (Prepared, error) {
+	if err := p.online(); err != nil {
+		return Prepared{}, err
+	}
+	at := Arrival{End: p.log.EndOffset(), LastEpoch: cluster.NoLeaderEpoch}
+	if epoch, ok := p.log.EpochAt(at.End - 1); ok && p.log.StartOffset() < at.End {
+		at.LastEpoch = epoch
+	}
+	s := scratches.Get().(*scratch)
+	defer s.free()
+	form, err := former{p.name, p.cfg.Now}.conform(req, p.settings.Load(), s)
+	return Prepared{Records: bytes.Clone(form.records), Arrival: at, Upgraded: form.upgraded, Recompressed: form.recompressed}, err
+}
+
+// checkWay applies the rules for a batch that may have been overtaken on its way (P17, P18);
+// writeMu is held.
+func (p *Partition) checkWay(req *AppendRequest, b recordbatch.Batch) error {
+	if f := req.Forwarded; f != nil && f.Arrival.End >= 0 && b.IsTransactional() && !planted.On(planted.BatchAfterItsMarker) {
+		// Markers from before this tenure may be known only from a snapshot.
+		afterMarker := max(p.role.Load().epochStart, p.log.Producers().AfterMarker(b.ProducerID()))
+		if p.sharedUntil(f.Arrival) < afterMarker {
+			return fmt.Errorf("%w: it may have arrived before the last marker of producer %d", producerstate.ErrSendAgain, b.ProducerID())
+		}
+	}
+	if req.Forwarded == nil && !p.everBucket.Load() {
+		return nil
+	}
+	return p.newcomers.Check(p.log.Producers(), b, p.cfg.Now())
+}
+
+// sharedUntil returns up to where the receiver's log was equal to this one, or NoOffset.
+func (p *Partition) sharedUntil(a Arrival) cluster.Offset {
+	if a.LastEpoch < 0 {
+		return a.End
+	}
+	if found, end, ok := p.log.EpochEnd(a.LastEpoch); ok && found == a.LastEpoch {
+		return min(a.End, end)
+	}
+	return cluster.NoOffset
+}

@@ -1,0 +1,91 @@
+package partition
+
+import (
+	"slices"
+	"sort"
+
+	"strandline/broker/bundle"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+)
+
+// referencesMax bounds a partition's table while its high watermark stands still.
+const referencesMax = 4096
+
+// Reference stands for one batch. The follower reads the batch from a bundle, and
+// replaces its header with the one that the leader wrote.
+type Reference struct {
+	Header [recordbatch.HeaderBytes]byte
+	Ref    bundle.Ref
+}
+
+// references lists a leader's batches that are in bundles and that a member of the ISR may
+// still lack, by offset. It is in memory only, and a missing entry costs only traffic.
+type references []bundled
+
+type bundled struct {
+	base, next cluster.Offset
+	header     [recordbatch.HeaderBytes]byte
+	at         bundle.Location
+}
+
+// add notes an append of records. It ignores one of several batches, which old formats yield.
+func (t *references) add(records []byte, at bundle.Location) {
+	b, rest, err := recordbatch.First(records)
+	if err != nil || len(rest) > 0 || len(b) != at.Length || len(*t) >= referencesMax {
+		return
+	}
+	*t = append(*t, bundled{base: b.BaseOffset(), next: b.NextOffset(), header: [recordbatch.HeaderBytes]byte(b), at: at})
+}
+
+// trim drops the batches below the high watermark.
+func (t *references) trim(mark cluster.Offset) {
+	if n := t.from(mark); n == len(*t) {
+		*t = nil
+	} else {
+		*t = slices.Delete(*t, 0, n)
+	}
+}
+
+// from returns the index of the first batch that starts at or after an offset.
+func (t references) from(offset cluster.Offset) int {
+	return sort.Search(len(t), func(i int) bool { return t[i].base >= offset })
+}
+
+// find returns the consecutive references that answer a follower's read. Without any, the
+// follower gets bytes, up to the next batch that has a reference or else up to end.
+func (t references) find(req *ReadRequest, end cluster.Offset) (refs []Reference, next cluster.Offset) {
+	next, room := req.Offset, req.MaxBytes
+	for _, b := range t[t.from(req.Offset):] {
+		ref, ok := b.at.For(req.Replica)
+		switch {
+		case len(refs) > 0 && (!ok || b.base != next || ref.Length > room):
+			return refs, next
+		case !ok:
+			continue
+		case b.base != next:
+			return nil, b.base
+		case ref.Length > room && !req.MinOneBatch:
+			return nil, next
+		}
+		refs, next, room = append(refs, Reference{b.header, ref}), b.next, room-ref.Length
+	}
+	if len(refs) > 0 {
+		return refs, next
+	}
+	return nil, end
+}
+
+// readReferences answers a follower that takes references. The end of the log is read
+// together with the table, so no batch is sent before its reference is noted.
+func (p *Partition) readReferences(req ReadRequest) (ReadResult, error) {
+	p.mu.Lock()
+	p.mu.references.trim(p.HighWatermark())
+	refs, next := p.mu.references.find(&req, p.mu.end)
+	p.mu.Unlock()
+	if len(refs) > 0 {
+		return p.result(req, p.bounds(), ReadResult{References: refs, NextOffset: next}), nil
+	}
+	req.below = &next
+	return p.readLocal(req)
+}

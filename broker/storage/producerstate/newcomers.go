@@ -1,0 +1,60 @@
+package producerstate
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+)
+
+// ErrSendAgain refuses a batch that may be out of its place. A retry finds out.
+var ErrSendAgain = errors.New("the batch must be sent again")
+
+const (
+	// newcomersMax bounds a partition's newcomers. A dropped one is refused once more.
+	newcomersMax = 10_000
+	// newcomerKept is how long a refused sequence blocks higher ones. Its client may have
+	// given it up.
+	newcomerKept = time.Minute
+)
+
+// Newcomers closes the hole in S2 where a producer's batches may take different ways to
+// the leader (S7). The zero value is empty.
+type Newcomers struct {
+	lowest map[cluster.ProducerID]refusedBatch
+}
+
+type refusedBatch struct {
+	epoch    cluster.ProducerEpoch
+	sequence int32
+	at       time.Time
+}
+
+// Check judges a data batch that has passed the manager's checks. A client retries in
+// order, so the lowest refused sequence has no predecessor on its way when it returns.
+func (n *Newcomers) Check(m *Manager, b recordbatch.Batch, now time.Time) error {
+	id, epoch, sequence := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
+	lowest, refused := n.lowest[id]
+	if m.producers[id] != nil || sequence <= 0 || refused && epoch == lowest.epoch && sequence == lowest.sequence {
+		delete(n.lowest, id)
+		return nil
+	}
+	if n.lowest == nil || !refused && len(n.lowest) >= newcomersMax {
+		n.lowest = map[cluster.ProducerID]refusedBatch{}
+	}
+	if !refused || now.Sub(lowest.at) > newcomerKept || epoch > lowest.epoch || epoch == lowest.epoch && sequence < lowest.sequence {
+		n.lowest[id] = refusedBatch{epoch, sequence, now}
+	}
+	return fmt.Errorf("%w: producer %d is new here and starts at sequence %d", ErrSendAgain, id, sequence)
+}
+
+// AfterMarker returns the offset after the producer's last marker. It is 0 if Update has
+// seen none, because snapshots do not hold it.
+func (m *Manager) AfterMarker(id cluster.ProducerID) cluster.Offset {
+	if p := m.producers[id]; p != nil {
+		return p.afterMarker
+	}
+	return 0
+}
