@@ -12,6 +12,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/recordbatch"
+	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 	"strandline/metadata/access"
@@ -36,6 +37,9 @@ type production struct {
 	call    call
 	// txn holds the transactional batches of a request with a transactional id.
 	txn map[cluster.TopicPartition]*txnBatch
+	// outbound is empty without a bucket topic. inbound is nil for a client's request.
+	outbound outbound
+	inbound  *inbound
 	// Set only for a deferred response.
 	deadline time.Time
 	// holding: batches wait for disk space, at most until holdUntil.
@@ -64,7 +68,7 @@ func (p *production) free() {
 	// The request's records and strings point into a frame that has been released.
 	clear(p.req.Topics[:cap(p.req.Topics)])
 	p.req.TransactionID, p.txn = nil, nil
-	p.call = call{}
+	p.call, p.outbound = call{}, outbound{}
 	productions.Put(p)
 }
 
@@ -84,6 +88,10 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred,
 	}
 	held := h.appendAll(p, img, c.holds.retry())
 	c.Quota.Finish()
+	if err := p.submit(ctx); err != nil {
+		p.free()
+		return nil, err
+	}
 	if p.req.Acks == 0 {
 		defer p.free()
 		for i := range held { // the client does not wait, so neither do they
@@ -96,23 +104,39 @@ func (h *Handler) produce(ctx context.Context, c call, out *wire.Out) (Deferred,
 		}
 		return nil, nil
 	}
-	if len(p.waiting) == 0 && len(held) == 0 {
+	if len(p.waiting) == 0 && len(held) == 0 && p.outbound.pending == nil {
 		p.respond(out)
 		p.free()
 		return nil, nil
 	}
 	p.detach()
-	if len(held) > 0 {
-		p.holding, p.holdUntil = true, time.Now().Add(holdFor(time.Until(p.deadline)))
-		c.holds.add(h, held)
-	}
+	p.hold(held)
 	return p, nil
+}
+
+// topic finds the i-th topic of the request, if its records may be appended.
+func (p *production) topic(img *image.Image, i int) (*image.Topic, int16) {
+	switch from := &p.req.Topics[i]; {
+	case p.denied != codeNone:
+		return nil, p.denied
+	case p.inbound != nil:
+		return p.inbound.topic(img, i)
+	default:
+		return p.h.permittedTopic(p.call, access.Write, img, p.req.Version >= 13, from.Topic, from.TopicID)
+	}
+}
+
+func (p *production) result(at waiting) *kmsg.ProduceResponseTopicPartition {
+	return &p.resp.Topics[at.topic].Partitions[at.partition]
 }
 
 // appendAll appends what the request holds and fills the response. It returns the
 // batches that must wait for disk space, which includes those of blocked partitions.
 func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster.TopicPartition]error) (held []heldBatch) {
-	byID := p.req.Version >= 13
+	var client traffic.Client
+	if p.inbound == nil {
+		client = meterOf(h, p.call, p.call.from.Zone)
+	}
 	p.resp.Default()
 	p.resp.Brokers = nil
 	p.resp.Topics = resize(p.resp.Topics, len(p.req.Topics))
@@ -123,10 +147,7 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 			to.Partitions = nil
 		}
 		to.Partitions = resize(to.Partitions, len(from.Partitions))
-		topic, code := (*image.Topic)(nil), p.denied
-		if code == codeNone {
-			topic, code = h.permittedTopic(p.call, access.Write, img, byID, from.Topic, from.TopicID)
-		}
+		topic, code := p.topic(img, i)
 		for j := range from.Partitions {
 			result := &to.Partitions[j]
 			*result = kmsg.ProduceResponseTopicPartition{}
@@ -140,9 +161,14 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 				continue
 			}
 			at, records := waiting{topic: i, partition: j}, from.Partitions[j].Records
-			full := blocked[cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}]
-			if full == nil {
-				at.ack, full = h.appendAsLeader(p, topic, records, result)
+			tp := cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}
+			client.Count(traffic.Produce, topic.ID, len(records))
+			full := blocked[tp]
+			if p.forwards(img, topic, result.Partition) {
+				p.prepare(topic, at, records, full)
+				full = nil
+			} else if p.call.lane.Await(tp); full == nil {
+				at.ack, full = h.appendAsLeader(p, topic, records, at)
 			}
 			if full != nil {
 				held = append(held, heldBatch{of: p, at: at, topic: topic, records: bytes.Clone(records), cause: full})
@@ -160,7 +186,8 @@ func (h *Handler) appendAll(p *production, img *image.Image, blocked map[cluster
 
 // appendOne appends to one partition and fills its result. On a full disk it
 // returns the cause and leaves records and result unchanged.
-func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, result *kmsg.ProduceResponseTopicPartition) (_ PendingAck, full error) {
+func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, at waiting) (_ PendingAck, full error) {
+	result := p.result(at)
 	replica, code := h.replica(topic, result.Partition)
 	if code == codeKafkaStorageError {
 		if _, err := h.cfg.Replicas.Get(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}); lacksSpace(err) {
@@ -185,31 +212,31 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 		result.ErrorCode, result.ErrorMessage = out.code, out.text
 		return nil, nil
 	}
-	old := p.req.Version < 3
-	if old && len(records) == 0 {
+	if p.req.Version < 3 && len(records) == 0 {
 		return nil, nil // an empty request, answered as Apache Kafka does
 	}
-	set := old && isMessageSet(records)
 	var guard producerstate.Guard
-	if !set {
-		out := checkProduced(records, p.req.Version)
-		if out.code == codeNone && recordbatch.Batch(records).IsTransactional() {
-			guard, out = p.admission(topic, result.Partition)
-		}
-		if out.code != codeNone {
-			result.ErrorCode, result.ErrorMessage = out.code, out.text
-			return nil, nil
-		}
+	set, out := p.checkForm(records)
+	if !set && out.code == codeNone && recordbatch.Batch(records).IsTransactional() {
+		guard, out = p.admission(topic, result.Partition)
 	}
-	if p.req.Acks < -1 || p.req.Acks > 1 {
+	if out.code != codeNone {
+		result.ErrorCode, result.ErrorMessage = out.code, out.text
+		return nil, nil
+	}
+	if !p.knownAcks() {
 		result.ErrorCode = codeInvalidRequiredAcks
 		return nil, nil
+	}
+	var forwarded *partition.Forwarded
+	if p.inbound != nil {
+		forwarded = &p.inbound.batches[at.topic].Forwarded
 	}
 	var header [recordbatch.HeaderBytes]byte
 	copy(header[:], records)
 	res, ack, err := replica.Append(partition.AppendRequest{
 		Records: records, MessageSet: set, CurrentLeaderEpoch: cluster.NoLeaderEpoch,
-		RequiredAcks: p.req.Acks, Origin: partition.FromClient, Guard: guard,
+		RequiredAcks: p.req.Acks, Origin: partition.FromClient, Guard: guard, Forwarded: forwarded,
 	})
 	if err != nil {
 		if lacksSpace(err) {
@@ -237,6 +264,19 @@ func (h *Handler) appendOne(p *production, topic *image.Topic, records []byte, r
 	}
 	return ack, nil
 }
+
+// checkForm checks what needs no partition, and reports whether records are a message set.
+func (p *production) checkForm(records []byte) (set bool, _ outcome) {
+	switch {
+	case p.inbound != nil && len(records) >= recordbatch.HeaderBytes: // the receiver has checked them
+		return false, outcome{}
+	case p.inbound == nil && p.req.Version < 3 && isMessageSet(records):
+		return true, outcome{}
+	}
+	return false, checkProduced(records, p.req.Version)
+}
+
+func (p *production) knownAcks() bool { return p.req.Acks >= -1 && p.req.Acks <= 1 }
 
 var logStart = partition.ListOffsetRequest{
 	Timestamp: partition.EarliestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: cluster.NoLeaderEpoch,

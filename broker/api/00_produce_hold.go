@@ -48,8 +48,14 @@ type heldBatch struct {
 	cause   error
 }
 
-func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition {
-	return &b.of.resp.Topics[b.at.topic].Partitions[b.at.partition]
+func (b *heldBatch) result() *kmsg.ProduceResponseTopicPartition { return b.of.result(b.at) }
+
+// hold keeps the batches of a deferred response that found no room.
+func (p *production) hold(held []heldBatch) {
+	if len(held) > 0 {
+		p.holding, p.holdUntil = true, time.Now().Add(holdFor(time.Until(p.deadline)))
+		p.call.holds.add(p.h, held)
+	}
 }
 
 // holds are a connection's held batches in the order of their arrival. While a
@@ -119,7 +125,7 @@ func (q *holds) retry() map[cluster.TopicPartition]error {
 		if blocked[tp] != nil {
 			return false
 		}
-		if b.at.ack, blocked[tp] = q.h.appendOne(b.of, b.topic, b.records, b.result()); b.at.ack != nil {
+		if b.at.ack, blocked[tp] = q.h.appendOne(b.of, b.topic, b.records, b.at); b.at.ack != nil {
 			b.of.waiting = append(b.of.waiting, b.at)
 		}
 		return blocked[tp] == nil

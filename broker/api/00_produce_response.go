@@ -59,21 +59,34 @@ func (p *production) detach() {
 		p.resp.Topics[i].Topic = strings.Clone(p.resp.Topics[i].Topic)
 	}
 	p.call.detach()
-	p.deadline = time.Now().Add(time.Duration(max(p.req.TimeoutMillis, 0)) * time.Millisecond)
+	p.deadline = time.Now().Add(p.timeout())
+}
+
+func (p *production) timeout() time.Duration {
+	return time.Duration(max(p.req.TimeoutMillis, 0)) * time.Millisecond
 }
 
 // Complete waits for the appends to be as durable as the request asks, each
 // until the request's timeout.
 func (p *production) Complete(ctx context.Context, out *wire.Out) error {
+	defer p.free()
+	if err := p.settle(ctx); err != nil {
+		return err
+	}
+	p.respond(out)
+	return nil
+}
+
+// settle returns once every partition has its result.
+func (p *production) settle(ctx context.Context) error {
 	if p.holding {
 		p.awaitRoom(ctx)
 	}
-	defer p.free()
 	if err := p.awaitAcks(ctx); err != nil {
 		return err
 	}
 	for _, w := range p.waiting {
-		switch result := &p.resp.Topics[w.topic].Partitions[w.partition]; {
+		switch result := p.result(w); {
 		case !w.pending():
 			p.answerAck(result, w.ack)
 		case p.forlorn(w):
@@ -82,21 +95,22 @@ func (p *production) Complete(ctx context.Context, out *wire.Out) error {
 			timedOut(result)
 		}
 	}
-	p.respond(out)
-	return nil
+	return p.awaitLeaders(ctx)
 }
 
 // Ready reports whether every append has its outcome.
 func (p *production) Ready() bool {
-	return !p.holding && !slices.ContainsFunc(p.waiting, waiting.pending)
+	return !p.holding && p.outbound.done() && !slices.ContainsFunc(p.waiting, waiting.pending)
 }
 
-func (w waiting) pending() bool {
+func (w waiting) pending() bool { return !isClosed(w.ack.Done()) }
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-w.ack.Done():
-		return false
-	default:
+	case <-c:
 		return true
+	default:
+		return false
 	}
 }
 

@@ -82,18 +82,18 @@ func (h *Handler) verifyTxn(ctx context.Context, p *production, img *image.Image
 }
 
 // collectTxn fills p.txn and returns its batches in request order. It leaves out those
-// that appendOne refuses anyway.
+// that appendOne refuses anyway, and those that their leader verifies.
 func (p *production) collectTxn(img *image.Image) (batches []*txnBatch) {
 	p.txn = map[cluster.TopicPartition]*txnBatch{}
 	for i := range p.req.Topics {
 		from := &p.req.Topics[i]
-		topic, code := p.h.permittedTopic(p.call, access.Write, img, p.req.Version >= 13, from.Topic, from.TopicID)
+		topic, code := p.topic(img, i)
 		if code != codeNone || topic.Internal {
 			continue
 		}
 		for j := range from.Partitions {
 			index, records := from.Partitions[j].Partition, recordbatch.Batch(from.Partitions[j].Records)
-			if checkProduced(records, p.req.Version).code != codeNone || !records.IsTransactional() {
+			if checkProduced(records, p.req.Version).code != codeNone || !records.IsTransactional() || p.forwards(img, topic, index) {
 				continue
 			}
 			b := &txnBatch{topic: topic, partition: index, write: producerstate.TxnWrite{

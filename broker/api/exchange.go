@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"strandline/broker/forward"
 	"strandline/broker/quota"
 	"strandline/broker/security/authorizer"
 	"strandline/broker/traffic"
@@ -36,6 +37,8 @@ type Conn struct {
 
 	// holds has its own lock: deferred responses use it too.
 	holds holds
+	// lane is nil until the connection writes to a bucket topic.
+	lane *forward.Lane
 
 	remoteTurn remoteTurn
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/fetchsession"
+	"strandline/broker/forward"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
 	"strandline/broker/traffic"
@@ -53,6 +54,8 @@ type Config struct {
 	Verifier Verifier
 	// AskLeader calls AnswerForwarded on another broker. It may be nil.
 	AskLeader func(ctx context.Context, to cluster.BrokerID, f Forwarded) ([]byte, error)
+	// Forwarder takes the writes of bucket topics. Nil: they are appended like all others.
+	Forwarder *forward.Forwarder
 	// Leadership is nil for a lone broker.
 	Leadership Leadership
 	// Transactions coordinates transactional ids; nil: none.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
@@ -85,12 +83,13 @@ func (h *Handler) deposedAsCoordinator(img *image.Image, group string) bool {
 
 // appendAsLeader is appendOne across a change of leader. A client that arrives just
 // before the new role is spared an error and its back-off.
-func (h *Handler) appendAsLeader(p *production, topic *image.Topic, records []byte, result *kmsg.ProduceResponseTopicPartition) (ack PendingAck, full error) {
-	ack, full = h.appendOne(p, topic, records, result)
+func (h *Handler) appendAsLeader(p *production, topic *image.Topic, records []byte, at waiting) (ack PendingAck, full error) {
+	result := p.result(at)
+	ack, full = h.appendOne(p, topic, records, at)
 	if result.ErrorCode == codeNotLeaderOrFollower && h.cfg.Leadership != nil &&
 		h.cfg.Leadership.AwaitRole(cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}) {
 		result.ErrorCode = codeNone
-		ack, full = h.appendOne(p, topic, records, result)
+		ack, full = h.appendOne(p, topic, records, at)
 	}
 	// The process may have been frozen during the append. With acks=all, the followers notice.
 	if p.req.Acks == 1 && full == nil && result.ErrorCode == codeNone && h.deposed(topic, result.Partition) {

@@ -7,8 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"strandline/broker/bundle"
 	"strandline/broker/partition"
 	"strandline/broker/throttles"
+	"strandline/broker/traffic"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/watch"
@@ -44,7 +46,7 @@ type Source struct {
 	Epoch cluster.BrokerEpoch
 }
 
-// Config configures a Manager. Every field must be set.
+// Config configures a Manager. Every field but Traffic must be set.
 type Config struct {
 	Self        cluster.BrokerID
 	BrokerEpoch func() cluster.BrokerEpoch
@@ -54,6 +56,8 @@ type Config struct {
 	Controller watch.Submitter
 	LogDirs    []string
 	Throttles  *throttles.Set
+	Bundles    bundle.Store
+	Traffic    *traffic.Meter
 
 	PartitionBytes int32         // replica.fetch.max.bytes
 	ResponseBytes  int32         // replica.fetch.response.max.bytes

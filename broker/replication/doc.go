@@ -12,11 +12,14 @@
 // only new positions, and a response only partitions with news. An empty frame from the
 // follower ends a long poll. docs/decisions/0015-replication-stream.md gives the reasons.
 //
+// The follower of a bucket topic permits references with a tagged field. A leader may then
+// answer with the headers of batches and their places in bundles (B7 in broker/forward).
+//
 // # Goroutines
 //
 // A fetcher has its loop and a watcher of stuck appends. A session has one goroutine.
 // Each connection has a watcher of silence. A follower has a goroutine only while it
-// syncs, repairs its log, appends slowly, or waits to retry or for its throttle. So has
+// syncs, repairs its log, reads bundles, appends slowly, or waits to retry or for its throttle. So has
 // a session's partition while it waits for its throttle. One goroutine sends
 // proposals. Manager.Close ends them all.
 //

@@ -216,7 +216,7 @@ func (f *fetcher) send() error {
 	for _, p := range f.due {
 		if f.parts[p.tp] == p {
 			p.state = asked
-			addPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes))
+			addPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.takesReferences())
 		}
 	}
 	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)

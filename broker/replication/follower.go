@@ -50,6 +50,8 @@ type follower struct {
 	position partition.FetchPosition
 	slow     bool // its last append took longer than slowAppend
 	retry    retry
+	// wantsBytes says that the last references could not be read.
+	wantsBytes bool
 
 	copy       throttles.Copy
 	maxBytes   int            // to ask for at position
@@ -68,6 +70,11 @@ func (p *follower) start() {
 
 // apply changes the replica as the leader's answer demands, and finds the next position.
 func (p *follower) apply(a *answer) (err error) {
+	if a.referenced {
+		p.resolve(a)
+	} else if a.final() {
+		p.wantsBytes = false
+	}
 	p.turn <- struct{}{}
 	defer func() { <-p.turn }()
 	defer p.charge(a)
@@ -103,7 +110,8 @@ func (p *follower) apply(a *answer) (err error) {
 	return nil
 }
 
-// final reports whether the leader now waits for a new position (R2).
+// final reports whether the leader now waits for a new position (R2). So it does after
+// references, but those never run on the loop, and their follower always asks again.
 func (a *answer) final() bool { return len(a.Records) > 0 || a.refusal != nil || a.diverging != nil }
 
 func (p *follower) locate() error {

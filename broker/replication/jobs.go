@@ -46,7 +46,7 @@ func (f *fetcher) runJobs() bool {
 		j := f.jobs[f.done]
 		f.done++
 		repair := j.answer.refusal != nil || j.answer.diverging != nil
-		if repair || (wary || j.follower.slow) && f.roomAside() {
+		if repair || j.answer.referenced || (wary || j.follower.slow) && f.roomAside() {
 			f.runAside(j)
 		} else if !f.runInline(j) {
 			return false

@@ -22,9 +22,11 @@ const (
 	// sessionID is the id of every session, since a connection has only one.
 	sessionID = 1
 
-	// Tagged fields of a partition in a response. The second is not Kafka's.
+	// Tagged fields of a partition in a response. Only the first is Kafka's.
 	tagDiverging       = 0
 	tagTombstonesBelow = 10_000
+	// tagReferences holds references. In a request it is empty, and permits them.
+	tagReferences = 10_001
 
 	codeNone int16 = 0
 )
@@ -47,7 +49,7 @@ func codeOf(err error) int16 {
 }
 
 // addPosition adds a partition to a request. It reuses the slices of earlier requests.
-func addPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32) {
+func addPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition.FetchPosition, maxBytes int32, takesReferences bool) {
 	if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != tp.Topic {
 		var spare []kmsg.FetchRequestTopicPartition
 		if n < cap(req.Topics) {
@@ -60,13 +62,17 @@ func addPosition(req *kmsg.FetchRequest, tp cluster.TopicPartition, at partition
 		Partition: tp.Partition, CurrentLeaderEpoch: int32(at.LeaderEpoch), FetchOffset: int64(at.Offset), LastFetchedEpoch: int32(at.LastEpoch),
 		LogStartOffset: int64(at.LogStartOffset), HighWatermark: int64(at.HighWatermark), PartitionMaxBytes: maxBytes,
 	})
+	if takesReferences {
+		t.Partitions[len(t.Partitions)-1].UnknownTags.Set(tagReferences, nil)
+	}
 }
 
 func readOf(a *kmsg.FetchRequestTopicPartition, follower cluster.BrokerID) partition.ReadRequest {
+	_, takesReferences := tagOf(&a.UnknownTags, tagReferences)
 	return partition.ReadRequest{
 		Offset: cluster.Offset(a.FetchOffset), MaxBytes: int(a.PartitionMaxBytes),
 		CurrentLeaderEpoch: cluster.LeaderEpoch(a.CurrentLeaderEpoch), LastFetchedEpoch: cluster.LeaderEpoch(a.LastFetchedEpoch),
-		Replica: follower, ReplicaLogStart: cluster.Offset(a.LogStartOffset),
+		Replica: follower, ReplicaLogStart: cluster.Offset(a.LogStartOffset), TakesReferences: takesReferences,
 	}
 }
 
@@ -145,6 +151,8 @@ func encodePartition(out *wire.Out, p *served) bool {
 	case r.Diverging != nil:
 		b = kbin.AppendInt32(append(b, 1, tagDiverging, 13), int32(r.Diverging.LeaderEpoch))
 		b = append(kbin.AppendInt64(b, int64(r.Diverging.EndOffset)), 0)
+	case len(r.References) > 0: // only for a follower that needs no TombstonesBelow
+		b = appendReferences(append(b, 1), r.References)
 	case r.TombstonesBelow > 0:
 		b = kbin.AppendUvarint(append(b, 1), tagTombstonesBelow)
 		b = kbin.AppendInt64(append(b, 8), int64(r.TombstonesBelow))
@@ -173,6 +181,9 @@ type answer struct {
 	partition.Fetched
 	refusal   error // a *kerr.Error
 	diverging *partition.Divergence
+	// referenced says that references came in place of records.
+	referenced bool
+	references []partition.Reference
 }
 
 func answerOf(p *kmsg.FetchResponseTopicPartition, asked partition.FetchPosition) answer {
@@ -183,17 +194,23 @@ func answerOf(p *kmsg.FetchResponseTopicPartition, asked partition.FetchPosition
 	if d := &p.DivergingEpoch; d.EndOffset >= 0 {
 		a.diverging = &partition.Divergence{LeaderEpoch: cluster.LeaderEpoch(d.Epoch), EndOffset: cluster.Offset(d.EndOffset)}
 	}
-	if p.UnknownTags.Len() > 0 {
-		a.TombstonesBelow = tombstonesBelow(&p.UnknownTags)
+	if value, _ := tagOf(&p.UnknownTags, tagTombstonesBelow); len(value) == 8 {
+		a.TombstonesBelow = cluster.Offset(binary.BigEndian.Uint64(value))
+	}
+	if value, ok := tagOf(&p.UnknownTags, tagReferences); ok {
+		a.referenced, a.references = true, readReferences(value)
 	}
 	return a
 }
 
-func tombstonesBelow(tags *kmsg.Tags) (below cluster.Offset) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == tagTombstonesBelow && len(value) == 8 {
-			below = cluster.Offset(binary.BigEndian.Uint64(value))
+func tagOf(tags *kmsg.Tags, wanted uint32) (value []byte, found bool) {
+	if tags.Len() == 0 {
+		return nil, false
+	}
+	tags.Each(func(tag uint32, v []byte) {
+		if tag == wanted {
+			value, found = v, true
 		}
 	})
-	return below
+	return value, found
 }

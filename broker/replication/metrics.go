@@ -8,6 +8,7 @@ import (
 
 type metrics struct {
 	sent                        wire.Stats
+	referenced                  prometheus.Counter
 	received, fetches           prometheus.Counter
 	linkErrors, partitionErrors prometheus.Counter
 	failing                     prometheus.Gauge
@@ -25,6 +26,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	errs := counters("strandline_replication_errors_total", "Failed attempts to follow a leader, by scope (connection or partition).", "scope")
 	m := &metrics{
 		received:   counters("strandline_replication_received_bytes_total", "Bytes of records fetched from leaders.").WithLabelValues(),
+		referenced: counters("strandline_replication_referenced_bytes_total", "Bytes of records that followers read from bundles, in place of fetching them.").WithLabelValues(),
 		fetches:    counters("strandline_replication_fetches_total", "Fetch responses received from leaders.").WithLabelValues(),
 		linkErrors: errs.WithLabelValues("connection"), partitionErrors: errs.WithLabelValues("partition"),
 		failing: prometheus.NewGauge(prometheus.GaugeOpts{

@@ -13,6 +13,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/throttles"
+	"strandline/broker/traffic"
 	"strandline/broker/wire"
 	"strandline/internal/cluster"
 )
@@ -289,9 +290,10 @@ func (s *session) readChanged() (urgent bool) {
 			continue
 		}
 		r := &p.result
-		if r.Bytes > 0 || r.Diverging != nil || p.code != codeNone {
+		if bytes := carried(r); bytes > 0 || r.Diverging != nil || p.code != codeNone {
 			p.asked, urgent = false, true
-			room -= r.Bytes
+			room -= bytes
+			s.m.cfg.Traffic.Sent(traffic.Replication, p.tp.Topic, s.follower, r.Bytes+len(r.References)*referenceBytes)
 		} else if room <= 0 {
 			unserved = append(unserved, p)
 		}

@@ -16,6 +16,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/coordinator"
 	"strandline/broker/dynamic"
+	"strandline/broker/forward"
 	"strandline/broker/groupcoord"
 	"strandline/broker/handover"
 	"strandline/broker/lifecycle"
@@ -144,6 +145,7 @@ type Node struct {
 
 	replication *replication.Manager
 	router      *txnroute.Router
+	forwarder   *forward.Forwarder
 	coordinated coordinator.Runtimes
 	groups      *groupcoord.Groups
 	leadership  *handover.Leadership // nil for a lone broker

@@ -50,6 +50,7 @@ func (n *Node) register(ctx context.Context) error {
 		switch {
 		case !b.ControlledShutdown, n.lifecycle.Err() != nil:
 		case n.meta.Image().Clustered():
+			n.emptyBundle(ctx)
 			handover.Run(ctx, n.handoverConfig(), &n.turnstile, n.lifecycle)
 		default:
 			err = n.lifecycle.Shutdown(ctx)

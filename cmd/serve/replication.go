@@ -29,7 +29,7 @@ func (n *Node) startReplication(context.Context) error {
 		},
 		PartitionBytes: b.ReplicaFetchBytes, ResponseBytes: b.ReplicaResponseBytes, Wait: b.ReplicaFetchWait,
 		Backoff: b.ReplicaFetchBackoff, SocketTimeout: b.ReplicaSocketTimeout, LagMax: b.ReplicaLagMax,
-		Logger: n.cfg.Logger, Throttles: n.throttles, Registry: n.registry, LimitHit: n.metrics.LimitHit,
+		Logger: n.cfg.Logger, Throttles: n.throttles, Bundles: n.bundles, Traffic: n.traffic, Registry: n.registry, LimitHit: n.metrics.LimitHit,
 	})
 	unsubscribe := n.meta.Subscribe(func(img *image.Image, d *image.Delta) {
 		n.throttles.Observe(img, d)

@@ -32,10 +32,11 @@ func (n *Node) serve(context.Context) error {
 		n.leadership = handover.NewLeadership(n.handoverConfig())
 		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.Hung, n.cfg.Broker.RequestTimeout
 	}
+	n.forwarder = n.newForwarder()
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{creation.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.status.PageForClient, Act: n.act,
-		AskLeader: askLeader(n), Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
+		AskLeader: askLeader(n), Forwarder: n.forwarder, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
@@ -47,6 +48,7 @@ func (n *Node) serve(context.Context) error {
 	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
 		if len(d.Brokers) > 0 {
 			n.handler.BrokersChanged()
+			n.forwarder.BrokersChanged(d)
 		}
 	})
 	n.handler.BrokersChanged()
@@ -54,6 +56,7 @@ func (n *Node) serve(context.Context) error {
 		unsubscribe()
 		return n.handler.Close()
 	})
+	n.serveForwarded()
 	n.followQuotas()
 	n.metrics.DeclareLimit(metrics.LimitSeries)
 	n.registry.MustRegister(append(metrics.FetchSessions(n.handler), metrics.Lag(n.status, n.groups, n.metrics.LimitHit))...)

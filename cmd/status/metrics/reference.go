@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"strandline/broker/api"
+	"strandline/broker/forward"
 	"strandline/broker/quota"
 	"strandline/broker/replication"
 	"strandline/broker/security/audit"
@@ -54,6 +55,7 @@ func describeMetrics() ([]metricDesc, error) {
 	objstore.NewMetrics(r)
 	bundlestore.NewMetrics(r)
 	replication.DescribeMetrics(r)
+	forward.DescribeMetrics(r)
 	throttles.New(throttles.Config{Registry: r})
 	api.NewConversions(r)
 	api.NewErrorCounts(r)

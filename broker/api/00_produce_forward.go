@@ -1,0 +1,178 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/forward"
+	"strandline/broker/partition"
+	"strandline/broker/wire"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// outbound is the part of a client's request that goes to the leaders of bucket topics.
+type outbound struct {
+	batches []forward.Batch
+	places  []waiting // of the batches in the response
+	pending *forward.Pending
+}
+
+// forwards reports whether a batch takes the way of a bucket topic.
+func (p *production) forwards(img *image.Image, topic *image.Topic, index int32) bool {
+	return p.inbound == nil && p.h.cfg.Forwarder != nil && forward.Receives(img, topic, index, cluster.BrokerID(p.h.cfg.Broker.NodeID))
+}
+
+// prepare checks a batch on this broker's replica and adds it to the outbound part. The
+// client's quota thus pays for the validation, and the leader stores what the bundle holds.
+func (p *production) prepare(topic *image.Topic, at waiting, records []byte, held error) {
+	result := p.result(at)
+	replica, code := p.h.replica(topic, result.Partition)
+	hosted, ok := replica.(Hosted)
+	set, out := p.checkForm(records)
+	switch {
+	case !ok:
+		out = outcome{code: cmp.Or(code, codeNotLeaderOrFollower)}
+	case held != nil: // it must not overtake batches from before a switch
+		out = refused(codeNotEnoughReplicas, held.Error())
+	case out.code == codeNone && !p.knownAcks():
+		out = outcome{code: codeInvalidRequiredAcks}
+	}
+	if result.ErrorCode, result.ErrorMessage = out.code, out.text; out.code != codeNone || len(records) == 0 {
+		return
+	}
+	prepared, err := hosted.Prepare(partition.AppendRequest{Records: records, MessageSet: set, Origin: partition.FromClient})
+	if err != nil {
+		p.h.refuse(result, err)
+		return
+	}
+	p.h.cfg.Conversions.add(conversionUp, prepared.Upgraded)
+	p.h.cfg.Conversions.add(conversionCodec, prepared.Recompressed)
+	// Under version 2, the producer epoch refuses a late batch, and a timely one may
+	// arrive before the last transaction's marker.
+	if p.req.Version >= produceAddsPartitions {
+		prepared.Arrival.End = cluster.NoOffset
+	}
+	p.outbound.places = append(p.outbound.places, at)
+	p.outbound.batches = append(p.outbound.batches, forward.Batch{
+		TP: cluster.TopicPartition{Topic: topic.ID, Partition: result.Partition}, Records: prepared.Records, Forwarded: partition.Forwarded{Arrival: prepared.Arrival},
+	})
+}
+
+// submit hands the outbound part over. It blocks the connection while the buffer is full.
+func (p *production) submit(ctx context.Context) (err error) {
+	if len(p.outbound.batches) == 0 {
+		return nil
+	}
+	if p.call.lane == nil {
+		p.call.lane = p.h.cfg.Forwarder.Open(ctx)
+	}
+	w := forward.Write{Version: p.req.Version, Acks: p.req.Acks, Timeout: p.timeout(), Batches: p.outbound.batches}
+	if id := p.req.TransactionID; id != nil {
+		w.TransactionalID = new(strings.Clone(*id))
+	}
+	p.outbound.batches = nil
+	p.outbound.pending, err = p.call.lane.Submit(w)
+	p.failed = p.failed || p.req.Acks == 0 && p.call.lane.Lost()
+	return err
+}
+
+func (o *outbound) done() bool { return o.pending == nil || isClosed(o.pending.Done()) }
+
+// awaitLeaders fills in the results of the outbound part.
+func (p *production) awaitLeaders(ctx context.Context) error {
+	if p.outbound.pending == nil {
+		return nil
+	}
+	select {
+	case <-p.outbound.pending.Done():
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for i, at := range p.outbound.places {
+		switch r, result := p.outbound.pending.Result(i), p.result(at); {
+		case errors.Is(r.Err, forward.ErrTimedOut):
+			timedOut(result)
+		case r.Err != nil: // this code makes every client ask for the metadata again
+			p.h.refuse(result, partition.ErrNotLeader)
+		default:
+			result.ErrorCode, result.ErrorMessage = r.Code, r.Message
+			result.BaseOffset, result.LogAppendTime, result.LogStartOffset = r.BaseOffset, r.LogAppendTime, r.LogStartOffset
+		}
+	}
+	return nil
+}
+
+// inbound is a write that a receiver has authorized and prepared. Each batch is one topic
+// of its production's request.
+type inbound struct {
+	receiver cluster.BrokerID
+	batches  []forward.Batch
+}
+
+// topic returns the topic of a batch, unless the receiver has left the ISR (B11). Its
+// write may then be so late that the client has sent it again, and more after it.
+func (in *inbound) topic(img *image.Image, batch int) (*image.Topic, int16) {
+	if t, p, ok := img.Partition(in.batches[batch].TP); ok && slices.Contains(p.ISR, in.receiver) {
+		return t, codeNone
+	}
+	return nil, codeNotLeaderOrFollower
+}
+
+// session is a leader's stand-in for a client connection of another broker.
+type session struct {
+	h    *Handler
+	conn Conn
+}
+
+// NewSession returns a session that appends forwarded writes as a client's are appended:
+// with the same verification of transactions and the same wait for disk space.
+func NewSession(h *Handler) forward.Session { return &session{h: h} }
+
+func (s *session) Append(ctx context.Context, receiver cluster.BrokerID, w forward.Write) func() []forward.Result {
+	if s.conn.holds.throttle(ctx) != nil {
+		return func() []forward.Result { return nil }
+	}
+	img := s.h.cfg.Cluster.Image()
+	p := &production{h: s.h, call: call{Conn: &s.conn, Request: wire.Request{Version: w.Version}}, inbound: &inbound{receiver, w.Batches}}
+	p.req = kmsg.ProduceRequest{
+		Version: w.Version, Acks: w.Acks, TimeoutMillis: int32(w.Timeout / time.Millisecond), TransactionID: w.TransactionalID,
+		Topics: make([]kmsg.ProduceRequestTopic, len(w.Batches)),
+	}
+	for i, b := range w.Batches {
+		p.req.Topics[i] = kmsg.ProduceRequestTopic{TopicID: b.TP.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: b.TP.Partition, Records: b.Records}}}
+		if t, ok := img.TopicByID(b.TP.Topic); ok {
+			p.req.Topics[i].Topic = t.Name
+		}
+	}
+	if w.TransactionalID != nil {
+		s.h.verifyTxn(ctx, p, img)
+	}
+	held := s.h.appendAll(p, img, s.conn.holds.retry())
+	p.req.Topics = nil
+	for i := range w.Batches {
+		w.Batches[i].Records = nil
+	}
+	p.detach()
+	if p.hold(held); w.Acks == 0 { // the client does not wait, so neither do its batches
+		s.conn.holds.refuse()
+	}
+	return func() (results []forward.Result) {
+		if p.settle(ctx) != nil {
+			return nil
+		}
+		for _, t := range p.resp.Topics {
+			r := t.Partitions[0]
+			results = append(results, forward.Result{
+				Code: r.ErrorCode, Message: r.ErrorMessage, BaseOffset: r.BaseOffset, LogAppendTime: r.LogAppendTime, LogStartOffset: r.LogStartOffset,
+			})
+		}
+		return results
+	}
+}

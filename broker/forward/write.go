@@ -1,0 +1,79 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// The failures of a batch on its way.
+var (
+	ErrNoLeader = errors.New("this broker cannot reach the partition's leader, or an earlier batch failed")
+	ErrTimedOut = errors.New("the partition's leader did not answer in time")
+)
+
+// Write is the part of a Produce request that is forwarded.
+type Write struct {
+	Version, Acks   int16
+	Timeout         time.Duration // for the leader's wait
+	TransactionalID *string
+	Batches         []Batch
+}
+
+// Batch is the records for one partition, as partition.Prepare returned them.
+type Batch struct {
+	TP      cluster.TopicPartition
+	Records []byte
+	partition.Forwarded
+}
+
+// Result is the outcome of a batch. Without Err, the fields are those of the leader's response.
+type Result struct {
+	Err                                       error
+	Code                                      int16
+	Message                                   *string
+	BaseOffset, LogAppendTime, LogStartOffset int64
+}
+
+func (r Result) failed() bool { return r.Err != nil || r.Code != 0 }
+
+// Session appends the writes of one client connection on a leader.
+type Session interface {
+	// Append appends the batches, and does not keep their records. The function that it
+	// returns waits for their results. Both are called in the order of the writes. ctx
+	// ends with the receiver's stream.
+	Append(ctx context.Context, receiver cluster.BrokerID, w Write) (await func() []Result)
+}
+
+// Receives reports whether a broker forwards a partition's writes (B11). A leader with
+// its whole ISR in one zone has nothing to save, and appends at once.
+func Receives(img *image.Image, t *image.Topic, index int32, self cluster.BrokerID) bool {
+	if !t.Bucket() || index < 0 || int(index) >= len(t.Partitions) {
+		return false
+	}
+	p := t.Partitions[index]
+	return p.Leader != cluster.NoBroker && slices.Contains(p.ISR, self) && (p.Leader != self || spansZones(img, p.ISR))
+}
+
+func spansZones(img *image.Image, brokers []cluster.BrokerID) bool {
+	rack := func(id cluster.BrokerID) string {
+		if b, ok := img.Broker(id); ok {
+			return b.Rack
+		}
+		return ""
+	}
+	return slices.ContainsFunc(brokers, func(id cluster.BrokerID) bool { return rack(id) != rack(brokers[0]) })
+}
+
+// leaderFor returns the leader to which a broker may send a batch now, or NoBroker.
+func leaderFor(img *image.Image, tp cluster.TopicPartition, self cluster.BrokerID) cluster.BrokerID {
+	if _, p, ok := img.Partition(tp); ok && slices.Contains(p.ISR, self) {
+		return p.Leader
+	}
+	return cluster.NoBroker
+}

@@ -1,0 +1,76 @@
+package replication
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"strandline/broker/bundle"
+	"strandline/broker/partition"
+	"strandline/internal/varint"
+)
+
+// appendReferences appends the tagged field that replaces a partition's records.
+func appendReferences(b []byte, refs []partition.Reference) []byte {
+	value := varint.Uint(nil, uint64(len(refs)))
+	for i := range refs {
+		value = refs[i].Ref.AppendTo(append(value, refs[i].Header[:]...))
+	}
+	return append(kbin.AppendUvarint(kbin.AppendUvarint(b, tagReferences), uint32(len(value))), value...)
+}
+
+// readReferences returns nil for a malformed value.
+func readReferences(value []byte) []partition.Reference {
+	const headerBytes = len(partition.Reference{}.Header)
+	in := varint.NewReader(value)
+	refs := make([]partition.Reference, in.Count(headerBytes))
+	for i := range refs {
+		copy(refs[i].Header[:], in.Bytes(headerBytes))
+		if refs[i].Ref = bundle.ReadRef(in); refs[i].Ref.Length < headerBytes {
+			return nil
+		}
+	}
+	if in.Failed() {
+		return nil
+	}
+	return refs
+}
+
+// referenceBytes is about what a reference takes in a response.
+const referenceBytes = 96
+
+// carried returns the bytes of records that a result holds or refers to.
+func carried(r *partition.ReadResult) int {
+	bytes := r.Bytes
+	for i := range r.References {
+		bytes += r.References[i].Ref.Length
+	}
+	return bytes
+}
+
+// takesReferences reports whether the next fetch may be answered with references.
+func (p *follower) takesReferences() bool {
+	return p.position.Bucket && !p.wantsBytes && p.fetcher.m.cfg.Bundles.Readable()
+}
+
+// resolve turns an answer's references into records, as far as the store has them in
+// time. The next fetch asks for the rest as bytes. It runs off the loop (B9).
+func (p *follower) resolve(a *answer) {
+	m := p.fetcher.m
+	ctx, cancel := context.WithTimeout(p.ctx, m.cfg.LagMax/4) // the follower stays in the ISR
+	defer cancel()
+	size := 0
+	for i := range a.references {
+		size += a.references[i].Ref.Length
+	}
+	a.Records, p.wantsBytes = make([]byte, 0, min(size, int(m.cfg.PartitionBytes))), len(a.references) == 0
+	for i := range a.references {
+		joined, err := m.cfg.Bundles.Read(ctx, a.Records, a.references[i].Ref)
+		if p.wantsBytes = err != nil; p.wantsBytes {
+			break
+		}
+		copy(joined[len(a.Records):], a.references[i].Header[:])
+		a.Records = joined
+	}
+	m.metrics.referenced.Add(float64(len(a.Records)))
+}
