@@ -65,6 +65,14 @@ var (
 	ErrUnknownTopicOrPartition = errors.New("no such topic or partition")
 	// ErrUnknownTopicID: no topic of that id (KIP-848).
 	ErrUnknownTopicID = errors.New("no topic of that id")
+	// ErrQueueNotFound: the share group has no queue for the partition. No member
+	// was assigned it, or the queue, its topic or its group was deleted.
+	ErrQueueNotFound = errors.New("the share group has no state for the partition")
+	// ErrQueueFenced: the queue was reset, or loaded again, since the caller loaded
+	// it. The caller drops its copy and loads the queue again.
+	ErrQueueFenced = errors.New("the state of the share group's partition has changed")
+	// ErrQueueLeaderFenced: a leader of a later epoch has loaded the queue.
+	ErrQueueLeaderFenced = errors.New("the share group's partition has a later leader")
 	// ErrUnstableOffset: a transaction that commits the offset is open
 	// (KIP-447).
 	ErrUnstableOffset = errors.New("a transaction is about to change the offset")

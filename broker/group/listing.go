@@ -30,7 +30,7 @@ func (f ListFilter) Selects(l Listed) bool {
 // ParseState reads the name of a state, of any case. An unknown one is returned
 // as it is, and equals no state of a group.
 func ParseState(name string) State {
-	for _, s := range []State{Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable, Dead} {
+	for _, s := range []State{Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling, Stable, NotReady, Dead} {
 		if strings.EqualFold(string(s), name) {
 			return s
 		}
@@ -41,7 +41,7 @@ func ParseState(name string) State {
 // ParseType reads the name of a type, of any case. An unknown one is returned as
 // it is, and equals no type of a group.
 func ParseType(name string) Type {
-	for _, t := range []Type{Classic, Consumer} {
+	for _, t := range []Type{Classic, Consumer, Share, Streams} {
 		if strings.EqualFold(string(t), name) {
 			return t
 		}

@@ -10,8 +10,8 @@ import (
 // key.
 type RecordType int16
 
-// The record types that are understood here. Others (share and streams groups)
-// are kept as they are.
+// The record types that are understood here. Others are kept as they are. The
+// numbers are Apache Kafka's, except that of QueueRecord.
 const (
 	// LegacyOffsetCommitRecord has the same key as OffsetCommitRecord, under the
 	// number that was used before Kafka 0.9.
@@ -26,13 +26,30 @@ const (
 	ConsumerTargetAssignmentMemberRecord   RecordType = 7
 	ConsumerCurrentAssignmentRecord        RecordType = 8
 	ConsumerRegularExpressionRecord        RecordType = 16
+
+	ShareMemberMetadataRecord           RecordType = 10
+	ShareGroupMetadataRecord            RecordType = 11
+	ShareTargetAssignmentMetadataRecord RecordType = 12
+	ShareTargetAssignmentMemberRecord   RecordType = 13
+	ShareCurrentAssignmentRecord        RecordType = 14
+
+	StreamsGroupMetadataRecord            RecordType = 17
+	StreamsMemberMetadataRecord           RecordType = 19
+	StreamsTargetAssignmentMetadataRecord RecordType = 20
+	StreamsTargetAssignmentMemberRecord   RecordType = 21
+	StreamsCurrentAssignmentRecord        RecordType = 22
+	StreamsTopologyRecord                 RecordType = 23
+
+	// QueueRecord holds a Queue. Apache Kafka keeps that state in a topic of its own.
+	QueueRecord RecordType = 1000
 )
 
 // RecordKey is the key of a record.
 type RecordKey struct {
 	Type  RecordType
 	Group string
-	// Topic and Partition are those of a committed offset.
+	// Topic and Partition are those of a committed offset. In a QueueRecord, Topic
+	// has the 16 bytes of the topic's id: see QueueKey.
 	Topic     string
 	Partition int32
 	// Member is the member id of a KIP-848 record, or the regular expression
@@ -58,11 +75,15 @@ const (
 
 func (t RecordType) fields() (fields, bool) {
 	switch t {
-	case LegacyOffsetCommitRecord, OffsetCommitRecord:
+	case LegacyOffsetCommitRecord, OffsetCommitRecord, QueueRecord:
 		return topicAndPartition, true
-	case GroupMetadataRecord, ConsumerGroupMetadataRecord, ConsumerPartitionMetadataRecord, ConsumerTargetAssignmentMetadataRecord:
+	case GroupMetadataRecord, ConsumerGroupMetadataRecord, ConsumerPartitionMetadataRecord, ConsumerTargetAssignmentMetadataRecord,
+		ShareGroupMetadataRecord, ShareTargetAssignmentMetadataRecord,
+		StreamsGroupMetadataRecord, StreamsTargetAssignmentMetadataRecord, StreamsTopologyRecord:
 		return groupOnly, true
-	case ConsumerMemberMetadataRecord, ConsumerTargetAssignmentMemberRecord, ConsumerCurrentAssignmentRecord, ConsumerRegularExpressionRecord:
+	case ConsumerMemberMetadataRecord, ConsumerTargetAssignmentMemberRecord, ConsumerCurrentAssignmentRecord, ConsumerRegularExpressionRecord,
+		ShareMemberMetadataRecord, ShareTargetAssignmentMemberRecord, ShareCurrentAssignmentRecord,
+		StreamsMemberMetadataRecord, StreamsTargetAssignmentMemberRecord, StreamsCurrentAssignmentRecord:
 		return member, true
 	}
 	return groupOnly, false

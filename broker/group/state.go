@@ -7,6 +7,8 @@ type Type string
 const (
 	Classic  Type = "classic"
 	Consumer Type = "consumer"
+	Share    Type = "share"
+	Streams  Type = "streams"
 )
 
 // State is the state of a group, as ListGroups and DescribeGroups name it.
@@ -27,6 +29,8 @@ const (
 	Reconciling State = "Reconciling"
 	// Stable: every member has its assignment.
 	Stable State = "Stable"
+	// NotReady: the topics of a Streams group are missing or wrong.
+	NotReady State = "NotReady"
 	// Dead: there is no such group any more.
 	Dead State = "Dead"
 )

@@ -14,6 +14,9 @@ type ViewKind byte
 //	'o' group topic partition     a committed offset
 //	'g' group                     a classic group
 //	'c' group type [member]       a record of a KIP-848 group
+//	's' group type [member]       a record of a share group
+//	'q' group topic partition     a queue of a share group; the topic is its id
+//	't' group type [member]       a record of a Streams group
 //	'x' record key                anything else, as it is
 //
 // Strings are written so that keys sort as their parts do and no key is a prefix
@@ -23,6 +26,9 @@ const (
 	OffsetKind   ViewKind = 'o'
 	ClassicKind  ViewKind = 'g'
 	ConsumerKind ViewKind = 'c'
+	ShareKind    ViewKind = 's'
+	QueueKind    ViewKind = 'q'
+	StreamsKind  ViewKind = 't'
 	OtherKind    ViewKind = 'x'
 )
 
@@ -86,15 +92,32 @@ type text interface{ string | []byte }
 func appendViewKey[T text](dst []byte, typ RecordType, group, topic T, partition int32, memberID T) []byte {
 	switch f, _ := typ.fields(); {
 	case f == topicAndPartition:
-		dst = appendEscaped(appendPrefix(dst, OffsetKind, group), topic)
+		dst = appendEscaped(appendPrefix(dst, typ.view(), group), topic)
 		return binary.BigEndian.AppendUint32(dst, uint32(partition))
 	case typ == GroupMetadataRecord:
-		return appendPrefix(dst, ClassicKind, group)
+		return appendPrefix(dst, typ.view(), group)
 	case f == member:
-		return appendEscaped(append(appendPrefix(dst, ConsumerKind, group), byte(typ)), memberID)
+		return appendEscaped(append(appendPrefix(dst, typ.view(), group), byte(typ)), memberID)
 	default:
-		return append(appendPrefix(dst, ConsumerKind, group), byte(typ))
+		return append(appendPrefix(dst, typ.view(), group), byte(typ))
 	}
+}
+
+// view is the part of the view that has the records of a known type.
+func (t RecordType) view() ViewKind {
+	switch {
+	case t <= OffsetCommitRecord:
+		return OffsetKind
+	case t == GroupMetadataRecord:
+		return ClassicKind
+	case t == QueueRecord:
+		return QueueKind
+	case t >= ShareMemberMetadataRecord && t <= ShareCurrentAssignmentRecord:
+		return ShareKind
+	case t >= StreamsGroupMetadataRecord:
+		return StreamsKind
+	}
+	return ConsumerKind
 }
 
 // ViewPrefix is the view key prefix of one kind of record in a group.

@@ -1,0 +1,203 @@
+package group
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"time"
+
+	"strandline/internal/cluster"
+)
+
+// This file is the contract between a partition's leader, which owns a queue, and the
+// group's shard, which stores it. On the group's coordinator, broker/groupcoord offers
+//
+//	func (g *Groups) LoadQueue(ctx context.Context, req group.LoadQueueRequest) (group.Queue, error)
+//	func (g *Groups) SaveQueue(ctx context.Context, req group.SaveQueueRequest) error
+//
+// Both return once the record is committed. Their errors are ErrQueueNotFound,
+// ErrQueueFenced, ErrQueueLeaderFenced and ErrInvalidRequest. After ErrNotCoordinator,
+// ErrCoordinatorLoading, ErrCoordinatorNotAvailable or the context's error, the outcome
+// is unknown and the caller repeats the request. On every broker it offers
+//
+//	func (g *Groups) ShareSettings(groupID string) group.ShareSettings
+
+// QueueKey names a queue: the state of one share group for one partition.
+type QueueKey struct {
+	Group     string
+	Topic     cluster.TopicID
+	Partition int32
+}
+
+// RecordKey is the key of the queue's record.
+func (k QueueKey) RecordKey() RecordKey {
+	return RecordKey{Type: QueueRecord, Group: k.Group, Topic: string(k.Topic[:]), Partition: k.Partition}
+}
+
+// RunState is the stored state of a run. A held run is stored as available, with the
+// delivery count that it had before.
+type RunState uint8
+
+// The states of runs. Their numbers are stored.
+const (
+	// RunAvailable: the records are to be delivered.
+	RunAvailable RunState = iota
+	// RunDone: the records are never delivered again.
+	RunDone
+	// RunRejected: a member rejected the records. They wait for the dead-letter topic.
+	RunRejected
+	// RunExhausted: the records used up their attempts. They wait for the dead-letter topic.
+	RunExhausted
+)
+
+// Run is a range of offsets with one state and one delivery count.
+type Run struct {
+	First, Last cluster.Offset // both inclusive
+	State       RunState
+	Deliveries  int16
+}
+
+// Queue is the stored form of a queue.
+type Queue struct {
+	// Start is the first offset that may be unfinished. cluster.NoOffset means undecided:
+	// the leader applies share.auto.offset.reset, and saves before it answers a fetch.
+	Start cluster.Offset
+	// Runs ascend from Start without overlap. An offset in no run is available and
+	// has a delivery count of 0.
+	Runs []Run
+	// StateEpoch is set by the shard at each creation and reset, to a value that is
+	// new and not 0. Compare it only for equality.
+	StateEpoch int64
+	// LeaderEpoch is the partition's leader epoch at the last load. It fences older leaders.
+	LeaderEpoch cluster.LeaderEpoch
+	// SavedEpoch is the LeaderEpoch of the last save, or cluster.NoLeaderEpoch if there
+	// was none since the creation or reset. A new leader cuts the queue at that epoch's end.
+	SavedEpoch cluster.LeaderEpoch
+	// Sequence orders saves. The leader adds 1 for each new save. A load raises it
+	// above every save that an earlier load may still send.
+	Sequence int64
+	// Retries, DeadLetters and Expired count records since the queue's creation: those
+	// delivered again, those written to the dead-letter topic, and those that the log
+	// start passed while they were unfinished.
+	Retries, DeadLetters, Expired int64
+}
+
+// LoadQueueRequest reads a queue, and fences the saves of all earlier loads.
+type LoadQueueRequest struct {
+	QueueKey
+	LeaderEpoch cluster.LeaderEpoch
+	// CheckStateEpoch, if not 0, makes the request a check that writes and fences
+	// nothing. It fails with ErrQueueFenced if the queue has another state epoch.
+	CheckStateEpoch int64
+}
+
+// SaveQueueRequest replaces a queue. StateEpoch and LeaderEpoch are those that the load
+// returned, and the shard sets SavedEpoch. A repetition of the last save succeeds.
+type SaveQueueRequest struct {
+	QueueKey
+	Queue Queue
+}
+
+// ShareSettings are a share group's effective settings for its queues.
+type ShareSettings struct {
+	LockDuration   time.Duration // share.record.lock.duration.ms
+	DeliveryLimit  int16         // share.delivery.count.limit
+	MaxRecordLocks int           // share.partition.max.record.locks
+	// Reset is share.auto.offset.reset, and ResetAge the duration of ResetByDuration.
+	Reset    OffsetReset
+	ResetAge time.Duration
+
+	ReadCommitted bool // share.isolation.level
+	RenewEnabled  bool // share.renew.acknowledge.enable
+	// RetryBackoff is share.retry.backoff.ms; 0: none. It doubles up to RetryBackoffMax.
+	RetryBackoff, RetryBackoffMax time.Duration
+
+	DeadLetterTopic      string // errors.deadletterqueue.topic.name; "": none
+	DeadLetterCopy       bool   // errors.deadletterqueue.copy.record.enable
+	DeadLetterPrefix     string // the broker's errors.deadletterqueue.topic.name.prefix
+	DeadLetterAutoCreate bool   // the broker's errors.deadletterqueue.auto.create.topics.enable
+}
+
+// OffsetReset says where a queue with an undecided start begins.
+type OffsetReset uint8
+
+// The values of share.auto.offset.reset.
+const (
+	ResetLatest OffsetReset = iota
+	ResetEarliest
+	ResetByDuration
+)
+
+// Check returns ErrMalformedRecord unless the queue keeps the rules of its fields.
+func (q Queue) Check() error {
+	if q.Start < cluster.NoOffset || q.Start == cluster.NoOffset && len(q.Runs) > 0 {
+		return fmt.Errorf("%w: a queue with start offset %d and %d runs", ErrMalformedRecord, q.Start, len(q.Runs))
+	}
+	next := q.Start
+	for _, r := range q.Runs {
+		if r.First < next || r.Last < r.First || r.Last == math.MaxInt64 || r.State > RunExhausted || r.Deliveries < 0 {
+			return fmt.Errorf("%w: the run %+v of a queue, at offset %d", ErrMalformedRecord, r, next)
+		}
+		next = r.Last + 1
+	}
+	return nil
+}
+
+const queueVersion = 0
+
+// Append appends the value of the queue's record: a version of two bytes, and then
+// varints. A run is its distance from the previous one, its length less 1, its state
+// and its delivery count.
+func (q Queue) Append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint16(dst, queueVersion)
+	for _, n := range [...]int64{
+		int64(q.Start), q.StateEpoch, int64(q.LeaderEpoch), int64(q.SavedEpoch), q.Sequence,
+		q.Retries, q.DeadLetters, q.Expired, int64(len(q.Runs)),
+	} {
+		dst = binary.AppendVarint(dst, n)
+	}
+	next := q.Start
+	for _, r := range q.Runs {
+		for _, n := range [...]int64{int64(r.First - next), int64(r.Last - r.First), int64(r.State), int64(r.Deliveries)} {
+			dst = binary.AppendVarint(dst, n)
+		}
+		next = r.Last + 1
+	}
+	return dst
+}
+
+// ParseQueue reads what Append wrote, and keeps no part of value. The result passes
+// Check. Errors: ErrUnknownRecord, ErrMalformedRecord.
+func ParseQueue(value []byte) (Queue, error) {
+	r := keyReader{rest: value}
+	if version := r.int16(); version != queueVersion {
+		return Queue{}, fmt.Errorf("queue of version %d: %w", version, ErrUnknownRecord)
+	}
+	long := func() int64 { return r.varint(math.MinInt64, math.MaxInt64) }
+	epoch := func() cluster.LeaderEpoch { return cluster.LeaderEpoch(r.varint(math.MinInt32, math.MaxInt32)) }
+	q := Queue{
+		Start: cluster.Offset(long()), StateEpoch: long(), LeaderEpoch: epoch(), SavedEpoch: epoch(), Sequence: long(),
+		Retries: long(), DeadLetters: long(), Expired: long(),
+	}
+	next := q.Start
+	for range r.varint(0, int64(len(r.rest)/4)) {
+		run := Run{First: next + cluster.Offset(long())}
+		run.Last = run.First + cluster.Offset(long())
+		run.State, run.Deliveries = RunState(r.varint(0, math.MaxUint8)), int16(r.varint(0, math.MaxInt16))
+		q.Runs, next = append(q.Runs, run), run.Last+1
+	}
+	if r.bad || len(r.rest) > 0 {
+		return Queue{}, fmt.Errorf("queue of %d bytes: %w", len(value), ErrMalformedRecord)
+	}
+	return q, q.Check()
+}
+
+// varint reads a number that must lie between lowest and highest.
+func (r *keyReader) varint(lowest, highest int64) int64 {
+	v, n := binary.Varint(r.rest)
+	if r.bad = r.bad || n <= 0 || v < lowest || v > highest; r.bad {
+		return 0
+	}
+	r.rest = r.rest[n:]
+	return v
+}
