@@ -46,7 +46,7 @@ func TestOldKeysOfAnOffsetAreTheSame(t *testing.T) {
 }
 
 func TestWhatIsNotUnderstoodIsKept(t *testing.T) {
-	for _, key := range []string{"\x00\x0b\x00\x01g", "\x00", "\x00\x01\x00\x01g", "\x00\x02\x00\x01g+"} {
+	for _, key := range []string{"\x00\x63\x00\x01g", "\x00", "\x00\x01\x00\x01g", "\x00\x02\x00\x01g+"} {
 		require.Equal(t, "x"+key, string(viewKey(t, []byte(key))))
 	}
 	_, err := AppendViewKey(nil, nil)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"strandline/broker/group/roster"
 	"strandline/internal/cluster"
 )
 
@@ -27,7 +28,7 @@ type subscriber struct {
 
 // reads tells whether s subscribes to a topic.
 func (s subscriber) reads(topic cluster.TopicID) bool {
-	_, ok := slices.BinarySearchFunc(s.topics, topic, compareTopics)
+	_, ok := slices.BinarySearchFunc(s.topics, topic, roster.CompareTopics)
 	return ok
 }
 

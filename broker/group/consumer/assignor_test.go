@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"strandline/broker/group/roster"
 	"strandline/internal/cluster"
 )
 
@@ -28,7 +29,7 @@ func drawTopics(t *rapid.T) map[cluster.TopicID]int32 {
 
 // draw makes members that all read the same topics, or each its own.
 func (p *party) draw(t *rapid.T, alike bool) {
-	all := sortedTopics(p.partitions)
+	all := roster.SortedTopics(p.partitions)
 	topics := func() []cluster.TopicID {
 		var some []cluster.TopicID
 		for _, topic := range all {
@@ -121,8 +122,8 @@ func (p *party) uneven(targets []assignment) string {
 	}
 	for i := range n {
 		for j := range n {
-			if reach[i][j] && targets[i].count()-targets[j].count() >= 2 {
-				return fmt.Sprintf("%s has %d, %s %d", p.subscribers[i].id, targets[i].count(), p.subscribers[j].id, targets[j].count())
+			if reach[i][j] && countOf(targets[i])-countOf(targets[j]) >= 2 {
+				return fmt.Sprintf("%s has %d, %s %d", p.subscribers[i].id, countOf(targets[i]), p.subscribers[j].id, countOf(targets[j]))
 			}
 		}
 	}
@@ -135,7 +136,7 @@ func (p *party) kept(targets []assignment) int {
 	for i, s := range p.subscribers {
 		for topic, list := range s.current {
 			for _, partition := range list {
-				if targets[i].has(topic, partition) {
+				if targets[i].Has(topic, partition) {
 					n++
 				}
 			}
@@ -298,7 +299,7 @@ func BenchmarkUniform(b *testing.B) {
 			for i := range 100 {
 				p.partitions[idOf(fmt.Sprintf("t%d", i), 0)] = 100
 			}
-			all := sortedTopics(maps.Clone(p.partitions))
+			all := roster.SortedTopics(maps.Clone(p.partitions))
 			for i := range 1000 {
 				s := subscriber{id: fmt.Sprintf("m%d", i), topics: all}
 				if !alike {

@@ -33,8 +33,8 @@ func large(b *testing.B, members int) (*Group, Env, time.Time) {
 // Nearly all heartbeats are such: nothing has changed.
 func BenchmarkHeartbeat(b *testing.B) {
 	g, env, now := large(b, 1000)
-	m := g.members["m0500"]
-	req := group.ConsumerHeartbeatRequest{MemberID: m.id, MemberEpoch: m.epoch, RebalanceTimeout: -1}
+	m := g.Members["m0500"]
+	req := group.ConsumerHeartbeatRequest{MemberID: m.ID, MemberEpoch: m.Epoch, RebalanceTimeout: -1}
 	g.Heartbeat(now, env, req)
 	b.ReportAllocs()
 	for b.Loop() {

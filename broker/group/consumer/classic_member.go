@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/group"
+	"strandline/broker/group/roster"
 )
 
 // Join lets a member of the classic protocol in, or on to its target, while the
@@ -44,8 +45,8 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 	}
 	// A member that was taken out may still believe that it has partitions, which
 	// others have by now: it has to begin again, and give up all.
-	known := e.members[m.id] == m
-	if !known && len(said.owned) > 0 || m.lost(said.owned) {
+	known := e.Members[m.ID] == m
+	if !known && len(said.owned) > 0 || m.Lost(said.owned) {
 		return group.JoinResponse{}, fmt.Errorf("%w: %q, and it is to have nothing", group.ErrUnknownMember, id)
 	}
 	about := m.memberValue
@@ -61,7 +62,7 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 		about.rebalanceTimeout = req.RebalanceTimeout
 	}
 	was := m.speaksClassic()
-	if m.instanceID() != "" && m.id != id {
+	if m.instanceID() != "" && m.ID != id {
 		m = e.replace(m, strings.Clone(id))
 	}
 	m, subscribed := e.describe(m, about)
@@ -74,9 +75,9 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 	}
 	e.retarget()
 	e.reconcile(m, said.owned, subscribed)
-	m.join, m.rebalance = time.Time{}, time.Time{}
-	m.session = e.arm(e.now.Add(m.classic.sessionTimeout))
-	m.sync = e.arm(e.now.Add(max(m.rebalanceTimeout, 0)))
+	m.Join, m.Rebalance = time.Time{}, time.Time{}
+	m.Session = e.Arm(e.now.Add(m.classic.sessionTimeout))
+	m.Sync = e.Arm(e.now.Add(max(m.rebalanceTimeout, 0)))
 	return m.joined(), nil
 }
 
@@ -84,14 +85,14 @@ func (e *event) join(id string, req group.JoinRequest) (group.JoinResponse, erro
 // leader.
 func (m *member) joined() group.JoinResponse {
 	return group.JoinResponse{
-		MemberID: m.id, Generation: m.epoch, ProtocolType: group.ConsumerProtocol, Protocol: m.classic.protocols[0].Name,
+		MemberID: m.ID, Generation: m.Epoch, ProtocolType: group.ConsumerProtocol, Protocol: m.classic.protocols[0].Name,
 	}
 }
 
 // joinLast handles a join that leaves no KIP-848 member. It downgrades the group
 // to a classic one.
 func (e *event) joinLast(m *member, said embedded, subscribed bool) (group.JoinResponse, error) {
-	if e.target.epoch == e.epoch {
+	if e.Target.Epoch == e.Epoch {
 		e.reconcile(m, said.owned, subscribed)
 	}
 	// No rebalance is needed if every member has its target assignment.
@@ -112,7 +113,7 @@ func (e *event) checkJoin(id string, req group.JoinRequest) (embedded, error) {
 	if id == "" {
 		return embedded{}, fmt.Errorf("%w: a member id is missing", group.ErrInvalidRequest)
 	}
-	if err := e.checkSize(id, req.InstanceID); err != nil {
+	if err := e.CheckSize(e.Config.MaxSize, id, req.InstanceID); err != nil {
 		return embedded{}, err
 	}
 	common := func(p group.Protocol) bool { return e.classicProtocols[p.Name] == e.classicMembers }
@@ -133,19 +134,19 @@ func (e *event) checkJoin(id string, req group.JoinRequest) (embedded, error) {
 // in the group where it is new.
 func (e *event) joiner(id string, req group.JoinRequest) (*member, error) {
 	if req.InstanceID == "" {
-		if m := e.members[id]; m != nil {
+		if m := e.Members[id]; m != nil {
 			return m, nil
 		}
 		return newMember(strings.Clone(id)), nil
 	}
-	static := e.members[e.instances[req.InstanceID]]
+	static := e.Members[e.Instances[req.InstanceID]]
 	switch {
 	case static == nil && req.MemberID == "":
 		return newMember(strings.Clone(id)), nil
 	case static == nil:
 		return nil, fmt.Errorf("%w: nobody has the instance id %q", group.ErrUnknownMember, req.InstanceID)
-	case req.MemberID != "" && req.MemberID != static.id:
-		return nil, fencedInstance(req.MemberID, req.InstanceID, static)
+	case req.MemberID != "" && req.MemberID != static.ID:
+		return nil, roster.FencedInstance(req.MemberID, req.InstanceID, static.ID)
 	}
 	return static, nil
 }
@@ -161,7 +162,7 @@ func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effect
 	case req.ProtocolType != "" && req.ProtocolType != group.ConsumerProtocol,
 		req.Protocol != "" && req.Protocol != m.classic.protocols[0].Name:
 		err = group.ErrInconsistentProtocol
-	case g.target.epoch > m.epoch && m.state != unrevoked:
+	case g.Target.Epoch > m.Epoch && m.State != roster.Unrevoked:
 		e.expectJoin(m)
 		err = group.ErrRebalanceInProgress
 	}
@@ -172,33 +173,33 @@ func (g *Group) Sync(now time.Time, env Env, req group.SyncRequest) group.Effect
 	if err != nil {
 		return e.reply(group.Reply{Token: req.Token, Err: err})
 	}
-	m.sync = time.Time{}
-	m.session = e.arm(now.Add(m.classic.sessionTimeout))
+	m.Sync = time.Time{}
+	m.Session = e.Arm(now.Add(m.classic.sessionTimeout))
 	return e.reply(group.Reply{Token: req.Token, Sync: &group.SyncResponse{
 		ProtocolType: req.ProtocolType, Protocol: req.Protocol,
-		Assignment: appendAssigned(env.Topics, said.version, m.assigned.assignment()),
+		Assignment: appendAssigned(env.Topics, said.version, m.Assigned.Assignment()),
 	}})
 }
 
 // classicSender returns the member that a request of the classic protocol is
 // from.
 func (e *event) classicSender(memberID, instanceID string, generation int32) (*member, error) {
-	m, err := e.named(memberID, instanceID, false)
+	m, err := e.Named(memberID, instanceID, false)
 	switch {
 	case err != nil:
 		return nil, err
 	case !m.speaksClassic():
 		return nil, fmt.Errorf("%w: %q does not speak the classic protocol", group.ErrUnknownMember, memberID)
-	case m.epoch != generation:
-		return nil, fmt.Errorf("%w: %d, and the member is in %d", group.ErrIllegalGeneration, generation, m.epoch)
+	case m.Epoch != generation:
+		return nil, fmt.Errorf("%w: %d, and the member is in %d", group.ErrIllegalGeneration, generation, m.Epoch)
 	}
 	return m, nil
 }
 
 // expectJoin starts the rejoin timer of a member, unless it is running.
 func (e *event) expectJoin(m *member) {
-	if m.join.IsZero() {
-		m.join = e.arm(e.now.Add(max(m.rebalanceTimeout, 0)))
+	if m.Join.IsZero() {
+		m.Join = e.Arm(e.now.Add(max(m.rebalanceTimeout, 0)))
 	}
 }
 
@@ -209,12 +210,12 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 	e := &event{Group: g, Env: env, now: now}
 	m, err := e.classicSender(req.MemberID, req.InstanceID, req.Generation)
 	if err == nil {
-		m.session = e.arm(now.Add(m.classic.sessionTimeout))
+		m.Session = e.Arm(now.Add(m.classic.sessionTimeout))
 		// A group may have only classic members, so their heartbeats also look
 		// for changed topics and members.
 		e.bump(false)
 		e.retarget()
-		if m.epoch < g.target.epoch || m.state == unrevoked || m.state == unreleased && !e.waits(m) {
+		if m.Epoch < g.Target.Epoch || m.State == roster.Unrevoked || m.State == roster.Unreleased && !e.waits(m) {
 			e.expectJoin(m)
 			err = group.ErrRebalanceInProgress
 		}
@@ -224,9 +225,9 @@ func (g *Group) HeartbeatClassic(now time.Time, env Env, req group.HeartbeatRequ
 
 // waits tells whether others still hold partitions of the member's target.
 func (e *event) waits(m *member) bool {
-	for topic, partitions := range e.targets[m.id] {
+	for topic, partitions := range e.Targets[m.ID] {
 		for _, p := range partitions {
-			if !m.assigned.has(topic, p) && e.holders[topic][p] != "" {
+			if !m.Assigned.Has(topic, p) && e.Holders[topic][p] != "" {
 				return true
 			}
 		}
@@ -242,7 +243,7 @@ func (g *Group) Leave(now time.Time, env Env, req group.LeaveRequest) group.Effe
 	resp := &group.LeaveResponse{}
 	var gone []*member
 	for _, l := range req.Members {
-		m, err := e.named(l.MemberID, l.InstanceID, true)
+		m, err := e.Named(l.MemberID, l.InstanceID, true)
 		resp.Members = append(resp.Members, group.LeaveResult{MemberID: l.MemberID, InstanceID: l.InstanceID, Err: err})
 		if err == nil && !slices.Contains(gone, m) {
 			gone = append(gone, m)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"strandline/broker/group"
+	"strandline/broker/group/roster"
 )
 
 // Description is a group as ConsumerGroupDescribe shows it.
@@ -35,35 +36,22 @@ type MemberDescription struct {
 }
 
 // NamedPartitions are partitions of a topic, in order.
-type NamedPartitions struct {
-	Topic      Topic
-	Partitions []int32
-}
+type NamedPartitions = roster.NamedPartitions
 
 // Describe shows the group.
 func (g *Group) Describe(env Env) Description {
-	d := Description{State: g.State(), Epoch: g.epoch, AssignmentEpoch: g.target.epoch, Assignor: g.preferred(env.Config)}
-	for _, id := range sortedKeys(g.members) {
-		m := g.members[id]
+	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Assignor: g.preferred(env.Config)}
+	for _, id := range sortedKeys(g.Members) {
+		m := g.Members[id]
 		has := holding{}
-		has.addAll(m.assigned)
-		has.addAll(m.revoking)
+		has.AddAll(m.Assigned)
+		has.AddAll(m.Revoking)
 		d.Members = append(d.Members, MemberDescription{
-			MemberID: id, InstanceID: m.instanceID(), RackID: text(m.rack), Epoch: m.epoch,
+			MemberID: id, InstanceID: m.instanceID(), RackID: text(m.rack), Epoch: m.Epoch,
 			Client:           group.Client{ID: m.clientID, Host: m.clientHost},
 			SubscribedTopics: slices.Clone(m.topics), SubscribedRegex: m.expression(),
-			Assigned: named(env.Topics, has.assignment()), Target: named(env.Topics, g.targets[id]), Classic: m.speaksClassic(),
+			Assigned: roster.Named(env.Topics, has.Assignment()), Target: roster.Named(env.Topics, g.Targets[id]), Classic: m.speaksClassic(),
 		})
 	}
 	return d
-}
-
-func named(topics Topics, a assignment) []NamedPartitions {
-	var list []NamedPartitions
-	for _, id := range a.topics() {
-		if t, ok := topics.TopicByID(id); ok {
-			list = append(list, NamedPartitions{Topic: t, Partitions: slices.Clone(a[id])})
-		}
-	}
-	return list
 }

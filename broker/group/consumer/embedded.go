@@ -60,7 +60,7 @@ func readAssigned(topics Topics, b []byte) (assignment, error) {
 			a[known.ID] = append(a[known.ID], t.Partitions...)
 		}
 	}
-	a.normalize()
+	a.Normalize()
 	return a, nil
 }
 
@@ -68,7 +68,7 @@ func readAssigned(topics Topics, b []byte) (assignment, error) {
 // the version of a member's metadata; without topics that are deleted.
 func appendAssigned(topics Topics, version int16, a assignment) []byte {
 	m := kmsg.ConsumerMemberAssignment{Version: version}
-	for _, id := range a.topics() {
+	for _, id := range a.Topics() {
 		if t, ok := topics.TopicByID(id); ok {
 			m.Topics = append(m.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: t.Name, Partitions: a[id]})
 		}
@@ -81,7 +81,7 @@ func holdingOf(a assignment, epoch int32) holding {
 	h := make(holding, len(a))
 	for topic, partitions := range a {
 		for _, p := range partitions {
-			h.add(topic, p, epoch)
+			h.Add(topic, p, epoch)
 		}
 	}
 	return h
@@ -89,7 +89,7 @@ func holdingOf(a assignment, epoch int32) holding {
 
 // overlap finds a place of a that is in seen already, and adds the others.
 func overlap(seen map[place]bool, a assignment) (place, bool) {
-	for _, topic := range a.topics() {
+	for _, topic := range a.Topics() {
 		for _, p := range a[topic] {
 			at := place{topic: topic, partition: p}
 			if seen[at] {

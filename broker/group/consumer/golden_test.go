@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/broker/group"
+	"strandline/broker/group/roster"
 	"strandline/internal/cluster"
 )
 
@@ -46,31 +47,31 @@ func samples() map[string]struct {
 	at := time.UnixMilli(1_700_000_000_123)
 	a, b := idOf("a", 0), idOf("b", 0)
 	return map[string]sample{
-		"group":           {kindGroup, "", groupValue{epoch: 7, hash: 1<<64 - 2}},
-		"group-no-hash":   {kindGroup, "", groupValue{epoch: 1}},
+		"group":           {kindGroup, "", groupValue{Epoch: 7, Hash: 1<<64 - 2}},
+		"group-no-hash":   {kindGroup, "", groupValue{Epoch: 1}},
 		"group-gone":      {kindGroup, "", nil},
 		"partitions-gone": {kindPartitions, "", nil},
 		"member": {kindMember, "m", memberValue{
 			clientID: "c", clientHost: "/10.0.0.1", topics: []string{"a", "b"}, regex: ptr(""), rebalanceTimeout: 1234 * time.Millisecond,
 		}},
 		"member-all": {kindMember, "m2", memberValue{
-			instance: ptr("i"), rack: ptr("r"), clientID: "c", clientHost: "h", regex: ptr("a.*"), rebalanceTimeout: noTimeout, assignor: ptr("range"),
+			instance: ptr("i"), rack: ptr("r"), clientID: "c", clientHost: "h", regex: ptr("a.*"), rebalanceTimeout: roster.NoTimeout, assignor: ptr("range"),
 			classic: &classicMember{sessionTimeout: 45 * time.Second, protocols: []group.Protocol{
 				{Name: "range", Metadata: []byte{0, 1, 2}}, {Name: "sticky", Metadata: []byte{}},
 			}},
 		}},
 		"member-gone":       {kindMember, "m", nil},
-		"target":            {kindTarget, "", targetValue{epoch: 9, at: at}},
-		"target-no-time":    {kindTarget, "", targetValue{epoch: 9}},
+		"target":            {kindTarget, "", targetValue{Epoch: 9, At: at}},
+		"target-no-time":    {kindTarget, "", targetValue{Epoch: 9}},
 		"target-gone":       {kindTarget, "", nil},
 		"target-of":         {kindTargetMember, "m", targetMemberValue{assignment{a: {0, 1, 200}, b: {3}}}},
 		"target-of-nothing": {kindTargetMember, "m", targetMemberValue{assignment{}}},
 		"target-of-gone":    {kindTargetMember, "m", nil},
 		"current": {kindCurrent, "m", currentValue{
-			epoch: 9, previous: 8, state: unrevoked, assigned: holding{a: {0: 5, 1: 6}}, revoking: holding{a: {4: 7}, b: {0: 3}},
+			Epoch: 9, Previous: 8, State: roster.Unrevoked, Assigned: holding{a: {0: 5, 1: 6}}, Revoking: holding{a: {4: 7}, b: {0: 3}},
 		}},
 		"current-gone": {kindCurrent, "m", nil},
-		"current-old":  {kindCurrent, "m", currentValue{epoch: 4, previous: 3, assigned: holding{a: {1: 4, 2: 4}}, revoking: holding{}}},
+		"current-old":  {kindCurrent, "m", currentValue{Epoch: 4, Previous: 3, Assigned: holding{a: {1: 4, 2: 4}}, Revoking: holding{}}},
 		"regex":        {kindRegex, "a.*", regexValue{topics: []string{"aa", "ab"}, version: 77, at: at}},
 		"regex-gone":   {kindRegex, "a.*", nil},
 	}
@@ -96,7 +97,7 @@ func TestRecordsAreApacheKafkas(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, s.v, v)
 			if words[0] != "current-old" {
-				require.Equal(t, words[2], hex.EncodeToString(s.v.encode()))
+				require.Equal(t, words[2], hex.EncodeToString(s.v.Encode()))
 			}
 		})
 	}
@@ -123,12 +124,12 @@ func TestHashesAreApacheKafkas(t *testing.T) {
 		want, err := strconv.ParseUint(words[1], 16, 64)
 		require.NoError(t, err)
 		if words[0] == "*" {
-			require.Equal(t, want, hashTopics(w, slices.Values(append(sortedKeys(w.byName), "unknown"))))
+			require.Equal(t, want, roster.HashTopics(w, slices.Values(append(sortedKeys(w.byName), "unknown"))))
 		} else {
-			require.Equal(t, want, hashTopic(w.byName[words[0]]), words[0])
+			require.Equal(t, want, roster.HashTopic(w.byName[words[0]]), words[0])
 		}
 	}
-	require.Zero(t, hashTopics(w, slices.Values([]string{"unknown"})))
+	require.Zero(t, roster.HashTopics(w, slices.Values([]string{"unknown"})))
 }
 
 // goldenParty reads a line of an assignor: topics, members, and the answer.
@@ -192,7 +193,7 @@ func TestUniformIsNoWorseThanApacheKafkas(t *testing.T) {
 	spread := func(targets []assignment) int {
 		squares := 0
 		for _, target := range targets {
-			squares += target.count() * target.count()
+			squares += countOf(target) * countOf(target)
 		}
 		return squares
 	}

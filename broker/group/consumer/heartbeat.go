@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/group"
+	"strandline/broker/group/roster"
 	"strandline/internal/cluster"
 )
 
@@ -66,7 +67,8 @@ func checkHeartbeat(c Config, req group.ConsumerHeartbeatRequest) error {
 }
 
 func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
-	old, err := e.sender(req)
+	old, err := e.Sender(roster.Claim{MemberID: req.MemberID, InstanceID: req.InstanceID, Epoch: req.MemberEpoch, Owned: req.Owned},
+		e.Config.MaxSize, (*member).speaksClassic)
 	if err != nil {
 		return group.ConsumerHeartbeatResponse{}, err
 	}
@@ -75,96 +77,25 @@ func (e *event) heartbeat(req group.ConsumerHeartbeatRequest) (group.ConsumerHea
 		return group.ConsumerHeartbeatResponse{}, err
 	}
 	m := old
-	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && e.members[e.instances[req.InstanceID]] == old {
+	if req.InstanceID != "" && req.MemberEpoch == group.JoinEpoch && e.Members[e.Instances[req.InstanceID]] == old {
 		m = e.replace(old, strings.Clone(req.MemberID))
 	}
 	// The expression that the member drops now still counts as recently matched.
-	had, mayMatch := m.assigned, e.mayMatch()
+	had, mayMatch := m.Assigned, e.mayMatch()
 	m, subscribed := e.describe(m, about)
 	e.retarget()
 	e.reconcile(m, req.Owned, subscribed)
-	m.session = e.arm(e.now.Add(e.Config.SessionTimeout))
-	m.join, m.sync = time.Time{}, time.Time{}
-	resp := group.ConsumerHeartbeatResponse{MemberID: m.id, MemberEpoch: m.epoch, HeartbeatInterval: e.Config.HeartbeatInterval}
+	m.Session = e.Arm(e.now.Add(e.Config.SessionTimeout))
+	m.Join, m.Sync = time.Time{}, time.Time{}
+	resp := group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: e.Config.HeartbeatInterval}
 	full := req.RebalanceTimeout >= 0 && (req.SubscribedTopics != nil || req.SubscribedRegex != nil) && req.Owned != nil
-	if req.MemberEpoch == group.JoinEpoch || full || !had.equal(m.assigned) {
-		resp.HasAssignment, resp.Assignment = true, m.assigned.assignment().list()
+	if req.MemberEpoch == group.JoinEpoch || full || !had.Equal(m.Assigned) {
+		resp.HasAssignment, resp.Assignment = true, m.Assigned.Assignment().List()
 	}
 	if mayMatch {
 		e.refreshRegexes(req.Hidden)
 	}
 	return resp, nil
-}
-
-// sender returns the member that a heartbeat is from, or, where it joins, the
-// one whose place it takes; one that is not in the group where it is new.
-func (e *event) sender(req group.ConsumerHeartbeatRequest) (*member, error) {
-	joins := req.MemberEpoch == group.JoinEpoch
-	if err := e.checkSize(req.MemberID, req.InstanceID); err != nil {
-		return nil, err
-	}
-	m := e.members[req.MemberID]
-	if req.InstanceID != "" {
-		static := e.members[e.instances[req.InstanceID]]
-		switch {
-		case static == nil && joins:
-		case static == nil:
-			return nil, fmt.Errorf("%w: nobody has the instance id %q", group.ErrUnknownMember, req.InstanceID)
-		case !joins && static.id != req.MemberID:
-			return nil, fencedInstance(req.MemberID, req.InstanceID, static)
-		case joins && !static.speaksClassic() && static.epoch != group.LeaveStaticEpoch:
-			return nil, fmt.Errorf("%w: %q is that of member %q, %q cannot have it",
-				group.ErrUnreleasedInstance, req.InstanceID, static.id, req.MemberID)
-		default:
-			m = static
-		}
-	}
-	switch {
-	case m == nil && joins:
-		return newMember(strings.Clone(req.MemberID)), nil
-	case m == nil:
-		return nil, fmt.Errorf("%w: %q in group %q", group.ErrUnknownMember, req.MemberID, e.id)
-	case joins:
-		return m, nil
-	case m.lost(req.Owned):
-		return nil, fmt.Errorf("%w: it is in a state that is not known here", group.ErrFencedMemberEpoch)
-	}
-	return m, checkEpoch(m, req)
-}
-
-func fencedInstance(memberID, instanceID string, by *member) error {
-	return fmt.Errorf("%w: member %[4]q, not %[2]q, has %[3]q", group.ErrFencedInstance, memberID, instanceID, by.id)
-}
-
-// checkSize tells whether there is room for a member.
-func (e *event) checkSize(memberID, instanceID string) error {
-	if e.members[e.instances[instanceID]] != nil || e.members[memberID] != nil || len(e.members) < e.Config.MaxSize {
-		return nil
-	}
-	return fmt.Errorf("%w: it has the %d members that it may have", group.ErrGroupMaxSize, e.Config.MaxSize)
-}
-
-// checkEpoch validates a member's epoch. The previous epoch is accepted after a
-// lost response, provided that the member owns only assigned partitions.
-func checkEpoch(m *member, req group.ConsumerHeartbeatRequest) error {
-	if req.MemberEpoch == m.epoch {
-		return nil
-	}
-	if req.MemberEpoch < m.epoch && req.MemberEpoch == m.previous && req.Owned != nil && ownsOnly(req.Owned, m.assigned) {
-		return nil
-	}
-	return fmt.Errorf("%w: it is in epoch %d, not in %d", group.ErrFencedMemberEpoch, m.epoch, req.MemberEpoch)
-}
-
-func ownsOnly(owned []group.TopicPartitions, assigned holding) bool {
-	for _, t := range owned {
-		for _, p := range t.Partitions {
-			if !assigned.has(t.Topic, p) {
-				return false
-			}
-		}
-	}
-	return true
 }
 
 // changed returns m's metadata updated by req.
@@ -244,20 +175,7 @@ func (c *classicMember) equal(d *classicMember) bool {
 // replace puts a member of another id in the place of a static one: it has its
 // target and its partitions, and begins anew.
 func (e *event) replace(old *member, id string) *member {
-	about, current, target := old.memberValue, old.currentValue, e.targets[old.id]
-	e.forget(old)
-	current.epoch, current.previous = 0, 0
-	e.put(kindMember, id, about)
-	e.put(kindTargetMember, id, targetMemberValue{partitions: target})
-	e.put(kindCurrent, id, current)
-	return e.members[id]
-}
-
-// forget deletes a member's records.
-func (e *event) forget(m *member) {
-	e.put(kindCurrent, m.id, nil)
-	e.put(kindTargetMember, m.id, nil)
-	e.put(kindMember, m.id, nil)
+	return e.Replace(e.put, old, id, old.memberValue)
 }
 
 // describe records a member's settings and subscription. It begins a new epoch
@@ -265,19 +183,19 @@ func (e *event) forget(m *member) {
 // only when it is matched. subscribed reports a changed subscription.
 func (e *event) describe(m *member, about memberValue) (_ *member, subscribed bool) {
 	old, changed, first := m.memberValue, false, e.Empty()
-	if e.members[m.id] == nil || !about.equal(old) {
+	if e.Members[m.ID] == nil || !about.equal(old) {
 		assignor := e.preferred(e.Config)
-		e.put(kindMember, m.id, about.clone())
-		m = e.members[m.id]
+		e.put(kindMember, m.ID, about.clone())
+		m = e.Members[m.ID]
 		changed = assignor != e.preferred(e.Config)
 	}
 	newNames, newRegex := !slices.Equal(old.topics, about.topics), text(old.regex) != text(about.regex)
 	_, matched := e.regexes[text(about.regex)]
 	e.dropRegex(text(old.regex))
 	e.bump(changed || newNames || newRegex && (matched || text(about.regex) == ""))
-	if first && e.epoch == firstEpoch {
+	if first && e.Epoch == roster.FirstEpoch {
 		// The coordinator finds a stored group by this record.
-		e.put(kindGroup, "", groupValue{epoch: e.epoch, hash: e.hash})
+		e.put(kindGroup, "", groupValue{Epoch: e.Epoch, Hash: e.Hash})
 	}
 	return m, newNames || newRegex
 }
@@ -285,14 +203,7 @@ func (e *event) describe(m *member, about memberValue) (_ *member, subscribed bo
 // bump begins a new epoch: in any case, or if the topics that the group reads
 // have changed since this one began.
 func (e *event) bump(always bool) {
-	if !always && e.checked == e.Topics.Version() {
-		return
-	}
-	if hash := hashTopics(e.Topics, e.topicNames()); always || hash != e.hash {
-		e.put(kindGroup, "", groupValue{epoch: e.epoch + 1, hash: hash})
-	}
-	e.checked = e.Topics.Version()
-	if e.partitionsRecord {
+	if e.Bump(e.put, always, e.Topics, e.topicNames()) && e.partitionsRecord {
 		e.put(kindPartitions, "", nil)
 	}
 }
@@ -300,20 +211,17 @@ func (e *event) bump(always bool) {
 // retarget computes a new target assignment where the group is in a newer epoch
 // and the last one is old enough.
 func (e *event) retarget() {
-	if e.target.epoch >= e.epoch {
+	if !e.TargetDue(e.now, e.Config.AssignmentInterval) {
 		return
 	}
-	if since := e.target.at; !since.IsZero() && e.now.Before(since.Add(e.Config.AssignmentInterval)) {
-		return
-	}
-	ids := sortedKeys(e.members)
-	topics := remember(e.Topics)
+	ids := sortedKeys(e.Members)
+	topics := roster.Remember(e.Topics)
 	subscribers := make([]subscriber, len(ids))
 	partitions := map[cluster.TopicID]int32{}
 	for i, id := range ids {
-		m := e.members[id]
-		s := subscriber{id: id, instance: m.instanceID(), current: e.targets[id]}
-		if i > 0 && m.sharesWith(e.members[ids[i-1]]) {
+		m := e.Members[id]
+		s := subscriber{id: id, instance: m.instanceID(), current: e.Targets[id]}
+		if i > 0 && m.sharesWith(e.Members[ids[i-1]]) {
 			s.topics = subscribers[i-1].topics
 		} else {
 			s.topics = e.subscription(topics, m)
@@ -324,38 +232,20 @@ func (e *event) retarget() {
 		}
 		subscribers[i] = s
 	}
-	for i, target := range assign(e.preferred(e.Config), subscribers, partitions) {
-		if old, ok := e.targets[ids[i]]; !ok || !old.equal(target) {
-			e.put(kindTargetMember, ids[i], targetMemberValue{partitions: target})
-		}
-	}
-	e.put(kindTarget, "", targetValue{epoch: e.epoch, at: inMillis(e.now)})
+	e.SetTargets(e.put, e.now, ids, assign(e.preferred(e.Config), subscribers, partitions))
 }
 
 // reconcile moves a member towards its target. owned lists the partitions that it
 // reports.
 func (e *event) reconcile(m *member, owned []group.TopicPartitions, subscribed bool) {
-	// While the target is that of an older epoch, it may hold topics that the
-	// member has left since.
-	prune := subscribed || e.target.epoch < e.epoch
-	if m.reached(e.target.epoch) && !prune {
-		return
+	var topics roster.Topics // made on first use: most heartbeats need none
+	reads := func(topic cluster.TopicID) bool {
+		if topics == nil {
+			topics = roster.Remember(e.Topics)
+		}
+		return e.reads(topics, m, topic)
 	}
-	topics := remember(e.Topics)
-	s := step{
-		target: e.targets[m.id], epoch: e.target.epoch, owned: owned, prune: prune,
-		reads: func(topic cluster.TopicID) bool { return e.reads(topics, m, topic) },
-		free: func(topic cluster.TopicID, p int32) bool {
-			by := e.holders[topic][p]
-			return by == "" || by == m.id
-		},
-	}
-	if next := s.from(m.currentValue); !next.equal(m.currentValue) {
-		e.put(kindCurrent, m.id, next)
+	if e.Reconcile(e.put, m, owned, subscribed, reads) {
 		e.armRebalance(e.now, m)
 	}
-}
-
-func (v currentValue) equal(w currentValue) bool {
-	return v.epoch == w.epoch && v.previous == w.previous && v.state == w.state && v.assigned.equal(w.assigned) && v.revoking.equal(w.revoking)
 }

@@ -18,5 +18,5 @@ func MemberEpoch(value []byte) (int32, error) {
 	if !ok {
 		return 0, fmt.Errorf("%w: no assignment", group.ErrMalformedRecord)
 	}
-	return current.epoch, nil
+	return current.Epoch, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
+	"strandline/broker/group/roster"
 )
 
 // Upgrade handles a KIP-848 heartbeat for a classic group. If the heartbeat is a
@@ -33,14 +34,14 @@ func (e *event) upgrade(old *classic.Group, req group.ConsumerHeartbeatRequest) 
 		return none, err
 	}
 	if req.MemberEpoch != group.JoinEpoch {
-		return none, fmt.Errorf("%w: %q is a classic group", group.ErrGroupIDNotFound, e.id)
+		return none, fmt.Errorf("%w: %q is a classic group", group.ErrGroupIDNotFound, e.ID())
 	}
 	if err := old.CheckUpgrade(e.Config.MaxSize); err != nil {
 		return none, err
 	}
 	if old.State() != group.Empty {
 		if !e.Config.Migration.upgrades() {
-			return none, fmt.Errorf("%w: the members of %q speak the classic protocol, and may not change it", group.ErrGroupIDNotFound, e.id)
+			return none, fmt.Errorf("%w: the members of %q speak the classic protocol, and may not change it", group.ErrGroupIDNotFound, e.ID())
 		}
 		if err := e.takeOver(old); err != nil {
 			return none, err
@@ -84,16 +85,16 @@ func (e *event) takeOver(old *classic.Group) error {
 		}
 		e.put(kindMember, m.MemberID, about.clone())
 	}
-	e.put(kindGroup, "", groupValue{epoch: generation, hash: hashTopics(e.Topics, e.topicNames())})
+	e.put(kindGroup, "", groupValue{Epoch: generation, Hash: roster.HashTopics(e.Topics, e.topicNames())})
 	for i, m := range members {
-		e.put(kindTargetMember, m.MemberID, targetMemberValue{partitions: assigned[i]})
+		e.put(kindTargetMember, m.MemberID, targetMemberValue{Partitions: assigned[i]})
 	}
-	e.put(kindTarget, "", targetValue{epoch: generation})
+	e.put(kindTarget, "", targetValue{Epoch: generation})
 	for i, m := range members {
 		e.put(kindCurrent, m.MemberID, currentValue{
-			epoch: generation, previous: generation, assigned: holdingOf(assigned[i], generation), revoking: holding{},
+			Epoch: generation, Previous: generation, Assigned: holdingOf(assigned[i], generation), Revoking: holding{},
 		})
-		e.members[m.MemberID].session = e.arm(e.now.Add(m.SessionTimeout))
+		e.Members[m.MemberID].Session = e.Arm(e.now.Add(m.SessionTimeout))
 	}
 	return nil
 }
@@ -102,7 +103,7 @@ func (e *event) takeOver(old *classic.Group) error {
 // classic one: there are others, all of them speak the classic protocol, and the
 // policy allows it.
 func (e *event) mayDowngrade(gone []*member) bool {
-	size, speakers := len(e.members)-len(gone), e.classicMembers
+	size, speakers := len(e.Members)-len(gone), e.classicMembers
 	for _, m := range gone {
 		if m.speaksClassic() {
 			speakers--
@@ -115,8 +116,8 @@ func (e *event) mayDowngrade(gone []*member) bool {
 // target assignment. On ErrInconsistentProtocol nothing has changed.
 func (e *event) downgrade(gone []*member, rebalance bool) error {
 	var members []classic.Member
-	for _, id := range sortedKeys(e.members) {
-		m := e.members[id]
+	for _, id := range sortedKeys(e.Members) {
+		m := e.Members[id]
 		if slices.Contains(gone, m) {
 			continue
 		}
@@ -125,9 +126,9 @@ func (e *event) downgrade(gone []*member, rebalance bool) error {
 			RebalanceTimeout: max(m.rebalanceTimeout, 0), SessionTimeout: m.classic.sessionTimeout, Protocols: m.classic.protocols,
 		})
 	}
-	to, err := classic.Downgrade(e.Config.Classic, e.id, e.now, e.epoch, members, func(m classic.Member, protocol string) ([]byte, error) {
+	to, err := classic.Downgrade(e.Config.Classic, e.ID(), e.now, e.Epoch, members, func(m classic.Member, protocol string) ([]byte, error) {
 		said, err := readEmbedded(e.Topics, []group.Protocol{{Name: protocol, Metadata: m.Metadata(protocol)}})
-		return appendAssigned(e.Topics, said.version, e.targets[m.MemberID]), err
+		return appendAssigned(e.Topics, said.version, e.Targets[m.MemberID]), err
 	})
 	if err != nil {
 		return err
@@ -137,6 +138,6 @@ func (e *event) downgrade(gone []*member, rebalance bool) error {
 	if rebalance {
 		e.fx.Append(to.Rebalance(e.now))
 	}
-	e.successor, e.next = to, time.Time{}
+	e.successor = to
 	return nil
 }

@@ -86,7 +86,7 @@ func (s *scene) heartbeat(c *client, lost bool) {
 		c.releasing = nil
 	}
 	if c.epoch != 0 {
-		req.Owned = c.has().list()
+		req.Owned = c.has().List()
 	}
 	if !c.said || c.epoch == 0 {
 		req.RebalanceTimeout, req.SubscribedTopics, req.SubscribedRegex, req.Assignor = 30*time.Second, c.topics, &c.regex, &c.assignor
@@ -121,7 +121,7 @@ func (c *client) take(next assignment) {
 	c.releasing = assignment{}
 	for topic, list := range before {
 		for _, p := range list {
-			if !next.has(topic, p) && c.slow {
+			if !next.Has(topic, p) && c.slow {
 				c.releasing[topic] = append(c.releasing[topic], p)
 			}
 		}
@@ -197,7 +197,7 @@ func (c *client) has() assignment {
 			all[topic] = append(all[topic], list...)
 		}
 	}
-	all.normalize()
+	all.Normalize()
 	return all
 }
 
@@ -220,7 +220,7 @@ func (s *scene) check() {
 	owners := map[place]string{}
 	for _, id := range sortedKeys(s.clients) {
 		c := s.clients[id]
-		if m := s.group.members[id]; m == nil || c.epoch == 0 && !c.classic {
+		if m := s.group.Members[id]; m == nil || c.epoch == 0 && !c.classic {
 			continue
 		}
 		for topic, list := range c.has() {
@@ -321,10 +321,10 @@ func (s *scene) settle() {
 	if s.group.Empty() {
 		return
 	}
-	require.Len(s.t, s.group.members, len(s.clients))
+	require.Len(s.t, s.group.Members, len(s.clients))
 	read := map[string]bool{}
 	for id, c := range s.clients {
-		require.True(s.t, s.group.targets[id].equal(c.owned), "%s has %v", id, c.owned)
+		require.True(s.t, s.group.Targets[id].Equal(c.owned), "%s has %v", id, c.owned)
 		for _, name := range append(c.topics, s.group.regexes[c.regex].topics...) {
 			read[name] = true
 		}
@@ -334,7 +334,7 @@ func (s *scene) settle() {
 		want += int(s.topics.byName[name].Partitions)
 	}
 	for _, c := range s.clients {
-		have += c.owned.count()
+		have += countOf(c.owned)
 	}
 	require.Equal(s.t, want, have, "C3: partitions that somebody has")
 	for _, e := range slices.Sorted(maps.Keys(s.group.regexes)) {
@@ -370,10 +370,10 @@ func (s *scene) migrate() {
 	var stay []string
 	before := map[string]assignment{}
 	var req group.LeaveRequest
-	for _, id := range sortedKeys(s.group.members) {
-		if m := s.group.members[id]; m.speaksClassic() {
+	for _, id := range sortedKeys(s.group.Members) {
+		if m := s.group.Members[id]; m.speaksClassic() {
 			stay = append(stay, id)
-			before[id] = s.group.targets[id]
+			before[id] = s.group.Targets[id]
 		} else {
 			req.Members = append(req.Members, group.LeavingMember{MemberID: id})
 		}
@@ -381,7 +381,7 @@ func (s *scene) migrate() {
 	if len(stay) == 0 || len(req.Members) == 0 {
 		return
 	}
-	epoch := s.group.epoch
+	epoch := s.group.Epoch
 	s.view.add(s.t, s.group.Leave(s.now, s.env, req).Records)
 	old := s.group.Successor()
 	require.NotNil(s.t, old)
@@ -394,7 +394,7 @@ func (s *scene) migrate() {
 		ids = append(ids, m.MemberID)
 		a, err := readAssigned(s.topics, m.Assignment)
 		require.NoError(s.t, err)
-		require.True(s.t, before[m.MemberID].equal(a))
+		require.True(s.t, before[m.MemberID].Equal(a))
 	}
 	require.Equal(s.t, stay, ids)
 	g, fx := Upgrade(s.now, s.env, loaded, group.ConsumerHeartbeatRequest{
@@ -404,7 +404,7 @@ func (s *scene) migrate() {
 	s.view.add(s.t, fx.Records)
 	checkGroup(s.t, g, s.env.Config, s.view)
 	for _, id := range stay {
-		require.True(s.t, before[id].equal(g.members[id].assigned.assignment()))
-		require.Equal(s.t, epoch, g.members[id].epoch)
+		require.True(s.t, before[id].Equal(g.Members[id].Assigned.Assignment()))
+		require.Equal(s.t, epoch, g.Members[id].Epoch)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
+	"strandline/broker/group/roster"
 )
 
 // Every decoded value round-trips, and no value takes more memory than its bytes
@@ -21,10 +22,10 @@ import (
 func FuzzDecodeValue(f *testing.F) {
 	for _, s := range samples() {
 		if s.v != nil {
-			f.Add(int16(s.kind), s.v.encode())
+			f.Add(int16(s.kind), s.v.Encode())
 		}
 	}
-	f.Add(int16(kindPartitions), partitionsValue{}.encode())
+	f.Add(int16(kindPartitions), partitionsValue{}.Encode())
 	f.Fuzz(func(t *testing.T, k int16, b []byte) {
 		if b == nil {
 			b = []byte{}
@@ -35,9 +36,9 @@ func FuzzDecodeValue(f *testing.F) {
 			require.True(t, errors.Is(err, group.ErrMalformedRecord) || errors.Is(err, group.ErrUnknownRecord), "%v", err)
 			return
 		}
-		again, err := decodeValue(kind(k), v.encode())
+		again, err := decodeValue(kind(k), v.Encode())
 		require.NoError(t, err)
-		require.Equal(t, v.encode(), again.encode())
+		require.Equal(t, v.Encode(), again.Encode())
 	})
 }
 
@@ -47,7 +48,7 @@ func FuzzLoad(f *testing.F) {
 	for _, s := range samples() {
 		r := group.Record{Key: group.RecordKey{Type: s.kind, Group: "gruppe-ä", Member: s.name}.Append(nil)}
 		if s.v != nil {
-			r.Value = s.v.encode()
+			r.Value = s.v.Encode()
 		}
 		f.Add(r.Key, r.Value, r.Key, r.Value)
 	}
@@ -87,7 +88,7 @@ func TestRecordsComeBack(t *testing.T) {
 		hold := func() holding {
 			h := holding{}
 			for range rapid.IntRange(0, 5).Draw(t, "partitions") {
-				h.add(idOf(name.Draw(t, "topic"), 0), rapid.Int32Min(0).Draw(t, "partition"), rapid.Int32Min(0).Draw(t, "epoch"))
+				h.Add(idOf(name.Draw(t, "topic"), 0), rapid.Int32Min(0).Draw(t, "partition"), rapid.Int32Min(0).Draw(t, "epoch"))
 			}
 			return h
 		}
@@ -109,17 +110,17 @@ func TestRecordsComeBack(t *testing.T) {
 			target[topic] = []int32{0, 5, 7}
 		}
 		for k, v := range map[kind]value{
-			kindGroup:        groupValue{epoch: epoch.Draw(t, "epoch"), hash: rapid.Uint64().Draw(t, "hash")},
+			kindGroup:        groupValue{Epoch: epoch.Draw(t, "epoch"), Hash: rapid.Uint64().Draw(t, "hash")},
 			kindMember:       member,
-			kindTarget:       targetValue{epoch: epoch.Draw(t, "epoch"), at: at},
+			kindTarget:       targetValue{Epoch: epoch.Draw(t, "epoch"), At: at},
 			kindTargetMember: targetMemberValue{target},
 			kindCurrent: currentValue{
-				epoch: epoch.Draw(t, "epoch"), previous: epoch.Draw(t, "previous"),
-				state: rapid.SampledFrom([]memberState{stable, unrevoked, unreleased, unknown}).Draw(t, "state"), assigned: hold(), revoking: hold(),
+				Epoch: epoch.Draw(t, "epoch"), Previous: epoch.Draw(t, "previous"),
+				State: rapid.SampledFrom([]roster.MemberState{roster.Stable, roster.Unrevoked, roster.Unreleased, roster.Unknown}).Draw(t, "state"), Assigned: hold(), Revoking: hold(),
 			},
 			kindRegex: regexValue{topics: names("topics"), version: rapid.Int64().Draw(t, "version"), at: at},
 		} {
-			b := v.encode()
+			b := v.Encode()
 			got, err := decodeValue(k, b)
 			require.NoError(t, err)
 			require.Equal(t, v, got)
@@ -144,7 +145,7 @@ func TestLaterRecords(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			b := s.v.encode()
+			b := s.v.Encode()
 			_, err := decodeValue(s.kind, append([]byte{0, 1}, b[2:]...))
 			require.ErrorIs(t, err, group.ErrUnknownRecord)
 			if b[len(b)-1] != 0 {
@@ -158,9 +159,9 @@ func TestLaterRecords(t *testing.T) {
 			require.Equal(t, s.v, got)
 		})
 	}
-	v, err := decodeValue(kindCurrent, currentValue{state: 9, assigned: holding{}, revoking: holding{}}.encode())
+	v, err := decodeValue(kindCurrent, currentValue{State: 9, Assigned: holding{}, Revoking: holding{}}.Encode())
 	require.NoError(t, err)
-	require.Equal(t, unknown, v.(currentValue).state)
+	require.Equal(t, roster.Unknown, v.(currentValue).State)
 	_, err = decodeValue(99, []byte{0, 0})
 	require.ErrorIs(t, err, group.ErrUnknownRecord)
 	v, err = decodeValue(kindGroup, nil)
@@ -170,7 +171,7 @@ func TestLaterRecords(t *testing.T) {
 
 func TestLoadRefusesOtherGroups(t *testing.T) {
 	of := func(id string, k kind) group.Record {
-		return group.Record{Key: group.RecordKey{Type: k, Group: id}.Append(nil), Value: groupValue{epoch: 1}.encode()}
+		return group.Record{Key: group.RecordKey{Type: k, Group: id}.Append(nil), Value: groupValue{Epoch: 1}.Encode()}
 	}
 	_, err := Load(zeroTime, DefaultConfig(), "g", []group.Record{of("h", kindGroup)})
 	require.ErrorIs(t, err, group.ErrMalformedRecord)
@@ -184,7 +185,7 @@ func TestLoadRefusesOtherGroups(t *testing.T) {
 	require.ErrorIs(t, err, group.ErrMalformedRecord)
 	g, err := Load(zeroTime, DefaultConfig(), "g", []group.Record{of("g", kindGroup)})
 	require.NoError(t, err)
-	require.Equal(t, int32(1), g.epoch)
+	require.Equal(t, int32(1), g.Epoch)
 }
 
 // Apache Kafka 4.0's topic metadata record is deleted with the next epoch.
@@ -192,7 +193,7 @@ func TestOldPartitionsRecordGoes(t *testing.T) {
 	w := newWorld()
 	env := Env{Config: DefaultConfig(), Topics: w}
 	v := view{}
-	v.add(t, []group.Record{{Key: group.RecordKey{Type: kindPartitions, Group: "g"}.Append(nil), Value: partitionsValue{}.encode()}})
+	v.add(t, []group.Record{{Key: group.RecordKey{Type: kindPartitions, Group: "g"}.Append(nil), Value: partitionsValue{}.Encode()}})
 	g, err := Load(zeroTime, env.Config, "g", v.records())
 	require.NoError(t, err)
 	require.True(t, g.partitionsRecord)
@@ -214,10 +215,10 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 		g := New("g")
 		e := &event{Group: g, Env: env, now: now}
 		e.put(kindMember, "m", memberValue{topics: []string{"a"}, rebalanceTimeout: time.Minute})
-		e.put(kindGroup, "", groupValue{epoch: 4, hash: hashTopics(w, g.topicNames())})
-		e.put(kindTarget, "", targetValue{epoch: 4})
+		e.put(kindGroup, "", groupValue{Epoch: 4, Hash: roster.HashTopics(w, g.topicNames())})
+		e.put(kindTarget, "", targetValue{Epoch: 4})
 		e.put(kindTargetMember, "m", targetMemberValue{assignment{topic.ID: {0}}})
-		e.put(kindCurrent, "m", currentValue{epoch: 3, previous: 2, state: unknown, assigned: holding{}, revoking: holding{}})
+		e.put(kindCurrent, "m", currentValue{Epoch: 3, Previous: 2, State: roster.Unknown, Assigned: holding{}, Revoking: holding{}})
 		return g
 	}
 	for _, owned := range [][]group.TopicPartitions{nil, {{Topic: topic.ID, Partitions: []int32{0}}}} {
@@ -231,7 +232,7 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 		MemberID: "m", MemberEpoch: 4, HeartbeatInterval: 5 * time.Second, HasAssignment: true,
 		Assignment: []group.TopicPartitions{{Topic: topic.ID, Partitions: []int32{0}}},
 	}, fx.Replies[0].ConsumerHeartbeat)
-	require.True(t, lastCurrent(fx).equal(currentValue{epoch: 4, previous: 4, assigned: holding{topic.ID: {0: 4}}, revoking: holding{}}))
+	require.True(t, lastCurrent(fx).Equal(currentValue{Epoch: 4, Previous: 4, Assigned: holding{topic.ID: {0: 4}}, Revoking: holding{}}))
 }
 
 // lastCurrent is the last record of what an event has made of a member.
@@ -280,12 +281,12 @@ func TestOddValues(t *testing.T) {
 	one := append(append([]byte{0, 0, 0, 0, 0, 7, 0, 0, 0, 6, 0, 2}, id[:]...), 3, 0, 0, 0, 1, 0, 0, 0, 2, 1, 0, 5, 2, 0, 0, 0, 3)
 	v, err = decodeValue(kindCurrent, append(one, 1, 0))
 	require.NoError(t, err)
-	require.Equal(t, holding{id: {1: 7, 2: 7}}, v.(currentValue).assigned)
+	require.Equal(t, holding{id: {1: 7, 2: 7}}, v.(currentValue).Assigned)
 	// So are none at all, in the words that mean just that.
 	null := append(append([]byte{0, 0, 0, 0, 0, 7, 0, 0, 0, 6, 0, 2}, id[:]...), 2, 0, 0, 0, 1, 1, 0, 1, 0)
 	v, err = decodeValue(kindCurrent, append(null, 1, 0))
 	require.NoError(t, err)
-	require.Equal(t, holding{id: {1: 7}}, v.(currentValue).assigned)
+	require.Equal(t, holding{id: {1: 7}}, v.(currentValue).Assigned)
 }
 
 // A joining member's metadata is recorded as Apache Kafka does.
@@ -330,7 +331,7 @@ func TestRequestsAreNotKept(t *testing.T) {
 		MemberID: lend("m2"), InstanceID: lend("i"), Client: group.Client{ID: lend("c"), Host: lend("h")},
 		SubscribedTopics: []string{lend("a")}, Owned: []group.TopicPartitions{},
 	}).Records)
-	require.Len(t, g.members, 2)
+	require.Len(t, g.Members, 2)
 	for _, b := range memory {
 		for i := range b {
 			b[i] = '?'
@@ -368,7 +369,7 @@ func TestDowngradeThatCannotBe(t *testing.T) {
 	fx := g.Leave(now, env, group.LeaveRequest{Members: []group.LeavingMember{{MemberID: "m2"}}})
 	v.add(t, fx.Records)
 	require.Nil(t, g.Successor())
-	require.Len(t, g.members, 3)
+	require.Len(t, g.Members, 3)
 	checkGroup(t, g, env.Config, v)
 }
 
@@ -389,8 +390,8 @@ func TestUpgradeTakesTheChosenProtocol(t *testing.T) {
 	require.NoError(t, err)
 	g, fx := Upgrade(now, env, old, group.ConsumerHeartbeatRequest{MemberID: "m", SubscribedTopics: []string{"a"}, Owned: []group.TopicPartitions{}})
 	require.NoError(t, fx.Replies[0].Err)
-	require.Equal(t, []string{"b"}, g.members["x"].topics)
-	require.Equal(t, int32(7), g.members["x"].epoch)
+	require.Equal(t, []string{"b"}, g.Members["x"].topics)
+	require.Equal(t, int32(7), g.Members["x"].Epoch)
 	require.Equal(t, group.Dead, old.State())
 }
 

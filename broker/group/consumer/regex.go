@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/broker/group"
+	"strandline/broker/group/roster"
 )
 
 // regexRefreshMin is the least time from one matching of all expressions of a
@@ -59,7 +60,7 @@ func (e *event) refreshRegexes(hidden func(topic string) bool) {
 		if hidden != nil {
 			matched[expression] = slices.DeleteFunc(matched[expression], hidden)
 		}
-		next := regexValue{topics: matched[expression], version: e.Topics.Version(), at: inMillis(e.now)}
+		next := regexValue{topics: matched[expression], version: e.Topics.Version(), at: roster.InMillis(e.now)}
 		changed = changed || !slices.Equal(e.regexes[expression].topics, next.topics)
 		e.put(kindRegex, expression, next)
 	}
@@ -69,12 +70,12 @@ func (e *event) refreshRegexes(hidden func(topic string) bool) {
 // targetIsStale reports whether the current target gives a member a topic that
 // it no longer reads. That happens when its new expression matches nothing.
 func (e *event) targetIsStale() bool {
-	if e.target.epoch < e.epoch {
+	if e.Target.Epoch < e.Epoch {
 		return false // a new target is due anyway
 	}
-	topics := remember(e.Topics)
-	for id, m := range e.members {
-		for _, t := range e.targets[id].list() {
+	topics := roster.Remember(e.Topics)
+	for id, m := range e.Members {
+		for _, t := range e.Targets[id].List() {
 			if !e.reads(topics, m, t.Topic) {
 				return true
 			}

@@ -1,127 +1,21 @@
 package consumer
 
 import (
-	"encoding/binary"
 	"fmt"
-	"iter"
 	"maps"
 	"regexp"
 	"regexp/syntax"
 	"slices"
-	"unicode/utf16"
 
-	"github.com/zeebo/xxh3"
-
-	"strandline/internal/cluster"
+	"strandline/broker/group/roster"
 )
 
-// Topic is the topic metadata that a group needs.
-type Topic struct {
-	ID   cluster.TopicID
-	Name string
-	// Racks has, for each partition, the racks of its replicas; nil where the
-	// brokers are in none. The assignors do not use them, but a change of them
-	// makes a new epoch.
-	Racks [][]string
-	// Partitions is their count.
-	Partitions int32
-}
-
-// Topics gives a group access to the cluster's topics. It must not change during
-// a call of a Group's method.
-type Topics interface {
-	// Topic returns the topic of that name.
-	Topic(name string) (Topic, bool)
-	// TopicByID returns the topic of that id.
-	TopicByID(id cluster.TopicID) (Topic, bool)
-	// Names yields, in any order, the topics that the requesting client may
-	// describe. Regular expressions match only these.
-	Names() iter.Seq[string]
-	// Version rises, also over restarts and from coordinator to coordinator,
-	// whenever a topic, its partition count or its racks change.
-	Version() int64
-	// CreatedVersion is the Version at which a topic was last created, or an ACL changed.
-	CreatedVersion() int64
-}
-
-// memo caches topic lookups, which may be expensive.
-type memo struct {
-	Topics
-	byName map[string]found
-	byID   map[cluster.TopicID]found
-}
-
-type found struct {
-	Topic
-	ok bool
-}
-
-func remember(topics Topics) *memo {
-	return &memo{Topics: topics, byName: map[string]found{}, byID: map[cluster.TopicID]found{}}
-}
-
-func (m *memo) Topic(name string) (Topic, bool) {
-	f, ok := m.byName[name]
-	if !ok {
-		f.Topic, f.ok = m.Topics.Topic(name)
-		m.byName[name] = f
-	}
-	return f.Topic, f.ok
-}
-
-func (m *memo) TopicByID(id cluster.TopicID) (Topic, bool) {
-	f, ok := m.byID[id]
-	if !ok {
-		f.Topic, f.ok = m.Topics.TopicByID(id)
-		m.byID[id] = f
-	}
-	return f.Topic, f.ok
-}
-
-// hashTopics sums up the topics of those names, as far as they exist (KIP-1101).
-// It is Apache Kafka's hash, so that a log of its coordinator gives no reason to
-// rebalance.
-func hashTopics(topics Topics, names iter.Seq[string]) uint64 {
-	var b []byte
-	for _, name := range slices.Sorted(names) {
-		if t, ok := topics.Topic(name); ok {
-			b = binary.LittleEndian.AppendUint64(b, hashTopic(t))
-		}
-	}
-	if len(b) == 0 {
-		return 0
-	}
-	return xxh3.Hash(b)
-}
-
-func hashTopic(t Topic) uint64 {
-	b := []byte{0}
-	b = binary.LittleEndian.AppendUint64(b, binary.BigEndian.Uint64(t.ID[:8]))
-	b = binary.LittleEndian.AppendUint64(b, binary.BigEndian.Uint64(t.ID[8:]))
-	b, _ = appendChars(b, t.Name)
-	b = binary.LittleEndian.AppendUint32(b, uint32(t.Partitions))
-	for p := range t.Partitions {
-		b = binary.LittleEndian.AppendUint32(b, uint32(p))
-		if int(p) >= len(t.Racks) {
-			continue
-		}
-		for _, rack := range slices.Sorted(slices.Values(t.Racks[p])) {
-			chars, units := appendChars(nil, rack)
-			b = binary.LittleEndian.AppendUint32(b, units)
-			b = append(b, chars...)
-		}
-	}
-	return xxh3.Hash(b)
-}
-
-// appendChars appends UTF-16 and how many units it is.
-func appendChars(b []byte, s string) ([]byte, uint32) {
-	units := utf16.Encode([]rune(s))
-	for _, u := range units {
-		b = binary.LittleEndian.AppendUint16(b, u)
-	}
-	return binary.LittleEndian.AppendUint32(b, uint32(len(units))), uint32(len(units))
-}
+type (
+	// Topic is the topic metadata that a group needs.
+	Topic = roster.Topic
+	// Topics gives a group access to the cluster's topics.
+	Topics = roster.Topics
+)
 
 // expressionMax bounds the size of a regular expression, in instructions: to match
 // a name takes up to that many steps for each of its characters, while the other

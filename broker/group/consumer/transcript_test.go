@@ -14,6 +14,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
+	"strandline/broker/group/roster"
 )
 
 var zeroTime time.Time
@@ -198,10 +199,10 @@ func (s *script) pass(took time.Duration) string {
 			continue
 		}
 		g := s.group
-		before := sortedKeys(g.members)
+		before := sortedKeys(g.Members)
 		fx := g.Tick(s.now, s.env)
 		for _, id := range before {
-			if g.members[id] == nil && g.Successor() == nil {
+			if g.Members[id] == nil && g.Successor() == nil {
 				out += fmt.Sprintf("%s is out\n", id)
 			}
 		}
@@ -369,7 +370,7 @@ func (s *script) assigned(b []byte) string {
 	if err != nil {
 		return err.Error()
 	}
-	return shown(a.list())
+	return shown(a.List())
 }
 
 func (s *script) join(d *datadriven.TestData) string {
@@ -503,7 +504,7 @@ func recordText(t testing.TB, r group.Record) string {
 	}
 	switch v := v.(type) {
 	case groupValue:
-		out += fmt.Sprintf(": epoch %d", v.epoch)
+		out += fmt.Sprintf(": epoch %d", v.Epoch)
 	case memberValue:
 		out += ": " + strings.Join(v.topics, ",")
 		for i, p := range []*string{v.instance, v.rack, v.assignor} {
@@ -518,9 +519,9 @@ func recordText(t testing.TB, r group.Record) string {
 			out += " classic"
 		}
 	case targetValue:
-		out += fmt.Sprintf(": epoch %d", v.epoch)
+		out += fmt.Sprintf(": epoch %d", v.Epoch)
 	case targetMemberValue:
-		out += ": " + shown(v.partitions.list())
+		out += ": " + shown(v.Partitions.List())
 	case currentValue:
 		out += fmt.Sprintf(": %s", showCurrent(v))
 	case regexValue:
@@ -530,10 +531,10 @@ func recordText(t testing.TB, r group.Record) string {
 }
 
 func showCurrent(v currentValue) string {
-	states := map[memberState]string{stable: "stable", unrevoked: "unrevoked", unreleased: "unreleased", unknown: "unknown"}
-	out := fmt.Sprintf("epoch %d after %d, %s, has %s", v.epoch, v.previous, states[v.state], showHolding(v.assigned))
-	if len(v.revoking) > 0 {
-		out += " gives up " + showHolding(v.revoking)
+	states := map[roster.MemberState]string{roster.Stable: "stable", roster.Unrevoked: "unrevoked", roster.Unreleased: "unreleased", roster.Unknown: "unknown"}
+	out := fmt.Sprintf("epoch %d after %d, %s, has %s", v.Epoch, v.Previous, states[v.State], showHolding(v.Assigned))
+	if len(v.Revoking) > 0 {
+		out += " gives up " + showHolding(v.Revoking)
 	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"strandline/broker/group/roster"
 	"strandline/internal/cluster"
 )
 
@@ -79,7 +80,7 @@ func newUniform(subscribers []subscriber, order []int, partitions map[cluster.To
 			u.readers[topic] = append(u.readers[topic], i)
 		}
 	}
-	u.topics = sortedTopics(u.readers)
+	u.topics = roster.SortedTopics(u.readers)
 	for _, topic := range u.topics {
 		u.owner[topic] = slices.Repeat([]int{none}, int(partitions[topic]))
 	}
@@ -110,7 +111,7 @@ func (u *uniform) give(at place, i int) {
 // held calls visit with the partitions that i has so far and may keep.
 func (u *uniform) held(i int, visit func(place)) {
 	s := u.subscribers[i]
-	for _, topic := range s.current.topics() {
+	for _, topic := range s.current.Topics() {
 		if !s.reads(topic) {
 			continue
 		}
@@ -180,7 +181,7 @@ func (u *uniform) byDemand() []cluster.TopicID {
 	return slices.SortedFunc(slices.Values(u.topics), func(a, b cluster.TopicID) int {
 		// Crosswise, as the fractions are compared without dividing.
 		more := cmp.Compare(int64(u.partitions[b])*int64(len(u.readers[a])), int64(u.partitions[a])*int64(len(u.readers[b])))
-		return cmp.Or(more, cmp.Compare(len(u.readers[a]), len(u.readers[b])), compareTopics(a, b))
+		return cmp.Or(more, cmp.Compare(len(u.readers[a]), len(u.readers[b])), roster.CompareTopics(a, b))
 	})
 }
 
@@ -299,7 +300,7 @@ func (u *uniform) spare(owner int, topic cluster.TopicID) int32 {
 		if i != owner {
 			continue
 		}
-		if found = int32(p); !u.subscribers[owner].current.has(topic, found) {
+		if found = int32(p); !u.subscribers[owner].current.Has(topic, found) {
 			break
 		}
 	}
@@ -310,7 +311,7 @@ func (u *uniform) spare(owner int, topic cluster.TopicID) int32 {
 // loads as even as they are.
 func (u *uniform) restore() {
 	for i, s := range u.subscribers {
-		for _, topic := range s.current.topics() {
+		for _, topic := range s.current.Topics() {
 			if !s.reads(topic) {
 				continue
 			}
@@ -334,7 +335,7 @@ func (u *uniform) balanceTopic(topic cluster.TopicID, most, least *loadHeap) (mo
 	owned := map[int][]int32{}
 	for _, before := range []bool{true, false} {
 		for p, i := range u.owner[topic] {
-			if u.subscribers[i].current.has(topic, int32(p)) == before {
+			if u.subscribers[i].current.Has(topic, int32(p)) == before {
 				owned[i] = append(owned[i], int32(p))
 			}
 		}

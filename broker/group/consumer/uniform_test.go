@@ -167,7 +167,7 @@ func TestManyComeToOne(t *testing.T) {
 	targets := p.uniformly()
 	p.check(t, targets)
 	for i, target := range targets {
-		require.InDelta(t, 12000/301, target.count(), 1, p.subscribers[i].id)
+		require.InDelta(t, 12000/301, countOf(target), 1, p.subscribers[i].id)
 	}
 }
 

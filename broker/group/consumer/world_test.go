@@ -13,6 +13,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/group/classic"
+	"strandline/broker/group/roster"
 	"strandline/internal/cluster"
 )
 
@@ -106,52 +107,52 @@ func (v view) records() []group.Record {
 // words.
 func hard(g *Group) string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "epoch %d, hash %x, target %d at %v, partitions record %t\n", g.epoch, g.hash, g.target.epoch, g.target.at, g.partitionsRecord)
-	for _, id := range sortedKeys(g.members) {
-		m := g.members[id]
-		fmt.Fprintf(&out, "%s: %x, %s\n", id, m.memberValue.encode(), showCurrent(m.currentValue))
+	fmt.Fprintf(&out, "epoch %d, hash %x, target %d at %v, partitions record %t\n", g.Epoch, g.Hash, g.Target.Epoch, g.Target.At, g.partitionsRecord)
+	for _, id := range sortedKeys(g.Members) {
+		m := g.Members[id]
+		fmt.Fprintf(&out, "%s: %x, %s\n", id, m.memberValue.Encode(), showCurrent(m.Current))
 	}
-	for _, id := range sortedKeys(g.targets) {
-		fmt.Fprintf(&out, "target of %s: %s\n", id, shown(g.targets[id].list()))
+	for _, id := range sortedKeys(g.Targets) {
+		fmt.Fprintf(&out, "target of %s: %s\n", id, shown(g.Targets[id].List()))
 	}
 	for _, e := range sortedKeys(g.regexes) {
 		fmt.Fprintf(&out, "%s: %v\n", e, g.regexes[e])
 	}
-	for _, topic := range sortedTopics(g.holders) {
-		fmt.Fprintf(&out, "%s is held by %v\n", nameOf(topic), g.holders[topic])
+	for _, topic := range roster.SortedTopics(g.Holders) {
+		fmt.Fprintf(&out, "%s is held by %v\n", nameOf(topic), g.Holders[topic])
 	}
-	fmt.Fprintln(&out, g.instances, g.byName, g.byRegex, g.regexMembers, g.assignors, g.classicMembers, g.classicProtocols)
+	fmt.Fprintln(&out, g.Instances, g.byName, g.byRegex, g.regexMembers, g.assignors, g.classicMembers, g.classicProtocols)
 	return out.String()
 }
 
 // checkGroup holds a group against its invariants, and against what a group
 // loaded from its records is.
 func checkGroup(t require.TestingT, g *Group, c Config, v view) {
-	require.GreaterOrEqual(t, g.epoch, g.target.epoch, "C4: the group's epoch and its target's")
+	require.GreaterOrEqual(t, g.Epoch, g.Target.Epoch, "C4: the group's epoch and its target's")
 	held := map[place]string{}
-	for id, m := range g.members {
-		require.LessOrEqual(t, m.epoch, g.target.epoch, "C4: the target's epoch and that of %s", id)
-		for _, h := range []holding{m.assigned, m.revoking} {
+	for id, m := range g.Members {
+		require.LessOrEqual(t, m.Epoch, g.Target.Epoch, "C4: the target's epoch and that of %s", id)
+		for _, h := range []holding{m.Assigned, m.Revoking} {
 			for topic, partitions := range h {
 				require.NotEmpty(t, partitions)
 				for p := range partitions {
 					at := place{topic, p}
 					require.Empty(t, held[at], "C1: %s-%d is held by %s too", nameOf(topic), p, id)
 					held[at] = id
-					require.Equal(t, id, g.holders[topic][p])
+					require.Equal(t, id, g.Holders[topic][p])
 				}
 			}
 		}
 	}
 	n := 0
-	for _, partitions := range g.holders {
+	for _, partitions := range g.Holders {
 		n += len(partitions)
 	}
 	require.Len(t, held, n)
-	if g.id == "" || len(v) == 0 {
+	if g.ID() == "" || len(v) == 0 {
 		return
 	}
-	loaded, err := Load(zeroTime, c, g.id, v.records())
+	loaded, err := Load(zeroTime, c, g.ID(), v.records())
 	require.NoError(t, err)
 	require.Equal(t, hard(g), hard(loaded))
 }
@@ -184,9 +185,9 @@ func ranges(partitions []int32) string {
 
 func showHolding(h holding) string {
 	var words []string
-	for _, topic := range h.topics() {
+	for _, topic := range h.Topics() {
 		byEpoch := map[int32][]int32{}
-		for _, p := range h.partitions(topic) {
+		for _, p := range h.Partitions(topic) {
 			byEpoch[h[topic][p]] = append(byEpoch[h[topic][p]], p)
 		}
 		for _, epoch := range slices.SortedFunc(maps.Keys(byEpoch), cmp.Compare[int32]) {
@@ -213,7 +214,7 @@ func DefaultConfig() Config {
 	}
 }
 
-func (a assignment) count() int {
+func countOf(a assignment) int {
 	n := 0
 	for _, partitions := range a {
 		n += len(partitions)

@@ -1,0 +1,168 @@
+package roster
+
+import (
+	"fmt"
+	"strings"
+
+	"strandline/broker/group"
+)
+
+// Claim is what a heartbeat says about its sender.
+type Claim struct {
+	MemberID, InstanceID string
+	Epoch                int32
+	// Owned are the partitions that the member has; nil: it sent no list.
+	Owned []group.TopicPartitions
+}
+
+// Sender returns the member that a heartbeat is from. For a join it returns the member
+// that the sender replaces, or a new one that is not in the group yet. A join replaces a
+// static member that is away, or for which yields, if not nil, is true.
+//
+// Errors: ErrGroupMaxSize, ErrUnknownMember, ErrFencedInstance, ErrUnreleasedInstance,
+// ErrFencedMemberEpoch.
+func (r *Roster[M]) Sender(c Claim, maxSize int, yields func(M) bool) (M, error) {
+	var none M
+	joins := c.Epoch == group.JoinEpoch
+	if err := r.CheckSize(maxSize, c.MemberID, c.InstanceID); err != nil {
+		return none, err
+	}
+	if !joins {
+		m, err := r.Named(c.MemberID, c.InstanceID, false)
+		if err != nil {
+			return none, err
+		}
+		return m, m.member().checkEpoch(c)
+	}
+	if static, ok := r.Members[r.Instances[c.InstanceID]]; ok && c.InstanceID != "" {
+		if static.member().Epoch != group.LeaveStaticEpoch && (yields == nil || !yields(static)) {
+			return none, fmt.Errorf("%w: %q is that of member %q, %q cannot have it",
+				group.ErrUnreleasedInstance, c.InstanceID, static.member().ID, c.MemberID)
+		}
+		return static, nil
+	}
+	if m, ok := r.Members[c.MemberID]; ok {
+		return m, nil
+	}
+	return r.newMember(strings.Clone(c.MemberID)), nil
+}
+
+// Named returns the member that a request names by its id and, where it is static, its
+// instance id. With anyID, an id of "" stands for whichever it has. Errors:
+// ErrUnknownMember, ErrFencedInstance.
+func (r *Roster[M]) Named(memberID, instanceID string, anyID bool) (M, error) {
+	var none M
+	m, ok := r.Members[memberID]
+	if instanceID != "" {
+		m, ok = r.Members[r.Instances[instanceID]]
+	}
+	switch {
+	case !ok && instanceID != "":
+		return none, fmt.Errorf("%w: nobody has the instance id %q", group.ErrUnknownMember, instanceID)
+	case !ok:
+		return none, fmt.Errorf("%w: %q in group %q", group.ErrUnknownMember, memberID, r.id)
+	case instanceID != "" && m.member().ID != memberID && !(anyID && memberID == ""):
+		return none, FencedInstance(memberID, instanceID, m.member().ID)
+	}
+	return m, nil
+}
+
+// FencedInstance is the error for a member that uses the instance id of the member by.
+func FencedInstance(memberID, instanceID, by string) error {
+	return fmt.Errorf("%w: member %[4]q, not %[2]q, has %[3]q", group.ErrFencedInstance, memberID, instanceID, by)
+}
+
+// CheckSize returns ErrGroupMaxSize unless the member is in the group or there is room.
+func (r *Roster[M]) CheckSize(maxSize int, memberID, instanceID string) error {
+	_, static := r.Members[r.Instances[instanceID]]
+	if _, known := r.Members[memberID]; known || static || len(r.Members) < maxSize {
+		return nil
+	}
+	return fmt.Errorf("%w: it has the %d members that it may have", group.ErrGroupMaxSize, maxSize)
+}
+
+// checkEpoch validates a member's epoch. The previous epoch is accepted after a
+// lost response, provided that the member owns only assigned partitions.
+func (m *Member) checkEpoch(c Claim) error {
+	switch {
+	case m.Lost(c.Owned):
+		return fmt.Errorf("%w: it is in a state that is not known here", group.ErrFencedMemberEpoch)
+	case c.Epoch == m.Epoch, c.Epoch < m.Epoch && c.Epoch == m.Previous && c.Owned != nil && ownsOnly(c.Owned, m.Assigned):
+		return nil
+	}
+	return fmt.Errorf("%w: it is in epoch %d, not in %d", group.ErrFencedMemberEpoch, m.Epoch, c.Epoch)
+}
+
+func ownsOnly(owned []group.TopicPartitions, assigned Holding) bool {
+	for _, t := range owned {
+		for _, p := range t.Partitions {
+			if !assigned.Has(t.Topic, p) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// CheckCommitOf says whether the group takes a commit. A member that is in a later epoch
+// may still commit for partitions that it has had since the epoch it sends (KIP-1251).
+// Partitions are known by their topic ids. classic says that the member speaks the
+// classic protocol.
+//
+// Errors: ErrUnknownMember; ErrUnsupportedVersion, to a client that knows no member
+// epochs; ErrStaleMemberEpoch, or ErrIllegalGeneration if classic.
+func (r *Roster[M]) CheckCommitOf(req group.CommitRequest, classic bool) error {
+	if req.Generation < 0 && r.Empty() {
+		return nil
+	}
+	if req.Transactional && req.Generation == -1 && req.MemberID == "" && req.InstanceID == "" {
+		return nil
+	}
+	named, err := r.Named(req.MemberID, "", false)
+	if err != nil {
+		return err
+	}
+	m := named.member()
+	switch {
+	case req.NoMemberEpochs && !req.Transactional && !classic:
+		return fmt.Errorf("%w: %q commits without a member epoch", group.ErrUnsupportedVersion, req.MemberID)
+	case req.Generation == m.Epoch:
+		return nil
+	case req.Generation > m.Epoch:
+		return fmt.Errorf("%w: %d, and the member is in %d", stale(classic), req.Generation, m.Epoch)
+	}
+	for _, p := range req.Partitions {
+		epoch, ok := m.Assigned[p.TopicID][p.Partition]
+		if !ok {
+			epoch, ok = m.Revoking[p.TopicID][p.Partition]
+		}
+		if !ok {
+			return fmt.Errorf("%w: the member does not have %s-%d", stale(classic), p.Topic, p.Partition)
+		}
+		if req.Generation < epoch {
+			return fmt.Errorf("%w: %d, and the member has had %[4]s-%[5]d since %[3]d", stale(classic), req.Generation, epoch, p.Topic, p.Partition)
+		}
+	}
+	return nil
+}
+
+// CheckFetchOf says whether the member of that id and epoch may read offsets; "" and a
+// negative epoch is a client that is no member. Errors: as CheckCommitOf.
+func (r *Roster[M]) CheckFetchOf(memberID string, memberEpoch int32, classic bool) error {
+	if memberID == "" && memberEpoch < 0 {
+		return nil
+	}
+	m, err := r.Named(memberID, "", false)
+	if err == nil && memberEpoch != m.member().Epoch {
+		return fmt.Errorf("%w: %d, and the member is in %d", stale(classic), memberEpoch, m.member().Epoch)
+	}
+	return err
+}
+
+// stale returns the error for a wrong epoch in a member's protocol.
+func stale(classic bool) error {
+	if classic {
+		return group.ErrIllegalGeneration
+	}
+	return group.ErrStaleMemberEpoch
+}

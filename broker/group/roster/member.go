@@ -1,0 +1,107 @@
+package roster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"strandline/broker/group"
+)
+
+// Member is the part of a member that all kinds have.
+type Member struct {
+	ID string
+	Current
+
+	// Session, Join and Sync are deadlines; zero: none. The kind sets them to a
+	// result of Arm. Only the classic protocol has Join and Sync.
+	Session, Join, Sync time.Time
+	// Rebalance is when it must have left rebalanceEpoch.
+	Rebalance      time.Time
+	rebalanceEpoch int32
+
+	instance         string
+	rebalanceTimeout time.Duration
+}
+
+// Embedder is a pointer to a struct that embeds Member.
+type Embedder interface{ member() *Member }
+
+func (m *Member) member() *Member { return m }
+
+// NewMember makes a member that has no record yet.
+func NewMember(id string) Member {
+	return Member{ID: id, Current: Current{Previous: NoEpoch}, rebalanceTimeout: NoTimeout}
+}
+
+// Reached reports whether the member is stable in that epoch.
+func (m *Member) Reached(epoch int32) bool { return m.State == Stable && m.Epoch == epoch }
+
+// Away is the assignment of a static member that has left and will be back. The
+// assignment epochs are reset, so they are valid for any epoch of the returning member.
+func (m *Member) Away() Current {
+	next := m.Current
+	next.Epoch, next.Revoking, next.Assigned = group.LeaveStaticEpoch, Holding{}, Holding{}
+	for topic, partitions := range m.Assigned {
+		for p := range partitions {
+			next.Assigned.Add(topic, p, 0)
+		}
+	}
+	return next
+}
+
+func (m *Member) deadlines() []time.Time {
+	d := []time.Time{m.Session, m.Join, m.Sync}
+	if m.rebalanceEpoch == m.Epoch {
+		d = append(d, m.Rebalance)
+	}
+	return slices.DeleteFunc(d, time.Time.IsZero)
+}
+
+// Deadline is when Expel is wanted, at the latest; zero: not at all.
+func (r *Roster[M]) Deadline() time.Time { return r.next }
+
+// Arm makes sure that Deadline is no later than t, and returns t.
+func (r *Roster[M]) Arm(t time.Time) time.Time {
+	if r.next.IsZero() || t.Before(r.next) {
+		r.next = t
+	}
+	return t
+}
+
+// ArmRebalance gives a member that is to give partitions up its time for it.
+func (r *Roster[M]) ArmRebalance(now time.Time, of M) {
+	m := of.member()
+	m.Rebalance = time.Time{}
+	if m.State == Unrevoked {
+		m.Rebalance, m.rebalanceEpoch = r.Arm(now.Add(max(m.rebalanceTimeout, 0))), m.Epoch
+	}
+}
+
+// ExpelMax bounds the members that one Expel takes out, so that their records fit
+// one batch.
+const ExpelMax = 256
+
+// Expel gives the members that have missed a deadline to takeOut, in order, and then
+// computes Deadline again from the members' deadlines.
+func (r *Roster[M]) Expel(now time.Time, takeOut func(gone ...M)) {
+	if r.next.IsZero() || now.Before(r.next) {
+		return
+	}
+	var gone []M
+	for _, m := range r.Members {
+		if slices.ContainsFunc(m.member().deadlines(), func(t time.Time) bool { return !now.Before(t) }) {
+			gone = append(gone, m)
+		}
+	}
+	slices.SortFunc(gone, func(a, b M) int { return cmp.Compare(a.member().ID, b.member().ID) })
+	if len(gone) > 0 {
+		takeOut(gone[:min(len(gone), ExpelMax)]...)
+	}
+	r.next = time.Time{}
+	for _, m := range r.Members {
+		for _, t := range m.member().deadlines() {
+			r.Arm(t)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package roster
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+)
+
+// Assignment is partitions by topic, in order and without duplicates; a topic
+// without any has no entry. It is immutable once it is a member's target.
+type Assignment map[cluster.TopicID][]int32
+
+// Topics are the topics, in order.
+func (a Assignment) Topics() []cluster.TopicID { return SortedTopics(a) }
+
+// Has reports whether the partition is in a.
+func (a Assignment) Has(topic cluster.TopicID, partition int32) bool {
+	_, ok := slices.BinarySearch(a[topic], partition)
+	return ok
+}
+
+// Equal reports whether both have the same partitions.
+func (a Assignment) Equal(b Assignment) bool { return maps.EqualFunc(a, b, slices.Equal) }
+
+// Normalize sorts the partitions and removes duplicates.
+func (a Assignment) Normalize() {
+	for topic, partitions := range a {
+		slices.Sort(partitions)
+		a[topic] = slices.Compact(partitions)
+	}
+}
+
+// List is a copy of a, in the order of its topics.
+func (a Assignment) List() []group.TopicPartitions {
+	list := make([]group.TopicPartitions, 0, len(a))
+	for _, topic := range a.Topics() {
+		list = append(list, group.TopicPartitions{Topic: topic, Partitions: slices.Clone(a[topic])})
+	}
+	return list
+}
+
+// Holding is partitions that a member has, each with the epoch at which it was
+// assigned; a topic without any has no entry. Not changed once it is a member's.
+type Holding map[cluster.TopicID]map[int32]int32
+
+// Topics are the topics, in order.
+func (h Holding) Topics() []cluster.TopicID { return SortedTopics(h) }
+
+// Partitions are the partitions of a topic, in order.
+func (h Holding) Partitions(topic cluster.TopicID) []int32 {
+	return slices.Sorted(maps.Keys(h[topic]))
+}
+
+// Add adds a partition that was assigned at epoch.
+func (h Holding) Add(topic cluster.TopicID, partition, epoch int32) {
+	if h[topic] == nil {
+		h[topic] = map[int32]int32{}
+	}
+	h[topic][partition] = epoch
+}
+
+// AddAll adds the partitions of other.
+func (h Holding) AddAll(other Holding) {
+	for topic, partitions := range other {
+		for p, epoch := range partitions {
+			h.Add(topic, p, epoch)
+		}
+	}
+}
+
+// Has reports whether the partition is in h.
+func (h Holding) Has(topic cluster.TopicID, partition int32) bool {
+	_, ok := h[topic][partition]
+	return ok
+}
+
+// Equal reports whether both have the same partitions and epochs.
+func (h Holding) Equal(other Holding) bool { return maps.EqualFunc(h, other, maps.Equal) }
+
+// Assignment is h without its epochs.
+func (h Holding) Assignment() Assignment {
+	a := make(Assignment, len(h))
+	for topic := range h {
+		a[topic] = h.Partitions(topic)
+	}
+	return a
+}
+
+// SortedTopics are the keys of m, in order.
+func SortedTopics[V any](m map[cluster.TopicID]V) []cluster.TopicID {
+	return slices.SortedFunc(maps.Keys(m), CompareTopics)
+}
+
+// CompareTopics orders topic ids.
+func CompareTopics(a, b cluster.TopicID) int { return bytes.Compare(a[:], b[:]) }

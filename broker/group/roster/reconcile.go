@@ -1,0 +1,138 @@
+package roster
+
+import (
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+)
+
+// MemberState is where a member is on the way to its target. The numbers are
+// those of the records.
+type MemberState int8
+
+const (
+	// Stable: it has all it may have at its epoch.
+	Stable MemberState = 0
+	// Unrevoked: it has yet to say that it gave partitions up.
+	Unrevoked MemberState = 1
+	// Unreleased: others have yet to give up partitions of its target.
+	Unreleased MemberState = 2
+	// Unknown: written by a later version.
+	Unknown MemberState = 127
+)
+
+// Step leads a member towards a target.
+type Step struct {
+	Target Assignment
+	Epoch  int32
+	// Reads tells whether the member subscribes to a topic that exists.
+	Reads func(cluster.TopicID) bool
+	// Free tells whether no other member holds a partition.
+	Free func(cluster.TopicID, int32) bool
+	// Owned lists the partitions that the member reports, or is nil if it sent no
+	// list.
+	Owned []group.TopicPartitions
+	// Prune revokes unsubscribed topics even if the target is unchanged.
+	Prune bool
+}
+
+// From returns where the member is next. One in an unknown state has nothing: see
+// Lost.
+func (s Step) From(c Current) Current {
+	switch {
+	case c.State == Unreleased,
+		c.State == Stable && c.Epoch != s.Epoch,
+		c.State == Unrevoked && !s.Owns(c.Revoking):
+		return s.advance(c)
+	case c.State == Unknown:
+		c.Epoch = s.Epoch
+		return s.advance(c)
+	case s.Prune:
+		return s.pruned(c)
+	}
+	return c
+}
+
+// Lost reports whether a member must rejoin: its state is unknown and it has not
+// reported an empty assignment.
+func (c Current) Lost(owned []group.TopicPartitions) bool {
+	return c.State == Unknown && (owned == nil || len(owned) > 0)
+}
+
+// Owns tells whether the member still has any of the partitions, or may have.
+func (s Step) Owns(partitions Holding) bool {
+	if s.Owned == nil {
+		return true
+	}
+	for _, t := range s.Owned {
+		for _, p := range t.Partitions {
+			if partitions.Has(t.Topic, p) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// pruned removes unsubscribed topics from c's assignment.
+func (s Step) pruned(c Current) Current {
+	next := Current{Epoch: c.Epoch, Previous: c.Epoch, State: c.State, Assigned: Holding{}, Revoking: Holding{}}
+	next.Revoking.AddAll(c.Revoking)
+	changed := false
+	for topic, partitions := range c.Assigned {
+		if s.Reads(topic) {
+			next.Assigned[topic] = partitions
+			continue
+		}
+		changed = true
+		next.Revoking.AddAll(Holding{topic: partitions})
+	}
+	if !changed {
+		return c
+	}
+	if s.Owns(next.Revoking) {
+		next.State = Unrevoked
+	} else {
+		next.Revoking = c.Revoking
+	}
+	return next
+}
+
+// advance moves the member towards its target. It first revokes partitions
+// outside the target (R2), then assigns the free ones (R1).
+func (s Step) advance(c Current) Current {
+	next := Current{Epoch: s.Epoch, Previous: c.Epoch, Assigned: Holding{}, Revoking: Holding{}}
+	for topic, partitions := range c.Assigned {
+		for p, epoch := range partitions {
+			if s.Reads(topic) && s.Target.Has(topic, p) {
+				next.Assigned.Add(topic, p, epoch)
+			} else {
+				next.Revoking.Add(topic, p, epoch)
+			}
+		}
+	}
+	if len(next.Revoking) > 0 && s.Owns(next.Revoking) {
+		next.State, next.Epoch = Unrevoked, c.Epoch
+		return next
+	}
+	next.Revoking = Holding{}
+	for topic, partitions := range s.Target {
+		if !s.Reads(topic) {
+			continue
+		}
+		for _, p := range partitions {
+			switch {
+			case next.Assigned.Has(topic, p):
+			case s.Free(topic, p):
+				next.Assigned.Add(topic, p, s.Epoch)
+			default:
+				next.State = Unreleased
+			}
+		}
+	}
+	return next
+}
+
+// Equal reports whether both would have the same record.
+func (v Current) Equal(w Current) bool {
+	return v.Epoch == w.Epoch && v.Previous == w.Previous && v.State == w.State && v.Assigned.Equal(w.Assigned) && v.Revoking.Equal(w.Revoking)
+}

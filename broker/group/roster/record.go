@@ -1,0 +1,297 @@
+package roster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+)
+
+// Value is a decoded record value. nil is a tombstone.
+type Value interface{ Encode() []byte }
+
+// Epoch is the group's epoch and the hash of the topics that it reads, as
+// they were when the epoch began.
+type Epoch struct {
+	Epoch int32
+	Hash  uint64
+}
+
+// Target is the epoch of the target assignment and when it was computed;
+// zero time: never.
+type Target struct {
+	Epoch int32
+	At    time.Time
+}
+
+// TargetMember is the target of a member.
+type TargetMember struct{ Partitions Assignment }
+
+// Current is where a member is on the way to its target.
+type Current struct {
+	Epoch, Previous    int32
+	State              MemberState
+	Assigned, Revoking Holding
+}
+
+// ValueVersion is the version that every value begins with.
+const ValueVersion = 0
+
+// Encode implements Value, in the schema of consumer groups.
+func (v Epoch) Encode() []byte {
+	b := kbin.AppendInt16(nil, ValueVersion)
+	b = kbin.AppendInt32(b, v.Epoch)
+	if v.Hash == 0 {
+		return AppendTag(b, nil)
+	}
+	return AppendTag(b, kbin.AppendInt64(nil, int64(v.Hash)))
+}
+
+// Encode implements Value, in the schema of consumer groups.
+func (v Target) Encode() []byte {
+	b := kbin.AppendInt16(nil, ValueVersion)
+	b = kbin.AppendInt32(b, v.Epoch)
+	if v.At.IsZero() {
+		return AppendTag(b, nil)
+	}
+	return AppendTag(b, kbin.AppendInt64(nil, v.At.UnixMilli()))
+}
+
+// Encode implements Value, in the schema of consumer groups.
+func (v TargetMember) Encode() []byte {
+	b := kbin.AppendInt16(nil, ValueVersion)
+	b = kbin.AppendCompactArrayLen(b, len(v.Partitions))
+	for _, topic := range v.Partitions.Topics() {
+		b = kbin.AppendUuid(b, topic)
+		b = AppendInt32s(b, v.Partitions[topic])
+		b = AppendTag(b, nil)
+	}
+	return AppendTag(b, nil)
+}
+
+// Encode implements Value, in the schema of consumer groups.
+func (v Current) Encode() []byte {
+	b := kbin.AppendInt16(nil, ValueVersion)
+	b = kbin.AppendInt32(b, v.Epoch)
+	b = kbin.AppendInt32(b, v.Previous)
+	b = kbin.AppendInt8(b, int8(v.State))
+	b = AppendHolding(b, v.Assigned)
+	b = AppendHolding(b, v.Revoking)
+	return AppendTag(b, nil)
+}
+
+// Reader is a kbin.Reader that also rejects null in non-nullable fields.
+type Reader struct {
+	kbin.Reader
+	bad bool
+}
+
+// Epoch reads what Epoch.Encode wrote after the version.
+func (r *Reader) Epoch() Epoch {
+	v := Epoch{Epoch: r.Int32()}
+	r.Tags(func(t *Reader) { v.Hash = uint64(t.Int64()) })
+	return v
+}
+
+// Target reads what Target.Encode wrote after the version.
+func (r *Reader) Target() Target {
+	v := Target{Epoch: r.Int32()}
+	r.Tags(func(t *Reader) {
+		if at := t.Int64(); at != 0 {
+			v.At = time.UnixMilli(at)
+		}
+	})
+	return v
+}
+
+// TargetMember reads what TargetMember.Encode wrote after the version.
+func (r *Reader) TargetMember() TargetMember {
+	v := TargetMember{Partitions: Assignment{}}
+	for range r.Array() {
+		topic := cluster.TopicID(r.Uuid())
+		v.Partitions[topic] = append(v.Partitions[topic], r.Int32s()...)
+		r.Tags(nil)
+	}
+	r.Tags(nil)
+	v.Partitions.Normalize()
+	return v
+}
+
+// Current reads what Current.Encode wrote after the version.
+func (r *Reader) Current() Current {
+	v := Current{Epoch: r.Int32(), Previous: r.Int32(), State: MemberState(r.Int8())}
+	if v.State < Stable || v.State > Unreleased {
+		v.State = Unknown
+	}
+	v.Assigned, v.Revoking = r.Holding(v.Epoch), r.Holding(v.Epoch)
+	r.Tags(nil)
+	return v
+}
+
+// Holding reads partitions with the epochs that they were assigned at; those
+// without one, as Apache Kafka wrote them before 4.3, have the member's.
+func (r *Reader) Holding(memberEpoch int32) Holding {
+	h := Holding{}
+	for range r.Array() {
+		topic := cluster.TopicID(r.Uuid())
+		partitions := r.Int32s()
+		var epochs []int32
+		r.Tags(func(t *Reader) {
+			if n := t.nullableArray(); n >= 0 {
+				epochs = t.int32sOf(n)
+			}
+		})
+		for i, p := range partitions {
+			epoch := max(memberEpoch, 0)
+			if len(epochs) == len(partitions) {
+				epoch = epochs[i]
+			}
+			h.Add(topic, p, epoch)
+		}
+	}
+	return h
+}
+
+// Names reads strings as a set: in order, without duplicates.
+func (r *Reader) Names() []string {
+	var names []string
+	for range r.Array() {
+		names = append(names, r.CompactString())
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Int32s reads an array of numbers.
+func (r *Reader) Int32s() []int32 { return r.int32sOf(r.Array()) }
+
+func (r *Reader) int32sOf(n int) []int32 {
+	if n > len(r.Src)/4 {
+		r.bad = true
+		return nil
+	}
+	list := make([]int32, n)
+	for i := range list {
+		list[i] = r.Int32()
+	}
+	return list
+}
+
+// Array reads the length of an array, no more than the bytes that are left.
+func (r *Reader) Array() int {
+	n := r.nullableArray()
+	if n < 0 {
+		r.bad = true
+		return 0
+	}
+	return n
+}
+
+func (r *Reader) nullableArray() int {
+	n := int64(r.Uvarint()) - 1
+	if n > int64(len(r.Src)) {
+		r.bad = true
+		return 0
+	}
+	return int(n)
+}
+
+// Tags reads tagged fields; zero gets the content of tag 0, the others are
+// passed over.
+func (r *Reader) Tags(zero func(*Reader)) {
+	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
+		tag := r.Uvarint()
+		t := Reader{Reader: kbin.Reader{Src: r.Span(int(r.Uvarint()))}}
+		if tag != 0 || zero == nil || !r.Ok() {
+			continue
+		}
+		zero(&t)
+		r.bad = r.bad || t.bad || !t.Ok()
+	}
+}
+
+// AppendTag appends the tagged fields: tag 0 with that content, or none.
+func AppendTag(b, zero []byte) []byte {
+	if zero == nil {
+		return append(b, 0)
+	}
+	b = append(b, 1, 0)
+	b = kbin.AppendUvarint(b, uint32(len(zero)))
+	return append(b, zero...)
+}
+
+// AppendStrings appends an array of strings.
+func AppendStrings(b []byte, list []string) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(list))
+	for _, s := range list {
+		b = kbin.AppendCompactString(b, s)
+	}
+	return b
+}
+
+// AppendInt32s appends an array of numbers.
+func AppendInt32s(b []byte, list []int32) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(list))
+	for _, n := range list {
+		b = kbin.AppendInt32(b, n)
+	}
+	return b
+}
+
+// AppendHolding appends partitions with their epochs.
+func AppendHolding(b []byte, h Holding) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(h))
+	for _, topic := range h.Topics() {
+		partitions := h.Partitions(topic)
+		epochs := make([]int32, len(partitions))
+		for i, p := range partitions {
+			epochs[i] = h[topic][p]
+		}
+		b = kbin.AppendUuid(b, topic)
+		b = AppendInt32s(b, partitions)
+		b = AppendTag(b, AppendInt32s(nil, epochs))
+	}
+	return b
+}
+
+// NoTimeout is the rebalance timeout of a member that has sent none.
+const NoTimeout = -time.Millisecond
+
+// ToMillis is d as a record keeps it.
+func ToMillis(d time.Duration) int32 {
+	if d < 0 {
+		return -1
+	}
+	return int32(min(d.Milliseconds(), 1<<31-1))
+}
+
+// InMillis is t as a record keeps it.
+func InMillis(t time.Time) time.Time { return time.UnixMilli(t.UnixMilli()) }
+
+// FromMillis is the inverse of ToMillis.
+func FromMillis(ms int32) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+// Decode decodes the value of a record of type k; nil is a tombstone. read gets the
+// bytes after the version, and returns nil for a type that it does not know. Errors:
+// group.ErrUnknownRecord, group.ErrMalformedRecord.
+func Decode(k group.RecordType, b []byte, read func(*Reader) Value) (Value, error) {
+	if b == nil {
+		return nil, nil
+	}
+	r := Reader{Reader: kbin.Reader{Src: b}}
+	if v := r.Int16(); v != ValueVersion && r.Ok() {
+		return nil, fmt.Errorf("%w: value of type %d and version %d", group.ErrUnknownRecord, k, v)
+	}
+	v := read(&r)
+	switch {
+	case v == nil:
+		return nil, fmt.Errorf("%w: value of type %d", group.ErrUnknownRecord, k)
+	case r.bad || !r.Ok():
+		return nil, fmt.Errorf("%w: value of type %d", group.ErrMalformedRecord, k)
+	}
+	return v, nil
+}

@@ -1,0 +1,305 @@
+package roster
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+)
+
+const (
+	// FirstEpoch is the epoch of a group, and of its target assignment, before any
+	// member has joined.
+	FirstEpoch = 1
+	// NoEpoch is the epoch of a deleted record.
+	NoEpoch = -1
+)
+
+// Types are a kind's types of the common records.
+type Types struct{ Group, Member, Target, TargetMember, Current group.RecordType }
+
+// Put appends a record and applies it. name is a member id, or "". A nil v is a tombstone.
+type Put func(k group.RecordType, name string, v Value)
+
+// Roster is the membership of one group. M is a pointer to the kind's member. Callers
+// only read the fields.
+type Roster[M Embedder] struct {
+	id        string
+	types     Types
+	newMember func(id string) M
+
+	// State stored in records.
+
+	Epoch int32
+	// Hash is that of the topics when the epoch began.
+	Hash    uint64
+	Target  Target
+	Members map[string]M
+	Targets map[string]Assignment
+
+	// State derived from the records.
+
+	// Instances has the ids of static members by their instance ids.
+	Instances map[string]string
+	// Holders has the member that holds each partition, also one that it is giving
+	// up. It has no meaning in a share group.
+	Holders map[cluster.TopicID]map[int32]string
+
+	// State that is lost on unload.
+
+	// checked is the version of the topics that Hash was last compared with.
+	checked int64
+	// next is no later than the first deadline of a member; zero: none.
+	next time.Time
+}
+
+// New makes the roster of a group that has no record yet. newMember calls NewMember.
+func New[M Embedder](id string, types Types, newMember func(id string) M) Roster[M] {
+	return Roster[M]{
+		id: id, types: types, newMember: newMember, Epoch: FirstEpoch, Target: Target{Epoch: FirstEpoch}, checked: -1,
+		Members: map[string]M{}, Targets: map[string]Assignment{},
+		Instances: map[string]string{}, Holders: map[cluster.TopicID]map[int32]string{},
+	}
+}
+
+// ID is the group's id.
+func (r *Roster[M]) ID() string { return r.id }
+
+// Empty tells whether the group has no members.
+func (r *Roster[M]) Empty() bool { return len(r.Members) == 0 }
+
+// MemberIDs are the ids of the members, in order.
+func (r *Roster[M]) MemberIDs() []string { return slices.Sorted(maps.Keys(r.Members)) }
+
+// State returns the group's current state.
+func (r *Roster[M]) State() group.State {
+	switch {
+	case r.Empty():
+		return group.Empty
+	case r.Epoch > r.Target.Epoch:
+		return group.Assigning
+	}
+	for _, m := range r.Members {
+		if !m.member().Reached(r.Target.Epoch) {
+			return group.Reconciling
+		}
+	}
+	return group.Stable
+}
+
+// Record encodes a record of the group. A nil v is a tombstone.
+func (r *Roster[M]) Record(k group.RecordType, name string, v Value) group.Record {
+	record := group.Record{Key: group.RecordKey{Type: k, Group: r.id, Member: name}.Append(nil)}
+	if v != nil {
+		record.Value = v.Encode()
+	}
+	return record
+}
+
+// Replay decodes records and gives them to apply: the latest of each key, in any order.
+// Errors: group.ErrMalformedRecord and group.ErrUnknownRecord, also for records that are
+// not of this group.
+func (r *Roster[M]) Replay(records []group.Record, decode func(group.RecordType, []byte) (Value, error), apply Put) error {
+	for _, record := range records {
+		k, err := group.ParseRecordKey(record.Key)
+		if err != nil {
+			return err
+		}
+		if k.Group != r.id {
+			return fmt.Errorf("%w: of group %q among those of %q", group.ErrMalformedRecord, k.Group, r.id)
+		}
+		v, err := decode(k.Type, record.Value)
+		if err != nil {
+			return err
+		}
+		if v != nil {
+			apply(k.Type, k.Member, v)
+		}
+	}
+	return nil
+}
+
+// Apply applies the values of this package, and the tombstones of Types. It ignores
+// other records. For a member's own record, the kind calls Member and Identify.
+func (r *Roster[M]) Apply(k group.RecordType, name string, v Value) {
+	switch v := v.(type) {
+	case Epoch:
+		r.Epoch, r.Hash = v.Epoch, v.Hash
+	case Target:
+		r.Target = v
+	case TargetMember:
+		r.Targets[name] = v.Partitions
+	case Current:
+		r.move(r.Member(name).member(), v)
+	case nil:
+		r.remove(k, name)
+	}
+}
+
+func (r *Roster[M]) remove(k group.RecordType, name string) {
+	switch m, ok := r.Members[name]; {
+	case k == r.types.Group:
+		r.Epoch, r.Hash = FirstEpoch, 0
+	case k == r.types.Target:
+		r.Target = Target{Epoch: FirstEpoch}
+	case k == r.types.TargetMember:
+		delete(r.Targets, name)
+	case k == r.types.Member && ok:
+		r.Identify(m, "", NoTimeout)
+		delete(r.Members, name)
+	case k == r.types.Current && ok:
+		r.move(m.member(), Current{Epoch: NoEpoch, Previous: NoEpoch, State: m.member().State})
+	}
+}
+
+// Member returns the member of that id; it adds one if need be.
+func (r *Roster[M]) Member(id string) M {
+	m, ok := r.Members[id]
+	if !ok {
+		m = r.newMember(id)
+		r.Members[id] = m
+	}
+	return m
+}
+
+// Identify notes a member's instance id, or "", and the time that it has to give
+// partitions up.
+func (r *Roster[M]) Identify(of M, instanceID string, rebalanceTimeout time.Duration) {
+	m := of.member()
+	if r.Instances[m.instance] == m.ID {
+		delete(r.Instances, m.instance)
+	}
+	if m.instance, m.rebalanceTimeout = instanceID, rebalanceTimeout; instanceID != "" {
+		r.Instances[instanceID] = m.ID
+	}
+}
+
+// move replaces m's current assignment.
+func (r *Roster[M]) move(m *Member, to Current) {
+	for _, h := range []Holding{m.Assigned, m.Revoking} {
+		for topic, partitions := range h {
+			for p := range partitions {
+				if r.Holders[topic][p] == m.ID {
+					delete(r.Holders[topic], p)
+				}
+			}
+			if len(r.Holders[topic]) == 0 {
+				delete(r.Holders, topic)
+			}
+		}
+	}
+	m.Current = to
+	for _, h := range []Holding{to.Assigned, to.Revoking} {
+		for topic, partitions := range h {
+			if r.Holders[topic] == nil {
+				r.Holders[topic] = map[int32]string{}
+			}
+			for p := range partitions {
+				r.Holders[topic][p] = m.ID
+			}
+		}
+	}
+}
+
+// Bump begins a new epoch: always, or if the named topics have changed since this one
+// began. It reports whether it compared them.
+func (r *Roster[M]) Bump(put Put, always bool, topics Topics, names iter.Seq[string]) bool {
+	if !always && r.checked == topics.Version() {
+		return false
+	}
+	if hash := HashTopics(topics, names); always || hash != r.Hash {
+		put(r.types.Group, "", Epoch{Epoch: r.Epoch + 1, Hash: hash})
+	}
+	r.checked = topics.Version()
+	return true
+}
+
+// TargetDue reports whether the group is in a newer epoch than its target assignment,
+// and that assignment is at least interval old.
+func (r *Roster[M]) TargetDue(now time.Time, interval time.Duration) bool {
+	return r.Target.Epoch < r.Epoch && (r.Target.At.IsZero() || !now.Before(r.Target.At.Add(interval)))
+}
+
+// SetTargets records the target assignment of this epoch: a target for each of ids.
+func (r *Roster[M]) SetTargets(put Put, now time.Time, ids []string, targets []Assignment) {
+	for i, target := range targets {
+		if old, ok := r.Targets[ids[i]]; !ok || !old.Equal(target) {
+			put(r.types.TargetMember, ids[i], TargetMember{Partitions: target})
+		}
+	}
+	put(r.types.Target, "", Target{Epoch: r.Epoch, At: InMillis(now)})
+}
+
+// Reconcile moves a member towards its target, and reports whether it moved. The caller
+// then calls ArmRebalance. owned and reads are those of Step. subscribed says that the
+// member's subscription has changed.
+func (r *Roster[M]) Reconcile(put Put, of M, owned []group.TopicPartitions, subscribed bool, reads func(cluster.TopicID) bool) bool {
+	m := of.member()
+	// While the target is that of an older epoch, it may hold topics that the
+	// member has left since.
+	prune := subscribed || r.Target.Epoch < r.Epoch
+	if m.Reached(r.Target.Epoch) && !prune {
+		return false
+	}
+	next := Step{
+		Target: r.Targets[m.ID], Epoch: r.Target.Epoch, Owned: owned, Prune: prune, Reads: reads,
+		Free: func(topic cluster.TopicID, p int32) bool {
+			by := r.Holders[topic][p]
+			return by == "" || by == m.ID
+		},
+	}.From(m.Current)
+	if next.Equal(m.Current) {
+		return false
+	}
+	put(r.types.Current, m.ID, next)
+	return true
+}
+
+// Replace puts a member of another id in the place of a static one: it has the old one's
+// target and partitions, and begins anew. about is the value of its own record.
+func (r *Roster[M]) Replace(put Put, old M, id string, about Value) M {
+	current, target := old.member().Current, r.Targets[old.member().ID]
+	r.Forget(put, old)
+	current.Epoch, current.Previous = 0, 0
+	put(r.types.Member, id, about)
+	put(r.types.TargetMember, id, TargetMember{Partitions: target})
+	put(r.types.Current, id, current)
+	return r.Members[id]
+}
+
+// Forget deletes a member's records.
+func (r *Roster[M]) Forget(put Put, m M) {
+	for _, k := range []group.RecordType{r.types.Current, r.types.TargetMember, r.types.Member} {
+		put(k, m.member().ID, nil)
+	}
+}
+
+// CheckDelete says whether the group may be deleted: ErrNonEmptyGroup while it
+// has members.
+func (r *Roster[M]) CheckDelete() error {
+	if !r.Empty() {
+		return group.ErrNonEmptyGroup
+	}
+	return nil
+}
+
+// Bury deletes the records of the members and of the target assignment, and stops the
+// timers. The kind then deletes its own records, and that of Types.Group last.
+func (r *Roster[M]) Bury(put Put) {
+	ids := r.MemberIDs()
+	for _, id := range ids {
+		put(r.types.Current, id, nil)
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.Targets)) {
+		put(r.types.TargetMember, id, nil)
+	}
+	put(r.types.Target, "", nil)
+	for _, id := range ids {
+		put(r.types.Member, id, nil)
+	}
+	r.next = time.Time{}
+}
