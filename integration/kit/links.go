@@ -25,6 +25,7 @@ type Links struct {
 	mu     sync.Mutex
 	cuts   map[link]chan struct{} // closed by Heal
 	delays map[link]time.Duration
+	bytes  map[link]int64
 }
 
 // link is one direction between two nodes. Node 0 stands for clients.
@@ -32,7 +33,7 @@ type link struct{ from, to int32 }
 
 // NewLinks returns a network without faults.
 func NewLinks(t testing.TB) *Links {
-	l := &Links{t: t, ctx: t.Context(), cuts: map[link]chan struct{}{}, delays: map[link]time.Duration{}}
+	l := &Links{t: t, ctx: t.Context(), cuts: map[link]chan struct{}{}, delays: map[link]time.Duration{}, bytes: map[link]int64{}}
 	t.Cleanup(l.running.Wait)
 	return l
 }
@@ -69,6 +70,13 @@ func (l *Links) Heal() {
 	}
 	clear(l.cuts)
 	clear(l.delays)
+}
+
+// Carried returns how many bytes one node has sent to another. Node 0 stands for clients.
+func (l *Links) Carried(from, to int32) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bytes[link{from, to}]
 }
 
 func (l *Links) proxy(node int32, target string) string {
@@ -127,8 +135,8 @@ func (l *Links) relay(in net.Conn, to int32, target string) {
 	}
 	there := func() link { return link{from.node.Load(), to} }
 	back := func() link { return link{to, from.node.Load()} }
-	l.cross(there()) // a handshake needs both directions
-	l.cross(back())
+	l.cross(there(), n) // a handshake needs both directions
+	l.cross(back(), 0)
 	out, err := net.Dial("tcp", target)
 	if err != nil {
 		return
@@ -144,16 +152,17 @@ func (l *Links) pump(dst io.WriteCloser, src io.Reader, way func() link) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := src.Read(buf)
-		l.cross(way())
+		l.cross(way(), n)
 		if _, werr := dst.Write(buf[:n]); err != nil || werr != nil {
 			return
 		}
 	}
 }
 
-// cross waits as long as bytes take over a link.
-func (l *Links) cross(way link) {
+// cross counts bytes, and waits as long as they take over a link.
+func (l *Links) cross(way link, bytes int) {
 	l.mu.Lock()
+	l.bytes[way] += int64(bytes)
 	healed, delay := l.cuts[way], l.delays[way]
 	l.mu.Unlock()
 	time.Sleep(delay)

@@ -1,6 +1,7 @@
 package distant
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/http/httptest"
@@ -16,6 +17,8 @@ const Bucket = "distant"
 type Link struct {
 	// Delay passes before each request is served.
 	Delay time.Duration
+	// PutDelay, if set, replaces Delay for a PUT.
+	PutDelay time.Duration
 	// BytesPerSecond limits each body, in either direction.
 	BytesPerSecond int
 	// Every TailEvery-th request waits for TailDelay instead of Delay.
@@ -128,6 +131,9 @@ func (s *Store) admit(r *http.Request) (link Link, done func()) {
 	link = s.link
 	s.active++
 	s.counts.Requests++
+	if r.Method == http.MethodPut {
+		link.Delay = cmp.Or(link.PutDelay, link.Delay)
+	}
 	if link.TailEvery > 0 && s.counts.Requests%link.TailEvery == 0 {
 		link.Delay = link.TailDelay
 		s.counts.Slow++
