@@ -11,8 +11,8 @@ PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier docs clean \
-  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
+.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-bucket docs clean \
+  test-long test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -91,7 +91,7 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
+test-long: test-long-cluster test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted ./integration/simulation
@@ -124,7 +124,7 @@ test-long-groups: ## every client's group with the server killed ten times, and 
 	$(LONG) -timeout 60m -run 'TestGroups$$|TestGroupsSurviveCompaction' ./integration/clients ./integration/protocol
 
 test-long-clients: tools ## the other tests of clients and those of configuration keys, on the disk instead of in memory
-	$(LONG) -timeout 60m -skip 'TestGroups$$|EachBrokerIsKilled|CompactedLogs' ./integration/clients ./integration/configs
+	$(LONG) -timeout 60m -skip 'TestGroups$$|EachBrokerIsKilled|CompactedLogs|BucketTopic' ./integration/clients ./integration/configs
 
 test-long-compaction: ## 500 seeds against a map, 5 million keys, 50 kills, a tiered table of four disks (needs root), every client from every offset
 	$(LONG) -timeout 60m ./broker/storage/cleaner ./integration/compaction
@@ -140,6 +140,9 @@ test-long-recovery: tools ## total loss of a secured cluster with 2,000 objects 
 test-long-operating: tools ## adding, rebalancing and draining brokers under load and through kills, many seeds
 	$(LONG) -timeout 30m ./integration/operating
 	$(LONG) -timeout 30m -run TestChaosWhileResizing ./integration/cluster
+
+test-long-bucket: tools ## bucket topics through kills: seven client libraries, Streams exactly once and MirrorMaker 2, with and without a zone
+	$(LONG) -timeout 30m -p 1 -run BucketTopic ./integration/clients ./integration/streams ./integration/migration
 
 test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
 	$(GO) test -count=1 -race -timeout 60m ./broker/... ./internal/... ./metadata/... ./tiering/...
@@ -190,6 +193,9 @@ bench: ## Go benchmarks of the hot path
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
+
+bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store; two minutes
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket$$' -benchtime 1x $(TESTFLAGS)
 
 docs: build ## write the generated reference pages
 	./$(BIN) docs apis > docs/apis.md

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,7 @@ var goMembers = map[string]func(ctx context.Context, m *voice) error{
 type voice struct {
 	addr, group, topic, protocol, instance string
 	session                                time.Duration
+	writer                                 string // writerVariable
 
 	mu   sync.Mutex
 	held map[int32]bool
@@ -77,6 +79,7 @@ func beMember() (ran bool) {
 		panic(err)
 	}
 	v := &voice{addr: words[1], group: words[2], topic: words[3], protocol: words[4], instance: words[5], session: session, held: map[int32]bool{}}
+	v.writer = os.Getenv(writerVariable)
 	ctx, cancel := context.WithCancel(context.Background())
 	v.say("ready")
 	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
@@ -86,6 +89,9 @@ func beMember() (ran bool) {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()
 	}()
+	if v.writer != "" {
+		go func() { v.say("failed", goWriters[words[0]](v)) }()
+	}
 	if err := goMembers[words[0]](ctx, v); err != nil {
 		v.say("failed", err)
 	}
@@ -114,6 +120,9 @@ func franzMember(ctx context.Context, v *voice) error {
 		opts = append(opts, kgo.Balancers(kgo.CooperativeStickyBalancer()))
 	case "consumer":
 		opts = append(opts, kgo.Balancers(kgo.StickyBalancer()), kgo.ServerSideBalancer())
+	}
+	if v.writer != "" {
+		opts = append(opts, kgo.ClientID(v.writer))
 	}
 	if v.instance != "" {
 		opts = append(opts, kgo.InstanceID(v.instance))
@@ -185,7 +194,7 @@ func (h saramaHandler) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.
 
 func saramaMember(ctx context.Context, v *voice) error {
 	c := sarama.NewConfig()
-	c.Version = sarama.V4_0_0_0
+	c.Version, c.ClientID = sarama.V4_0_0_0, cmp.Or(v.writer, c.ClientID)
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	c.Consumer.Offsets.AutoCommit.Interval = 100 * time.Millisecond
 	c.Consumer.MaxWaitTime = 100 * time.Millisecond
@@ -216,7 +225,7 @@ func kafkaGoMember(ctx context.Context, v *voice) error {
 	g, err := kafkago.NewConsumerGroup(kafkago.ConsumerGroupConfig{
 		ID: v.group, Brokers: strings.Split(v.addr, ","), Topics: []string{v.topic}, GroupBalancers: []kafkago.GroupBalancer{kafkago.RoundRobinGroupBalancer{}},
 		HeartbeatInterval: heartbeatInterval, SessionTimeout: v.session, RebalanceTimeout: 5 * time.Second, JoinGroupBackoff: 100 * time.Millisecond,
-		StartOffset: kafkago.FirstOffset,
+		StartOffset: kafkago.FirstOffset, Dialer: kafkaGoDialer(v),
 	})
 	if err != nil {
 		return err
@@ -243,9 +252,15 @@ func kafkaGoMember(ctx context.Context, v *voice) error {
 	}
 }
 
+func kafkaGoDialer(v *voice) *kafkago.Dialer {
+	dialer := *kafkago.DefaultDialer
+	dialer.ClientID = v.writer
+	return &dialer
+}
+
 // kafkaGoRead reads a partition until its generation ends.
 func kafkaGoRead(ctx context.Context, v *voice, gen *kafkago.Generation, a kafkago.PartitionAssignment) {
-	r := kafkago.NewReader(kafkago.ReaderConfig{Brokers: strings.Split(v.addr, ","), Topic: v.topic, Partition: a.ID, MaxWait: 100 * time.Millisecond})
+	r := kafkago.NewReader(kafkago.ReaderConfig{Brokers: strings.Split(v.addr, ","), Topic: v.topic, Partition: a.ID, MaxWait: 100 * time.Millisecond, Dialer: kafkaGoDialer(v)})
 	defer r.Close()
 	if err := r.SetOffset(a.Offset); err != nil {
 		v.say("failed", err)

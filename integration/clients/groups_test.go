@@ -28,6 +28,7 @@ type group struct {
 	client, protocol string
 	name, topic      string
 	subscription     string // of members that are prepared: topic, or an expression
+	writer           string // of members that are prepared: their client id, if they also write
 	session          time.Duration
 	server           *kit.Server
 	bootstrap        string
@@ -140,7 +141,7 @@ func (g *group) caughtUp() {
 	})
 	kit.Eventually(g.t, groupLimit, g.client+": everything is read and committed", func() bool {
 		for p, at := range g.committed() {
-			if end, _ := ends.Lookup(g.topic, int32(p)); at != end.Offset {
+			if end, _ := ends.Lookup(g.topic, int32(p)); at < end.Offset || at > end.Offset && g.writer == "" {
 				return false
 			}
 		}

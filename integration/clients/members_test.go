@@ -21,10 +21,11 @@ const heartbeatInterval = 300 * time.Millisecond
 
 // member is a process in a consumer group: it is killed, or told to leave.
 type member struct {
-	name string
-	cmd  *exec.Cmd
-	in   io.WriteCloser
-	end  sync.Once
+	name   string
+	writer string // writerVariable
+	cmd    *exec.Cmd
+	in     io.WriteCloser
+	end    sync.Once
 
 	out, errOut io.Reader
 
@@ -32,6 +33,7 @@ type member struct {
 	held       []int
 	times      int           // it was told what it holds
 	first      map[int]int64 // the first offset of each partition that it has read
+	wrote      [][]int       // the number and the offset of each record that was acknowledged
 	ready      bool          // it waits until it may join
 	generation int           // of its group, where it says so
 	said       []string      // all else
@@ -86,7 +88,10 @@ func (g *group) prepare(instance string) *member {
 		cmd = exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), memberVariable+"="+strings.Join(append([]string{g.client}, args...), "\n"))
 	}
-	m := &member{name: string(rune('A' + len(g.members))), cmd: cmd, first: map[int]int64{}}
+	if g.writer != "" {
+		cmd.Env = append(cmd.Environ(), writerVariable+"="+g.writer)
+	}
+	m := &member{name: string(rune('A' + len(g.members))), writer: g.writer, cmd: cmd, first: map[int]int64{}}
 	var err error
 	m.in, err = cmd.StdinPipe()
 	require.NoError(g.t, err)
@@ -166,6 +171,8 @@ func (g *group) hear(m *member, line string) {
 			g.seen[[2]int{n[0], o}]++
 		}
 		g.mu.Unlock()
+	case "wrote":
+		m.wrote = append(m.wrote, numbers(rest))
 	case "ready":
 		m.ready = true
 	case "left":
@@ -232,6 +239,13 @@ func (m *member) heard() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Clone(m.said)
+}
+
+// written returns the number and the offset of each of the member's acknowledged records.
+func (m *member) written() [][]int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.wrote)
 }
 
 // kill ends the process where it stands: it does not leave the group.

@@ -27,7 +27,7 @@ const patience = 3 * time.Minute
 // side is one of the two clusters.
 type side struct {
 	t      *testing.T
-	addr   string
+	addr   string // one or more, with commas
 	admin  *kadm.Client
 	writer *kgo.Client
 }
@@ -40,7 +40,7 @@ func newSide(t *testing.T, addr string) *side {
 }
 
 func (s *side) client(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(s.addr, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.DefaultProduceTopic("orders"), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))...)
 	require.NoError(s.t, err)
 	s.t.Cleanup(client.Close)
@@ -81,11 +81,11 @@ func (s *side) read(group, last string) (records []string) {
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	for ended := 0; ended < 2; {
+	for ended := map[int32]bool{}; len(ended) < 2; {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 			records = append(records, fmt.Sprintf("%s %d %s %s %d", r.Value, r.Partition, r.Key, r.Headers, r.Timestamp.UnixMilli()))
 			if string(r.Value) == last {
-				ended++
+				ended[r.Partition] = true
 			}
 		})
 		require.NoError(s.t, ctx.Err(), "read %v", records)
@@ -148,11 +148,12 @@ type mirror struct {
 	log string
 }
 
-func startMirror(t *testing.T, file string, kafka, strandline *side) *mirror {
+func startMirror(t *testing.T, file string, kafka, strandline *side, more ...string) *mirror {
 	t.Helper()
 	properties, err := os.ReadFile(filepath.Join("../../docs/migrate", file))
 	require.NoError(t, err)
 	properties = fmt.Appendf(properties, "%skafka.bootstrap.servers=%s\nstrandline.bootstrap.servers=%s\n", forTests, kafka.addr, strandline.addr)
+	properties = append(properties, strings.Join(more, "\n")...)
 	path := filepath.Join(t.TempDir(), file)
 	require.NoError(t, os.WriteFile(path, properties, 0o600))
 	m := &mirror{cmd: exec.Command(kit.Tool(t, "java"), append(kit.MirrorMaker(t), path)...), log: path + ".log"}

@@ -28,14 +28,18 @@ type ordeal struct {
 	feed func(n int)
 	// start starts the application, also after each kill.
 	start func(round int) *app
+	// clientID, if set, is that of the output's reader.
+	clientID string
+	// running, if set, is called before the first kill, once the output has begun.
+	running func()
 }
 
-func threeBrokers(t *testing.T) *kit.Cluster {
-	return kit.StartCluster(t, 3, map[string]string{
-		"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000", "log.cleaner.backoff.ms": "200",
-		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
-	})
+var quickCluster = map[string]string{
+	"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "1000", "log.cleaner.backoff.ms": "200",
+	"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
 }
+
+func threeBrokers(t *testing.T) *kit.Cluster { return kit.StartCluster(t, 3, quickCluster) }
 
 func (o ordeal) run(t *testing.T, c *kit.Cluster) {
 	var fed atomic.Int64
@@ -47,7 +51,7 @@ func (o ordeal) run(t *testing.T, c *kit.Cluster) {
 			o.feed(int(fed.Add(1)))
 		}
 	})
-	reader := c.Client(kgo.ConsumeTopics(o.output), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
+	reader := c.Client(kgo.ClientID(o.clientID), kgo.ConsumeTopics(o.output), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
 	seen := map[string]int{}
 	total := 0
 	catchUp := func() {
@@ -65,6 +69,9 @@ func (o ordeal) run(t *testing.T, c *kit.Cluster) {
 	}
 	running := o.start(0)
 	catchUp()
+	if o.running != nil {
+		o.running()
+	}
 	for round := 1; round <= 9; round++ {
 		c.Nodes[round%3].Kill()
 		if round%4 == 0 {
@@ -92,10 +99,36 @@ func TestWordCountExactlyOnce(t *testing.T) {
 	c := threeBrokers(t)
 	c.CreateTopic("lines", 3, 3)
 	c.CreateTopic("counts", 3, 3)
-	writer, state := c.Client(kgo.DefaultProduceTopic("lines")), t.TempDir()
+	wordCount(t, c, "words").run(t, c)
+}
+
+// The same with bucket topics for input, repartitioning, changelog and output.
+func TestWordCountOnBucketTopics(t *testing.T) {
+	kit.OnlyLong(t, "test-long-bucket")
+	for clientID, brokers := range map[string][]int32{"zone=b": {2}, "no-zone": {1, 2, 3}} {
+		t.Run(clientID, func(t *testing.T) {
+			t.Parallel()
+			c := kit.StartZones(t, quickCluster)
+			c.CreateTopic("lines", 3, 3, kit.BucketTopic)
+			c.CreateTopic("counts", 3, 3, kit.BucketTopic)
+			o := wordCount(t, c, clientID, "topic."+kit.BucketTopic)
+			o.running = func() {
+				c.RequireBundledBy(brokers...)
+				for _, topic := range []string{"lines", repartition} {
+					c.RequireServedBy(topic, brokers...)
+				}
+			}
+			o.run(t, c)
+		})
+	}
+}
+
+// wordCount gives all its clients one id, and the application further settings.
+func wordCount(t *testing.T, c *kit.Cluster, clientID string, settings ...string) ordeal {
+	writer, state := c.Client(kgo.ClientID(clientID), kgo.DefaultProduceTopic("lines")), t.TempDir()
 	const keys = 10
-	ordeal{
-		output: "counts", keys: keys,
+	return ordeal{
+		output: "counts", keys: keys, clientID: clientID,
 		feed: func(n int) {
 			line := kgo.KeyStringRecord(strconv.Itoa(n), strings.Join(kit.Numbered("word", keys), " "))
 			require.NoError(t, writer.ProduceSync(t.Context(), line).FirstErr())
@@ -104,9 +137,9 @@ func TestWordCountExactlyOnce(t *testing.T) {
 			if round > 4 {
 				state = t.TempDir()
 			}
-			return start(t, strings.Join(c.Addrs(), ","), state, "processing.guarantee=exactly_once_v2")
+			return start(t, strings.Join(c.Addrs(), ","), state, append(settings, "processing.guarantee=exactly_once_v2", "client.id="+clientID)...)
 		},
-	}.run(t, c)
+	}
 }
 
 // The application loses its state store and restores it from a changelog that has been

@@ -5,19 +5,25 @@
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Properties;
 import java.util.TreeSet;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.FencedInstanceIdException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
 
 public class Member {
+    static final String WRITER = System.getenv("STRANDLINE_TEST_WRITER");
     static final TreeSet<Integer> held = new TreeSet<>();
     static volatile boolean leaving;
     static boolean uncommitted;
@@ -62,7 +68,19 @@ public class Member {
         if (!args[4].isEmpty()) {
             p.put("group.instance.id", args[4]);
         }
+        if (WRITER != null) {
+            p.put("client.id", WRITER);
+        }
         return p;
+    }
+
+    static void keepWriting(String address, String topic) {
+        var producer = new KafkaProducer<>(Map.<String, Object>of("bootstrap.servers", address, "client.id", WRITER), new StringSerializer(), new StringSerializer());
+        for (int next = 0; ; next++) {
+            int n = next;
+            producer.send(new ProducerRecord<>(topic, n % 6, null, WRITER + " " + n), (m, e) -> say(e == null ? "wrote " + n + " " + m.offset() : "failed " + e));
+            LockSupport.parkNanos(50_000_000);
+        }
     }
 
     static void read(KafkaConsumer<byte[], byte[]> consumer) {
@@ -92,6 +110,11 @@ public class Member {
         say("ready");
         System.in.read();
         input.start();
+        if (WRITER != null) {
+            Thread writer = new Thread(() -> keepWriting(args[0], args[2]));
+            writer.setDaemon(true);
+            writer.start();
+        }
         if (args[2].startsWith("^")) { // as librdkafka has it: the broker's to match
             consumer.subscribe(new SubscriptionPattern(args[2]), new Listener());
         } else {

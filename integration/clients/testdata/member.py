@@ -8,16 +8,25 @@ It reads, commits what it has read, and says so on standard output, line by line
     fenced        another member has its instance id
     failed WHY    what should not happen
     left          it has left the group, as it does when standard input ends
+    wrote 9 4     record 9 of its own was acknowledged, at offset 4
 
 INSTANCE is a static member's id, or empty; SESSION its timeout in ms.
+
+If STRANDLINE_TEST_WRITER is set, that is the client id, and the member also writes until
+its process ends. Record N has the value "CLIENT_ID N" and goes to partition N % 6.
+aiokafka does not write.
 """
 import asyncio
+import itertools
 import logging
+import os
 import sys
 import threading
+import time
 
 CLIENT, ADDR, GROUP, TOPIC, PROTOCOL, INSTANCE = sys.argv[1:7]
 SESSION_MS, HEARTBEAT_MS = int(sys.argv[7]), 300
+WRITER = os.environ.get('STRANDLINE_TEST_WRITER')
 logging.basicConfig(level=logging.INFO, format='%(asctime)s %(name)s %(message)s')  # heard where a test fails
 held = set()
 stop = threading.Event()
@@ -40,6 +49,36 @@ def wait():
     threading.Thread(target=until_the_end_of_input, daemon=True).start()
 
 
+def keep_writing(send):
+    def run():
+        for n in itertools.count():
+            try:
+                send(n, ('%s %d' % (WRITER, n)).encode(), n % 6)
+            except Exception as e:
+                say('failed', repr(e))
+            time.sleep(0.05)
+    threading.Thread(target=run, daemon=True).start()
+
+
+def confluent_writer():
+    from confluent_kafka import Producer
+    p = Producer({'bootstrap.servers': ADDR, 'client.id': WRITER, 'enable.idempotence': True, 'reconnect.backoff.max.ms': 500})
+
+    def send(n, value, partition):
+        p.produce(TOPIC, value, partition=partition, on_delivery=lambda err, m: say('failed', err) if err else say('wrote', n, m.offset() or -1))
+        p.poll(0)
+    keep_writing(send)
+
+
+def kafka_python_writer():
+    import kafka
+    p = kafka.KafkaProducer(bootstrap_servers=ADDR.split(','), client_id=WRITER, enable_idempotence=True, reconnect_backoff_max_ms=500)
+
+    def send(n, value, partition):
+        p.send(TOPIC, value, partition=partition).add_callback(lambda m: say('wrote', n, m.offset)).add_errback(lambda e: say('failed', repr(e)))
+    keep_writing(send)
+
+
 def confluent():
     from confluent_kafka import Consumer, KafkaError, KafkaException
     conf = {'bootstrap.servers': ADDR, 'group.id': GROUP, 'enable.auto.commit': False, 'auto.offset.reset': 'earliest',
@@ -51,9 +90,14 @@ def confluent():
                      'partition.assignment.strategy': 'cooperative-sticky' if PROTOCOL == 'cooperative' else 'range'})
     if INSTANCE:
         conf['group.instance.id'] = INSTANCE
+    if WRITER:
+        conf['client.id'] = WRITER
     c = Consumer(conf)
     wait()
+    if WRITER:
+        confluent_writer()
     c.subscribe([TOPIC], on_assign=lambda _, tps: hold(add=tps), on_revoke=lambda _, tps: hold(drop=tps), on_lost=lambda _, tps: hold(drop=tps))
+    due = 0  # of the next commit; a commit for each record would fall behind a writer
     uncommitted = False  # what it keeps through a rebalance it does not read again
     while not stop.is_set():
         m = c.poll(0.1)
@@ -67,7 +111,7 @@ def confluent():
         if m is not None:
             say('read', m.partition(), m.offset())
             uncommitted = True
-        if not uncommitted:
+        if not uncommitted or WRITER and time.monotonic() < due:
             continue
         try:
             c.commit(asynchronous=False)
@@ -75,6 +119,7 @@ def confluent():
         except KafkaException as e:
             uncommitted = e.args[0].code() != KafkaError._NO_OFFSET
             say('uncommitted', e)
+        due = time.monotonic() + 0.3
     c.close()
 
 
@@ -98,10 +143,14 @@ def kafka_python():
         from kafka.coordinator.assignors.cooperative_sticky import CooperativeStickyAssignor
         strategy = [CooperativeStickyAssignor]
     options = {'group_instance_id': INSTANCE} if INSTANCE else {}
+    if WRITER:
+        options['client_id'] = WRITER
     c = kafka.KafkaConsumer(bootstrap_servers=ADDR, group_id=GROUP, enable_auto_commit=False, auto_offset_reset='earliest', fetch_max_wait_ms=100,
                             session_timeout_ms=SESSION_MS, heartbeat_interval_ms=HEARTBEAT_MS, partition_assignment_strategy=strategy,
                             reconnect_backoff_max_ms=500, **options)
     wait()
+    if WRITER:
+        kafka_python_writer()
     c.subscribe([TOPIC], listener=Listener())
     uncommitted = False
     while not stop.is_set():
