@@ -83,7 +83,7 @@ var effects = []struct {
 		does: "names a driver of the object store", uses: `.*/tiering/objstore/(s3|minio|file|mem)\.\w+`,
 		only: []string{"tiering/objstore/drivers"},
 	},
-	{does: "uses a double outside a test", uses: `.*/(disktest|tiertest|objstoretest|faultstore)\.\w+`},
+	{does: "uses a double outside a test", uses: `.*/(bundletest|disktest|tiertest|objstoretest|faultstore)\.\w+`},
 	{does: "uses the catalog's double", uses: `.*/catalogtest\.\w+`, only: []string{"tiering/archive/tiertest"}},
 	{does: "reads the clock", uses: usesClock, never: []string{"broker/fetchsession", "broker/storage/cleaner"}},
 	{does: "reads the environment", uses: `os\.(Getenv|LookupEnv|Environ|ExpandEnv|Args)`, never: []string{"metadata/config"}},
