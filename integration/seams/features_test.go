@@ -29,6 +29,7 @@ func features() []feature {
 		{name: "dynamic defaults", prepare: presetDefault, change: setDefault, portray: portrayDefaults, concede: concedeDefaults},
 		{name: "topics", always: true, change: createTopics, portray: portrayTopics, concede: concedeTopics},
 		{name: "configs", always: true, change: alterConfig, portray: portrayConfigs, concede: concedeConfigs},
+		{name: "bucket topics", configure: placeInZones, change: switchWritePath},
 		{name: "records", always: true, change: writeRecords, portray: portrayRecords},
 		{name: "edited files", change: editFiles},
 		{name: "compaction", change: startCompacting},
