@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,6 +77,8 @@ type Config struct {
 	Console *door.Pages
 	// Store replaces the one that Broker.Store names, for tests.
 	Store objstore.Store
+	// Registry replaces the node's own registry of metrics, for tests.
+	Registry *prometheus.Registry
 	// RaftLimits replaces quorum.DefaultLimits, for tests.
 	RaftLimits quorum.Limits
 	// Hook is called at named steps, for tests.
@@ -184,7 +187,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{cfg: cfg, registry: metrics.NewRegistry(cfg.Version, cfg.Commit), coordinated: coordinator.Runtimes{}}
+	n := &Node{cfg: cfg, registry: cmp.Or(cfg.Registry, metrics.NewRegistry(cfg.Version, cfg.Commit)), coordinated: coordinator.Runtimes{}}
 	defer func() {
 		if err != nil {
 			stop, cancel := context.WithTimeout(context.Background(), closeMax)

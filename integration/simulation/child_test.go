@@ -101,6 +101,9 @@ func runChild(t *testing.T, input string) {
 		} else if chaos.Run(j.Plan, cluster, &recorder); j.Plan.Tables {
 			cluster.AuditStore()
 		}
+		if j.Plan.Buckets {
+			cluster.AuditBundles()
+		}
 		cluster.Close()
 		require.NoError(t, j.report(recorder.Events()))
 		time.Sleep(time.Second) // the clock stops with this function, and a library may still sleep

@@ -15,8 +15,9 @@ import (
 
 func init() { plant = planted.Set }
 
-// TestPlantedBugsAreCaught shows that the plans of TestSeeds and TestTables can fail. Each
-// bug must break the safety rule that guards against it. A crash or a timeout does not count.
+// TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables and TestBuckets can
+// fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
+// not count.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	for bug, rule := range map[planted.Bug]history.Rule{
 		planted.AckBeforeReplication: history.NothingLost,
@@ -27,12 +28,17 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		planted.PendingOffsetVisible: history.PendingHidden,
 		planted.PurgeTombstoneEarly:  history.TombstonesStay,
 		planted.SwapByDeposedLeader:  history.CurrentSwaps,
+		planted.BundlesOutOfOrder:    history.ConnectionOrder,
+		planted.BatchAfterItsMarker:  history.Atomic,
 	} {
 		t.Run(string(bug), func(t *testing.T) {
 			t.Parallel()
 			planOf := chaos.NewPlan
 			if rule == history.TombstonesStay || rule == history.CurrentSwaps {
 				planOf = chaos.NewTablePlan
+			}
+			if bug == planted.BundlesOutOfOrder || bug == planted.BatchAfterItsMarker {
+				planOf = chaos.NewBucketPlan
 			}
 			for _, seed := range chaos.Seeds(t, 50) {
 				r := simulate(t, planOf(seed), bug)

@@ -55,6 +55,22 @@ func TestTables(t *testing.T) {
 	})
 }
 
+// TestBuckets runs bucket topics in three zones. Each seed must end with bundles and references in use.
+func TestBuckets(t *testing.T) {
+	results := runSeeds(t, 4, 200, chaos.NewBucketPlan)
+	t.Cleanup(func() {
+		seeds, forwarded, overtaken := len(results), 0, 0
+		for range seeds {
+			w := (<-results).Work
+			forwarded, overtaken = forwarded+w.Forwarded, overtaken+w.Overtaken
+		}
+		t.Logf("in %d seeds, followers acknowledged %d writes, and %d transactions ended before their last batch was answered", seeds, forwarded, overtaken)
+		if seeds > 2 && (forwarded < 50*seeds || overtaken < seeds) {
+			t.Error("that is too little to prove anything")
+		}
+	})
+}
+
 // TestMoves adds nodes, and interrupts rebalances and drains with faults and cancels.
 func TestMoves(t *testing.T) { runSeeds(t, 2, 100, chaos.NewMovePlan) }
 

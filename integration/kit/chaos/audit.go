@@ -129,7 +129,7 @@ func (w *worker) readReplica(node int32) (history.Event, error) {
 }
 
 func readSegments(fs disk.FS, dir string) (history.Event, error) {
-	e := history.Event{Kind: history.Replica, Offset: -1}
+	e := history.Event{Kind: history.Replica, Offset: -1, Batches: map[int64]uint32{}}
 	names, err := fs.List(dir)
 	for _, name := range names {
 		if strings.HasSuffix(name, ".swap") {
@@ -154,6 +154,7 @@ func readSegments(fs disk.FS, dir string) (history.Event, error) {
 			e.Offset = base
 		}
 		e.Records, e.End = append(e.Records, records...), next
+		addChecksums(e.Batches, data)
 	}
 	return e, err
 }

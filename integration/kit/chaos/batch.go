@@ -98,6 +98,17 @@ func decode(level isolation, fetched *kmsg.FetchResponseTopicPartition, from int
 	return records, next, p.Err
 }
 
+// addChecksums notes a checksum of all bytes of each whole batch, by its base offset.
+func addChecksums(sums map[int64]uint32, batches []byte) {
+	for len(batches) >= lengthEnd {
+		size := lengthEnd + int(binary.BigEndian.Uint32(batches[lengthEnd-4:]))
+		if size > len(batches) {
+			return
+		}
+		sums[int64(binary.BigEndian.Uint64(batches))], batches = crc32.ChecksumIEEE(batches[:size]), batches[size:]
+	}
+}
+
 // Decode returns the records and markers of stored batches, from an offset on.
 func Decode(batches []byte, from int64) ([]history.Record, error) {
 	records, _, err := decode(readUncommitted, &kmsg.FetchResponseTopicPartition{RecordBatches: batches}, from)

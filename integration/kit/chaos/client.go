@@ -29,6 +29,8 @@ var errNoLeader = errors.New("no leader is known")
 type client struct {
 	cluster Cluster
 	conns   map[int32]net.Conn
+	zone    string        // named in the client id, unless it is ""
+	gap     time.Duration // between the requests of one exchange
 }
 
 func newClient(c Cluster) *client { return &client{cluster: c, conns: map[int32]net.Conn{}} }
@@ -53,10 +55,12 @@ func (c *client) exchange(node int32, requests ...kmsg.Request) (responses []kms
 			delete(c.conns, node)
 		}
 	}()
-	_ = conn.SetDeadline(time.Now().Add(answerMax))
-	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(api.CommandClientID)) // checkISRs must see no fenced broker
+	_ = conn.SetDeadline(time.Now().Add(answerMax + time.Duration(len(requests)-1)*c.gap))
 	for i, req := range requests {
-		if _, err := conn.Write(formatter.AppendRequest(nil, req, int32(i))); err != nil {
+		if i > 0 && c.gap > 0 {
+			time.Sleep(c.gap)
+		}
+		if _, err := conn.Write(c.encode(req, int32(i))); err != nil {
 			return nil, err
 		}
 	}
@@ -68,6 +72,34 @@ func (c *client) exchange(node int32, requests ...kmsg.Request) (responses []kms
 		responses = append(responses, resp)
 	}
 	return responses, nil
+}
+
+func (c *client) encode(req kmsg.Request, correlation int32) []byte {
+	id := api.CommandClientID // checkISRs must see no fenced broker
+	if c.zone != "" {
+		id = "chaos,zone=" + c.zone
+	}
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID(id)).AppendRequest(nil, req, correlation)
+}
+
+// deliver returns once a node has read a request, and answer then waits for the response.
+// The proof is the response to a request that precedes it in the same write. The client
+// must not be used again.
+func (c *client) deliver(node int32, req kmsg.Request) (answer func() (kmsg.Response, error), err error) {
+	conn, err := c.connect(node)
+	if err != nil {
+		return nil, err
+	}
+	_ = conn.SetDeadline(time.Now().Add(answerMax))
+	ahead := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{}}
+	if _, err := conn.Write(append(c.encode(ahead, 0), c.encode(req, 1)...)); err != nil {
+		return nil, err
+	}
+	return func() (kmsg.Response, error) {
+		resp := req.ResponseKind()
+		_ = conn.SetDeadline(time.Now().Add(answerMax))
+		return resp, readResponse(conn, 1, resp)
+	}, readResponse(conn, 0, ahead.ResponseKind())
 }
 
 func (c *client) connect(node int32) (net.Conn, error) {

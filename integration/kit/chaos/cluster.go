@@ -70,6 +70,10 @@ const (
 	StoreDown          Kind = "store-down"           // the store refuses Node, or every node
 	StoreSlow          Kind = "store-slow"           // calls to the store take Amount
 	StoreFlaky         Kind = "store-flaky"          // some calls fail, before or after their effect
+	PutsFail           Kind = "puts-fail"            // Node cannot write bundles
+	GetsFail           Kind = "gets-fail"            // Node cannot read bundles
+	GetsDamaged        Kind = "gets-damaged"         // Node reads a wrong byte in each bundle
+	BundlesVanish      Kind = "bundles-vanish"       // every bundle is deleted, and so is each one that Node writes
 	Hold               Kind = "hold"                 // work that reaches Step waits; Inject waits for that briefly, and ends an earlier Hold
 	ClockJump          Kind = "clock-jump"           // the wall clock is off by Amount
 )

@@ -153,13 +153,14 @@ func (r *run) outage(p *partition, format string, args ...any) {
 	r.history.Add(history.Event{Kind: history.Outage, Partition: p.name, Text: fmt.Sprintf(format, args...)})
 }
 
-// expectLeaders requires that the partitions have had no other leader since before.
+// expectLeaders requires that the partitions have had no other leader since before. The
+// epoch of a bucket topic also rises under one leader.
 func (r *run) expectLeaders(before map[*partition]placement, fault string) {
 	for _, node := range r.nodes {
 		_, _ = r.look(r.admin, node) // any node may be the first to know
 	}
 	for p, was := range before {
-		if now := p.placement(); now.LeaderEpoch != was.LeaderEpoch {
+		if now := p.placement(); now.Leader != was.Leader || now.LeaderEpoch != was.LeaderEpoch && !p.bucket && !p.flips {
 			r.outage(p, "after %s, node %d leads epoch %d in place of node %d and epoch %d", fault, now.Leader, now.LeaderEpoch, was.Leader, was.LeaderEpoch)
 		}
 	}

@@ -33,6 +33,8 @@ type Plan struct {
 	Transactions bool
 	// Tables replaces the topics with ones that are compacted in the tier.
 	Tables bool
+	// Buckets puts nodes and clients into zones, and makes bucket topics. It needs a BucketCluster.
+	Buckets bool
 	// Lost replaces the topics with tiered ones, for RunLoss.
 	Lost bool
 	// Moves starts only the voters. Its episodes add the others, rebalance and drain.
@@ -117,11 +119,19 @@ type topic struct {
 	// max.compaction.lag.ms if it erases.
 	table, erases bool
 	switches      []setting
+	// A topic starts with write.path=bucket or direct, and switches to and fro if it flips.
+	bucket, flips bool
+	// conversion, if set, makes brokers change the batches.
+	conversion setting
 }
 
 func (t topic) keyed() bool { return t.compacted || t.table }
 
 func (p Plan) topics() []topic {
+	if p.Buckets {
+		p.Buckets = false
+		return p.withWritePaths(p.topics())
+	}
 	if p.Lost {
 		return p.lostTopics()
 	}
@@ -167,6 +177,12 @@ func (p Plan) configOf(t topic) map[string]string {
 	}
 	if t.flushed || p.Flushed {
 		c["flush.messages"] = "1"
+	}
+	if t.bucket {
+		c[writePath] = "bucket"
+	}
+	if t.conversion.key != "" {
+		c[t.conversion.key] = t.conversion.value
 	}
 	if t.unclean {
 		c["unclean.leader.election.enable"], c["min.insync.replicas"] = "true", "1"

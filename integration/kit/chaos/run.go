@@ -139,6 +139,9 @@ func (r *run) underLoad() {
 	if r.stuck || !r.settle() || !r.awaitWrites() {
 		return
 	}
+	if r.plan.Buckets {
+		r.awaitBundles()
+	}
 	r.draining.Store(true)
 	var acks int64
 	for _, p := range r.partitions {

@@ -53,6 +53,9 @@ func (r *run) runEpisode(rng *rand.Rand) {
 	if r.plan.Tables {
 		all = slices.Concat(scenarios, tableScenarios)
 	}
+	if r.plan.Buckets {
+		all = slices.Concat(all, bucketScenarios)
+	}
 	for _, s := range all {
 		if r.cluster.Supports(s.needs) && (!s.lossy || r.replicas() == replicationFactor) {
 			lots = append(lots, slices.Repeat([]scenario{s}, s.weight)...)

@@ -69,7 +69,7 @@ func (r *run) transactional() []*partition {
 // turnTo points a worker at the newest known leader of a partition.
 func (w *worker) turnTo(topic string) (leader int32) {
 	w.p = w.run.partitions[slices.IndexFunc(w.run.partitions, func(p *partition) bool { return p.name == topic })]
-	w.at = w.p.placement()
+	w.refresh()
 	return w.at.Leader
 }
 
@@ -107,6 +107,9 @@ func (t *transactor) round() error {
 // prepare chooses the protocol, and starts a new epoch where a client has to.
 func (t *transactor) prepare() error {
 	second := t.run.secondProtocol.Load() && t.rng.IntN(8) > 0
+	if t.run.plan.Buckets && t.group == transactionGroups[0] { // only the first protocol needs B6
+		second = second && t.rng.IntN(4) == 0
+	}
 	if t.ready && (t.session.second || !second && !t.unsure) {
 		t.session.second = second
 		return nil
@@ -147,6 +150,9 @@ func (t *transactor) transact(txn int32) error {
 		return err
 	}
 	t.sendFenced()
+	if t.run.plan.Buckets && !t.session.second && !t.unsure && t.rng.IntN(3) > 0 {
+		return t.overtake(txn)
+	}
 	time.Sleep(upTo(t.rng, pick(t.rng, time.Millisecond, t.run.plan.Pace)))
 	switch choice := t.rng.IntN(16); {
 	case choice == 0: // the next InitProducerId ends it
@@ -229,6 +235,7 @@ func (t *transactor) end(txn int32, commit bool) error {
 // waits for the answer.
 func (t *transactor) sendLate(txn int32) (wait func()) {
 	w, s := &worker{client: newClient(t.cluster), run: t.run}, t.session
+	w.zone = t.zone
 	send := func() error { return w.sendOffset(s, t.group, txn) }
 	if t.rng.IntN(4) > 0 {
 		p := pick(t.rng, t.run.transactional()...)

@@ -29,25 +29,32 @@ type partition struct {
 	retrying atomic.Bool  // the idempotent producer has unacknowledged batches
 
 	switched atomic.Int32 // the number of switches that are done
+	flipped  atomic.Int32 // the number of attempts to switch write.path
 
 	probe *producer // of expectWrites
 
 	mu     sync.Mutex
-	newest placement
+	newest map[string]placement // by the zone of the client that was told
 }
 
-func (p *partition) placement() placement {
+// placement has the true leader.
+func (p *partition) placement() placement { return p.placementFor("") }
+
+func (p *partition) placementFor(zone string) placement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.newest
+	return p.newest[zone]
 }
 
 // learn keeps a placement unless it is older than the known one, as clients do.
-func (p *partition) learn(at placement) {
+func (p *partition) learn(zone string, at placement) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if at.LeaderEpoch >= p.newest.LeaderEpoch {
-		p.newest = at
+	if at.LeaderEpoch >= p.newest[zone].LeaderEpoch {
+		if p.newest == nil {
+			p.newest = map[string]placement{}
+		}
+		p.newest[zone] = at
 	}
 }
 
@@ -61,17 +68,25 @@ type worker struct {
 	rng *rand.Rand
 }
 
-// spawn repeats round on a goroutine until ctx ends.
+// refresh takes the newest leader that the worker's zone has been told.
+func (w *worker) refresh() { w.at = w.p.placementFor(w.zone) }
+
+// spawn repeats round on a goroutine until ctx ends. With Buckets, the worker changes its
+// zone now and then.
 func (r *run) spawn(ctx context.Context, p *partition, pace time.Duration, round func(*worker) error) {
 	r.workerCount++
 	w := &worker{client: newClient(r.cluster), run: r, p: p, rng: r.plan.rand(1000 + r.workerCount)}
-	pauses := r.plan.rand(2000 + r.workerCount)
+	pauses, moves := r.plan.rand(2000+r.workerCount), r.plan.rand(4000+r.workerCount)
 	r.workers.Go(func() {
 		defer w.close()
 		var last string
 		for w.at = p.placement(); sleep(ctx, upTo(pauses, 2*pace)); {
 			if last != "" {
-				w.at = p.placement()
+				w.at = p.placementFor(w.zone)
+			}
+			if r.plan.Buckets && p.name != offsetsTopic && moves.IntN(5) == 0 {
+				w.zone = pick(moves, zones...)
+				w.refresh()
 			}
 			if err := round(w); err == nil {
 				last = ""
@@ -92,7 +107,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 func (w *worker) record(e history.Event) {
-	e.Partition, e.Epoch = w.p.name, w.at.LeaderEpoch
+	e.Partition, e.Epoch, e.Zone = w.p.name, w.at.LeaderEpoch, w.zone
 	if e.Node == 0 {
 		e.Node = w.at.Leader
 	}
@@ -123,6 +138,9 @@ func (r *run) startWorkload(ctx context.Context) {
 			}
 		}
 		r.spawn(ctx, p, pace, new(reader).round)
+		if r.plan.Buckets {
+			r.startBucket(ctx, p, pace)
+		}
 		if p.table {
 			r.startTable(ctx, p)
 		}
@@ -136,8 +154,10 @@ func (r *run) startWorkload(ctx context.Context) {
 func (r *run) watch(ctx context.Context, node int32) {
 	c := newClient(r.cluster)
 	defer c.close()
-	for sleep(ctx, 300*time.Millisecond) {
-		_, _ = r.look(c, node) // the node may be down
+	for turn := int(node); sleep(ctx, 300*time.Millisecond); turn++ {
+		if _, err := r.look(c, node); err == nil && r.plan.Buckets { // the node may be down
+			r.lookFrom(c, node, zones[1+turn%3])
+		}
 	}
 }
 
@@ -153,7 +173,7 @@ func (r *run) look(c *client, node int32) (*kmsg.MetadataResponse, error) {
 		if !ok {
 			continue
 		}
-		p.learn(at)
+		p.learn("", at)
 		if _, seen := r.leaders.LoadOrStore(tenure{p, at.LeaderEpoch, at.Leader}, true); !seen && at.Leader >= 0 {
 			r.history.Add(history.Event{Kind: history.Leader, Partition: p.name, Node: at.Leader, Epoch: at.LeaderEpoch})
 		}
@@ -178,6 +198,7 @@ func placementIn(m *kmsg.MetadataResponse, topic string) (placement, bool) {
 type producer struct {
 	id      int64 // Kafka's producer id, or -1
 	next    history.ID
+	first   int32 // the number of the record that has sequence 0
 	pending []batch
 }
 
@@ -200,7 +221,7 @@ func (p *producer) newBatch(w *worker) batch {
 			}
 		}
 	}
-	b := newBatch(origin{id: p.id, sequence: p.next.Number}, p.next, records)
+	b := newBatch(origin{id: p.id, sequence: p.next.Number - p.first}, p.next, records)
 	p.next.Number += int32(len(records))
 	w.record(history.Event{Kind: history.Sent, Records: b.records})
 	return b
@@ -208,18 +229,29 @@ func (p *producer) newBatch(w *worker) batch {
 
 // sendUntilAcked is a round of an idempotent producer with acks=all.
 func (p *producer) sendUntilAcked(w *worker) (err error) {
-	if p.id < 0 {
+	if p.id < 0 || p.renew(w) {
 		p.id, err = w.producerID(w.at.Leader)
 		return err
 	}
 	w.p.retrying.Store(true)
-	if len(p.pending) == 0 && !w.run.draining.Load() {
-		// The first batch goes alone: a broker takes any sequence from a new producer.
-		for range 1 + min(p.next.Number, w.rng.Int32N(inFlightMax)) {
+	fresh := len(p.pending) == 0 && !w.run.draining.Load()
+	if fresh {
+		// The first batch goes alone: an ordinary topic takes any sequence from a new producer.
+		more := w.rng.Int32N(inFlightMax)
+		if !w.p.alwaysBucket() {
+			more = min(p.next.Number, more)
+		}
+		for range 1 + more {
 			p.pending = append(p.pending, p.newBatch(w))
 		}
 	}
-	acked, err := w.produce(-1, history.Acked, p.pending...)
+	var acked int
+	// Clients retry in order. After DeleteRecords, a new replica may not recognise a repeated batch.
+	if w.run.plan.Buckets && fresh && len(p.pending) > 1 && !w.p.trimmed && w.rng.IntN(3) == 0 {
+		acked, err = w.sendSplit(p.pending)
+	} else {
+		acked, err = w.produce(-1, history.Acked, p.pending...)
+	}
 	p.pending = p.pending[acked:]
 	w.p.retrying.Store(len(p.pending) > 0)
 	return err
@@ -240,24 +272,34 @@ func (w *worker) produce(acks int16, kind history.Kind, batches ...batch) (acked
 	}
 	responses, err := w.exchange(w.at.Leader, requests...)
 	for i, resp := range responses {
-		answer := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-		if answer.ErrorCode != 0 {
-			if i == acked {
-				err = fmt.Errorf("producing with acks=%d: %w", acks, kerr.ErrorForCode(answer.ErrorCode))
-			}
+		refusal := w.noteAnswer(kind, batches[i], resp)
+		if i != acked {
 			continue
 		}
-		w.record(history.Event{Kind: kind, Records: batches[i].at(answer.BaseOffset)})
-		if i != acked {
+		if refusal != nil {
+			err = fmt.Errorf("producing with acks=%d: %w", acks, refusal)
 			continue
 		}
 		acked++
 		if kind == history.Acked || w.run.plan.mayLose(w.p.topic) {
 			w.p.acks.Add(1)
-			w.p.ackedAt.Store(answer.BaseOffset)
+			w.p.ackedAt.Store(answerIn(resp).BaseOffset)
 		}
 	}
 	return acked, err
+}
+
+func answerIn(resp kmsg.Response) kmsg.ProduceResponseTopicPartition {
+	return resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+}
+
+// noteAnswer records the acknowledgement of a batch, or returns its refusal.
+func (w *worker) noteAnswer(kind history.Kind, b batch, resp kmsg.Response) error {
+	answer := answerIn(resp)
+	if answer.ErrorCode == 0 {
+		w.record(history.Event{Kind: kind, Records: b.at(answer.BaseOffset)})
+	}
+	return kerr.ErrorForCode(answer.ErrorCode)
 }
 
 // reader follows the end of a log. Now and then it reads older records from any replica.
@@ -300,7 +342,7 @@ func (w *worker) read(level isolation, node int32, offset int64) (records []hist
 	if err != nil {
 		return nil, offset, fmt.Errorf("fetching offset %d from node %d: %w", offset, node, err)
 	}
-	if node == w.at.Leader {
+	if node == w.at.Leader && w.zone == "" { // a follower's watermarks lag
 		w.record(history.Event{Kind: history.Watermark, Offset: answer.HighWatermark, Asked: asked})
 		if level == readCommitted && (answer.LastStableOffset >= 0 || !w.p.trimmed) { // unknown during a deletion
 			w.record(history.Event{Kind: history.Stable, Offset: answer.LastStableOffset, Asked: asked})
@@ -327,7 +369,7 @@ func trim(w *worker) error {
 	if below <= 0 {
 		return nil
 	}
-	w.at = w.p.placement()
+	w.refresh()
 	w.record(history.Event{Kind: history.DeleteSent, Offset: below})
 	err := w.deleteRecords(w.at.Leader, w.p.name, below)
 	if err == nil {

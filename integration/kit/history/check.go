@@ -15,6 +15,7 @@ const (
 	OneContent        Rule = "no offset has two contents"
 	NothingInvented   Rule = "every record was produced"
 	ProducerOrder     Rule = "a producer's records stay in order"
+	ConnectionOrder   Rule = "a connection's batches stay in order"
 	NoDuplicate       Rule = "no record is written twice"
 	OneLeader         Rule = "an epoch has one leader"
 	ReplicasIdentical Rule = "replicas are identical below the high watermark"
@@ -100,7 +101,7 @@ func (c *checker) allowLosses() {
 	first := c.of(TierOnly, Sent)
 	inTier := len(first) > 0 && first[0].Kind == TierOnly
 	c.events = c.of(Sent, Leader, DeleteSent, TierEnd, Published, Final, Replica, Stuck, Outage, Corrupt, Acked, ReadCommitted, FencedWrite, Hanging,
-		Imported, Swapped, Scanned, EpochEnd, NotErased, StoreDiffers, Harmed)
+		Imported, Swapped, Scanned, EpochEnd, NotErased, StoreDiffers, Harmed, Pipelined)
 	if inTier {
 		return
 	}
@@ -113,10 +114,12 @@ func (c *checker) allowLosses() {
 func (c *checker) check() {
 	c.buildLog()
 	c.checkProducers()
+	c.checkPipelines()
 	c.checkReads()
 	c.checkRange()
 	for _, final := range c.of(Final) {
 		c.checkFinal(final)
+		c.checkBatches(final)
 		for _, replica := range c.of(Replica) {
 			c.checkReplica(final, replica)
 		}
@@ -179,6 +182,9 @@ func source(e Event) string {
 func (c *checker) checkLeaders() {
 	leaders := map[int32]int32{}
 	for _, e := range c.of(Leader, Latest, LatestStable) {
+		if e.Zone != "" {
+			continue
+		}
 		if other, ok := leaders[e.Epoch]; ok && other != e.Node {
 			c.fail(OneLeader, "nodes %d and %d both led epoch %d", other, e.Node, e.Epoch)
 		}

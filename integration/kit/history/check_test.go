@@ -66,6 +66,11 @@ func rulesBrokenBy(events []Event) (rules []Rule) {
 func TestEachRuleCanFail(t *testing.T) {
 	otherEpoch := span(Replica, 0, "a")
 	otherEpoch.Records[0].Epoch = 1
+	stored := func(sum uint32) Event {
+		e := span(Replica, 0, "a")
+		e.Batches = map[int64]uint32{0: sum}
+		return e
+	}
 	for rule, cases := range map[Rule]map[string][]Event{
 		NothingLost: {
 			"the tail":         {span(Acked, 0, "ab"), span(Final, 0, "a")},
@@ -83,12 +88,14 @@ func TestEachRuleCanFail(t *testing.T) {
 			"acks=all": {span(Acked, 1, "a"), span(Acked, 0, "b")},
 			"acks=1":   {span(AckedByLeader, 0, "ab"), span(Final, 0, "ba")},
 		},
-		NoDuplicate: {"a retry": {span(Acked, 1, "a"), span(Final, 0, "aa")}},
-		OneLeader:   {"named and acting": {{Kind: Leader, Node: 1}, {Kind: Latest, Node: 2}}},
+		ConnectionOrder: {"without an acknowledgement": {span(Pipelined, 0, "abc"), span(Final, 0, "ca")}},
+		NoDuplicate:     {"a retry": {span(Acked, 1, "a"), span(Final, 0, "aa")}},
+		OneLeader:       {"named and acting": {{Kind: Leader, Node: 1}, {Kind: Latest, Node: 2}}},
 		ReplicasIdentical: {
 			"shorter":          {span(Final, 0, "ab"), span(Replica, 0, "a")},
 			"diverged":         {span(Final, 0, "abc"), span(Replica, 0, "axc")},
 			"another epoch":    {span(Final, 0, "a"), otherEpoch},
+			"other bytes":      {span(Final, 0, "a"), stored(1), stored(2)},
 			"a key of its own": {span(Final, 0, "..m"), span(Replica, 0, ".km")},
 			"a key sent once":  {{Kind: Unprotected}, span(Final, 0, "mk"), span(Replica, 0, ".k")},
 			"unclean too":      {{Kind: Unprotected}, span(Final, 0, "a"), span(Replica, 0, "x")},

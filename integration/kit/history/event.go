@@ -16,7 +16,7 @@ type Kind string
 const (
 	// Sent: Records are about to be produced. They have no offsets yet.
 	Sent Kind = "sent"
-	// Acked: Node acknowledged Records to an idempotent producer with acks=all.
+	// Acked: Node acknowledged Records with acks=all. A producer without idempotence never sends them again.
 	Acked Kind = "acked"
 	// AckedByLeader: Node acknowledged Records with acks=1. They are never sent again.
 	AckedByLeader Kind = "acked-by-leader"
@@ -89,6 +89,14 @@ const (
 	NotErased Kind = "not-erased"
 	// StoreDiffers: the store lacks an object, or has one too many. Text names it.
 	StoreDiffers Kind = "store-differs"
+)
+
+// Events of plans with bucket topics.
+const (
+	// Pipelined: Records are about to be produced on one connection, in this order, and only once.
+	Pipelined Kind = "pipelined"
+	// Overtaken: Txn ended while Node held one of its batches. Text is the answer to that batch.
+	Overtaken Kind = "overtaken"
 )
 
 // Events of observers and of the final audit.
@@ -167,6 +175,10 @@ type Event struct {
 	End       int64     `json:"end,omitempty"`
 	Txn       int32     `json:"txn,omitempty"`
 	Group     string    `json:"group,omitempty"`
+	// Zone is the client's. With one, Node may be a follower that stands in for the leader.
+	Zone string `json:"zone,omitempty"`
+	// Batches has the checksums of a Replica's whole batches, by base offset.
+	Batches map[int64]uint32 `json:"batches,omitempty"`
 
 	Generation int64         `json:"generation,omitempty"`
 	Retention  time.Duration `json:"retention,omitempty"`

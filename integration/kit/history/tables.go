@@ -178,6 +178,8 @@ type Work struct {
 	Rewrites, Imports int
 	// Purges counts tombstones that were uploaded as the last record of a key, and are gone.
 	Purges int
+	// Forwarded counts writes that a follower acknowledged, and Overtaken those events.
+	Forwarded, Overtaken int
 }
 
 // WorkIn returns the work that a history shows.
@@ -185,6 +187,7 @@ func WorkIn(events []Event) (w Work) {
 	for _, c := range checkers(events) {
 		w.Rewrites += len(c.of(Swapped))
 		w.Imports += min(1, len(c.of(Imported)))
+		w.Forwarded, w.Overtaken = w.Forwarded+c.forwarded(), w.Overtaken+len(c.of(Overtaken))
 		c.buildLog()
 		uploaded := c.contents(Published)
 		for _, final := range c.of(Final) {

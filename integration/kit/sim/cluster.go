@@ -130,6 +130,7 @@ func (c *Cluster) settings(node int32, alone bool) map[string]string {
 	set["log.dirs"], set["metadata.log.dir"], set["remote.cache.dir"] = strings.Join(c.logDirs, ","), metadataDir, "/cache"
 	set["remote.store.url"] = "mem:"
 	maps.Copy(set, c.plan.MoveSettings(node))
+	maps.Copy(set, c.plan.BucketSettings(node))
 	if alone {
 		return set
 	}
@@ -191,6 +192,8 @@ func (c *Cluster) Inject(f chaos.Fault) {
 		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Class: objstore.ErrUnavailable, AfterEffect: true})
 		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Class: objstore.ErrThrottled})
 		p.storeFaults.Add(faultstore.Rule{Probability: 0.3, Verb: objstore.VerbGet, CutBody: 100})
+	case chaos.PutsFail, chaos.GetsFail, chaos.GetsDamaged, chaos.BundlesVanish:
+		p.troubleBundles(f.Kind)
 	case chaos.Hold:
 		p.holdAt(f.Step)
 	case chaos.ClockJump:
@@ -211,6 +214,7 @@ func (c *Cluster) Heal() {
 		if p := m.process.Load(); p != nil {
 			p.logger.Info("FAULTS end")
 			p.storeFaults.Clear()
+			p.losesBundles.Store(false)
 			p.holdAt("")
 			p.thaw()
 		}

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"strandline/cmd/serve"
 	"strandline/integration/kit/chaos"
 	"strandline/integration/kit/history"
@@ -42,6 +44,9 @@ type process struct {
 	disk        *disktest.Crash
 	storeFaults *faultstore.Store
 	logger      *slog.Logger
+	metrics     *prometheus.Registry
+	// losesBundles deletes each bundle just after its PUT.
+	losesBundles atomic.Bool
 
 	ctx    context.Context // ends when the broker is to close
 	cancel context.CancelCauseFunc
@@ -60,6 +65,7 @@ func (c *Cluster) Start(node int32, alone bool) {
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
 	p.storeFaults = faultstore.New(storeLink{c.store, p}, c.rng.Uint64())
 	p.logger = slog.New(slog.NewTextHandler(liveLog{p, c.log}, nil)).With("on", node)
+	p.metrics = prometheus.NewRegistry()
 	p.logger.Info("START")
 	m.process.Store(p)
 	settings := c.settings(node, alone)
@@ -76,10 +82,11 @@ func (p *process) run(settings map[string]string) error {
 	}
 	node, err := serve.Start(p.ctx, serve.Config{
 		Broker: broker, Version: "simulated", Logger: p.logger, Network: p.host, Now: p.machine.now, RaftLimits: p.cluster.limits,
-		FS:     sizedDisk{disktest.NewFault(p.disk, p.onDiskCall), p.machine},
-		Store:  objstore.NewGuard(p.storeFaults, objstore.DefaultGuard()),
-		Hook:   p.onStep,
-		Failed: func(err error) { p.die(chaos.Kill, err) },
+		FS:       sizedDisk{disktest.NewFault(p.disk, p.onDiskCall), p.machine},
+		Store:    objstore.NewGuard(p.storeFaults, objstore.DefaultGuard()),
+		Registry: p.metrics,
+		Hook:     p.onStep,
+		Failed:   func(err error) { p.die(chaos.Kill, err) },
 	})
 	if err != nil {
 		return err
