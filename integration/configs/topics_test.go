@@ -80,6 +80,7 @@ var topicRows = map[string]func(w way){
 	"segment.jitter.ms":               segmentJitter,
 	"segment.ms":                      segmentAge,
 	"unclean.leader.election.enable":  uncleanElection,
+	"write.path":                      writePath,
 }
 
 // TestTopicKeys shows the effect of every topic key that is set on a topic, and
