@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/api"
+	"strandline/broker/forward"
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/cluster"
@@ -109,4 +110,21 @@ func TestDeletionDoesNotWaitBehindHeldBatches(t *testing.T) {
 	require.Equal(t, kerr.NotEnoughReplicas.Code, f.answer(1).ErrorCode)
 	require.Equal(t, kerr.NotEnoughReplicas.Code, f.answer(2).ErrorCode)
 	f.receive(3, kmsg.NewPtrDeleteRecordsResponse(), 2)
+}
+
+func TestForwardedBatchesWaitForRoomToo(t *testing.T) {
+	f := newFullDisk(t)
+	session := api.NewSession(f.k.handler)
+	forwardFrom := func(receiver cluster.BrokerID, value string) func() []forward.Result {
+		return session.Append(t.Context(), receiver, forward.Write{Version: 11, Acks: 1, Timeout: 30 * time.Second, Batches: []forward.Batch{
+			{TP: cluster.TopicPartition{Topic: f.id}, Records: batch(now(), value)},
+		}})
+	}
+	first, second := forwardFrom(1, "a"), forwardFrom(1, "b")
+	f.awaitHeld(2)
+	f.room.Store(true)
+	require.Equal(t, []forward.Result{{BaseOffset: 0}}, first())
+	require.Equal(t, []forward.Result{{BaseOffset: 1}}, second())
+	require.Equal(t, kerr.NotLeaderForPartition.Code, forwardFrom(2, "from outside the ISR")()[0].Code)
+	require.Len(t, f.appended, 2)
 }
