@@ -27,6 +27,7 @@ var usedWhileParsing = map[string]string{
 	"process.roles":                             "config.Broker.HasRole reads it",
 	"num.partitions":                            "config.Broker.TopicDefaults reads it",
 	"default.replication.factor":                "config.Broker.TopicDefaults reads it",
+	"log.write.path":                            "config.Broker.TopicDefaults reads it",
 	"controller.listener.names":                 "these listeners are not advertised",
 	"max.connections":                           "config.EffectiveConnections passes it to the server",
 	"max.connection.creation.rate":              "config.EffectiveConnections passes it to the server",
@@ -72,7 +73,7 @@ func candidates(k config.Key) []string {
 		list = append(list, strconv.FormatInt(n+1, 10), strconv.FormatInt(n-1, 10))
 	}
 	return append(list, "accept", "0.25", "7", "4096", "2097152", "LogAppendTime", "gzip", "compact", "json", "debug", "md5", "minio",
-		"upgrade", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x",
+		"upgrade", "bucket", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x",
 		"org.apache.kafka.common.replica.RackAwareReplicaSelector")
 }
 
@@ -156,6 +157,8 @@ func readFields(t *testing.T) (broker, topic map[string]bool) {
 				broker[s.Sel.Name] = true
 			case "s", "Store":
 				broker["Store."+s.Sel.Name] = true
+			case "Settings":
+				broker["Bucket."+s.Sel.Name] = true
 			case "Cache":
 				broker["Cache."+s.Sel.Name] = true
 			case "Cleaner", "cleaner":
