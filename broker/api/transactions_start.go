@@ -1,15 +1,10 @@
 package api
 
 import (
-	"context"
 	"time"
 
 	"strandline/metadata/image"
-	"strandline/metadata/request"
 )
-
-// transactionsStartWait bounds the wait for the controller. The client then asks again.
-const transactionsStartWait = 5 * time.Second
 
 // startTransactions raises the cluster to the level of transactions, unless it is there
 // already. It returns codeNone once the local image shows that level, and otherwise the
@@ -29,10 +24,7 @@ func (h *Handler) startTransactions(version int16) (int16, string) {
 		}
 		return codeUnsupportedVersion, why
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, transactionsStartWait)
-	defer cancel()
-	raise := request.FeatureUpdate{Name: image.VersionFeature, Level: image.TransactionsLevel, Type: request.FeatureUpgrade}
-	if _, err := h.cfg.Cluster.Submit(ctx, request.UpdateFeatures{Updates: []request.FeatureUpdate{raise}}); err != nil {
+	if err := raiseLevel(h, image.TransactionsLevel); err != nil {
 		return codeCoordinatorNotAvailable, "Transactions could not be started: " + err.Error()
 	}
 	return codeNone, ""

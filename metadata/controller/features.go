@@ -26,7 +26,7 @@ func (c *Controller) updateFeatures(r request.UpdateFeatures) error {
 		case u.Name == image.TransactionFeature:
 			version, records = u.Level, append(records, c.img.SetTransactionVersion(u.Level))
 		default:
-			records = append(records, command.FeatureSet{Name: u.Name, Level: u.Level})
+			records = append(records, image.SetFeature(u.Name, u.Level))
 		}
 	}
 	if r.ValidateOnly {
@@ -49,7 +49,7 @@ func (c *Controller) raiseLevel(level, transactionVersion cluster.FeatureLevel) 
 	purpose := "transactions; releases without them"
 	switch level {
 	case image.BucketLevel:
-		purpose = "bucket topics; releases without them"
+		purpose = "bucket topics, share groups and Streams groups; releases without them"
 	case image.CompactionLevel:
 		purpose = "compaction in the tier, overlapping uploads, moves, users, ACLs and quotas; releases without them"
 	}
@@ -82,6 +82,9 @@ func (c *Controller) refusal(u request.FeatureUpdate, now cluster.FeatureLevel) 
 		return c.levelRefusal(u.Level, now)
 	}
 	if why := c.img.TransactionsObstacle(); why != "" && u.Name == image.TransactionFeature {
+		return why
+	}
+	if why := c.img.GroupKindsObstacle(); why != "" && (u.Name == image.ShareFeature || u.Name == image.StreamsFeature) {
 		return why
 	}
 	for _, b := range c.img.Brokers() {

@@ -288,16 +288,15 @@ type Feature struct {
 	Level cluster.FeatureLevel
 }
 
-// FirstFeatures are the levels that a new cluster finalises. Unsupported features
-// are off.
+// FirstFeatures are the levels that a new cluster finalises.
 func FirstFeatures() []Feature {
 	return []Feature{
 		{VersionFeature, 1},
 		{ELRFeature, 1},
 		{GroupFeature, 1},
 		{TransactionFeature, 0}, // version 2; see SetTransactionVersion
-		{ShareFeature, 0},
-		{StreamsFeature, 0},
+		{ShareFeature, 0},       // version 2; see SetFeature
+		{StreamsFeature, 0},     // version 1
 	}
 }
 
@@ -309,5 +308,8 @@ func SupportedFeatures() map[string]request.FeatureRange {
 	}
 	m[VersionFeature] = request.FeatureRange{Min: 1, Max: command.Level}
 	m[TransactionFeature] = request.FeatureRange{Min: 0, Max: 2}
+	for name, level := range groupKindLevels {
+		m[name] = request.FeatureRange{Min: 0, Max: level}
+	}
 	return m
 }

@@ -29,7 +29,7 @@ func LevelIn(stored map[string]cluster.FeatureLevel, name string) cluster.Featur
 	if name == TransactionFeature && stored[VersionFeature] < TransactionsLevel {
 		return firstTransactionVersion + min(stored[name], 0)
 	}
-	return stored[name]
+	return groupKindLevels[name] + stored[name]
 }
 
 // SetTransactionVersion returns the record that changes the transaction.version.
@@ -49,7 +49,7 @@ func (i *Image) TransactionsObstacle() string {
 
 // ShownFeatures are the finalised levels as clients and operators see them. They include
 // the transaction.version as soon as transactions can start, because a client picks its
-// protocol before it names its transactional id.
+// protocol before it names its transactional id. Likewise for share and Streams groups.
 func (i *Image) ShownFeatures() map[string]cluster.FeatureLevel {
 	shown := maps.Clone(i.meta.Features)
 	delete(shown, FoundedAtLevel4)
@@ -57,6 +57,14 @@ func (i *Image) ShownFeatures() map[string]cluster.FeatureLevel {
 		shown[TransactionFeature] = 0
 		if i.TransactionsObstacle() == "" {
 			shown[TransactionFeature], _ = i.Transactions()
+		}
+	}
+	for name := range groupKindLevels {
+		if _, ok := shown[name]; ok {
+			shown[name] = 0
+			if i.GroupKindsObstacle() == "" {
+				shown[name] = LevelIn(i.meta.Features, name)
+			}
 		}
 	}
 	return shown
