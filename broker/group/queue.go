@@ -34,6 +34,18 @@ func (k QueueKey) RecordKey() RecordKey {
 	return RecordKey{Type: QueueRecord, Group: k.Group, Topic: string(k.Topic[:]), Partition: k.Partition}
 }
 
+// ParseQueueKey reads the key of a queue's record. Errors: ErrUnknownRecord, ErrMalformedRecord.
+func ParseQueueKey(key []byte) (QueueKey, error) {
+	k, err := ParseRecordKey(key)
+	if err != nil {
+		return QueueKey{}, err
+	}
+	if k.Type != QueueRecord || len(k.Topic) != len(cluster.TopicID{}) {
+		return QueueKey{}, fmt.Errorf("key of a queue: %w", ErrMalformedRecord)
+	}
+	return QueueKey{Group: k.Group, Topic: cluster.TopicID([]byte(k.Topic)), Partition: k.Partition}, nil
+}
+
 // RunState is the stored state of a run. A held run is stored as available, with the
 // delivery count that it had before.
 type RunState uint8

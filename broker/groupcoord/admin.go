@@ -13,6 +13,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
 	"strandline/broker/quota"
+	"strandline/internal/cluster"
 )
 
 // deleteMax and deleteBytesMax bound the offsets that one event of a deletion drops,
@@ -108,7 +109,7 @@ func (g *Groups) Delete(ctx context.Context, groupID string) error {
 	}
 }
 
-// delete deletes some offsets of a group, or, where no more than that are left,
+// delete deletes some offsets or queues of a group, or, where no more than that are left,
 // the group with them.
 func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group.Token) (more bool, err error) {
 	e, err := s.find(now, id)
@@ -135,6 +136,11 @@ func (s *shard) delete(now time.Time, tx *coordinator.Tx, id string, token group
 		}
 		fx.Records = append(fx.Records, group.OffsetTombstone(id, o.Topic, o.Partition))
 		bytes += size(fx.Records[len(fx.Records)-1:])
+	}
+	if !more {
+		if more, err = s.dropQueues(id, func(cluster.TopicID) bool { return true }, &fx); err != nil {
+			return false, err
+		}
 	}
 	fx.Replies = []group.Reply{{Token: token}}
 	if more || e == nil {

@@ -27,6 +27,8 @@ type shard struct {
 	token     group.Token // the last one given
 	now       time.Time   // of the last event
 	sweep     sweep
+	// stateEpoch is the last one given to a queue.
+	stateEpoch int64
 }
 
 func newShard(g *Groups, partition int32) *shard {

@@ -1,6 +1,7 @@
 package groupcoord
 
 import (
+	"encoding/binary"
 	"hash/maphash"
 
 	"strandline/broker/group"
@@ -44,7 +45,7 @@ func (s *stored) maybe(id string) bool {
 // store notes the groups of records that are appended.
 func (s *shard) store(records []group.Record) {
 	for _, r := range records {
-		if r.Value == nil || group.IsOffsetKey(r.Key) {
+		if r.Value == nil || group.IsOffsetKey(r.Key) || group.RecordType(binary.BigEndian.Uint16(r.Key)) == group.QueueRecord {
 			continue
 		}
 		k, err := group.ParseRecordKey(r.Key)

@@ -24,12 +24,12 @@ const (
 )
 
 // sweep is the pass that drops obsolete offsets and groups. It goes over the
-// offsets, then over the groups of each kind, some entries at a time.
+// offsets, then over the groups of each kind, then over the queues, some entries at a time.
 type sweep struct {
 	next    time.Time // of the next step
 	running bool
 	again   bool   // another pass was asked for meanwhile
-	phase   int    // 0: offsets; n: the groups of kinds[n-1]
+	phase   int    // 0: offsets; n: the groups of kinds[n-1]; then queues
 	cursor  []byte // the view key to go on from
 	began   time.Time
 	// deleted are the names of topics that were deleted before the pass began.
@@ -115,9 +115,12 @@ func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
 	}
 	var done bool
 	var err error
-	if w.phase == 0 {
+	switch w.phase {
+	case 0:
 		done, err = s.sweepOffsets(now, tx)
-	} else {
+	case len(kinds) + 1:
+		done, err = s.sweepQueues(tx)
+	default:
 		done, err = s.sweepGroups(now, tx, kinds[w.phase-1].layout())
 	}
 	if err != nil {
@@ -129,8 +132,8 @@ func (s *shard) sweepSome(now time.Time, tx *coordinator.Tx) {
 	if !done {
 		return
 	}
-	if w.phase < len(kinds) {
-		w.cursor = []byte{byte(kinds[w.phase].layout().view)}
+	if w.phase <= len(kinds) {
+		w.cursor = nil
 		w.phase++
 	} else {
 		s.g.counts.swept(s, w.tally)

@@ -159,6 +159,8 @@ func checkDynamicValue(k Key, l Layers) error {
 		k.rule = atLeast(1) // 0 would lock out the client that could undo it
 	case "log.retention.ms":
 		return checkRetention(values{base: text})
+	case "group.share.assignment.interval.ms":
+		k.rule = within{l.BrokerInt("group.share.min.assignment.interval.ms"), l.BrokerInt("group.share.max.assignment.interval.ms")}
 	case "group.consumer.assignment.interval.ms":
 		k.rule = within{l.BrokerInt("group.consumer.min.assignment.interval.ms"), l.BrokerInt("group.consumer.max.assignment.interval.ms")}
 	case "listeners", "listener.security.protocol.map":

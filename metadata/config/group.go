@@ -28,6 +28,8 @@ type Groups struct {
 	OffsetsCommitTimeout  time.Duration
 	OffsetsRetention      time.Duration
 	OffsetsRetentionCheck time.Duration
+
+	Share ShareGroups
 }
 
 // Group is the effective configuration of one consumer group.
@@ -111,6 +113,9 @@ func ValidateGroup(overrides map[string]string, broker Groups) error {
 		if _, _, err := groupTable.byName[name].parse(overrides[name]); err != nil {
 			return err
 		}
+	}
+	if err := broker.Share.check(overrides); err != nil {
+		return err
 	}
 	g := groupValues(overrides, broker)
 	for _, part := range []struct {

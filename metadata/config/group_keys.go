@@ -36,7 +36,6 @@ func groupBrokerKeys() []Key {
 func groupKeys() []Key {
 	of := func(k Key, synonym string) Key { k.Synonyms = []string{synonym}; return k }
 	const (
-		share    = "share groups are not implemented yet"
 		streams  = "streams groups are not implemented yet"
 		ownGroup = "assignments are computed by the group's partition"
 	)
@@ -46,18 +45,20 @@ func groupKeys() []Key {
 		of(def("consumer.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of the group."), "group.consumer.assignment.interval.ms"),
 		internal(of(def("consumer.assignor.offload.enable", Bool, "true", nil, "Whether assignments are computed on a separate thread.").ignored(ownGroup), "group.consumer.assignor.offload.enable")),
 
-		of(def("share.session.timeout.ms", Int, "45000", atLeast(1), "How long a member of the share group may be silent.").ignored(share), "group.share.session.timeout.ms"),
-		of(def("share.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of the share group are told to send heartbeats.").ignored(share), "group.share.heartbeat.interval.ms"),
-		of(def("share.record.lock.duration.ms", Int, "30000", atLeast(1000), "How long a record of the share group stays with a consumer.").ignored(share), "group.share.record.lock.duration.ms"),
-		of(def("share.delivery.count.limit", Int, "5", atLeast(2), "How often a record of the share group is delivered at most.").ignored(share), "group.share.delivery.count.limit"),
-		of(def("share.partition.max.record.locks", Int, "2000", atLeast(100), "Records of a partition that consumers of the share group may have at once.").ignored(share), "group.share.partition.max.record.locks"),
-		def("share.auto.offset.reset", String, "latest", nil, "Where the share group begins to read.").ignored(share),
-		def("share.isolation.level", String, "read_uncommitted", oneOf{"read_committed", "read_uncommitted"}, "Whether the share group reads records of open and aborted transactions.").ignored(share),
-		def("share.renew.acknowledge.enable", Bool, "true", nil, "Whether consumers of the share group may keep a record for longer.").ignored(share),
-		of(def("share.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of the share group.").ignored(share), "group.share.assignment.interval.ms"),
-		internal(of(def("share.assignor.offload.enable", Bool, "true", nil, "Whether assignments are computed on a separate thread.").ignored(share), "group.share.assignor.offload.enable")),
-		def("errors.deadletterqueue.topic.name", String, "", nil, "Topic for the records that the share group gives up.").ignored(share),
-		def("errors.deadletterqueue.copy.record.enable", Bool, "false", nil, "Whether a record that is given up is copied whole.").ignored(share),
+		of(def("share.session.timeout.ms", Int, "45000", atLeast(1), "How long a member of the share group may be silent."), "group.share.session.timeout.ms"),
+		of(def("share.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of the share group are told to send heartbeats."), "group.share.heartbeat.interval.ms"),
+		of(def("share.record.lock.duration.ms", Int, "30000", atLeast(1000), "How long a record of the share group stays with a consumer."), "group.share.record.lock.duration.ms"),
+		of(def("share.delivery.count.limit", Int, "5", atLeast(2), "How often a record of the share group is delivered at most."), "group.share.delivery.count.limit"),
+		of(def("share.partition.max.record.locks", Int, "2000", atLeast(100), "Records of a partition that consumers of the share group may have at once."), "group.share.partition.max.record.locks"),
+		of(def("share.retry.backoff.ms", Int, "0", atLeast(0), "How long a released record waits for its next delivery. The wait doubles with each attempt."), "group.share.retry.backoff.ms").ours(),
+		of(def("share.retry.backoff.max.ms", Int, "60000", atLeast(0), "The longest that a released record waits for its next delivery."), "group.share.retry.backoff.max.ms").ours(),
+		def("share.auto.offset.reset", String, "latest", offsetReset{}, "Where the share group begins to read a new topic: earliest, latest or by_duration:PT1H."),
+		def("share.isolation.level", String, "read_uncommitted", oneOf{"read_committed", "read_uncommitted"}, "Whether the share group reads records of open and aborted transactions."),
+		def("share.renew.acknowledge.enable", Bool, "true", nil, "Whether consumers of the share group may keep a record for longer."),
+		of(def("share.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of the share group."), "group.share.assignment.interval.ms"),
+		internal(of(def("share.assignor.offload.enable", Bool, "true", nil, "Whether assignments are computed on a separate thread.").ignored(ownGroup), "group.share.assignor.offload.enable")),
+		def("errors.deadletterqueue.topic.name", String, "", nil, "Topic for the records that the share group gives up."),
+		def("errors.deadletterqueue.copy.record.enable", Bool, "false", nil, "Whether a record that is given up is copied whole."),
 
 		of(def("streams.session.timeout.ms", Int, "45000", atLeast(1), "How long a member of the streams group may be silent.").ignored(streams), "group.streams.session.timeout.ms"),
 		of(def("streams.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of the streams group are told to send heartbeats.").ignored(streams), "group.streams.heartbeat.interval.ms"),

@@ -23,34 +23,12 @@ num.replica.fetchers INT 1 cluster 1
 replica.fetch.min.bytes INT 1
 replica.socket.receive.buffer.bytes INT 65536
 `},
-	{"share groups are not implemented yet", `
-errors.deadletterqueue.auto.create.topics.enable BOOLEAN false cluster
-errors.deadletterqueue.topic.name.prefix STRING dlq. cluster
-group.share.assignment.interval.ms INT 1000 cluster 0
+	{"share groups have one assignor, and keep their state in __consumer_offsets without a coordinator of their own", `
 group.share.assignor.offload.enable BOOLEAN true cluster
 group.share.assignors LIST simple
-group.share.delivery.count.limit INT 5
 group.share.dlq.manager.class.name STRING org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager
-group.share.heartbeat.interval.ms INT 5000
 group.share.initialize.retry.interval.ms INT 30000
-group.share.max.assignment.interval.ms INT 15000
-group.share.max.delivery.count.limit INT 10
-group.share.max.heartbeat.interval.ms INT 15000
-group.share.max.partition.max.record.locks INT 4000
-group.share.max.record.lock.duration.ms INT 60000
-group.share.max.session.timeout.ms INT 60000
-group.share.max.share.sessions INT 2000
-group.share.max.size INT 200
-group.share.min.assignment.interval.ms INT 0
-group.share.min.delivery.count.limit INT 2
-group.share.min.heartbeat.interval.ms INT 5000
-group.share.min.partition.max.record.locks INT 100
-group.share.min.record.lock.duration.ms INT 15000
-group.share.min.session.timeout.ms INT 45000
-group.share.partition.max.record.locks INT 2000
 group.share.persister.class.name STRING org.apache.kafka.server.share.persister.DefaultStatePersister
-group.share.record.lock.duration.ms INT 30000
-group.share.session.timeout.ms INT 45000
 share.coordinator.append.linger.ms INT -1
 share.coordinator.cached.buffer.max.bytes INT 1048588 cluster 524288
 share.coordinator.cold.partition.snapshot.interval.ms INT 300000

@@ -73,6 +73,9 @@ type Topic struct {
 	IndexInterval int64 // bytes between two index entries
 	Preallocate   bool
 
+	// DeadLetters is errors.deadletterqueue.group.enable.
+	DeadLetters bool
+
 	FlushMessages int64
 	FlushInterval time.Duration
 
@@ -252,6 +255,7 @@ func EffectiveTopic(l Layers) Topic {
 		IndexBytes:        l.int("segment.index.bytes"),
 		IndexInterval:     l.int("index.interval.bytes"),
 		Preallocate:       l.bool("preallocate"),
+		DeadLetters:       l.bool("errors.deadletterqueue.group.enable"),
 		FlushMessages:     l.int("flush.messages"),
 		FlushInterval:     l.ms("flush.ms"),
 

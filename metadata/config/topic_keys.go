@@ -56,8 +56,7 @@ func topicKeys() []Key {
 			synonyms("compression.zstd.level"),
 		def("delete.retention.ms", Long, "86400000", atLeast(0), "How long compaction keeps a tombstone or transaction marker after the records that it covers are gone.").
 			synonyms("log.cleaner.delete.retention.ms"),
-		def("errors.deadletterqueue.group.enable", Bool, "false", nil, "Whether share groups may use this topic as a dead letter queue.").
-			ignored("share groups are not implemented yet"),
+		def("errors.deadletterqueue.group.enable", Bool, "false", nil, "Whether share groups may use this topic as a dead-letter topic."),
 		def("file.delete.delay.ms", Long, "60000", atLeast(0), "How long a deleted segment file stays on disk under another name.").
 			synonyms("log.segment.delete.delay.ms"),
 		def("flush.messages", Long, maxInt64, atLeast(1),

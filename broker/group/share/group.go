@@ -1,0 +1,197 @@
+package share
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/group/roster"
+)
+
+// ProtocolType is the protocol type that ListGroups shows.
+const ProtocolType = "share"
+
+// Config holds a group's effective settings.
+type Config struct {
+	MaxSize                           int
+	SessionTimeout, HeartbeatInterval time.Duration
+	// AssignmentInterval is the least time from one target assignment to the next.
+	AssignmentInterval time.Duration
+}
+
+// Env holds the settings and topic metadata for an event.
+type Env struct {
+	Config Config
+	Topics roster.Topics
+}
+
+// Group is one share group. The zero value is not one: see New and Load.
+type Group struct {
+	roster.Roster[*member]
+	// readers counts the subscribers of each topic name.
+	readers map[string]int
+}
+
+type member struct {
+	roster.Member
+	memberValue
+}
+
+// New makes a group that has no record yet.
+func New(id string) *Group {
+	newMember := func(id string) *member { return &member{Member: roster.NewMember(id)} }
+	return &Group{Roster: roster.New(id, types, newMember), readers: map[string]int{}}
+}
+
+// Load makes a group of its records: the latest of each key, in any order. Every member
+// has a whole session from now on. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
+func Load(now time.Time, c Config, id string, records []group.Record) (*Group, error) {
+	g := New(id)
+	if err := g.Replay(records, decodeValue, g.apply); err != nil {
+		return nil, err
+	}
+	for _, m := range g.Members {
+		m.Session = g.Arm(now.Add(c.SessionTimeout))
+	}
+	return g, nil
+}
+
+// apply applies a record to the state; a nil v is a tombstone.
+func (g *Group) apply(k group.RecordType, name string, v roster.Value) {
+	if k == types.Member {
+		m := g.Member(name)
+		g.count(m, -1)
+		m.memberValue, _ = v.(memberValue)
+		g.count(m, 1)
+	}
+	g.Apply(k, name, v)
+}
+
+func (g *Group) count(m *member, n int) {
+	for _, topic := range m.topics {
+		if g.readers[topic] += n; g.readers[topic] == 0 {
+			delete(g.readers, topic)
+		}
+	}
+}
+
+// event holds the inputs and the accumulated effects of one call.
+type event struct {
+	*Group
+	Env
+	now time.Time
+	fx  group.Effects
+}
+
+// put appends a record and applies it.
+func (e *event) put(k group.RecordType, name string, v roster.Value) {
+	e.fx.Records = append(e.fx.Records, e.Record(k, name, inSchema(v)))
+	e.apply(k, name, v)
+}
+
+// Create returns the record that stores a new group without members.
+func (g *Group) Create() group.Record {
+	return g.Record(types.Group, "", inSchema(roster.Epoch{Epoch: g.Epoch, Hash: g.Hash}))
+}
+
+// State is Empty or Stable, because a share group never waits for a member.
+func (g *Group) State() group.State {
+	if g.Empty() {
+		return group.Empty
+	}
+	return group.Stable
+}
+
+// Listed is the group as ListGroups shows it.
+func (g *Group) Listed() group.Listed {
+	return group.Listed{GroupID: g.ID(), ProtocolType: ProtocolType, State: g.State(), Type: group.Share}
+}
+
+// Subscription returns the topic names of a member, in order. Callers only read them.
+func (g *Group) Subscription(memberID string) []string {
+	if m := g.Members[memberID]; m != nil {
+		return m.topics
+	}
+	return nil
+}
+
+// Tick takes out the members that were silent for a session.
+func (g *Group) Tick(now time.Time, env Env) group.Effects {
+	e := &event{Group: g, Env: env, now: now}
+	g.Expel(now, e.takeOut)
+	return e.fx
+}
+
+// takeOut removes members, and begins a new epoch.
+func (e *event) takeOut(gone ...*member) {
+	for _, m := range gone {
+		e.Forget(e.put, m)
+	}
+	e.Bump(e.put, true, e.Topics, maps.Keys(e.readers))
+	if e.Empty() {
+		e.put(types.Target, "", roster.Target{Epoch: e.Epoch})
+	}
+}
+
+// Delete deletes the group's records; the group is of no use afterwards. Its queues are
+// the caller's. Errors: those of CheckDelete.
+func (g *Group) Delete(time.Time) (group.Effects, error) {
+	if err := g.CheckDelete(); err != nil {
+		return group.Effects{}, err
+	}
+	e := &event{Group: g}
+	e.Bury(e.put)
+	e.put(types.Group, "", nil)
+	return e.fx, nil
+}
+
+var _ group.Rules = (*Group)(nil)
+
+// CheckCommit refuses every commit with ErrGroupIDNotFound: a share group has no offsets.
+func (g *Group) CheckCommit(group.CommitRequest) error { return g.CheckOffsetDelete() }
+
+// CheckOffsetDelete refuses as CheckCommit does.
+func (g *Group) CheckOffsetDelete() error {
+	return fmt.Errorf("%w: %q is a share group, which has no committed offsets", group.ErrGroupIDNotFound, g.ID())
+}
+
+// Subscribed tells whether a member reads the topic.
+func (g *Group) Subscribed(topic string) bool { return g.readers[topic] > 0 }
+
+// Expiry says that nothing expires.
+func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, false }
+
+// Description is a group as ShareGroupDescribe shows it.
+type Description struct {
+	State                  group.State
+	Epoch, AssignmentEpoch int32
+	// Members in the order of their ids.
+	Members []MemberDescription
+}
+
+// MemberDescription is a member of a Description.
+type MemberDescription struct {
+	MemberID         string
+	RackID           string // "": none
+	Epoch            int32
+	Client           group.Client
+	SubscribedTopics []string
+	// Assigned omits deleted topics.
+	Assigned []roster.NamedPartitions
+}
+
+// Describe shows the group.
+func (g *Group) Describe(topics roster.Topics) Description {
+	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch}
+	topics = roster.Remember(topics)
+	for _, id := range g.MemberIDs() {
+		m := g.Members[id]
+		d.Members = append(d.Members, MemberDescription{
+			MemberID: id, RackID: m.rack, Epoch: m.Epoch, Client: m.client,
+			SubscribedTopics: slices.Clone(m.topics), Assigned: roster.Named(topics, m.Assigned.Assignment()),
+		})
+	}
+	return d
+}

@@ -1,0 +1,157 @@
+package share
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/group/roster"
+)
+
+// HeartbeatRequest joins a share group, stays in it, or leaves it. A nil field has not
+// changed since the member's last request.
+type HeartbeatRequest struct {
+	Token    group.Token
+	MemberID string
+	// MemberEpoch may be group.JoinEpoch or group.LeaveEpoch.
+	MemberEpoch      int32
+	Client           group.Client
+	RackID           *string
+	SubscribedTopics []string
+}
+
+// Check runs the checks that do not depend on the group. The error is ErrInvalidRequest.
+func (r HeartbeatRequest) Check() error {
+	invalid := func(what string) error { return fmt.Errorf("%w: %s", group.ErrInvalidRequest, what) }
+	switch {
+	case strings.TrimSpace(r.MemberID) == "":
+		return invalid("a member id is missing")
+	case r.RackID != nil && strings.TrimSpace(*r.RackID) == "":
+		return invalid("the rack id is blank")
+	case r.MemberEpoch < group.LeaveEpoch:
+		return invalid("not a member epoch")
+	case r.MemberEpoch == group.JoinEpoch && len(r.SubscribedTopics) == 0:
+		return invalid("a subscription is missing")
+	}
+	return nil
+}
+
+// Heartbeat adds, refreshes or removes a member. req has passed Check, and no memory of
+// it is kept. The reply has the form of a consumer group's.
+//
+// Errors: ErrGroupMaxSize, ErrUnknownMember, ErrFencedMemberEpoch.
+func (g *Group) Heartbeat(now time.Time, env Env, req HeartbeatRequest) group.Effects {
+	e := &event{Group: g, Env: env, now: now}
+	run := e.heartbeat
+	if req.MemberEpoch == group.LeaveEpoch {
+		run = e.leave
+	}
+	resp, err := run(req)
+	e.fx.Replies = []group.Reply{{Token: req.Token, Err: err, ConsumerHeartbeat: resp}}
+	return e.fx
+}
+
+func (e *event) leave(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
+	m, err := e.Named(req.MemberID, "", false)
+	if err != nil {
+		return nil, err
+	}
+	e.takeOut(m)
+	return &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: group.LeaveEpoch}, nil
+}
+
+func (e *event) heartbeat(req HeartbeatRequest) (*group.ConsumerHeartbeatResponse, error) {
+	// A share member owns no partition, so its previous epoch is always accepted.
+	claim := roster.Claim{MemberID: req.MemberID, Epoch: req.MemberEpoch, Owned: []group.TopicPartitions{}}
+	m, err := e.Sender(claim, e.Config.MaxSize, nil)
+	if err != nil {
+		return nil, err
+	}
+	about := m.changed(req)
+	subscribed := !slices.Equal(about.topics, m.topics)
+	if subscribed || about.rack != m.rack || about.client != m.client {
+		e.put(types.Member, m.ID, about.clone())
+		m = e.Members[m.ID]
+	}
+	e.Bump(e.put, subscribed, e.Topics, maps.Keys(e.readers))
+	if e.TargetDue(e.now, e.Config.AssignmentInterval) {
+		ids := e.MemberIDs()
+		e.SetTargets(e.put, e.now, ids, e.assign(ids))
+	}
+	missed := req.MemberEpoch != m.Epoch // a response was lost
+	moved := (subscribed || !m.Reached(e.Target.Epoch)) && e.reconcile(m)
+	m.Session = e.Arm(e.now.Add(e.Config.SessionTimeout))
+
+	resp := &group.ConsumerHeartbeatResponse{MemberID: m.ID, MemberEpoch: m.Epoch, HeartbeatInterval: e.Config.HeartbeatInterval}
+	if moved || missed || req.SubscribedTopics != nil {
+		resp.HasAssignment, resp.Assignment = true, m.Assigned.Assignment().List()
+	}
+	return resp, nil
+}
+
+// changed returns the metadata updated by req.
+func (v memberValue) changed(req HeartbeatRequest) memberValue {
+	v.client = req.Client
+	if req.RackID != nil {
+		v.rack = *req.RackID
+	}
+	if req.SubscribedTopics != nil {
+		v.topics = slices.Compact(slices.Sorted(slices.Values(req.SubscribedTopics)))
+	}
+	return v
+}
+
+// reconcile gives a member its target, less the topics that it no longer reads. It
+// reports whether the member's partitions changed.
+func (e *event) reconcile(m *member) bool {
+	next := roster.Current{Epoch: e.Target.Epoch, Previous: m.Epoch, Assigned: roster.Holding{}}
+	if next.Epoch == m.Epoch {
+		next.Previous = m.Previous
+	}
+	for _, t := range roster.Named(e.Topics, e.Targets[m.ID]) {
+		if _, reads := slices.BinarySearch(m.topics, t.Topic.Name); reads {
+			for _, p := range t.Partitions {
+				next.Assigned.Add(t.Topic.ID, p, next.Epoch)
+			}
+		}
+	}
+	moved := !next.Assigned.Assignment().Equal(m.Assigned.Assignment())
+	if !next.Equal(m.Current) {
+		e.put(types.Current, m.ID, next)
+	}
+	return moved
+}
+
+// Assignor is the name of the only assignor.
+const Assignor = "simple"
+
+// assign computes the targets of the members ids (S1, S2). For each topic it pairs
+// subscribers and partitions round robin, until each has one of the other. A topic begins
+// where the previous one ended, so that the spare partitions go to different members.
+func (e *event) assign(ids []string) []roster.Assignment {
+	targets := make([]roster.Assignment, len(ids))
+	subscribers := map[string][]roster.Assignment{}
+	for i, id := range ids {
+		targets[i] = roster.Assignment{}
+		for _, name := range e.Members[id].topics {
+			subscribers[name] = append(subscribers[name], targets[i])
+		}
+	}
+	turn := 0
+	for _, name := range slices.Sorted(maps.Keys(subscribers)) {
+		t, ok := e.Topics.Topic(name)
+		if !ok || t.Partitions == 0 {
+			continue
+		}
+		of := subscribers[name]
+		for i := range max(int32(len(of)), t.Partitions) {
+			target := of[turn%len(of)]
+			target[t.ID] = append(target[t.ID], i%t.Partitions)
+			turn++
+		}
+	}
+	return targets
+}

@@ -1,0 +1,100 @@
+package share
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"strandline/broker/group"
+	"strandline/broker/group/roster"
+)
+
+var types = roster.Types{
+	Group: group.ShareGroupMetadataRecord, Member: group.ShareMemberMetadataRecord, Current: group.ShareCurrentAssignmentRecord,
+	Target: group.ShareTargetAssignmentMetadataRecord, TargetMember: group.ShareTargetAssignmentMemberRecord,
+}
+
+// memberValue is a member's metadata and subscription.
+type memberValue struct {
+	rack   string // "": none
+	client group.Client
+	// topics are in order, without duplicates.
+	topics []string
+}
+
+// clone is v without any memory of a request.
+func (v memberValue) clone() memberValue {
+	own := memberValue{rack: strings.Clone(v.rack), client: group.Client{ID: strings.Clone(v.client.ID), Host: strings.Clone(v.client.Host)}}
+	for _, topic := range v.topics {
+		own.topics = append(own.topics, strings.Clone(topic))
+	}
+	return own
+}
+
+func (v memberValue) Encode() []byte {
+	var rack *string
+	if v.rack != "" {
+		rack = &v.rack
+	}
+	b := kbin.AppendCompactNullableString(kbin.AppendInt16(nil, roster.ValueVersion), rack)
+	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.client.ID), v.client.Host)
+	return roster.AppendTag(roster.AppendStrings(b, v.topics), nil)
+}
+
+// The roster's values that have another schema in a share group.
+type (
+	epochValue   roster.Epoch
+	currentValue roster.Current
+)
+
+// inSchema returns v with the encoding of a share group.
+func inSchema(v roster.Value) roster.Value {
+	switch v := v.(type) {
+	case roster.Epoch:
+		return epochValue(v)
+	case roster.Current:
+		return currentValue(v)
+	}
+	return v
+}
+
+func (v epochValue) Encode() []byte {
+	b := kbin.AppendInt32(kbin.AppendInt16(nil, roster.ValueVersion), v.Epoch)
+	return roster.AppendTag(kbin.AppendInt64(b, int64(v.Hash)), nil)
+}
+
+func (v currentValue) Encode() []byte {
+	b := kbin.AppendInt32(kbin.AppendInt16(nil, roster.ValueVersion), v.Epoch)
+	b = kbin.AppendInt8(kbin.AppendInt32(b, v.Previous), int8(v.State))
+	// The rest has the schema of a target, after its version.
+	return append(b, roster.TargetMember{Partitions: v.Assigned.Assignment()}.Encode()[2:]...)
+}
+
+func decodeValue(k group.RecordType, b []byte) (roster.Value, error) {
+	return roster.Decode(k, b, func(r *roster.Reader) roster.Value {
+		switch k {
+		case types.Target:
+			return r.Target()
+		case types.TargetMember:
+			return r.TargetMember()
+		case types.Group:
+			defer r.Tags(nil)
+			return roster.Epoch{Epoch: r.Int32(), Hash: uint64(r.Int64())}
+		case types.Current:
+			defer r.Tags(nil)
+			v := roster.Current{Epoch: r.Int32(), Previous: r.Int32()}
+			r.Int8() // a share member has one state
+			v.Assigned = r.Holding(v.Epoch)
+			return v
+		case types.Member:
+			defer r.Tags(nil)
+			var v memberValue
+			if rack := r.CompactNullableString(); rack != nil {
+				v.rack = *rack
+			}
+			v.client, v.topics = group.Client{ID: r.CompactString(), Host: r.CompactString()}, r.Names()
+			return v
+		}
+		return nil
+	})
+}

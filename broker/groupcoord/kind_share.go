@@ -1,0 +1,209 @@
+package groupcoord
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/broker/group/share"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// shareKind is the kind of share groups (KIP-932). Their queues are in queues.go.
+type shareKind struct{}
+
+func (shareKind) layout() layout {
+	return layout{
+		typ: group.Share, view: group.ShareKind, set: true,
+		head: group.ShareGroupMetadataRecord, member: group.ShareMemberMetadataRecord,
+	}
+}
+
+func (shareKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+	c, err := share.Load(now, g.shareEnv(id).Config, id, records)
+	if err != nil {
+		return nil, fmt.Errorf("group %q: %w", id, err)
+	}
+	return newShareGroup(g, c), nil
+}
+
+func (shareKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+	return listSets(r, group.ShareKind, group.Share, share.ProtocolType)
+}
+
+// checkFetch lets anyone find that a share group has no offsets.
+func (shareKind) checkFetch(*Groups, coordinator.Reader, string, group.OffsetFetchRequest) error {
+	return nil
+}
+
+func (shareKind) rebalances(t group.RecordType) bool {
+	return t == group.ShareTargetAssignmentMetadataRecord
+}
+
+// shareGroup is the liveGroup of shareKind.
+type shareGroup struct {
+	*share.Group
+	groups *Groups
+	// queued has the partition count at which a topic was last found to have all its
+	// queues. It stays true, because only an empty group can lose them.
+	queued map[cluster.TopicID]int
+}
+
+func newShareGroup(g *Groups, c *share.Group) *shareGroup {
+	return &shareGroup{Group: c, groups: g, queued: map[cluster.TopicID]int{}}
+}
+
+func (c *shareGroup) Idle() bool { return c.Empty() }
+
+// Parked is empty, because each event answers at once.
+func (c *shareGroup) Parked() []group.Token { return nil }
+
+func (c *shareGroup) Tick(now time.Time) group.Effects {
+	return c.Group.Tick(now, c.groups.shareEnv(c.ID()))
+}
+
+func (c *shareGroup) Commit(_ time.Time, req group.CommitRequest) group.Effects {
+	return group.Effects{Replies: []group.Reply{{Token: req.Token, Err: c.CheckCommit(req)}}}
+}
+
+// Expire keeps the group, as Apache Kafka does: a new one would skip the backlog.
+func (c *shareGroup) Expire(time.Time) (group.Effects, bool) { return group.Effects{}, false }
+
+func (g *Groups) shareConfig(img *image.Image, groupID string) config.ShareGroup {
+	dynamic := config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)}
+	return g.cfg.Groups.Share.Effective(img.GroupConfig(groupID), dynamic)
+}
+
+func (g *Groups) shareEnv(groupID string) share.Env {
+	topics := g.topics.Load()
+	c := g.shareConfig(topics.img, groupID)
+	return share.Env{Topics: topics, Config: share.Config{
+		MaxSize:        int(g.cfg.Groups.Share.MaxSize),
+		SessionTimeout: c.SessionTimeout, HeartbeatInterval: c.HeartbeatInterval, AssignmentInterval: c.AssignmentInterval,
+	}}
+}
+
+var resets = map[string]group.OffsetReset{"latest": group.ResetLatest, "earliest": group.ResetEarliest, "by_duration": group.ResetByDuration}
+
+// ShareSettings returns the present settings of a share group. It works on any broker.
+func (g *Groups) ShareSettings(groupID string) group.ShareSettings {
+	c := g.shareConfig(g.cfg.Watch.Image(), groupID)
+	return group.ShareSettings{
+		LockDuration: c.LockDuration, DeliveryLimit: c.DeliveryLimit, MaxRecordLocks: c.MaxRecordLocks,
+		Reset: resets[c.Reset], ResetAge: c.ResetAge, ReadCommitted: c.ReadCommitted, RenewEnabled: c.RenewEnabled,
+		RetryBackoff: c.RetryBackoff, RetryBackoffMax: c.RetryBackoffMax,
+		DeadLetterTopic: c.DeadLetterTopic, DeadLetterCopy: c.DeadLetterCopy,
+		DeadLetterPrefix: c.DeadLetterPrefix, DeadLetterAutoCreate: c.DeadLetterAutoCreate,
+	}
+}
+
+// findShare returns a share group. If the id is unused and create is set, the group is a
+// new one without a record. Errors: ErrGroupIDNotFound. The caller ends in apply or
+// refuse, and passes e.
+func (s *shard) findShare(now time.Time, id string, create bool) (e *entry, c *shareGroup, err error) {
+	if e, err = s.find(now, id); err != nil {
+		return nil, nil, err
+	}
+	if c, ok := as[*shareGroup](e); ok {
+		return e, c, nil
+	}
+	switch has, err := hasOffsets(s.reader, id); {
+	case err != nil:
+		return e, nil, err
+	case e != nil || has:
+		return e, nil, notOfKind(id, group.Share)
+	case !create:
+		return nil, nil, notFound(id)
+	}
+	c = newShareGroup(s.g, share.New(id))
+	return s.insert(id, c), c, nil
+}
+
+// ShareHeartbeat implements broker/api's ShareGroups. It answers once every topic of the
+// member has its queues, which for very many partitions takes several batches.
+func (g *Groups) ShareHeartbeat(ctx context.Context, groupID string, req share.HeartbeatRequest) (group.ConsumerHeartbeatResponse, error) {
+	if err := checkShareHeartbeat(groupID, req); err != nil {
+		return group.ConsumerHeartbeatResponse{}, err
+	}
+	var resp *group.ConsumerHeartbeatResponse
+	for more := true; more; {
+		first := resp == nil
+		r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+			req.Token = token
+			more = s.shareHeartbeat(now, tx, groupID, req, first)
+		})
+		if err != nil {
+			return group.ConsumerHeartbeatResponse{}, err
+		}
+		if first {
+			resp = r.ConsumerHeartbeat
+		}
+	}
+	return *resp, nil
+}
+
+func checkShareHeartbeat(groupID string, req share.HeartbeatRequest) error {
+	if strings.TrimSpace(groupID) == "" {
+		return fmt.Errorf("%w: a group id is missing", group.ErrInvalidRequest)
+	}
+	texts := heartbeatTexts(group.ConsumerHeartbeatRequest{MemberID: req.MemberID, RackID: req.RackID, SubscribedTopics: req.SubscribedTopics})
+	return cmp.Or(req.Check(), checkGroupID(groupID), checkSubscription(req.SubscribedTopics), checkTexts(texts...))
+}
+
+// shareHeartbeat runs the heartbeat if first is set, and creates missing queues of the
+// member's topics. more says that some are still missing.
+func (s *shard) shareHeartbeat(now time.Time, tx *coordinator.Tx, id string, req share.HeartbeatRequest, first bool) (more bool) {
+	e, c, err := s.findShare(now, id, first && req.MemberEpoch == group.JoinEpoch)
+	if err != nil {
+		s.refuse(tx, e, req.Token, err)
+		return false
+	}
+	env := s.g.shareEnv(id)
+	fx := group.Effects{Replies: []group.Reply{{Token: req.Token}}}
+	if first {
+		if c.Empty() && req.MemberEpoch == group.JoinEpoch {
+			s.g.warnOfClamps(id)
+		}
+		fx = c.Heartbeat(now, env, req)
+	}
+	if fx.Replies[0].Err == nil {
+		// The image is no older than that of env, so it has every assigned partition.
+		more, fx.Replies[0].Err = s.createQueues(now, s.g.topics.Load().img, c, c.Subscription(req.MemberID), &fx)
+	}
+	s.apply(tx, e, fx)
+	return more
+}
+
+// warnOfClamps logs a stored setting that would be refused now.
+func (g *Groups) warnOfClamps(id string) {
+	if err := config.ValidateGroup(g.cfg.Watch.Image().GroupConfig(id), g.cfg.Groups); err != nil {
+		g.cfg.Logger.Warn("a setting of a group is not valid; the nearest bound or the default applies", "group", id, "error", err)
+	}
+}
+
+// DescribeShare implements broker/api's ShareGroups.
+func (g *Groups) DescribeShare(ctx context.Context, groupID string) (share.Description, error) {
+	if err := checkGroupID(groupID); err != nil {
+		return share.Description{}, err
+	}
+	var d share.Description
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		e, c, err := s.findShare(now, groupID, false)
+		if err == nil {
+			d = c.Describe(g.topics.Load())
+		}
+		s.keepOrEvict(e)
+		s.reply(tx, group.Reply{Token: token, Err: err})
+	})
+	if err != nil {
+		return share.Description{}, err
+	}
+	return d, nil
+}

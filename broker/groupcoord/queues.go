@@ -1,0 +1,208 @@
+package groupcoord
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// queueBytesMax bounds the queue records that one event creates, resets or deletes, so
+// that they fit one batch beside its other records.
+const queueBytesMax = 256 << 10
+
+// savesPerLoad is how far a load raises a queue's sequence: beyond any save in flight.
+const savesPerLoad = 1 << 32
+
+func queueRecord(k group.QueueKey, q group.Queue) group.Record {
+	return group.Record{Key: k.RecordKey().Append(nil), Value: q.Append(nil)}
+}
+
+func readQueue(r coordinator.Reader, k group.QueueKey) (group.Queue, error) {
+	e, ok, err := r.Get(k.RecordKey().ViewKey())
+	if err != nil || !ok {
+		return group.Queue{}, cmp.Or(err, group.ErrQueueNotFound)
+	}
+	return group.ParseQueue(e.Value)
+}
+
+// newQueue makes a queue that no leader has loaded. The clock makes its state epoch
+// differ from those of earlier shards, even if the group was deleted in between.
+func (s *shard) newQueue(now time.Time, start cluster.Offset) group.Queue {
+	s.stateEpoch = max(s.stateEpoch+1, now.UnixNano())
+	return group.Queue{Start: start, StateEpoch: s.stateEpoch, LeaderEpoch: cluster.NoLeaderEpoch, SavedEpoch: cluster.NoLeaderEpoch}
+}
+
+// createQueues adds the missing queues of the named topics to fx, up to queueBytesMax.
+//
+// A partition above the highest one with a queue was added to a topic that the group
+// knows, so it starts at 0 (KAFKA-20742). Any other start is undecided. For a new topic
+// the highest partition comes first, so that this holds across batches.
+func (s *shard) createQueues(now time.Time, img *image.Image, c *shareGroup, names []string, fx *group.Effects) (more bool, err error) {
+	bytes := 0
+	for _, name := range names {
+		t, ok := img.Topic(name)
+		if !ok || c.queued[t.ID] >= len(t.Partitions) || awaitsQueues(img, t) {
+			continue
+		}
+		var missing []int32
+		highest := int32(-1)
+		for p := range int32(len(t.Partitions)) {
+			switch _, ok, err := s.reader.Get(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}.RecordKey().ViewKey()); {
+			case err != nil:
+				return false, err
+			case ok:
+				highest = p
+			default:
+				missing = append(missing, p)
+			}
+		}
+		if highest < 0 {
+			slices.Reverse(missing)
+		}
+		for _, p := range missing {
+			if bytes >= queueBytesMax {
+				return true, nil
+			}
+			start := cluster.NoOffset
+			if highest >= 0 && p > highest {
+				start = 0
+			}
+			fx.Records = append(fx.Records, queueRecord(group.QueueKey{Group: c.ID(), Topic: t.ID, Partition: p}, s.newQueue(now, start)))
+			bytes += size(fx.Records[len(fx.Records)-1:])
+		}
+		c.queued[t.ID] = len(t.Partitions)
+	}
+	return false, nil
+}
+
+// awaitsQueues reports whether a recovery may yet bring back queues of a topic. A new
+// queue would take the place of such a one, and skip its backlog.
+func awaitsQueues(img *image.Image, t *image.Topic) bool {
+	return img.Recovering() || t.Hold == cluster.HoldOffline
+}
+
+// onQueue runs change on a stored queue, and stores the queue if change reports true. It
+// returns the queue once it is committed.
+func (g *Groups) onQueue(ctx context.Context, k group.QueueKey, change func(*group.Queue) (bool, error)) (group.Queue, error) {
+	var q group.Queue
+	_, err := g.ask(ctx, k.Group, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, _ time.Time, tx *coordinator.Tx, token group.Token) {
+		var changed bool
+		var err error
+		if q, err = readQueue(s.reader, k); err == nil {
+			changed, err = change(&q)
+		}
+		fx := group.Effects{Replies: []group.Reply{{Token: token, Err: err}}}
+		if changed {
+			fx.Records = []group.Record{queueRecord(k, q)}
+		}
+		s.append(tx, fx, func(error) {})
+	})
+	if err != nil {
+		return group.Queue{}, err
+	}
+	return q, nil
+}
+
+// LoadQueue gives a partition's leader a queue; see group.LoadQueueRequest.
+func (g *Groups) LoadQueue(ctx context.Context, req group.LoadQueueRequest) (group.Queue, error) {
+	return g.onQueue(ctx, req.QueueKey, func(q *group.Queue) (bool, error) {
+		switch {
+		case req.LeaderEpoch < q.LeaderEpoch:
+			return false, group.ErrQueueLeaderFenced
+		case req.CheckStateEpoch == q.StateEpoch:
+			return false, nil
+		case req.CheckStateEpoch != 0:
+			return false, group.ErrQueueFenced
+		}
+		q.LeaderEpoch, q.Sequence = req.LeaderEpoch, q.Sequence+savesPerLoad
+		return true, nil
+	})
+}
+
+// SaveQueue stores a leader's queue; see group.SaveQueueRequest.
+func (g *Groups) SaveQueue(ctx context.Context, req group.SaveQueueRequest) error {
+	next := req.Queue
+	if err := next.Check(); err != nil {
+		return fmt.Errorf("%w: %s", group.ErrInvalidRequest, err.Error())
+	}
+	_, err := g.onQueue(ctx, req.QueueKey, func(q *group.Queue) (bool, error) {
+		switch {
+		case next.LeaderEpoch < q.LeaderEpoch:
+			return false, group.ErrQueueLeaderFenced
+		case next.StateEpoch != q.StateEpoch, next.LeaderEpoch != q.LeaderEpoch, next.Sequence < q.Sequence:
+			return false, group.ErrQueueFenced
+		case next.Sequence == q.Sequence:
+			return false, nil // a repetition; the answer waits for the first one's commit
+		}
+		*q = next
+		q.SavedEpoch = next.LeaderEpoch
+		return true, nil
+	})
+	return err
+}
+
+// queueKeys yields the keys of the queues among entries.
+func queueKeys(entries iter.Seq2[coordinator.Entry, error]) iter.Seq2[group.QueueKey, error] {
+	return func(yield func(group.QueueKey, error) bool) {
+		for e, err := range entries {
+			var k group.QueueKey
+			if err == nil {
+				k, err = group.ParseQueueKey(e.Key)
+			}
+			if !yield(k, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// dropQueues adds tombstones for a group's queues to fx, up to queueBytesMax. It drops
+// those of the topics for which chosen is true. more says that some are left.
+func (s *shard) dropQueues(id string, chosen func(cluster.TopicID) bool, fx *group.Effects) (more bool, err error) {
+	bytes := 0
+	for k, err := range queueKeys(s.reader.Scan(group.ViewPrefix(group.QueueKind, id))) {
+		switch {
+		case err != nil:
+			return false, err
+		case !chosen(k.Topic):
+		case bytes >= queueBytesMax:
+			return true, nil
+		default:
+			fx.Records = append(fx.Records, group.Record{Key: k.RecordKey().Append(nil)})
+			bytes += size(fx.Records[len(fx.Records)-1:])
+		}
+	}
+	return false, nil
+}
+
+// sweepQueues looks at some queues, and drops those of deleted topics.
+func (s *shard) sweepQueues(tx *coordinator.Tx) (done bool, err error) {
+	w, img := &s.sweep, s.g.cfg.Watch.Image()
+	var fx group.Effects
+	n, bytes := 0, 0
+	done = true
+	for e, err := range s.reader.ScanFrom([]byte{byte(group.QueueKind)}, w.cursor) {
+		if err != nil {
+			return false, err
+		}
+		if n++; n > sweepEntries || bytes >= queueBytesMax {
+			w.cursor, done = append(w.cursor[:0], e.ViewKey...), false
+			break
+		}
+		k, err := group.ParseQueueKey(e.Key)
+		if _, exists := img.TopicByID(k.Topic); err == nil && !exists {
+			fx.Records = append(fx.Records, group.Record{Key: k.RecordKey().Append(nil)})
+			bytes += len(e.Key)
+		}
+	}
+	s.append(tx, fx, func(error) {}) // the next pass tries again
+	return done, nil
+}

@@ -1,0 +1,98 @@
+package config
+
+import (
+	"math"
+	"slices"
+)
+
+// boundedKey is a numeric key of a group, with the broker's keys of its bounds, if any.
+// The names lack their prefixes, such as "share." and "group.share.".
+type boundedKey struct{ key, low, high string }
+
+func bounded(key string) boundedKey { return boundedKey{key, "min." + key, "max." + key} }
+
+// kindNumbers are the broker's defaults and bounds for the numeric keys of a kind of group.
+type kindNumbers []kindNumber
+
+type kindNumber struct {
+	boundedKey
+	// prefix begins the group's key. groupKey and brokerKey are whole names.
+	prefix, groupKey, brokerKey string
+	value, lowest, highest      int64
+}
+
+func parseKindNumbers(prefix string, keys []boundedKey, v values) kindNumbers {
+	var numbers kindNumbers
+	for _, k := range keys {
+		n := kindNumber{boundedKey: k, prefix: prefix, groupKey: prefix + k.key, brokerKey: "group." + prefix + k.key, highest: math.MaxInt64}
+		n.value = v.int64(n.brokerKey)
+		if k.low != "" {
+			n.lowest = v.int64("group." + prefix + k.low)
+		}
+		if k.high != "" {
+			n.highest = v.int64("group." + prefix + k.high)
+		}
+		numbers = append(numbers, n)
+	}
+	return numbers
+}
+
+func (ns kindNumbers) find(key string) kindNumber {
+	if i := slices.IndexFunc(ns, func(n kindNumber) bool { return n.key == key }); i >= 0 {
+		return ns[i]
+	}
+	return kindNumber{}
+}
+
+// of returns a group's value, before any bounds.
+func (n kindNumber) of(overrides map[string]string, dynamic Layers) int64 {
+	if own, ok := groupValue(n.groupKey, overrides).(int64); ok {
+		return own
+	}
+	return dynamicOr(dynamic, n.brokerKey, n.value)
+}
+
+// effective returns a group's value within the bounds, which may have changed since it was set.
+func (ns kindNumbers) effective(key string, overrides map[string]string, dynamic Layers) int64 {
+	n := ns.find(key)
+	return min(max(n.of(overrides, dynamic), n.lowest), n.highest)
+}
+
+// check compares a group's values with their bounds. scope is "group." for the broker's
+// own keys, and "" for those of a group.
+func (ns kindNumbers) check(scope string, overrides map[string]string) error {
+	for _, n := range ns {
+		switch key, value := scope+n.groupKey, n.of(overrides, Layers{}); {
+		case value < n.lowest:
+			return keyErr(key, "%s must be greater than or equal to group.%s%s", key, n.prefix, n.low)
+		case value > n.highest:
+			return keyErr(key, "%s must be less than or equal to group.%s%s", key, n.prefix, n.high)
+		}
+	}
+	session, heartbeat := ns.find("session.timeout.ms"), ns.find("heartbeat.interval.ms")
+	if len(ns) > 0 && session.of(overrides, Layers{}) <= heartbeat.of(overrides, Layers{}) {
+		return keyErr(scope+session.groupKey, "%s must be greater than %s", scope+session.groupKey, scope+heartbeat.groupKey)
+	}
+	return nil
+}
+
+// groupValue returns a group's own value of a key; nil if it has no valid one.
+func groupValue(name string, overrides map[string]string) any {
+	if raw, ok := overrides[name]; ok {
+		if _, v, err := groupTable.byName[name].parse(raw); err == nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// dynamicOr returns the dynamic override of a broker key, or static if there is none.
+func dynamicOr[T any](l Layers, name string, static T) T {
+	_, own := l.Broker[name]
+	if _, all := l.Cluster[name]; (own || all) && brokerTable.byName[name].Dynamic != ReadOnly {
+		if v, ok := l.brokerValue(name).(T); ok {
+			return v
+		}
+	}
+	return static
+}
