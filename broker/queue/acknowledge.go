@@ -1,0 +1,104 @@
+package queue
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+)
+
+// Errors of acknowledgements.
+var (
+	ErrMalformed = errors.New("the acknowledgements must ascend without overlap, and have one valid type for each range or offset")
+	ErrNotHeld   = errors.New("the member does not hold the record; its lock may have ended")
+	ErrNoRenewal = errors.New("the group does not allow the renewal of locks (share.renew.acknowledge.enable)")
+)
+
+// AckType is what a member says about a record. The numbers are those of Kafka's protocol.
+type AckType int8
+
+// The types of acknowledgements. Gap says that a batch has no record at the offset.
+const (
+	Gap AckType = iota
+	Accept
+	Release
+	Reject
+	Renew
+)
+
+// Ack acknowledges a range of offsets.
+type Ack struct {
+	Span
+	Type AckType
+}
+
+// AppendAcks appends one range of a request to the ranges before it. last is inclusive, and
+// types has one type for all offsets or one for each. It fails with ErrMalformed.
+func AppendAcks(acks []Ack, first, last int64, types []int8, mayRenew bool) ([]Ack, error) {
+	if first < 0 || last < first || last == math.MaxInt64 || len(types) != 1 && int64(len(types)) != last-first+1 ||
+		len(acks) > 0 && cluster.Offset(first) < acks[len(acks)-1].End {
+		return nil, ErrMalformed
+	}
+	for i, number := range types {
+		a := Ack{Span{cluster.Offset(first) + cluster.Offset(i), cluster.Offset(last + 1)}, AckType(number)}
+		if len(types) > 1 {
+			a.End = a.First + 1
+		}
+		switch n := len(acks) - 1; {
+		case a.Type < Gap || a.Type > Renew || a.Type == Renew && !mayRenew:
+			return nil, ErrMalformed
+		case n >= 0 && acks[n].End == a.First && acks[n].Type == a.Type:
+			acks[n].End = a.End
+		default:
+			acks = append(acks, a)
+		}
+	}
+	return acks, nil
+}
+
+// Acknowledge applies the result of AppendAcks. Offsets below the start are ignored. It
+// fails with ErrNotHeld or ErrNoRenewal, and then changes nothing.
+func (q *Queue) Acknowledge(member string, acks []Ack, now time.Time) error {
+	for _, a := range acks {
+		if a.End > q.end() {
+			return ErrNotHeld
+		}
+		for i := q.find(a.First); i < len(q.runs) && q.runs[i].first < a.End; i++ {
+			if r := &q.runs[i]; !r.held || r.holder.Member != member {
+				return ErrNotHeld
+			}
+			if a.Type == Renew && !q.Settings.RenewEnabled {
+				return ErrNoRenewal
+			}
+		}
+	}
+	for _, a := range acks {
+		for r := range q.between(a.First, a.End) {
+			q.apply(r, a.Type, now)
+		}
+	}
+	q.tidy()
+	return nil
+}
+
+func (q *Queue) apply(r *run, t AckType, now time.Time) {
+	switch t {
+	case Renew:
+		r.until = now.Add(q.Settings.LockDuration)
+		return
+	case Release:
+		q.Counts.Released += r.size()
+		q.release(r, now)
+	case Reject:
+		q.Counts.Rejected += r.size()
+		q.giveUp(r, group.RunRejected)
+	case Accept:
+		q.Counts.Accepted += r.size()
+		r.status = done
+	case Gap:
+		r.status = done
+	}
+	q.version++
+}

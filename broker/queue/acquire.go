@@ -1,0 +1,131 @@
+package queue
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"strandline/internal/cluster"
+)
+
+// Span is a range of offsets. End is exclusive.
+type Span struct{ First, End cluster.Offset }
+
+// Offer is a part of the log that the caller has at hand, and the most that a member wants of it.
+type Offer struct {
+	// Span is what was read. Outside Batches, it has no record that a consumer may read.
+	Span
+	// Batches ascend. The first may begin before Span does.
+	Batches []Span
+	// MaxRecords is rounded up to the end of a batch, unless Exact is set.
+	MaxRecords int64
+	Exact      bool
+}
+
+// Delivery is a range of acquired offsets.
+type Delivery struct {
+	Span
+	// Count is 1 for the first delivery.
+	Count int16
+}
+
+// Acquire locks the offered records that are available, in order. It finishes the offsets
+// without records that it passes.
+func (q *Queue) Acquire(h Holder, o Offer, now time.Time) []Delivery {
+	if o.First > q.end() { // the offer was read for an earlier state
+		return nil
+	}
+	defer q.tidy()
+	t := taking{q: q, exact: o.Exact, soft: o.MaxRecords, hard: math.MaxInt64, room: q.room()}
+	if o.Exact {
+		t.hard = o.MaxRecords
+	}
+	at, whole := o.First, true
+	for _, b := range o.Batches {
+		q.skip(at, b.First)
+		if whole = t.taken < t.soft && t.take(max(at, b.First), b.End); !whole {
+			break
+		}
+		at = b.End
+	}
+	if whole {
+		q.skip(at, o.End)
+	}
+	for _, d := range t.deliveries {
+		for r := range q.between(d.First, d.End) {
+			r.status = status{deliveries: d.Count, held: true, holder: h, until: now.Add(q.Settings.LockDuration), company: t.taken}
+		}
+		if d.Count > 1 {
+			q.Counts.Retries += int64(d.End - d.First)
+		}
+	}
+	q.Counts.Delivered += t.taken
+	return t.deliveries
+}
+
+// taking chooses the records of one Acquire.
+type taking struct {
+	q     *Queue
+	exact bool
+	// No batch is begun at soft records, and no record is taken at hard.
+	soft, hard int64
+	room       int64
+	taken      int64
+	deliveries []Delivery
+}
+
+// take chooses among the offsets of one batch. It returns false if a limit has stopped it.
+func (t *taking) take(first, end cluster.Offset) bool {
+	q := t.q
+	for i := q.find(first); i < len(q.runs) && q.runs[i].first < end; i++ {
+		r := &q.runs[i]
+		if !r.waiting() || !r.until.IsZero() {
+			continue
+		}
+		t.hard = min(t.hard, q.company(r))
+		if !t.add(max(first, r.first), min(end, r.end), r.deliveries+1) {
+			return false
+		}
+	}
+	if first = max(first, q.end()); first >= end {
+		return true
+	}
+	if t.room <= 0 {
+		return false
+	}
+	if t.exact {
+		t.hard = min(t.hard, t.taken+t.room)
+	}
+	t.room -= int64(end - first)
+	return t.add(first, end, 1)
+}
+
+// add takes a range, and returns false if only a part of it fits.
+func (t *taking) add(first, end cluster.Offset, count int16) bool {
+	n := min(int64(end-first), t.hard-t.taken)
+	if n <= 0 {
+		return false
+	}
+	to := first + cluster.Offset(n)
+	t.taken += n
+	t.q.extend(to)
+	if last := len(t.deliveries) - 1; last >= 0 && t.deliveries[last].End == first && t.deliveries[last].Count == count {
+		t.deliveries[last].End = to
+	} else {
+		t.deliveries = append(t.deliveries, Delivery{Span{first, to}, count})
+	}
+	return to == end
+}
+
+// company is the size of the largest delivery that may include a run. It halves from half
+// the delivery limit on, so a record that crashes its consumers takes no others with it.
+func (q *Queue) company(r *run) int64 {
+	switch limit := q.Settings.DeliveryLimit; {
+	case r.deliveries < 2 || limit <= 2:
+	case r.deliveries >= limit-1:
+		return 1
+	case r.deliveries >= (limit+1)/2:
+		return max(cmp.Or(r.company, r.size())/2, 1)
+	}
+	return math.MaxInt64
+}
