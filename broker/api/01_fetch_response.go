@@ -243,22 +243,31 @@ func (e *fetchEncoder) leaders() {
 		return
 	}
 	body := fetchEncoder{out: &wire.Out{}, flexible: true}
-	body.arrayLen(len(found))
-	for _, b := range found {
-		body.int32(b.id)
-		body.string(b.host)
-		body.int32(b.port)
-		if b.rack == nil {
-			body.uvarint(0)
-		} else {
-			body.string(*b.rack)
-		}
-		body.uvarint(0)
-	}
+	body.endpoints(found)
 	e.uvarint(1)
 	e.uvarint(0)
 	e.uvarint(len(body.out.Buf))
 	e.out.Buf = append(e.out.Buf, body.out.Buf...)
+}
+
+// endpoints and nullableString encode only flexible versions.
+func (e *fetchEncoder) endpoints(brokers []endpoint) {
+	e.arrayLen(len(brokers))
+	for _, b := range brokers {
+		e.int32(b.id)
+		e.string(b.host)
+		e.int32(b.port)
+		e.nullableString(b.rack)
+		e.noTags()
+	}
+}
+
+func (e *fetchEncoder) nullableString(s *string) {
+	if s == nil {
+		e.uvarint(0)
+	} else {
+		e.string(*s)
+	}
 }
 
 func (e *fetchEncoder) int16(v int16) {

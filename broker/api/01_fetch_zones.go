@@ -8,6 +8,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 )
 
 // steerFetch lets an in-sync follower of a bucket topic serve a consumer, and sends the
@@ -18,25 +19,33 @@ import (
 // the named leader. A consumer that comes back, or was never named this broker, is served.
 // Its Metadata requests may show another zone, so a refusal could repeat for ever.
 func steerFetch(f *fetching, p *fetchPart) {
-	index, bucket := p.key.Partition, p.topic.Bucket()
-	if bucket && standsIn(f.h, p.topic, index) {
+	if p.topic.Bucket() && standsIn(f.h, p.topic, p.key.Partition) {
 		p.read.AnyReplica, p.read.PastEnd = true, true
 	}
-	if p.read.CurrentLeaderEpoch != cluster.NoLeaderEpoch || !bucket && !f.call.from.Steered || len(p.image.Replicas) == 1 {
-		return
+	if p.read.CurrentLeaderEpoch == cluster.NoLeaderEpoch && unnamed(f.h, &f.call, f.img, p.topic, p.key.Partition) {
+		p.code = codeNotLeaderOrFollower
 	}
-	memo, tp := &f.call.zone, cluster.TopicPartition{Topic: p.topic.ID, Partition: index}
+}
+
+// unnamed reports, once, that this broker has ceased to be the named leader of a partition
+// that the connection has fetched.
+func unnamed(h *Handler, c *call, img *image.Image, t *image.Topic, index int32) bool {
+	if !t.Bucket() && !c.from.Steered || len(t.Partitions[index].Replicas) == 1 {
+		return false
+	}
+	memo, tp := &c.zone, cluster.TopicPartition{Topic: t.ID, Partition: index}
 	_, was := memo.named[tp]
-	switch is := namedLeader(f.h, f.call, f.img, p.topic, index) == cluster.BrokerID(f.h.cfg.Broker.NodeID); {
+	switch is := namedLeader(h, *c, img, t, index) == cluster.BrokerID(h.cfg.Broker.NodeID); {
 	case was && !is:
 		delete(memo.named, tp)
-		p.code = codeNotLeaderOrFollower
+		return true
 	case is && !was:
-		if memo.named == nil || len(memo.named) >= 2*f.img.PartitionCount() { // most are of deleted topics
+		if memo.named == nil || len(memo.named) >= 2*img.PartitionCount() { // most are of deleted topics
 			memo.named = map[cluster.TopicPartition]struct{}{}
 		}
 		memo.named[tp] = struct{}{}
 	}
+	return false
 }
 
 // readPart reads a part from the local log. A follower that stands in for the leader cannot

@@ -146,10 +146,15 @@ func (h *Handler) describeCreated(img *image.Image, out *kmsg.CreateTopicsRespon
 
 // layers are the levels of configuration of a topic, or of this broker.
 func (h *Handler) layers(img *image.Image, t *image.Topic) config.Layers {
+	return Layers(&h.cfg.Broker, img, t)
+}
+
+// Layers returns a topic's levels of configuration on a broker, or the broker's own for nil.
+func Layers(b *config.Broker, img *image.Image, t *image.Topic) config.Layers {
 	l := config.Layers{
-		Broker:  img.BrokerConfig(cluster.BrokerID(h.cfg.Broker.NodeID)),
+		Broker:  img.BrokerConfig(cluster.BrokerID(b.NodeID)),
 		Cluster: img.BrokerConfig(cluster.NoBroker),
-		Static:  h.cfg.Broker.Static,
+		Static:  b.Static,
 	}
 	if t != nil {
 		l.Topic, l.TieredByDefault = t.Configs, t.TieredByDefault

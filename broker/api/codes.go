@@ -7,6 +7,8 @@ import (
 	"strandline/broker/fetchsession"
 	"strandline/broker/group"
 	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/broker/queuecoord"
 	"strandline/broker/storage/recordbatch"
 	"strandline/broker/txn"
 	"strandline/metadata/config"
@@ -108,10 +110,14 @@ const (
 	codeMismatchedEndpointType     int16 = 114
 	codeUnsupportedEndpointType    int16 = 115
 	codeTransactionAbortable       int16 = 120
+	codeInvalidRecordState         int16 = 121
+	codeShareSessionNotFound       int16 = 122
+	codeInvalidShareSessionEpoch   int16 = 123
 	codeDuplicateVoter             int16 = 126
 	codeVoterNotFound              int16 = 127
 	codeInvalidRegularExpression   int16 = 128
 	codeRebootstrapRequired        int16 = 129
+	codeShareSessionLimitReached   int16 = 133
 )
 
 // codes maps errors to codes; the first that errors.Is finds counts.
@@ -224,6 +230,14 @@ var codes = []struct {
 	{fetchsession.ErrUnknown, codeFetchSessionIDNotFound},
 	{fetchsession.ErrEpoch, codeInvalidFetchSessionEpoch},
 	{fetchsession.ErrTopicIDs, codeFetchSessionTopicID},
+
+	{queue.ErrMalformed, codeInvalidRequest},
+	{queue.ErrNotHeld, codeInvalidRecordState},
+	{queue.ErrNoRenewal, codeInvalidRecordState},
+	{group.ErrQueueNotFound, codeUnknownTopicOrPartition},
+	{queuecoord.ErrSessionNotFound, codeShareSessionNotFound},
+	{queuecoord.ErrSessionEpoch, codeInvalidShareSessionEpoch},
+	{queuecoord.ErrSessionLimit, codeShareSessionLimitReached},
 
 	{recordbatch.ErrCorrupt, codeCorruptMessage},
 	{context.DeadlineExceeded, codeRequestTimedOut},

@@ -15,6 +15,7 @@ import (
 
 	"strandline/broker/fetchsession"
 	"strandline/broker/forward"
+	"strandline/broker/queuecoord"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
 	"strandline/broker/traffic"
@@ -63,6 +64,8 @@ type Config struct {
 	// Groups and GroupAdmin serve consumer groups; nil: none are available.
 	Groups     Groups
 	GroupAdmin GroupAdmin
+	// Queues serves the records of share groups; nil: none are available.
+	Queues *queuecoord.Queues
 	// Broker is this node's configuration as it was started.
 	Broker config.Broker
 	// Refusals counts refused writes. It may be nil.

@@ -370,6 +370,18 @@ var table = []row{
 		serve: answer((*Handler).describeTopicPartitions),
 	},
 	{
+		API:   wire.API{Key: 78, Name: "ShareFetch", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 0},
+		shape: "str? str? i32 i32 i32 i32 i32 i32 i8@2- i8@2- [ uuid [ i32 [ i64 i64 ( i8 ) ] ] ] [ uuid ( i32 ) ]",
+		needs: perItem("Read on the group and each topic"),
+		serve: shareFetch,
+	},
+	{
+		API:   wire.API{Key: 79, Name: "ShareAcknowledge", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 0},
+		shape: "str? str? i32 i8@2- [ uuid [ i32 [ i64 i64 ( i8 ) ] ] ]",
+		needs: perItem("Read on the group and each topic"),
+		serve: shareAcknowledge,
+	},
+	{
 		API:   wire.API{Key: 80, Name: "AddRaftVoter", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "str? i32 i32 uuid [ str str i16 ] i8@1-",
 		needs: onCluster(access.Alter),

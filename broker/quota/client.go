@@ -229,6 +229,22 @@ func (c *Client) Fetch(bytes int) bool {
 	return true
 }
 
+// Deliver charges records that are sent whatever the quota says, because a share group has
+// locked them. If the account is then in debt, it mutes the connection and returns false.
+// A call with 0 bytes therefore comes before the records are acquired.
+func (c *Client) Deliver(bytes int) bool {
+	if c == nil {
+		return true
+	}
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.refreshLocked(now)
+	c.history.at(now).Fetched += int64(bytes)
+	c.chargeLocked(fetched, float64(bytes), now)
+	return !c.muted[fetched].After(now)
+}
+
 // Mutate charges the partitions that are created or deleted for one topic (KIP-599). If
 // the account is in debt, a strict call charges nothing and returns false. Other calls
 // wait as a produce request does in Begin, and mute the connection for the resulting debt.

@@ -233,7 +233,7 @@ func (c *conn) admit(q *wire.Request) error {
 	switch q.Key {
 	case wire.KeyProduce:
 		wait = (*queue).mayProduce
-	case wire.KeyFetch:
+	case wire.KeyFetch, wire.KeyShareFetch:
 		wait = (*queue).mayFetch
 	default:
 		c.info.Arrived(q.Key)

@@ -56,7 +56,7 @@ func (q *queue) add(e entry) (start bool) {
 	q.mu.Lock()
 	q.entries = append(q.entries, e)
 	q.bytes += e.bytes
-	if e.key == wire.KeyFetch {
+	if e.key == wire.KeyFetch || e.key == wire.KeyShareFetch {
 		q.fetches++
 	}
 	start = !q.running
@@ -110,7 +110,7 @@ func (q *queue) removeHeadLocked() {
 	q.entries[n] = entry{}
 	q.entries = q.entries[:n]
 	q.bytes -= e.bytes
-	if e.key == wire.KeyFetch {
+	if e.key == wire.KeyFetch || e.key == wire.KeyShareFetch {
 		q.fetches--
 	}
 }

@@ -13,6 +13,7 @@ const (
 	KeyAlterConfigs            int16 = 33
 	KeyAlterReplicaLogDirs     int16 = 34
 	KeyIncrementalAlterConfigs int16 = 44
+	KeyShareFetch              int16 = 78
 )
 
 // API says which versions of a request are served, and thereby which are

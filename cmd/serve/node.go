@@ -21,6 +21,7 @@ import (
 	"strandline/broker/groupcoord"
 	"strandline/broker/handover"
 	"strandline/broker/lifecycle"
+	"strandline/broker/queuecoord"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
 	"strandline/broker/replication"
@@ -151,6 +152,7 @@ type Node struct {
 	forwarder   *forward.Forwarder
 	coordinated coordinator.Runtimes
 	groups      *groupcoord.Groups
+	queues      *queuecoord.Queues
 	leadership  *handover.Leadership // nil for a lone broker
 	turnstile   handover.Turnstile
 

@@ -33,10 +33,11 @@ func (n *Node) serve(context.Context) error {
 		leads, submits.Hung, submits.Timeout = n.leadership, n.leadership.Hung, n.cfg.Broker.RequestTimeout
 	}
 	n.forwarder = n.newForwarder()
+	n.queues = newQueues(n)
 	n.handler = api.New(api.Config{
 		Cluster: servingCluster{creation.New(submits), n}, Replicas: hosted{n.replicas}, LogDirs: logDirs{n.replicas}, ReportCordons: n.reportCordons, KeyStores: n.keyChanges, Groups: n.groups, GroupAdmin: n.groups,
 		Refusals: api.NewRefusals(n.registry), Errors: api.NewErrorCounts(n.registry), CatchUp: n.meta.CatchUp, Page: n.status.PageForClient, Act: n.act,
-		AskLeader: askLeader(n), Forwarder: n.forwarder, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
+		AskLeader: askLeader(n), Forwarder: n.forwarder, Queues: n.queues, Authorizer: n.authorizer, Audit: n.audit, LogLevel: n.cfg.LogLevel, Traffic: n.traffic,
 		Broker: n.cfg.Broker, BrokerEpoch: func() cluster.BrokerEpoch { return n.lifecycle.Epoch() }, Leadership: leads, Transactions: n.transactions, Verifier: n.router,
 		RemoteFetchLimit: &n.tierLimits.fetch, LimitHit: n.metrics.LimitHit, Conversions: api.NewConversions(n.registry), Logger: n.cfg.Logger,
 	})
@@ -45,6 +46,7 @@ func (n *Node) serve(context.Context) error {
 	})
 	n.onClose("consumer groups", n.closeGroups) // before the replicas that it writes to
 	n.onClose("transactions", n.closeTransactions)
+	n.onClose("queues", func(context.Context) error { return n.queues.Close() })
 	unsubscribe := n.meta.Subscribe(func(_ *image.Image, d *image.Delta) {
 		if len(d.Brokers) > 0 {
 			n.handler.BrokersChanged()

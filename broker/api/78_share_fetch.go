@@ -1,0 +1,213 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/partition"
+	"strandline/broker/queuecoord"
+	"strandline/broker/traffic"
+	"strandline/broker/wire"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+)
+
+// recordLimitMode is the ShareAcquireMode in which MaxRecords is exact.
+const recordLimitMode = 1
+
+// shareFetching is a ShareFetch in progress.
+type shareFetching struct {
+	sharing
+	meter traffic.Client
+	fetch queuecoord.Fetch
+}
+
+func shareFetch(h *Handler, ctx context.Context, c call, _ *wire.Out) (Deferred, error) {
+	var req kmsg.ShareFetchRequest
+	if err := h.decode(&c.Request, &req, false); err != nil {
+		return nil, err
+	}
+	defer c.Quota.Finish()
+	f := &shareFetching{meter: meterOf(h, c, c.from.Zone)}
+	f.fetch.Deadline = time.Now().Add(time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond)
+	if !f.begin(h, c, req.GroupID, req.MemberID) {
+		return f, nil
+	}
+	if f.outcome = f.openSession(ctx, &req); f.outcome.code != codeNone {
+		return f, nil
+	}
+	var added, forgotten []cluster.TopicPartition
+	for _, t := range req.Topics {
+		for _, asked := range t.Partitions {
+			p := f.part(cluster.TopicPartition{Topic: t.TopicID, Partition: asked.Partition})
+			for _, b := range asked.AcknowledgementBatches {
+				p.addAcks(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes, req.IsRenewAck)
+			}
+			p.named, added = true, append(added, p.TopicPartition)
+		}
+	}
+	for _, t := range req.ForgottenTopicsData {
+		for _, index := range t.Partitions {
+			forgotten = append(forgotten, cluster.TopicPartition{Topic: t.TopicID, Partition: index})
+		}
+	}
+	f.acknowledge(req.ShareSessionEpoch)
+	if order := f.session.Update(added, forgotten); !req.IsRenewAck {
+		f.plan(&req, order)
+	}
+	return f, nil
+}
+
+// openSession finds or opens the session. ctx ends with the connection.
+func (f *shareFetching) openSession(ctx context.Context, req *kmsg.ShareFetchRequest) outcome {
+	acknowledges := func(t kmsg.ShareFetchRequestTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.ShareFetchRequestTopicPartition) bool { return len(p.AcknowledgementBatches) > 0 })
+	}
+	var err error
+	switch {
+	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
+		return refused(codeInvalidRequest, "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 if IsRenewAck is true.")
+	case req.ShareSessionEpoch != queuecoord.OpenEpoch:
+		f.session, err = f.h.cfg.Queues.Continue(f.group, *req.MemberID, req.ShareSessionEpoch)
+	case slices.ContainsFunc(req.Topics, acknowledges):
+		return refused(codeInvalidRequest, "A request that opens a share session must not carry acknowledgements.")
+	default:
+		f.session, err = f.h.cfg.Queues.Open(ctx, f.group, *req.MemberID)
+	}
+	return outcomeOf(err)
+}
+
+// plan lists the partitions to fetch, and the limits.
+func (f *shareFetching) plan(req *kmsg.ShareFetchRequest, order []cluster.TopicPartition) {
+	maxBytes := max(int(req.MaxBytes), 0)
+	if most := int(f.h.cfg.Broker.FetchMaxBytes); most > 0 {
+		maxBytes = min(maxBytes, most)
+	}
+	maxBytes = f.call.Quota.FetchMax(maxBytes)
+	f.fetch.Want = queuecoord.Want{Records: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode, Bytes: maxBytes, MinOneBatch: true}
+	f.fetch.MinBytes, f.fetch.Draining, f.fetch.Attempt = min(int(req.MinBytes), maxBytes), f.call.Draining, f.attempt
+	for _, tp := range order {
+		p := f.part(tp)
+		if p.code = p.refusal; p.code == codeNone && unnamed(f.h, &f.call, f.img, p.topic, tp.Partition) {
+			p.code = codeNotLeaderOrFollower
+		}
+		if p.code == codeNone {
+			f.fetch.Parts = append(f.fetch.Parts, &p.Part)
+		} else {
+			f.fetch.Deadline = time.Time{}
+		}
+	}
+}
+
+// attempt repeats the checks that a wait can outdate, before records are acquired.
+func (f *shareFetching) attempt(acquire func()) {
+	img := f.h.cfg.Cluster.Image()
+	revocable := f.h.cfg.Authorizer != nil && img.Access().ACLs != f.img.Access().ACLs
+	for _, part := range f.fetch.Parts {
+		p := f.byName[part.TopicPartition]
+		switch state := p.topic.Partitions[p.Partition]; {
+		case revocable && !f.h.rights(f.call).May(access.Read, access.Topic, p.topic.Name):
+			p.Err, p.code = ErrDenied, codeTopicAuthorizationFailed
+		case f.h.outdated(state) || f.h.floorInDoubt(img, p.topic, state):
+			p.Err = partition.ErrNotLeader
+		}
+	}
+	defer f.call.Quota.Work().End()
+	acquire()
+}
+
+// Complete waits for records, and then for the saves of the acknowledgements.
+func (f *shareFetching) Complete(ctx context.Context, out *wire.Out) error {
+	switch {
+	case f.outcome.code == codeShareSessionLimitReached: // a client asks again without a pause
+		select {
+		case <-time.After(time.Until(f.fetch.Deadline)):
+		case <-f.call.Draining:
+		case <-ctx.Done():
+		}
+	case len(f.fetch.Parts) > 0 && f.fetch.Want.Records > 0 && f.call.Quota.Deliver(0):
+		f.session.Fetch(ctx, &f.fetch)
+	}
+	f.awaitAcks(ctx)
+	bytes := 0
+	for _, p := range f.parts {
+		if bytes += p.Bytes; p.code == codeNone && p.Err != nil {
+			if p.code = codeOf(p.Err); p.code == codeUnknownServerError {
+				f.h.cfg.Logger.Error("share fetch failed", "error", p.Err)
+			}
+		}
+	}
+	if bytes > 0 {
+		f.call.Quota.Deliver(bytes)
+	}
+	defer f.call.Quota.Work().End()
+	if err := f.write(out); err != nil {
+		f.h.cfg.Logger.Error("share fetch failed", "error", err)
+		return err
+	}
+	return ctx.Err()
+}
+
+// write encodes the response, and takes over every region (A1). After an error the connection
+// must be closed, which releases the records.
+func (f *shareFetching) write(out *wire.Out) (err error) {
+	e := fetchEncoder{out: out, flexible: true}
+	code := func(o outcome) {
+		f.h.cfg.Errors.add(wire.KeyShareFetch, o.code)
+		e.int16(o.code)
+		e.nullableString(o.text)
+	}
+	out.Begin(f.call.CorrelationID, true)
+	e.int32(f.call.Quota.ThrottleMillis())
+	code(f.outcome)
+	e.int32(f.lockMillis())
+	topics := byTopic(slices.DeleteFunc(f.parts, func(p *sharePart) bool { return !p.named && p.code == codeNone && p.Bytes == 0 }))
+	e.arrayLen(len(topics))
+	for _, parts := range topics {
+		out.Buf = append(out.Buf, parts[0].Topic[:]...)
+		e.arrayLen(len(parts))
+		for _, p := range parts {
+			e.int32(p.Partition)
+			code(outcome{code: p.code})
+			code(p.acked)
+			leader, epoch := f.hint(p)
+			e.int32(leader)
+			e.int32(epoch)
+			e.noTags()
+			err = errors.Join(err, f.records(&e, p))
+			e.noTags()
+		}
+		e.noTags()
+	}
+	e.endpoints(f.leaders)
+	e.noTags()
+	out.End()
+	return err
+}
+
+func (f *shareFetching) records(e *fetchEncoder, p *sharePart) (err error) {
+	e.bytesLen(p.Bytes)
+	if p.Bytes > 0 {
+		p.Traffic.Out.Add(int64(p.Bytes))
+		f.meter.Count(traffic.Consume, p.Topic, p.Bytes)
+	}
+	tier := wire.LocalTier
+	if p.Tier == partition.Remote {
+		tier = wire.RemoteTier
+	}
+	for _, region := range p.Regions {
+		err = errors.Join(err, e.out.Place(region, tier))
+	}
+	e.arrayLen(len(p.Deliveries))
+	for _, d := range p.Deliveries {
+		e.int64(int64(d.First))
+		e.int64(int64(d.End - 1))
+		e.int16(d.Count)
+		e.noTags()
+	}
+	return err
+}

@@ -1,0 +1,216 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/queue"
+	"strandline/broker/queuecoord"
+	"strandline/broker/wire"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+// shareMemberMax is the length of the longest member id, a UUID.
+const shareMemberMax = 36
+
+// sharing is what ShareFetch and ShareAcknowledge have in common. Version 2 of both adds renewals.
+type sharing struct {
+	h       *Handler
+	call    call
+	img     *image.Image
+	group   string
+	outcome outcome // of the whole request
+	session *queuecoord.Session
+	// parts has each partition once, in the order in which the request first names it.
+	parts   []*sharePart
+	byName  map[cluster.TopicPartition]*sharePart
+	leaders []endpoint // that the response names
+}
+
+// sharePart is one partition of a request or its session.
+type sharePart struct {
+	queuecoord.Part
+	// topic is nil if the partition cannot be served here. refusal then says why.
+	topic   *image.Topic
+	refusal int16
+	// named says that the request itself names the partition.
+	named   bool
+	acks    []queue.Ack
+	pending *queuecoord.Pending
+	// code is the outcome of the fetch, and acked that of the acknowledgements.
+	code  int16
+	acked outcome
+}
+
+// begin checks the group and the member. It reports whether the request may go on.
+func (s *sharing) begin(h *Handler, c call, groupID, member *string) bool {
+	*s = sharing{h: h, call: c, img: h.cfg.Cluster.Image(), byName: map[cluster.TopicPartition]*sharePart{}}
+	s.call.detach()
+	switch {
+	case groupID == nil:
+		s.outcome = refused(codeInvalidRequest, "Invalid group id in the request.")
+	case h.check(c, access.Read, access.Group, *groupID) != codeNone:
+		s.outcome = denied(codeGroupAuthorizationFailed)
+	case member == nil || *member == "" || len(*member) > shareMemberMax:
+		s.outcome = refused(codeInvalidRequest, "Invalid member id in the request.")
+	case h.cfg.Queues == nil:
+		s.outcome = outcome{code: codeUnsupportedVersion}
+	default:
+		s.group = *groupID
+	}
+	return s.outcome.code == codeNone
+}
+
+// part returns the part of a partition. Only the connection's reader may call it.
+func (s *sharing) part(tp cluster.TopicPartition) *sharePart {
+	p := s.byName[tp]
+	if p != nil {
+		return p
+	}
+	p = &sharePart{Part: queuecoord.Part{TopicPartition: tp}}
+	s.byName[tp], s.parts = p, append(s.parts, p)
+	switch topic, code := s.h.permittedTopic(s.call, access.Read, s.img, true, "", tp.Topic); {
+	case code != codeNone:
+		p.refusal = code
+	case tp.Partition < 0 || int(tp.Partition) >= len(topic.Partitions):
+		p.refusal = codeUnknownTopicOrPartition
+	case topic.Partitions[tp.Partition].Leader != cluster.BrokerID(s.h.cfg.Broker.NodeID) && !standsIn(s.h, topic, tp.Partition):
+		p.refusal = codeNotLeaderOrFollower
+	default:
+		p.topic = topic
+	}
+	return p
+}
+
+// addAcks adds one range of acknowledgements.
+func (p *sharePart) addAcks(first, last int64, types []int8, mayRenew bool) {
+	if p.acked.code != codeNone {
+		return
+	}
+	var err error
+	p.acks, err = queue.AppendAcks(p.acks, first, last, types, mayRenew)
+	if p.acked = outcomeOf(err); p.topic == nil && (err == nil || p.refusal == codeUnknownTopicID) {
+		p.acked = outcome{code: p.refusal}
+	}
+}
+
+// acknowledge sends the acknowledgements to their queues. Then it closes the session if
+// the request is the last.
+func (s *sharing) acknowledge(epoch int32) {
+	for _, p := range s.parts {
+		if len(p.acks) > 0 && p.acked.code == codeNone {
+			p.pending = new(s.session.Acknowledge(p.TopicPartition, p.acks))
+		}
+	}
+	if epoch == queuecoord.CloseEpoch {
+		s.session.Close()
+	}
+}
+
+// awaitAcks waits until the acknowledgements are saved, or have failed.
+func (s *sharing) awaitAcks(ctx context.Context) {
+	for _, p := range s.parts {
+		if p.pending != nil {
+			p.acked = outcomeOf(p.pending.Wait(ctx))
+		}
+	}
+}
+
+// hint returns the leader to name beside a partition's codes, and notes its endpoint.
+func (s *sharing) hint(p *sharePart) (id, epoch int32) {
+	if p.code != codeNotLeaderOrFollower && p.acked.code != codeNotLeaderOrFollower {
+		return 0, 0
+	}
+	img := s.h.cfg.Cluster.Image() // the leader may have changed during the wait
+	topic, _, ok := img.Partition(p.TopicPartition)
+	if !ok {
+		return int32(cluster.NoBroker), int32(cluster.NoLeaderEpoch)
+	}
+	leader, leaderEpoch := leaderHint(s.h, s.call, img, topic, p.Partition, codeNotLeaderOrFollower)
+	if e, ok := endpointOf(img, leader, s.call.Listener); ok && !slices.ContainsFunc(s.leaders, func(o endpoint) bool { return o.id == e.id }) {
+		s.leaders = append(s.leaders, e)
+	}
+	return int32(leader), int32(leaderEpoch)
+}
+
+// lockMillis is the response's AcquisitionLockTimeoutMs.
+func (s *sharing) lockMillis() int32 {
+	if s.outcome.code != codeNone {
+		return 0
+	}
+	return int32(s.h.cfg.Queues.Settings(s.group).LockDuration.Milliseconds())
+}
+
+// byTopic groups parts by their topics, in the order of their first parts.
+func byTopic(parts []*sharePart) (topics [][]*sharePart) {
+	at := map[cluster.TopicID]int{}
+	for _, p := range parts {
+		i, ok := at[p.Topic]
+		if !ok {
+			i, at[p.Topic], topics = len(topics), len(topics), append(topics, nil)
+		}
+		topics[i] = append(topics[i], p)
+	}
+	return topics
+}
+
+// Abandon does nothing: a request that has not begun to wait holds no regions.
+func (*sharing) Abandon() {}
+
+// acknowledging is a ShareAcknowledge in progress.
+type acknowledging struct{ sharing }
+
+func shareAcknowledge(h *Handler, _ context.Context, c call, _ *wire.Out) (Deferred, error) {
+	var req kmsg.ShareAcknowledgeRequest
+	if err := h.decode(&c.Request, &req, false); err != nil {
+		return nil, err
+	}
+	defer c.Quota.Finish()
+	a := new(acknowledging)
+	if !a.begin(h, c, req.GroupID, req.MemberID) {
+		return a, nil
+	}
+	var err error
+	if a.session, err = h.cfg.Queues.Continue(a.group, *req.MemberID, req.ShareSessionEpoch); err != nil {
+		a.outcome = outcomeOf(err)
+		return a, nil //nolint:nilerr // the response carries it
+	}
+	for _, t := range req.Topics {
+		for _, asked := range t.Partitions {
+			p := a.part(cluster.TopicPartition{Topic: t.TopicID, Partition: asked.Partition})
+			for _, b := range asked.AcknowledgementBatches {
+				p.addAcks(b.FirstOffset, b.LastOffset, b.AcknowledgeTypes, req.IsRenewAck)
+			}
+			if len(asked.AcknowledgementBatches) == 0 && p.refusal != codeNotLeaderOrFollower && p.acked.code == codeNone {
+				p.acked.code = p.refusal
+			}
+		}
+	}
+	a.acknowledge(req.ShareSessionEpoch)
+	return a, nil
+}
+
+// Complete waits for the saves.
+func (a *acknowledging) Complete(ctx context.Context, out *wire.Out) error {
+	a.awaitAcks(ctx)
+	resp := &kmsg.ShareAcknowledgeResponse{
+		ThrottleMillis: a.call.Quota.ThrottleMillis(), ErrorCode: a.outcome.code, ErrorMessage: a.outcome.text, AcquisitionLockTimeoutMillis: a.lockMillis(),
+	}
+	resp.Topics = each(byTopic(a.parts), func(parts []*sharePart) kmsg.ShareAcknowledgeResponseTopic {
+		return kmsg.ShareAcknowledgeResponseTopic{TopicID: parts[0].Topic, Partitions: each(parts, func(p *sharePart) kmsg.ShareAcknowledgeResponseTopicPartition {
+			r := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition, ErrorCode: p.acked.code, ErrorMessage: p.acked.text}
+			r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = a.hint(p)
+			return r
+		})}
+	})
+	resp.NodeEndpoints = each(a.leaders, func(e endpoint) kmsg.ShareAcknowledgeResponseNodeEndpoint {
+		return kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.id, Host: e.host, Port: e.port, Rack: e.rack}
+	})
+	a.h.cfg.Errors.addResponse(resp)
+	respond(out, &a.call.Request, resp)
+	return ctx.Err()
+}

@@ -1,0 +1,295 @@
+package queuecoord
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/internal/cluster"
+	"strandline/internal/peer/ordered"
+	"strandline/internal/varint"
+)
+
+const (
+	streamKind = "queues"
+	// bytesMax bounds a frame, and the frames that wait to be written.
+	bytesMax = 64 << 20
+	// callsMax bounds the unanswered calls of one stream. Each tap has one.
+	callsMax = 1 << 18
+	// callMax bounds the wait for a reply.
+	callMax = 5 * time.Second
+)
+
+// kind is the kind of a call. Its numbers travel.
+type kind byte
+
+const (
+	// Calls from a session's broker to the partition's leader.
+	kindWatch       kind = iota + 1 // replies with each change of next, until an error or kindUnwatch
+	kindUnwatch                     // has no reply
+	kindCheck                       // replies once the state epoch is confirmed
+	kindAcquire                     // replies with deliveries
+	kindAcknowledge                 // replies once the effect is saved
+	kindLeave                       // releases a member's records
+	// Calls from the partition's leader to the group's coordinator.
+	kindLoad
+	kindSave
+	// The call from the partition's leader to the leader of its dead letters.
+	kindAppend
+)
+
+// call has the fields of all kinds.
+type call struct {
+	kind kind
+	key  group.QueueKey
+	// epoch is the partition's leader epoch in the caller's image.
+	epoch  cluster.LeaderEpoch
+	member string
+	// number is the id of a tap, or the state epoch that a load checks.
+	number int64
+	offer  queue.Offer
+	acks   []queue.Ack
+	// bytes is a stored queue, or a batch to append.
+	bytes []byte
+}
+
+// reply has the fields of all replies.
+type reply struct {
+	err error
+	// next is where the queue must be read. Of two replies of one owner, the one with
+	// the higher turn is newer. A reply with turn 0 does not say.
+	next       cluster.Offset
+	turn       uint64
+	deliveries []queue.Delivery
+	// bytes is a stored queue.
+	bytes []byte
+}
+
+var errFailed = errors.New("the broker could not carry out the call")
+
+// outcomes lists the errors of replies. The index travels, so new ones go at the end.
+var outcomes = []error{
+	nil, errFailed, partition.ErrNotLeader, partition.ErrStorage, queue.ErrNotHeld, queue.ErrNoRenewal,
+	group.ErrQueueNotFound, group.ErrQueueFenced, group.ErrQueueLeaderFenced,
+}
+
+// remoteError is an outcome with the words of the broker that had it.
+type remoteError struct {
+	error
+	text string
+}
+
+func (e remoteError) Error() string { return e.text }
+func (e remoteError) Unwrap() error { return e.error }
+
+func appendSpan(b []byte, s queue.Span) []byte {
+	return varint.Int(varint.Int(b, int64(s.First)), int64(s.End-s.First))
+}
+
+func readSpan(in *varint.Reader) queue.Span {
+	first := cluster.Offset(in.Int())
+	return queue.Span{First: first, End: first + cluster.Offset(in.Int())}
+}
+
+func appendBytes(b, content []byte) []byte {
+	return append(varint.Uint(b, uint64(len(content))), content...)
+}
+
+func readBytes(in *varint.Reader) []byte { return slices.Clone(in.Bytes(in.Count(1))) }
+
+func (c call) appendTo(b []byte) []byte {
+	b = append(varint.String(append(b, byte(c.kind)), c.key.Group), c.key.Topic[:]...)
+	b = varint.Int(varint.Int(b, int64(c.key.Partition)), int64(c.epoch))
+	b = varint.Int(varint.String(b, c.member), c.number)
+	b = varint.Bool(varint.Int(appendSpan(b, c.offer.Span), c.offer.MaxRecords), c.offer.Exact)
+	b = varint.Uint(b, uint64(len(c.offer.Batches)))
+	for _, s := range c.offer.Batches {
+		b = appendSpan(b, s)
+	}
+	b = varint.Uint(b, uint64(len(c.acks)))
+	for _, a := range c.acks {
+		b = append(appendSpan(b, a.Span), byte(a.Type))
+	}
+	return appendBytes(b, c.bytes)
+}
+
+func readCall(in *varint.Reader) call {
+	c := call{
+		kind: kind(in.Byte()), key: group.QueueKey{Group: in.String(), Topic: in.ID(), Partition: in.Int32()}, epoch: cluster.LeaderEpoch(in.Int32()),
+		member: in.String(), number: in.Int(), offer: queue.Offer{Span: readSpan(in), MaxRecords: in.Int(), Exact: in.Bool()},
+	}
+	for range in.Count(2) {
+		c.offer.Batches = append(c.offer.Batches, readSpan(in))
+	}
+	for range in.Count(3) {
+		c.acks = append(c.acks, queue.Ack{Span: readSpan(in), Type: queue.AckType(in.Byte())})
+	}
+	c.bytes = readBytes(in)
+	return c
+}
+
+func (r reply) appendTo(b []byte) []byte {
+	if r.err == nil {
+		b = append(b, 0)
+	} else {
+		code := max(slices.IndexFunc(outcomes, func(o error) bool { return errors.Is(r.err, o) }), 1)
+		b = varint.String(append(b, byte(code)), r.err.Error())
+	}
+	b = varint.Uint(varint.Uint(varint.Int(b, int64(r.next)), r.turn), uint64(len(r.deliveries)))
+	for _, d := range r.deliveries {
+		b = varint.Int(appendSpan(b, d.Span), int64(d.Count))
+	}
+	return appendBytes(b, r.bytes)
+}
+
+func readReply(in *varint.Reader) (r reply) {
+	if code := int(in.Byte()); code >= len(outcomes) {
+		r.err = remoteError{errFailed, in.String()}
+	} else if code > 0 {
+		r.err = remoteError{outcomes[code], in.String()}
+	}
+	r.next, r.turn = cluster.Offset(in.Int()), in.Uint()
+	for range in.Count(3) {
+		r.deliveries = append(r.deliveries, queue.Delivery{Span: readSpan(in), Count: in.Int16()})
+	}
+	if r.bytes = readBytes(in); in.Failed() {
+		return reply{err: errFailed}
+	}
+	return r
+}
+
+// errUnreachable makes a client look for the leader again.
+var errUnreachable = fmt.Errorf("%w: the leader cannot be reached", partition.ErrNotLeader)
+
+// send makes a call, at most once. It does not block. answer may be nil, and must not block.
+func (q *Queues) send(to cluster.BrokerID, c call, answer func(reply)) {
+	var taker ordered.Caller
+	if answer == nil {
+		answer = func(reply) {}
+	} else if to != q.cfg.Self {
+		watch := c.kind == kindWatch
+		taker.Fail = func() { answer(reply{err: errUnreachable}) }
+		taker.Reply = func(in *varint.Reader) bool {
+			r := readReply(in)
+			answer(r)
+			return !watch || r.err != nil
+		}
+	}
+	if to == q.cfg.Self {
+		q.serve(q.local, c, answer)
+	} else if to == cluster.NoBroker || q.streams.Call(q.ctx, to, c.appendTo, taker) != nil {
+		answer(reply{err: errUnreachable})
+	}
+}
+
+// Pending is a call that has been sent.
+type Pending struct {
+	q       *Queues
+	to      cluster.BrokerID
+	led     cluster.TopicPartition
+	sent    time.Time
+	replies chan reply
+}
+
+// begin sends a call with one reply to the leader of a partition.
+func (q *Queues) begin(led cluster.TopicPartition, c call) Pending {
+	p := Pending{q: q, led: led, sent: time.Now(), replies: make(chan reply, 1)}
+	p.to, _ = leaderOf(q.cfg.Watch.Image(), led)
+	q.send(p.to, c, func(r reply) { p.replies <- r })
+	return p
+}
+
+// Wait returns the outcome. After context.DeadlineExceeded or partition.ErrNotLeader, the
+// call may still have taken effect.
+func (p Pending) Wait(ctx context.Context) error { return p.wait(ctx).err }
+
+// wait gives up when another broker leads the partition, because the called one may be frozen.
+func (p Pending) wait(ctx context.Context) reply {
+	select {
+	case r := <-p.replies:
+		return r
+	default:
+	}
+	late := time.NewTimer(callMax - time.Since(p.sent))
+	defer late.Stop()
+	for {
+		img, changed := p.q.image()
+		if leader, _ := leaderOf(img, p.led); leader != p.to && len(p.replies) == 0 {
+			return reply{err: errUnreachable}
+		}
+		select {
+		case r := <-p.replies:
+			return r
+		case <-changed:
+		case <-late.C:
+			return reply{err: context.DeadlineExceeded}
+		case <-ctx.Done():
+			return reply{err: ctx.Err()}
+		}
+	}
+}
+
+// caller is this broker, or the stream from another one.
+type caller struct {
+	ctx context.Context
+	via uint64
+}
+
+// accept serves a stream. Its end releases the records of the sessions behind it, as the
+// end of their connections would.
+func (q *Queues) accept(ctx context.Context, _ cluster.BrokerID) ordered.Serve {
+	from := &caller{ctx: ctx, via: q.callers.Add(1)}
+	context.AfterFunc(ctx, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		for _, o := range q.owners {
+			o.forget(from)
+		}
+	})
+	return func(in *varint.Reader, send func(ordered.Body)) {
+		if c := readCall(in); !in.Failed() {
+			q.serve(from, c, func(r reply) { send(r.appendTo) })
+		}
+	}
+}
+
+// serve starts a call. It does not block.
+func (q *Queues) serve(from *caller, c call, answer func(reply)) {
+	switch c.kind {
+	case kindWatch, kindUnwatch, kindCheck, kindAcquire, kindAcknowledge, kindLeave:
+		q.serveAsLeader(from, c, answer)
+	default:
+		work := func() {
+			ctx, cancel := context.WithTimeout(from.ctx, callMax)
+			defer cancel()
+			answer(q.serveSlow(ctx, c))
+		}
+		if !q.spawn(work) {
+			answer(reply{err: errUnreachable})
+		}
+	}
+}
+
+// serveSlow serves the calls that wait for a log.
+func (q *Queues) serveSlow(ctx context.Context, c call) reply {
+	switch c.kind {
+	case kindLoad:
+		stored, err := q.cfg.Groups.LoadQueue(ctx, group.LoadQueueRequest{QueueKey: c.key, LeaderEpoch: c.epoch, CheckStateEpoch: c.number})
+		return reply{err: err, bytes: stored.Append(nil)}
+	case kindSave:
+		stored, err := group.ParseQueue(c.bytes)
+		if err == nil {
+			err = q.cfg.Groups.SaveQueue(ctx, group.SaveQueueRequest{QueueKey: c.key, Queue: stored})
+		}
+		return reply{err: err}
+	case kindAppend:
+		return reply{err: q.appendLetters(ctx, partitionOf(c.key), c.bytes)}
+	default:
+		return reply{err: errFailed}
+	}
+}

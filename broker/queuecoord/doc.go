@@ -1,0 +1,44 @@
+// Package queuecoord runs the queues of share groups (broker/queue).
+// docs/decisions/0028-share-groups.md gives the reasons for its structure.
+//
+// It has two sides, which talk only through calls. A call to this broker uses no socket.
+//
+//   - The broker that a client asks keeps its Session. A tap lines up the fetches of one
+//     queue there. The first in line reads this broker's replica, offers the batches to the
+//     queue's owner, and sends those that it acquired. For a bucket topic, that broker may be
+//     a follower, so only offsets cross zones.
+//   - The partition's leader keeps the owner. It loads and saves the queue on the group's
+//     coordinator, ends locks, writes dead letters, and tells the taps where to read.
+//
+// Owns: share sessions, the queues in memory, their timers, and the calls between brokers.
+//
+// May not touch: the rules of a queue, Kafka's codes, rights, quotas, the members of groups.
+//
+// # Format
+//
+// Calls travel on the streams of internal/peer/ordered, and calls.go has their fields.
+// Readers ignore bytes after the fields that they know.
+//
+// # Goroutines
+//
+// One per owner, and another while it has dead letters. One per remote read of a tap, one
+// per load, save or append being served, and those of the streams. Close ends them all.
+//
+// # Locks
+//
+// The order is Session.mu, Queues.mu, owner.mu, tap.mu. A partition's lock may precede tap.mu.
+// A reply may run under owner.mu, so it only stores a result and signals a channel.
+//
+// # Invariants
+//
+//   - V1 An acknowledgement succeeds only after a save with its effect is committed.
+//   - V2 A record is acquired only when its bytes are on this broker's disk.
+//   - V3 An owner has one load, check or save in flight. It repeats a failed one, and never
+//     rolls back. It delivers nothing while a save is overdue.
+//   - V4 A session gets no record before the owner has confirmed the state epoch for it.
+//   - V5 A record is saved as dying before its dead letter is appended, and is done only after.
+//
+// # Errors
+//
+// Those of this package, and of packages queue, group and partition.
+package queuecoord

@@ -1,0 +1,159 @@
+package queuecoord
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/internal/cluster"
+	"strandline/internal/disk"
+)
+
+const (
+	// checkGrace is the least that a fetch waits for a queue to load. A client may take its
+	// first response as the sign that later records will reach it.
+	checkGrace = time.Second
+	// remoteGrace is the least that a fetch waits for a remote read, which may find its bytes cached.
+	remoteGrace = 10 * time.Millisecond
+)
+
+// Want is the most that a fetch takes.
+type Want struct {
+	// Records is rounded up to the end of a batch, unless Exact is set.
+	Records int64
+	Exact   bool
+	// Bytes is exceeded only by the first batch, and only with MinOneBatch.
+	Bytes       int
+	MinOneBatch bool
+}
+
+// Records is what a fetch has acquired in one partition. Its holder releases the regions.
+type Records struct {
+	Regions    []disk.Region
+	Bytes      int
+	Tier       partition.Tier
+	Deliveries []queue.Delivery
+}
+
+// Part is one partition of a Fetch.
+type Part struct {
+	cluster.TopicPartition
+	Records
+	Err error
+	// Traffic is the replica's counter. It is set if there are records.
+	Traffic *partition.Traffic
+
+	seat
+}
+
+// Fetch is one request for records. The caller sets its exported fields.
+type Fetch struct {
+	Parts    []*Part
+	Want     Want
+	MinBytes int
+	Deadline time.Time
+	// Draining ends the wait when it is closed.
+	Draining <-chan struct{}
+	// Attempt runs each attempt to acquire. Before that, it may set the Err of parts.
+	Attempt func(attempt func())
+
+	session *Session
+	wake    chan struct{} // cap 1
+}
+
+// Fetch waits until it has acquired records, a part has failed, or the deadline has passed.
+func (s *Session) Fetch(ctx context.Context, f *Fetch) {
+	f.session, f.wake = s, make(chan struct{}, 1)
+	for _, p := range f.Parts {
+		if p.seat, p.Err = s.sit(p.TopicPartition); p.tap != nil {
+			p.tap.update(func() { p.tap.line = append(p.tap.line, f) })
+		}
+	}
+	defer func() {
+		for _, p := range f.Parts {
+			if t := p.tap; t != nil {
+				t.update(func() { t.line = slices.DeleteFunc(t.line, func(other *Fetch) bool { return other == f }) })
+			}
+		}
+	}()
+	began := time.Now()
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for draining, over := false, false; ; {
+		late := draining || !time.Now().Before(f.Deadline)
+		f.Attempt(func() { over = f.attempt(ctx, late) })
+		if over || draining {
+			return
+		}
+		left := max(time.Until(f.Deadline), f.grace()-time.Since(began))
+		if late && left <= 0 {
+			return
+		}
+		timer.Reset(left)
+		select {
+		case <-f.wake:
+		case <-timer.C:
+		case <-f.Draining:
+			draining = true
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// grace returns the least time that the fetch waits.
+func (f *Fetch) grace() (least time.Duration) {
+	for _, p := range f.Parts {
+		if t := p.tap; t != nil {
+			t.mu.Lock()
+			if !*p.checked {
+				least = checkGrace
+			} else if t.paused || t.ready() {
+				least = max(least, remoteGrace)
+			}
+			t.mu.Unlock()
+		}
+	}
+	return least
+}
+
+// attempt acquires what it can, and reports whether the fetch is over.
+func (f *Fetch) attempt(ctx context.Context, late bool) (over bool) {
+	open, backlog := make([]*Part, 0, len(f.Parts)), 0
+	for _, p := range f.Parts {
+		if t := p.tap; t != nil && p.Err == nil {
+			t.mu.Lock()
+			if p.Err = t.err; p.Err == nil && *p.checked && t.ready() {
+				open = append(open, p)
+			}
+			t.mu.Unlock()
+		}
+		over = over || p.Err != nil
+	}
+	if f.MinBytes > 1 && !late && !over {
+		for _, p := range open {
+			backlog += p.tap.backlog(f.MinBytes)
+		}
+		if backlog < f.MinBytes {
+			return false
+		}
+	}
+	want := f.Want
+	for _, p := range open {
+		if want.Records <= 0 || want.Bytes <= 0 && !want.MinOneBatch {
+			break
+		}
+		if p.Records, p.Err = p.tap.take(ctx, f, want); p.Bytes == 0 && p.Err == nil {
+			continue
+		}
+		f.session.served(p.TopicPartition)
+		for _, d := range p.Deliveries {
+			want.Records -= int64(d.End - d.First)
+		}
+		want.Bytes, want.MinOneBatch = want.Bytes-p.Bytes, want.MinOneBatch && p.Bytes == 0
+		p.Traffic, over = p.tap.replica.Traffic(), true
+	}
+	return over
+}

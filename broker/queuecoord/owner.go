@@ -1,0 +1,294 @@
+package queuecoord
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// owner is a queue on its partition's leader.
+type owner struct {
+	q       *Queues
+	key     group.QueueKey
+	replica Replica
+	ctx     context.Context // its cause is the answer to the calls that still wait
+	stop    context.CancelCauseFunc
+	work    chan struct{} // cap 1; wakes run
+
+	mu sync.Mutex
+	// state is nil before the first load.
+	state *queue.Queue
+	// header has the epochs of the last load, and the sequence of the last save.
+	header group.Queue
+	// since is the first leader epoch in which state is known to match the log.
+	since cluster.LeaderEpoch
+	// loaded is false while a load is due. Calls then wait in parked.
+	loaded bool
+	parked []func()
+	// saved is the version of state that is committed.
+	saved   uint64
+	unsaved []unsaved
+	checks  []func(reply)
+	// trouble is why the coordinator's reply is overdue, or nil.
+	trouble  error
+	watchers map[watcher]func(reply)
+	next     cluster.Offset
+	turn     uint64
+	timer    *time.Timer
+	due      time.Time // of timer; zero: stopped
+	// dying has the dying runs of the last committed save.
+	dying   []group.Run
+	burying bool
+	// stuck is why the last dead letters could not be written, or nil.
+	stuck error
+	// counted has the counts of the states that loads have replaced.
+	counted queue.Counts
+}
+
+// watcher names a tap.
+type watcher struct {
+	from *caller
+	tap  int64
+}
+
+// unsaved is a reply that waits for the save of a version (V1).
+type unsaved struct {
+	version uint64
+	answer  func(reply)
+}
+
+// serveAsLeader passes a call to the queue's owner, which it starts if the call needs one.
+func (q *Queues) serveAsLeader(from *caller, c call, answer func(reply)) {
+	q.mu.Lock()
+	o, err := q.owners[c.key], error(nil)
+	if o == nil && c.kind != kindUnwatch && c.kind != kindLeave {
+		o, err = q.startOwner(c.key)
+	}
+	if o == nil {
+		q.mu.Unlock()
+		answer(reply{err: err})
+		return
+	}
+	o.mu.Lock()
+	q.mu.Unlock()
+	defer o.mu.Unlock()
+	o.serve(from, c, answer)
+}
+
+// startOwner needs q.mu.
+func (q *Queues) startOwner(key group.QueueKey) (*owner, error) {
+	if leader, _ := leaderOf(q.cfg.Watch.Image(), partitionOf(key)); leader != q.cfg.Self {
+		return nil, partition.ErrNotLeader
+	}
+	replica, err := q.cfg.Replica(partitionOf(key))
+	if err != nil {
+		return nil, err
+	}
+	o := &owner{q: q, key: key, replica: replica, work: make(chan struct{}, 1), watchers: map[watcher]func(reply){}, next: cluster.NoOffset, turn: 1}
+	o.ctx, o.stop = context.WithCancelCause(q.ctx)
+	if !q.spawn(o.run) {
+		return nil, partition.ErrNotLeader
+	}
+	q.owners[key] = o
+	return o, nil
+}
+
+// serve carries out a call, with o.mu held.
+func (o *owner) serve(from *caller, c call, answer func(reply)) {
+	switch {
+	case o.ctx.Err() != nil || from.ctx.Err() != nil:
+		answer(reply{err: o.cause()})
+		return
+	case c.kind == kindWatch:
+		o.watchers[watcher{from, c.number}] = answer
+		answer(reply{next: o.next, turn: o.turn})
+		return
+	case c.kind == kindUnwatch:
+		o.unwatch(func(w watcher) bool { return w == watcher{from, c.number} })
+		return
+	case c.kind == kindCheck:
+		o.checks = append(o.checks, answer)
+		poke(o.work)
+		return
+	case c.kind == kindAcquire && (!o.loaded || o.trouble != nil):
+		answer(reply{next: o.next, turn: o.turn})
+		return
+	case !o.loaded:
+		o.parked = append(o.parked, func() { o.serve(from, c, answer) })
+		return
+	}
+	now, holder := time.Now(), queue.Holder{Member: c.member, Via: from.via}
+	var r reply
+	switch {
+	case c.kind == kindLeave:
+		o.state.Leave(holder, now)
+	case c.kind == kindAcknowledge:
+		r.err = o.state.Acknowledge(c.member, c.acks, now)
+	case c.epoch < o.since || !o.q.cfg.Leads(partitionOf(o.key)):
+		r.err = partition.ErrNotLeader
+	default:
+		o.state.Trim(o.replica.LogStartOffset())
+		r.deliveries = o.state.Acquire(holder, c.offer, now)
+	}
+	o.settle()
+	if c.kind != kindAcquire && r.err == nil && o.state.Version() > o.saved {
+		o.unsaved = append(o.unsaved, unsaved{o.state.Version(), answer})
+		return
+	}
+	r.next, r.turn = o.next, o.turn
+	answer(r)
+}
+
+// cause is the error of a call to an owner that has ended.
+func (o *owner) cause() error {
+	if err := context.Cause(o.ctx); err != nil && !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return partition.ErrNotLeader
+}
+
+// settle carries out the effects of a change, with o.mu held.
+func (o *owner) settle() {
+	next := cluster.NoOffset
+	if o.loaded && o.trouble == nil {
+		next = o.state.Next()
+	}
+	if next != o.next {
+		o.next, o.turn = next, o.turn+1
+		for _, tell := range o.watchers {
+			tell(reply{next: next, turn: o.turn})
+		}
+	}
+	if o.state == nil {
+		return
+	}
+	if o.state.Version() > o.saved || len(o.watchers) == 0 {
+		poke(o.work)
+	}
+	if due := o.state.Deadline(); !due.IsZero() && (o.due.IsZero() || due.Before(o.due)) {
+		if o.due = due; o.timer == nil {
+			o.timer = time.AfterFunc(time.Until(due), o.tick)
+		} else {
+			o.timer.Reset(time.Until(due))
+		}
+	}
+}
+
+func (o *owner) tick() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.due = (time.Time{}); o.ctx.Err() == nil {
+		o.state.Tick(time.Now())
+		o.settle()
+	}
+}
+
+// unwatch ends the watches that match, with o.mu held.
+func (o *owner) unwatch(match func(watcher) bool) {
+	maps.DeleteFunc(o.watchers, func(w watcher, tell func(reply)) bool {
+		if match(w) {
+			tell(reply{err: o.cause()})
+		}
+		return match(w)
+	})
+	poke(o.work)
+}
+
+// forget ends the watches and the locks of a caller.
+func (o *owner) forget(from *caller) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.unwatch(func(w watcher) bool { return w.from == from })
+	if o.state != nil {
+		o.state.Leave(queue.Holder{Via: from.via}, time.Now())
+		o.settle()
+	}
+}
+
+// follow takes in a new image. A new leader epoch needs a new fence even under the same leader.
+func (o *owner) follow(img *image.Image) {
+	leader, epoch := leaderOf(img, partitionOf(o.key))
+	if leader != o.q.cfg.Self {
+		o.stop(partition.ErrNotLeader)
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.state == nil {
+		return
+	}
+	o.state.Settings = o.q.Settings(o.key.Group)
+	if epoch > o.header.LeaderEpoch {
+		o.loaded = false
+		poke(o.work)
+	}
+	o.settle()
+}
+
+// answerSaved answers the calls that waited for a version up to o.saved, with o.mu held.
+func (o *owner) answerSaved(err error) {
+	o.unsaved = slices.DeleteFunc(o.unsaved, func(u unsaved) bool {
+		if err == nil && u.version > o.saved {
+			return false
+		}
+		u.answer(reply{err: err})
+		return true
+	})
+}
+
+// retire removes the owner if it has failed or nothing needs it. It reports whether it did.
+func (o *owner) retire() bool {
+	o.q.mu.Lock()
+	defer o.q.mu.Unlock()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.ctx.Err() == nil && o.needed() {
+		return false
+	}
+	o.stop(partition.ErrNotLeader)
+	delete(o.q.owners, o.key)
+	o.q.retired.Add(o.counts())
+	if o.timer != nil {
+		o.timer.Stop()
+	}
+	o.unwatch(func(watcher) bool { return true })
+	o.answerSaved(o.cause())
+	o.resume(len(o.checks), o.cause())
+	return true
+}
+
+// needed needs o.mu.
+func (o *owner) needed() bool {
+	return len(o.watchers)+len(o.parked)+len(o.checks) > 0 ||
+		o.state != nil && (o.state.Version() > o.saved || o.state.Dying() || !o.state.Deadline().IsZero())
+}
+
+// resume answers the first checks and serves the parked calls, with o.mu held.
+func (o *owner) resume(checks int, err error) {
+	for _, answer := range o.checks[:checks] {
+		answer(reply{err: err})
+	}
+	parked := o.parked
+	o.checks, o.parked = slices.Delete(o.checks, 0, checks), nil
+	for _, serve := range parked {
+		serve()
+	}
+}
+
+// counts needs o.mu.
+func (o *owner) counts() queue.Counts {
+	counts := o.counted
+	if o.state != nil {
+		counts.Add(o.state.Counts)
+	}
+	return counts
+}

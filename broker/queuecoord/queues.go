@@ -1,0 +1,191 @@
+package queuecoord
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/internal/peer/ordered"
+	"strandline/internal/ratelimit"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// LimitSessions is the name that LimitHit gets for too many sessions.
+const LimitSessions = "share.sessions"
+
+// Replica is this broker's replica of a partition; *partition.Partition is one.
+type Replica interface {
+	Read(req partition.ReadRequest) (partition.ReadResult, error)
+	ReadRemote(ctx context.Context, req partition.ReadRequest) (partition.ReadResult, error)
+	Append(req partition.AppendRequest) (partition.AppendResult, *partition.PendingAck, error)
+	ListOffset(ctx context.Context, req partition.ListOffsetRequest) (partition.ListOffsetResult, error)
+	EpochEnd(current, epoch cluster.LeaderEpoch) (cluster.LeaderEpoch, cluster.Offset, error)
+	AddWaiter(w *partition.Waiter)
+	RemoveWaiter(w *partition.Waiter)
+	LogStartOffset() cluster.Offset
+	LastStableOffset() cluster.Offset
+	HighWatermark() cluster.Offset
+	Traffic() *partition.Traffic
+}
+
+// Groups is this broker's group coordinator. broker/group/queue.go has the contract.
+type Groups interface {
+	LoadQueue(ctx context.Context, req group.LoadQueueRequest) (group.Queue, error)
+	SaveQueue(ctx context.Context, req group.SaveQueueRequest) error
+	ShareSettings(groupID string) group.ShareSettings
+}
+
+// Watch is this broker's copy of the metadata.
+type Watch interface {
+	Image() *image.Image
+	Subscribe(fn func(img *image.Image, d *image.Delta)) (cancel func())
+}
+
+// Config configures Queues. Every field must be set.
+type Config struct {
+	Self   cluster.BrokerID
+	Watch  Watch
+	Groups Groups
+	// GroupsTopic is the topic of the groups' coordinators.
+	GroupsTopic string
+	// Replica fails with an error of package partition.
+	Replica func(cluster.TopicPartition) (Replica, error)
+	// Leads reports whether this broker can be sure that no other one leads a partition.
+	Leads func(cluster.TopicPartition) bool
+	// TopicSettings returns a topic's effective settings.
+	TopicSettings func(*image.Image, *image.Topic) config.Topic
+	// Submit asks the controller for a change.
+	Submit      func(context.Context, request.Request) (request.Result, error)
+	SessionsMax int
+	// RemoteLimit bounds the bytes that are read from the remote tier.
+	RemoteLimit *ratelimit.Limiter
+	Mesh        *peer.Mesh
+	// Endpoint returns the inter-broker listener of a broker.
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	LimitHit func(limit string)
+	Logger   *slog.Logger
+}
+
+// Queues is one broker's part in all queues. Its methods may be called from several
+// goroutines at once.
+type Queues struct {
+	cfg         Config
+	ctx         context.Context // ends with Close
+	cancel      context.CancelFunc
+	unsubscribe func()
+	streams     *ordered.Streams
+	local       *caller
+	callers     atomic.Uint64
+	changed     atomic.Pointer[chan struct{}] // closed when topics or group settings change
+	saves       atomic.Int64
+	failedSaves atomic.Int64
+
+	spawning sync.RWMutex // orders spawn and Close
+	workers  sync.WaitGroup
+
+	mu       sync.Mutex
+	sessions map[sessionKey]*Session
+	taps     map[group.QueueKey]*tap
+	owners   map[group.QueueKey]*owner
+	retired  queue.Counts // of the owners that are gone
+}
+
+// New returns Queues that take calls from the mesh.
+func New(cfg Config) *Queues {
+	q := &Queues{cfg: cfg, sessions: map[sessionKey]*Session{}, taps: map[group.QueueKey]*tap{}, owners: map[group.QueueKey]*owner{}}
+	q.ctx, q.cancel = context.WithCancel(context.Background())
+	q.local = &caller{ctx: q.ctx}
+	q.changed.Store(new(make(chan struct{})))
+	q.streams = ordered.New(ordered.Config{
+		Mesh: cfg.Mesh, Kind: streamKind, Endpoint: cfg.Endpoint, BytesMax: bytesMax, CallsMax: callsMax, Accept: q.accept, Logger: cfg.Logger,
+	})
+	q.unsubscribe = sync.OnceFunc(cfg.Watch.Subscribe(q.follow))
+	q.streams.Listen()
+	return q
+}
+
+// Close drops the queues without a last save. It may be called more than once.
+func (q *Queues) Close() error {
+	q.spawning.Lock()
+	q.cancel()
+	q.spawning.Unlock()
+	q.unsubscribe()
+	q.streams.Close()
+	q.workers.Wait()
+	return nil
+}
+
+// Settings returns a group's effective settings.
+func (q *Queues) Settings(groupID string) group.ShareSettings {
+	return q.cfg.Groups.ShareSettings(groupID)
+}
+
+// spawn starts a goroutine that Close waits for. After Close, it returns false.
+func (q *Queues) spawn(work func()) bool {
+	q.spawning.RLock()
+	defer q.spawning.RUnlock()
+	if q.ctx.Err() != nil {
+		return false
+	}
+	q.workers.Go(work)
+	return true
+}
+
+// follow passes changes of leaders and settings on.
+func (q *Queues) follow(img *image.Image, d *image.Delta) {
+	for _, b := range d.Brokers {
+		if b.Old != nil && (b.New == nil || b.New.Epoch != b.Old.Epoch) {
+			q.streams.Drop(b.Old.ID)
+		}
+	}
+	if len(d.Topics)+len(d.Groups)+len(d.Configs) == 0 {
+		return
+	}
+	close(*q.changed.Swap(new(make(chan struct{}))))
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, o := range q.owners {
+		o.follow(img)
+	}
+	for _, t := range q.taps {
+		t.follow(img)
+	}
+}
+
+// image returns the image, and a channel that is closed when it is outdated.
+func (q *Queues) image() (*image.Image, <-chan struct{}) {
+	changed := *q.changed.Load()
+	return q.cfg.Watch.Image(), changed
+}
+
+// leaderOf returns a partition's leader and its epoch, or NoBroker.
+func leaderOf(img *image.Image, tp cluster.TopicPartition) (cluster.BrokerID, cluster.LeaderEpoch) {
+	if _, p, ok := img.Partition(tp); ok {
+		return p.Leader, p.LeaderEpoch
+	}
+	return cluster.NoBroker, cluster.NoLeaderEpoch
+}
+
+func keyOf(groupID string, tp cluster.TopicPartition) group.QueueKey {
+	return group.QueueKey{Group: groupID, Topic: tp.Topic, Partition: tp.Partition}
+}
+
+func partitionOf(k group.QueueKey) cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: k.Topic, Partition: k.Partition}
+}
+
+// poke puts a wake-up into a channel with room for one.
+func poke(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

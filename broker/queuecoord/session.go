@@ -1,0 +1,250 @@
+package queuecoord
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+
+	"strandline/broker/queue"
+	"strandline/internal/cluster"
+)
+
+// Errors of sessions.
+var (
+	ErrSessionNotFound = errors.New("the share session was not found")
+	ErrSessionEpoch    = errors.New("the share session has another epoch")
+	ErrSessionLimit    = errors.New("the broker has reached group.share.max.share.sessions")
+)
+
+// The epochs of a request that opens a session, and of one that closes it.
+const (
+	OpenEpoch  int32 = 0
+	CloseEpoch int32 = -1
+)
+
+type sessionKey struct{ group, member string }
+
+// Session is one member's state on one broker.
+type Session struct {
+	q   *Queues
+	key sessionKey
+
+	mu sync.Mutex
+	// epoch is that of the next request.
+	epoch int32
+	// opened counts the replacements. Only the connection of the last one closes the session.
+	opened int
+	detach func() bool
+	closed bool
+	// order has the partitions to fetch, and seats has the same. One that gave records goes to the end.
+	order []cluster.TopicPartition
+	seats map[cluster.TopicPartition]*seat
+	// used has the partitions in which the member may hold records, also forgotten ones.
+	used map[cluster.TopicPartition]struct{}
+}
+
+// Open opens a session, or replaces it and keeps its locks. The session is closed when
+// conn ends. It fails with ErrSessionLimit.
+func (q *Queues) Open(conn context.Context, groupID, member string) (*Session, error) {
+	for key := (sessionKey{groupID, member}); ; {
+		q.mu.Lock()
+		s := q.sessions[key]
+		if s == nil && len(q.sessions) < q.cfg.SessionsMax {
+			s = &Session{q: q, key: key, seats: map[cluster.TopicPartition]*seat{}, used: map[cluster.TopicPartition]struct{}{}}
+			q.sessions[key] = s
+		}
+		q.mu.Unlock()
+		if s == nil {
+			q.cfg.LimitHit(LimitSessions)
+			return nil, ErrSessionLimit
+		}
+		if s.open(conn) {
+			return s, nil
+		}
+	}
+}
+
+func (s *Session) open(conn context.Context) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return false
+	}
+	s.reset()
+	s.epoch, s.opened = 1, s.opened+1
+	opened := s.opened
+	s.detach = context.AfterFunc(conn, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.opened == opened {
+			s.closeLocked()
+		}
+	})
+	return true
+}
+
+// reset parts the session from its connection and its partitions, with s.mu held.
+func (s *Session) reset() {
+	if s.detach != nil {
+		s.detach()
+	}
+	for _, seat := range s.seats {
+		seat.leave()
+	}
+	clear(s.seats)
+	s.order = nil
+}
+
+// Continue returns the session of a later request, and counts that request. It fails with
+// ErrSessionNotFound or ErrSessionEpoch.
+func (q *Queues) Continue(groupID, member string, epoch int32) (*Session, error) {
+	q.mu.Lock()
+	s := q.sessions[sessionKey{groupID, member}]
+	q.mu.Unlock()
+	if epoch == OpenEpoch {
+		return nil, ErrSessionEpoch
+	} else if s == nil {
+		return nil, ErrSessionNotFound
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.closed:
+		return nil, ErrSessionNotFound
+	case epoch == CloseEpoch:
+	case epoch != s.epoch:
+		return nil, ErrSessionEpoch
+	default:
+		s.epoch = s.epoch%math.MaxInt32 + 1
+	}
+	return s, nil
+}
+
+// Close ends the session and releases the member's records.
+func (s *Session) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closeLocked()
+}
+
+func (s *Session) closeLocked() {
+	if s.closed {
+		return
+	}
+	s.closed = true
+	for tp := range s.used {
+		s.release(tp)
+	}
+	s.reset()
+	s.q.mu.Lock()
+	defer s.q.mu.Unlock()
+	delete(s.q.sessions, s.key)
+}
+
+func (s *Session) release(tp cluster.TopicPartition) {
+	leader, _ := leaderOf(s.q.cfg.Watch.Image(), tp)
+	s.q.send(leader, call{kind: kindLeave, key: keyOf(s.key.group, tp), member: s.key.member}, nil)
+}
+
+// Update adds and forgets partitions, and returns those to fetch, in order.
+func (s *Session) Update(add, forget []cluster.TopicPartition) []cluster.TopicPartition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return nil
+	}
+	for _, tp := range add {
+		if s.seats[tp] == nil {
+			s.seats[tp], s.order = &seat{}, append(s.order, tp)
+		}
+	}
+	drop := func(tp cluster.TopicPartition) {
+		if seat := s.seats[tp]; seat != nil {
+			seat.leave()
+			delete(s.seats, tp)
+		}
+	}
+	dropped := func(tp cluster.TopicPartition) bool { return s.seats[tp] == nil }
+	for _, tp := range forget {
+		drop(tp)
+	}
+	s.order = slices.DeleteFunc(s.order, dropped)
+	named, img, unknown := slices.Clone(s.order), s.q.cfg.Watch.Image(), 0
+	for _, tp := range named {
+		if _, _, ok := img.Partition(tp); !ok {
+			if unknown++; unknown > unknownMax {
+				drop(tp)
+			}
+		}
+	}
+	s.order = slices.DeleteFunc(s.order, dropped)
+	return named
+}
+
+// unknownMax bounds the partitions of a session that this broker does not know. A client
+// names a partition once, and may have heard of it first.
+const unknownMax = 10_000
+
+// Acknowledge sends a member's acknowledgements for one partition to its leader. They take
+// effect before any later fetch of the session.
+func (s *Session) Acknowledge(tp cluster.TopicPartition, acks []queue.Ack) Pending {
+	return s.q.begin(tp, call{kind: kindAcknowledge, key: keyOf(s.key.group, tp), member: s.key.member, acks: acks})
+}
+
+// seat is a partition of a session. Session.mu guards it.
+type seat struct {
+	tap *tap
+	// checked is set by the reply to the seat's check (V4). tap.mu guards what it points to.
+	checked *bool
+}
+
+func (s *seat) leave() {
+	if s.tap != nil {
+		s.tap.close()
+	}
+	*s = seat{}
+}
+
+// sit returns a partition's seat with a tap that works. The zero seat stands for a
+// partition that the session no longer has.
+func (s *Session) sit(tp cluster.TopicPartition) (seat, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at := s.seats[tp]
+	if at == nil {
+		return seat{}, nil
+	}
+	if at.tap != nil && at.tap.failed() == nil {
+		return *at, nil
+	}
+	at.leave()
+	t, err := s.q.openTap(keyOf(s.key.group, tp))
+	if err != nil {
+		return seat{}, err
+	}
+	checked := new(bool)
+	*at = seat{t, checked}
+	s.q.send(t.leader, call{kind: kindCheck, key: t.key}, func(r reply) {
+		t.hear(r)
+		t.update(func() {
+			*checked = true
+			for _, f := range t.line {
+				poke(f.wake)
+			}
+		})
+	})
+	return *at, nil
+}
+
+// served notes that the member has acquired records, or may have.
+func (s *Session) served(tp cluster.TopicPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.used[tp] = struct{}{}; s.closed {
+		s.release(tp)
+	} else if i := slices.Index(s.order, tp); i >= 0 {
+		s.order = append(slices.Delete(s.order, i, i+1), tp)
+	}
+}

@@ -1,0 +1,244 @@
+package queuecoord
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/internal/backoff"
+	"strandline/internal/cluster"
+)
+
+const (
+	// The pause before a retry doubles from pauseMin to pauseMax. A new image ends it.
+	pauseMin = 2 * time.Millisecond
+	pauseMax = 200 * time.Millisecond
+	// overdueAfter is how long the coordinator may take before deliveries stop.
+	overdueAfter = time.Second
+)
+
+var errOverdue = errors.New("the group's coordinator has not answered yet")
+
+// run keeps the stored queue up to date until the owner retires (V3).
+func (o *owner) run() {
+	for failures := 0; ; {
+		_, changed := o.q.image()
+		switch busy, err := o.step(); {
+		case err == nil && busy:
+			failures = 0
+		case errors.Is(err, group.ErrQueueNotFound):
+			o.stop(err)
+		case errors.Is(err, group.ErrQueueLeaderFenced), errors.Is(err, partition.ErrClosed):
+			o.stop(partition.ErrNotLeader)
+		case errors.Is(err, partition.ErrStorage):
+			o.stop(partition.ErrStorage)
+		case o.retire():
+			return
+		case err != nil:
+			o.troubled(err)
+			pause(o.ctx, changed, backoff.Pause(failures, pauseMin, pauseMax))
+			failures++
+		default:
+			select {
+			case <-o.work:
+			case <-o.ctx.Done():
+			}
+		}
+	}
+}
+
+func pause(ctx context.Context, changed <-chan struct{}, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-changed:
+	case <-ctx.Done():
+	}
+}
+
+// troubled stops the deliveries until the coordinator answers. A fenced queue is loaded again.
+func (o *owner) troubled(err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.trouble = err
+	if errors.Is(err, group.ErrQueueFenced) {
+		o.loaded = false
+	}
+	o.settle()
+}
+
+// step makes the call to the coordinator that is due, and reports whether there was one.
+// Each kind of call confirms the state epoch for the checks that came before it (V4).
+func (o *owner) step() (busy bool, err error) {
+	o.mu.Lock()
+	checks, stateEpoch, epoch := len(o.checks), o.header.StateEpoch, o.header.LeaderEpoch
+	loaded, changed, troubled := o.loaded, o.loaded && o.state.Version() > o.saved, o.trouble != nil
+	o.mu.Unlock()
+	switch {
+	case o.ctx.Err() != nil:
+		return false, nil
+	case !loaded:
+		err = o.load()
+	case changed:
+		err = o.save()
+	case checks > 0 || troubled:
+		err = o.ask(call{kind: kindLoad, epoch: epoch, number: stateEpoch}).err
+	default:
+		return false, nil
+	}
+	if err == nil {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.trouble = nil
+		o.settle()
+		o.resume(checks, nil)
+		o.startBurial()
+	}
+	return true, err
+}
+
+// ask calls the group's coordinator.
+func (o *owner) ask(c call) reply {
+	t, ok := o.q.cfg.Watch.Image().Topic(o.q.cfg.GroupsTopic)
+	if !ok || len(t.Partitions) == 0 {
+		return reply{err: group.ErrQueueNotFound}
+	}
+	c.key = o.key
+	p := o.q.begin(cluster.TopicPartition{Topic: t.ID, Partition: cluster.CoordinatorPartition(o.key.Group, int32(len(t.Partitions)))}, c)
+	soon, cancel := context.WithTimeout(o.ctx, overdueAfter)
+	defer cancel()
+	r := p.wait(soon)
+	if errors.Is(r.err, context.DeadlineExceeded) {
+		o.troubled(errOverdue)
+		r = p.wait(o.ctx)
+	}
+	return r
+}
+
+func (o *owner) save() error {
+	o.mu.Lock()
+	o.header.Sequence++
+	version, stored := o.state.Version(), o.state.Stored()
+	stored.StateEpoch, stored.LeaderEpoch, stored.Sequence = o.header.StateEpoch, o.header.LeaderEpoch, o.header.Sequence
+	o.mu.Unlock()
+	if err := o.put(stored); err != nil {
+		return err
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.saved, o.dying = version, dyingRuns(stored)
+	o.answerSaved(nil)
+	return nil
+}
+
+func (o *owner) put(stored group.Queue) error {
+	err := o.ask(call{kind: kindSave, bytes: stored.Append(nil)}).err
+	if o.q.saves.Add(1); err != nil {
+		o.q.failedSaves.Add(1)
+	}
+	return err
+}
+
+func dyingRuns(stored group.Queue) []group.Run {
+	return slices.DeleteFunc(stored.Runs, func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
+}
+
+// load fences earlier leaders and takes the stored queue. If nobody else has changed that
+// since the last load, the queue in memory is newer and keeps its locks.
+func (o *owner) load() error {
+	leader, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
+	if leader != o.q.cfg.Self {
+		return group.ErrQueueLeaderFenced
+	}
+	replica, err := o.q.cfg.Replica(partitionOf(o.key))
+	if err == nil && replica != o.replica {
+		err = partition.ErrClosed
+	}
+	if err == nil {
+		_, _, err = replica.EpochEnd(epoch, epoch) // fails until the replica has taken its role
+	}
+	if err != nil {
+		return err
+	}
+	r := o.ask(call{kind: kindLoad, epoch: epoch})
+	if r.err != nil {
+		return r.err
+	}
+	stored, err := group.ParseQueue(r.bytes)
+	if err != nil {
+		return err
+	}
+	if stored.Start == cluster.NoOffset {
+		if stored.Start, err = o.chooseStart(epoch); err != nil {
+			return err
+		}
+		stored.Sequence++
+		if err := o.put(stored); err != nil {
+			return err
+		}
+	}
+	// Only this goroutine writes state and header.
+	keep, written := o.state != nil && stored.StateEpoch == o.header.StateEpoch && stored.SavedEpoch <= o.header.LeaderEpoch, stored.SavedEpoch
+	if keep {
+		written = o.header.LeaderEpoch
+	}
+	end := cluster.NoOffset
+	if written != cluster.NoLeaderEpoch && written < epoch {
+		if _, end, err = replica.EpochEnd(epoch, written); err != nil {
+			return err
+		}
+	}
+	o.install(stored, keep, end)
+	return nil
+}
+
+// install ends a load. From end on, the log may differ from the one that the queue was made for.
+func (o *owner) install(stored group.Queue, keep bool, end cluster.Offset) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !keep || stored.LeaderEpoch > o.header.LeaderEpoch+1 { // another broker may have led in between
+		o.since = stored.LeaderEpoch
+	}
+	if !keep {
+		o.answerSaved(queue.ErrNotHeld)
+		o.counted, o.saved = o.counts(), 0
+		o.state = queue.New(stored, o.q.Settings(o.key.Group))
+	}
+	if end != cluster.NoOffset {
+		o.state.Cut(end)
+	}
+	o.state.Trim(o.replica.LogStartOffset())
+	o.dying = dyingRuns(stored)
+	o.header, o.header.Runs = stored, nil
+	_, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))
+	o.loaded = epoch <= stored.LeaderEpoch
+}
+
+// chooseStart applies share.auto.offset.reset.
+func (o *owner) chooseStart(epoch cluster.LeaderEpoch) (cluster.Offset, error) {
+	ctx, cancel := context.WithTimeout(o.ctx, time.Minute)
+	defer cancel()
+	list := func(timestamp int64) (cluster.Offset, error) {
+		found, err := o.replica.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: timestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: epoch})
+		return found.Offset, err
+	}
+	settings := o.q.Settings(o.key.Group)
+	if settings.Reset == group.ResetEarliest {
+		return list(partition.EarliestTimestamp)
+	}
+	// The end is taken first, so a record that arrives during the search is not skipped.
+	end, err := list(partition.LatestTimestamp)
+	if err != nil || settings.Reset == group.ResetLatest {
+		return end, err
+	}
+	found, err := list(max(time.Now().Add(-settings.ResetAge).UnixMilli(), 0))
+	if found == cluster.NoOffset {
+		return end, err
+	}
+	return found, err
+}

@@ -1,0 +1,295 @@
+package queuecoord
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/broker/queue"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+const (
+	// localBytesMax and remoteBytesMax bound one read of each tier.
+	localBytesMax  = 4 << 20
+	remoteBytesMax = 1 << 20
+	// pageLife is how long an unused remote page keeps its files in the cache.
+	pageLife = 10 * time.Second
+	// remoteMax bounds a remote read.
+	remoteMax = time.Minute
+	// stallMin is the pause of a tap after a read that led nowhere.
+	stallMin = 50 * time.Millisecond
+)
+
+// tap is a queue on a broker with sessions that name it. It lasts for one leader.
+type tap struct {
+	q       *Queues
+	key     group.QueueKey
+	id      int64
+	leader  cluster.BrokerID
+	replica Replica
+	waiter  partition.Waiter
+	seats   int // Queues.mu guards it
+
+	mu sync.Mutex
+	// err ends the tap. The next fetch makes a new one.
+	err error
+	// next and turn are the owner's latest word.
+	next      cluster.Offset
+	turn      uint64
+	committed bool
+	// line has the fetches that wait, in order. Only the first one reads.
+	line []*Fetch
+	// paused is set during a remote read, and for a moment after a read that led nowhere.
+	paused bool
+	// remote is the result of the last remote read, until a fetch takes it. failure is its error.
+	remote  *page
+	failure error
+	expiry  *time.Timer
+}
+
+// openTap returns the tap of a queue, for one more seat.
+func (q *Queues) openTap(key group.QueueKey) (*tap, error) {
+	replica, err := q.cfg.Replica(partitionOf(key))
+	if err != nil {
+		return nil, err
+	}
+	q.mu.Lock()
+	t := q.taps[key]
+	fresh := t == nil || t.failed() != nil
+	if fresh {
+		t = &tap{q: q, key: key, id: int64(q.callers.Add(1)), replica: replica, next: cluster.NoOffset, committed: q.Settings(key.Group).ReadCommitted}
+		t.leader, _ = leaderOf(q.cfg.Watch.Image(), partitionOf(key))
+		t.waiter.Notify = func() { t.update(func() {}) }
+		q.taps[key] = t
+	}
+	t.seats++
+	q.mu.Unlock()
+	if fresh {
+		replica.AddWaiter(&t.waiter)
+		q.send(t.leader, call{kind: kindWatch, key: key, number: t.id}, t.hear)
+	}
+	return t, nil
+}
+
+// close gives up one seat.
+func (t *tap) close() {
+	t.q.mu.Lock()
+	t.seats--
+	last := t.seats == 0
+	if last && t.q.taps[t.key] == t {
+		delete(t.q.taps, t.key)
+	}
+	t.q.mu.Unlock()
+	if last {
+		t.hear(reply{err: partition.ErrNotLeader})
+		t.replica.RemoveWaiter(&t.waiter)
+		t.q.send(t.leader, call{kind: kindUnwatch, key: t.key, number: t.id}, nil)
+	}
+}
+
+func (t *tap) failed() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.err
+}
+
+// update makes a change, and wakes the fetches that can go on.
+func (t *tap) update(change func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	change()
+	switch {
+	case t.err != nil:
+		t.keep(nil)
+		for _, f := range t.line {
+			poke(f.wake)
+		}
+	case len(t.line) > 0 && t.ready():
+		poke(t.line[0].wake)
+	}
+}
+
+// ready reports whether a read could find something, with t.mu held.
+func (t *tap) ready() bool {
+	end := t.replica.HighWatermark()
+	if t.committed {
+		end = t.replica.LastStableOffset()
+	}
+	return !t.paused && t.next != cluster.NoOffset && t.next < end
+}
+
+// hear takes a reply of the owner.
+func (t *tap) hear(r reply) {
+	t.update(func() {
+		if t.err == nil {
+			t.err = r.err
+		}
+		if r.turn > t.turn {
+			t.next, t.turn = r.next, r.turn
+		}
+	})
+}
+
+func (t *tap) follow(img *image.Image) {
+	_, p, ok := img.Partition(partitionOf(t.key))
+	if !ok || p.Leader != t.leader || p.Leader != t.q.cfg.Self && !slices.Contains(p.ISR, t.q.cfg.Self) {
+		t.hear(reply{err: partition.ErrNotLeader})
+		return
+	}
+	committed := t.q.Settings(t.key.Group).ReadCommitted
+	t.update(func() { t.committed = committed })
+}
+
+// keep replaces the remote page, with t.mu held.
+func (t *tap) keep(p *page) {
+	if t.remote != nil {
+		t.expiry.Stop()
+		t.remote.release()
+	}
+	if t.remote = p; p != nil {
+		t.expiry = time.AfterFunc(pageLife, func() {
+			t.update(func() {
+				if t.remote == p {
+					t.keep(nil)
+				}
+			})
+		})
+	}
+}
+
+// backlog returns the bytes that a fetch could get, up to about most.
+func (t *tap) backlog(most int) int {
+	t.mu.Lock()
+	ready, req := t.ready(), readRequest(t.next, most, t.committed)
+	t.mu.Unlock()
+	if !ready {
+		return 0
+	}
+	read, err := t.replica.Read(req)
+	read.Release()
+	if err != nil || read.Remote || read.NextOffset < read.HighWatermark && !req.ReadCommitted || read.NextOffset < read.LastStableOffset {
+		return most
+	}
+	return read.Bytes
+}
+
+// take acquires records for a fetch if it is the first in line.
+func (t *tap) take(ctx context.Context, f *Fetch, want Want) (Records, error) {
+	t.mu.Lock()
+	if t.err != nil || t.line[0] != f || !t.ready() {
+		defer t.mu.Unlock()
+		return Records{}, t.err
+	}
+	req, p, err := readRequest(t.next, min(want.Bytes, localBytesMax), t.committed), t.remote, t.failure
+	if t.failure = nil; p != nil && p.First <= t.next && t.next < p.End && p.committed == t.committed {
+		t.expiry.Stop()
+		t.remote = nil
+	} else {
+		p = nil
+	}
+	t.mu.Unlock()
+	// The epoch is taken before the read. The owner refuses an offer from a log that it has cut since.
+	_, epoch := leaderOf(t.q.cfg.Watch.Image(), partitionOf(t.key))
+	if p == nil && err == nil {
+		if p, err = t.readLocal(req, want.Records); err != nil {
+			t.hear(reply{err: err}) // the replica may have been replaced
+		}
+	}
+	if p == nil {
+		return Records{}, err
+	}
+	defer t.putBack(p)
+	offer := p.offer(req.Offset, want)
+	if offer.First == offer.End && len(p.batches) > 0 { // the response is full
+		return Records{}, nil
+	}
+	r := t.q.begin(partitionOf(t.key), call{kind: kindAcquire, key: t.key, epoch: epoch, member: f.session.key.member, offer: offer}).wait(ctx)
+	if r.err != nil {
+		return Records{}, errors.Join(partition.ErrNotLeader, r.err)
+	}
+	t.hear(r)
+	if len(r.deliveries) > 0 {
+		return p.cut(r.deliveries), nil
+	}
+	if r.next == req.Offset {
+		t.update(func() { t.paused = true })
+		time.AfterFunc(stallMin, func() { t.update(func() { t.paused = false }) })
+	}
+	return Records{}, nil
+}
+
+// putBack keeps a remote page that has more to give, so the store is read once and in order.
+func (t *tap) putBack(p *page) {
+	t.update(func() {
+		if p.read.Tier == partition.Remote && t.remote == nil && t.next < p.End {
+			t.keep(p)
+		} else {
+			p.release()
+		}
+	})
+}
+
+// readLocal returns no page if the offset lies in the remote tier. It then starts a read
+// there that outlasts the fetch (V2).
+func (t *tap) readLocal(req partition.ReadRequest, records int64) (*page, error) {
+	read, err := t.replica.Read(req)
+	switch {
+	case errors.Is(err, partition.ErrOffsetOutOfRange): // an empty offer makes the owner look at the log start
+		return &page{Span: queue.Span{First: req.Offset, End: req.Offset}}, nil
+	case err != nil:
+		return nil, err
+	case !read.Remote:
+		return newPage(req, read, records)
+	}
+	t.update(func() { t.paused = true })
+	t.q.spawn(func() {
+		ctx, cancel := context.WithTimeout(t.q.ctx, remoteMax)
+		defer cancel()
+		req.MaxBytes = remoteBytesMax
+		p, err := t.q.readRemote(ctx, t.replica, req)
+		if errors.Is(err, partition.ErrOffsetOutOfRange) || ctx.Err() != nil {
+			err = nil // the next fetch tries again
+		}
+		if err == nil && (p == nil || p.End == p.First) {
+			pause(ctx, nil, stallMin)
+		}
+		t.update(func() {
+			t.paused, t.failure = false, err
+			t.keep(p)
+		})
+	})
+	return nil, nil
+}
+
+// readRemote reads a page within the broker's limit.
+func (q *Queues) readRemote(ctx context.Context, replica Replica, req partition.ReadRequest) (*page, error) {
+	turn := q.cfg.RemoteLimit.TakeSlice(int64(req.MaxBytes))
+	if err := turn.Wait(ctx); err != nil {
+		return nil, err
+	}
+	req.MaxBytes = int(min(int64(req.MaxBytes), q.cfg.RemoteLimit.Slice()))
+	read, err := replica.ReadRemote(ctx, req)
+	if turn.Settle(int64(read.Bytes)); err != nil {
+		return nil, err
+	}
+	return newPage(req, read, math.MaxInt64)
+}
+
+// readPage reads a page from the tier that has an offset.
+func (q *Queues) readPage(ctx context.Context, replica Replica, req partition.ReadRequest) (*page, error) {
+	read, err := replica.Read(req)
+	if err != nil {
+		return nil, err
+	}
+	if read.Remote {
+		return q.readRemote(ctx, replica, req)
+	}
+	return newPage(req, read, math.MaxInt64)
+}

@@ -1,0 +1,40 @@
+package serve
+
+import (
+	"errors"
+
+	"strandline/broker/api"
+	"strandline/broker/groupcoord"
+	"strandline/broker/partition"
+	"strandline/broker/queuecoord"
+	"strandline/broker/replicas"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// newQueues starts this broker's part in the queues of share groups.
+func newQueues(n *Node) *queuecoord.Queues {
+	b := n.cfg.Broker
+	queues := queuecoord.New(queuecoord.Config{
+		Self: cluster.BrokerID(b.NodeID), Watch: n.meta, Groups: n.groups, GroupsTopic: groupcoord.Topic, Submit: tierLimited{n}.Submit,
+		Replica: func(tp cluster.TopicPartition) (queuecoord.Replica, error) {
+			p, err := n.replicas.Get(tp)
+			if errors.Is(err, replicas.ErrOffline) {
+				return nil, partition.ErrStorage
+			} else if err != nil {
+				return nil, partition.ErrNotLeader
+			}
+			return p, nil
+		},
+		Leads: func(tp cluster.TopicPartition) bool { return n.leadership == nil || n.leadership.Leads(tp) },
+		TopicSettings: func(img *image.Image, t *image.Topic) config.Topic {
+			return config.EffectiveTopic(api.Layers(&b, img, t))
+		},
+		SessionsMax: int(b.Groups.Share.MaxSessions), RemoteLimit: &n.tierLimits.fetch,
+		Mesh: n.mesh, Endpoint: n.brokerEndpoint, LimitHit: n.metrics.LimitHit, Logger: n.cfg.Logger,
+	})
+	n.metrics.DeclareLimit(queuecoord.LimitSessions)
+	n.registry.MustRegister(queues)
+	return queues
+}
