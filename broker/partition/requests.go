@@ -97,7 +97,8 @@ type ReadRequest struct {
 }
 
 // ReadResult is the result of a read. Offsets are always set where the error is
-// nil, and for a follower also with ErrOffsetOutOfRange and ErrMovedToTier.
+// nil or Read returns ErrPastEnd, and for a follower also with ErrOffsetOutOfRange and
+// ErrMovedToTier.
 // The caller owns the regions and releases each of them once.
 type ReadResult struct {
 	Regions          []disk.Region

@@ -46,7 +46,7 @@ func zones(b *Broker, v values) error {
 		}
 		network, err := netip.ParsePrefix(text)
 		if err != nil || network.Addr().Is4In6() {
-			return keyErr(zoneNetworks, "%s: %q is not a network such as 10.0.0.0/20 or 2001:db8::/64; each network needs its own ZONE=", zoneNetworks, text)
+			return keyErr(zoneNetworks, "%s: %q is not a network such as 10.0.0.0/20 or 2001:db8::/64", zoneNetworks, text)
 		}
 		network = network.Masked()
 		for _, other := range b.Zones.Networks {
