@@ -68,7 +68,8 @@ func brokerKeys() []Key {
 		clusterWide(def("transaction.partition.verification.enable", Bool, "true", nil, "Whether a leader asks the coordinator before a batch opens a transaction. Without this, a late batch can open one that never ends. Transaction version 2 always asks.")),
 		internal(def("producer.id.expiration.check.interval.ms", Int, "600000", atLeast(1), "How often idle producers are forgotten.").
 			ignored("idle producers are forgotten within a second of their expiration")),
-		def("replica.lag.time.max.ms", Long, "30000", atLeast(1), "How long a follower may lag before it leaves the in-sync replicas."),
+		def("replica.lag.time.max.ms", Long, "30000", atLeast(1), "How long a follower may lag before it leaves the in-sync replicas. "+
+			"A follower of a bucket topic also leaves if it has not fetched for 4 s longer than this."),
 		def("socket.send.buffer.bytes", Int, "-1", atLeast(-1), "Size of a connection's send buffer. -1 lets the operating system fit it to the connection."),
 		def("socket.receive.buffer.bytes", Int, "-1", atLeast(-1), "Size of a connection's receive buffer. -1 lets the operating system fit it to the connection."),
 		def("socket.request.max.bytes", Int, "104857600", atLeast(1), "Maximum size of a request. A larger request closes its connection."),
