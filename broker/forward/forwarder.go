@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 	"golang.org/x/sync/semaphore"
 
 	"strandline/broker/bundle"
@@ -150,6 +151,20 @@ type metrics struct {
 	direct  *prometheus.CounterVec
 }
 
+var directCauses = []string{causeSmall, causePutFailed, causeGetFailed, causeStopping}
+
+// DirectBytes returns the bytes that took no bundle since the start, by cause.
+func (f *Forwarder) DirectBytes() map[string]float64 {
+	bytes := map[string]float64{}
+	for _, cause := range directCauses {
+		var m dto.Metric
+		if f.metrics.direct.WithLabelValues(cause).Write(&m) == nil {
+			bytes[cause] = m.GetCounter().GetValue()
+		}
+	}
+	return bytes
+}
+
 // DescribeMetrics registers unused copies of the metrics, for the generated reference.
 func DescribeMetrics(reg prometheus.Registerer) { newMetrics(reg) }
 
@@ -163,7 +178,7 @@ func newMetrics(reg prometheus.Registerer) metrics {
 			Help: "Bytes of bucket topics that reached their leader without a bundle, by cause (small, put_failed, get_failed or stopping).",
 		}, []string{"cause"}),
 	}
-	for _, cause := range []string{causeSmall, causePutFailed, causeGetFailed, causeStopping} {
+	for _, cause := range directCauses {
 		m.direct.WithLabelValues(cause)
 	}
 	reg.MustRegister(m.bundled, m.direct)

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -11,7 +12,7 @@ import (
 // Cause says why bytes travel.
 type Cause uint8
 
-// The causes.
+// The causes. Brokers send each other these numbers, and those of the reaches.
 const (
 	Produce     Cause = iota // from a producer to a broker
 	Consume                  // from a broker to a consumer
@@ -20,7 +21,10 @@ const (
 	causes
 )
 
-func (c Cause) String() string { return [...]string{"produce", "consume", "replication", "forward"}[c] }
+// String is "" for a cause of a later release.
+func (c Cause) String() string {
+	return [...]string{"produce", "consume", "replication", "forward", ""}[min(c, causes)]
+}
 
 // Reach says where the other end is.
 type Reach uint8
@@ -35,9 +39,9 @@ const (
 
 // Flow is one counter of a Meter.
 type Flow struct {
-	Topic cluster.TopicID
-	Cause Cause
-	Reach Reach
+	Topic cluster.TopicID `json:"topic"`
+	Cause Cause           `json:"cause"`
+	Reach Reach           `json:"reach"`
 }
 
 type counters [causes][reaches]atomic.Int64
@@ -48,6 +52,9 @@ type Meter struct {
 	image   func() *image.Image
 	topics  sync.Map // cluster.TopicID to *counters
 	clients clientTable
+
+	reading sync.Mutex
+	deleted map[Flow]float64 // the flows of deleted topics
 }
 
 // New returns the meter of a broker in a zone, or nil without a zone.
@@ -55,7 +62,7 @@ func New(zone string, latest func() *image.Image) *Meter {
 	if zone == "" {
 		return nil
 	}
-	return &Meter{zone: zone, image: latest, clients: clientTable{rows: map[Identity]clientRow{}}}
+	return &Meter{zone: zone, image: latest, deleted: map[Flow]float64{}, clients: clientTable{rows: map[Identity]clientRow{}}}
 }
 
 // Sent counts bytes that this broker sends to another, if that one is in another zone.
@@ -76,26 +83,30 @@ func (m *Meter) add(f Flow, bytes int) {
 	c.(*counters)[f.Cause][f.Reach].Add(int64(bytes))
 }
 
-// Flows returns the bytes since the start, without empty flows. It drops deleted topics.
+// Flows returns the bytes since the start, without empty flows. It drops deleted topics and
+// sums their bytes under the zero id, so that no total falls.
 func (m *Meter) Flows() map[Flow]float64 {
 	flows := map[Flow]float64{}
 	if m == nil {
 		return flows
 	}
+	m.reading.Lock()
+	defer m.reading.Unlock()
 	m.topics.Range(func(key, value any) bool {
-		topic, c := key.(cluster.TopicID), value.(*counters)
+		topic, c, sums := key.(cluster.TopicID), value.(*counters), flows
 		if _, ok := m.image().TopicByID(topic); !ok {
 			m.topics.Delete(key)
-			return true
+			topic, sums = cluster.TopicID{}, m.deleted
 		}
 		for cause := range causes {
 			for reach := range reaches {
 				if bytes := c[cause][reach].Load(); bytes > 0 {
-					flows[Flow{topic, cause, reach}] = float64(bytes)
+					sums[Flow{topic, cause, reach}] += float64(bytes)
 				}
 			}
 		}
 		return true
 	})
+	maps.Copy(flows, m.deleted)
 	return flows
 }

@@ -53,7 +53,10 @@ func TestBytesAreCountedByWhereTheOtherEndIs(t *testing.T) {
 	require.Equal(t, map[Identity]float64{alice("none"): 300, alice("other"): 4000}, m.Clients())
 
 	apply(command.TopicDeleted{Topic: topic})
-	require.Empty(t, m.Flows())
+	for range 2 {
+		require.Len(t, m.Flows(), 4)
+		require.Equal(t, 4300.0, m.Flows()[Flow{Cause: Produce, Reach: Unknown}])
+	}
 	_, kept := m.topics.Load(topic)
 	require.False(t, kept)
 }

@@ -96,7 +96,7 @@ var table = map[string][]string{
 	"tiering/segmentobject": {"metadata/request", "internal/disk", "tiering/objstore", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/segment"},
 	"tiering/manifest":      {"metadata/request", "metadata/catalog", "metadata/image", "tiering/objstore", "broker/storage/leaderepoch"},
 	"tiering/upload":        {"tiering/objstore", "tiering/segmentobject"},
-	"tiering/billing":       {},
+	"tiering/billing":       {"broker/traffic", "metadata/image"},
 	"tiering/bundlestore":   {"broker/bundle", "tiering/manifest", "tiering/objstore"},
 	"tiering/rangecache":    {"internal/disk"},
 	"tiering/remotelog":     archive,
@@ -138,7 +138,7 @@ var table = map[string][]string{
 	"cmd/report": {"broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
 		"broker/security/audit", "broker/security/authorizer",
-		"broker/quota",
+		"broker/bundle", "broker/quota", "broker/traffic",
 		"broker/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
 		"metadata/catalog", "internal/cluster", "metadata/config", "internal/disk", "metadata/image", "internal/peer",
 		"metadata/moves", "metadata/placement",

@@ -7,13 +7,13 @@ import (
 )
 
 // Prices are an object store's prices in dollars, by item: storage, put, list, get,
-// delete and download. Each item's key names the unit.
+// delete and download. The item zone prices traffic between zones. Each item's key names the unit.
 type Prices map[string]float64
 
 const pricePrefix = "remote.price."
 
 // PriceKeys returns the keys of the price table. The defaults are those of
-// S3 Standard in us-east-1.
+// S3 Standard and EC2 in us-east-1.
 func PriceKeys() []Key {
 	key := func(name, dollars, what string) Key {
 		return def(pricePrefix+name, Double, dollars, price{}, "For the cost estimate: dollars for "+what).ours()
@@ -25,6 +25,7 @@ func PriceKeys() []Key {
 		key("get.per.1000", "0.0004", "1,000 GET or HEAD requests."),
 		key("delete.per.1000", "0", "1,000 requests that delete objects or abort an upload."),
 		key("download.per.gib", "0", "downloading one GiB: transfer and retrieval fees together."),
+		key("zone.traffic.per.gib", "0.02", "one GiB between two zones: the sender's and the receiver's fees together."),
 	}
 }
 

@@ -13,7 +13,12 @@ import (
 type Estimate struct {
 	DollarsPerMonth float64 `json:"dollarsPerMonth"`
 	Items           []Line  `json:"items"`
-	// ObservedSeconds is the shortest observation behind the projected requests.
+	Coverage
+}
+
+// Coverage says what a projection rests on.
+type Coverage struct {
+	// ObservedSeconds is the shortest observation of a broker.
 	ObservedSeconds float64 `json:"observedSeconds"`
 	// Rough says that the projection lacks a broker or covers less than a day.
 	Rough bool `json:"rough"`
@@ -22,6 +27,20 @@ type Estimate struct {
 	Starting []cluster.BrokerID `json:"startingBrokers,omitempty"`
 	Missing  []cluster.BrokerID `json:"missingBrokers,omitempty"`
 }
+
+// observe notes how long a broker has observed.
+func (c *Coverage) observe(id cluster.BrokerID, seconds float64) {
+	if seconds < observedMin.Seconds() {
+		c.Starting = append(c.Starting, id)
+	} else if c.ObservedSeconds == 0 || seconds < c.ObservedSeconds {
+		c.ObservedSeconds = math.Floor(seconds)
+	}
+}
+
+func (c *Coverage) finish() { c.Rough = c.ObservedSeconds < window.Seconds() || !c.Complete() }
+
+// Complete reports whether the projection has every broker.
+func (c Coverage) Complete() bool { return len(c.Missing)+len(c.Starting) == 0 }
 
 // Line is one item of an Estimate.
 type Line struct {
@@ -38,21 +57,17 @@ func NewEstimate(storedBytes int64, readings map[cluster.BrokerID]*Reading, pric
 	sinceStart, perMonth := Amounts{}, Amounts{Storage: float64(storedBytes)}
 	for _, id := range slices.Sorted(maps.Keys(readings)) {
 		r := readings[id]
-		switch {
-		case r == nil:
+		if r == nil {
 			e.Missing = append(e.Missing, id)
 			continue
-		case r.PerMonth == nil:
-			e.Starting = append(e.Starting, id)
-		case e.ObservedSeconds == 0 || r.ObservedSeconds < e.ObservedSeconds:
-			e.ObservedSeconds = math.Floor(r.ObservedSeconds)
 		}
+		e.observe(id, r.ObservedSeconds)
 		for _, item := range Items() {
 			sinceStart[item] += r.SinceStart[item]
 			perMonth[item] += r.PerMonth[item]
 		}
 	}
-	e.Rough = e.ObservedSeconds < window.Seconds() || len(e.Missing)+len(e.Starting) > 0
+	e.finish()
 	for _, item := range Items() {
 		e.Items = append(e.Items, Line{Item: item, SinceStart: sinceStart[item], PerMonth: math.Round(perMonth[item])})
 	}

@@ -16,7 +16,7 @@ const (
 func Items() []string { return []string{Storage, Put, List, Get, Delete, Download} }
 
 // InBytes reports whether an item is measured in bytes. The others are requests.
-func InBytes(item string) bool { return item == Storage || item == Download }
+func InBytes(item string) bool { return item == Storage || item == Download || item == Zone }
 
 // Amounts are requests or bytes, by item.
 type Amounts map[string]float64

@@ -1,0 +1,65 @@
+package billing
+
+import (
+	"maps"
+	"time"
+)
+
+const (
+	// month is the 730 hours by which AWS calculates.
+	month = 730 * time.Hour
+	// settling is how long requests still belong to the start once the broker is ready.
+	settling = 5 * time.Second
+	// observedMin covers one round of an idle broker's periodic requests.
+	observedMin = 10 * time.Second
+	// window is how far a projection looks back. It moves in steps of markEvery.
+	window    = 24 * time.Hour
+	markEvery = time.Hour
+)
+
+// history holds the earlier totals of some counters, oldest first. A projection starts at the first.
+type history[K comparable] []mark[K]
+
+type mark[K comparable] struct {
+	at    time.Time
+	total map[K]float64
+}
+
+// advance sets the marks that are due and drops those that have left the window.
+// The observation begins at from, which is zero while the broker starts.
+func (h *history[K]) advance(from, now time.Time, total map[K]float64) {
+	if from.IsZero() || now.Before(from) {
+		return
+	}
+	marks := *h
+	if len(marks) == 0 {
+		marks = history[K]{{from, maps.Clone(total)}}
+	}
+	for next := marks[len(marks)-1].at.Add(markEvery); !next.After(now); next = next.Add(markEvery) {
+		marks = append(marks, mark[K]{next, maps.Clone(total)})
+		if next.Sub(marks[0].at) > window {
+			marks = marks[1:]
+		}
+	}
+	*h = marks
+}
+
+// project extends the growth within the window to a month. perMonth is nil while the
+// observation is too short.
+func (h history[K]) project(now time.Time, total map[K]float64) (perMonth map[K]float64, observedSeconds float64) {
+	if len(h) == 0 {
+		return nil, 0
+	}
+	observed := now.Sub(h[0].at)
+	if observed < observedMin {
+		return nil, observed.Seconds()
+	}
+	perMonth = map[K]float64{}
+	for key, n := range total {
+		if before := h[0].total[key]; before <= n { // else the counter has started again
+			n -= before
+		}
+		perMonth[key] = n * month.Seconds() / observed.Seconds()
+	}
+	return perMonth, observed.Seconds()
+}

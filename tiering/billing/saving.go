@@ -1,0 +1,146 @@
+package billing
+
+import (
+	"slices"
+	"time"
+
+	"strandline/broker/traffic"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// referenceShare is the size of a reference, as a share of a batch of 16 KiB.
+const referenceShare = 0.01
+
+// The reasons why a topic would write no bundle.
+const (
+	OneZone      = "oneZone"      // no partition has replicas in two zones
+	SmallBundles = "smallBundles" // they would stay below bucket.write.min.bytes
+)
+
+// Saving is what write.path=bucket would change in a month. It assumes a steady rate that
+// spreads evenly over the topic's brokers. Clients without a zone go on paying.
+type Saving struct {
+	// DollarsPerMonth is TrafficDollars less StoreDollars. It is negative for a loss.
+	DollarsPerMonth float64 `json:"dollarsPerMonth"`
+	TrafficDollars  float64 `json:"trafficDollars"`
+	StoreDollars    float64 `json:"storeDollars"`
+	// AvoidedBytes would no longer cross zones.
+	AvoidedBytes float64 `json:"avoidedBytes"`
+	// Store is the use of the store beyond that of the present bucket topics.
+	Store Amounts `json:"store"`
+	// NoBundles is OneZone, SmallBundles or "".
+	NoBundles string `json:"noBundles,omitempty"`
+}
+
+func (s *Saving) reprice(prices config.Prices) {
+	s.TrafficDollars, s.StoreDollars = dollars(Zone, s.AvoidedBytes, prices), 0
+	for _, item := range Items() {
+		s.StoreDollars += dollars(item, s.Store[item], prices)
+	}
+	s.DollarsPerMonth = s.TrafficDollars - s.StoreDollars
+}
+
+// load describes an ordinary topic. Its amounts are bytes a month.
+type load struct {
+	brokers  []cluster.BrokerID // with replicas; none if the topic would take the ordinary path
+	produced float64
+	bundled  float64 // between zones, which bundles would avoid
+	steered  float64 // between zones, which consumers would read in their own
+}
+
+// planner knows the cluster into which a topic would be switched.
+type planner struct {
+	bucket   config.Bucket
+	racks    map[cluster.BrokerID]string
+	zones    int
+	received map[cluster.BrokerID]float64 // bytes a month of the present bucket topics
+}
+
+func newPlanner(img *image.Image, bucket config.Bucket) planner {
+	p := planner{bucket: bucket, racks: map[cluster.BrokerID]string{}, received: map[cluster.BrokerID]float64{}}
+	var all []cluster.BrokerID
+	for _, b := range img.Brokers() {
+		p.racks[b.ID], all = b.Rack, append(all, b.ID)
+	}
+	p.zones = p.zonesOf(all)
+	return p
+}
+
+func (p planner) zonesOf(brokers []cluster.BrokerID) int {
+	var zones []string
+	for _, id := range brokers {
+		if rack := p.racks[id]; rack != "" && !slices.Contains(zones, rack) {
+			zones = append(zones, rack)
+		}
+	}
+	return len(zones)
+}
+
+func (p planner) loadOf(t *image.Topic, flows []FlowBytes) (l load) {
+	near := 0.0 // the share of clients outside the leader's zone that have a replica in theirs
+	for _, partition := range t.Partitions {
+		if zones := p.zonesOf(partition.Replicas); zones > 1 {
+			near += float64(zones-1) / float64(p.zones-1) / float64(len(t.Partitions))
+			l.brokers = append(l.brokers, partition.Replicas...)
+		}
+	}
+	slices.Sort(l.brokers)
+	l.brokers = slices.Compact(l.brokers)
+	for _, f := range flows {
+		if f.Cause == traffic.Produce {
+			l.produced += f.PerMonth
+		}
+		switch {
+		case f.Reach != traffic.Across:
+		case f.Cause == traffic.Consume:
+			l.steered += near * f.PerMonth
+		case f.Cause == traffic.Produce:
+			l.bundled += near * f.PerMonth
+		default:
+			l.bundled += f.PerMonth
+		}
+	}
+	return l
+}
+
+// bundles returns how many bundles a month a broker writes that receives these bytes a month.
+func (p planner) bundles(bytes float64) float64 {
+	n := max(month.Seconds()/max(p.bucket.Linger, time.Millisecond).Seconds(), bytes/float64(p.bucket.MaxBytes))
+	if bytes == 0 || bytes/n < float64(p.bucket.MinBytes) {
+		return 0
+	}
+	return n
+}
+
+// saving switches the topics together. A broker's topics share its bundles.
+func (p planner) saving(loads ...load) *Saving {
+	added, readers := map[cluster.BrokerID]float64{}, map[cluster.BrokerID]int{}
+	for _, l := range loads {
+		for _, id := range l.brokers {
+			added[id] += l.produced / float64(len(l.brokers))
+			readers[id] = max(readers[id], len(l.brokers)-1)
+		}
+	}
+	s := &Saving{Store: Amounts{}, NoBundles: OneZone}
+	if len(added) > 0 {
+		s.NoBundles = SmallBundles
+	}
+	for id, bytes := range added {
+		more := p.bundles(p.received[id]+bytes) - p.bundles(p.received[id])
+		s.Store[Put] += more
+		s.Store[Get] += more * float64(readers[id])
+	}
+	for _, l := range loads {
+		s.AvoidedBytes += l.steered
+		for _, id := range l.brokers {
+			if p.bundles(p.received[id]+added[id]) > 0 {
+				s.NoBundles = ""
+				s.AvoidedBytes += (1 - referenceShare) * l.bundled / float64(len(l.brokers))
+				s.Store[Download] += l.bundled / float64(len(l.brokers))
+			}
+		}
+	}
+	return s
+}

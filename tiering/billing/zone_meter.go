@@ -1,0 +1,115 @@
+package billing
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"strandline/broker/traffic"
+)
+
+// clientsSent is how many clients a broker reports. The cluster's ten largest are among
+// them unless many clients are about as large.
+const clientsSent = 100
+
+// Bytes is a count and its projection.
+type Bytes struct {
+	SinceStart float64 `json:"sinceStart"`
+	PerMonth   float64 `json:"perMonth"`
+}
+
+func (b *Bytes) add(o Bytes) {
+	b.SinceStart += o.SinceStart
+	b.PerMonth += o.PerMonth
+}
+
+func (b Bytes) largestFirst(o Bytes) int {
+	return cmp.Or(cmp.Compare(o.PerMonth, b.PerMonth), cmp.Compare(o.SinceStart, b.SinceStart))
+}
+
+// ZoneReading is one broker's traffic.
+type ZoneReading struct {
+	Flows   []FlowBytes  `json:"flows"`
+	Clients []ZoneClient `json:"clients"`
+	// Direct has the bytes of bucket topics that took no bundle, by reason.
+	Direct map[string]Bytes `json:"direct"`
+	// ObservedSeconds is 0 while the observation is too short for a projection.
+	ObservedSeconds float64 `json:"observedSeconds"`
+}
+
+// FlowBytes is one counter of a traffic.Meter.
+type FlowBytes struct {
+	traffic.Flow
+	Bytes
+}
+
+// ZoneMeter projects a broker's traffic as Meter projects its requests.
+type ZoneMeter struct {
+	Traffic *traffic.Meter
+	// Direct returns the totals behind ZoneReading.Direct. Its result is not changed.
+	Direct func() map[string]float64
+
+	mu      sync.Mutex
+	from    time.Time
+	flows   history[traffic.Flow]
+	clients history[traffic.Identity]
+	direct  history[string]
+}
+
+// Run reads the counters at each mark until ctx ends. Call it once the broker is ready.
+func (m *ZoneMeter) Run(ctx context.Context) {
+	next := time.Now().Add(settling)
+	m.mu.Lock()
+	m.from = next
+	m.mu.Unlock()
+	for ; ; next = next.Add(markEvery) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Until(next)):
+			m.Read()
+			m.Traffic.Age()
+		}
+	}
+}
+
+// Read returns the counts and their projection.
+func (m *ZoneMeter) Read() ZoneReading {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	flows, observed := m.flows.read(m.from, now, m.Traffic.Flows())
+	clients, _ := m.clients.read(m.from, now, m.Traffic.Clients())
+	direct, _ := m.direct.read(m.from, now, m.Direct())
+	r := ZoneReading{Clients: largestClients(clients, clientsSent), Direct: direct}
+	for flow, bytes := range flows {
+		r.Flows = append(r.Flows, FlowBytes{flow, bytes})
+	}
+	if observed >= observedMin.Seconds() {
+		r.ObservedSeconds = observed
+	}
+	return r
+}
+
+func (h *history[K]) read(from, now time.Time, total map[K]float64) (_ map[K]Bytes, observedSeconds float64) {
+	h.advance(from, now, total)
+	perMonth, observedSeconds := h.project(now, total)
+	all := map[K]Bytes{}
+	for key, n := range total {
+		all[key] = Bytes{n, perMonth[key]}
+	}
+	return all, observedSeconds
+}
+
+func largestClients(clients map[traffic.Identity]Bytes, most int) []ZoneClient {
+	list := []ZoneClient{}
+	for id, bytes := range clients {
+		list = append(list, ZoneClient{id, Priced{Bytes: bytes}})
+	}
+	slices.SortFunc(list, func(a, b ZoneClient) int {
+		return cmp.Or(a.largestFirst(b.Bytes), cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Principal, b.Principal))
+	})
+	return list[:min(len(list), most)]
+}

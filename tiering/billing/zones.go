@@ -1,0 +1,193 @@
+package billing
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"strandline/broker/traffic"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/metadata/image"
+)
+
+// Zone is the key of config.Prices for a GiB between zones. It is no item of the store's bill.
+const Zone = "zone"
+
+// Unknown is the cause of all bytes of clients without a zone. They may or may not cross zones.
+const Unknown = "unknown"
+
+// clientsNamed is how many clients without a zone an estimate names.
+const clientsNamed = 10
+
+// ZoneCauses lists the causes of bytes between zones, in the order of a bill.
+func ZoneCauses() []string {
+	return []string{traffic.Produce.String(), traffic.Consume.String(), traffic.Replication.String(), traffic.Forward.String(), Unknown}
+}
+
+// CauseOf returns the cause under which a flow is billed, or "" if it stays in its zone.
+func CauseOf(f traffic.Flow) string {
+	switch f.Reach {
+	case traffic.Across:
+		return f.Cause.String()
+	case traffic.Unknown:
+		return Unknown
+	}
+	return ""
+}
+
+// Priced is a number of bytes with their price if they all cross zones.
+type Priced struct {
+	Bytes
+	DollarsPerMonth float64 `json:"dollarsPerMonth"`
+}
+
+// ZoneCost is the traffic of one topic or of many.
+type ZoneCost struct {
+	// DollarsPerMonth leaves out the cause Unknown.
+	DollarsPerMonth float64            `json:"dollarsPerMonth"`
+	Causes          map[string]*Priced `json:"causes"` // has each of ZoneCauses
+	// Switch is what write.path=bucket would change for the ordinary topics. It is nil without
+	// such topics, and while the projection lacks a broker.
+	Switch *Saving `json:"switch,omitempty"`
+}
+
+// ZoneTopic is one topic's part of a ZoneEstimate.
+type ZoneTopic struct {
+	Topic     string `json:"topic"`
+	WritePath string `json:"writePath"`
+	ZoneCost
+}
+
+// ZoneClient is a client without a zone, with its bytes of all topics.
+type ZoneClient struct {
+	traffic.Identity
+	Priced
+}
+
+// ZoneEstimate is a month's bill for traffic between zones. Scripts rely on the field names.
+type ZoneEstimate struct {
+	ZoneCost              // of Topics
+	Topics   []*ZoneTopic `json:"topics"`                       // with such traffic, the largest first
+	Clients  []ZoneClient `json:"clientsWithoutZone,omitempty"` // the largest
+	// Direct has the bytes of all bucket topics that took no bundle, by reason.
+	Direct map[string]Bytes `json:"direct,omitempty"`
+	Prices config.Prices    `json:"prices"`
+	Coverage
+	// WithoutRack are the brokers that count nothing, and that no other broker's count includes.
+	WithoutRack []cluster.BrokerID `json:"brokersWithoutRack,omitempty"`
+}
+
+// NewZoneEstimate sums the brokers' readings of the shown topics.
+func NewZoneEstimate(img *image.Image, shown func(*image.Topic) bool, readings map[cluster.BrokerID]*ZoneReading, bucket config.Bucket, prices config.Prices) *ZoneEstimate {
+	e := &ZoneEstimate{ZoneCost: newZoneCost(), Topics: []*ZoneTopic{}, Direct: map[string]Bytes{}, Prices: config.Prices{}}
+	flows, clients := map[cluster.TopicID][]FlowBytes{}, map[traffic.Identity]Bytes{}
+	plan := newPlanner(img, bucket)
+	for _, b := range img.Brokers() {
+		r := readings[b.ID]
+		switch {
+		case b.Rack == "":
+			e.WithoutRack = append(e.WithoutRack, b.ID)
+			continue
+		case r == nil:
+			e.Missing = append(e.Missing, b.ID)
+			continue
+		}
+		e.observe(b.ID, r.ObservedSeconds)
+		for _, f := range r.Flows {
+			flows[f.Topic] = append(flows[f.Topic], f)
+			if t, ok := img.TopicByID(f.Topic); ok && t.Bucket() && f.Cause == traffic.Produce {
+				plan.received[b.ID] += f.PerMonth
+			}
+		}
+		for _, c := range r.Clients {
+			addTo(clients, c.Identity, c.Bytes)
+		}
+		for reason, bytes := range r.Direct {
+			addTo(e.Direct, reason, bytes)
+		}
+	}
+	e.finish()
+	maps.DeleteFunc(e.Direct, func(_ string, b Bytes) bool { return b.SinceStart == 0 })
+	e.Clients = largestClients(clients, clientsNamed)
+	var loads []load
+	for t := range img.Topics() {
+		if !shown(t) || !slices.ContainsFunc(flows[t.ID], func(f FlowBytes) bool { return CauseOf(f.Flow) != "" }) {
+			continue
+		}
+		row := &ZoneTopic{Topic: t.Name, WritePath: config.WritePathDirect, ZoneCost: newZoneCost()}
+		for _, f := range flows[t.ID] {
+			if cause := CauseOf(f.Flow); cause != "" {
+				row.Causes[cause].add(f.Bytes)
+				e.Causes[cause].add(f.Bytes)
+			}
+		}
+		if t.Bucket() {
+			row.WritePath = config.WritePathBucket
+		} else if !t.Internal && e.Complete() {
+			l := plan.loadOf(t, flows[t.ID])
+			row.Switch, loads = plan.saving(l), append(loads, l)
+		}
+		e.Topics = append(e.Topics, row)
+	}
+	if len(loads) > 0 {
+		e.Switch = plan.saving(loads...)
+	}
+	slices.SortStableFunc(e.Topics, func(a, b *ZoneTopic) int { return a.total().largestFirst(b.total()) })
+	e.Reprice(prices)
+	return e
+}
+
+func addTo[K comparable](sums map[K]Bytes, key K, bytes Bytes) {
+	bytes.add(sums[key])
+	sums[key] = bytes
+}
+
+func newZoneCost() ZoneCost {
+	c := ZoneCost{Causes: map[string]*Priced{}}
+	for _, cause := range ZoneCauses() {
+		c.Causes[cause] = new(Priced)
+	}
+	return c
+}
+
+func (c *ZoneCost) total() (sum Bytes) {
+	for _, cause := range ZoneCauses() {
+		sum.add(c.Causes[cause].Bytes)
+	}
+	return sum
+}
+
+// Reprice applies other prices. An item that they lack keeps its price.
+func (e *ZoneEstimate) Reprice(prices config.Prices) {
+	maps.Copy(e.Prices, prices)
+	e.reprice(e.Prices)
+	for _, t := range e.Topics {
+		t.reprice(e.Prices)
+	}
+	for i := range e.Clients {
+		e.Clients[i].reprice(e.Prices)
+	}
+}
+
+func (c *ZoneCost) reprice(prices config.Prices) {
+	c.DollarsPerMonth = 0
+	for _, cause := range ZoneCauses() {
+		p := c.Causes[cause]
+		if p.reprice(prices); cause != Unknown {
+			c.DollarsPerMonth += p.DollarsPerMonth
+		}
+	}
+	if c.Switch != nil {
+		c.Switch.reprice(prices)
+	}
+}
+
+func (p *Priced) reprice(prices config.Prices) {
+	p.PerMonth = math.Round(p.PerMonth)
+	p.DollarsPerMonth = dollars(Zone, p.PerMonth, prices)
+}
+
+func dollars(item string, amount float64, prices config.Prices) float64 {
+	return amount / pricedPer(item) * prices[item]
+}
