@@ -23,6 +23,9 @@ type Tier struct {
 	// Brokers send each other Usage, and the page has Cost. Both need a bucket.
 	Usage *StoreUsage       `json:"usage,omitempty"`
 	Cost  *billing.Estimate `json:"cost,omitempty"`
+	// Brokers send each other ZoneUsage, and the page has Zones. Both need broker.rack.
+	ZoneUsage *ZoneUsage `json:"zoneUsage,omitempty"`
+	Zones     *Zones     `json:"zones,omitempty"`
 }
 
 // Damage sums up the objects of one partition that a reader or `tier verify` could not read.
@@ -108,6 +111,26 @@ type Upload struct {
 type StoreUsage struct {
 	billing.Reading
 	Prices config.Prices `json:"prices"`
+}
+
+// ZoneUsage is one broker's part of Zones.
+type ZoneUsage struct {
+	billing.ZoneReading
+	Prices config.Prices `json:"prices"`
+	Bucket config.Bucket `json:"bucket"`
+	// PutsFail and GetsFail say that the broker now avoids the store for bundles.
+	PutsFail bool `json:"putsFail,omitempty"`
+	GetsFail bool `json:"getsFail,omitempty"`
+}
+
+// Zones is the traffic between zones of the topics that the caller may see.
+type Zones struct {
+	billing.ZoneEstimate
+	// ClientsHidden says that the caller lacks DescribeConfigs on the cluster.
+	ClientsHidden bool `json:"clientsHidden,omitempty"`
+	// These brokers now send or take the records of bucket topics direct, because the store fails.
+	PutsFail []cluster.BrokerID `json:"putsFailOn,omitempty"`
+	GetsFail []cluster.BrokerID `json:"getsFailOn,omitempty"`
 }
 
 // Unsaved describes the decided records that are not in the store.

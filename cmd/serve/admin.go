@@ -64,6 +64,7 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 			err := n.server.Serve()
 			n.ready.Store(err == nil)
 			n.meter.Started()
+			n.projectTraffic()
 			return err
 		},
 		Settled:     func(waited time.Duration) bool { return n.coordinated.Settled(waited, n.cfg.Logger) },

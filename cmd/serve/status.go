@@ -7,6 +7,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/cmd/status"
 	"strandline/internal/cluster"
+	"strandline/tiering/billing"
 )
 
 // newReporter needs the metadata plane open. Later steps add the broker's parts.
@@ -24,6 +25,7 @@ func (n *Node) reportBroker(context.Context) error {
 		Archiver: n.archiver, Sweeper: n.sweeper, Compactor: n.compactor, CopyLimit: &n.tierLimits.copy,
 		Withheld: n.guard.Problem, Gate: n.location, Ownership: n.ownership, PlanRecovery: n.recoveries.Plan, Quotas: n.quotas,
 		Verifier: n.newVerifier(), Backup: n.backup,
+		Bundles: n.bundles, Zones: &billing.ZoneMeter{Traffic: n.traffic, Direct: n.forwarder.DirectBytes},
 		CoordinatorsReady: func() (bool, []string) {
 			if n.coordinates.Load() {
 				return true, nil

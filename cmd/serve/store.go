@@ -74,7 +74,7 @@ func (n *Node) startTier(ctx context.Context) error {
 		cancel()
 		return n.remote.Close()
 	})
-	n.registry.MustRegister(append(n.remote.Collectors(), metrics.Cost(n.status))...)
+	n.registry.MustRegister(append(n.remote.Collectors(), metrics.Cost(n.status), metrics.Zones(n.status))...)
 	return nil
 }
 

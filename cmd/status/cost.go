@@ -17,7 +17,9 @@ func (r *Reporter) StoreUsage() *report.StoreUsage {
 	if r.Parts.Store.Scheme != objstore.SchemeS3 {
 		return nil
 	}
-	return &report.StoreUsage{Reading: r.Parts.Meter.Read(), Prices: r.Broker.Store.Prices}
+	prices := maps.Clone(r.Broker.Store.Prices)
+	delete(prices, billing.Zone) // a broker of an older release would report other prices
+	return &report.StoreUsage{Reading: r.Parts.Meter.Read(), Prices: prices}
 }
 
 // StoredBytes is the size of the cluster's segment objects, live or awaiting deletion.
@@ -46,11 +48,16 @@ func (r *Reporter) addCost(status *report.Tier, img *image.Image, answers map[cl
 		if prices == nil {
 			prices, first = usage.Prices, b.ID
 		} else if !maps.Equal(prices, usage.Prices) {
-			status.Store.Warnings = append(status.Store.Warnings,
-				fmt.Sprintf("broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys", b.ID, first))
+			warnOfPrices(status, b.ID, first)
 		}
 	}
 	if status.Usage = nil; prices != nil {
 		status.Cost = billing.NewEstimate(r.StoredBytes(), readings, prices)
 	}
+}
+
+func warnOfPrices(status *report.Tier, id, first cluster.BrokerID) {
+	status.Store.Warnings = appendMissing(status.Store.Warnings, []string{
+		fmt.Sprintf("broker %d has other prices than broker %d, whose prices the estimate uses; give all brokers the same remote.price keys", id, first),
+	})
 }

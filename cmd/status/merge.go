@@ -22,6 +22,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	}
 	if own, ok := answers[r.Self]; ok && !q.img.Clustered() {
 		r.addCost(&own, q.img, answers)
+		q.addZones(&own, answers)
 		own.Partitions = slices.DeleteFunc(own.Partitions, func(p report.TierPartition) bool { return q.hides(p.Topic) })
 		own.Backup = r.backupOf(q, own.Partitions, answers)
 		mergeDamage(&own, answers, q.hides)
@@ -29,6 +30,7 @@ func (r *Reporter) Tier(ctx context.Context, q Query) (report.Tier, error) {
 	}
 	status := mergeStores(answers)
 	r.addCost(&status, q.img, answers)
+	q.addZones(&status, answers)
 	status.Unanswered, status.Deleting = unanswered, r.deletedTopics()
 	type key struct {
 		topic     string

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/broker/bundle"
 	"strandline/broker/lifecycle"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
@@ -83,6 +84,8 @@ type Parts struct {
 	Gate         *location.Gate
 	Ownership    *location.Ownership
 	Meter        *billing.Meter
+	Zones        *billing.ZoneMeter
+	Bundles      bundle.Store
 	Cache        *rangecache.Cache
 	Remote       *remotelog.Log
 	Archiver     *archive.Archiver

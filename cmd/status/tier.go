@@ -17,7 +17,7 @@ import (
 
 // localTier is this broker's view of the tier, with a row for each of its replicas.
 func (r *Reporter) localTier(topic cluster.TopicID) report.Tier {
-	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage()}
+	status := report.Tier{Partitions: []report.TierPartition{}, Deleting: r.deletedTopics(), Usage: r.StoreUsage(), ZoneUsage: r.zoneUsage()}
 	store := r.storeStatus()
 	status.Store = report.Store{OK: store.OK, URL: r.Broker.Store.URL, LastError: store.LastError}
 	status.Store.Checksum, status.Store.Warnings = store.Checksum, append(store.Warnings, r.Parts.Sweeper.Warnings()...)

@@ -29,6 +29,7 @@ var storeRows = map[string]func(t *testing.T){
 	"remote.price.get.per.1000":          priceRow("get.per.1000"),
 	"remote.price.delete.per.1000":       priceRow("delete.per.1000"),
 	"remote.price.download.per.gib":      priceRow("download.per.gib"),
+	"remote.price.zone.traffic.per.gib":  zonePriceRow,
 }
 
 // bucketRows need a store that answers. They share one, because it is slow to start.
@@ -101,6 +102,13 @@ func priceRow(name string) func(*testing.T) {
 		_, page := n.Get("/tier/status")
 		require.Regexp(t, `"item":"`+item+`"[^}]*"price":0.75`, page)
 	}
+}
+
+func zonePriceRow(t *testing.T) {
+	n := start(t, map[string]string{"broker.rack": "a", "remote.price.zone.traffic.per.gib": "0.75"})
+	require.Equal(t, 0.75, n.Metric("strandline_zone_price_dollars"))
+	_, page := n.Get("/tier/status")
+	require.Contains(t, page, `"zone":0.75`)
 }
 
 func isSegmentPut(r *http.Request) bool {

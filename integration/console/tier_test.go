@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/integration/kit"
 )
@@ -89,4 +91,31 @@ func TestPagesShowWhatVerifyFound(t *testing.T) {
 	b.See("#tier-topics .trouble", filepath.Base(objects[0]))
 	b.Open("/")
 	b.Reloading("#health", "at least 1 bad object")
+}
+
+func TestTierPageShowsTrafficBetweenZones(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, nil)
+	c.Start()
+	c.CreateTopic("orders", 1, 3)
+	far := "zone-" + string('a'+c.Leader("orders", 0)%3)
+	for id, size := range map[string]int{"shop,zone=" + far: 300 << 10, markup: 200 << 10} {
+		client := c.Client(kgo.ClientID(id), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, size)}).FirstErr())
+	}
+	consumer := c.Client(kgo.ConsumeTopics("orders"), kgo.Rack(far))
+	for read := 0; read < 2; {
+		read += consumer.PollFetches(t.Context()).NumRecords()
+	}
+
+	b := browse(t, c.Node(1))
+	b.Open("/console/tier")
+	b.Reloading("#zone-topics", "orders", "would save")
+	for row, size := range []string{"300", "500", "1000", "0 B", "200"} {
+		b.See(fmt.Sprintf("#zone-causes tbody tr:nth-child(%d) td:nth-child(3)", row+1), size)
+	}
+	b.See("#zone-clients tbody", markup, "User:", "200")
+	require.Equal(t, 1, b.Count("#zone-clients tbody tr"))
+	b.Shoot("tier-zones")
+	require.Regexp(t, `\nreplication +1000`, cli(t, c, "tier", "status", "orders"))
 }

@@ -6,18 +6,23 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"strings"
 
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/visit"
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/tier"
+	"strandline/tiering/billing"
 )
 
 //go:embed *.html
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"bill": tier.BillOf, "loss": tier.LossText, "whyNoCost": tier.WhyNoCost})
+var views = page.NewViews(files, template.FuncMap{
+	"bill": tier.BillOf, "loss": tier.LossText, "whyNoCost": tier.WhyNoCost,
+	"zoneBill": tier.ZoneBillOf, "zoneItem": tier.ZoneItemOf, "zoneCost": tier.ZoneCostText, "switchText": tier.SwitchText,
+})
 
 // Routes adds the page to mux.
 func Routes(mux *http.ServeMux) { mux.HandleFunc("GET "+page.Tier.Path, show) }
@@ -94,6 +99,20 @@ var uncoveredListing = page.Listing[report.UncoveredTopic]{
 	Noun: "topic", Prefix: "uncovered.", PerPage: 10, Columns: []page.Column[report.UncoveredTopic]{{Title: "Topic"}, {Title: "Reason"}},
 }
 
+func zoneListing() page.Listing[*billing.ZoneTopic] {
+	type topic = *billing.ZoneTopic
+	name := func(t topic) string { return t.Topic }
+	columns := []page.Column[topic]{{Key: "name", Title: "Topic", Compare: page.By(name)}}
+	for _, cause := range billing.ZoneCauses() {
+		columns = append(columns, page.Column[topic]{
+			Key: cause, Title: strings.ToUpper(cause[:1]) + cause[1:], Number: true, Wide: true, Compare: page.By(func(t topic) float64 { return t.Causes[cause].PerMonth }),
+		})
+	}
+	most := func(t topic) float64 { return t.DollarsPerMonth + t.Causes[billing.Unknown].DollarsPerMonth }
+	columns = append(columns, page.Column[topic]{Key: "cost", Title: "A month", Number: true, Compare: page.By(most)}, page.Column[topic]{Title: "write.path=bucket"})
+	return page.Listing[topic]{Noun: "topic", Prefix: "zones.", PerPage: 20, Sort: "-cost", Text: name, Columns: columns}
+}
+
 type view struct {
 	report.Tier
 	Stale      bool
@@ -101,6 +120,7 @@ type view struct {
 	Total      usage
 	Topics     page.Table[*usage]
 	Uncovered  page.Table[report.UncoveredTopic]
+	ZoneTopics page.Table[*billing.ZoneTopic]
 }
 
 func show(w http.ResponseWriter, r *http.Request) {
@@ -117,6 +137,9 @@ func show(w http.ResponseWriter, r *http.Request) {
 	}
 	if v.Backup != nil {
 		v.Uncovered = page.List(r, v.Backup.NotCovered, uncoveredListing)
+	}
+	if v.Zones != nil {
+		v.ZoneTopics = page.List(r, v.Zones.Topics, zoneListing())
 	}
 	views.Render(w, r, "tier.html", page.View{Title: "Tier", Section: page.Tier, Data: v})
 }

@@ -62,7 +62,7 @@ func describeMetrics() ([]metricDesc, error) {
 	api.NewRefusals(r)
 	quota.New(quota.Config{Registry: r})
 	audit.New(nil, r)
-	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
+	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Zones(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
 	r.MustRegister(slices.Concat(
 		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(), new(backup.Keeper).Collectors(),
 		remotelog.New(remotelog.Config{}).Collectors(), archive.New(archive.Config{}).Collectors(), sweep.New(sweep.Config{}).Collectors(),

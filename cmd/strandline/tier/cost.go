@@ -11,6 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"strandline/cmd/report"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/units"
 	"strandline/internal/cluster"
@@ -23,22 +24,33 @@ func tierStatusHelp() string {
 	help.WriteString("Show local and remote sizes, and when the next segment is uploaded.\n" +
 		"For a compacted topic, show live and dead bytes and what compaction does next.\n\n" +
 		"For a bucket, it also estimates the whole cluster's requests and cost a month.\n" +
+		"With broker.rack, it shows the bytes between zones and their cost, by cause and by topic,\n" +
+		"and what write.path=bucket would save for each ordinary topic.\n" +
 		"The prices are keys of the brokers, and a file given to --prices overrides them.\n" +
-		"The defaults are the dollar prices of S3 Standard in us-east-1:\n")
+		"The defaults are the dollar prices of S3 Standard and EC2 in us-east-1:\n")
 	for _, k := range config.PriceKeys() {
 		fmt.Fprintf(&help, "\n  %s=%s", k.Name, k.Default)
 	}
 	return help.String()
 }
 
-// withCost replaces the estimate in a status page and keeps all other fields.
-func withCost(page json.RawMessage, e *billing.Estimate) (_ json.RawMessage, err error) {
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(page, &fields); err != nil {
+// repriced applies other prices to the estimates of a status page, and keeps all other fields.
+func repriced(page json.RawMessage, status *report.Tier, prices config.Prices) (json.RawMessage, error) {
+	var raw map[string]json.RawMessage
+	if err := json.Unmarshal(page, &raw); err != nil {
 		return nil, err
 	}
-	if fields["cost"], err = json.Marshal(e); err != nil {
-		return nil, err
+	fields := map[string]any{}
+	for name, value := range raw {
+		fields[name] = value
+	}
+	if status.Cost != nil {
+		status.Cost.Reprice(prices)
+		fields["cost"] = status.Cost
+	}
+	if status.Zones != nil {
+		status.Zones.Reprice(prices)
+		fields["zones"] = status.Zones
 	}
 	return json.Marshal(fields)
 }

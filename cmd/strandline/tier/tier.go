@@ -78,9 +78,8 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 		return fmt.Errorf("tier status: %w", err)
 	}
 	defer c.WarnOfGaps(status.Unanswered)
-	if prices != nil && status.Cost != nil {
-		status.Cost.Reprice(prices)
-		if raw, err = withCost(raw, status.Cost); err != nil {
+	if prices != nil {
+		if raw, err = repriced(raw, &status, prices); err != nil {
 			return fmt.Errorf("tier status: %w", err)
 		}
 	}
@@ -114,6 +113,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	} else {
 		fmt.Fprintf(w, "\n%s\n", WhyNoCost(status.Store.URL))
 	}
+	printZones(w, status.Zones)
 	return w.Flush()
 }
 

@@ -1,0 +1,21 @@
+package serve
+
+import (
+	"context"
+	"sync"
+)
+
+// projectTraffic begins the observation behind the monthly cost of traffic between zones.
+func (n *Node) projectTraffic() {
+	if n.traffic == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	n.onClose("traffic", func(context.Context) error {
+		cancel()
+		wg.Wait()
+		return nil
+	})
+	wg.Go(func() { n.status.Parts.Zones.Run(ctx) })
+}

@@ -1,0 +1,186 @@
+package tier
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"strandline/cmd/report"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/units"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+	"strandline/tiering/billing"
+)
+
+// NoZones explains a status page without traffic between zones.
+const NoZones = "traffic between zones is not counted: that needs brokers with a broker.rack, of this release or a later one"
+
+// zoneTopicsMax is how many topics the text lists.
+const zoneTopicsMax = 20
+
+var causeLabels = map[string]string{
+	"produce": "producers in another zone", "consume": "consumers in another zone", "replication": "leaders to followers",
+	"forward": "bucket topics, to their leaders", billing.Unknown: "clients without a zone",
+}
+
+var directReasons = map[string]string{
+	"small":      "their bundles were smaller than bucket.write.min.bytes",
+	"put_failed": "the store did not take their bundles",
+	"get_failed": "the store did not return their bundles",
+	"stopping":   "a broker was stopping",
+}
+
+// ZoneBill is the traffic between zones in words.
+type ZoneBill struct {
+	Total    string // as in "about $1.50"
+	Causes   []ZoneItem
+	Warnings []string
+	Notes    []string
+}
+
+// ZoneItem is one line of a ZoneBill.
+type ZoneItem struct{ Cause, Meaning, SinceStart, PerMonth, Cost string }
+
+// ZoneItemOf describes the bytes of a cause.
+func ZoneItemOf(z *report.Zones, cause string, p billing.Priced) ZoneItem {
+	item := ZoneItem{cause, causeLabels[cause], output.SizeText(int64(p.SinceStart)), "-", "-"}
+	if z.ObservedSeconds > 0 {
+		item.PerMonth, item.Cost = output.SizeText(int64(p.PerMonth)), output.Dollars(p.DollarsPerMonth)
+		if cause == billing.Unknown && p.DollarsPerMonth >= 0.005 {
+			item.Cost = "up to " + item.Cost
+		}
+	}
+	return item
+}
+
+// ZoneCostText is the price of one topic's traffic, or of all. Clients without a zone make it a range.
+func ZoneCostText(z *report.Zones, c billing.ZoneCost) string {
+	low, high := fmt.Sprintf("$%.2f", c.DollarsPerMonth), fmt.Sprintf("$%.2f", c.DollarsPerMonth+c.Causes[billing.Unknown].DollarsPerMonth)
+	switch {
+	case z.ObservedSeconds == 0:
+		return "-"
+	case low == high:
+		return low
+	}
+	return low + " to " + high
+}
+
+// SwitchText says what write.path=bucket would change for a topic.
+func SwitchText(t *billing.ZoneTopic) string {
+	switch {
+	case t.WritePath == config.WritePathBucket:
+		return "is set"
+	case t.Switch == nil:
+		return "-"
+	}
+	return savingText(t.Switch)
+}
+
+func savingText(s *billing.Saving) string {
+	switch saves := s.DollarsPerMonth >= 0.005; {
+	case saves && s.NoBundles != "":
+		return fmt.Sprintf("would save %s a month, only on consumers", output.Dollars(s.DollarsPerMonth))
+	case saves:
+		return fmt.Sprintf("would save %s a month, after %s for bundles", output.Dollars(s.DollarsPerMonth), output.Dollars(s.StoreDollars))
+	case s.NoBundles == billing.OneZone:
+		return "would save nothing: no partition has replicas in two zones"
+	case s.NoBundles == billing.SmallBundles:
+		return "would save nothing: too few bytes to fill bundles"
+	case s.StoreDollars < 0.005:
+		return "would save less than a cent a month"
+	}
+	return fmt.Sprintf("would save nothing: bundles cost %s a month and avoid %s", output.Dollars(s.StoreDollars), output.Dollars(s.TrafficDollars))
+}
+
+func ZoneBillOf(z *report.Zones) ZoneBill {
+	bill := ZoneBill{Total: "about " + ZoneCostText(z, z.ZoneCost), Notes: zoneNotes(z)}
+	if !z.Complete() {
+		bill.Total = fmt.Sprintf("at least $%.2f", z.DollarsPerMonth)
+	}
+	for _, cause := range billing.ZoneCauses() {
+		bill.Causes = append(bill.Causes, ZoneItemOf(z, cause, *z.Causes[cause]))
+	}
+	warn := func(ids []cluster.BrokerID, format string) {
+		for _, id := range ids {
+			bill.Warnings = append(bill.Warnings, fmt.Sprintf(format, id))
+		}
+	}
+	warn(z.PutsFail, "Broker %d failed to write a bundle. It sends the records of bucket topics across zones until a probe of the store succeeds.")
+	warn(z.GetsFail, "Broker %d failed to read a bundle. It gets the records of bucket topics across zones until a probe of the store succeeds.")
+	warn(z.Missing, "The figures lack broker %d: it did not answer, or runs an older release.")
+	warn(z.WithoutRack, "The figures lack the traffic to and from broker %d: it has no broker.rack.")
+	warn(z.Starting, "The month lacks broker %d: it has just started; ask again in 15 s.")
+	return bill
+}
+
+func zoneNotes(z *report.Zones) (notes []string) {
+	if z.Switch != nil && len(slices.DeleteFunc(slices.Clone(z.Topics), func(t *billing.ZoneTopic) bool { return t.Switch == nil })) > 1 {
+		notes = append(notes, "Topics share bundles. Switching all ordinary topics together "+savingText(z.Switch)+".")
+	}
+	for _, reason := range slices.Sorted(maps.Keys(z.Direct)) {
+		bytes := z.Direct[reason]
+		notes = append(notes, fmt.Sprintf("Bucket topics have sent %s direct since the start, and %s a month at the recent rate: %s.",
+			output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)), cmp.Or(directReasons[reason], reason)))
+	}
+	if z.Causes[billing.Unknown].SinceStart > 0 {
+		notes = append(notes, "Clients without a zone may or may not cross zones, and a switch does not change that. Put `zone=NAME` into their client.id, or set client.zone.networks.")
+		if z.ClientsHidden {
+			notes = append(notes, "Their names need DescribeConfigs on the cluster.")
+		}
+	}
+	basis := fmt.Sprintf("A GiB between zones costs $%s.", strconv.FormatFloat(z.Prices[billing.Zone], 'f', -1, 64))
+	if z.ObservedSeconds > 0 {
+		basis += fmt.Sprintf(" The month is projected from the last %s", units.Millis(1000*int64(z.ObservedSeconds)))
+		if z.Rough {
+			basis += ", so a burst or a pause counts as if it went on all month"
+		}
+		basis += "."
+	}
+	return append(notes, basis)
+}
+
+func printZones(w io.Writer, z *report.Zones) {
+	if z == nil {
+		fmt.Fprintf(w, "\n%s\n", NoZones)
+		return
+	}
+	bill := ZoneBillOf(z)
+	fmt.Fprintf(w, "\nestimated cost of traffic between zones: %s a month\n", bill.Total)
+	for _, warning := range bill.Warnings {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+	if len(z.Topics) > 0 {
+		fmt.Fprintln(w, "cause\tsince start\ta month\tcost a month\tbytes of")
+		for _, l := range bill.Causes {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", l.Cause, l.SinceStart, l.PerMonth, l.Cost, l.Meaning)
+		}
+		printZoneTopics(w, z)
+	}
+	if len(z.Clients) > 0 {
+		fmt.Fprintln(w, "\nclient without a zone\taddress\tprincipal\tsince start\ta month\tcost a month")
+	}
+	for _, c := range z.Clients {
+		l := ZoneItemOf(z, billing.Unknown, c.Priced)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", output.OrDash(output.Shown(c.ClientID)), output.Shown(c.Host), output.Shown(c.Principal), l.SinceStart, l.PerMonth, l.Cost)
+	}
+	fmt.Fprintf(w, "\n%s\n", strings.Join(bill.Notes, "\n"))
+}
+
+func printZoneTopics(w io.Writer, z *report.Zones) {
+	fmt.Fprintf(w, "\na month, by topic\t%s\tcost\twrite.path=bucket\n", strings.Join(billing.ZoneCauses(), "\t"))
+	for _, t := range z.Topics[:min(len(z.Topics), zoneTopicsMax)] {
+		fmt.Fprint(w, t.Topic)
+		for _, cause := range billing.ZoneCauses() {
+			fmt.Fprint(w, "\t", ZoneItemOf(z, cause, *t.Causes[cause]).PerMonth)
+		}
+		fmt.Fprintf(w, "\t%s\t%s\n", ZoneCostText(z, t.ZoneCost), SwitchText(t))
+	}
+	if more := len(z.Topics) - zoneTopicsMax; more > 0 {
+		fmt.Fprintf(w, "and %s; name one, or use -o json\n", output.Counted(int64(more), "smaller topic"))
+	}
+}

@@ -1,0 +1,47 @@
+package tier
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/report"
+	"strandline/metadata/config"
+	"strandline/tiering/billing"
+)
+
+func TestTheWordsOfASaving(t *testing.T) {
+	for want, s := range map[string]billing.Saving{
+		"would save $10.00 a month, after $3.00 for bundles":             {DollarsPerMonth: 10, StoreDollars: 3},
+		"would save $10.00 a month, only on consumers":                   {DollarsPerMonth: 10, NoBundles: billing.SmallBundles},
+		"would save less than a cent a month":                            {DollarsPerMonth: 0.001, TrafficDollars: 0.001},
+		"would save nothing: too few bytes to fill bundles":              {NoBundles: billing.SmallBundles},
+		"would save nothing: no partition has replicas in two zones":     {NoBundles: billing.OneZone},
+		"would save nothing: bundles cost $3.00 a month and avoid $1.00": {DollarsPerMonth: -2, StoreDollars: 3, TrafficDollars: 1},
+	} {
+		require.Equal(t, want, savingText(&s))
+	}
+}
+
+func TestTrafficBetweenZonesInWords(t *testing.T) {
+	const gib = `{"sinceStart":1024,"perMonth":1073741824}`
+	const causes = `"causes":{"produce":{},"consume":{},"replication":` + gib + `,"forward":{},"unknown":` + gib + `}`
+	page := json.RawMessage(`{"later":1,"zones":{` + causes + `,"prices":{},"observedSeconds":60,"missingBrokers":[2],"putsFailOn":[3],
+		"topics":[{"topic":"t","writePath":"bucket",` + causes + `}],"direct":{"put_failed":` + gib + `},
+		"clientsWithoutZone":[{"clientId":"a\u001b[2J\n\tb","host":"10.0.0.9","perMonth":1073741824}]}}`)
+	var status report.Tier
+	require.NoError(t, json.Unmarshal(page, &status))
+	page, err := repriced(page, &status, config.Prices{billing.Zone: 3})
+	require.NoError(t, err)
+	require.Contains(t, string(page), `"later":1,"zones":{"dollarsPerMonth":3,`)
+	var text strings.Builder
+	printZones(&text, status.Zones)
+	for _, want := range []string{
+		"at least $3.00 a month", "lack broker 2", "Broker 3 failed to write a bundle", "$3.00 to $6.00\tis set", "the store did not take their bundles",
+		`"a\x1b[2J\n\tb"` + "\t10.0.0.9", "up to $3.00",
+	} {
+		require.Contains(t, text.String(), want)
+	}
+}
