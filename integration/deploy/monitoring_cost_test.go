@@ -43,7 +43,8 @@ func startBilled(t testing.TB, set map[string]string) *billed {
 	maps.Copy(all, set)
 	b.Cluster = kit.NewCluster(t, 3, all)
 	b.Node(2).Set("remote.store.driver", "minio")
-	for _, s := range b.Nodes {
+	for i, s := range b.Nodes {
+		s.Set("broker.rack", "abc"[i:i+1])
 		s.Env("AWS_EC2_METADATA_DISABLED=true")
 	}
 	b.Start()

@@ -174,6 +174,10 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	}
 	w.near(w.queries["tier/Store cost a month/A"].expr, 0.1, func() float64 { return c.status().Cost.DollarsPerMonth })
 	c.checkEstimate(remote)
+	// Each byte is written and read by a client without a zone, and goes to two followers.
+	w.near(w.total("zones/Between zones/A"), 0.01, func() float64 { return 26e6 })
+	w.near(w.total("zones/Clients without a zone, at most/A"), 0.01, func() float64 { return 26e6 * 0.02 / (1 << 30) * 730 * 3600 })
+	w.shows("zones/Brokers that do not count/A", 0)
 
 	// A broker's counter of a topic keeps the bytes of a replica that moves away.
 	from := c.Leader("orders", 0)
@@ -187,7 +191,7 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	c.Node(from).Kill()
 	w.alerts("NodeDown", "BrokerFenced", "PartitionsOffline", "PartitionsUnderReplicated")
 	for query, want := range map[string]float64{
-		"overview/Brokers serving/A": 2, "overview/Nodes down/A": 1, "overview/Offline partitions/A": 1, "overview/Under-replicated/A": 7,
+		"overview/Brokers serving/A": 2, "overview/Nodes down/A": 1, "zones/Brokers that do not count/A": 1, "overview/Offline partitions/A": 1, "overview/Under-replicated/A": 7,
 		"topic/Partitions/A": 3, "topic/Not in sync/A": 2, "topic/In the tier/A": remote, "topic/Lag by group/A": 100,
 	} {
 		w.shows(query, want)

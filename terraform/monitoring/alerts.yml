@@ -191,6 +191,20 @@ groups:
           summary: "{{ $labels.instance }} cannot use the object store, so old records are unreadable and its disk fills."
           remedy: "Run `strandline tier status`, which says whether to check the endpoint, the bucket or the credentials."
 
+      # The second condition finds a follower, which counts no direct bytes. It needs failing
+      # requests, because an idle broker does not notice that the store is back.
+      - alert: StrandlineBucketTopicsDirect
+        expr: |
+          sum by (job, instance) (rate(strandline_bucket_direct_bytes_total{cause=~"put_failed|get_failed"}[5m]))
+            > 0.1 * sum by (job, instance) (rate(strandline_bucket_bundled_bytes_total[5m]))
+          or max by (job, instance) (strandline_bucket_store_unavailable) == 1
+            and sum by (job, instance) (rate(strandline_bucket_bundles_total{verb!="delete", result!="ok"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Bucket topics go direct on {{ $labels.instance }} because the object store fails, so their records cross zones at full price."
+          remedy: "Run `strandline tier status`, which says whether writes or reads of bundles fail; mend the store, or raise bucket.write.timeout.ms if it is only slow."
+
       - alert: StrandlineUploadsBehind
         expr: strandline_remote_oldest_pending_seconds > 1800
         for: 15m

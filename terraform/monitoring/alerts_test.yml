@@ -337,6 +337,34 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_bucket_direct_bytes_total{job="strandline", instance="writer", cause="put_failed"}', values: 0+0x60 1000+1000x59 60000+0x79}
+      - {series: 'strandline_bucket_bundled_bytes_total{job="strandline", instance="writer"}', values: 0+1000x60 60000+0x59 61000+1000x79}
+      - {series: 'strandline_bucket_store_unavailable{job="strandline", instance="follower", verb="get"}', values: 0+0x60 1+0x59 0+0x79}
+      - {series: 'strandline_bucket_bundles_total{job="strandline", instance="follower", verb="get", result="failed"}', values: 0+0x60 1000+1000x59 60000+0x79}
+      - {series: 'strandline_bucket_direct_bytes_total{job="strandline", instance="small", cause="small"}', values: 0+1000x200}
+      - {series: 'strandline_bucket_direct_bytes_total{job="strandline", instance="small", cause="put_failed"}', values: 0+0x200}
+      - {series: 'strandline_bucket_bundled_bytes_total{job="strandline", instance="small"}', values: 0+0x200}
+      - {series: 'strandline_bucket_direct_bytes_total{job="strandline", instance="rare", cause="get_failed"}', values: 0+10x200}
+      - {series: 'strandline_bucket_bundled_bytes_total{job="strandline", instance="rare"}', values: 0+1000x200}
+      - {series: 'strandline_bucket_store_unavailable{job="strandline", instance="idle", verb="put"}', values: 1+0x200}
+      - {series: 'strandline_bucket_bundles_total{job="strandline", instance="idle", verb="put", result="failed"}', values: 2+0x200}
+    alert_rule_test:
+      - {alertname: StrandlineBucketTopicsDirect, eval_time: 72m, exp_alerts: []}
+      - alertname: StrandlineBucketTopicsDirect
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, instance: writer}
+            exp_annotations:
+              summary: "Bucket topics go direct on writer because the object store fails, so their records cross zones at full price."
+              remedy: "Run `strandline tier status`, which says whether writes or reads of bundles fail; mend the store, or raise bucket.write.timeout.ms if it is only slow."
+          - exp_labels: {severity: warning, job: strandline, instance: follower}
+            exp_annotations:
+              summary: "Bucket topics go direct on follower because the object store fails, so their records cross zones at full price."
+              remedy: "Run `strandline tier status`, which says whether writes or reads of bundles fail; mend the store, or raise bucket.write.timeout.ms if it is only slow."
+      - {alertname: StrandlineBucketTopicsDirect, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_remote_oldest_pending_seconds{job="strandline", instance="a"}', values: 1700+0x60 1900+0x59 1700+0x79}
     alert_rule_test:
       - {alertname: StrandlineUploadsBehind, eval_time: 75m, exp_alerts: []}
