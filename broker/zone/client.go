@@ -23,13 +23,13 @@ type Client struct {
 // Of finds a client's zone. The first of its id, its address and its listener that names
 // the rack of a broker decides. With zone=none in the id, the client is not steered, but
 // the address or the listener still tells its zone.
-func Of(rules config.Zones, brokers []*image.Broker, clientID string, address netip.Addr, listener string) Client {
+func Of(zones config.Zones, brokers []*image.Broker, clientID string, address netip.Addr, listener string) Client {
 	named := inID(clientID, brokers)
 	if named != "" && named != config.NoZone {
 		return Client{Zone: named, Steered: true}
 	}
 	var c Client
-	for _, zone := range [...]string{inNetworks(rules.Networks, address), rules.Listeners[listener]} {
+	for _, zone := range [...]string{inNetworks(zones.Networks, address), zones.Listeners[listener]} {
 		if zone != "" && slices.ContainsFunc(brokers, func(b *image.Broker) bool { return b.Rack == zone }) {
 			return Client{Zone: zone, Steered: named == ""}
 		}

@@ -74,7 +74,7 @@ func candidates(k config.Key) []string {
 	}
 	return append(list, "accept", "0.25", "7", "4096", "2097152", "LogAppendTime", "gzip", "compact", "json", "debug", "md5", "minio",
 		"upgrade", "bucket", "classic", "range", "PLAINTEXT://localhost:1", "http://localhost:1", "1@localhost:1", "a:1", "PLAINTEXT:PLAINTEXT", "file:///x", "x",
-		"org.apache.kafka.common.replica.RackAwareReplicaSelector")
+		"a=10.0.0.0/8", "a=PLAINTEXT", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
 }
 
 // base holds the settings that other keys need in order to have an effect.
@@ -159,6 +159,8 @@ func readFields(t *testing.T) (broker, topic map[string]bool) {
 				broker["Store."+s.Sel.Name] = true
 			case "Settings":
 				broker["Bucket."+s.Sel.Name] = true
+			case "zones":
+				broker["Zones."+s.Sel.Name] = true
 			case "Cache":
 				broker["Cache."+s.Sel.Name] = true
 			case "Cleaner", "cleaner":
