@@ -191,14 +191,14 @@ groups:
           summary: "{{ $labels.instance }} cannot use the object store, so old records are unreadable and its disk fills."
           remedy: "Run `strandline tier status`, which says whether to check the endpoint, the bucket or the credentials."
 
-      # The second condition finds a follower, which counts no direct bytes. It needs failing
+      # The second condition finds a follower, which counts no direct bytes. It needs recent
       # requests, because an idle broker does not notice that the store is back.
       - alert: StrandlineBucketTopicsDirect
         expr: |
           sum by (job, instance) (rate(strandline_bucket_direct_bytes_total{cause=~"put_failed|get_failed"}[5m]))
             > 0.1 * sum by (job, instance) (rate(strandline_bucket_bundled_bytes_total[5m]))
-          or max by (job, instance) (strandline_bucket_store_unavailable) == 1
-            and sum by (job, instance) (rate(strandline_bucket_bundles_total{verb!="delete", result!="ok"}[5m])) > 0
+          or max by (job, instance) (strandline_bucket_store_unavailable == 1
+            and on (job, instance, verb) rate(strandline_bucket_bundles_total[5m]) > 0)
         for: 15m
         labels: {severity: warning}
         annotations:
