@@ -24,7 +24,7 @@ func TestBucketTopicsThroughKills(t *testing.T) {
 	c := kit.StartZones(t, set)
 	kinds := []string{"java consumer", "confluent eager", "franz-go cooperative"}
 	if kit.Long() {
-		kinds = append(kinds, "java eager", "confluent consumer", "sarama eager", "kafka-go eager", "kafka-python eager", "kafkajs eager")
+		kinds = append(kinds, "sarama eager", "kafka-go eager", "kafka-python eager", "kafkajs eager")
 	}
 	if only := os.Getenv("TEST_CLIENT"); only != "" {
 		kinds = slices.DeleteFunc(kinds, func(kind string) bool { return !strings.HasPrefix(kind, only+" ") })

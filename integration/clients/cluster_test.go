@@ -38,6 +38,7 @@ func groupOn(t *testing.T, c *kit.Cluster, kind, topic string) *group {
 func killEachBroker(t *testing.T, c *kit.Cluster, groups []*group, write func()) {
 	for id := int32(1); id <= 3; id++ {
 		write()
+		t.Logf("%s: broker %d is killed", time.Now().Format(time.TimeOnly), id)
 		c.Node(id).Kill()
 		write()
 		c.Await("the broker is fenced", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })

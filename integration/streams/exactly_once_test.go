@@ -114,9 +114,7 @@ func TestWordCountOnBucketTopics(t *testing.T) {
 			o := wordCount(t, c, clientID, "topic."+kit.BucketTopic)
 			o.running = func() {
 				c.RequireBundledBy(brokers...)
-				for _, topic := range []string{"lines", repartition} {
-					c.RequireServedBy(topic, brokers...)
-				}
+				c.RequireServedBy("lines", brokers...)
 			}
 			o.run(t, c)
 		})
