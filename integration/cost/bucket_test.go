@@ -27,6 +27,8 @@ const (
 	zoneBytesPerSecond                                = 10 * mib
 	// tunedLinger spreads a producer's five requests in flight over the time that one takes.
 	tunedLinger = 100 * time.Millisecond
+	// untiered keeps the uploads of one load out of the next load's requests.
+	untiered = "remote.storage.enable=false"
 )
 
 // farStore is about as slow as S3 with objects of a megabyte.
@@ -39,6 +41,7 @@ func TestBucketTopicStaysInItsZones(t *testing.T) {
 	ordinary, bucket := z.steady("direct", 2*time.Second), z.steady("bucket", 2*time.Second)
 	t.Logf("bytes between zones for each byte written: %.4f, and %.4f for an ordinary topic", bucket.crossedShare(), ordinary.crossedShare())
 	require.Greater(t, ordinary.crossedShare(), 2.6, "two copies, and two thirds of the producers' bytes")
+	require.InEpsilon(t, ordinary.crossedShare(), ordinary.metered/float64(ordinary.written.Load()), 0.05, "the brokers' meter")
 	require.LessOrEqual(t, bucket.crossedShare(), 0.05*ordinary.crossedShare())
 }
 
@@ -47,7 +50,7 @@ func TestBucketTopicStaysInItsZones(t *testing.T) {
 //
 //	make bench-bucket
 func BenchmarkBucket(b *testing.B) {
-	const lasting, flooding = 30 * time.Second, 6 * time.Second
+	const lasting, flooding = 25 * time.Second, 6 * time.Second
 	z := startZones(b, nil)
 	crossed := map[string]float64{}
 	for _, path := range []string{"direct", "bucket"} {
@@ -130,10 +133,11 @@ func (z zones) client(home int32, opts ...kgo.Opt) *kgo.Client {
 
 // totals are counts since the cluster's start.
 type totals struct {
-	// Bytes between zones. A connection to a proxy counts as between brokers unless it is a
-	// broker's to itself.
+	// Bytes between zones. A connection to a proxy from an unknown sender counts as between brokers.
 	betweenBrokers, ofClients int64
-	cpu                       time.Duration
+	// metered is the brokers' own count of those bytes, and direct that of the bytes without a bundle.
+	metered, direct float64
+	cpu             time.Duration
 }
 
 func (z zones) totals() totals {
@@ -146,6 +150,8 @@ func (z zones) totals() totals {
 		}
 	}
 	for _, s := range z.cluster.Nodes {
+		sum.metered += s.Metric("strandline_zone_bytes_total")
+		sum.direct += s.Metric("strandline_bucket_direct_bytes_total")
 		sum.cpu += kit.ProcessOf(z.t, s.Pid()).CPU
 	}
 	return sum
@@ -228,15 +234,18 @@ func (z zones) measure(r *zoneRun, load func(zone int, start time.Time)) {
 		workers.Go(func() { load(zone, start) })
 	}
 	workers.Wait()
-	after := z.totals()
 	r.took, r.store = time.Since(start), z.store.Counts()
-	r.totals = totals{after.betweenBrokers - before.betweenBrokers, after.ofClients - before.ofClients, after.cpu - before.cpu}
+	after := z.totals()
+	r.totals = totals{
+		after.betweenBrokers - before.betweenBrokers, after.ofClients - before.ofClients,
+		after.metered - before.metered, after.direct - before.direct, after.cpu - before.cpu,
+	}
 }
 
 // steady writes 10 MiB/s to a new topic. Each zone has a producer that writes to all partitions
 // in turn, and a consumer that reads a third of them.
 func (z zones) steady(path string, lasting time.Duration) *zoneRun {
-	z.cluster.CreateTopic(path, zonePartitions, 3, "write.path="+path)
+	z.cluster.CreateTopic(path, zonePartitions, 3, "write.path="+path, untiered)
 	r, linger := new(zoneRun), time.Duration(0)
 	if path == "bucket" {
 		linger = tunedLinger
@@ -300,7 +309,7 @@ func (z zones) steady(path string, lasting time.Duration) *zoneRun {
 // flood writes to a new bucket topic as fast as each zone's producer can, without consumers.
 func (z zones) flood(requestBytes int32, lasting time.Duration) *zoneRun {
 	topic, r := fmt.Sprint("tuned-", requestBytes), new(zoneRun)
-	z.cluster.CreateTopic(topic, zonePartitions, 3, kit.BucketTopic)
+	z.cluster.CreateTopic(topic, zonePartitions, 3, kit.BucketTopic, untiered)
 	producers := z.producers(r, topic, kgo.ProducerLinger(tunedLinger), kgo.BrokerMaxWriteBytes(requestBytes), kgo.MaxBufferedBytes(8*int(requestBytes)))
 	value := make([]byte, zoneRecordBytes)
 	z.measure(r, func(zone int, start time.Time) {
@@ -329,6 +338,8 @@ func (r *zoneRun) report(b *testing.B) {
 	b.ReportMetric(r.cpu.Seconds()/(written/1e9), "CPU-s/GB")
 	b.ReportMetric(r.crossedShare(), "crossed-B/B")
 	b.ReportMetric(float64(r.ofClients)/written, "crossed-by-clients-B/B")
+	b.ReportMetric(r.metered/written, "metered-B/B")
+	b.ReportMetric(r.direct/written, "unbundled-B/B")
 	r.request.report(b, "request")
 	r.acknowledged.report(b, "produce")
 	r.delivered.report(b, "end-to-end")
