@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -58,6 +59,10 @@ func makeCluster(t *testing.T, secure string) {
 	require.ErrorContains(t, err, "exit status 4")
 	require.Contains(t, string(out), fmt.Sprintf("port %d is in use", port))
 
+	if secure == "SECURE=0" {
+		tryBucketTopics(t, dir, port)
+	}
+
 	pasted := printed(`(?s)export STRANDLINE_.*--last 3\n`)[0]
 	out, err = exec.Command("bash", "-ec", regexp.MustCompile(`(?m)^node \d.*$`).ReplaceAllString(pasted, "")).CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -74,4 +79,21 @@ func makeCluster(t *testing.T, secure string) {
 		require.ErrorIs(t, syscall.Kill(pid, 0), syscall.ESRCH)
 	}
 	require.FileExists(t, filepath.Join(dir, "1/logs/.kafka_cleanshutdown"))
+}
+
+// tryBucketTopics runs the example of docs/bucket-topics.md against the cluster in dir.
+func tryBucketTopics(t *testing.T, dir string, port int) {
+	page, err := os.ReadFile("../../docs/bucket-topics.md")
+	require.NoError(t, err)
+	example := regexp.MustCompile(`(?m)^    export STRANDLINE_BOOTSTRAP.*\n(    .*\n)+`).Find(page)
+	cmd := exec.Command("bash", "-ec", strings.NewReplacer(
+		"bin/strandline", kit.Binary(t), "9092", strconv.Itoa(port), "9094", strconv.Itoa(port+2), "9096", strconv.Itoa(port+4),
+	).Replace(string(example)))
+	cmd.Dir = t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(cmd.Dir, "data"), 0o700))
+	require.NoError(t, os.Symlink(dir, filepath.Join(cmd.Dir, "data/cluster")))
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Regexp(t, `(?m)^2-[0-9a-f]{16}-\d+$`, string(out), "a bundle of broker 2")
+	require.NotRegexp(t, `(?m)^[13]-[0-9a-f]{16}-\d+$`, string(out))
 }
