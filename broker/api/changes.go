@@ -34,6 +34,7 @@ func (h *Handler) auditChange(c call, req kmsg.Request, resp kmsg.Response) {
 	topicChanges(req, resp, log)
 	clusterChanges(req, resp, log)
 	partitionChanges(req, resp, log)
+	queueChanges(req, resp, log)
 	accessChanges(req, resp, log)
 }
 
@@ -99,6 +100,8 @@ func clusterChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 		}
 	case *kmsg.UnregisterBrokerResponse:
 		log(resp.ErrorCode, "broker %d", req.(*kmsg.UnregisterBrokerRequest).BrokerID)
+	case *kmsg.UnregisterControllerResponse:
+		log(resp.ErrorCode, "controller %d", req.(*kmsg.UnregisterControllerRequest).ControllerID)
 	case *kmsg.AddRaftVoterResponse:
 		log(resp.ErrorCode, "voter %d", req.(*kmsg.AddRaftVoterRequest).VoterID)
 	case *kmsg.RemoveRaftVoterResponse:
@@ -110,6 +113,22 @@ func clusterChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
 					log(p.ErrorCode, "partition %s-%d, producer %d", t.Topic, p.Partition, m.ProducerID)
 				}
 			}
+		}
+	}
+}
+
+func queueChanges(req kmsg.Request, resp kmsg.Response, log changeLog) {
+	switch resp := resp.(type) {
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		req := req.(*kmsg.AlterShareGroupOffsetsRequest)
+		for i, t := range resp.Topics {
+			for j, p := range t.Partitions {
+				log(p.ErrorCode, "partition %s-%d, group %s, to offset %d", t.Topic, p.Partition, req.GroupID, req.Topics[i].Partitions[j].StartOffset)
+			}
+		}
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		for _, t := range resp.Topics {
+			log(t.ErrorCode, "topic %s, group %s", t.Topic, req.(*kmsg.DeleteShareGroupOffsetsRequest).GroupID)
 		}
 	}
 }

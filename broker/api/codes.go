@@ -118,6 +118,7 @@ const (
 	codeInvalidRegularExpression   int16 = 128
 	codeRebootstrapRequired        int16 = 129
 	codeShareSessionLimitReached   int16 = 133
+	codeControllerIDNotRegistered  int16 = 136
 )
 
 // codes maps errors to codes; the first that errors.Is finds counts.

@@ -20,6 +20,9 @@ func nameIn(req kmsg.Request, resource access.ResourceType) (string, bool) {
 		field = "TransactionalID"
 	}
 	name := reflect.ValueOf(req).Elem().FieldByName(field)
+	if !name.IsValid() && resource == access.Group {
+		name = reflect.ValueOf(req).Elem().FieldByName("GroupID") // the APIs of share groups
+	}
 	return name.String(), name.Kind() == reflect.String
 }
 

@@ -66,6 +66,8 @@ type Config struct {
 	GroupAdmin GroupAdmin
 	// Queues serves the records of share groups; nil: none are available.
 	Queues *queuecoord.Queues
+	// ShareGroups is nil where share groups are not served.
+	ShareGroups ShareGroups
 	// Broker is this node's configuration as it was started.
 	Broker config.Broker
 	// Refusals counts refused writes. It may be nil.

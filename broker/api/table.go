@@ -370,6 +370,18 @@ var table = []row{
 		serve: answer((*Handler).describeTopicPartitions),
 	},
 	{
+		API:   wire.API{Key: 76, Name: "ShareGroupHeartbeat", Min: 1, Max: 1, AdvertisedMin: 1, Flexible: 0},
+		shape: "str str i32 str? ( str )",
+		needs: readGroup.and(perItem("Describe on each topic")),
+		serve: answer(shareGroupHeartbeat),
+	},
+	{
+		API:   wire.API{Key: 77, Name: "ShareGroupDescribe", Min: 1, Max: 1, AdvertisedMin: 1, Flexible: 0},
+		shape: "( str ) i8",
+		needs: perItem("Describe on each group and its assigned topics"),
+		serve: answer(shareGroupDescribe),
+	},
+	{
 		API:   wire.API{Key: 78, Name: "ShareFetch", Min: 1, Max: 2, AdvertisedMin: 1, Flexible: 0},
 		shape: "str? str? i32 i32 i32 i32 i32 i32 i8@2- i8@2- [ uuid [ i32 [ i64 i64 ( i8 ) ] ] ] [ uuid ( i32 ) ]",
 		needs: perItem("Read on the group and each topic"),
@@ -392,6 +404,30 @@ var table = []row{
 		shape: "str? i32 uuid",
 		needs: onCluster(access.Alter),
 		serve: answer((*Handler).removeRaftVoter),
+	},
+	{
+		API:   wire.API{Key: 90, Name: "DescribeShareGroupOffsets", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "[ str [ str ( i32 ) ] ]",
+		needs: perItem("Describe on each group and topic"),
+		serve: answer(describeShareGroupOffsets),
+	},
+	{
+		API:   wire.API{Key: 91, Name: "AlterShareGroupOffsets", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "str [ str [ i32 i64 ] ]",
+		needs: readGroup.and(perItem("Read on each topic")),
+		serve: answer(alterShareGroupOffsets),
+	},
+	{
+		API:   wire.API{Key: 92, Name: "DeleteShareGroupOffsets", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "str [ str ]",
+		needs: deleteGroup.and(perItem("Read on each topic")),
+		serve: answer(deleteShareGroupOffsets),
+	},
+	{
+		API:   wire.API{Key: 94, Name: "UnregisterController", Min: 0, Max: 0, AdvertisedMin: 0, Flexible: 0},
+		shape: "i32",
+		needs: onCluster(access.Alter),
+		serve: answer(unregisterController),
 	},
 }
 

@@ -94,6 +94,37 @@ type Queue struct {
 	Retries, DeadLetters, Expired int64
 }
 
+// StoredQueue is a queue and where it belongs.
+type StoredQueue struct {
+	QueueKey
+	Queue
+}
+
+// Cut returns the queue without what it says about end and later offsets.
+func (q Queue) Cut(end cluster.Offset) Queue {
+	runs := q.Runs
+	q.Start, q.Runs = min(q.Start, end), nil
+	for _, r := range runs {
+		if r.First < end {
+			r.Last = min(r.Last, end-1)
+			q.Runs = append(q.Runs, r)
+		}
+	}
+	return q
+}
+
+// Lag counts the offsets from a decided start to end that are not done.
+func (q Queue) Lag(end cluster.Offset) int64 {
+	q = q.Cut(end)
+	lag := end - q.Start
+	for _, r := range q.Runs {
+		if r.State == RunDone {
+			lag -= r.Last - r.First + 1
+		}
+	}
+	return int64(lag)
+}
+
 // LoadQueueRequest reads a queue, and fences the saves of all earlier loads.
 type LoadQueueRequest struct {
 	QueueKey

@@ -19,7 +19,7 @@ func (n *Node) startBackup(context.Context) error {
 			p, err := n.replicas.Get(tp)
 			return p, err == nil
 		},
-		Gate: n.location, Guard: n.guard, Committed: n.groups.Committed, OffsetsTopic: groupcoord.Topic,
+		Gate: n.location, Guard: n.guard, Committed: n.groups.Committed, Queues: n.groups.AllQueues, OffsetsTopic: groupcoord.Topic,
 		Urge: n.archiver.Urge, UploadError: n.archiver.LastError, Manifested: n.sweeper.Manifested, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
 	n.flushes = &backup.Flushes{Keeper: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint}

@@ -12,12 +12,13 @@ import (
 func (n *Node) offerRecovery(context.Context) error {
 	coordinators := recovery.Coordinators{
 		Self: cluster.BrokerID(n.cfg.Broker.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint,
-		CreateTopic: n.handler.CreateGroupsTopic, OffsetsTopic: groupcoord.Topic, Restore: n.groups.Restore,
+		CreateTopic: n.handler.CreateGroupsTopic, OffsetsTopic: groupcoord.Topic, Restore: n.groups.Restore, RestoreShare: n.groups.RestoreQueues,
 	}
 	coordinators.Answer()
 	n.recoveries = recovery.NewService(recovery.ServiceConfig{
 		Broker: n.cfg.Broker, Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
 		RestoreOffsets: coordinators.RestoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now, ReplicaLimit: n.descriptors.CurrentLimit,
+		RestoreQueues: coordinators.RestoreQueues,
 		SaveRecovered: func(ctx context.Context) error { return n.flushes.SaveRecovered(ctx) },
 	})
 	n.onClose("recovery", func(context.Context) error {

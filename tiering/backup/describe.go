@@ -70,6 +70,9 @@ func topicOf(t *image.Topic, inherited map[string]string) Topic {
 // offsetsOf reads a partition of the offsets topic. CreatedMs stays 0.
 func (k *Keeper) offsetsOf(partition int32) (*Offsets, error) {
 	all := &Offsets{}
+	if err := k.cfg.Queues(partition, func(q group.StoredQueue) { all.Queues = append(all.Queues, queueOf(q)) }); err != nil {
+		return all, err
+	}
 	return all, k.cfg.Committed(partition, func(id string, o group.StoredOffset) {
 		if n := len(all.Groups); n == 0 || all.Groups[n-1].ID != id {
 			all.Groups = append(all.Groups, Group{ID: id})

@@ -39,6 +39,8 @@ type Config struct {
 	Replica   func(cluster.TopicPartition) (Replica, bool)
 	Gate      Gate
 	Guard     Guard
+	// Queues reads the queues of share groups in a partition of OffsetsTopic.
+	Queues func(partition int32, fn func(group.StoredQueue)) error
 	// Committed reads the committed offsets in a partition of OffsetsTopic.
 	Committed    func(partition int32, fn func(groupID string, o group.StoredOffset)) error
 	OffsetsTopic string

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"strandline/broker/group"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
@@ -66,6 +67,52 @@ type Topic struct {
 type Offsets struct {
 	CreatedMs int64   `json:"createdMs"`
 	Groups    []Group `json:"groups"`
+	// Queues are those of the share groups in the same partition, ordered by group.
+	Queues []Queue `json:"queues,omitempty"`
+}
+
+// Queue is a share group's state in one partition.
+type Queue struct {
+	Group     string  `json:"group"`
+	Topic     TopicID `json:"topicId"`
+	Partition int32   `json:"partition"`
+	// Start is -1 while it is undecided.
+	Start       cluster.Offset `json:"start"`
+	Runs        []Run          `json:"runs,omitempty"`
+	Retries     int64          `json:"retries,omitempty"`
+	DeadLetters int64          `json:"deadLetters,omitempty"`
+	Expired     int64          `json:"expired,omitempty"`
+}
+
+// Run is a group.Run.
+type Run struct {
+	First      cluster.Offset `json:"first"`
+	Last       cluster.Offset `json:"last"`
+	State      group.RunState `json:"state"`
+	Deliveries int16          `json:"deliveries"`
+}
+
+func queueOf(q group.StoredQueue) Queue {
+	saved := Queue{
+		Group: q.Group, Topic: TopicID(q.Topic), Partition: q.Partition, Start: q.Start,
+		Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired,
+	}
+	for _, r := range q.Runs {
+		saved.Runs = append(saved.Runs, Run(r))
+	}
+	return saved
+}
+
+// Stored returns the queue without epochs and sequence, which have no meaning in another cluster.
+func (q Queue) Stored() group.StoredQueue {
+	stored := group.StoredQueue{
+		QueueKey: group.QueueKey{Group: q.Group, Topic: cluster.TopicID(q.Topic), Partition: q.Partition},
+		Queue:    group.Queue{Start: q.Start, Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired},
+	}
+	for _, r := range q.Runs {
+		stored.Runs = append(stored.Runs, group.Run(r))
+	}
+	return stored
 }
 
 // Group is a consumer group's committed offsets.

@@ -130,7 +130,7 @@ func (k *Keeper) read(id Series, s *series) (content, error) {
 		return c, nil
 	}
 	o, err := k.offsetsOf(int32(id))
-	return contentOf(o, &o.CreatedMs, len(o.Groups) == 0), err
+	return contentOf(o, &o.CreatedMs, len(o.Groups)+len(o.Queues) == 0), err
 }
 
 // saveAll brings the series that this broker writes up to date.

@@ -15,6 +15,8 @@ const methodRestoreOffsets = "groups.restore"
 type restoredOffsets struct {
 	Group   string                  `json:"group"`
 	Offsets []group.CommitPartition `json:"offsets"`
+	// Queues takes the place of Offsets for a share group.
+	Queues []group.StoredQueue `json:"queues,omitempty"`
 }
 
 // Coordinators takes recovered offsets to the broker that coordinates their group.
@@ -30,6 +32,8 @@ type Coordinators struct {
 	OffsetsTopic string
 	// Restore gives offsets to this broker's coordinator.
 	Restore func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
+	// RestoreShare gives queues to this broker's coordinator.
+	RestoreShare func(ctx context.Context, groupID string, queues []group.StoredQueue) error
 }
 
 // Answer begins to take the offsets that other brokers send.
@@ -38,25 +42,41 @@ func (c Coordinators) Answer() {
 		if err := c.CatchUp(ctx); err != nil { // offsets of unknown topics get dropped
 			return false, err
 		}
-		return true, c.Restore(ctx, r.Group, r.Offsets)
+		return true, c.restore(ctx, r)
 	})
+}
+
+func (c Coordinators) restore(ctx context.Context, r restoredOffsets) error {
+	if len(r.Queues) > 0 {
+		return c.RestoreShare(ctx, r.Group, r.Queues)
+	}
+	return c.Restore(ctx, r.Group, r.Offsets)
+}
+
+// RestoreQueues implements ServiceConfig.RestoreQueues.
+func (c Coordinators) RestoreQueues(ctx context.Context, id string, queues []group.StoredQueue) error {
+	return c.send(ctx, restoredOffsets{Group: id, Queues: queues})
 }
 
 // RestoreOffsets implements ServiceConfig.RestoreOffsets.
 func (c Coordinators) RestoreOffsets(ctx context.Context, id string, offsets []group.CommitPartition) error {
+	return c.send(ctx, restoredOffsets{Group: id, Offsets: offsets})
+}
+
+func (c Coordinators) send(ctx context.Context, r restoredOffsets) error {
 	c.CreateTopic(ctx)
 	t, ok := c.Image().Topic(c.OffsetsTopic)
 	if !ok {
 		return group.ErrCoordinatorNotAvailable
 	}
-	leader := t.Partitions[cluster.CoordinatorPartition(id, int32(len(t.Partitions)))].Leader
+	leader := t.Partitions[cluster.CoordinatorPartition(r.Group, int32(len(t.Partitions)))].Leader
 	if leader == c.Self {
-		return c.Restore(ctx, id, offsets)
+		return c.restore(ctx, r)
 	}
 	to, ok := c.Endpoint(leader)
 	if !ok {
 		return group.ErrCoordinatorNotAvailable
 	}
-	_, err := peer.Call[bool](ctx, c.Mesh, to, methodRestoreOffsets, restoredOffsets{id, offsets})
+	_, err := peer.Call[bool](ctx, c.Mesh, to, methodRestoreOffsets, r)
 	return err
 }

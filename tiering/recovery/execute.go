@@ -12,8 +12,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"strandline/broker/group"
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 	"strandline/metadata/request"
 	"strandline/tiering/location"
 	"strandline/tiering/manifest"
@@ -25,6 +27,8 @@ const (
 	// an election, and the wait for a claim.
 	patience   = time.Minute
 	attemptMax = 20 * time.Second
+	// queuesPerCall bounds a call to a coordinator. A queue may have thousands of runs.
+	queuesPerCall = 16
 	// offsetsPerCommit keeps a commit below the largest batch of __consumer_offsets.
 	offsetsPerCommit = 200
 )
@@ -143,7 +147,7 @@ func (s *Service) apply(ctx context.Context, j *job, p *planner) error {
 			return err
 		}
 		s.cfg.Logger.Warn("topics were recovered from the object store; none of their records is deleted or compacted until you run `strandline tier resume`",
-			"topics", len(p.topics), "groups", len(p.offsets), "losses", len(p.plan.Lost))
+			"topics", len(p.topics), "groups", p.plan.Groups, "losses", len(p.plan.Lost))
 	}
 	if !p.inherits || p.plan.RestWaits {
 		return nil
@@ -213,11 +217,12 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 			})
 		}
 	}
+	work.Go(func() error { return s.restoreQueues(workCtx, j, p.queues) })
 	if err := work.Wait(); err != nil {
 		return err
 	}
 	s.hook("restored")
-	if len(p.offsets) > 0 {
+	if p.plan.Groups > 0 {
 		// Once new records exist, another recovery could not clamp the old offsets to the same ends.
 		if err := persist(ctx, anyError, func(ctx context.Context) error {
 			j.advance(0, 0)
@@ -230,6 +235,28 @@ func (s *Service) restoreTopics(ctx context.Context, j *job, p *planner) error {
 		return err
 	}
 	return s.cfg.CatchUp(ctx)
+}
+
+// restoreQueues raises the format level for share groups, and gives them their queues.
+func (s *Service) restoreQueues(ctx context.Context, j *job, groups map[string][]group.StoredQueue) error {
+	if len(groups) == 0 {
+		return nil
+	}
+	raise := request.FeatureUpdate{Name: image.VersionFeature, Level: image.GroupKindsLevel, Type: request.FeatureUpgrade}
+	if s.cfg.Metadata.Image().Level() < raise.Level {
+		if _, err := s.submit(ctx, request.UpdateFeatures{Updates: []request.FeatureUpdate{raise}}); err != nil {
+			return fmt.Errorf("the queues of share groups: %w", err)
+		}
+	}
+	for id, queues := range groups {
+		for some := range slices.Chunk(queues, queuesPerCall) {
+			if err := persist(ctx, anyError, func(ctx context.Context) error { return s.cfg.RestoreQueues(ctx, id, some) }); err != nil {
+				return fmt.Errorf("the queues of group %q: %w", id, err)
+			}
+			j.advance(0, 0)
+		}
+	}
+	return nil
 }
 
 func (s *Service) restorePartition(ctx context.Context, j *job, p *planner, t *foundTopic, part *surveyed) error {

@@ -10,7 +10,7 @@ import (
 	"strandline/tiering/backup"
 )
 
-// planOffsets takes each group's latest offsets, back to the generation whose snapshot last
+// planOffsets takes each group's latest offsets and queues, back to the generation whose snapshot last
 // had the topic. None stays past its partition's end, because new records use those offsets again.
 func (p *planner) planOffsets() {
 	byID := map[backup.TopicID]*foundTopic{}
@@ -28,22 +28,32 @@ func (p *planner) planOffsets() {
 			continue
 		}
 		for _, offsets := range b.Offsets {
+			// take returns the topic of a position that is to be restored from this object, or nil.
+			take := func(id string, topic backup.TopicID, partition int32) *foundTopic {
+				t, at := byID[topic], position{id, cluster.TopicPartition{Topic: cluster.TopicID(topic), Partition: partition}}
+				if t == nil || t.deletedMs != 0 || partition >= t.Partitions || taken[at] || t.backup != nil && t.backup.Generation > b.Generation {
+					return nil
+				}
+				if taken[at] = true; later[image.GroupMark(id)] {
+					leftOut[id] = true
+					return nil
+				}
+				p.plan.OffsetsMs = max(p.plan.OffsetsMs, offsets.CreatedMs)
+				return t
+			}
 			for _, g := range offsets.Groups {
-				deleted := later[image.GroupMark(g.ID)]
 				for _, o := range g.Offsets {
-					t, at := byID[o.Topic], position{g.ID, cluster.TopicPartition{Topic: cluster.TopicID(o.Topic), Partition: o.Partition}}
-					if t == nil || t.deletedMs != 0 || o.Partition >= t.Partitions || taken[at] || t.backup != nil && t.backup.Generation > b.Generation {
-						continue
+					if t := take(g.ID, o.Topic, o.Partition); t != nil {
+						end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).end
+						p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
+							Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,
+						})
 					}
-					if taken[at] = true; deleted {
-						leftOut[g.ID] = true
-						continue
-					}
-					end := p.partition(at.tp).end
-					p.plan.OffsetsMs = max(p.plan.OffsetsMs, offsets.CreatedMs)
-					p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
-						Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,
-					})
+				}
+			}
+			for _, q := range offsets.Queues {
+				if take(q.Group, q.Topic, q.Partition) != nil {
+					p.planQueue(q.Stored())
 				}
 			}
 		}
@@ -51,8 +61,19 @@ func (p *planner) planOffsets() {
 			later = later.with(b.Snapshot.Settled)
 		}
 	}
-	if p.plan.Groups = len(p.offsets); len(leftOut) > 0 {
+	if p.plan.Groups = len(p.offsets) + len(p.queues); len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
 		p.warn("these groups were deleted since the loss, and their offsets do not return: %s", someOf(p.plan.LeftOut.Groups, ", "))
 	}
+}
+
+// planQueue cuts a queue at its partition's end. An undecided start becomes the log start,
+// because the lost cluster may have decided it since, and left any record unfinished.
+func (p *planner) planQueue(q group.StoredQueue) {
+	part := p.partition(cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition})
+	if q.Check() != nil || q.Start == cluster.NoOffset {
+		q.Start, q.Runs = part.start, nil
+	}
+	q.Queue = q.Cut(part.end)
+	p.queues[q.Group] = append(p.queues[q.Group], q)
 }

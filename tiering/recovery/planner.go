@@ -50,6 +50,7 @@ type planner struct {
 	configs  []request.AlterConfig
 	access   []access.Row
 	offsets  map[string][]group.CommitPartition // by group
+	queues   map[string][]group.StoredQueue     // by share group
 }
 
 func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
@@ -59,6 +60,7 @@ func newPlan(v *survey, r Request, b config.Broker, store string) *planner {
 		plan:     Plan{Store: store, Topics: []PlanTopic{}, Lost: []Loss{}, Obstacles: []string{}, Warnings: []string{}},
 		counters: request.RaiseCounters{LeaderEpochs: map[cluster.TopicPartition]cluster.LeaderEpoch{}, NextProducerID: v.img.NextProducerID()},
 		offsets:  map[string][]group.CommitPartition{},
+		queues:   map[string][]group.StoredQueue{},
 	}
 	p.topicDefaults = b.TopicDefaults(p.static)
 	p.brokers = max(len(v.img.Brokers()), p.topicDefaults.Voters)

@@ -33,6 +33,8 @@ type ServiceConfig struct {
 	CatchUp func(context.Context) error
 	// RestoreOffsets gives a group those of the offsets that it lacks. It may be repeated.
 	RestoreOffsets func(ctx context.Context, groupID string, offsets []group.CommitPartition) error
+	// RestoreQueues does the same for the queues of a share group.
+	RestoreQueues func(ctx context.Context, groupID string, queues []group.StoredQueue) error
 	// SaveRecovered writes the group offsets and the snapshot to the store. It may be repeated.
 	SaveRecovered func(context.Context) error
 	Hook          func(step string) // for tests; may be nil

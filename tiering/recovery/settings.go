@@ -186,7 +186,7 @@ func (p *planner) nameRest(s settings) {
 	if p.LeaveRest {
 		remedy = ""
 	}
-	chosen := map[access.ResourceType][]string{access.Group: slices.Collect(maps.Keys(p.offsets))}
+	chosen := map[access.ResourceType][]string{access.Group: slices.AppendSeq(slices.Collect(maps.Keys(p.offsets)), maps.Keys(p.queues))}
 	for _, t := range p.topics {
 		chosen[access.Topic] = append(chosen[access.Topic], t.Name)
 	}

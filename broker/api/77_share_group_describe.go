@@ -1,0 +1,73 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/group/share"
+	"strandline/metadata/access"
+)
+
+// shareGroupDescribe shows share groups with their members.
+func shareGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
+	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
+	c.eachGroup(len(req.GroupIDs), func(i int) {
+		g, id := &resp.Groups[i], req.GroupIDs[i]
+		g.Default()
+		g.GroupID = id
+		if g.ErrorCode = mayDescribeShareGroup(h, c, id); g.ErrorCode != codeNone {
+			return
+		}
+		switch d, err := h.cfg.ShareGroups.DescribeShare(ctx, id); {
+		case err != nil:
+			if g.ErrorCode = h.groupCode(req.Key(), id, err); g.ErrorCode == codeGroupIDNotFound {
+				g.ErrorMessage = new(err.Error())
+			}
+		case !mayDescribeShared(h, c, d):
+			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group reads a topic that the client may not describe.")
+		default:
+			describeShareMembers(g, d)
+			if req.IncludeAuthorizedOperations {
+				g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
+			}
+		}
+	})
+	return resp
+}
+
+func mayDescribeShareGroup(h *Handler, c call, id string) int16 {
+	if !shareGroupsOn(h) {
+		return codeUnsupportedVersion
+	}
+	return h.check(c, access.Describe, access.Group, id)
+}
+
+func mayDescribeShared(h *Handler, c call, d share.Description) bool {
+	checked, all := map[string]bool{}, true
+	for _, m := range d.Members {
+		for _, t := range m.Assigned {
+			if !checked[t.Topic.Name] {
+				checked[t.Topic.Name] = true
+				all = h.rights(c).May(access.Describe, access.Topic, t.Topic.Name) && all
+			}
+		}
+	}
+	return all
+}
+
+func describeShareMembers(g *kmsg.ShareGroupDescribeResponseGroup, d share.Description) {
+	g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = string(d.State), d.Epoch, d.AssignmentEpoch, share.Assignor
+	for _, m := range d.Members {
+		out := kmsg.ShareGroupDescribeResponseGroupMember{
+			MemberID: m.MemberID, RackID: textOrNil(m.RackID), MemberEpoch: m.Epoch,
+			ClientID: m.Client.ID, ClientHost: m.Client.Host, SubscribedTopicNames: m.SubscribedTopics,
+		}
+		for _, t := range m.Assigned {
+			out.Assignment.TopicPartitions = append(out.Assignment.TopicPartitions,
+				kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition{TopicID: t.Topic.ID, Topic: t.Topic.Name, Partitions: t.Partitions})
+		}
+		g.Members = append(g.Members, out)
+	}
+}

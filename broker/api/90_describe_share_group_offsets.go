@@ -1,0 +1,147 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/group"
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+type (
+	shareOffsetsTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
+	shareOffsetsPartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+)
+
+// describeShareGroupOffsets shows the start offsets of share groups' queues.
+//
+// Versions: 1 adds the lag, for which the broker asks each partition's leader.
+func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.DescribeShareGroupOffsetsRequest) *kmsg.DescribeShareGroupOffsetsResponse {
+	img := h.cfg.Cluster.Image()
+	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
+	ends := endOffsets{h: h, of: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
+	var lags []func()
+	for i, asked := range req.Groups {
+		g := &resp.Groups[i]
+		g.GroupID = asked.GroupID
+		if g.ErrorCode = mayDescribeShareGroup(h, c, g.GroupID); g.ErrorCode != codeNone || asked.Topics != nil && len(asked.Topics) == 0 {
+			continue
+		}
+		stored, err := h.cfg.ShareGroups.Queues(ctx, g.GroupID)
+		if err != nil {
+			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), g.GroupID, err), new(err.Error())
+			continue
+		}
+		queues := make(map[cluster.TopicPartition]group.Queue, len(stored))
+		for _, q := range stored {
+			queues[cluster.TopicPartition{Topic: q.Topic, Partition: q.Partition}] = q.Queue
+		}
+		if asked.Topics == nil {
+			asked.Topics = shownQueues(h, c, img, stored)
+		}
+		for _, t := range asked.Topics {
+			topic, out := shareOffsetsOf(h, c, img, t)
+			g.Topics = append(g.Topics, out)
+			for j := range out.Partitions {
+				p := &out.Partitions[j]
+				q, ok := queues[cluster.TopicPartition{Topic: out.TopicID, Partition: p.Partition}]
+				if !ok || !hasPartition(topic, p.Partition) {
+					continue
+				}
+				if p.StartOffset, p.LeaderEpoch = int64(q.Start), int32(max(q.LeaderEpoch, 0)); req.Version >= 1 && q.Start >= 0 {
+					end := ends.ask(ctx, topic, p.Partition)
+					lags = append(lags, func() { setLag(p, q, end) })
+				}
+			}
+		}
+	}
+	askOffsets(ctx, h, endOffsetsVersion, ends.leaders)
+	for _, set := range lags {
+		set()
+	}
+	return resp
+}
+
+// shownQueues lists the partitions of the queues, less the topics that the client may not describe.
+func shownQueues(h *Handler, c call, img *image.Image, queues []group.StoredQueue) (topics []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) {
+	for _, q := range queues {
+		t, ok := img.TopicByID(q.Topic)
+		if !ok || !h.rights(c).Shows(access.Describe, access.Topic, t.Name) {
+			continue
+		}
+		if len(topics) == 0 || topics[len(topics)-1].Topic != t.Name {
+			topics = append(topics, kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: t.Name})
+		}
+		last := &topics[len(topics)-1]
+		last.Partitions = append(last.Partitions, q.Partition)
+	}
+	return topics
+}
+
+// shareOffsetsOf answers for a topic as if it had no queue. An unknown topic is no error.
+func shareOffsetsOf(h *Handler, c call, img *image.Image, asked kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (*image.Topic, shareOffsetsTopic) {
+	out := shareOffsetsTopic{Topic: asked.Topic}
+	topic, code := h.permittedTopic(c, access.Describe, img, false, asked.Topic, [16]byte{})
+	if code == codeNone {
+		out.TopicID = topic.ID
+	}
+	for _, n := range asked.Partitions {
+		p := shareOffsetsPartition{Partition: n, StartOffset: int64(cluster.NoOffset), Lag: -1}
+		if code == codeTopicAuthorizationFailed {
+			p.ErrorCode, p.ErrorMessage = code, usualMessage(code)
+		}
+		out.Partitions = append(out.Partitions, p)
+	}
+	return topic, out
+}
+
+func setLag(p *shareOffsetsPartition, q group.Queue, end *kmsg.ListOffsetsResponseTopicPartition) {
+	if p.ErrorCode, p.ErrorMessage = end.ErrorCode, usualMessage(end.ErrorCode); p.ErrorCode == codeNone {
+		p.Lag = q.Lag(cluster.Offset(end.Offset))
+	}
+}
+
+// usualMessage is Kafka's message for a code; nil for codeNone.
+func usualMessage(code int16) *string {
+	if code == codeNone {
+		return nil
+	}
+	return new(kerr.TypedErrorForCode(code).Description)
+}
+
+// endOffsetsVersion is the version of ListOffsets that endOffsets sends.
+const endOffsetsVersion = 7
+
+// endOffsets finds the high watermarks of partitions, each once.
+type endOffsets struct {
+	h       *Handler
+	of      map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition
+	leaders offsetErrands
+}
+
+// ask returns the result for a partition. It is final once askOffsets has run on e.leaders.
+func (e *endOffsets) ask(ctx context.Context, t *image.Topic, n int32) *kmsg.ListOffsetsResponseTopicPartition {
+	tp := cluster.TopicPartition{Topic: t.ID, Partition: n}
+	if result := e.of[tp]; result != nil {
+		return result
+	}
+	result := new(noOffset(n, codeLeaderNotAvailable))
+	e.of[tp] = result
+	item := kmsg.ListOffsetsRequestTopicPartition{Partition: n, CurrentLeaderEpoch: int32(cluster.NoLeaderEpoch), Timestamp: partition.LatestTimestamp}
+	switch leader := t.Partitions[n].Leader; {
+	case leader == cluster.BrokerID(e.h.cfg.Broker.NodeID):
+		result.ErrorCode = codeNone
+		e.h.listOffset(ctx, &kmsg.ListOffsetsRequest{Version: endOffsetsVersion, ReplicaID: -1}, t, &item, result)
+	case leader != cluster.NoBroker && e.h.cfg.AskLeader != nil:
+		req := e.leaders.add(t, n, result)
+		req.ReplicaID = -1
+		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{item}})
+	}
+	return result
+}

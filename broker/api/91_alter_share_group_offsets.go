@@ -1,0 +1,58 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+)
+
+// alterShareGroupOffsets resets queues of an empty share group to new start offsets. It
+// creates a missing group.
+func alterShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.AlterShareGroupOffsetsRequest) *kmsg.AlterShareGroupOffsetsResponse {
+	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
+	switch {
+	case !shareGroupsOn(h):
+		resp.ErrorCode = codeUnsupportedVersion
+	case req.GroupID == "":
+		resp.ErrorCode, resp.ErrorMessage = codeInvalidGroupID, usualMessage(codeInvalidGroupID)
+	default:
+		resp.ErrorCode, resp.ErrorMessage = allowGroupKinds(h)
+	}
+	if resp.ErrorCode != codeNone {
+		return resp
+	}
+	img := h.cfg.Cluster.Image()
+	var queues []group.StoredQueue
+	for _, t := range req.Topics {
+		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}
+		topic, topicCode := h.permittedTopic(c, access.Read, img, false, t.Topic, [16]byte{})
+		if topicCode == codeNone {
+			out.TopicID = topic.ID
+		}
+		for _, p := range t.Partitions {
+			code := topicCode
+			switch {
+			case code != codeNone:
+			case !hasPartition(topic, p.Partition):
+				code = codeUnknownTopicOrPartition
+			case p.StartOffset < int64(cluster.NoOffset):
+				code = codeInvalidRequest
+			default:
+				queues = append(queues, group.StoredQueue{
+					QueueKey: group.QueueKey{Topic: topic.ID, Partition: p.Partition}, Queue: group.Queue{Start: cluster.Offset(p.StartOffset)},
+				})
+			}
+			out.Partitions = append(out.Partitions,
+				kmsg.AlterShareGroupOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, ErrorMessage: usualMessage(code)})
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	if err := h.cfg.ShareGroups.ResetQueues(ctx, req.GroupID, queues); err != nil {
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(err.Error()), nil
+	}
+	return resp
+}

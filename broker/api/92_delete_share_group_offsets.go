@@ -1,0 +1,39 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+)
+
+// deleteShareGroupOffsets deletes an empty share group's queues of whole topics.
+func deleteShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.DeleteShareGroupOffsetsRequest) *kmsg.DeleteShareGroupOffsetsResponse {
+	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+	if !shareGroupsOn(h) {
+		resp.ErrorCode = codeUnsupportedVersion
+		return resp
+	}
+	img := h.cfg.Cluster.Image()
+	topics := map[cluster.TopicID]bool{}
+	for _, t := range req.Topics {
+		topic, code := h.permittedTopic(c, access.Read, img, false, t.Topic, [16]byte{})
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic, ErrorCode: code, ErrorMessage: usualMessage(code)}
+		if code == codeNone {
+			out.TopicID, topics[topic.ID] = topic.ID, true
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	had, err := h.cfg.ShareGroups.DeleteQueues(ctx, req.GroupID, topics)
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = h.groupCode(req.Key(), req.GroupID, err), new(err.Error()), nil
+	}
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; t.ErrorCode == codeNone && !had[t.TopicID] {
+			t.TopicID, t.ErrorCode, t.ErrorMessage = [16]byte{}, codeUnknownTopicOrPartition, new("There is no offset information to delete.")
+		}
+	}
+	return resp
+}

@@ -1,0 +1,30 @@
+package api
+
+import (
+	"context"
+
+	"strandline/broker/group"
+	"strandline/broker/group/share"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// ShareGroups serves the members of share groups, and the tools that manage their queues.
+// Errors are those of Groups, and ErrGroupIDNotFound for a group of another type.
+type ShareGroups interface {
+	ShareHeartbeat(ctx context.Context, groupID string, req share.HeartbeatRequest) (group.ConsumerHeartbeatResponse, error)
+	DescribeShare(ctx context.Context, groupID string) (share.Description, error)
+	// Queues returns a group's queues, in the order of topic ids and partitions.
+	Queues(ctx context.Context, groupID string) ([]group.StoredQueue, error)
+	// ResetQueues gives queues new start offsets, and creates a missing group. It also
+	// fails with ErrNonEmptyGroup.
+	ResetQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error
+	// DeleteQueues deletes the queues of topics, and says which topics had any. It also
+	// fails with ErrNonEmptyGroup.
+	DeleteQueues(ctx context.Context, groupID string, topics map[cluster.TopicID]bool) (had map[cluster.TopicID]bool, err error)
+}
+
+// shareGroupsOn reports whether the APIs of share groups are served.
+func shareGroupsOn(h *Handler) bool {
+	return h.cfg.ShareGroups != nil && groupKindOn(h, image.ShareFeature)
+}

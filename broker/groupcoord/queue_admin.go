@@ -1,0 +1,160 @@
+package groupcoord
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/internal/cluster"
+	"strandline/metadata/image"
+)
+
+// storedQueues yields the queues under a prefix of the view, less those of deleted topics.
+func storedQueues(r coordinator.Reader, img *image.Image, prefix []byte) iter.Seq2[group.StoredQueue, error] {
+	return func(yield func(group.StoredQueue, error) bool) {
+		for e, err := range r.Scan(prefix) {
+			var q group.StoredQueue
+			if err == nil {
+				q.QueueKey, err = group.ParseQueueKey(e.Key)
+			}
+			if err == nil {
+				q.Queue, err = group.ParseQueue(e.Value)
+			}
+			if _, exists := img.TopicByID(q.Topic); (exists || err != nil) && !yield(q, err) {
+				return
+			}
+		}
+	}
+}
+
+// Queues returns the committed queues of a group, in the order of topic ids and partitions.
+// It does not wait for the shard. A group that is not there has none.
+func (g *Groups) Queues(_ context.Context, groupID string) (queues []group.StoredQueue, err error) {
+	p, err := g.partition(groupID)
+	if err != nil {
+		return nil, err
+	}
+	err = g.runtime.Read(p, func(r coordinator.Reader) error {
+		for q, err := range storedQueues(r, g.cfg.Watch.Image(), group.ViewPrefix(group.QueueKind, groupID)) {
+			if err != nil {
+				return err
+			}
+			queues = append(queues, q)
+		}
+		return nil
+	})
+	return queues, translate(err)
+}
+
+// AllQueues calls fn with every committed queue in a partition of Topic, in a stable order.
+func (g *Groups) AllQueues(partition int32, fn func(group.StoredQueue)) error {
+	return g.runtime.Read(partition, func(r coordinator.Reader) error {
+		for q, err := range storedQueues(r, g.cfg.Watch.Image(), []byte{byte(group.QueueKind)}) {
+			switch {
+			case err == nil:
+				fn(q)
+			case !errors.Is(err, group.ErrMalformedRecord) && !errors.Is(err, group.ErrUnknownRecord): // an unreadable queue is not served either
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// inSteps runs step on a share group until it reports that nothing is left. Each step is
+// one batch, so a failure leaves the earlier ones done. With create, an unused id becomes
+// an empty group.
+func (g *Groups) inSteps(ctx context.Context, groupID string, create bool, step func(*shard, *shareGroup, *group.Effects) (more bool, err error)) error {
+	if err := checkGroupID(groupID); err != nil {
+		return err
+	}
+	for {
+		more := false
+		_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+			e, c, err := s.findShare(now, groupID, create)
+			fx := group.Effects{Replies: []group.Reply{{Token: token}}}
+			if err == nil {
+				more, err = step(s, c, &fx)
+			}
+			if err != nil {
+				s.refuse(tx, e, token, err)
+				return
+			}
+			if create && c.Empty() {
+				fx.Records = append(fx.Records, c.Create())
+			}
+			s.apply(tx, e, fx)
+		})
+		if err != nil || !more {
+			return err
+		}
+	}
+}
+
+// putQueues stores queues under new state epochs, and creates the group if need be. A reset
+// needs an empty group and replaces stored queues. Otherwise stored queues stay.
+func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.StoredQueue, reset bool) error {
+	return g.inSteps(ctx, groupID, true, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
+		if reset && !c.Empty() {
+			return false, group.ErrNonEmptyGroup
+		}
+		for bytes := 0; len(queues) > 0 && bytes < queueBytesMax; queues = queues[1:] {
+			given := queues[0]
+			given.Group = groupID
+			old, err := readQueue(s.reader, given.QueueKey)
+			switch {
+			case errors.Is(err, group.ErrQueueNotFound):
+				old = given.Queue
+			case err != nil && !reset:
+				return false, err
+			case !reset:
+				continue
+			}
+			q := s.newQueue(s.now, given.Start)
+			q.Runs, q.Retries, q.DeadLetters, q.Expired = given.Runs, old.Retries, old.DeadLetters, old.Expired
+			if err := q.Check(); err != nil {
+				return false, err
+			}
+			fx.Records = append(fx.Records, queueRecord(given.QueueKey, q))
+			bytes += size(fx.Records[len(fx.Records)-1:])
+		}
+		return len(queues) > 0, nil
+	})
+}
+
+// ResetQueues implements broker/api's ShareGroups.
+func (g *Groups) ResetQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error {
+	return g.putQueues(ctx, groupID, queues, true)
+}
+
+// RestoreQueues stores those of the queues that the share group lacks, even if it has
+// members. If a group of another type has taken the id, it logs that and stores nothing.
+func (g *Groups) RestoreQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error {
+	err := g.putQueues(ctx, groupID, queues, false)
+	if errors.Is(err, group.ErrGroupIDNotFound) {
+		g.cfg.Logger.Warn("a share group is not restored, because a group of another type has its id", "group", groupID)
+		return nil
+	}
+	return err
+}
+
+// DeleteQueues implements broker/api's ShareGroups.
+func (g *Groups) DeleteQueues(ctx context.Context, groupID string, topics map[cluster.TopicID]bool) (map[cluster.TopicID]bool, error) {
+	had := map[cluster.TopicID]bool{}
+	err := g.inSteps(ctx, groupID, false, func(s *shard, c *shareGroup, fx *group.Effects) (bool, error) {
+		if err := c.CheckDelete(); err != nil {
+			return false, err
+		}
+		return s.dropQueues(groupID, func(t cluster.TopicID) bool {
+			had[t] = topics[t]
+			return topics[t]
+		}, fx)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return had, nil
+}
