@@ -17,6 +17,7 @@ var walk = map[int16]walkRow{
 	27: writeMarkersRow, 43: electRow, 45: reassignRow, 46: reassignmentsRow,
 	44: incrementalRow, 55: quorumRow, 57: featuresRow, 60: clusterRow, 61: producersRow, 64: unregisterRow, 74: configResourcesRow, 75: topicPartitionsRow,
 	29: describeACLsRow, 30: createACLsRow, 31: deleteACLsRow, 48: describeQuotasRow, 49: alterQuotasRow, 50: describeCredentialsRow, 51: alterCredentialsRow,
+	76: shareHeartbeatRow, 77: shareDescribeRow, 90: describeShareOffsetsRow, 91: alterShareOffsetsRow, 92: deleteShareOffsetsRow, 94: unregisterControllerRow,
 	17: saslHandshakeRow, 36: saslAuthenticateRow,
 	80: addVoterRow, 81: removeVoterRow,
 }

@@ -172,11 +172,11 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 	v.Addr().MethodByName("Default").Call(nil)
 	own := cmp.Or(item, w.subject)
 	values := map[string]any{
-		"Topic": own, "Group": own, "TransactionalID": own, "CoordinatorKey": own, "ResourceName": own, "MemberID": "member", "Name": "name",
+		"Topic": own, "Group": own, "GroupID": own, "TransactionalID": own, "CoordinatorKey": own, "ResourceName": own, "MemberID": "member", "Name": "name",
 		"ProtocolType": "consumer", "Protocol": "range", "Type": "user", "Dir": "/absent", "Acks": 1, "Records": records("v"),
 		"TimeoutMillis": 1000, "TransactionTimeoutMillis": 10_000, "ValidateOnly": true, "NumPartitions": 1, "ReplicationFactor": 1, "Count": 2,
 		"ResourceType": 2, "ResourcePatternType": 3, "Operation": 3, "PermissionType": 3, "Principal": "User:other", "Host": "*",
-		"BrokerID": 99, "VoterID": 99, "ResponsePartitionLimit": 100, "Feature": "absent", "UpgradeType": 1, "MaxVersionLevel": 1, "Mechanism": 1,
+		"BrokerID": 99, "ControllerID": 99, "VoterID": 99, "ResponsePartitionLimit": 100, "Feature": "absent", "UpgradeType": 1, "MaxVersionLevel": 1, "Mechanism": 1,
 		"AllowAutoTopicCreation": w.subject == "shut", "CoordinatorType": w.version % 2, "SessionEpoch": -1, "ReplicaID": -1,
 		"IncludeAuthorizedOperations": true, "IncludeClusterAuthorizedOperations": true, "IncludeTopicAuthorizedOperations": true,
 		"ClientSoftwareName": "walk", "ClientSoftwareVersion": "1",
@@ -208,7 +208,7 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 
 func (w rightsWorld) fillList(f reflect.Value, name, item string) {
 	names := []string{item}
-	if slices.Contains([]string{"Topics", "TopicNames", "SubscribedTopicNames", "Groups", "CoordinatorKeys", "TransactionalIDs", "Resources"}, name) {
+	if slices.Contains([]string{"Topics", "TopicNames", "SubscribedTopicNames", "Groups", "GroupIDs", "CoordinatorKeys", "TransactionalIDs", "Resources"}, name) {
 		names = rightsNames
 	} else if f.Type().Elem().Kind() != reflect.Struct && name != "Partitions" {
 		return
@@ -226,7 +226,7 @@ func (w rightsWorld) fillList(f reflect.Value, name, item string) {
 
 // denials lists an answer's authorization errors and authorized operations, each with its place.
 func (w rightsWorld) denials(v reflect.Value, place string) (found []string) {
-	for _, field := range []string{"Topic", "Group", "Key", "TransactionalID", "ResourceName"} {
+	for _, field := range []string{"Topic", "Group", "GroupID", "Key", "TransactionalID", "ResourceName"} {
 		if f := reflect.Indirect(v.FieldByName(field)); f.Kind() == reflect.String && f.String() != "" {
 			place += f.String()
 		}
