@@ -1,11 +1,11 @@
 // Package groupcoord runs consumer groups: it joins the pure groups of each kind
-// (broker/group/classic, broker/group/consumer) and the rules of committed offsets
+// (the subpackages of broker/group), committed offsets and the queues of share groups
 // to the log that keeps them (broker/coordinator).
 //
 // Owns, for each partition of __consumer_offsets that this broker leads: the
 // in-memory groups (those with members or waiting requests); the routing of
 // requests to a group's protocol; waiting callers; group timers; the pass that
-// removes expired offsets, offsets of deleted topics and unused groups; the
+// removes expired offsets, offsets and queues of deleted topics, and unused groups; the
 // metrics for these.
 //
 // May not touch: the rules of a group, Kafka's codes, the wire, the log.
@@ -42,6 +42,8 @@
 //   - G4 A group with members is in memory wherever its partition is led.
 //   - G5 Offsets of a transaction are appended only if its marker will follow. Until
 //     then they hold off expiry, and only a client's deletion drops them.
+//   - G6 A share member learns of a partition only after its queue is committed.
+//   - G7 A queue takes saves only from its last load, and only in ascending order.
 //
 // # Errors
 //

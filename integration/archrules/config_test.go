@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -120,12 +121,17 @@ func differences(found map[string]bool, prefix string, a, b reflect.Value) {
 	for i := range a.NumField() {
 		name := prefix + a.Type().Field(i).Name
 		switch {
-		case a.Field(i).Kind() == reflect.Struct:
+		case a.Field(i).Kind() == reflect.Struct && !hasUnexported(a.Field(i).Type()):
 			differences(found, name+".", a.Field(i), b.Field(i))
 		case !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()):
 			found[name] = true
 		}
 	}
+}
+
+// hasUnexported reports whether a struct is read through its methods, and so counts as one value.
+func hasUnexported(t reflect.Type) bool {
+	return slices.ContainsFunc(reflect.VisibleFields(t), func(f reflect.StructField) bool { return !f.IsExported() })
 }
 
 // readFields are the fields that code outside package config reads, by the

@@ -41,7 +41,10 @@ func (w way) set(topic, value string) {
 
 // topicRows show the effect of every topic key.
 var topicRows = map[string]func(w way){
-	"cleanup.policy":                 cleanupPolicy,
+	"cleanup.policy": cleanupPolicy,
+
+	"errors.deadletterqueue.group.enable": deadLetterTarget,
+
 	"compression.type":               compressionType,
 	"compression.gzip.level":         levels("gzip", "1", "9"),
 	"compression.lz4.level":          levels("lz4", "9", "12"),

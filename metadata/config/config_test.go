@@ -229,7 +229,7 @@ func TestDescribe(t *testing.T) {
 		Topic:   m("cleanup.policy", "delete", "retention.ms", " 5 "),
 		Broker:  m("log.retention.ms", "6"),
 		Cluster: m("log.segment.bytes", "2097152"),
-		Static:  m("log.retention.hours", "7", "log.segment.bytes", "3145728", "remote.store.secret.access.key", "x", "group.share.max.size", "300"),
+		Static:  m("log.retention.hours", "7", "log.segment.bytes", "3145728", "remote.store.secret.access.key", "x", "share.coordinator.threads", "300"),
 	}
 	vs := DescribeTopic(l)
 	require.True(t, slices.IsSortedFunc(vs, func(a, b Value) int { return strings.Compare(a.Name, b.Name) }))
@@ -269,9 +269,9 @@ func TestDescribe(t *testing.T) {
 	require.Equal(t, "2097152", v.Value)
 	require.False(t, v.ReadOnly)
 	require.True(t, find(t, bs, "log.dirs").ReadOnly)
-	require.Equal(t, "300", find(t, bs, "group.share.max.size").Value, "set, so listed though it has no effect")
+	require.Equal(t, "300", find(t, bs, "share.coordinator.threads").Value, "set, so listed though it has no effect")
 	for _, v := range bs {
-		require.NotEqual(t, "group.share.min.session.timeout.ms", v.Name)
+		require.NotEqual(t, "share.coordinator.load.buffer.size", v.Name)
 	}
 	require.Equal(t, "false", find(t, bs, "log.remote.storage.enable").Value)
 	require.Equal(t, []Value{}, append([]Value{}, DescribeCluster(nil)...))

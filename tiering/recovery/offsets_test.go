@@ -39,3 +39,37 @@ func TestOffsetsComeFromTheLatestGenerationThatHasThem(t *testing.T) {
 	require.Equal(t, both, planned(&v.backups[1]))
 	require.Equal(t, map[string][]cluster.Offset{"a": {100}}, planned(&v.backups[0]), "the second cluster has deleted b")
 }
+
+func TestQueuesAreCutAtTheEndAndSkipNothing(t *testing.T) {
+	topic := &foundTopic{}
+	topic.ID, topic.Partitions = cluster.TopicID{1}, 1
+	id := backup.TopicID(topic.ID)
+	data, err := backup.Encode(&backup.Offsets{Queues: []backup.Queue{
+		{Group: "ahead", Topic: id, Start: 300, Retries: 2},
+		{Group: "deleted topic", Topic: backup.TopicID{2}},
+		{Group: "runs", Topic: id, Start: 200, Runs: []backup.Run{{First: 210, Last: 260, State: group.RunDone}, {First: 270, Last: 280, State: group.RunDone}}},
+		{Group: "undecided", Topic: id, Start: cluster.NoOffset},
+	}})
+	require.NoError(t, err)
+	require.EqualValues(t, 2, data[4], "older releases refuse the object")
+	saved, err := backup.Decode[backup.Offsets]("key", data)
+	require.NoError(t, err)
+	data, err = backup.Encode(&backup.Offsets{Groups: []backup.Group{{ID: "g"}}})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, data[4], "without a queue, the format stays")
+
+	v := &survey{img: image.Empty(), topics: map[cluster.TopicID]map[int32]*surveyed{}, backups: []backup.Backup{{Generation: 1, Offsets: []*backup.Offsets{saved}}}}
+	part := v.partition(cluster.TopicPartition{Topic: topic.ID})
+	part.start, part.end = 40, 250
+	p := &planner{survey: v, generation: 2, topics: []*foundTopic{topic}, queues: map[string][]group.StoredQueue{}}
+	p.planOffsets()
+	got := map[string]group.Queue{}
+	for id, queues := range p.queues {
+		got[id] = queues[0].Queue
+	}
+	require.Equal(t, map[string]group.Queue{
+		"ahead": {Start: 250, Retries: 2}, "undecided": {Start: 40},
+		"runs": {Start: 200, Runs: []group.Run{{First: 210, Last: 249, State: group.RunDone}}},
+	}, got)
+	require.Equal(t, 3, p.plan.Groups)
+}
