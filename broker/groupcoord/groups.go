@@ -92,8 +92,10 @@ func New(cfg Config) *Groups {
 }
 
 // Machine makes the state of a partition; see coordinator.Config.NewMachine.
-func (g *Groups) Machine(partition int32, _ cluster.LeaderEpoch) coordinator.Machine {
-	return newShard(g, partition)
+func (g *Groups) Machine(partition int32, epoch cluster.LeaderEpoch) coordinator.Machine {
+	s := newShard(g, partition)
+	s.leaderEpoch = epoch
+	return s
 }
 
 // Start begins to serve. It is called once, before any other method.

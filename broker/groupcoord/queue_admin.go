@@ -113,6 +113,7 @@ func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.S
 			case !reset:
 				continue
 			}
+			s.stateEpoch = max(s.stateEpoch, old.StateEpoch)
 			q := s.newQueue(s.now, given.Start)
 			q.Runs, q.Retries, q.DeadLetters, q.Expired = given.Runs, old.Retries, old.DeadLetters, old.Expired
 			if err := q.Check(); err != nil {

@@ -33,10 +33,10 @@ func readQueue(r coordinator.Reader, k group.QueueKey) (group.Queue, error) {
 	return group.ParseQueue(e.Value)
 }
 
-// newQueue makes a queue that no leader has loaded. The clock makes its state epoch
-// differ from those of earlier shards, even if the group was deleted in between.
+// newQueue makes a queue that no leader has loaded. The clock and the shard's leader epoch
+// make its state epoch differ from earlier shards', even if the group was deleted in between.
 func (s *shard) newQueue(now time.Time, start cluster.Offset) group.Queue {
-	s.stateEpoch = max(s.stateEpoch+1, now.UnixNano())
+	s.stateEpoch = max(s.stateEpoch+1, now.UnixNano()+int64(s.leaderEpoch)<<32)
 	return group.Queue{Start: start, StateEpoch: s.stateEpoch, LeaderEpoch: cluster.NoLeaderEpoch, SavedEpoch: cluster.NoLeaderEpoch}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/coordinator"
 	"strandline/broker/group"
+	"strandline/internal/cluster"
 )
 
 // Bounds of one Tick, whose records are one batch.
@@ -28,7 +29,8 @@ type shard struct {
 	now       time.Time   // of the last event
 	sweep     sweep
 	// stateEpoch is the last one given to a queue.
-	stateEpoch int64
+	stateEpoch  int64
+	leaderEpoch cluster.LeaderEpoch
 }
 
 func newShard(g *Groups, partition int32) *shard {
