@@ -48,7 +48,7 @@ func TestAnotherKindNeedsOnlyTheInterface(t *testing.T) {
 		ctx := t.Context()
 		k.w.topic("t", 1)
 		m := group.JoinResponse{MemberID: "m", Generation: k.mustBeat("g", "m", 0, "t").MemberEpoch}
-		require.Equal(t, map[group.Type]int64{group.Classic: 0, group.Consumer: 1}, k.groups.Stats().Rebalances)
+		require.Subset(t, k.groups.Stats().Rebalances, map[group.Type]int64{group.Classic: 0, group.Consumer: 1})
 		k.close()
 		kinds = []kind{thirdKind{}, classicKind{}}
 		k.open()

@@ -61,7 +61,7 @@ func TestCommitsWithoutMembersReadNothing(t *testing.T) {
 			k.reads("had")
 			require.ErrorIs(t, k.commit("had", "t", 1, j), group.ErrUnknownMember, when)
 			require.NoError(t, k.commit("had", "t", 6, group.JoinResponse{}), when)
-			require.Equal(t, 4, k.reads("had"), when)
+			require.Equal(t, 2*len(kinds), k.reads("had"), when)
 			require.Equal(t, group.ConsumerProtocol, k.list()["had"].ProtocolType, when)
 			k.reads("simple")
 			require.NoError(t, k.commit("simple", "t", 7, group.JoinResponse{}), when)
