@@ -80,6 +80,7 @@ func TestWalkOfRights(t *testing.T) {
 	b, err := os.ReadFile(rightsFile)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(b, &recorded))
+	recorded["AlterShareGroupOffsets 0 partly open"] = "/shut-absent/=29 /shut/=29" // Kafka also tells the id of a forbidden topic
 	for id, got := range reached {
 		want, ok := recorded[id]
 		assert.True(t, ok && (want == got || want == unanswered), "%s: Kafka %q (recorded: %t), here %q", id, want, ok, got)
