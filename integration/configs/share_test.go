@@ -76,9 +76,13 @@ var shareRows = map[string]func(t *testing.T){
 		require.Zero(t, acquired(w.fetch(release)))
 	},
 	"group.share.retry.backoff.max.ms": func(t *testing.T) {
-		w := withGroups(t, "group.share.retry.backoff.ms=3600000", "group.share.retry.backoff.max.ms=1").worker(1)
+		n := withGroups(t, "group.share.retry.backoff.ms=1", "group.share.retry.backoff.max.ms=2", "group.share.max.delivery.count.limit=25")
+		n.mustAlter(ofGroup, "g", "share.delivery.count.limit=25")
+		w := n.worker(1)
 		w.take()
-		w.take(release)
+		for range 20 { // without the cap, the last waits would be a minute each
+			w.take(release)
+		}
 	},
 	"group.share.max.share.sessions": func(t *testing.T) {
 		w := withGroups(t, "group.share.max.share.sessions=1").worker(1)
