@@ -38,7 +38,7 @@ func (shareKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
 	return listSets(r, group.ShareKind, group.Share, share.ProtocolType)
 }
 
-// checkFetch lets anyone find that a share group has no offsets.
+// checkFetch allows every request, because a share group has no offsets.
 func (shareKind) checkFetch(*Groups, coordinator.Reader, string, group.OffsetFetchRequest) error {
 	return nil
 }
