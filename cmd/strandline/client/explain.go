@@ -91,7 +91,7 @@ func Answered(code int16, message *string) error {
 type KafkaError struct {
 	Kafka    *kerr.Error
 	Sentence string
-	// OtherType is set if the group exists but is a share or streams group.
+	// OtherType is set if the group exists but is a share group.
 	OtherType bool
 }
 

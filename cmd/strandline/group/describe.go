@@ -49,8 +49,7 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
-// Group is one line of group describe. Only groups of the consumer protocol
-// (KIP-848) have epochs.
+// Group is one line of group describe. Classic groups have no epochs.
 type Group struct {
 	Group           string      `json:"group"`
 	Type            string      `json:"type"`
@@ -73,8 +72,8 @@ type Group struct {
 	uncommittedErr error
 }
 
-// OfConsumers is false for share and streams groups, which other requests describe.
-func (d *Group) OfConsumers() bool { return d.Type != "share" && d.Type != "streams" }
+// OfConsumers is false for share groups, which commit no offsets.
+func (d *Group) OfConsumers() bool { return d.Type != "share" }
 
 type Coordinator struct {
 	ID   int32  `json:"id"`
@@ -90,6 +89,7 @@ type Member struct {
 	Epoch            *int32       `json:"epoch,omitempty"`
 	Assignment       []Assignment `json:"assignment"`
 	TargetAssignment []Assignment `json:"targetAssignment,omitempty"`
+	Tasks            *Tasks       `json:"tasks,omitempty"`
 }
 
 type Assignment struct {
@@ -140,7 +140,7 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 	slices.Sort(names)
 	names = slices.Compact(names)
 	err = f.WithGroups(ctx, names[0], func(ctx context.Context, conn *client.Connection) (err error) {
-		if groups, failed, err = describeGroups(ctx, conn.Admin(), names); err != nil {
+		if groups, failed, err = describeGroups(ctx, conn, names); err != nil {
 			return err
 		}
 		if f.FailingOver(failed) {
@@ -176,7 +176,7 @@ func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []Gr
 
 // Describe returns one group with its members and lag. wait bounds each step of the lag.
 func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, name string) (Group, error) {
-	groups, failed, err := describeGroups(ctx, conn.Admin(), []string{name})
+	groups, failed, err := describeGroups(ctx, conn, []string{name})
 	if len(groups) == 0 {
 		return Group{}, cmp.Or(err, failed)
 	}
@@ -197,7 +197,7 @@ func withMembers(ctx context.Context, conn *client.Connection, wait time.Duratio
 			names = append(names, g.Group)
 		}
 	}
-	described, refused, err := describeEach(ctx, conn.Admin(), names)
+	described, refused, err := describeEach(ctx, conn, names)
 	for _, g := range listed {
 		if d, ok := described[g.Group]; ok {
 			groups = append(groups, d)
@@ -209,10 +209,10 @@ func withMembers(ctx context.Context, conn *client.Connection, wait time.Duratio
 	return groups
 }
 
-// describeGroups describes groups of both protocols, in the order of names. failed holds
+// describeGroups describes consumer and Streams groups, in the order of names. failed holds
 // the errors of single groups.
-func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (groups []Group, failed, err error) {
-	described, refused, err := describeEach(ctx, adm, names)
+func describeGroups(ctx context.Context, conn *client.Connection, names []string) (groups []Group, failed, err error) {
+	described, refused, err := describeEach(ctx, conn, names)
 	if err != nil {
 		return nil, nil, client.GroupError(strings.Join(names, ", "), err, "")
 	}
@@ -227,17 +227,17 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (grou
 			failed = errors.Join(failed, refused[name])
 		}
 	}
-	return groups, errors.Join(failed, missingGroups(ctx, adm, missing)), nil
+	return groups, errors.Join(failed, missingGroups(ctx, conn.Admin(), missing)), nil
 }
 
 // describeEach puts each group into described or refused, unless it fails as a whole.
-func describeEach(ctx context.Context, adm *kadm.Client, names []string) (described map[string]Group, refused map[string]error, err error) {
+func describeEach(ctx context.Context, conn *client.Connection, names []string) (described map[string]Group, refused map[string]error, err error) {
 	described, refused = map[string]Group{}, map[string]error{}
 	if len(names) == 0 { // the library would describe all groups
 		return described, refused, nil
 	}
 	// A broker without KIP-848 refuses the request: its groups are classic.
-	consumers, err := adm.DescribeConsumerGroups(ctx, names...)
+	consumers, err := conn.Admin().DescribeConsumerGroups(ctx, names...)
 	if err != nil && ctx.Err() != nil || client.ConnectionLost(client.OfOneBroker(err)) {
 		return nil, nil, client.OfOneBroker(err)
 	}
@@ -256,7 +256,7 @@ func describeEach(ctx context.Context, adm *kadm.Client, names []string) (descri
 	if len(rest) == 0 {
 		return described, refused, nil
 	}
-	classics, err := adm.DescribeGroups(ctx, rest...)
+	classics, err := conn.Admin().DescribeGroups(ctx, rest...)
 	if err != nil && len(classics) == 0 {
 		return described, refused, client.OfOneBroker(err)
 	}
@@ -273,11 +273,12 @@ func describeEach(ctx context.Context, adm *kadm.Client, names []string) (descri
 			described[name] = classicGroup(g)
 		}
 	}
+	describeStreams(ctx, conn, described, refused)
 	return described, refused, nil
 }
 
 // missingGroups returns an error for each group that was not found. It tells share
-// and streams groups from those that do not exist.
+// groups from those that do not exist.
 func missingGroups(ctx context.Context, adm *kadm.Client, names []string) (failed error) {
 	if len(names) == 0 {
 		return nil
@@ -305,7 +306,7 @@ func classicGroup(g kadm.DescribedGroup) Group {
 				set.Add(t.Topic, t.Partitions...)
 			}
 		}
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil})
+		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, nil, assignment(set), nil, nil})
 	}
 	return d
 }
@@ -317,7 +318,7 @@ func consumerGroup(g kadm.DescribedConsumerGroup) Group {
 		Coordinator: Coordinator{g.Coordinator.NodeID, g.Coordinator.Host, g.Coordinator.Port}, Members: []Member{}, Offsets: []Offset{},
 	}
 	for _, m := range g.Members {
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment)})
+		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, &m.MemberEpoch, assignment(m.Assignment), assignment(m.TargetAssignment), nil})
 	}
 	return d
 }
@@ -422,6 +423,7 @@ func (d *Group) printMembers(w *tabwriter.Writer) {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", output.Shown(m.MemberID), textOf(m.InstanceID), output.OrDash(output.Shown(m.ClientID)), m.Host, epoch, assignmentText(m.Assignment), target)
 	}
+	d.printTasks(w)
 }
 
 func textOf(s *string) string {

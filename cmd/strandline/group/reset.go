@@ -307,7 +307,7 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 	var planned []ResetOffset
 	err = c.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) (err error) {
 		adm := conn.Admin()
-		if result.IsNew, err = resettable(ctx, adm, group); err != nil {
+		if result.IsNew, err = resettable(ctx, conn, group); err != nil {
 			return err
 		}
 		// A retry keeps the plan, or --shift-by could apply twice.
@@ -326,8 +326,8 @@ func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, comm
 
 // resettable rejects a group that has members or is not a consumer group. isNew
 // reports that the group does not exist.
-func resettable(ctx context.Context, adm *kadm.Client, group string) (isNew bool, err error) {
-	described, failed, err := describeGroups(ctx, adm, []string{group})
+func resettable(ctx context.Context, conn *client.Connection, group string) (isNew bool, err error) {
+	described, failed, err := describeGroups(ctx, conn, []string{group})
 	own := (*client.KafkaError)(nil)
 	switch {
 	case err != nil:
