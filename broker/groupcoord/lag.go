@@ -10,13 +10,14 @@ import (
 	"strandline/internal/cluster"
 )
 
-// GroupOffset is a group's committed offset for a partition.
+// GroupOffset is a group's committed offset for a partition, or a share group's start offset.
 type GroupOffset struct {
 	Group, Topic string
 	TopicID      cluster.TopicID // zero: not known
 	Partition    int32
 	Offset       cluster.Offset
-	Active       bool // the group has members
+	Active       bool               // the group has members
+	Queue        *group.StoredQueue // nil unless it is a share group
 }
 
 // Offsets returns committed offsets of the groups that this broker coordinates,
@@ -54,12 +55,14 @@ func (g *Groups) Offsets(ctx context.Context, limit int) (offsets []GroupOffset,
 	}
 	for _, p := range loaded {
 		c.read(p, func(r coordinator.Reader) error {
-			for id, err := range storedIDs(r, group.OffsetKind) {
-				if err == nil && !c.seen[id] {
-					err = c.group(r, id, false)
-				}
-				if err != nil {
-					return err
+			for _, kind := range []group.ViewKind{group.OffsetKind, group.ShareKind} {
+				for id, err := range storedIDs(r, kind) {
+					if err == nil && !c.seen[id] {
+						err = c.group(r, id, false)
+					}
+					if err != nil {
+						return err
+					}
 				}
 			}
 			return nil
@@ -84,19 +87,34 @@ func (c *collection) read(partition int32, fn func(coordinator.Reader) error) {
 	}
 }
 
-// group adds a group's offsets. It fails if the limit is reached or the view
+// group adds a group's offsets and queues. It fails if the limit is reached or the view
 // cannot be read.
 func (c *collection) group(r coordinator.Reader, id string, active bool) error {
 	c.seen[id] = true
 	for o, err := range storedOffsets(r.Scan(group.ViewPrefix(group.OffsetKind, id)), nil) {
-		switch {
-		case err != nil:
-			return err
-		case len(c.offsets) >= c.limit || c.ctx.Err() != nil:
-			c.more = true
-			return context.Canceled
+		if err == nil {
+			err = c.add(GroupOffset{Group: id, Topic: o.Topic, TopicID: o.TopicID, Partition: o.Partition, Offset: o.Offset, Active: active})
 		}
-		c.offsets = append(c.offsets, GroupOffset{Group: id, Topic: o.Topic, TopicID: o.TopicID, Partition: o.Partition, Offset: o.Offset, Active: active})
+		if err != nil {
+			return err
+		}
 	}
+	img := c.g.cfg.Watch.Image()
+	for q, unreadable := range storedQueues(r, img, group.ViewPrefix(group.QueueKind, id)) {
+		if t, ok := img.TopicByID(q.Topic); ok && unreadable == nil {
+			if err := c.add(GroupOffset{Group: id, Topic: t.Name, TopicID: t.ID, Partition: q.Partition, Offset: q.Start, Active: active, Queue: &q}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *collection) add(o GroupOffset) error {
+	if len(c.offsets) >= c.limit || c.ctx.Err() != nil {
+		c.more = true
+		return context.Canceled
+	}
+	c.offsets = append(c.offsets, o)
 	return nil
 }

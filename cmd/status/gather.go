@@ -53,6 +53,7 @@ func (r *Reporter) Offer() {
 	})
 	peer.Handle(r.Mesh, logLevelMethod, peer.InterBroker|peer.Controller, r.ownLogLevel)
 	peer.Handle(r.Mesh, watermarksMethod, peer.InterBroker, r.ledWatermarks)
+	peer.Handle(r.Mesh, queuesMethod, peer.InterBroker, r.ledQueues)
 }
 
 func (s share[T]) offer(r *Reporter) {

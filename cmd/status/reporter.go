@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"strandline/broker/bundle"
+	"strandline/broker/groupcoord"
 	"strandline/broker/lifecycle"
+	"strandline/broker/queuecoord"
 	"strandline/broker/quota"
 	"strandline/broker/replicas"
 	"strandline/broker/security/audit"
@@ -72,8 +74,9 @@ type Reporter struct {
 	Replicas *replicas.Manager
 	Parts    *Parts
 
-	joined  sync.Map // the ids that FollowVoters has seen
-	traffic trafficMeter
+	joined     sync.Map // the ids that FollowVoters has seen
+	traffic    trafficMeter
+	timestamps timestamps
 }
 
 // Parts are the parts of a broker that are read only while it is serving.
@@ -95,6 +98,8 @@ type Parts struct {
 	Compactor    *tiercompaction.Compactor
 	CopyLimit    *ratelimit.Limiter
 	Quotas       *quota.Quotas
+	Groups       *groupcoord.Groups
+	Queues       *queuecoord.Queues
 
 	// Withheld says why some partitions take no writes after a restore, or returns nil.
 	Withheld func() error

@@ -31,6 +31,7 @@ var pageRights = map[string]access.Operation{
 	report.ClientsPath:      access.DescribeConfigs, // as DescribeClientQuotas
 	verify.Path:             access.Describe,
 	report.WhoamiPath:       everyCaller,
+	report.QueuesPath:       everyCaller, // it needs Describe on each group
 
 	report.MovesPath:         access.Describe, // as ListPartitionReassignments
 	report.RebalancePlanPath: access.Describe,
@@ -42,6 +43,7 @@ const everyCaller = access.AnyOperation
 var kafkaPages = map[string]page{
 	report.RecoveryPlanPath: encoded((*Reporter).recoveryPlan),
 	report.WhoamiPath:       encoded((*Reporter).whoami),
+	report.QueuesPath:       encoded((*Reporter).queues),
 	report.ExplainPath:      encoded((*Reporter).explain),
 	report.MissingPath:      encoded((*Reporter).missingRights),
 	verify.Path:             encoded((*Reporter).verifyStore),

@@ -141,6 +141,7 @@ var table = map[string][]string{
 
 	"cmd/report": {"broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
+		"broker/group", "broker/groupcoord", "broker/queue", "broker/queuecoord",
 		"broker/security/audit", "broker/security/authorizer",
 		"broker/bundle", "broker/quota", "broker/traffic",
 		"broker/admin", "broker/storage/cleaner", "broker/lifecycle", "broker/loglevel", "broker/partition", "broker/replicas", "cmd/report", "cmd/units",
@@ -150,6 +151,7 @@ var table = map[string][]string{
 		"tiering/backup", "tiering/location", "tiering/objstore", "tiering/rangecache", "tiering/remotelog", "tiering/sweep", "tiering/verify",
 	},
 	"cmd/status/metrics": {
+		"broker/group",
 		"broker/forward", "broker/quota",
 		"internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit", "broker/coordinator", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication", "broker/throttles",
 		"broker/server", "broker/txncoord", "cmd/report", "cmd/status", "internal/cluster", "metadata/image", "internal/ratelimit",

@@ -286,3 +286,31 @@ func TestGroupsWithABrokerDown(t *testing.T) {
 		return strings.Contains(cli(t, c, "group", "list"), " 30+\n") && strings.Contains(cli(t, c, "group", "describe", "--all"), "30, without 1 partition")
 	})
 }
+
+func TestShareGroupPage(t *testing.T) {
+	t.Parallel()
+	c := plain(t)
+	topic, name := agedTopic(t, c), unique(t, "workers")
+	for _, args := range [][]string{
+		{"group", "alter", name, "--config", "errors.deadletterqueue.topic.name=dlq.absent", "--config", "share.record.lock.duration.ms=60000"},
+		{"group", "reset-offsets", name, "--share", "--topic", topic, "--to", "7", "--execute"},
+		{"consume", topic, "--share", name, "--count", "2", "--exec", `[ $RECORD_ATTEMPT = 1 ] && exit 1; exit 65`},
+		{"consume", topic, "--share", name, "--count", "1", "--exec", "exit 65"},
+	} {
+		_, errOut, code := c.Node(1).CLI("", args...)
+		require.Zero(t, code, errOut)
+	}
+	b := browse(t, c.Node(1))
+	b.Open("/console/groups?q=" + name)
+	b.Reloading("#groups tbody tr", name, "Empty", "share", topic, "3 days 1 h")
+	b.Follow("#groups a", name)
+	b.Reloading("#stuck", "topic dlq.absent does not exist")
+
+	worker := c.Client(kgo.ShareGroup(name), kgo.ConsumeTopics(topic), kgo.ClientID("worker"+markup), kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
+	require.Equal(t, 1, worker.PollFetches(t.Context()).NumRecords())
+	b.Reloading("#held", "1")
+	b.See("#members tbody tr", "worker"+markup, "\t1")
+	b.See("#letters", "waiting")
+	b.See("#partitions thead", "Start", "Oldest", "Dead letters")
+	b.Shoot("queue")
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"reflect"
+	"slices"
 
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/visit"
@@ -35,11 +36,25 @@ var offsetListing = page.Listing[group.Offset]{
 	},
 }
 
+// listings returns the tables of a group. A share group has the work of its queues in
+// place of readers, and held records in place of its members' lag.
+func listings(g *group.Group) (page.Listing[group.Offset], page.Listing[member]) {
+	offsets, members := offsetListing, memberListing
+	if g.IsShare() {
+		offsets.Columns, members.Columns = slices.Clone(offsets.Columns[:6]), slices.Clone(members.Columns)
+		offsets.Columns[2].Title, offsets.Columns[5].Title, members.Columns[3].Title = "Start", "Oldest", "Held"
+		for _, title := range []string{"Held", "Retries", "Dead letters"} {
+			offsets.Columns = append(offsets.Columns, page.Column[group.Offset]{Title: title, Number: true, Wide: true})
+		}
+	}
+	return offsets, members
+}
+
 func byPartition(a, b group.Offset) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// member is a member with the lag of its partitions.
+// member is a member with the lag of its partitions, or with the records that it holds.
 type member struct {
 	group.Member
 	Lag    output.Known
@@ -65,6 +80,10 @@ func membersOf(g *group.Group) (members []member) {
 		}
 	}
 	for _, m := range g.Members {
+		if g.IsShare() {
+			members = append(members, member{Member: m, Lag: g.HeldBy(m.MemberID)})
+			continue
+		}
 		members = append(members, member{m, lag[m.MemberID], m.Epoch != nil && !reflect.DeepEqual(m.Assignment, m.TargetAssignment)})
 	}
 	return members
@@ -97,8 +116,9 @@ func show(w http.ResponseWriter, r *http.Request) {
 		page.Fail(w, r, page.Groups, err)
 		return
 	}
+	offsets, members := listings(&g)
 	v := groupView{
-		Group: summarize(&g), Partitions: page.List(r, g.Offsets, offsetListing), Members: page.List(r, membersOf(&g), memberListing),
+		Group: summarize(&g), Partitions: page.List(r, g.Offsets, offsets), Members: page.List(r, membersOf(&g), members),
 		AgesMax: group.AgesMax, ReadOnly: visit.Of(r).ReadOnly, Command: command(r, "describe", name, "--members", "--offsets"),
 	}
 	for _, o := range g.Offsets {

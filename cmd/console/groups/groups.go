@@ -9,6 +9,7 @@ import (
 
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/visit"
+	"strandline/cmd/strandline/group"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/units"
 )
@@ -16,7 +17,7 @@ import (
 //go:embed *.html
 var files embed.FS
 
-var views = page.NewViews(files, template.FuncMap{"age": age, "text": text})
+var views = page.NewViews(files, template.FuncMap{"age": age, "text": text, "held": group.HeldRecords})
 
 // Routes registers the pages.
 func Routes(mux *http.ServeMux) {

@@ -5,24 +5,31 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"strandline/broker/group"
 	"strandline/broker/groupcoord"
 	"strandline/cmd/status"
 	"strandline/internal/cluster"
+	"strandline/metadata/image"
 )
 
 var (
 	groupLag = desc("strandline_group_lag",
-		"Records of a partition that a group has not committed. The group's coordinator reports it, wherever the partition is. "+
+		"Records of a partition that a group has not committed, or that a share group has not finished. The group's coordinator reports it, wherever the partition is. "+
 			"At most metrics.partition.series.max series, groups with members first.", "group", "topic", "partition")
 	groupCommitted = desc("strandline_group_committed_offset",
-		"A group's committed offset, reported like strandline_group_lag.", "group", "topic", "partition")
+		"A group's committed offset or a share group's start offset, reported like strandline_group_lag.", "group", "topic", "partition")
 	groupActive = desc("strandline_group_active",
 		"1 if a group of strandline_group_committed_offset has members, else 0.", "group")
+	queueAge = desc("strandline_share_oldest_unfinished_seconds",
+		"Age of a share group's oldest unfinished record, by its batch's timestamp, or 0 without one. Reported like strandline_group_lag.", "group", "topic", "partition")
+	queueLetters = desc("strandline_share_dead_letters_waiting",
+		"Records that a share group has given up and that wait for its dead-letter topic. Reported like strandline_group_lag.", "group", "topic", "partition")
 )
 
 const (
@@ -34,7 +41,7 @@ const (
 
 // Lag compares what this broker's groups have committed with the ends of the logs.
 func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) prometheus.Collector {
-	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive}, func(out samples) {
+	return collector{[]*prometheus.Desc{groupLag, groupCommitted, groupActive, queueAge, queueLetters}, func(out samples) {
 		limit := int(r.Broker.PartitionSeriesMax)
 		if limit == 0 {
 			return
@@ -47,14 +54,22 @@ func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) promet
 		}
 		img := r.Meta.Image()
 		commits, active := map[cluster.TopicPartition][]groupcoord.GroupOffset{}, map[string]bool{}
+		var queues []group.StoredQueue
 		for _, o := range offsets {
 			topic, ok := img.Topic(o.Topic)
 			if !ok || !o.TopicID.IsZero() && o.TopicID != topic.ID || o.Offset < 0 || !utf8.ValidString(o.Group) {
 				continue // deleted, no position, or not a valid label
 			}
+			if active[o.Group] = o.Active; o.Queue != nil {
+				queues = append(queues, *o.Queue)
+				continue
+			}
 			tp := cluster.TopicPartition{Topic: topic.ID, Partition: o.Partition}
-			commits[tp], active[o.Group] = append(commits[tp], o), o.Active
+			commits[tp] = append(commits[tp], o)
 		}
+		var asking sync.WaitGroup
+		defer asking.Wait()
+		asking.Go(func() { out.queues(r, img, queues) })
 		ends := r.Watermarks(img, slices.Collect(maps.Keys(commits)))
 		for tp, offsets := range commits {
 			for _, o := range offsets {
@@ -65,8 +80,22 @@ func Lag(r *status.Reporter, g *groupcoord.Groups, limitHit func(string)) promet
 				}
 			}
 		}
-		for group, is := range active {
-			out.gauge(groupActive, float64(oneIf(is)), group)
+		for id, is := range active {
+			out.gauge(groupActive, float64(oneIf(is)), id)
 		}
 	}}
+}
+
+func (s samples) queues(r *status.Reporter, img *image.Image, stored []group.StoredQueue) {
+	for i, q := range r.QueueStates(context.Background(), img, stored) {
+		labels := []string{stored[i].Group, q.Topic, strconv.Itoa(int(q.Partition))}
+		s.gauge(groupCommitted, float64(q.Start), labels...)
+		s.gauge(queueLetters, float64(q.AwaitingDeadLetter), labels...)
+		if q.Lag != nil {
+			s.gauge(groupLag, float64(*q.Lag), labels...)
+		}
+		if q.OldestAgeMs != nil {
+			s.gauge(queueAge, float64(*q.OldestAgeMs)/1000, labels...)
+		}
+	}
 }

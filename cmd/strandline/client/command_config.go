@@ -238,8 +238,8 @@ func setTimeout(c *Flags, cmd *cobra.Command, value string) error {
 }
 
 func setGroup(c *Flags, cmd *cobra.Command, value string) error {
-	if cmd.Flags().Changed("partition") || cmd.Flags().Changed("last") {
-		c.Notef("warning: %s: group.id has no effect with --partition or --last", c.fileOf["group.id"])
+	if cmd.Flags().Changed("partition") || cmd.Flags().Changed("last") || cmd.Flags().Changed("share") {
+		c.Notef("warning: %s: group.id has no effect with --partition, --last or --share", c.fileOf["group.id"])
 		return nil
 	}
 	if value != "" && !cmd.Flags().Changed("group") {

@@ -91,8 +91,6 @@ func Answered(code int16, message *string) error {
 type KafkaError struct {
 	Kafka    *kerr.Error
 	Sentence string
-	// OtherType is set if the group exists but is a share group.
-	OtherType bool
 }
 
 func (e *KafkaError) Error() string { return e.Kafka.Message + ": " + e.Sentence }

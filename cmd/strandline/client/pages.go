@@ -107,6 +107,18 @@ func (conn *Connection) FirstPage(ctx context.Context, path string) (*report.Pag
 	return nil, failed
 }
 
+// PageOf reads a page that one broker must answer.
+func (conn *Connection) PageOf(ctx context.Context, broker int32, path string, into any) error {
+	page, err := askPage(ctx, conn.Broker(int(broker)), path)
+	if err != nil {
+		return err
+	}
+	if page.Status != http.StatusOK {
+		return errors.New(page.Error)
+	}
+	return json.Unmarshal(page.Body, into)
+}
+
 func askPage(ctx context.Context, broker kmsg.Requestor, path string) (*report.Page, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(api.OwnTag, []byte(path))

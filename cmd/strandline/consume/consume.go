@@ -37,7 +37,21 @@ With --group, the command joins a consumer group (classic protocol,
 cooperative-sticky). It starts at the group's committed offsets, or at --offset
 if there are none. It commits records after printing them, so each record is
 printed at least once. --exit-at-end then waits until the whole group has read
-the records that existed at the start.`
+the records that existed at the start.
+
+With --share, the command is a worker of a queue: the members of a share group
+divide the records among them. It accepts a record after printing it. A group
+that is new to the topic starts at --offset. Without that flag, a group's own
+share.auto.offset.reset counts. --exit-at-end waits until the group has finished
+the records that existed at the start.
+
+  strandline consume jobs --share workers --exec './resize "$RECORD_KEY"'
+
+--exec runs a shell command for each record, with the value on standard input.
+The output flags change that input. The environment has RECORD_TOPIC,
+RECORD_PARTITION, RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_KEY and RECORD_ATTEMPT.
+Exit status 0 accepts the record, 65 rejects it, and any other releases it for
+another attempt. 126 and 127 also stop the worker.`
 
 type consumeFlags struct {
 	*client.Flags
@@ -46,6 +60,7 @@ type consumeFlags struct {
 	count, last       int64
 	exitAtEnd, follow bool
 	group, isolation  string
+	share, exec       string
 
 	keySeparator, nullMarker, format string
 	headers                          bool
@@ -65,6 +80,9 @@ func Command(c *client.Flags) *cobra.Command {
 			if err := f.parse(cmd.Flags().Changed); err != nil {
 				return err
 			}
+			if f.share != "" {
+				return f.runShare(cmd.Context(), args[0], cmd.Flags().Changed("offset"))
+			}
 			if f.group != "" {
 				return f.runGroup(cmd.Context(), args[0])
 			}
@@ -80,6 +98,8 @@ func Command(c *client.Flags) *cobra.Command {
 	fl.BoolVar(&f.follow, "follow", false, "with --last, keep waiting for new records")
 	fl.BoolVar(&f.exitAtEnd, "exit-at-end", false, "stop after the records that existed at the start")
 	fl.StringVar(&f.group, "group", "", "read as a member of this consumer group and commit the printed records")
+	fl.StringVar(&f.share, "share", "", "work as a member of this share `GROUP` and accept the printed records")
+	fl.StringVar(&f.exec, "exec", "", "with --share, run this shell `COMMAND` for each record instead of printing it")
 	fl.StringVar(&f.keySeparator, "key-separator", "", `print the key and this text before the value ('\t' is a tab)`)
 	fl.StringVar(&f.nullMarker, "null-marker", "", "print this text for a null key or value")
 	fl.BoolVar(&f.headers, "headers", false, "start each line with the headers, as k=v,k=v and a tab")
@@ -92,7 +112,11 @@ func Command(c *client.Flags) *cobra.Command {
 
 // parse validates the flags. given reports whether a flag is on the command line.
 func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
-	switch f.isolation = strings.ToLower(f.isolation); {
+	f.isolation = strings.ToLower(f.isolation)
+	if err := f.parseShare(given); err != nil {
+		return err
+	}
+	switch {
 	case f.isolation != client.ReadUncommitted && f.isolation != client.ReadCommitted:
 		return usage.Errorf("--isolation-level %s: want %s or %s", f.isolation, client.ReadUncommitted, client.ReadCommitted)
 	case f.count < 0:

@@ -94,6 +94,8 @@ type jsonRecord struct {
 	Headers     []jsonHeader `json:"headers"`
 	KeyBase64   bool         `json:"keyBase64,omitempty"`
 	ValueBase64 bool         `json:"valueBase64,omitempty"`
+	// DeliveryCount is 1 for a share group's first attempt.
+	DeliveryCount int32 `json:"deliveryCount,omitempty"`
 }
 
 type jsonHeader struct {
@@ -114,7 +116,7 @@ func text(b []byte) (s *string, isBase64 bool) {
 }
 
 func newJSONRecord(r *kgo.Record) jsonRecord {
-	j := jsonRecord{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}}
+	j := jsonRecord{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Headers: []jsonHeader{}, DeliveryCount: r.DeliveryCount()}
 	j.Key, j.KeyBase64 = text(r.Key)
 	j.Value, j.ValueBase64 = text(r.Value)
 	for _, h := range r.Headers {

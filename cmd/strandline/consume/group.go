@@ -87,12 +87,17 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 		}
 	})
 	defer joining.Stop()
+	return f.asMember(ctx, g.cl, func() error { return g.read(ctx) })
+}
+
+// asMember runs read and then leaves the group.
+func (f *consumeFlags) asMember(ctx context.Context, cl *consumer, read func() error) error {
 	// While SIGPIPE is caught, a write to a closed pipe fails instead of ending the
 	// process, so the member can leave its group first.
 	pipe := make(chan os.Signal, 1)
 	signal.Notify(pipe, syscall.SIGPIPE)
-	err = g.cl.outcome(g.read(ctx))
-	g.leave(ctx)
+	err := cl.outcome(read())
+	f.leave(ctx, cl)
 	signal.Stop(pipe)
 	if errors.Is(err, syscall.EPIPE) {
 		_, _ = os.Stdout.WriteString("\n") // ends the process by SIGPIPE, like any other command
@@ -150,11 +155,11 @@ func (f *consumeFlags) groupEnds(ctx context.Context, topic string) (from, open 
 
 func (g *groupReader) read(ctx context.Context) error {
 	for {
-		fetches := g.poll(ctx)
+		fetches := g.poll(ctx, g.cl)
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err := g.check(fetches); err != nil {
+		if err := g.check(g.group, fetches); err != nil {
 			return err
 		}
 		if err := g.cl.deliver(fetches, func() error { return g.print(fetches) }); err != nil {
@@ -212,40 +217,40 @@ func (g *groupReader) allPrinted() bool { return g.count > 0 && g.printed >= g.c
 
 // leave leaves the group. If the request fails, the session timeout removes the
 // member.
-func (g *groupReader) leave(ctx context.Context) {
-	g.cl.AllowRebalance()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(g.Timeout, leaveTimeout))
+func (f *consumeFlags) leave(ctx context.Context, cl *consumer) {
+	cl.AllowRebalance()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(f.Timeout, leaveTimeout))
 	defer cancel()
-	_ = g.cl.LeaveGroupContext(ctx)
-	g.cl.Shutdown()
+	_ = cl.LeaveGroupContext(ctx)
+	cl.Shutdown()
 }
 
 // poll waits for records. With --exit-at-end it returns early, because other members
 // may read the last ones.
-func (g *groupReader) poll(ctx context.Context) kgo.Fetches {
-	if g.exitAtEnd {
+func (f *consumeFlags) poll(ctx context.Context, cl *consumer) kgo.Fetches {
+	if f.exitAtEnd {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, groupPollInterval)
 		defer cancel()
 	}
-	return g.cl.PollFetches(ctx)
+	return cl.PollFetches(ctx)
 }
 
 // check returns a fatal fetch error. The client library recovers from the others by
 // joining again.
-func (g *groupReader) check(fetches kgo.Fetches) error {
+func (f *consumeFlags) check(group string, fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		var k *kerr.Error
 		isKafka := errors.As(e.Err, &k)
 		switch session := (*kgo.ErrGroupSession)(nil); {
 		case errors.Is(e.Err, context.DeadlineExceeded) && !isKafka: // nothing to read for now
-		case g.FailingOver(e.Err):
+		case f.FailingOver(e.Err):
 		case errors.As(e.Err, new(*kgo.ErrDataLoss)):
 			fmt.Fprintf(os.Stderr, "strandline: %s partition %d: %v\n", e.Topic, e.Partition, e.Err)
 		case !errors.As(e.Err, &session):
 			return fmt.Errorf("reading %s partition %d: %w", e.Topic, e.Partition, e.Err)
 		case isKafka && !k.Retriable && !movedOn(k):
-			return client.GroupError(g.group, e.Err, "")
+			return client.GroupError(group, e.Err, "")
 		}
 	}
 	return nil

@@ -105,7 +105,9 @@ func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, g
 	reading.Wait()
 	for _, p := range probes {
 		for _, o := range p.offsets {
-			o.Unread = p.Unread
+			if p.AgeMs.OK || !o.Unread.AgeMs.OK { // else a queue keeps the age of its batch
+				o.Unread = p.Unread
+			}
 		}
 	}
 }

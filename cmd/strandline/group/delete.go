@@ -109,14 +109,27 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 	var deleted []deletedOffset
 	err = f.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) error {
 		adm := conn.Admin()
+		described, refused, err := describeGroups(ctx, conn, []string{group})
+		if err != nil || f.FailingOver(refused) { // the deletion reports any other refusal
+			return cmp.Or(err, refused)
+		}
+		share := len(described) > 0 && described[0].IsShare()
+		if share && slices.ContainsFunc(f.topics, func(t string) bool { return strings.Contains(t, ":") }) {
+			return usage.Errorf("%s is a share group, so its offsets are deleted by topic; give --topic without partitions", output.Shown(group))
+		}
 		if err := allPartitions(ctx, adm, set); err != nil {
 			return err
 		}
-		committed, err := adm.FetchOffsets(ctx, group)
+		committed, err := positions(ctx, conn, group, share)
 		if err != nil {
 			return client.GroupError(group, err, "")
 		}
-		answers, err := adm.DeleteOffsets(ctx, group, set)
+		var answers kadm.DeleteOffsetsResponses
+		if share {
+			answers, err = deleteQueues(ctx, adm, group, set)
+		} else {
+			answers, err = adm.DeleteOffsets(ctx, group, set)
+		}
 		if err != nil {
 			return client.GroupError(group, err, "")
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
@@ -40,10 +41,12 @@ func newGroupDescribe(c *client.Flags) *cobra.Command {
 		Long: "Show a group's state and, for each partition that it has committed or reads, the\n" +
 			"committed offset, the end of the log, the lag and the member that reads it.\n" +
 			"Partitions without a committed offset have no lag, and are named below the table.\n" +
+			"A share group also shows held records, retries, dead letters and the age of the\n" +
+			"oldest unfinished record.\n" +
 			"-o json has the members as well, one object a group.",
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args) },
 	}
-	cmd.Flags().BoolVar(&f.all, "all", false, "describe every consumer group")
+	cmd.Flags().BoolVar(&f.all, "all", false, "describe every group")
 	cmd.Flags().BoolVar(&f.members, "members", false, "show the members and their partitions")
 	cmd.Flags().BoolVar(&f.offsets, "offsets", false, "show the offsets (the default without --members)")
 	return cmd
@@ -64,6 +67,9 @@ type Group struct {
 	TotalLag        int64       `json:"totalLag"` // of the partitions with a known lag
 	// Uncommitted has what TotalLag leaves out of the topics that the group has committed or reads.
 	Uncommitted []Uncommitted `json:"uncommitted,omitempty"`
+	// Queue sums the queues of a share group. QueueError says why it is missing or incomplete.
+	Queue      *report.QueueWork `json:"queue,omitempty"`
+	QueueError string            `json:"queueError,omitempty"`
 	// Error says why the members or the offsets of a listed group are unknown.
 	Error string `json:"error,omitempty"`
 	// OffsetsErr is set if the committed offsets are unknown.
@@ -71,9 +77,6 @@ type Group struct {
 	// uncommittedErr is set if Uncommitted is unknown.
 	uncommittedErr error
 }
-
-// OfConsumers is false for share groups, which commit no offsets.
-func (d *Group) OfConsumers() bool { return d.Type != "share" }
 
 type Coordinator struct {
 	ID   int32  `json:"id"`
@@ -113,6 +116,8 @@ type Offset struct {
 	Host        *string      `json:"host"`
 	Error       string       `json:"error,omitempty"`
 	Unread      Unread       `json:"-"` // set by AddAges
+	// Queue is set for a share group. Committed is then the start offset.
+	Queue *report.QueueWork `json:"queue,omitempty"`
 }
 
 func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
@@ -134,6 +139,11 @@ func (f *groupDescribeFlags) run(ctx context.Context, names []string) error {
 
 func (f *groupDescribeFlags) showsOffsets() bool { return f.offsets || !f.members || f.JSON() }
 
+// needsLag is also true for the members of a share group, which show their held records.
+func (f *groupDescribeFlags) needsLag(groups []Group) bool {
+	return f.showsOffsets() || slices.ContainsFunc(groups, func(g Group) bool { return g.IsShare() })
+}
+
 // named describes the given groups. It waits for a failover of their coordinators and of
 // the leaders of their partitions.
 func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups []Group, failed, err error) {
@@ -146,7 +156,7 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 		if f.FailingOver(failed) {
 			return failed
 		}
-		if !f.showsOffsets() {
+		if !f.needsLag(groups) {
 			return nil
 		}
 		lost := addLag(ctx, conn, f.Timeout, groups)
@@ -155,19 +165,20 @@ func (f *groupDescribeFlags) named(ctx context.Context, names []string) (groups 
 				return g.OffsetsErr
 			}
 		}
+		addQueues(ctx, conn, lagWait(f.Flags), groups)
 		return lost
 	})
 	return groups, failed, err
 }
 
-// every describes all consumer groups. A group that is listed but cannot be described
+// every describes all groups. A group that is listed but cannot be described
 // keeps what the list says of it, with the reason.
 func (f *groupDescribeFlags) every(ctx context.Context, _ []string) (groups []Group, failed, err error) {
 	groups, failed = withListed(ctx, f.Flags, nil, nil, func(ctx context.Context, conn *client.Connection, listed []Group) []Group {
-		listed = slices.DeleteFunc(listed, func(g Group) bool { return !g.OfConsumers() })
 		listed = withMembers(ctx, conn, lagWait(f.Flags), listed)
-		if f.showsOffsets() {
+		if f.needsLag(listed) {
 			_ = addLag(ctx, conn, lagWait(f.Flags), listed) // each group says what is unknown
+			addQueues(ctx, conn, lagWait(f.Flags), listed)
 		}
 		return listed
 	})
@@ -181,6 +192,7 @@ func Describe(ctx context.Context, conn *client.Connection, wait time.Duration, 
 		return Group{}, cmp.Or(err, failed)
 	}
 	_ = addLag(ctx, conn, wait, groups) // the group says what is unknown
+	addQueues(ctx, conn, wait, groups)
 	return groups[0], nil
 }
 
@@ -209,25 +221,24 @@ func withMembers(ctx context.Context, conn *client.Connection, wait time.Duratio
 	return groups
 }
 
-// describeGroups describes consumer and Streams groups, in the order of names. failed holds
+// describeGroups describes groups of any type, in the order of names. failed holds
 // the errors of single groups.
 func describeGroups(ctx context.Context, conn *client.Connection, names []string) (groups []Group, failed, err error) {
 	described, refused, err := describeEach(ctx, conn, names)
 	if err != nil {
 		return nil, nil, client.GroupError(strings.Join(names, ", "), err, "")
 	}
-	var missing []string
 	for _, name := range names {
 		switch g, ok := described[name]; {
 		case ok:
 			groups = append(groups, g)
 		case errors.Is(refused[name], kerr.GroupIDNotFound):
-			missing = append(missing, name)
+			failed = errors.Join(failed, client.GroupError(name, kerr.GroupIDNotFound, ""))
 		default:
 			failed = errors.Join(failed, refused[name])
 		}
 	}
-	return groups, errors.Join(failed, missingGroups(ctx, conn.Admin(), missing)), nil
+	return groups, failed, nil
 }
 
 // describeEach puts each group into described or refused, unless it fails as a whole.
@@ -273,25 +284,9 @@ func describeEach(ctx context.Context, conn *client.Connection, names []string) 
 			described[name] = classicGroup(g)
 		}
 	}
+	describeShares(ctx, conn, described, refused)
 	describeStreams(ctx, conn, described, refused)
 	return described, refused, nil
-}
-
-// missingGroups returns an error for each group that was not found. It tells share
-// groups from those that do not exist.
-func missingGroups(ctx context.Context, adm *kadm.Client, names []string) (failed error) {
-	if len(names) == 0 {
-		return nil
-	}
-	listed, _ := adm.ListGroups(ctx)
-	for _, name := range names {
-		err := client.GroupError(name, kerr.GroupIDNotFound, "")
-		if g, ok := listed[name]; ok && !(&Group{Type: g.GroupType}).OfConsumers() {
-			err = &client.KafkaError{Kafka: kerr.GroupIDNotFound, Sentence: fmt.Sprintf("%s is a %s group, and this command is for consumer groups", output.Shown(name), g.GroupType), OtherType: true}
-		}
-		failed = errors.Join(failed, err)
-	}
-	return failed
 }
 
 func classicGroup(g kadm.DescribedGroup) Group {
@@ -353,7 +348,7 @@ func (f *groupDescribeFlags) printText(groups []Group) error {
 		if f.showsOffsets() {
 			g.printOffsets(w)
 		}
-		if f.members && g.Members != nil {
+		if (f.members || g.IsShare() && !f.offsets && len(g.Members) > 0) && g.Members != nil {
 			g.printMembers(w)
 		}
 		if err := cmp.Or(w.Flush(), out.Flush()); err != nil {
@@ -369,6 +364,11 @@ func (d *Group) printOffsets(w *tabwriter.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "total lag\t%s\n", d.lagText())
+	if d.IsShare() {
+		d.printQueueTotals(w)
+		d.printQueues(w)
+		return
+	}
 	if len(d.Offsets) == 0 {
 		fmt.Fprintln(w, "\nno offset is committed, and nothing is assigned")
 		return
@@ -413,6 +413,10 @@ func (d *Group) lagText() string {
 func (d *Group) printMembers(w *tabwriter.Writer) {
 	if len(d.Members) == 0 {
 		fmt.Fprintln(w, "\nno members")
+		return
+	}
+	if d.IsShare() {
+		d.printWorkers(w)
 		return
 	}
 	fmt.Fprintln(w, "\nmember\tinstance\tclient\thost\tepoch\tassignment\ttarget")

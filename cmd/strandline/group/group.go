@@ -12,11 +12,15 @@ import (
 	"strandline/cmd/strandline/usage"
 )
 
-const groupHelp = `Inspect consumer groups and change their offsets.
+const groupHelp = `Inspect groups, and change their offsets and settings.
 
 A group is a set of consumers that share the partitions of their topics. Its
 committed offset in a partition is the offset of the next record to read. Lag is
 the distance from there to the end of the log.
+
+The members of a share group divide the records instead, as workers of a queue.
+Its start offset, that of the oldest unfinished record, takes the place of the
+committed offset.
 
 Stop a group's consumers before you change its offsets. reset-offsets only shows
 its plan unless you give --execute.
@@ -26,12 +30,13 @@ its plan unless you give --execute.
   strandline group describe --all -o json
   strandline group reset-offsets billing --topic orders:0,1 --to earliest
   strandline group reset-offsets billing --all-topics --by-duration 2h --execute
+  strandline group alter workers --config share.delivery.count.limit=3
   strandline group delete-offsets billing --topic orders`
 
 func Command(c *client.Flags) *cobra.Command {
-	cmd := usage.ParentOf(&cobra.Command{Use: "group", Short: "List, describe, reset and delete consumer groups", Long: groupHelp})
+	cmd := usage.ParentOf(&cobra.Command{Use: "group", Short: "List, describe, configure, reset and delete groups", Long: groupHelp})
 	c.AddTo(cmd)
-	cmd.AddCommand(newGroupList(c), newGroupDescribe(c), newGroupReset(c), newGroupDelete(c), newGroupDeleteOffsets(c))
+	cmd.AddCommand(newGroupList(c), newGroupDescribe(c), newGroupReset(c), newGroupDelete(c), newGroupDeleteOffsets(c), newGroupConfigs(c), newGroupAlter(c))
 	return cmd
 }
 

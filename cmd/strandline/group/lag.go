@@ -65,7 +65,7 @@ func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 		members map[string][]Member
 	)
 	asking.Go(func() { members = membersOf(ctx, conn, wait, groups) })
-	commits := conn.Admin().FetchManyOffsets(fetching, namesOf(groups)...)
+	commits, starts := fetchPositions(fetching, conn, groups)
 	asking.Wait()
 	partitions, reads := kadm.TopicsSet{}, map[string]kadm.TopicsSet{}
 	for i := range groups {
@@ -101,6 +101,9 @@ func addLag(ctx context.Context, conn *client.Connection, wait time.Duration, gr
 		if g.OffsetsErr == nil {
 			g.addOffsets(commits[g.Group].Fetched, ends)
 		}
+		if g.IsShare() {
+			g.setQueueLag(starts[g.Group].Lag)
+		}
 		if g.Members = members[g.Group]; len(reads[g.Group]) > 0 {
 			g.Uncommitted, g.uncommittedErr = uncommitted[g.Group], unknown
 		}
@@ -113,7 +116,7 @@ func membersOf(ctx context.Context, conn *client.Connection, wait time.Duration,
 	members := map[string][]Member{}
 	var listed []Group
 	for _, g := range groups {
-		if members[g.Group] = g.Members; g.Members == nil && g.Error == "" && g.State != "Empty" && g.OfConsumers() {
+		if members[g.Group] = g.Members; g.Members == nil && g.Error == "" && g.State != "Empty" {
 			listed = append(listed, g)
 		}
 	}

@@ -40,7 +40,9 @@ JSON works too: the output of -o json, or
   {"partitions":[{"topic":"orders","partition":0,"offset":42}]}
 
 An offset outside the log is moved to the nearest end, with a note. The group
-must have no members. A group that does not exist is created.`
+must have no members. A group that does not exist is created, as a share group
+with --share. A share group delivers every record from its new offset on, also
+those that it had finished.`
 
 // Reset holds the flags of group reset-offsets that choose the partitions and their new
 // offsets. Exactly one target is set.
@@ -48,6 +50,7 @@ type Reset struct {
 	*client.Flags
 	Topics    []string
 	AllTopics bool
+	Share     bool // a new group is a share group
 
 	To         string
 	Shift      bool // by ShiftBy, which may be 0
@@ -93,6 +96,7 @@ func newGroupReset(c *client.Flags) *cobra.Command {
 	fl.StringVar(&f.ByDuration, "by-duration", "", "the first record of that age or younger, as in 90m, 7d or PT36H")
 	fl.BoolVar(&f.ToCurrent, "to-current", false, "the committed offset, or the end of the log if there is none")
 	fl.StringVar(&f.FromFile, "from-file", "", "read the offsets from this file (-: standard input)")
+	fl.BoolVar(&f.Share, "share", false, "create a share group if the group does not exist")
 	fl.BoolVar(&execute, "execute", false, "commit the new offsets")
 	fl.BoolVar(&dryRun, "dry-run", false, "only show the new offsets (the default)")
 	usage.CompleteWith(cmd, "to", "earliest", "beginning", "latest", "end")
@@ -113,6 +117,7 @@ type partitionBounds struct {
 // has committed.
 type resetRule struct {
 	partitions kadm.TopicsSet
+	share      bool         // the offsets are a share group's start offsets
 	millis     output.Known // records of this time or later are asked for
 	offset     func(b partitionBounds) (offset int64, note string, err error)
 }
@@ -284,6 +289,7 @@ func (f *Reset) run(ctx context.Context, group string, commit bool) (result Rese
 	if err != nil {
 		return result, err
 	}
+	rule.share = f.Share
 	set, err := topicPartitions(f.Topics)
 	switch {
 	case err != nil:
@@ -306,37 +312,38 @@ func (f *Reset) run(ctx context.Context, group string, commit bool) (result Rese
 func (r *resetRule) run(ctx context.Context, c *client.Flags, group string, commit bool) (result ResetResult, err error) {
 	var planned []ResetOffset
 	err = c.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) (err error) {
-		adm := conn.Admin()
-		if result.IsNew, err = resettable(ctx, conn, group); err != nil {
+		if result.IsNew, err = r.resettable(ctx, conn, group); err != nil {
 			return err
 		}
 		// A retry keeps the plan, or --shift-by could apply twice.
 		if planned == nil {
-			if planned, result.Skipped, err = r.plan(ctx, adm, group); err != nil {
+			if planned, result.Skipped, err = r.plan(ctx, conn, group); err != nil {
 				return err
 			}
 		}
 		if result.Offsets = planned; commit {
-			result.Offsets, result.Failed, err = execute(ctx, adm, group, planned)
+			result.Offsets, result.Failed, err = r.execute(ctx, conn, group, planned)
 		}
 		return err
 	})
 	return result, err
 }
 
-// resettable rejects a group that has members or is not a consumer group. isNew
-// reports that the group does not exist.
-func resettable(ctx context.Context, conn *client.Connection, group string) (isNew bool, err error) {
+// resettable rejects a group that has members, and learns whether it is a share group.
+// isNew reports that the group does not exist.
+func (r *resetRule) resettable(ctx context.Context, conn *client.Connection, group string) (isNew bool, err error) {
 	described, failed, err := describeGroups(ctx, conn, []string{group})
-	own := (*client.KafkaError)(nil)
 	switch {
 	case err != nil:
 		return false, err
-	case len(described) == 0 && errors.Is(failed, kerr.GroupIDNotFound) && errors.As(failed, &own) && !own.OtherType:
+	case len(described) == 0 && errors.Is(failed, kerr.GroupIDNotFound):
 		return true, nil
 	case len(described) == 0:
 		return false, failed
+	case r.share && !described[0].IsShare():
+		return false, fmt.Errorf("%s is a %s group; leave out --share", output.Shown(group), described[0].Type)
 	}
+	r.share = described[0].IsShare()
 	if g := described[0]; g.State != "Empty" {
 		return false, &client.KafkaError{Kafka: kerr.NonEmptyGroup, Sentence: fmt.Sprintf(
 			"group %s is %s with %s, and its offsets can be reset only while it has none; stop its consumers first, %s names them",
@@ -346,8 +353,9 @@ func resettable(ctx context.Context, conn *client.Connection, group string) (isN
 }
 
 // plan finds the new offset of each partition, and the partitions that stay without one.
-func (r *resetRule) plan(ctx context.Context, adm *kadm.Client, group string) (resets []ResetOffset, skipped []Uncommitted, err error) {
-	committed, err := adm.FetchOffsets(ctx, group)
+func (r *resetRule) plan(ctx context.Context, conn *client.Connection, group string) (resets []ResetOffset, skipped []Uncommitted, err error) {
+	adm := conn.Admin()
+	committed, err := positions(ctx, conn, group, r.share)
 	if err != nil {
 		return nil, nil, client.GroupError(group, err, "")
 	}
@@ -426,14 +434,20 @@ func committedPartitions(committed kadm.OffsetResponses) (set kadm.TopicsSet) {
 
 // execute commits the offsets. It returns those that succeeded, and the errors of
 // the rest in failed.
-func execute(ctx context.Context, adm *kadm.Client, group string, resets []ResetOffset) (done []ResetOffset, failed, err error) {
+func (r *resetRule) execute(ctx context.Context, conn *client.Connection, group string, resets []ResetOffset) (done []ResetOffset, failed, err error) {
 	offsets := kadm.Offsets{}
 	for _, r := range resets {
 		offsets.AddOffset(r.Topic, r.Partition, r.New, -1)
 	}
-	answers, err := adm.CommitOffsets(ctx, group, offsets)
+	var answers kadm.OffsetResponses
+	if r.share {
+		answers, err = conn.SetQueueStarts(ctx, group, offsets)
+	} else {
+		answers, err = conn.Admin().CommitOffsets(ctx, group, offsets)
+		err = client.GroupError(group, err, "")
+	}
 	if err != nil {
-		return nil, nil, client.GroupError(group, err, "")
+		return nil, nil, err
 	}
 	var why output.Failures
 	for _, r := range resets {

@@ -1,0 +1,37 @@
+package report
+
+// QueuesPath describes the queues of share groups. Only their coordinator answers it, on its
+// Kafka listeners. The parameter group may repeat, and the page has a Queues for each.
+const QueuesPath = "/groups/queues"
+
+// Queues lists the queues of a share group that have a start offset.
+type Queues []Queue
+
+// Queue is the state of a share group in one partition.
+type Queue struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Start     int64  `json:"startOffset"`
+	// Lag counts the unfinished offsets. It is nil if the leader did not answer, and Held
+	// is then unknown too.
+	Lag *int64 `json:"lag"`
+	QueueWork
+}
+
+// QueueWork says what happens to the records of one or more queues.
+type QueueWork struct {
+	// OldestAgeMs is the age of the oldest unfinished record: 0 without one, nil if unknown.
+	OldestAgeMs *int64 `json:"oldestUnfinishedAgeMs"`
+	// Held counts the locked records by member id.
+	Held map[string]int64 `json:"held"`
+	// These records wait for another attempt, or for the dead-letter topic.
+	AwaitingRetry      int64 `json:"awaitingRetry"`
+	AwaitingDeadLetter int64 `json:"awaitingDeadLetter"`
+	// These count since the queue's creation or reset. Expired records left the log unfinished.
+	Retries     int64 `json:"retries"`
+	DeadLetters int64 `json:"deadLetters"`
+	Expired     int64 `json:"expired"`
+	// DeadLetterError says why dead letters wait, and SaveError why nothing is delivered.
+	DeadLetterError string `json:"deadLetterError,omitempty"`
+	SaveError       string `json:"saveError,omitempty"`
+}

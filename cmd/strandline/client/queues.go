@@ -1,0 +1,98 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// QueueStarts is the start offsets of a share group, in the form of committed offsets. A start
+// offset is the first one that is unfinished, or negative if none has been chosen.
+type QueueStarts struct {
+	kadm.FetchOffsetsResponse
+	// Lag has the partitions for which the coordinator knows it.
+	Lag map[string]map[int32]int64
+}
+
+// FetchQueueStarts has an entry for each group. Unlike the library's call, it keeps the
+// other answers when a group is denied.
+func (conn *Connection) FetchQueueStarts(ctx context.Context, groups ...string) map[string]QueueStarts {
+	req, all := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), map[string]QueueStarts{}
+	fail := func(group string, err error) {
+		all[group] = QueueStarts{FetchOffsetsResponse: kadm.FetchOffsetsResponse{Group: group, Err: err}}
+	}
+	for _, g := range groups {
+		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g})
+		fail(g, kerr.CoordinatorNotAvailable)
+	}
+	if len(groups) == 0 {
+		return all
+	}
+	for _, shard := range conn.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			for _, g := range shard.Req.(*kmsg.DescribeShareGroupOffsetsRequest).Groups {
+				fail(g.GroupID, shard.Err)
+			}
+			continue
+		}
+		for _, g := range shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
+			s := QueueStarts{kadm.FetchOffsetsResponse{Group: g.GroupID, Fetched: kadm.OffsetResponses{}, Err: kerr.ErrorForCode(g.ErrorCode)}, map[string]map[int32]int64{}}
+			for _, t := range g.Topics {
+				s.Lag[t.Topic] = map[int32]int64{}
+				for _, p := range t.Partitions {
+					s.Fetched.Add(kadm.OffsetResponse{
+						Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: p.StartOffset, LeaderEpoch: -1}, Err: kerr.ErrorForCode(p.ErrorCode),
+					})
+					if p.ErrorCode == 0 && p.Lag >= 0 {
+						s.Lag[t.Topic][p.Partition] = p.Lag
+					}
+				}
+			}
+			all[g.GroupID] = s
+		}
+	}
+	return all
+}
+
+// SetQueueStarts sets the start offsets of a share group without members. It creates a
+// group that does not exist.
+func (conn *Connection) SetQueueStarts(ctx context.Context, group string, starts kadm.Offsets) (answers kadm.OffsetResponses, _ error) {
+	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	req.GroupID = group
+	for topic, partitions := range starts {
+		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
+		for p, o := range partitions {
+			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p, StartOffset: o.At})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return nil, GroupError(group, err, "")
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			answers.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition}, Err: kerr.ErrorForCode(p.ErrorCode)})
+		}
+	}
+	return answers, GroupError(group, kerr.ErrorForCode(resp.ErrorCode), *cmp.Or(resp.ErrorMessage, new(string)))
+}
+
+// GroupConfigs returns all settings of a group, which need not exist.
+func (conn *Connection) GroupConfigs(ctx context.Context, group string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}}
+	resp, err := req.RequestWith(ctx, conn)
+	if err == nil && len(resp.Resources) != 1 {
+		err = errors.New("missing from the broker's answer")
+	}
+	if err != nil {
+		return nil, GroupError(group, err, "")
+	}
+	r := resp.Resources[0]
+	return r.Configs, GroupError(group, kerr.ErrorForCode(r.ErrorCode), *cmp.Or(r.ErrorMessage, new(string)))
+}

@@ -1,0 +1,67 @@
+package consume
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	// exitReject is EX_DATAERR of sysexits.h.
+	exitReject = 65
+	// A shell exits with these if it cannot run or find a program.
+	exitCannotRun, exitNotFound = 126, 127
+	// keyBytesMax keeps RECORD_KEY well within the limits of an environment.
+	keyBytesMax = 32 << 10
+)
+
+// execute runs --exec for a record. A failure that every record would meet ends the
+// worker, which would otherwise use up the attempts of the whole queue.
+func (w *worker) execute(r *kgo.Record) verdict {
+	cmd := exec.Command("/bin/sh", "-c", w.exec) //nolint:noctx // a signal lets the command finish
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.Env = bytes.NewReader(w.input(r)), os.Stdout, os.Stderr, environment(r)
+	cmd.WaitDelay = writeGrace // a process in the background may keep the input open
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		return verdict{err: fmt.Errorf("--exec: %w", err)}
+	}
+	status, outcome := kgo.AckRelease, "released"
+	switch code := cmd.ProcessState.ExitCode(); {
+	case code == 0:
+		return verdict{status: kgo.AckAccept}
+	case code == exitCannotRun || code == exitNotFound:
+		return verdict{err: fmt.Errorf("--exec: the shell cannot run the command (exit status %d); the record is released", code)}
+	case cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGPIPE:
+		return verdict{err: fmt.Errorf("--exec: %w", syscall.EPIPE)}
+	case code == exitReject:
+		status, outcome = kgo.AckReject, "rejected"
+	}
+	w.Notef("%s %s partition %d offset %d after attempt %d: %s", outcome, r.Topic, r.Partition, r.Offset, r.DeliveryCount(), cmd.ProcessState)
+	return verdict{status: status}
+}
+
+// input is the record's value, or what the output flags make of the record.
+func (w *worker) input(r *kgo.Record) []byte {
+	if !w.JSON() && w.formatter == nil && !w.headers && w.keySeparator == "" {
+		return w.orNullMarker(r.Value)
+	}
+	var text bytes.Buffer
+	out := bufio.NewWriter(&text)
+	_, _ = w.printRecord(out, r), out.Flush() // a buffer takes every write
+	return text.Bytes()
+}
+
+func environment(r *kgo.Record) []string {
+	env := slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "RECORD_KEY=") })
+	if r.Key != nil && len(r.Key) <= keyBytesMax && !bytes.Contains(r.Key, []byte{0}) {
+		env = append(env, "RECORD_KEY="+string(r.Key))
+	}
+	return append(env, "RECORD_TOPIC="+r.Topic, fmt.Sprint("RECORD_PARTITION=", r.Partition), fmt.Sprint("RECORD_OFFSET=", r.Offset),
+		fmt.Sprint("RECORD_TIMESTAMP=", r.Timestamp.UnixMilli()), fmt.Sprint("RECORD_ATTEMPT=", r.DeliveryCount()))
+}

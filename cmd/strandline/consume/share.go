@@ -1,0 +1,304 @@
+package consume
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+)
+
+const (
+	// shareRecordsMax is how many records a worker that prints holds at once.
+	shareRecordsMax = 500
+	// shareFetchWait is short, because a worker asks its brokers in turn. Otherwise it would
+	// hold records that it has not begun with.
+	shareFetchWait = 100 * time.Millisecond
+	// writeGrace is how long a blocked write may delay the end after a signal.
+	writeGrace = time.Second
+)
+
+// parseShare refuses the flags that a share group has no use for.
+func (f *consumeFlags) parseShare(given func(flag string) bool) error {
+	switch {
+	case given("share") && f.share == "", given("exec") && f.exec == "":
+		return usage.Errorf("--share and --exec want a value that is not empty")
+	case f.share == "" && f.exec != "":
+		return usage.Errorf("--exec goes with --share")
+	case f.share == "":
+		return nil
+	case given("isolation-level") || f.isolation == client.ReadCommitted:
+		return usage.Errorf("--isolation-level does not go with --share, because the group has one level; set it with `strandline group alter %s --config share.isolation.level=%s`",
+			output.ShellWord(f.share), f.isolation)
+	}
+	for _, flag := range []string{"group", "partition", "last", "follow"} {
+		if given(flag) {
+			return usage.Errorf("--%s does not go with --share, because the share group chooses the records", flag)
+		}
+	}
+	return nil
+}
+
+// worker is one run of consume --share. One goroutine sends all acknowledgements, because
+// the client library may send one twice if it overtakes a renewal.
+type worker struct {
+	*consumeFlags
+	topic   string
+	cl      *consumer
+	out     *bufio.Writer
+	handled int64
+	refused atomic.Pointer[error] // an acknowledgement's error, since the last flush
+}
+
+// runShare works as a member of --share. chosen says that --offset is on the command line.
+func (f *consumeFlags) runShare(ctx context.Context, topic string, chosen bool) error {
+	var spans map[int32]span
+	err := f.WithGroups(ctx, f.share, func(ctx context.Context, conn *client.Connection) (err error) {
+		if spans, err = f.spans(ctx, conn.Admin(), topic); err != nil {
+			return err
+		}
+		return f.beginQueues(ctx, conn, topic, spans, chosen)
+	})
+	if err != nil {
+		return err
+	}
+	w, records := &worker{consumeFlags: f, topic: topic, out: bufio.NewWriter(os.Stdout)}, min(cmp.Or(f.count, shareRecordsMax), shareRecordsMax)
+	if f.exec != "" {
+		records = 1
+	}
+	ctx, w.cl, err = f.newConsumer(ctx, topic,
+		kgo.ShareGroup(f.share), kgo.ConsumeTopics(topic), kgo.ShareMaxRecords(int32(records)), kgo.ShareMaxRecordsStrict(), kgo.FetchMaxWait(shareFetchWait),
+		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+			if err := results.Error(); err != nil {
+				w.refused.Store(&err)
+			}
+		}))
+	if err != nil {
+		return err
+	}
+	return f.asMember(ctx, w.cl, func() error { return w.read(ctx, spans) })
+}
+
+// beginQueues makes a group that is new to the topic start at --offset. Brokers would start it
+// at the end. A group's own share.auto.offset.reset counts, unless the user chose an offset.
+func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection, topic string, spans map[int32]span, chosen bool) error {
+	group := output.Shown(f.share)
+	if begun, err := f.hasBegun(ctx, conn, topic); err != nil || begun {
+		if begun && chosen {
+			f.Notef("group %s has already begun topic %s, so --offset has no effect; `strandline group reset-offsets` moves it", group, topic)
+		}
+		return err
+	}
+	// The client library would try to join a group of another type for ever.
+	if listed, _ := conn.Admin().ListGroups(ctx); listed[f.share].Group != "" && listed[f.share].GroupType != "share" {
+		return client.KafkaErrorf(kerr.GroupIDNotFound, "%s is a %s group; give --share another name", group, listed[f.share].GroupType)
+	}
+	leftToGroup := func(why string) {
+		f.Notef("warning: %s, so its share.auto.offset.reset decides where it begins topic %s, by default at the end. To get the older records, stop its members and run `%s`",
+			why, topic, f.Command("group reset-offsets "+output.ShellWord(f.share)+" --topic "+topic+" --to earliest --execute"))
+	}
+	if !chosen {
+		configs, err := conn.GroupConfigs(ctx, f.share)
+		if errors.Is(err, kerr.GroupAuthorizationFailed) {
+			leftToGroup("--offset is not given and you may not read the settings of group " + group)
+			return nil
+		}
+		if err != nil || slices.ContainsFunc(configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return c.Name == "share.auto.offset.reset" && c.Source != kmsg.ConfigSourceDefaultConfig
+		}) {
+			return err
+		}
+	}
+	var starts kadm.Offsets
+	for p, s := range spans {
+		starts.AddOffset(topic, p, min(s.from, s.end), -1)
+	}
+	answers, err := conn.SetQueueStarts(ctx, f.share, starts)
+	if !errors.Is(err, kerr.NonEmptyGroup) {
+		return cmp.Or(err, client.GroupError(f.share, answers.Error(), ""))
+	}
+	begun, err := f.hasBegun(ctx, conn, topic) // another worker may have been quicker
+	if err == nil && !begun {
+		leftToGroup("group " + group + " has members")
+	}
+	return err
+}
+
+// hasBegun reports whether the group has a start offset in any partition of the topic.
+func (f *consumeFlags) hasBegun(ctx context.Context, conn *client.Connection, topic string) (bool, error) {
+	starts := conn.FetchQueueStarts(ctx, f.share)[f.share]
+	for _, o := range starts.Fetched[topic] {
+		if o.Err != nil || o.At >= 0 { // only a partition with a start can have an error
+			return true, nil
+		}
+	}
+	if errors.Is(starts.Err, kerr.GroupIDNotFound) {
+		return false, nil
+	}
+	return false, client.GroupError(f.share, starts.Err, "")
+}
+
+func (w *worker) read(ctx context.Context, spans map[int32]span) error {
+	var asked time.Time
+	moved, left := time.Now(), int64(-1)
+	for {
+		fetches := w.poll(ctx, w.cl)
+		if ctx.Err() != nil {
+			return nil // leaving releases the records
+		}
+		if err := w.check(w.share, fetches); err != nil {
+			return err
+		}
+		err := w.cl.deliver(fetches, func() error { return w.work(ctx, fetches.Records()) })
+		last := err != nil || ctx.Err() != nil || w.count > 0 && w.handled >= w.count
+		if unconfirmed := w.flush(ctx); unconfirmed != nil {
+			unconfirmed = fmt.Errorf("group %s did not confirm the last acknowledgements, so their records may be delivered again: %w", output.Shown(w.share), unconfirmed)
+			if last {
+				return errors.Join(err, unconfirmed)
+			}
+			w.Notef("warning: %s", client.Explain(unconfirmed))
+		}
+		if last {
+			return err
+		}
+		if fetches.NumRecords() > 0 {
+			moved = time.Now()
+		}
+		if !w.exitAtEnd || time.Since(asked) < groupPollInterval {
+			continue
+		}
+		asked = time.Now()
+		switch unfinished, known := w.unfinished(ctx, spans); {
+		case known && unfinished == 0:
+			return nil
+		case known && unfinished != left:
+			moved, left = asked, unfinished
+		case asked.Sub(moved) > w.Timeout:
+			return client.KafkaErrorf(kerr.RequestTimedOut, "group %s has unfinished records, but made no progress for %s; see `strandline group describe %s`, or raise --timeout",
+				output.Shown(w.share), w.Timeout, output.ShellWord(w.share))
+		}
+	}
+}
+
+// unfinished returns the lag of the partitions in which the group has yet to pass the span's end.
+func (w *worker) unfinished(ctx context.Context, spans map[int32]span) (lag int64, known bool) {
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
+	defer cancel()
+	starts := w.cl.FetchQueueStarts(ctx, w.share)[w.share]
+	for p, s := range spans {
+		start, ok := starts.Fetched.Lookup(w.topic, p)
+		switch {
+		case s.end == 0:
+		case !ok || start.Err != nil || start.At < 0:
+			return 0, false
+		case start.At < s.end:
+			lag += max(starts.Lag[w.topic][p], 1)
+		}
+	}
+	return lag, true
+}
+
+// verdict is the outcome for one record. An error ends the worker.
+type verdict struct {
+	status kgo.AckStatus
+	err    error
+}
+
+// work handles the records in order, and renews the locks of those that are left. It
+// acknowledges every record, since the next poll would accept the others.
+func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
+	defer w.cl.MarkAcks(kgo.AckRelease, slices.Clone(records)...) // it changes no earlier verdict
+	// A record whose lock ended before the poll may be with another member.
+	records = slices.DeleteFunc(records, func(r *kgo.Record) bool {
+		if r.Attrs.IsControl() {
+			r.Ack(kgo.AckAccept)
+		}
+		return r.Attrs.IsControl() || time.Until(r.AcquisitionDeadline()) <= 0
+	})
+	if w.count > 0 {
+		records = records[:min(int64(len(records)), w.count-w.handled)]
+	}
+	if len(records) == 0 {
+		return nil
+	}
+	verdicts := make(chan verdict, len(records))
+	go w.handle(ctx, records, verdicts)
+	renewal := time.NewTicker(max(time.Until(records[0].AcquisitionDeadline())/3, shareFetchWait))
+	defer renewal.Stop()
+	var abandon <-chan time.Time
+	for signalled := ctx.Done(); ; {
+		select {
+		case v, ok := <-verdicts:
+			if !ok || v.err != nil {
+				return v.err
+			}
+			records[0].Ack(v.status)
+			records = records[1:]
+			w.handled++
+		case <-renewal.C:
+			w.renew(ctx, records)
+		case <-signalled:
+			if signalled = nil; w.exec == "" { // a command runs to its end
+				abandon = time.After(writeGrace)
+			}
+		case <-abandon:
+			if abandon = time.After(0); len(verdicts) == 0 {
+				return nil
+			}
+		}
+	}
+}
+
+// handle sends a verdict for each record that it has printed or run the command for.
+func (w *worker) handle(ctx context.Context, records []*kgo.Record, verdicts chan<- verdict) {
+	defer close(verdicts)
+	for _, r := range records {
+		v := verdict{status: kgo.AckAccept}
+		if ctx.Err() != nil {
+			return
+		} else if w.exec != "" {
+			v = w.execute(r)
+		} else if err := cmp.Or(w.printRecord(w.out, r), w.out.Flush()); err != nil {
+			v.err = fmt.Errorf("writing standard output: %w", err)
+		}
+		if verdicts <- v; v.err != nil {
+			return
+		}
+	}
+}
+
+// renew extends the locks of records. Earlier acknowledgements go first, because a
+// refused renewal would fail those of its request.
+func (w *worker) renew(ctx context.Context, records []*kgo.Record) {
+	err := w.flush(ctx)
+	for _, r := range records {
+		r.Ack(kgo.AckRenew)
+	}
+	if err = cmp.Or(err, w.flush(ctx)); err != nil {
+		w.Notef("warning: group %s did not renew the locks, so the records may go to another member: %s", output.Shown(w.share), client.Explain(err))
+	}
+}
+
+// flush waits for the answers to all acknowledgements, even after a signal.
+func (w *worker) flush(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout)
+	defer cancel()
+	defer context.AfterFunc(w.cl.Life, cancel)()
+	if w.cl.FlushAcks(ctx) != nil {
+		return client.KafkaErrorf(kerr.RequestTimedOut, "no answer came within %s (--timeout)", w.Timeout)
+	}
+	return *cmp.Or(w.refused.Swap(nil), new(error))
+}

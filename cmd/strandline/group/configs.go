@@ -1,0 +1,127 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/config"
+)
+
+// setting is one line of group configs.
+type setting struct {
+	Key   string  `json:"key"`
+	Value *string `json:"value"`
+	Own   bool    `json:"own"` // the group sets it
+}
+
+func readSettings(ctx context.Context, conn *client.Connection, group string) (all []setting, _ error) {
+	configs, err := conn.GroupConfigs(ctx, group)
+	for _, c := range configs {
+		all = append(all, setting{c.Name, c.Value, c.Source == kmsg.ConfigSourceGroupConfig})
+	}
+	slices.SortFunc(all, func(a, b setting) int { return cmp.Compare(a.Key, b.Key) })
+	return all, err
+}
+
+func newGroupConfigs(c *client.Flags) *cobra.Command {
+	return &cobra.Command{
+		Use: "configs GROUP", Short: "Show a group's settings", Args: oneGroup,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var all []setting
+			err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) (err error) {
+				all, err = readSettings(ctx, conn, args[0])
+				return err
+			})
+			if err != nil || c.JSON() {
+				return cmp.Or(err, output.PrintJSON(all))
+			}
+			w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+			fmt.Fprintln(w, "key\tvalue\tsource")
+			for _, s := range all {
+				fmt.Fprintf(w, "%s\t%s\t%s\n", s.Key, textOf(s.Value), map[bool]string{true: "group", false: "default"}[s.Own])
+			}
+			return w.Flush()
+		},
+	}
+}
+
+const alterHelp = `Change the settings of a group, which need not exist yet. Running members keep
+working. ` + "`group configs`" + ` lists the keys with their values.
+
+  strandline group alter workers --config share.delivery.count.limit=3 \
+    --config share.retry.backoff.ms=1000
+  strandline group alter workers --delete-config share.retry.backoff.ms`
+
+func newGroupAlter(c *client.Flags) *cobra.Command {
+	var set, reset []string
+	cmd := &cobra.Command{
+		Use: "alter GROUP", Short: "Change a group's settings", Long: alterHelp, Args: oneGroup,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
+			for _, pair := range set {
+				key, value, ok := strings.Cut(pair, "=")
+				if !ok || key == "" {
+					return usage.Errorf("--config %s: want k=v", pair)
+				}
+				changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+			}
+			for _, key := range reset {
+				changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})
+			}
+			if len(changes) == 0 {
+				return usage.Errorf("nothing to change: give --config or --delete-config")
+			}
+			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error { return alter(ctx, conn, args[0], changes) }); err != nil {
+				return err
+			}
+			return c.Print(map[string]any{"group": args[0]}, "altered group "+output.Shown(args[0]))
+		},
+	}
+	cmd.Flags().StringArrayVar(&set, "config", nil, "set a key, as `KEY=VALUE`; repeatable")
+	cmd.Flags().StringArrayVar(&reset, "delete-config", nil, "give a `KEY` its default again; repeatable")
+	return cmd
+}
+
+func alter(ctx context.Context, conn *client.Connection, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
+	// Brokers accept the deletion of an unknown key, so a typo would leave the setting in place.
+	settings, err := readSettings(ctx, conn, group)
+	if err != nil {
+		return err
+	}
+	var keys []string
+	for _, s := range settings {
+		keys = append(keys, s.Key)
+	}
+	for _, c := range changes {
+		if _, ours := config.GroupKey(c.Name); !ours && !slices.Contains(keys, c.Name) {
+			hint := "; `strandline group configs " + output.ShellWord(group) + "` lists the keys"
+			if near := config.NearestOf(c.Name, keys); near != "" {
+				hint = " (did you mean " + near + "?)"
+			}
+			return client.KafkaErrorf(kerr.InvalidConfig, "groups have no key %s%s", output.Shown(c.Name), hint)
+		}
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, Configs: changes}}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		err = errors.Join(err, client.Answered(r.ErrorCode, r.ErrorMessage))
+	}
+	return err
+}
