@@ -150,6 +150,9 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	}
 	require.NoError(t, member.CommitUncommittedOffsets(t.Context()))
 
+	_, err := admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.OffsetsList{{Topic: "single", Partition: 2, At: 25}}.Offsets())
+	require.NoError(t, err)
+
 	w.everyQueryHasData()
 	w.alerts()
 	remote := c.status("orders").Partitions[0].RemoteBytes
@@ -159,8 +162,8 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 		"topic/Partitions/A": {3}, "topic/Not in sync/A": {0}, "topic/Leaders/A": {0, 20, 130}, "topic/Lag by group/A": {100},
 		"topic/In the tier/A": {remote}, "topic/Storage cost a month/A": {remote / (1 << 20)},
 		"tier/Awaiting upload/A": {0}, "tier/The month's bill/A": {0, 0, 0.0004, 0.005, 0.5, 1024},
-		"groups/Partitions furthest behind/A": {0, 0, 0, 7, 17, 27, 100}, "groups/Groups/B": {0, 151},
-		"groups/Groups with members/A": {1}, "groups/Groups without members/A": {1}, "groups/Lag figures/A": {0},
+		"groups/Partitions furthest behind/A": {0, 0, 0, 5, 7, 17, 27, 100}, "groups/Groups/B": {0, 5, 151}, "groups/Dead letters waiting/A": {0},
+		"groups/Groups with members/A": {1}, "groups/Groups without members/A": {2}, "groups/Lag figures/A": {0},
 		"cluster/Controller/A": {float64(c.Controller())}, "cluster/Nodes/A": {1, 2, 3}, "cluster/Nodes/E": {8, 8, 8},
 		"tier/What compaction does/A": {1}, "tier/Overdue erasure/A": {0, 0, 0},
 	} {
@@ -168,7 +171,7 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	}
 	w.gives("sum("+w.queries["cluster/Leaders by broker/A"].expr+")", 10)
 	w.gives(w.total("topic/Records a second/A"), 150)
-	w.gives(w.total("groups/Groups/C"), 39, 60)
+	w.gives(w.total("groups/Groups/C"), 25, 39, 60)
 	for _, query := range []string{"overview/Produced/A", "overview/Consumed/A", "topic/Throughput/A", "topic/Throughput/B"} {
 		w.near(w.total(query), 0.01, func() float64 { return 13e6 })
 	}
@@ -183,7 +186,7 @@ func TestDashboardsShowAWorkingCluster(t *testing.T) {
 	from := c.Leader("orders", 0)
 	var move kadm.AlterPartitionAssignmentsReq
 	move.Assign("orders", 0, []int32{from%3 + 1, (from+1)%3 + 1})
-	_, err := admin.AlterPartitionAssignments(t.Context(), move)
+	_, err = admin.AlterPartitionAssignments(t.Context(), move)
 	require.NoError(t, err)
 	w.shows("cluster/Nodes/E", 7, 8, 8)
 	require.Greater(t, c.Node(from).Metric("strandline_topic_in_bytes_total", `topic="orders"`), 13e6)

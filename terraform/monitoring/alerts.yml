@@ -279,11 +279,33 @@ groups:
             max by (job, group, topic, partition) (changes(strandline_group_committed_offset[10m])) == 0
             and max by (job, group, topic, partition) (delta(strandline_group_lag[10m])) > 0
           ) and on (job, group) strandline_group_active == 1
+          unless on (job, group) strandline_share_dead_letters_waiting
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} has members but commits nothing on partitions of {{ $labels.topic }} that get new records."
           remedy: "Restart the member that `strandline group describe` shows there, or run `strandline group delete-offsets` if the group has left the topic."
+
+      # An old backlog is no cause for alarm while its start moves and its lag falls.
+      - alert: StrandlineQueueNotDraining
+        expr: |
+          max by (job, group, topic) (
+            strandline_share_oldest_unfinished_seconds > 900
+            unless (changes(strandline_group_committed_offset[10m]) > 0 and delta(strandline_group_lag[10m]) < 0)
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} does not drain {{ $labels.topic }}, and its oldest unfinished record is over 15 minutes old."
+          remedy: "Run `strandline group describe`, and see `Watching a queue` in docs/queues.md."
+
+      - alert: StrandlineDeadLettersStuck
+        expr: max by (job, group, topic) (strandline_share_dead_letters_waiting) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} cannot write its dead letters for {{ $labels.topic }}."
+          remedy: "Mend the cause that `strandline group describe` shows; the records wait until then."
 
       - alert: StrandlineGroupsRebalancing
         expr: sum by (job) (rate(strandline_group_rebalances_total[10m])) * 60 > 5

@@ -509,6 +509,54 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'strandline_share_oldest_unfinished_seconds{job="strandline", instance="a", group="pinned", topic="t", partition="0"}', values: 0+60x90 0+0x30}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="pinned", topic="t", partition="0"}', values: 7+0x90 9000+0x30}
+      - {series: 'strandline_group_lag{job="strandline", instance="a", group="pinned", topic="t", partition="0"}', values: 9000-10x90 0+0x30}
+      - {series: 'strandline_share_oldest_unfinished_seconds{job="strandline", instance="a", group="slow", topic="t", partition="0"}', values: 0+60x90 0+0x30}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="slow", topic="t", partition="0"}', values: 0+5x90 9000+0x30}
+      - {series: 'strandline_group_lag{job="strandline", instance="a", group="slow", topic="t", partition="0"}', values: 0+5x90 0+0x30}
+      - {series: 'strandline_share_oldest_unfinished_seconds{job="strandline", instance="a", group="backlog", topic="t", partition="0"}', values: 86400+60x120}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="backlog", topic="t", partition="0"}', values: 0+50x120}
+      - {series: 'strandline_group_lag{job="strandline", instance="a", group="backlog", topic="t", partition="0"}', values: 9000-50x120}
+      - {series: 'strandline_share_oldest_unfinished_seconds{job="strandline", instance="a", group="busy", topic="t", partition="0"}', values: 5+0x120}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="busy", topic="t", partition="0"}', values: 0+50x120}
+      - {series: 'strandline_group_lag{job="strandline", instance="a", group="busy", topic="t", partition="0"}', values: 20+0x120}
+    alert_rule_test:
+      - {alertname: StrandlineQueueNotDraining, eval_time: 25m, exp_alerts: []}
+      - alertname: StrandlineQueueNotDraining
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, group: pinned, topic: t}
+            exp_annotations:
+              summary: "Share group pinned does not drain t, and its oldest unfinished record is over 15 minutes old."
+              remedy: "Run `strandline group describe`, and see `Watching a queue` in docs/queues.md."
+          - exp_labels: {severity: warning, job: strandline, group: slow, topic: t}
+            exp_annotations:
+              summary: "Share group slow does not drain t, and its oldest unfinished record is over 15 minutes old."
+              remedy: "Run `strandline group describe`, and see `Watching a queue` in docs/queues.md."
+      - {alertname: StrandlineQueueNotDraining, eval_time: 100m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_share_dead_letters_waiting{job="strandline", instance="a", group="stuck", topic="t", partition="0"}', values: 0+0x20 3+0x40 0+0x20}
+      - {series: 'strandline_share_dead_letters_waiting{job="strandline", instance="a", group="brief", topic="t", partition="0"}', values: 0+0x35 3+0x5 0+0x40}
+      - {series: 'strandline_group_committed_offset{job="strandline", instance="a", group="stuck", topic="t", partition="0"}', values: 7+0x80}
+      - {series: 'strandline_group_lag{job="strandline", instance="a", group="stuck", topic="t", partition="0"}', values: 0+5x80}
+      - {series: 'strandline_group_active{job="strandline", instance="a", group="stuck"}', values: 1+0x80}
+    alert_rule_test:
+      - {alertname: StrandlineDeadLettersStuck, eval_time: 25m, exp_alerts: []}
+      - alertname: StrandlineDeadLettersStuck
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline, group: stuck, topic: t}
+            exp_annotations:
+              summary: "Share group stuck cannot write its dead letters for t."
+              remedy: "Mend the cause that `strandline group describe` shows; the records wait until then."
+      - {alertname: StrandlineGroupStalled, eval_time: 40m, exp_alerts: []}
+      - {alertname: StrandlineDeadLettersStuck, eval_time: 70m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_group_rebalances_total{job="strandline", instance="a", type="classic"}', values: 0+4x60 250+10x59 840+0x79}
     alert_rule_test:
       - {alertname: StrandlineGroupsRebalancing, eval_time: 90m, exp_alerts: []}
