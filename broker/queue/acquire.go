@@ -8,6 +8,10 @@ import (
 	"strandline/internal/cluster"
 )
 
+// roundingMax bounds how far one batch may exceed the limit of locks. Each held record can
+// become a run, and the stored form must fit one record.
+const roundingMax = 20_000
+
 // Span is a range of offsets. End is exclusive.
 type Span struct{ First, End cluster.Offset }
 
@@ -93,7 +97,7 @@ func (t *taking) take(first, end cluster.Offset) bool {
 	if t.room <= 0 {
 		return false
 	}
-	if t.exact {
+	if t.hard = min(t.hard, t.taken+t.room+roundingMax); t.exact {
 		t.hard = min(t.hard, t.taken+t.room)
 	}
 	t.room -= int64(end - first)

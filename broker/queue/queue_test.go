@@ -40,6 +40,11 @@ func TestMaxRecordsIsRoundedUpUnlessExact(t *testing.T) {
 	require.Zero(t, q.Version(), "acquiring saves nothing")
 }
 
+func TestHugeBatchIsDeliveredInParts(t *testing.T) {
+	q, huge := New(group.Queue{}, settings()), Span{0, 1_000_000}
+	require.Equal(t, []Delivery{{Span{0, 100 + roundingMax}, 1}}, q.Acquire(ann, Offer{Span: huge, Batches: []Span{huge}, MaxRecords: 1}, t0))
+}
+
 // GR-21: a new leader that started inside a batch gave an offset to two members.
 func TestStartInsideABatchHoldsNoOffsetTwice(t *testing.T) {
 	q := New(group.Queue{Start: 3, Runs: []group.Run{{First: 5, Last: 5, State: group.RunDone}}}, settings())
