@@ -55,6 +55,9 @@ func shareFetch(h *Handler, ctx context.Context, c call, _ *wire.Out) (Deferred,
 			forgotten = append(forgotten, cluster.TopicPartition{Topic: t.TopicID, Partition: index})
 		}
 	}
+	if req.ShareSessionEpoch == queuecoord.OpenEpoch {
+		forgotten = nil
+	}
 	f.acknowledge(req.ShareSessionEpoch)
 	if order := f.session.Update(added, forgotten); !req.IsRenewAck {
 		f.plan(&req, order)

@@ -154,7 +154,7 @@ var table = map[string][]string{
 		"broker/group",
 		"broker/forward", "broker/quota",
 		"internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit", "broker/coordinator", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication", "broker/throttles",
-		"broker/server", "broker/txncoord", "cmd/report", "cmd/status", "internal/cluster", "metadata/image", "internal/ratelimit",
+		"broker/queuecoord", "broker/server", "broker/txncoord", "cmd/report", "cmd/status", "internal/cluster", "metadata/image", "internal/ratelimit",
 		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
 		"tiering/bundlestore", "tiering/remotelog", "tiering/sweep",
 	},

@@ -11,6 +11,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/broker/forward"
+	"strandline/broker/queuecoord"
 	"strandline/broker/quota"
 	"strandline/broker/replication"
 	"strandline/broker/security/audit"
@@ -63,6 +64,7 @@ func describeMetrics() ([]metricDesc, error) {
 	quota.New(quota.Config{Registry: r})
 	audit.New(nil, r)
 	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Zones(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
+	r.MustRegister(new(queuecoord.Queues))
 	r.MustRegister(slices.Concat(
 		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(), new(backup.Keeper).Collectors(),
 		remotelog.New(remotelog.Config{}).Collectors(), archive.New(archive.Config{}).Collectors(), sweep.New(sweep.Config{}).Collectors(),
