@@ -19,6 +19,7 @@ var walk = map[int16]walkRow{
 	29: describeACLsRow, 30: createACLsRow, 31: deleteACLsRow, 48: describeQuotasRow, 49: alterQuotasRow, 50: describeCredentialsRow, 51: alterCredentialsRow,
 	76: shareHeartbeatRow, 77: shareDescribeRow, 90: describeShareOffsetsRow, 91: alterShareOffsetsRow, 92: deleteShareOffsetsRow, 94: unregisterControllerRow,
 	17: saslHandshakeRow, 36: saslAuthenticateRow,
+	78: shareFetchRow, 79: shareAcknowledgeRow,
 	80: addVoterRow, 81: removeVoterRow,
 }
 
@@ -26,6 +27,7 @@ var walk = map[int16]walkRow{
 // version scenario", and the reason, which docs/divergence.md has too.
 var walkDiffers = map[string]string{
 	"Fetch 1[678] a broker that is no replica, who leads": "it is told where the leader is",
+	"Share(Fetch|Acknowledge) . never delivered":          "the member does not hold the records, as after a change of leader",
 	"CreateTopics 7 validated only":                       "a topic that is not made has no id",
 }
 

@@ -182,6 +182,10 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 		"IncludeAuthorizedOperations": true, "IncludeClusterAuthorizedOperations": true, "IncludeTopicAuthorizedOperations": true,
 		"ClientSoftwareName": "walk", "ClientSoftwareVersion": "1",
 	}
+	if w.key == 78 || w.key == 79 { // ShareFetch opens the session in which ShareAcknowledge goes on
+		values["GroupID"], values["ShareSessionEpoch"] = own, (w.key-78)*w.version
+		values["AcknowledgementBatches"] = nil
+	}
 	if w.key == 1 && w.subject == "shut" {
 		values[map[bool]string{false: "ReplicaID", true: "ID"}[w.version >= 15]] = 99
 	}
@@ -195,6 +199,7 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 		f, name := v.Field(i), v.Type().Field(i).Name
 		value, named := values[name]
 		switch {
+		case named && value == nil:
 		case named && f.Kind() == reflect.Pointer:
 			f.Set(reflect.ValueOf(new(value.(string))))
 		case named:
@@ -210,7 +215,9 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 func (w rightsWorld) fillList(f reflect.Value, name, item string) {
 	names := []string{item}
 	if slices.Contains([]string{"Topics", "TopicNames", "SubscribedTopicNames", "Groups", "GroupIDs", "CoordinatorKeys", "TransactionalIDs", "Resources"}, name) {
-		names = rightsNames
+		if names = rightsNames; w.key == 78 || w.key == 79 { // Kafka fails the whole request for an unknown topic id
+			names = names[:2]
+		}
 	} else if f.Type().Elem().Kind() != reflect.Struct && name != "Partitions" {
 		return
 	}
