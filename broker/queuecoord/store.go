@@ -148,7 +148,7 @@ func dyingRuns(stored group.Queue) []group.Run {
 	return slices.DeleteFunc(stored.Runs, func(r group.Run) bool { return r.State != group.RunRejected && r.State != group.RunExhausted })
 }
 
-// load fences earlier leaders and takes the stored queue. If nobody else has changed that
+// load fences earlier leaders and takes the stored queue. If no other leader or reset has changed that
 // since the last load, the queue in memory is newer and keeps its locks.
 func (o *owner) load() error {
 	leader, epoch := leaderOf(o.q.cfg.Watch.Image(), partitionOf(o.key))

@@ -57,14 +57,14 @@ func TestAcceptanceOutlastsAnOutageOfTheCoordinator(t *testing.T) {
 		ann, bob := w.member("ann", leader), w.member("bob", leader)
 		w.is("0-9#1", ann.fetch(10))
 		w.is("10-10#1", bob.fetch(1))
-		time.Sleep(20 * time.Second)
+		elapse(20 * time.Second)
 		w.is("", bob.acknowledge(ack(10, 10, renew)))
 
 		w.kill(coordinator)
 		w.is("REQUEST_TIMED_OUT", ann.acknowledge(ack(4, 7, accept)))
 		w.is("", bob.fetch(10)) // nothing is delivered while the save is overdue
 		w.deleteRecords(2)
-		time.Sleep(6 * time.Second) // the rest of the first locks end
+		elapse(6 * time.Second) // the rest of the first locks end
 		w.Start(coordinator, false)
 		w.is("2-3#2 8-9#2 11-14#1", bob.awaitRecords(20))
 		w.is("", bob.acknowledge(ack(2, 3, accept), ack(8, 14, accept)))
@@ -159,7 +159,7 @@ func TestSlowStoreUsesNoLockTimeAndNoAttempt(t *testing.T) {
 		ann, began := w.member("ann", 1), time.Now()
 		w.is("0-6#1", ann.awaitRecords(7))
 		require.Greater(w, time.Since(began), 4*time.Second)
-		time.Sleep(14 * time.Second)
+		elapse(14 * time.Second)
 		w.is("", ann.acknowledge(ack(0, 6, accept)))
 		w.is("7-9#1", ann.awaitRecords(7))
 	})
@@ -259,7 +259,7 @@ func TestDeadLettersOutlastAnOutageOfTheirTopic(t *testing.T) {
 		w.is("6-6#1", ann.fetch(10)) // the outage does not stop the queue
 		w.is("", ann.acknowledge(ack(6, 6, accept)))
 		w.deleteRecords(1)
-		time.Sleep(30 * time.Second)
+		elapse(30 * time.Second)
 		w.is(0, w.stored()[0])
 
 		w.Inject(chaos.Fault{Kind: chaos.Stop, Node: leader})
@@ -284,9 +284,9 @@ func TestDeadLettersNeedTheirTopicsConsent(t *testing.T) {
 		w.setGroup("errors.deadletterqueue.topic.name=dlq.shut")
 		w.is("0-0#1", ann.fetch(1))
 		w.is("", ann.acknowledge(ack(0, 0, reject)))
-		time.Sleep(10 * time.Second)
+		elapse(10 * time.Second)
 		w.setGroup("errors.deadletterqueue.topic.name=orders")
-		time.Sleep(10 * time.Second)
+		elapse(10 * time.Second)
 		w.is(0, w.offset(-1, "dlq.shut")+w.offset(-1, "orders"))
 		w.setGroup("errors.deadletterqueue.topic.name=dlq.new")
 		w.is([]string{letter("", 0, 1, rejected)}, w.letters("dlq.new", 1))

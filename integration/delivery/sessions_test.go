@@ -31,7 +31,7 @@ func TestSessionsAndTheirConnections(t *testing.T) {
 		again, bob := w.member("ann", 1), w.member("bob", 1)
 		w.is("5-9#1", again.fetch(5))
 		require.NoError(w, ann.Close())
-		time.Sleep(time.Second)
+		elapse(time.Second)
 		w.is("10-29#1", bob.fetch(100)) // neither the replacement nor the old connection released anything
 		w.is("", again.acknowledge(ack(0, 1, accept)))
 
@@ -80,7 +80,7 @@ func TestLocksAndAcknowledgements(t *testing.T) {
 		w.is("", w.said(bob.send(forget)))
 		w.is([2]int64{4, 6}, w.stored())
 
-		time.Sleep(20 * time.Second)
+		elapse(20 * time.Second)
 		w.is("", ann.acknowledge(ack(4, 5, renew)))
 		w.is("6-9#2", bob.fetch(10))
 		w.setGroup("share.renew.acknowledge.enable=false")
@@ -102,7 +102,7 @@ func TestFetchWaitsForMinBytesAndEndsAtAStop(t *testing.T) {
 		ann.wait = 15_000
 		req = ann.request(10)
 		ann.Send(req)
-		time.Sleep(time.Second)
+		elapse(time.Second)
 		w.Restart()
 		_, err := ann.Receive(req)
 		require.NoError(w, err)
@@ -128,7 +128,7 @@ func TestThrottledFetchAcknowledgesAndAcquiresNothing(t *testing.T) {
 		require.Positive(w, resp.ThrottleMillis)
 		ann = w.member("ann", 1)
 		w.is("", ann.fetch(400))
-		time.Sleep(time.Duration(resp.ThrottleMillis) * time.Millisecond)
+		elapse(time.Duration(resp.ThrottleMillis) * time.Millisecond)
 		require.NotContains(w, ann.fetch(400, ack(0, 199, accept)), "#2")
 		w.is(200, w.stored()[0])
 	})
@@ -160,7 +160,7 @@ func TestStartByDurationAndAfterAReset(t *testing.T) {
 		w.create("jobs", lone)
 		w.setGroup("share.auto.offset.reset=by_duration:PT10S")
 		w.write(1, 3)
-		time.Sleep(20 * time.Second)
+		elapse(20 * time.Second)
 		w.write(1, 3)
 		ann := w.member("ann", 1)
 		w.is("3-5#1", ann.fetch(10))
@@ -187,7 +187,7 @@ func TestManyMembersShareASmallWindow(t *testing.T) {
 		for i := range taken {
 			m := w.member(fmt.Sprint("member", i), 1)
 			members.Go(func() {
-				time.Sleep(time.Second)
+				elapse(time.Second)
 				for held, more := []acks(nil), true; more; more = len(held) > 0 {
 					p := m.send(m.request(25, held...)).Topics[0].Partitions[0]
 					if held = nil; p.ErrorCode != 0 || p.AcknowledgeErrorCode != 0 {
@@ -196,7 +196,7 @@ func TestManyMembersShareASmallWindow(t *testing.T) {
 					for _, r := range p.AcquiredRecords {
 						held, taken[i] = append(held, ack(r.FirstOffset, r.LastOffset, accept)), taken[i]+int(r.LastOffset-r.FirstOffset+1)
 					}
-					time.Sleep(10 * time.Millisecond)
+					elapse(10 * time.Millisecond)
 				}
 			})
 		}

@@ -288,3 +288,6 @@ func (w *world) coordinator() (node, second, third int32) {
 	})
 	return node, node%3 + 1, (node+1)%3 + 1
 }
+
+// elapse lets time pass on the fake clock.
+func elapse(d time.Duration) { time.Sleep(d) }
