@@ -168,7 +168,7 @@ func TestTrafficIsProjectedFromTheLastDay(t *testing.T) {
 		m.Traffic.Sent(traffic.Replication, topic, 2, 1e6) // part of the start
 		time.Sleep(settling + time.Second)
 		require.Zero(t, m.Read().ObservedSeconds)
-		for hour := range 48 { // nobody asks meanwhile
+		for hour := range 48 { // without a status page meanwhile
 			m.Traffic.Sent(traffic.Replication, topic, 2, 100*(1+hour/24))
 			time.Sleep(time.Hour)
 		}
