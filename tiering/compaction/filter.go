@@ -26,6 +26,8 @@ type filter struct {
 	// blind says it.
 	needsMarker map[cluster.ProducerID]bool
 	blind       bool
+	preceded    bool                                        // by a live object
+	markers     map[cluster.Offset]bool                     // the abort markers of the output
 	aborted     map[cluster.Offset]producerstate.AbortedTxn // by marker
 	decoder     recordbatch.Decoder
 
@@ -38,7 +40,7 @@ type filter struct {
 // object's producer state. Without one, each producer's first marker stays.
 func (f *filter) follows(snapshot []byte) {
 	producers := producerstate.New(producerstate.Config{})
-	f.blind = producers.Load(snapshot, time.Time{}) != nil
+	f.preceded, f.blind = true, producers.Load(snapshot, time.Time{}) != nil
 	for _, e := range producers.Entries() {
 		if e.CurrentTxnFirst != cluster.NoOffset {
 			f.needsMarker[e.ProducerID] = true
@@ -53,8 +55,12 @@ func (f *filter) enter(aborted []producerstate.AbortedTxn) {
 	}
 }
 
-// abortedTxns returns the entries of the output: all but those whose marker was dropped.
-func (f *filter) abortedTxns() []producerstate.AbortedTxn {
+// abortedTxns returns the entries of the output: those whose marker is in it or after its
+// end. An input of an earlier release may have an entry whose marker is long gone.
+func (f *filter) abortedTxns(end cluster.Offset) []producerstate.AbortedTxn {
+	maps.DeleteFunc(f.aborted, func(marker cluster.Offset, _ producerstate.AbortedTxn) bool {
+		return marker < end && !f.markers[marker]
+	})
 	return slices.SortedFunc(maps.Values(f.aborted), func(a, b producerstate.AbortedTxn) int { return cmp.Compare(a.Last, b.Last) })
 }
 
@@ -87,11 +93,16 @@ func (f *filter) drop(records int) {
 func (f *filter) appendMarker(dst []byte, b recordbatch.Batch, last bool) []byte {
 	needed, known := f.needsMarker[b.ProducerID()]
 	f.needsMarker[b.ProducerID()] = false
+	// The snapshot of an imported object may lack a transaction that the object has an entry for.
+	entry, aborts := f.aborted[b.BaseOffset()]
+	needed = needed || aborts && f.preceded && entry.First < f.base
 	if needed || !known && f.blind || last || b.NextOffset() > f.purge {
+		if aborts {
+			f.markers[b.BaseOffset()] = true
+		}
 		f.counts.Count(keyindex.Entry{Offset: b.BaseOffset(), Kind: keyindex.Marker})
 		return append(dst, b...)
 	}
-	delete(f.aborted, b.BaseOffset())
 	f.drop(1)
 	return dst
 }

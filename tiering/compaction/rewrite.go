@@ -122,7 +122,7 @@ func (r *rewrite) fill(ctx context.Context, file disk.File) (segmentobject.Sourc
 	defer dead.Close()
 	r.filter = filter{
 		base: r.span.Base, logStart: r.s.summary.LogStart, purge: r.s.purgePoint(), dead: dead.Has, forget: r.forget.Key,
-		needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{},
+		needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{}, markers: map[cluster.Offset]bool{},
 	}
 	tp := r.task.tp
 	source := segmentobject.Source{
@@ -142,7 +142,7 @@ func (r *rewrite) fill(ctx context.Context, file disk.File) (segmentobject.Sourc
 		source.LastEpoch, source.Epochs, source.ProducerSnapshot = o.Object.LastEpoch, joinEpochs(source.Epochs, x.Epochs()), x.ProducerSnapshot()
 		delete(r.task.unread, o.ID)
 	}
-	source.Aborted = r.filter.abortedTxns()
+	source.Aborted = r.filter.abortedTxns(r.span.End)
 	var err error
 	source.Bytes, err = out.Seek(0, io.SeekCurrent)
 	return source, err

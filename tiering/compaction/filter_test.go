@@ -1,0 +1,45 @@
+package compaction
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/storage/producerstate"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+)
+
+// An import may replay the producer state from a compacted log, which has lost the records
+// of aborted transactions. The object still has their entries.
+func TestAnAbortMarkerStaysWhileAnEarlierObjectHasItsEntry(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.set(func(s *config.Topic) { s.SegmentBytes, s.MaxCompactionLag = 1, time.Minute })
+		w.write(1, "aborted=1")
+		w.seal()
+		w.sealed[0].ProducerSnapshot = producerstate.New(producerstate.Config{}).Snapshot()
+		w.decide(1, recordbatch.ControlAbort) // 1
+		w.write(0, "overwritten=1", "deleted")
+		w.write(1, "committed=1")
+		w.decide(1, recordbatch.ControlCommit) // 5
+		w.seal()
+		w.start()
+		w.rests()
+		require.Equal(t, []cluster.Offset{1, 5}, slices.Sorted(maps.Keys(w.read().markers)))
+	})
+}
+
+// A consumer would take the producer's later transactions for part of the aborted one.
+func TestAMergeDropsAnEntryThatHasLostItsMarker(t *testing.T) {
+	f := filter{needsMarker: map[cluster.ProducerID]bool{}, aborted: map[cluster.Offset]producerstate.AbortedTxn{}, markers: map[cluster.Offset]bool{}}
+	lost, whole, later := producerstate.AbortedTxn{ProducerID: 1, Last: 3}, producerstate.AbortedTxn{ProducerID: 2, Last: 5}, producerstate.AbortedTxn{ProducerID: 3, Last: 6}
+	f.enter([]producerstate.AbortedTxn{lost, whole, later})
+	o := recordbatch.Options{BaseOffset: whole.Last, Producer: &recordbatch.Producer{ID: whole.ProducerID}}
+	_, err := f.append(nil, recordbatch.NewMarkerBatch(o, 0, recordbatch.Marker{Type: recordbatch.ControlAbort}), false, true)
+	require.NoError(t, err)
+	require.Equal(t, []producerstate.AbortedTxn{whole, later}, f.abortedTxns(6))
+}
