@@ -90,7 +90,7 @@ func (c *Controller) createTopic(
 		return nil
 	}
 	internal := nt.Internal || cluster.InternalTopic(nt.Name)
-	nt.Configs = c.withWritePath(nt, internal)
+	nt.Configs = withWritePath(c, nt, internal)
 	layers := c.layers(nt.Configs, false)
 	defaults := c.defaults()
 	layers.TieredByDefault = !internal && nt.NoTier == "" &&
@@ -107,7 +107,7 @@ func (c *Controller) createTopic(
 		}
 	}
 	if usesBucket(nt.Configs) {
-		if out.Err = c.checkMayUseBucket(nt.Name, internal, nt.NoTier); out.Err != nil {
+		if out.Err = checkMayUseBucket(c, nt.Name, internal, nt.NoTier); out.Err != nil {
 			return nil
 		}
 	}
