@@ -30,7 +30,7 @@ var pure = []string{
 	"internal/backoff", "internal/cluster", "internal/jaas", "internal/planted", "internal/varint",
 	"metadata/access", "metadata/catalog", "metadata/command", "metadata/controller", "metadata/image",
 	"metadata/moves", "metadata/placement", "metadata/request", "metadata/watch",
-	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share", "broker/queue", "broker/txn", "broker/zone",
+	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share", "broker/group/streams", "broker/queue", "broker/txn", "broker/zone",
 	"broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/recordbatch",
 	"cmd/authority", "cmd/report", "cmd/units",
 }

@@ -73,6 +73,7 @@ var table = map[string][]string{
 	"broker/group":                 {},
 	"broker/group/roster":          {"broker/group"},
 	"broker/group/share":           {"broker/group", "broker/group/roster"},
+	"broker/group/streams":         {"broker/group", "broker/group/roster"},
 	"broker/group/consumer":        {"broker/group", "broker/group/classic", "broker/group/roster"},
 	"broker/groupcoord":            {"broker/quota", "broker/group", "broker/coordinator", "broker/partition", "broker/txn", "broker/txnroute", "metadata/image"},
 	"broker/txn":                   {},

@@ -1,0 +1,254 @@
+package streams
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"strandline/broker/group"
+	"strandline/broker/group/roster"
+)
+
+// ProtocolType is the protocol type under which Streams groups are listed.
+const ProtocolType = "streams"
+
+// Env holds the settings and topic metadata for an event.
+type Env struct {
+	Config Config
+	Topics roster.Topics
+}
+
+// Group is one Streams group. The zero value is not one: see New and Load.
+type Group struct {
+	roster.Roster[*member]
+
+	// State stored in records.
+
+	// topology is nil until the first member has joined.
+	topology  *Topology
+	validated int32
+
+	// State derived from the records and the topics.
+
+	names names
+	// inputs has the active tasks' id of each topic that the topology reads.
+	inputs map[string]topicID
+	// layout and topicsHash are those of the topics' version sized; -1: none yet.
+	layout     layout
+	topicsHash uint64
+	sized      int64
+	// endpoints is nil if it has to be computed again, with endpointEpoch.
+	endpoints     []EndpointPartitions
+	endpointEpoch int32
+
+	// State that is lost on unload.
+
+	// delayed is the end of the initial delay.
+	delayed time.Time
+	// shutdownBy is the member that asked all to stop, or "".
+	shutdownBy string
+}
+
+// member is a member of a Group.
+type member struct {
+	roster.Member
+	memberValue
+	// offsets and endOffsets are as last reported. They are not stored.
+	offsets, endOffsets []TaskOffset
+}
+
+// New makes a group that has no record yet.
+func New(id string) *Group {
+	return &Group{validated: notValidated, sized: -1, Roster: roster.New(id, types, func(id string) *member {
+		return &member{Member: roster.NewMember(id)}
+	})}
+}
+
+// Load makes a group of its records: the latest of each key, in any order. Every member has
+// a whole session from now on. Errors: group.ErrMalformedRecord and group.ErrUnknownRecord.
+func Load(now time.Time, c Config, id string, records []group.Record) (*Group, error) {
+	g := New(id)
+	if err := g.Replay(records, g.names.decode, g.apply); err != nil {
+		return nil, err
+	}
+	if g.topology == nil || g.topology.check() != nil {
+		return nil, fmt.Errorf("%w: group %q has no valid topology", group.ErrMalformedRecord, id)
+	}
+	for _, m := range g.Members {
+		m.Session = g.Arm(now.Add(c.SessionTimeout))
+		g.ArmRebalance(now, m)
+	}
+	return g, nil
+}
+
+// apply applies a record; a nil v is a tombstone. No other code changes the stored state.
+func (g *Group) apply(k group.RecordType, name string, v roster.Value) {
+	g.endpoints = nil
+	switch v := v.(type) {
+	case groupValue:
+		g.validated = v.validated
+		g.Apply(k, name, v.epoch)
+	case memberValue:
+		m := g.Member(name)
+		m.memberValue = v
+		g.Identify(m, text(v.instance), v.rebalanceTimeout)
+	case Topology:
+		g.topology, g.inputs = &v, map[string]topicID{}
+		for _, s := range v.Subtopologies {
+			id := g.names.add(s.ID, active)
+			for _, topic := range s.Inputs() {
+				g.inputs[topic] = id
+			}
+		}
+	default:
+		g.Apply(k, name, v)
+	}
+}
+
+func text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+// event holds the inputs and the records of one call.
+type event struct {
+	*Group
+	Env
+	now     time.Time
+	records []group.Record
+}
+
+// put implements roster.Put.
+func (e *event) put(k group.RecordType, name string, v roster.Value) {
+	e.records = append(e.records, e.Record(k, name, e.names.stored(v)))
+	e.apply(k, name, v)
+}
+
+// size brings the layout up to date with the topics.
+func (g *Group) size(topics roster.Topics) {
+	if g.sized == topics.Version() {
+		return
+	}
+	topics = roster.Remember(topics)
+	if hash := roster.HashTopics(topics, slices.Values(g.topology.Topics())); g.sized < 0 || hash != g.topicsHash {
+		g.topicsHash, g.endpoints = hash, nil
+		g.layout = g.topology.size(func(name string) int32 {
+			t, _ := topics.Topic(name)
+			return t.Partitions
+		})
+	}
+	g.sized = topics.Version()
+}
+
+// bump begins a new epoch: always, or if the topics or the assignor's settings have changed
+// since this one began. The stored hash covers both.
+func (e *event) bump(always bool) {
+	e.size(e.Topics)
+	v := groupValue{roster.Epoch{Epoch: e.Epoch + 1, Hash: e.topicsHash + hashOf(e.Config.Standbys, e.Config.ZoneTags)}, notValidated}
+	if e.layout.problem == nil {
+		v.validated = e.topology.Epoch
+	}
+	if always || v.epoch.Hash != e.Hash {
+		e.put(types.Group, "", v)
+	}
+}
+
+// hashOf hashes values without pointers by their text.
+func hashOf(values ...any) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(fmt.Append(nil, values...))
+	return h.Sum64()
+}
+
+// State returns the group's current state. It depends only on the records.
+func (g *Group) State() group.State {
+	if !g.Empty() && g.validated == notValidated {
+		return group.NotReady
+	}
+	return g.Roster.State()
+}
+
+// Listed is the group as ListGroups shows it.
+func (g *Group) Listed() group.Listed {
+	return group.Listed{GroupID: g.ID(), ProtocolType: ProtocolType, State: g.State(), Type: group.Streams}
+}
+
+// Describe shows the group.
+func (g *Group) Describe(topics roster.Topics) Description {
+	d := Description{State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.Target.Epoch, Topology: *g.topology}
+	if g.size(topics); g.layout.problem == nil {
+		d.Topology.Subtopologies = slices.Clone(d.Topology.Subtopologies)
+		for i := range d.Topology.Subtopologies {
+			s := &d.Topology.Subtopologies[i]
+			s.Repartitions, s.Changelogs = g.layout.sized(s.Repartitions), g.layout.sized(s.Changelogs)
+		}
+	}
+	for _, id := range g.MemberIDs() {
+		m := g.Members[id]
+		d.Members = append(d.Members, MemberDescription{
+			MemberID: id, InstanceID: m.memberValue.instance, RackID: m.rack, Epoch: m.Epoch, TopologyEpoch: m.topologyEpoch, Client: m.client,
+			ProcessID: m.process, Endpoint: m.endpoint, Tags: m.tags, Offsets: m.offsets, EndOffsets: m.endOffsets,
+			Assigned: g.names.tasks(m.Assigned.Assignment()), Target: g.names.tasks(g.Targets[id]),
+		})
+	}
+	return d
+}
+
+// Tick takes out members that were silent for a session, or did not give tasks up in time.
+func (g *Group) Tick(now time.Time, env Env) group.Effects {
+	e := &event{Group: g, Env: env, now: now}
+	g.Expel(now, e.takeOut)
+	return group.Effects{Records: e.records}
+}
+
+// takeOut removes members, and begins a new epoch.
+func (e *event) takeOut(gone ...*member) {
+	for _, m := range gone {
+		e.Forget(e.put, m)
+	}
+	e.bump(true)
+	if e.Empty() {
+		e.shutdownBy = ""
+		e.put(types.Target, "", roster.Target{Epoch: e.Epoch})
+	}
+}
+
+// Delete deletes the group's records; the group is of no use afterwards. Its offsets are the
+// caller's. Errors: those of CheckDelete.
+func (g *Group) Delete() (group.Effects, error) {
+	if err := g.CheckDelete(); err != nil {
+		return group.Effects{}, err
+	}
+	e := &event{Group: g}
+	g.Bury(e.put)
+	e.put(group.StreamsTopologyRecord, "", nil)
+	e.put(types.Group, "", nil)
+	return group.Effects{Records: e.records}, nil
+}
+
+// A Group's offsets follow its rules.
+var _ group.Rules = (*Group)(nil)
+
+// CheckCommit says whether the group takes a commit. A member in a later epoch may still commit
+// for the inputs of its active tasks; see roster.Roster.CheckCommitOf.
+func (g *Group) CheckCommit(req group.CommitRequest) error {
+	if m := g.Members[req.MemberID]; m != nil && req.Generation < m.Epoch {
+		req.Partitions = slices.Clone(req.Partitions)
+		for i, p := range req.Partitions {
+			req.Partitions[i].TopicID = g.inputs[p.Topic]
+		}
+	}
+	return g.CheckCommitOf(req, false)
+}
+
+// CheckOffsetDelete always allows the request. Offsets of topics in use are refused separately.
+func (g *Group) CheckOffsetDelete() error { return nil }
+
+// Subscribed tells whether the group has members, and its topology reads the topic.
+func (g *Group) Subscribed(topic string) bool { return !g.Empty() && !g.inputs[topic].IsZero() }
+
+// Expiry says that an offset's time begins with its commit.
+func (g *Group) Expiry() (group.Expiry, bool) { return group.Expiry{}, true }

@@ -1,0 +1,237 @@
+package streams
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"strandline/broker/group"
+	"strandline/broker/group/roster"
+)
+
+var types = roster.Types{
+	Group: group.StreamsGroupMetadataRecord, Member: group.StreamsMemberMetadataRecord, Current: group.StreamsCurrentAssignmentRecord,
+	Target: group.StreamsTargetAssignmentMetadataRecord, TargetMember: group.StreamsTargetAssignmentMemberRecord,
+}
+
+// notValidated stands for the topology's epoch while the topics are missing or wrong.
+const notValidated = -1
+
+// groupValue is the group's epoch, and the epoch of the topology if the topics were right then.
+type groupValue struct {
+	epoch     roster.Epoch
+	validated int32
+}
+
+// memberValue is what a member has said about itself.
+type memberValue struct {
+	instance, rack   *string
+	client           group.Client
+	rebalanceTimeout time.Duration
+	topologyEpoch    int32
+	process          string
+	endpoint         *Endpoint
+	tags             []Pair
+}
+
+// encoded is a value of package roster in the schema of Streams groups.
+type encoded []byte
+
+// Encode implements roster.Value.
+func (v encoded) Encode() []byte { return v }
+
+func version() []byte { return kbin.AppendInt16(nil, roster.ValueVersion) }
+
+// appendStructs appends an array of structs without tagged fields.
+func appendStructs[T any](b []byte, list []T, fields func([]byte, T) []byte) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(list))
+	for _, item := range list {
+		b = roster.AppendTag(fields(b, item), nil)
+	}
+	return b
+}
+
+func readStructs[T any](r *roster.Reader, fields func(*roster.Reader) T) (list []T) {
+	for n := r.Array(); n > 0 && r.Ok(); n-- {
+		list = append(list, fields(r))
+		r.Tags(nil)
+	}
+	return list
+}
+
+func readValues[T any](r *roster.Reader, value func() T) (list []T) {
+	for n := r.Array(); n > 0 && r.Ok(); n-- {
+		list = append(list, value())
+	}
+	return list
+}
+
+func appendPair(b []byte, p Pair) []byte {
+	return kbin.AppendCompactString(kbin.AppendCompactString(b, p.Key), p.Value)
+}
+
+func readPair(r *roster.Reader) Pair { return Pair{r.CompactString(), r.CompactString()} }
+
+// Encode implements roster.Value.
+func (v groupValue) Encode() []byte {
+	b := kbin.AppendInt64(kbin.AppendInt32(version(), v.epoch.Epoch), int64(v.epoch.Hash))
+	return roster.AppendTag(b, kbin.AppendInt32(nil, v.validated))
+}
+
+func readGroup(r *roster.Reader) groupValue {
+	v := groupValue{roster.Epoch{Epoch: r.Int32(), Hash: uint64(r.Int64())}, notValidated}
+	r.Tags(func(t *roster.Reader) { v.validated = t.Int32() })
+	return v
+}
+
+// Encode implements roster.Value.
+func (v memberValue) Encode() []byte {
+	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(version(), v.instance), v.rack)
+	b = kbin.AppendCompactString(kbin.AppendCompactString(b, v.client.ID), v.client.Host)
+	b = kbin.AppendInt32(kbin.AppendInt32(b, roster.ToMillis(v.rebalanceTimeout)), v.topologyEpoch)
+	b = kbin.AppendCompactString(b, v.process)
+	if v.endpoint == nil {
+		b = kbin.AppendInt8(b, -1)
+	} else {
+		b = kbin.AppendCompactString(kbin.AppendInt8(b, 1), v.endpoint.Host)
+		b = roster.AppendTag(kbin.AppendUint16(b, v.endpoint.Port), nil)
+	}
+	return roster.AppendTag(appendStructs(b, v.tags, appendPair), nil)
+}
+
+func readMember(r *roster.Reader) memberValue {
+	v := memberValue{
+		instance: r.CompactNullableString(), rack: r.CompactNullableString(), client: group.Client{ID: r.CompactString(), Host: r.CompactString()},
+		rebalanceTimeout: roster.FromMillis(r.Int32()), topologyEpoch: r.Int32(), process: r.CompactString(),
+	}
+	if r.Int8() >= 0 {
+		v.endpoint = &Endpoint{r.CompactString(), r.Uint16()}
+		r.Tags(nil)
+	}
+	v.tags = readStructs(r, readPair)
+	r.Tags(nil)
+	return v
+}
+
+// Encode returns the value of the topology's record.
+func (t Topology) Encode() []byte {
+	topic := func(b []byte, t InternalTopic) []byte {
+		b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Name), t.Partitions), t.Replication)
+		return appendStructs(b, t.Configs, appendPair)
+	}
+	copartition := func(b []byte, c Copartition) []byte {
+		for _, indexes := range [][]int16{c.Sources, nil, c.Repartitions} { // the second has patterns
+			b = kbin.AppendCompactArrayLen(b, len(indexes))
+			for _, i := range indexes {
+				b = kbin.AppendInt16(b, i)
+			}
+		}
+		return b
+	}
+	return roster.AppendTag(appendStructs(kbin.AppendInt32(version(), t.Epoch), t.Subtopologies, func(b []byte, s Subtopology) []byte {
+		b = roster.AppendStrings(roster.AppendStrings(kbin.AppendCompactString(b, s.ID), s.Sources), nil)
+		b = roster.AppendStrings(appendStructs(b, s.Changelogs, topic), s.Sinks)
+		return appendStructs(appendStructs(b, s.Repartitions, topic), s.Copartitions, copartition)
+	}), nil)
+}
+
+func readTopology(r *roster.Reader) Topology {
+	topic := func(r *roster.Reader) InternalTopic {
+		return InternalTopic{r.CompactString(), r.Int32(), r.Int16(), readStructs(r, readPair)}
+	}
+	copartition := func(r *roster.Reader) Copartition {
+		sources, _ := readValues(r, r.Int16), readValues(r, r.Int16)
+		return Copartition{sources, readValues(r, r.Int16)}
+	}
+	t := Topology{r.Int32(), readStructs(r, func(r *roster.Reader) Subtopology {
+		id, sources, _ := r.CompactString(), readValues(r, r.CompactString), r.Names()
+		return Subtopology{
+			ID: id, Sources: sources, Changelogs: readStructs(r, topic), Sinks: readValues(r, r.CompactString),
+			Repartitions: readStructs(r, topic), Copartitions: readStructs(r, copartition),
+		}
+	})}
+	r.Tags(nil)
+	return t
+}
+
+// appendTasks appends the active, standby and warm-up tasks of a. Active tasks get their epochs in h.
+func (n *names) appendTasks(b []byte, a roster.Assignment, h roster.Holding) []byte {
+	for _, of := range []role{active, standby} {
+		topics := slices.DeleteFunc(a.Topics(), func(id topicID) bool { return roleOf(id) != of })
+		b = kbin.AppendCompactArrayLen(b, len(topics))
+		for _, id := range topics {
+			var epochs []byte
+			if h != nil && of == active {
+				epochs = kbin.AppendCompactArrayLen(nil, len(a[id]))
+				for _, p := range a[id] {
+					epochs = kbin.AppendInt32(epochs, h[id][p])
+				}
+			}
+			b = roster.AppendTag(roster.AppendInt32s(kbin.AppendCompactString(b, n.subtopology(id)), a[id]), epochs)
+		}
+	}
+	return kbin.AppendCompactArrayLen(b, 0)
+}
+
+// readTasks is the inverse of appendTasks. A task without an epoch gets 0.
+func (n *names) readTasks(r *roster.Reader) roster.Holding {
+	h := roster.Holding{}
+	for _, of := range []role{active, standby, standby} {
+		for range r.Array() {
+			id, partitions := n.add(r.CompactString(), of), r.Int32s()
+			epochs := make([]int32, len(partitions))
+			r.Tags(func(t *roster.Reader) { copy(epochs, t.Int32s()) })
+			for i, p := range partitions {
+				h.Add(id, p, epochs[i])
+			}
+		}
+	}
+	return h
+}
+
+// stored returns v as it is to be encoded.
+func (n *names) stored(v roster.Value) roster.Value {
+	switch v := v.(type) {
+	case roster.TargetMember:
+		return encoded(roster.AppendTag(n.appendTasks(version(), v.Partitions, nil), nil))
+	case roster.Current:
+		b := kbin.AppendInt32(kbin.AppendInt32(version(), v.Epoch), v.Previous)
+		b = kbin.AppendInt8(b, int8(min(v.State, roster.Unknown-1)+1)) // this schema counts from 1
+		b = n.appendTasks(n.appendTasks(b, v.Assigned.Assignment(), v.Assigned), v.Revoking.Assignment(), v.Revoking)
+		return encoded(roster.AppendTag(b, nil))
+	}
+	return v
+}
+
+func (n *names) decode(k group.RecordType, b []byte) (roster.Value, error) {
+	return roster.Decode(k, b, func(r *roster.Reader) roster.Value {
+		switch k {
+		case types.Group:
+			return readGroup(r)
+		case types.Member:
+			return readMember(r)
+		case group.StreamsTopologyRecord:
+			return readTopology(r)
+		case types.Target:
+			return r.Target()
+		case types.TargetMember:
+			return roster.TargetMember{Partitions: n.readTasks(r).Assignment()}
+		case types.Current:
+			v := roster.Current{Epoch: r.Int32(), Previous: r.Int32(), State: roster.MemberState(r.Int8() - 1), Assigned: n.readTasks(r), Revoking: n.readTasks(r)}
+			if v.State < roster.Stable || v.State > roster.Unreleased {
+				v.State = roster.Unknown
+			}
+			return v
+		}
+		return nil
+	})
+}
+
+// MemberEpoch reads a member's epoch out of its record of type
+// group.StreamsCurrentAssignmentRecord. Errors: group.ErrMalformedRecord, group.ErrUnknownRecord.
+func MemberEpoch(value []byte) (int32, error) {
+	v, err := new(names).decode(types.Current, value)
+	current, _ := v.(roster.Current)
+	return current.Epoch, err
+}

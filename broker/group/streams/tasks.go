@@ -1,0 +1,163 @@
+package streams
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"strandline/broker/group"
+	"strandline/broker/group/roster"
+	"strandline/internal/cluster"
+)
+
+// topicID stands for a subtopology in one role, as package roster sees it.
+type topicID = cluster.TopicID
+
+// role is the first byte of a topicID. The zero id is that of no subtopology.
+type role byte
+
+const (
+	active role = iota + 1
+	standby
+)
+
+func roleOf(id topicID) role { return role(id[0]) }
+
+func (r role) of(id topicID) topicID {
+	id[0] = byte(r)
+	return id
+}
+
+// names numbers the subtopologies that a group's records name.
+type names struct {
+	ids  map[string]topicID
+	list []string
+}
+
+// add returns the id of a subtopology, and numbers the subtopology if it is new.
+func (n *names) add(subtopology string, r role) topicID {
+	id, ok := n.ids[subtopology]
+	if !ok {
+		if n.ids == nil {
+			n.ids = map[string]topicID{}
+		}
+		n.list = append(n.list, subtopology)
+		binary.BigEndian.PutUint32(id[1:], uint32(len(n.list)))
+		n.ids[subtopology] = id
+	}
+	return r.of(id)
+}
+
+func (n *names) subtopology(id topicID) string { return n.list[binary.BigEndian.Uint32(id[1:])-1] }
+
+// partitions converts tasks for the roster. Unknown subtopologies share an id that no member holds.
+func (n *names) partitions(a Assignment) roster.Assignment {
+	out := roster.Assignment{}
+	for r, tasks := range map[role][]Task{active: a.Active, standby: a.Standby} {
+		for _, t := range tasks {
+			id := r.of(n.ids[t.Subtopology])
+			out[id] = append(out[id], t.Partition)
+		}
+	}
+	out.Normalize()
+	return out
+}
+
+// tasks is the inverse of partitions.
+func (n *names) tasks(a roster.Assignment) (out Assignment) {
+	for id, partitions := range a {
+		list := &out.Active
+		if roleOf(id) == standby {
+			list = &out.Standby
+		}
+		for _, p := range partitions {
+			*list = append(*list, Task{n.subtopology(id), p})
+		}
+	}
+	slices.SortFunc(out.Active, compareTasks)
+	slices.SortFunc(out.Standby, compareTasks)
+	return out
+}
+
+func (m *member) holds(id topicID, p int32) bool {
+	return m.Assigned.Has(id, p) || m.Revoking.Has(id, p)
+}
+
+// reconcile moves a member towards its target. owned lists the tasks that it reports.
+func (e *event) reconcile(m *member, owned []group.TopicPartitions) {
+	if m.Reached(e.Target.Epoch) {
+		return
+	}
+	var siblings []*member
+	for _, other := range e.Members {
+		if other != m && other.process == m.process {
+			siblings = append(siblings, other)
+		}
+	}
+	free := func(id topicID, p int32) bool { // S1
+		if by := e.Holders[id][p]; roleOf(id) == active && by != "" && by != m.ID {
+			return false
+		}
+		return !slices.ContainsFunc(siblings, func(s *member) bool { return s.holds(active.of(id), p) || s.holds(standby.of(id), p) })
+	}
+	// A standby that is to become active stays until the active task is free (S2).
+	target := roster.Assignment{}
+	maps.Copy(target, e.Targets[m.ID])
+	for id, partitions := range m.Assigned {
+		if roleOf(id) == standby {
+			promoted := slices.DeleteFunc(slices.Clone(target[active.of(id)]), func(p int32) bool { _, has := partitions[p]; return !has })
+			target[id] = slices.Sorted(slices.Values(append(promoted, target[id]...)))
+		}
+	}
+	next := roster.Step{Target: target, Epoch: e.Target.Epoch, Owned: owned, Free: free, Reads: func(topicID) bool { return true }}.From(m.Current)
+	if next.Equal(m.Current) {
+		return
+	}
+	next.Assigned = changeRoles(next, target)
+	e.put(types.Current, m.ID, next)
+	e.ArmRebalance(e.now, m)
+}
+
+// changeRoles returns c's assignment with both halves of each change of role (S2). A standby
+// ends as its active task is granted, and begins as its active task is revoked.
+func changeRoles(c roster.Current, target roster.Assignment) roster.Holding {
+	out := roster.Holding{}
+	for id, partitions := range c.Assigned {
+		for p, epoch := range partitions {
+			if roleOf(id) == active {
+				out.Add(id, p, epoch)
+			} else if !c.Assigned.Has(active.of(id), p) {
+				out.Add(id, p, 0)
+			}
+		}
+	}
+	for id, partitions := range c.Revoking {
+		for p := range partitions {
+			if roleOf(id) == active && target.Has(standby.of(id), p) {
+				out.Add(standby.of(id), p, 0)
+			}
+		}
+	}
+	return out
+}
+
+// retarget computes the target assignment of the group's epoch (S3).
+func (e *event) retarget() {
+	var work []workload
+	for _, s := range e.topology.Subtopologies {
+		if e.layout.problem == nil {
+			work = append(work, workload{s.ID, e.layout.tasks[s.ID], len(s.Changelogs) > 0})
+		}
+	}
+	ids := e.MemberIDs()
+	candidates, targets := make([]candidate, len(ids)), make([]roster.Assignment, len(ids))
+	for i, id := range ids {
+		m := e.Members[id]
+		zones := slices.DeleteFunc(slices.Clone(m.tags), func(tag Pair) bool { return !slices.Contains(e.Config.ZoneTags, tag.Key) })
+		candidates[i] = candidate{process: m.process, zones: zones, previous: e.names.tasks(e.Targets[id]), offsets: m.offsets}
+	}
+	for i, a := range assign(candidates, work, e.Config.Standbys) {
+		targets[i] = e.names.partitions(a)
+	}
+	e.SetTargets(e.put, e.now, ids, targets)
+}

@@ -1,0 +1,297 @@
+package streams
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// ErrInvalidTopology: no set of topics could make the topology work, or it is too large.
+var ErrInvalidTopology = errors.New("the topology is not valid")
+
+// Bounds of a topology. Its record must fit one batch together with an assignment, and
+// the other groups of the shard wait while it is sized and assigned.
+const (
+	topologyBytesMax = 512 << 10
+	subtopologiesMax = 1000
+	tasksMax         = 20_000
+)
+
+// Topology is what an application reads and writes.
+type Topology struct {
+	Epoch         int32
+	Subtopologies []Subtopology
+}
+
+// Subtopology is a part of a topology. It has one task for each partition of its widest input.
+type Subtopology struct {
+	ID string
+	// Sources are the inputs that the user creates, and Repartitions those that the broker creates.
+	Sources      []string
+	Repartitions []InternalTopic
+	// Sinks are the repartition topics that it writes.
+	Sinks        []string
+	Changelogs   []InternalTopic
+	Copartitions []Copartition
+}
+
+// InternalTopic is a repartition or changelog topic. A count of 0 is left to the broker.
+type InternalTopic struct {
+	Name        string
+	Partitions  int32
+	Replication int16
+	Configs     []Pair
+}
+
+// Pair is a topic's setting or a client's tag.
+type Pair struct{ Key, Value string }
+
+// Copartition names inputs that need the same partition count, by their indexes in the Subtopology.
+type Copartition struct{ Sources, Repartitions []int16 }
+
+// Inputs returns the topics that the subtopology reads.
+func (s Subtopology) Inputs() []string { return appendNames(slices.Clone(s.Sources), s.Repartitions) }
+
+func appendNames(names []string, topics []InternalTopic) []string {
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
+// Topics returns all topics that the topology names, sorted, each once.
+func (t Topology) Topics() []string {
+	var names []string
+	for _, s := range t.Subtopologies {
+		names = appendNames(append(append(names, s.Inputs()...), s.Sinks...), s.Changelogs)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// sorted returns t with its subtopologies in the order of their numbers.
+func (t Topology) sorted() Topology {
+	t.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(a, b Subtopology) int { return compareIDs(a.ID, b.ID) })
+	return t
+}
+
+func compareIDs(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
+
+func invalidTopology(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrInvalidTopology, fmt.Sprintf(format, args...))
+}
+
+// check finds the faults that do not depend on the cluster's topics.
+func (t Topology) check() error {
+	if t.Epoch < 0 {
+		return invalidTopology("its epoch is %d", t.Epoch)
+	}
+	if n := len(t.Subtopologies); n > subtopologiesMax {
+		return invalidTopology("it has %d subtopologies, at most %d are allowed; split the application", n, subtopologiesMax)
+	}
+	if n := len(t.Encode()); n > topologyBytesMax {
+		return invalidTopology("it takes %d bytes, at most %d are allowed; split the application", n, topologyBytesMax)
+	}
+	seen := map[string]bool{}
+	for _, s := range t.Subtopologies {
+		if seen[s.ID] {
+			return invalidTopology("two subtopologies have the id %q", s.ID)
+		}
+		seen[s.ID] = true
+		if err := s.check(); err != nil {
+			return err
+		}
+	}
+	counts := t.repartitionCounts(func(string) int32 { return 1 })
+	for _, s := range t.Subtopologies {
+		for _, r := range s.Repartitions {
+			if counts[r.Name] == 0 {
+				return invalidTopology("repartition topic %s has no partition count: no subtopology writes it, or only a loop does", r.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func (s Subtopology) check() error {
+	if len(s.Sources)+len(s.Repartitions) == 0 {
+		return invalidTopology("subtopology %q reads no topic", s.ID)
+	}
+	for _, c := range s.Changelogs {
+		if c.Partitions != 0 {
+			return invalidTopology("changelog topic %s must leave its partition count open, but has %d", c.Name, c.Partitions)
+		}
+	}
+	for _, r := range s.Repartitions {
+		if r.Partitions < 0 {
+			return invalidTopology("repartition topic %s has %d partitions", r.Name, r.Partitions)
+		}
+	}
+	outside := func(indexes []int16, n int) bool {
+		return slices.ContainsFunc(indexes, func(i int16) bool { return i < 0 || int(i) >= n })
+	}
+	for _, c := range s.Copartitions {
+		if outside(c.Sources, len(s.Sources)) || outside(c.Repartitions, len(s.Repartitions)) {
+			return invalidTopology("a copartition group of subtopology %q names a topic that the subtopology does not read", s.ID)
+		}
+	}
+	return nil
+}
+
+// layout is a topology sized by the cluster's topics.
+type layout struct {
+	// problem says why the group is not ready; nil if it is.
+	problem *Status
+	// missing are the internal topics to create.
+	missing []InternalTopic
+	// partitions has the count of each internal topic, and tasks that of each subtopology.
+	partitions map[string]int32
+	tasks      map[string]int32
+}
+
+// sized returns a copy of topics with their partition counts.
+func (l layout) sized(topics []InternalTopic) []InternalTopic {
+	topics = slices.Clone(topics)
+	for i, t := range topics {
+		topics[i].Partitions = l.partitions[t.Name]
+	}
+	return topics
+}
+
+func notReady(code StatusCode, format string, args ...any) layout {
+	return layout{problem: &Status{code, fmt.Sprintf(format, args...)}}
+}
+
+// size lays out a topology that passed check. existing returns a topic's partition
+// count, or 0 if it is missing.
+func (t Topology) size(existing func(topic string) int32) layout {
+	var absent []string
+	for _, s := range t.Subtopologies {
+		for _, name := range s.Sources {
+			if existing(name) == 0 {
+				absent = append(absent, name)
+			}
+		}
+	}
+	if len(absent) > 0 {
+		return notReady(MissingSourceTopics, "Source topics %s are missing.", summary(absent))
+	}
+	l := layout{partitions: t.repartitionCounts(existing), tasks: map[string]int32{}}
+	count := func(name string) int32 { return cmp.Or(existing(name), l.partitions[name]) }
+	for _, s := range t.Subtopologies {
+		for _, c := range s.Copartitions {
+			if why := s.copartition(c, count, l.partitions); why != "" {
+				return notReady(IncorrectlyPartitionedTopics, "%s", why)
+			}
+		}
+	}
+	total := int64(0)
+	for _, s := range t.Subtopologies {
+		for _, name := range s.Inputs() {
+			l.tasks[s.ID] = max(l.tasks[s.ID], count(name))
+		}
+		total += int64(l.tasks[s.ID])
+		for _, c := range s.Changelogs {
+			l.partitions[c.Name] = max(l.partitions[c.Name], l.tasks[s.ID])
+		}
+	}
+	if total > tasksMax {
+		return notReady(IncorrectlyPartitionedTopics, "The topology has %d tasks, at most %d are allowed. Use fewer partitions, or split the application.", total, tasksMax)
+	}
+	return t.withInternalTopics(l, existing)
+}
+
+// withInternalTopics compares the internal topics that l needs with those that exist.
+func (t Topology) withInternalTopics(l layout, existing func(topic string) int32) layout {
+	seen := map[string]bool{}
+	for _, s := range t.Subtopologies {
+		for _, topic := range l.sized(slices.Concat(s.Repartitions, s.Changelogs)) {
+			switch found := existing(topic.Name); {
+			case found == 0 && !seen[topic.Name]:
+				seen[topic.Name] = true
+				l.missing = append(l.missing, topic)
+			case found != 0 && found != topic.Partitions:
+				return notReady(IncorrectlyPartitionedTopics, "Existing topic %s has different number of partitions: expected %d, found %d", topic.Name, topic.Partitions, found)
+			}
+		}
+	}
+	if len(l.missing) > 0 {
+		l.problem = &Status{MissingInternalTopics, "Internal topics are missing: " + summary(appendNames(nil, l.missing))}
+	}
+	return l
+}
+
+// repartitionCounts gives each repartition topic without a fixed count that of its writer's
+// widest input. The order of decisions is Kafka's, so that topics which it created fit.
+func (t Topology) repartitionCounts(existing func(topic string) int32) map[string]int32 {
+	counts := map[string]int32{}
+	for _, s := range t.Subtopologies {
+		for _, r := range s.Repartitions {
+			if r.Partitions != 0 {
+				counts[r.Name] = r.Partitions
+			}
+		}
+	}
+	for open, before := slices.Clone(t.Subtopologies), -1; len(open) != before; {
+		before = len(open)
+		open = slices.DeleteFunc(open, func(s Subtopology) bool {
+			widest := int32(0)
+			for _, name := range s.Sources {
+				widest = max(widest, existing(name))
+			}
+			for _, r := range s.Repartitions {
+				widest = max(widest, counts[r.Name])
+			}
+			if widest == 0 {
+				return false
+			}
+			for _, name := range s.Sinks {
+				counts[name] = cmp.Or(counts[name], widest)
+			}
+			return true
+		})
+	}
+	return counts
+}
+
+// copartition gives the repartition topics of c one count in decided: that of the sources and
+// the fixed topics, or else their largest. It returns why that is impossible, or "".
+func (s Subtopology) copartition(c Copartition, count func(topic string) int32, decided map[string]int32) string {
+	fixed, widest := map[string]int32{}, int32(0)
+	for _, i := range c.Sources {
+		fixed[s.Sources[i]] = count(s.Sources[i])
+	}
+	for _, i := range c.Repartitions {
+		r := s.Repartitions[i]
+		if widest = max(widest, count(r.Name)); r.Partitions != 0 {
+			fixed[r.Name] = r.Partitions
+		}
+	}
+	switch counts := slices.Compact(slices.Sorted(maps.Values(fixed))); {
+	case len(counts) == 1:
+		widest = counts[0]
+	case len(counts) > 1:
+		var list []string
+		for _, name := range slices.Sorted(maps.Keys(fixed)) {
+			list = append(list, fmt.Sprintf("%s=%d", name, fixed[name]))
+		}
+		return fmt.Sprintf("Following topics do not have the same number of partitions: [{%s}]", strings.Join(list, ", "))
+	}
+	for _, i := range c.Repartitions {
+		decided[s.Repartitions[i].Name] = widest
+	}
+	return ""
+}
+
+// summary names the first few topics.
+func summary(names []string) string {
+	const shown = 3
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d additional topics", strings.Join(names[:shown], ", "), len(names)-shown)
+}
