@@ -6,6 +6,7 @@ import (
 
 	"strandline/broker/fetchsession"
 	"strandline/broker/group"
+	"strandline/broker/group/streams"
 	"strandline/broker/partition"
 	"strandline/broker/queue"
 	"strandline/broker/queuecoord"
@@ -117,6 +118,7 @@ const (
 	codeVoterNotFound              int16 = 127
 	codeInvalidRegularExpression   int16 = 128
 	codeRebootstrapRequired        int16 = 129
+	codeStreamsInvalidTopology     int16 = 130
 	codeShareSessionLimitReached   int16 = 133
 	codeControllerIDNotRegistered  int16 = 136
 )
@@ -187,6 +189,7 @@ var codes = []struct {
 	{request.ErrUnsupportedFeatureLevel, codeUnsupportedVersion},
 	{config.ErrInvalid, codeInvalidConfig},
 
+	{streams.ErrInvalidTopology, codeStreamsInvalidTopology},
 	{group.ErrUnknownMember, codeUnknownMemberID},
 	{group.ErrIllegalGeneration, codeIllegalGeneration},
 	{group.ErrInconsistentProtocol, codeInconsistentGroupProtocol},

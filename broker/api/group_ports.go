@@ -5,6 +5,7 @@ import (
 
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
+	"strandline/broker/group/streams"
 )
 
 // Groups serves the members of consumer groups. A call returns once its records
@@ -29,6 +30,8 @@ type Groups interface {
 	// CommitInTransaction is Commit for offsets that are pending until the transaction
 	// ends. It also fails with the errors of package txn.
 	CommitInTransaction(ctx context.Context, groupID string, t group.Transaction, req group.CommitRequest) (group.CommitResponse, error)
+	// StreamsHeartbeat also fails with streams.ErrInvalidTopology.
+	StreamsHeartbeat(ctx context.Context, groupID string, req streams.Request) (streams.Response, error)
 	// FetchOffsets shows committed offsets only. A group that is not there has
 	// none.
 	FetchOffsets(ctx context.Context, groupID string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error)
@@ -42,6 +45,8 @@ type GroupAdmin interface {
 	List(ctx context.Context, filter group.ListFilter) ([]group.Listed, error)
 	// Describe shows a classic group; ErrGroupIDNotFound where there is none.
 	Describe(ctx context.Context, groupID string) (group.Description, error)
+	// DescribeStreams shows a Streams group; ErrGroupIDNotFound where there is none.
+	DescribeStreams(ctx context.Context, groupID string) (streams.Description, error)
 	// DescribeConsumer shows a KIP-848 group; ErrGroupIDNotFound where there is
 	// none.
 	DescribeConsumer(ctx context.Context, groupID string) (consumer.Description, error)
@@ -85,6 +90,14 @@ func (noGroups) CommitInTransaction(context.Context, string, group.Transaction, 
 
 func (noGroups) FetchOffsets(context.Context, string, group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {
 	return group.OffsetFetchResponse{}, group.ErrCoordinatorNotAvailable
+}
+
+func (noGroups) StreamsHeartbeat(context.Context, string, streams.Request) (streams.Response, error) {
+	return streams.Response{}, group.ErrCoordinatorNotAvailable
+}
+
+func (noGroups) DescribeStreams(context.Context, string) (streams.Description, error) {
+	return streams.Description{}, group.ErrCoordinatorNotAvailable
 }
 
 func (noGroups) List(context.Context, group.ListFilter) ([]group.Listed, error) {

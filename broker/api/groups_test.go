@@ -19,6 +19,7 @@ import (
 	"strandline/broker/api"
 	"strandline/broker/group"
 	"strandline/broker/group/consumer"
+	"strandline/broker/group/streams"
 	"strandline/broker/server"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
@@ -95,6 +96,14 @@ func (g *groupsDouble) List(_ context.Context, filter group.ListFilter) ([]group
 
 func (g *groupsDouble) Describe(_ context.Context, id string) (group.Description, error) {
 	return g.describe, g.note(id, nil)
+}
+
+func (*groupsDouble) StreamsHeartbeat(context.Context, string, streams.Request) (streams.Response, error) {
+	return streams.Response{}, group.ErrCoordinatorNotAvailable
+}
+
+func (*groupsDouble) DescribeStreams(context.Context, string) (streams.Description, error) {
+	return streams.Description{}, group.ErrGroupIDNotFound
 }
 
 func (g *groupsDouble) DescribeConsumer(_ context.Context, id string) (consumer.Description, error) {

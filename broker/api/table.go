@@ -406,6 +406,20 @@ var table = []row{
 		serve: answer((*Handler).removeRaftVoter),
 	},
 	{
+		API: wire.API{Key: 88, Name: "StreamsGroupHeartbeat", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "str str i32 i32 str? str? i32 " +
+			"{ i32 [ str ( str ) ( str ) [ str i32 i16 [ str str ] ] ( str ) [ str i32 i16 [ str str ] ] [ ( i16 ) ( i16 ) ( i16 ) ] ] } " +
+			"[ str ( i32 ) ] [ str ( i32 ) ] [ str ( i32 ) ] str? { str i16 } [ str str ] [ str i32 i64 ] [ str i32 i64 ] i8",
+		needs: readGroup.and(perItem("Describe on each topic; to create internal topics, Create on the cluster or on each")),
+		serve: answer(streamsGroupHeartbeat),
+	},
+	{
+		API:   wire.API{Key: 89, Name: "StreamsGroupDescribe", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
+		shape: "( str ) i8 i8@1-",
+		needs: perItem("Describe on each group and its topics"),
+		serve: answer(streamsGroupDescribe),
+	},
+	{
 		API:   wire.API{Key: 90, Name: "DescribeShareGroupOffsets", Min: 0, Max: 1, AdvertisedMin: 0, Flexible: 0},
 		shape: "[ str [ str ( i32 ) ] ]",
 		needs: perItem("Describe on each group and topic"),

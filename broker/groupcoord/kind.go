@@ -11,7 +11,7 @@ import (
 
 // kinds are all kinds of groups. An id has the records of one kind. If a log has
 // those of several, the first kind here counts.
-var kinds = []kind{consumerKind{}, shareKind{}, classicKind{}}
+var kinds = []kind{consumerKind{}, shareKind{}, streamsKind{}, classicKind{}}
 
 // kind is a kind of group. Offsets, deletion, expiry, listing, timers, loading and
 // metrics know a group only through its kind and the liveGroup that the kind loads.

@@ -88,9 +88,10 @@ func (s *shard) join(now time.Time, tx *coordinator.Tx, id string, req group.Joi
 	e, err := s.find(now, id)
 	c, takesJoins := as[classicProtocol](e)
 	_, isConsumer := as[*consumerGroup](e)
+	_, isStreams := as[*streamsGroup](e)
 	switch {
 	case err != nil:
-	case e == nil, isConsumer && c.Idle():
+	case e == nil, (isConsumer || isStreams) && e.group.Idle():
 		err = s.joinFirst(now, tx, id, e, req)
 	case takesJoins:
 		s.apply(tx, e, c.Join(now, req))

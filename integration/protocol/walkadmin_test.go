@@ -18,6 +18,7 @@ var walk = map[int16]walkRow{
 	44: incrementalRow, 55: quorumRow, 57: featuresRow, 60: clusterRow, 61: producersRow, 64: unregisterRow, 74: configResourcesRow, 75: topicPartitionsRow,
 	29: describeACLsRow, 30: createACLsRow, 31: deleteACLsRow, 48: describeQuotasRow, 49: alterQuotasRow, 50: describeCredentialsRow, 51: alterCredentialsRow,
 	76: shareHeartbeatRow, 77: shareDescribeRow, 90: describeShareOffsetsRow, 91: alterShareOffsetsRow, 92: deleteShareOffsetsRow, 94: unregisterControllerRow,
+	88: streamsHeartbeatRow, 89: streamsDescribeRow,
 	17: saslHandshakeRow, 36: saslAuthenticateRow,
 	78: shareFetchRow, 79: shareAcknowledgeRow,
 	80: addVoterRow, 81: removeVoterRow,
@@ -29,6 +30,7 @@ var walkDiffers = map[string]string{
 	"Fetch 1[678] a broker that is no replica, who leads": "it is told where the leader is",
 	"Share(Fetch|Acknowledge) . never delivered":          "the member does not hold the records, as after a change of leader",
 	"CreateTopics 7 validated only":                       "a topic that is not made has no id",
+	"StreamsGroupDescribe [01] one with a member":         "the internal topics have their counts at once, not only after the next record of the group",
 }
 
 var apiVersionsRow = walkRow{scenarios: []scenario{

@@ -204,6 +204,8 @@ func (w rightsWorld) fill(v reflect.Value, item string) {
 			f.Set(reflect.ValueOf(new(value.(string))))
 		case named:
 			f.Set(reflect.ValueOf(value).Convert(f.Type()))
+		case name == "Topology":
+			f.Set(reflect.ValueOf(&kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []subtopology{{SubtopologyID: "0", SourceTopics: rightsNames}}}))
 		case name == "ReplicaState":
 			w.fill(f, item)
 		case f.Kind() == reflect.Slice && name != "ForgottenTopics" && name != "ReplicaAssignment" && name != "Configs" && name != "Upsertions":

@@ -163,6 +163,8 @@ func checkDynamicValue(k Key, l Layers) error {
 		k.rule = within{l.BrokerInt("group.share.min.assignment.interval.ms"), l.BrokerInt("group.share.max.assignment.interval.ms")}
 	case "group.consumer.assignment.interval.ms":
 		k.rule = within{l.BrokerInt("group.consumer.min.assignment.interval.ms"), l.BrokerInt("group.consumer.max.assignment.interval.ms")}
+	case "group.streams.assignment.interval.ms":
+		k.rule = within{l.BrokerInt("group.streams.min.assignment.interval.ms"), l.BrokerInt("group.streams.max.assignment.interval.ms")}
 	case "listeners", "listener.security.protocol.map":
 		return checkSameListeners(l.Static, base, text)
 	}

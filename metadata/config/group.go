@@ -29,7 +29,8 @@ type Groups struct {
 	OffsetsRetention      time.Duration
 	OffsetsRetentionCheck time.Duration
 
-	Share ShareGroups
+	Share   ShareGroups
+	Streams StreamsGroups
 }
 
 // Group is the effective configuration of one consumer group.
@@ -137,7 +138,7 @@ func ValidateGroup(overrides map[string]string, broker Groups) error {
 	if g.SessionTimeout <= g.HeartbeatInterval {
 		return keyErr("consumer.session.timeout.ms", "consumer.session.timeout.ms must be greater than consumer.heartbeat.interval.ms")
 	}
-	return nil
+	return broker.Streams.numbers.check("", overrides)
 }
 
 // EffectiveGroup applies a group's overrides to the broker's defaults. It clamps

@@ -5,7 +5,7 @@ package config
 func groupBrokerKeys() []Key {
 	return []Key{
 		def("group.coordinator.rebalance.protocols", List, "classic,consumer,streams", oneOf{"classic", "consumer", "share", "streams"},
-			"Protocols that groups may use. share and streams are accepted but not implemented."),
+			"Protocols that groups may use. share is accepted and has no effect."),
 		def("group.initial.rebalance.delay.ms", Int, "3000", atLeast(0), "How long a new classic group waits for more members before its first rebalance."),
 		def("group.min.session.timeout.ms", Int, "6000", nil, "The shortest session timeout that a member of a classic group may ask for."),
 		def("group.max.session.timeout.ms", Int, "1800000", nil, "The longest session timeout that a member of a classic group may ask for."),
@@ -35,10 +35,7 @@ func groupBrokerKeys() []Key {
 // groupKeys are the keys of one group (resource type GROUP).
 func groupKeys() []Key {
 	of := func(k Key, synonym string) Key { k.Synonyms = []string{synonym}; return k }
-	const (
-		streams  = "streams groups are not implemented yet"
-		ownGroup = "assignments are computed by the group's partition"
-	)
+	const ownGroup = "assignments are computed by the group's partition"
 	return []Key{
 		of(def("consumer.session.timeout.ms", Int, "45000", atLeast(1), "How long the group waits for a member's heartbeat before it removes the member."), "group.consumer.session.timeout.ms"),
 		of(def("consumer.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of the consumer group are told to send heartbeats."), "group.consumer.heartbeat.interval.ms"),
@@ -60,16 +57,16 @@ func groupKeys() []Key {
 		def("errors.deadletterqueue.topic.name", String, "", nil, "Topic for the records that the share group gives up."),
 		def("errors.deadletterqueue.copy.record.enable", Bool, "false", nil, "Whether a record that is given up is copied whole."),
 
-		of(def("streams.session.timeout.ms", Int, "45000", atLeast(1), "How long a member of the streams group may be silent.").ignored(streams), "group.streams.session.timeout.ms"),
-		of(def("streams.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of the streams group are told to send heartbeats.").ignored(streams), "group.streams.heartbeat.interval.ms"),
-		of(def("streams.num.standby.replicas", Int, "0", atLeast(0), "Standby replicas of each task.").ignored(streams), "group.streams.num.standby.replicas"),
-		of(def("streams.initial.rebalance.delay.ms", Int, "3000", atLeast(0), "How long an empty streams group waits for more members than the first.").ignored(streams), "group.streams.initial.rebalance.delay.ms"),
-		of(def("streams.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of the streams group.").ignored(streams), "group.streams.assignment.interval.ms"),
-		of(def("streams.rack.aware.assignment.tags", List, "", nil, "Tags that standby replicas are spread over.").ignored(streams), "group.streams.rack.aware.assignment.tags"),
-		internal(of(def("streams.assignor.offload.enable", Bool, "true", nil, "Whether assignments are computed on a separate thread.").ignored(streams), "group.streams.assignor.offload.enable")),
-		internal(of(def("streams.task.offset.interval.ms", Int, "60000", atLeast(1), "How often members of the streams group tell their tasks' offsets.").ignored(streams), "group.streams.task.offset.interval.ms")),
-		internal(of(def("streams.num.warmup.replicas", Int, "2", atLeast(1), "Tasks that warm up at once.").ignored(streams), "group.streams.num.warmup.replicas")),
-		internal(of(def("streams.acceptable.recovery.lag", Long, "10000", atLeast(0), "How far behind a task may be to count as caught up.").ignored(streams), "group.streams.acceptable.recovery.lag")),
-		of(def("streams.assignor.name", String, "sticky", nil, "Assignor of the streams group.").ignored(streams), "group.streams.assignors"),
+		of(def("streams.session.timeout.ms", Int, "45000", atLeast(1), "How long a member of the Streams group may be silent."), "group.streams.session.timeout.ms"),
+		of(def("streams.heartbeat.interval.ms", Int, "5000", atLeast(1), "How often members of the Streams group are told to send heartbeats."), "group.streams.heartbeat.interval.ms"),
+		of(def("streams.num.standby.replicas", Int, "0", atLeast(0), "Standbys of each stateful task."), "group.streams.num.standby.replicas"),
+		of(def("streams.initial.rebalance.delay.ms", Int, "3000", atLeast(0), "How long an empty Streams group waits for more members than the first."), "group.streams.initial.rebalance.delay.ms"),
+		of(def("streams.assignment.interval.ms", Int, "1000", atLeast(0), "Minimum time between two assignments of the Streams group."), "group.streams.assignment.interval.ms"),
+		of(def("streams.rack.aware.assignment.tags", List, "", nil, "Client tags over whose values a task and its standbys are spread."), "group.streams.rack.aware.assignment.tags"),
+		internal(of(def("streams.assignor.offload.enable", Bool, "true", nil, "Whether assignments are computed on a separate thread.").ignored(ownGroup), "group.streams.assignor.offload.enable")),
+		internal(of(def("streams.task.offset.interval.ms", Int, "60000", atLeast(1), "How often members of the Streams group tell their tasks' offsets."), "group.streams.task.offset.interval.ms")),
+		internal(of(def("streams.num.warmup.replicas", Int, "2", atLeast(1), "Tasks that warm up at once.").ignored(noWarmups), "group.streams.num.warmup.replicas")),
+		internal(of(def("streams.acceptable.recovery.lag", Long, "10000", atLeast(0), "How far behind a task may be to count as caught up."), "group.streams.acceptable.recovery.lag")),
+		of(def("streams.assignor.name", String, "sticky", nil, "Assignor of the Streams group.").ignored(oneAssignor), "group.streams.assignors"),
 	}
 }

@@ -16,6 +16,7 @@ group.coordinator.append.linger.ms INT -1
 group.coordinator.background.threads INT 2
 group.coordinator.cached.buffer.max.bytes INT 1048588 cluster 524288
 group.coordinator.threads INT 4
+group.streams.assignor.offload.enable BOOLEAN true cluster
 offsets.load.buffer.size INT 5242880
 `},
 	{"a follower has one connection to each leader, which sends records as soon as it has any; the operating system sizes the buffers", `
@@ -44,28 +45,14 @@ share.coordinator.threads INT 1
 share.coordinator.write.timeout.ms INT 5000
 share.fetch.purgatory.purge.interval.requests INT 1000
 `},
-	{"streams groups are not implemented yet", `
-group.streams.acceptable.recovery.lag LONG 10000
-group.streams.assignment.interval.ms INT 1000 cluster 0
-group.streams.assignor.offload.enable BOOLEAN true cluster
-group.streams.assignors LIST sticky
-group.streams.heartbeat.interval.ms INT 5000
-group.streams.initial.rebalance.delay.ms INT 3000
-group.streams.max.assignment.interval.ms INT 15000
-group.streams.max.heartbeat.interval.ms INT 15000
-group.streams.max.session.timeout.ms INT 60000
-group.streams.max.size INT 2147483647
-group.streams.max.standby.replicas INT 2
+	{noWarmups, `
 group.streams.max.warmup.replicas INT 20
-group.streams.min.assignment.interval.ms INT 0
-group.streams.min.heartbeat.interval.ms INT 5000
-group.streams.min.session.timeout.ms INT 45000
-group.streams.min.task.offset.interval.ms INT 15000
-group.streams.num.standby.replicas INT 0
 group.streams.num.warmup.replicas INT 2
-group.streams.rack.aware.assignment.tags LIST ""
-group.streams.session.timeout.ms INT 45000
-group.streams.task.offset.interval.ms INT 60000
+`},
+	{oneAssignor, `
+group.streams.assignors LIST sticky
+`},
+	{"the graph of a Streams topology's processors is not stored", `
 group.streams.topology.description.plugin.class CLASS -
 `},
 	{"a produce waits at the coordinator instead of retrying", `

@@ -75,7 +75,7 @@ func ParseBroker(props map[string]string) (Broker, []Warning, error) {
 	if err := node(&b, set); err != nil {
 		return Broker{}, warnings, err // later errors would only follow from this one
 	}
-	for _, step := range []func(*Broker, values) error{directories, voters, listeners, zones, logins, connections, store, apart, cleaner, groups, shareGroups, offsetsTopic, transactions, defaultsAgree, authorizer} {
+	for _, step := range []func(*Broker, values) error{directories, voters, listeners, zones, logins, connections, store, apart, cleaner, groups, shareGroups, streamsGroups, offsetsTopic, transactions, defaultsAgree, authorizer} {
 		if err := step(&b, set); err != nil {
 			errs = append(errs, err)
 		}

@@ -43,7 +43,7 @@ var (
 	groupExpired = desc("strandline_group_offsets_expired_total",
 		"Committed offsets that were dropped because they had expired or their topic was deleted.")
 	groupRebalances = desc("strandline_group_rebalances_total",
-		"Rebalances of classic groups, and new target assignments of consumer groups.", "type")
+		"Rebalances of classic groups, and new target assignments of the other types.", "type")
 )
 
 // Groups reads what the groups count for themselves.

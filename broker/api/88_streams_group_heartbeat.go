@@ -1,0 +1,215 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/group/streams"
+	"strandline/internal/cluster"
+	"strandline/metadata/access"
+	"strandline/metadata/image"
+)
+
+// streamsProtocol tells whether Streams groups are switched on.
+func streamsProtocol(h *Handler) bool {
+	return h.cfg.Broker.Groups.Streams.Enabled && groupKindOn(h, image.StreamsFeature)
+}
+
+// streamsGroupHeartbeat joins a Streams group (KIP-1071), keeps a member in it or takes it
+// out. It also creates the internal topics that the group lacks.
+//
+// Versions: 1 has the acceptable recovery lag, and the status for missing client tags.
+func streamsGroupHeartbeat(h *Handler, ctx context.Context, c call, req *kmsg.StreamsGroupHeartbeatRequest) *kmsg.StreamsGroupHeartbeatResponse {
+	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
+	resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
+	beat := streamsRequest(c, req)
+	if bad := checkStreamsRequest(h, c, req, beat.Topology); bad.code != codeNone {
+		resp.ErrorCode, resp.ErrorMessage = bad.code, bad.text
+		return resp
+	}
+	if beat.Topology != nil {
+		if resp.ErrorCode, resp.ErrorMessage = allowGroupKinds(h); resp.ErrorCode != codeNone {
+			return resp
+		}
+	}
+	res, err := h.cfg.Groups.StreamsHeartbeat(ctx, req.Group, beat)
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = h.groupCode(req.Key(), req.Group, err), new(err.Error())
+		return resp
+	}
+	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = req.MemberID, res.MemberEpoch, res.EndpointEpoch
+	if res.MemberEpoch >= 0 {
+		resp.HeartbeatIntervalMillis = int32(res.Config.HeartbeatInterval.Milliseconds())
+		resp.TaskOffsetIntervalMillis, resp.AcceptableRecoveryLag = int32(res.Config.TaskOffsetInterval.Milliseconds()), res.Config.AcceptableRecoveryLag
+	}
+	for _, s := range res.Statuses {
+		if s.Code == streams.MissingInternalTopics {
+			s.Detail += createInternalTopics(h, ctx, c, res.Missing)
+		}
+		if s.Code != streams.MissingClientTags || req.Version >= 1 {
+			resp.Status = append(resp.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: int8(s.Code), StatusDetail: s.Detail})
+		}
+	}
+	if a := res.Assignment; a != nil {
+		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = taskIDs(a.Active), taskIDs(a.Standby), taskIDs(nil)
+	}
+	if res.Endpoints != nil {
+		resp.PartitionsByUserEndpoint = each(res.Endpoints, endpointPartitions)
+	}
+	return resp
+}
+
+// checkStreamsRequest checks the caller's rights on the topics, and what a streams.Request cannot express.
+func checkStreamsRequest(h *Handler, c call, req *kmsg.StreamsGroupHeartbeatRequest, topology *streams.Topology) outcome {
+	if !streamsProtocol(h) {
+		return refused(codeUnsupportedVersion, "Streams groups are switched off. They need streams.version 1, and streams in group.coordinator.rebalance.protocols.")
+	}
+	if topology != nil {
+		names := topology.Topics()
+		for _, name := range names {
+			if cluster.InternalTopic(name) {
+				return refused(codeStreamsInvalidTopology, "A topology cannot use the broker's own topic "+name+".")
+			} else if bad := invalidTopicName(name); bad != "" {
+				return refused(codeStreamsInvalidTopology, bad)
+			}
+		}
+		if !mayDescribeTopics(h, c, names) {
+			return denied(codeTopicAuthorizationFailed)
+		}
+		for _, s := range req.Topology.Subtopologies {
+			if len(s.SourceTopicRegex) > 0 {
+				return refused(codeInvalidRequest, "A Streams group cannot read topics by a pattern. Name the topics, or use group.protocol=classic.")
+			}
+		}
+	}
+	if absent := req.ActiveTasks == nil; absent != (req.StandbyTasks == nil) || absent != (req.WarmupTasks == nil) {
+		return refused(codeInvalidRequest, "If one task-type is non-null, all must be non-null.")
+	}
+	return outcome{}
+}
+
+// mayDescribeTopics checks each topic, so that the audit log has all denials.
+func mayDescribeTopics(h *Handler, c call, names []string) bool {
+	all, rights := true, h.rights(c)
+	for _, name := range names {
+		all = rights.May(access.Describe, access.Topic, name) && all
+	}
+	return all
+}
+
+// createInternalTopics serves a CreateTopics request in the caller's name, so that its rights
+// and quotas hold. It returns the refusals, as an addition to the status.
+func createInternalTopics(h *Handler, ctx context.Context, c call, topics []streams.InternalTopic) string {
+	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(creationWait.Milliseconds())}
+	for _, t := range topics {
+		asked := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replication}
+		if t.Replication == 0 {
+			asked.ReplicationFactor = -1
+		}
+		asked.Configs = each(t.Configs, func(p streams.Pair) kmsg.CreateTopicsRequestTopicConfig {
+			return kmsg.CreateTopicsRequestTopicConfig{Name: p.Key, Value: &p.Value}
+		})
+		req.Topics = append(req.Topics, asked)
+	}
+	resp := h.createTopics(ctx, c, req)
+	h.auditChange(c, req, resp)
+	const shown = 3
+	var failed []string
+	for _, t := range resp.Topics {
+		if t.ErrorCode != codeNone && t.ErrorCode != codeTopicAlreadyExists && t.ErrorCode != codeRequestTimedOut {
+			failed = append(failed, fmt.Sprintf("%s (%.500s)", t.Topic, textOf(t.ErrorMessage)))
+		}
+	}
+	switch {
+	case len(failed) == 0:
+		return ""
+	case len(failed) > shown:
+		failed = append(failed[:shown], fmt.Sprintf("and %d more", len(failed)-shown))
+	}
+	return "; Creation failed: " + strings.Join(failed, ", ") + "."
+}
+
+func streamsRequest(c call, req *kmsg.StreamsGroupHeartbeatRequest) streams.Request {
+	beat := streams.Request{
+		MemberID: req.MemberID, InstanceID: req.InstanceID, MemberEpoch: req.MemberEpoch, EndpointEpoch: req.EndpointInformationEpoch,
+		Client: c.client(), RackID: req.RackID, RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
+		ProcessID: req.ProcessID, Offsets: taskOffsetsIn(req.TaskOffsets), EndOffsets: taskOffsetsIn(req.TaskEndOffsets), Shutdown: req.ShutdownApplication,
+	}
+	if t := req.Topology; t != nil {
+		beat.Topology = &streams.Topology{Epoch: t.Epoch, Subtopologies: each(t.Subtopologies, subtopologyIn)}
+	}
+	if req.ActiveTasks != nil { // a client runs a warm-up task as a standby
+		beat.Owned = &streams.Assignment{Active: tasksIn(req.ActiveTasks), Standby: tasksIn(slices.Concat(req.StandbyTasks, req.WarmupTasks))}
+	}
+	if e := req.UserEndpoint; e != nil {
+		beat.Endpoint = &streams.Endpoint{Host: e.Host, Port: e.Port}
+	}
+	if req.ClientTags != nil {
+		beat.Tags = each(req.ClientTags, func(t kmsg.StreamsGroupHeartbeatRequestClientTag) streams.Pair {
+			return streams.Pair{Key: t.Key, Value: t.Value}
+		})
+	}
+	return beat
+}
+
+func subtopologyIn(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) streams.Subtopology {
+	topic := func(t kmsg.TopicInfo) streams.InternalTopic {
+		configs := each(t.Configs, func(c kmsg.TopicInfoConfig) streams.Pair { return streams.Pair{Key: c.Key, Value: c.Value} })
+		return streams.InternalTopic{Name: t.Topic, Partitions: t.NumPartitions, Replication: t.ReplicationFactor, Configs: configs}
+	}
+	return streams.Subtopology{
+		ID: s.SubtopologyID, Sources: s.SourceTopics, Sinks: s.RepartitionSinkTopics,
+		Repartitions: each(s.RepartitionSourceTopics, topic), Changelogs: each(s.StateChangelogTopics, topic),
+		Copartitions: each(s.CopartitionGroups, func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) streams.Copartition {
+			return streams.Copartition{Sources: g.SourceTopics, Repartitions: g.RepartitionSourceTopics}
+		}),
+	}
+}
+
+func tasksIn(list []kmsg.TaskIDs) (tasks []streams.Task) {
+	for _, ids := range list {
+		for _, p := range ids.Partitions {
+			tasks = append(tasks, streams.Task{Subtopology: ids.SubtopologyID, Partition: p})
+		}
+	}
+	return tasks
+}
+
+func taskOffsetsIn(list []kmsg.TaskOffset) []streams.TaskOffset {
+	if list == nil {
+		return nil
+	}
+	return each(list, func(o kmsg.TaskOffset) streams.TaskOffset {
+		return streams.TaskOffset{Task: streams.Task{Subtopology: o.SubtopologyID, Partition: o.Partition}, Offset: o.Offset}
+	})
+}
+
+// taskIDs groups sorted tasks by subtopology. The list is never null.
+func taskIDs(tasks []streams.Task) []kmsg.TaskIDs {
+	list := []kmsg.TaskIDs{}
+	for i, t := range tasks {
+		if i == 0 || t.Subtopology != tasks[i-1].Subtopology {
+			list = append(list, kmsg.TaskIDs{SubtopologyID: t.Subtopology})
+		}
+		last := &list[len(list)-1]
+		last.Partitions = append(last.Partitions, t.Partition)
+	}
+	return list
+}
+
+func endpointPartitions(e streams.EndpointPartitions) kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint {
+	type (
+		active  = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointActivePartition
+		standby = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition
+	)
+	return kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{
+		UserEndpoint:      kmsg.Endpoint{Host: e.Endpoint.Host, Port: e.Endpoint.Port},
+		ActivePartitions:  each(e.Active, func(p streams.Partitions) active { return active{Topic: p.Topic, Partitions: p.Partitions} }),
+		StandbyPartitions: each(e.Standby, func(p streams.Partitions) standby { return standby{Topic: p.Topic, Partitions: p.Partitions} }),
+	}
+}

@@ -1,0 +1,82 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/broker/group/streams"
+	"strandline/metadata/access"
+)
+
+// descriptionNotStored says that there is no graph of the topology's processors. Kafka
+// stores one only with a plugin.
+const descriptionNotStored = 1
+
+// streamsGroupDescribe shows Streams groups with their topology and members.
+//
+// Versions: 1 names the assignor, and can ask for the graph of the processors.
+func streamsGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
+	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
+	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
+	c.eachGroup(len(req.Groups), func(i int) {
+		g, id := &resp.Groups[i], req.Groups[i]
+		g.Default()
+		g.Group = id
+		if !streamsProtocol(h) {
+			g.ErrorCode = codeUnsupportedVersion
+			return
+		}
+		if g.ErrorCode = h.check(c, access.Describe, access.Group, id); g.ErrorCode != codeNone {
+			return
+		}
+		d, err := h.cfg.GroupAdmin.DescribeStreams(ctx, id)
+		switch {
+		case err != nil:
+			g.ErrorCode, g.ErrorMessage = h.groupCode(req.Key(), id, err), new(err.Error())
+			return
+		case !mayDescribeTopics(h, c, d.Topology.Topics()):
+			g.ErrorCode, g.ErrorMessage = codeTopicAuthorizationFailed, new("The group uses a topic that the client may not describe.")
+			return
+		}
+		g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = string(d.State), d.Epoch, d.AssignmentEpoch, new(streams.Assignor)
+		g.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: d.Topology.Epoch, Subtopologies: each(d.Topology.Subtopologies, subtopologyOut)}
+		g.Members = each(d.Members, streamsMember)
+		if req.IncludeTopologyDescription {
+			g.TopologyDescriptionStatus = descriptionNotStored
+		}
+		if req.IncludeAuthorizedOperations {
+			g.AuthorizedOperations = h.operations(c, groupOperations, access.Group, id)
+		}
+	})
+	return resp
+}
+
+func subtopologyOut(s streams.Subtopology) kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology {
+	topic := func(t streams.InternalTopic) kmsg.TopicInfo {
+		configs := each(t.Configs, func(p streams.Pair) kmsg.TopicInfoConfig { return kmsg.TopicInfoConfig{Key: p.Key, Value: p.Value} })
+		return kmsg.TopicInfo{Topic: t.Name, NumPartitions: t.Partitions, ReplicationFactor: t.Replication, Configs: configs}
+	}
+	return kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
+		SubtopologyID: s.ID, SourceTopics: s.Sources, RepartitionSinkTopics: s.Sinks,
+		StateChangelogTopics: each(s.Changelogs, topic), RepartitionSourceTopics: each(s.Repartitions, topic),
+	}
+}
+
+func streamsMember(m streams.MemberDescription) kmsg.StreamsGroupDescribeResponseGroupMember {
+	type tag = kmsg.StreamsGroupDescribeResponseGroupMemberClientTag
+	offset := func(o streams.TaskOffset) kmsg.TaskOffset {
+		return kmsg.TaskOffset{SubtopologyID: o.Subtopology, Partition: o.Partition, Offset: o.Offset}
+	}
+	out := kmsg.StreamsGroupDescribeResponseGroupMember{
+		MemberID: m.MemberID, MemberEpoch: m.Epoch, InstanceID: m.InstanceID, RackID: m.RackID, ClientID: m.Client.ID, ClientHost: m.Client.Host,
+		TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, TaskOffsets: each(m.Offsets, offset), TaskEndOffsets: each(m.EndOffsets, offset),
+		ClientTags:       each(m.Tags, func(p streams.Pair) tag { return tag{Key: p.Key, Value: p.Value} }),
+		Assignment:       kmsg.StreamsAssignment{ActiveTasks: taskIDs(m.Assigned.Active), StandbyTasks: taskIDs(m.Assigned.Standby)},
+		TargetAssignment: kmsg.StreamsAssignment{ActiveTasks: taskIDs(m.Target.Active), StandbyTasks: taskIDs(m.Target.Standby)},
+	}
+	if e := m.Endpoint; e != nil {
+		out.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.Host, Port: e.Port}
+	}
+	return out
+}

@@ -1,0 +1,184 @@
+package groupcoord
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"strandline/broker/coordinator"
+	"strandline/broker/group"
+	"strandline/broker/group/streams"
+	"strandline/internal/cluster"
+	"strandline/metadata/config"
+)
+
+// streamsKind is the kind of the groups of KIP-1071.
+type streamsKind struct{}
+
+func (streamsKind) layout() layout {
+	return layout{
+		typ: group.Streams, view: group.StreamsKind, set: true,
+		head: group.StreamsGroupMetadataRecord, member: group.StreamsMemberMetadataRecord,
+	}
+}
+
+func (streamsKind) load(g *Groups, now time.Time, id string, records []group.Record) (liveGroup, error) {
+	s, err := streams.Load(now, g.streamsEnv(id).Config, id, records)
+	if err != nil {
+		return nil, fmt.Errorf("group %q: %w", id, err)
+	}
+	return &streamsGroup{s, g}, nil
+}
+
+func (streamsKind) list(r coordinator.Reader) iter.Seq2[group.Listed, error] {
+	return listSets(r, group.StreamsKind, group.Streams, streams.ProtocolType)
+}
+
+func (k streamsKind) checkFetch(_ *Groups, r coordinator.Reader, id string, req group.OffsetFetchRequest) error {
+	if _, ok, err := k.layout().readHead(r, id); err != nil || !ok {
+		return err
+	}
+	current, ok, err := r.Get(group.RecordKey{Type: group.StreamsCurrentAssignmentRecord, Group: id, Member: req.MemberID}.ViewKey())
+	if err != nil {
+		return err
+	} else if !ok {
+		return group.ErrUnknownMember
+	}
+	epoch, err := streams.MemberEpoch(current.Value)
+	if err == nil && epoch != req.MemberEpoch {
+		return group.ErrStaleMemberEpoch
+	}
+	return err
+}
+
+func (streamsKind) rebalances(t group.RecordType) bool {
+	return t == group.StreamsTargetAssignmentMetadataRecord
+}
+
+// streamsGroup is the liveGroup of streamsKind.
+type streamsGroup struct {
+	*streams.Group
+	groups *Groups
+}
+
+func (s *streamsGroup) Idle() bool { return s.Empty() }
+
+// Parked is empty, because each event answers at once.
+func (s *streamsGroup) Parked() []group.Token { return nil }
+
+func (s *streamsGroup) Tick(now time.Time) group.Effects {
+	return s.Group.Tick(now, s.groups.streamsEnv(s.ID()))
+}
+
+func (s *streamsGroup) Commit(now time.Time, req group.CommitRequest) group.Effects {
+	return group.CommitOffsets(now, s.groups.offsets, s.ID(), s, req)
+}
+
+func (s *streamsGroup) Delete(time.Time) (group.Effects, error) { return s.Group.Delete() }
+
+func (s *streamsGroup) Expire(now time.Time) (group.Effects, bool) {
+	fx, err := s.Delete(now)
+	return fx, err == nil
+}
+
+// streamsEnv returns the settings and topic metadata for a Streams group.
+func (g *Groups) streamsEnv(id string) streams.Env {
+	topics, broker := g.topics.Load(), g.cfg.Groups.Streams
+	img := topics.img
+	own := broker.Effective(img.GroupConfig(id), config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)})
+	return streams.Env{Topics: topics, Config: streams.Config{
+		MaxSize: int(broker.MaxSize), SessionTimeout: own.SessionTimeout, HeartbeatInterval: own.HeartbeatInterval,
+		InitialDelay: own.InitialDelay, AssignmentInterval: own.AssignmentInterval, Standbys: own.Standbys, ZoneTags: own.ZoneTags,
+		TaskOffsetInterval: own.TaskOffsetInterval, AcceptableRecoveryLag: own.AcceptableRecoveryLag,
+	}}
+}
+
+// StreamsHeartbeat implements broker/api's Groups.
+func (g *Groups) StreamsHeartbeat(ctx context.Context, groupID string, req streams.Request) (streams.Response, error) {
+	if strings.TrimSpace(groupID) == "" {
+		return streams.Response{}, fmt.Errorf("%w: the group id is blank", group.ErrInvalidRequest)
+	}
+	if err := checkGroupID(groupID); err != nil {
+		return streams.Response{}, err
+	}
+	if err := req.Check(); err != nil {
+		return streams.Response{}, err
+	}
+	var resp streams.Response
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		e, err := s.find(now, groupID)
+		var fx group.Effects
+		if err == nil {
+			e, resp, fx, err = s.streamsHeartbeat(now, groupID, e, req)
+		}
+		if err != nil {
+			s.refuse(tx, e, token, err)
+			return
+		}
+		fx.Replies = append(fx.Replies, group.Reply{Token: token})
+		s.apply(tx, e, fx)
+	})
+	if err != nil {
+		return streams.Response{}, err
+	}
+	return resp, nil
+}
+
+// streamsHeartbeat runs a heartbeat on what find found, and returns the group's entry. A join
+// begins a group, which takes the place and the offsets of an empty classic group.
+func (s *shard) streamsHeartbeat(now time.Time, id string, old *entry, req streams.Request) (e *entry, resp streams.Response, fx group.Effects, err error) {
+	g, exists := as[*streamsGroup](old)
+	_, isClassic := as[classicGroup](old)
+	switch joins := req.MemberEpoch == group.JoinEpoch; {
+	case exists:
+	case old == nil && !joins:
+		return nil, resp, fx, notFound(id)
+	case old == nil, joins && isClassic && old.group.CheckDelete() == nil:
+		g = &streamsGroup{streams.New(id), s.g}
+	default:
+		return old, resp, fx, fmt.Errorf("%w To switch an application from group.protocol=classic, stop all its instances first and wait until its group is Empty", notOfKind(id, group.Streams))
+	}
+	if g.Empty() && req.MemberEpoch == group.JoinEpoch {
+		s.g.warnOfClamps(id)
+	}
+	resp, records, err := g.Heartbeat(now, s.g.streamsEnv(id), req)
+	if err != nil || exists {
+		return old, resp, group.Effects{Records: records}, err
+	}
+	if old != nil {
+		if fx, err = old.group.Delete(now); err != nil {
+			return old, resp, fx, err
+		}
+		s.remove(old)
+	}
+	fx.Records = append(fx.Records, records...)
+	return s.insert(id, g), resp, fx, nil
+}
+
+// DescribeStreams implements broker/api's GroupAdmin.
+func (g *Groups) DescribeStreams(ctx context.Context, groupID string) (streams.Description, error) {
+	if err := checkGroupID(groupID); err != nil {
+		return streams.Description{}, err
+	}
+	var d streams.Description
+	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
+		e, err := s.find(now, groupID)
+		switch live, ok := as[*streamsGroup](e); {
+		case err != nil:
+		case e == nil:
+			err = notFound(groupID)
+		case !ok:
+			err = notOfKind(groupID, group.Streams)
+		default:
+			d = live.Describe(g.topics.Load())
+		}
+		s.keepOrEvict(e)
+		s.reply(tx, group.Reply{Token: token, Err: err})
+	})
+	if err != nil {
+		return streams.Description{}, err
+	}
+	return d, nil
+}
