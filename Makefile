@@ -104,7 +104,7 @@ test-long-bucket-seeds: ## 200 simulated clusters with bucket topics
 
 test-long-transactions: tools ## exactly once through 200 kills; seven client libraries, Streams and Connect through failovers
 	$(LONG) -timeout 60m ./integration/transactions ./broker/txncoord
-	$(LONG) -timeout 30m -run ExactlyOnce ./integration/streams
+	$(LONG) -timeout 30m -run 'ExactlyOnce|Tool' ./integration/streams
 
 test-long-kill: ## kill -9 at named steps and at random, under load
 	$(LONG) -timeout 60m -skip 'Power|TestDiskErrors' ./integration/crashes

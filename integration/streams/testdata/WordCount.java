@@ -2,6 +2,8 @@
 //
 // usage: WordCount ADDRESS STATE_DIRECTORY [KEY=VALUE]...
 //
+// With skipped=TOPIC, it joins the words with that table and skips those in it.
+//
 // It says "state NEW" when it goes from one state to another, and "restored STORE
 // RECORDS" when a store is complete. It ends with standard input.
 import java.time.Duration;
@@ -13,8 +15,11 @@ import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.Grouped;
+import org.apache.kafka.streams.kstream.KGroupedStream;
+import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
+import org.apache.kafka.streams.kstream.Repartitioned;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
 public class WordCount {
@@ -50,19 +55,32 @@ public class WordCount {
         for (String setting : Arrays.copyOfRange(args, 2, args.length)) {
             p.put(setting.split("=")[0], setting.split("=", 2)[1]);
         }
+        if ("streams".equals(p.get("group.protocol"))) { // the broker sets these
+            p.remove("session.timeout.ms");
+            p.remove("heartbeat.interval.ms");
+        }
         return p;
     }
 
     public static void main(String[] args) throws Exception {
         StreamsBuilder builder = new StreamsBuilder();
-        builder.stream("lines", Consumed.with(Serdes.String(), Serdes.String()))
-            .flatMapValues(line -> Arrays.asList(line.split(" ")))
-            .groupBy((key, word) -> word, Grouped.with("by-word", Serdes.String(), Serdes.String()))
+        Properties settings = configured(args);
+        KStream<String, String> words = builder.stream("lines", Consumed.with(Serdes.String(), Serdes.String()))
+            .flatMapValues(line -> Arrays.asList(line.split(" ")));
+        Grouped<String, String> byWord = Grouped.with("by-word", Serdes.String(), Serdes.String());
+        String skipped = (String) settings.remove("skipped");
+        KGroupedStream<String, String> grouped = skipped == null ? words.groupBy((key, word) -> word, byWord)
+            : words.selectKey((key, word) -> word)
+                .repartition(Repartitioned.with(Serdes.String(), Serdes.String()).withName("by-word"))
+                .leftJoin(builder.table(skipped, Consumed.with(Serdes.String(), Serdes.String()), Materialized.as("skipped")), (word, skip) -> skip == null ? word : "")
+                .filter((key, word) -> !word.isEmpty())
+                .groupByKey(byWord);
+        grouped
             .count(Materialized.<String, Long, org.apache.kafka.streams.state.KeyValueStore<org.apache.kafka.common.utils.Bytes, byte[]>>as("counts")
                 .withKeySerde(Serdes.String()).withValueSerde(Serdes.Long()).withCachingDisabled())
             .toStream().mapValues(String::valueOf)
             .to("counts", Produced.with(Serdes.String(), Serdes.String()));
-        KafkaStreams streams = new KafkaStreams(builder.build(), configured(args));
+        KafkaStreams streams = new KafkaStreams(builder.build(), settings);
         streams.setGlobalStateRestoreListener(new Restored());
         streams.setStateListener((now, before) -> say("state " + now));
         streams.start();
