@@ -12,7 +12,7 @@ PREFIX ?= /usr/local
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
 .PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-bucket docs clean \
-  test-long test-long-cluster test-long-bucket-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
+  test-long test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 24
@@ -91,16 +91,19 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-cluster test-long-bucket-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
+test-long: test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
-	$(LONG) -timeout 60m -tags planted -skip TestBuckets ./integration/simulation
+	$(LONG) -timeout 60m -tags planted -skip 'TestBuckets|TestQueues' ./integration/simulation
 	$(LONG) -tags planted ./tiering/compaction -seeds 300
 	$(LONG) -timeout 60m -parallel=4 -skip TestChaosWhileResizing ./integration/cluster ./integration/samples
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
 
 test-long-bucket-seeds: ## 200 simulated clusters with bucket topics
 	$(LONG) -timeout 60m -run TestBuckets ./integration/simulation
+
+test-long-queue-seeds: ## 200 simulated clusters with share groups
+	$(LONG) -timeout 60m -run TestQueues ./integration/simulation
 
 test-long-transactions: tools ## exactly once through 200 kills; seven client libraries, Streams and Connect through failovers
 	$(LONG) -timeout 60m ./integration/transactions ./broker/txncoord

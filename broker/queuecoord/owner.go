@@ -12,6 +12,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/queue"
 	"strandline/internal/cluster"
+	"strandline/internal/planted"
 	"strandline/metadata/image"
 )
 
@@ -140,7 +141,7 @@ func (o *owner) serve(from *caller, c call, answer func(reply)) {
 		r.deliveries = o.state.Acquire(holder, c.offer, now)
 	}
 	o.settle()
-	if c.kind != kindAcquire && r.err == nil && o.state.Version() > o.saved {
+	if c.kind != kindAcquire && r.err == nil && o.state.Version() > o.saved && !planted.On(planted.AcceptBeforeSave) {
 		o.unsaved = append(o.unsaved, unsaved{o.state.Version(), answer})
 		return
 	}

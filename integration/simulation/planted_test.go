@@ -15,8 +15,8 @@ import (
 
 func init() { plant = planted.Set }
 
-// TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables and TestBuckets can
-// fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
+// TestPlantedBugsAreCaught shows that the plans of TestSeeds, TestTables, TestBuckets and TestQueues
+// can fail. Each bug must break the safety rule that guards against it. A crash or a timeout does
 // not count.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	for bug, rule := range map[planted.Bug]history.Rule{
@@ -30,6 +30,8 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		planted.SwapByDeposedLeader:  history.CurrentSwaps,
 		planted.BundlesOutOfOrder:    history.ConnectionOrder,
 		planted.BatchAfterItsMarker:  history.Atomic,
+		planted.AcceptBeforeSave:     history.StaysFinished,
+		planted.QueueNotCut:          history.NothingSkipped,
 	} {
 		t.Run(string(bug), func(t *testing.T) {
 			t.Parallel()
@@ -39,6 +41,9 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 			}
 			if bug == planted.BundlesOutOfOrder || bug == planted.BatchAfterItsMarker {
 				planOf = chaos.NewBucketPlan
+			}
+			if rule == history.StaysFinished || rule == history.NothingSkipped {
+				planOf = chaos.NewQueuePlan
 			}
 			for _, seed := range chaos.Seeds(t, 50) {
 				r := simulate(t, planOf(seed), bug)

@@ -71,6 +71,22 @@ func TestBuckets(t *testing.T) {
 	})
 }
 
+// TestQueues adds share groups to the plans of TestSeeds, TestBuckets, TestTables and TestMoves.
+func TestQueues(t *testing.T) {
+	results := runSeeds(t, 3, 200, chaos.NewQueuePlan)
+	t.Cleanup(func() {
+		var sum history.QueueWork
+		seeds := len(results)
+		for range seeds {
+			sum.Add((<-results).Work.Queues)
+		}
+		t.Logf("the records of %d seeds: %+v", seeds, sum)
+		if seeds > 2 && (sum.Accepted < 200*seeds || min(sum.Renewed, sum.Refused, sum.Retried, sum.Rejected, sum.Exhausted) < 5*seeds) {
+			t.Error("that is too little to prove anything")
+		}
+	})
+}
+
 // TestMoves adds nodes, and interrupts rebalances and drains with faults and cancels.
 func TestMoves(t *testing.T) { runSeeds(t, 2, 100, chaos.NewMovePlan) }
 

@@ -17,5 +17,7 @@ const (
 	PurgeTombstoneEarly  Bug = "purge-tombstone-early"
 	BundlesOutOfOrder    Bug = "bundles-out-of-order"
 	BatchAfterItsMarker  Bug = "batch-after-its-marker"
+	AcceptBeforeSave     Bug = "accept-before-save"
+	QueueNotCut          Bug = "queue-not-cut"
 	SwapByDeposedLeader  Bug = "swap-by-deposed-leader"
 )

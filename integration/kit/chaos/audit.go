@@ -22,6 +22,7 @@ func (r *run) audit() {
 	if r.plan.Transactions {
 		r.awaitTransactions()
 	}
+	r.drainQueues()
 	for _, p := range r.partitions {
 		w := &worker{client: r.admin, run: r, p: p, rng: r.plan.rand(9)}
 		w.awaitErasure()

@@ -116,6 +116,11 @@ func Decode(batches []byte, from int64) ([]history.Record, error) {
 }
 
 func fetchedContent(r *kgo.Record) history.Content {
+	if len(r.Headers) > 1 { // the key is left out, since it would mark the topic as compacted
+		c := contentOf(nil, nil, r.Value)
+		c.Letter = letterIn(r.Headers)
+		return c
+	}
 	if len(r.Headers) > 0 {
 		return contentOf(r.Headers[0].Value, r.Key, r.Value)
 	}

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"time"
+
+	"strandline/integration/kit/history"
 )
 
 const (
@@ -35,6 +37,8 @@ type Plan struct {
 	Tables bool
 	// Buckets puts nodes and clients into zones, and makes bucket topics. It needs a BucketCluster.
 	Buckets bool
+	// Queues adds share groups, their consumers, and a topic for their dead letters.
+	Queues bool
 	// Lost replaces the topics with tiered ones, for RunLoss.
 	Lost bool
 	// Moves starts only the voters. Its episodes add the others, rebalance and drain.
@@ -132,6 +136,10 @@ func (p Plan) topics() []topic {
 		p.Buckets = false
 		return p.withWritePaths(p.topics())
 	}
+	if p.Queues {
+		p.Queues = false
+		return append(p.topics(), topic{name: history.LettersTopic, flushed: p.Blackouts})
+	}
 	if p.Lost {
 		return p.lostTopics()
 	}
@@ -183,6 +191,9 @@ func (p Plan) configOf(t topic) map[string]string {
 	}
 	if t.conversion.key != "" {
 		c[t.conversion.key] = t.conversion.value
+	}
+	if t.name == history.LettersTopic {
+		c["errors.deadletterqueue.group.enable"] = "true"
 	}
 	if t.unclean {
 		c["unclean.leader.election.enable"], c["min.insync.replicas"] = "true", "1"

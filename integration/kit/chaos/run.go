@@ -91,6 +91,9 @@ func (r *run) prepare() bool {
 		r.await("setting transaction.version", func() error { return r.admin.setTransactionVersion(1, 2) })
 		r.secondProtocol.Store(true)
 	}
+	if plan.Queues {
+		r.configureGroups()
+	}
 	return !r.stuck && r.settle()
 }
 
@@ -98,6 +101,10 @@ func (r *run) addNodes(upTo int32) {
 	for id := int32(len(r.nodes)) + 1; id <= upTo; id++ {
 		r.nodes, r.state[id] = append(r.nodes, id), &nodeState{}
 	}
+}
+
+func (r *run) named(topic string) *partition {
+	return r.partitions[slices.IndexFunc(r.partitions, func(p *partition) bool { return p.name == topic })]
 }
 
 func (r *run) replicas() int { return min(replicationFactor, len(r.nodes)) }
@@ -119,6 +126,7 @@ func (r *run) underLoad() {
 		r.workers.Go(func() { r.watch(ctx, id+1) })
 	}
 	r.startWorkload(ctx)
+	r.startQueues(ctx)
 	if r.awaitWrites() && r.plan.Grows {
 		r.grow()
 	}

@@ -56,6 +56,9 @@ func (r *run) runEpisode(rng *rand.Rand) {
 	if r.plan.Buckets {
 		all = slices.Concat(all, bucketScenarios)
 	}
+	if r.plan.Queues {
+		all = slices.Concat(all, queueScenarios)
+	}
 	for _, s := range all {
 		if r.cluster.Supports(s.needs) && (!s.lossy || r.replicas() == replicationFactor) {
 			lots = append(lots, slices.Repeat([]scenario{s}, s.weight)...)

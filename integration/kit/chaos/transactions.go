@@ -68,7 +68,7 @@ func (r *run) transactional() []*partition {
 
 // turnTo points a worker at the newest known leader of a partition.
 func (w *worker) turnTo(topic string) (leader int32) {
-	w.p = w.run.partitions[slices.IndexFunc(w.run.partitions, func(p *partition) bool { return p.name == topic })]
+	w.p = w.run.named(topic)
 	w.refresh()
 	return w.at.Leader
 }

@@ -37,6 +37,10 @@ const (
 	PendingHidden     Rule = "pending and aborted offsets are never visible"
 	StableRises       Rule = "the last stable offset never goes back"
 	StaysFenced       Rule = "a fenced producer writes nothing"
+	NothingSkipped    Rule = "a queue skips no record"
+	StaysFinished     Rule = "an accepted or rejected record is not delivered again"
+	AttemptsCount     Rule = "a release uses up an attempt, and attempts are limited"
+	LettersHaveCause  Rule = "a dead letter copies a rejected or exhausted record"
 	NothingHangs      Rule = "every transaction ends"
 	RidesOut          Rule = "the cluster rides out a partial failure"
 	MovesDoNoHarm     Rule = "a rebalance or drain does no harm"
@@ -66,10 +70,11 @@ func checkers(events []Event) (all []*checker) {
 	for _, e := range events {
 		partitions[e.Partition] = append(partitions[e.Partition], e)
 	}
-	transactions := newLedger(events)
+	transactions, queues := newLedger(events), queuesIn(events)
+	lettersRead := slices.ContainsFunc(partitions[LettersTopic], func(e Event) bool { return e.Kind == Final })
 	for _, name := range slices.Sorted(maps.Keys(partitions)) {
-		c := &checker{name: name, events: partitions[name], ledger: transactions}
-		if len(c.of(Unprotected)) > 0 {
+		c := &checker{name: name, events: partitions[name], ledger: transactions, queues: queues[name], lettersRead: lettersRead}
+		if c.unprotected = len(c.of(Unprotected)) > 0; c.unprotected {
 			c.allowLosses()
 		}
 		all = append(all, c)
@@ -82,7 +87,11 @@ type checker struct {
 	name   string
 	events []Event
 	ledger ledger
+	queues []*queue
 	found  []Violation
+
+	// unprotected is set if the partition may lose records, and lettersRead if the audit has read LettersTopic.
+	unprotected, lettersRead bool
 
 	// log holds every record that is known to be committed, by offset.
 	log []Record
@@ -131,6 +140,7 @@ func (c *checker) check() {
 	c.checkTier()
 	c.checkTable()
 	c.checkRecovered()
+	c.checkQueues()
 	for _, e := range c.of(StoreDiffers) {
 		c.fail(StoreMatches, "%s", e.Text)
 	}

@@ -99,6 +99,28 @@ const (
 	Overtaken Kind = "overtaken"
 )
 
+// Events of share groups. Each names its Group. In those of consumers, Text is the member's id.
+const (
+	// Subscribed: Group reads the partition from its start, and delivers a record up to
+	// Deliveries times. SubscribedCommitted is the same with read_committed.
+	Subscribed          Kind = "subscribed"
+	SubscribedCommitted Kind = "subscribed-committed"
+	// Delivered and DeliveredCommitted: a consumer acquired [Offset, End) from Node, and found
+	// Records there. Deliveries is their delivery count.
+	Delivered          Kind = "delivered"
+	DeliveredCommitted Kind = "delivered-committed"
+	// VerdictSent: a Verdict on Records is about to be sent. VerdictConfirmed or VerdictRefused
+	// follows, unless its outcome is unknown.
+	VerdictSent      Kind = "verdict-sent"
+	VerdictConfirmed Kind = "verdict-confirmed"
+	VerdictRefused   Kind = "verdict-refused"
+	// Drained: after healing, the queue starts at Offset, which was the log's end.
+	Drained Kind = "drained"
+)
+
+// LettersTopic takes the dead letters of all share groups.
+const LettersTopic = "dlq.letters"
+
 // Events of observers and of the final audit.
 const (
 	// Unprotected: the partition may lose records, as in an unclean election.
@@ -143,6 +165,7 @@ type Content struct {
 	Sum       uint32 `json:"sum"` // of the value
 	Txn       int32  `json:"txn,omitempty"`
 	Marker    string `json:"marker,omitempty"` // a marker's outcome and producer
+	Letter    Letter `json:"letter,omitzero"`
 }
 
 // Record is a content at its place in a log.
@@ -179,6 +202,9 @@ type Event struct {
 	Zone string `json:"zone,omitempty"`
 	// Batches has the checksums of a Replica's whole batches, by base offset.
 	Batches map[int64]uint32 `json:"batches,omitempty"`
+
+	Verdict    Verdict `json:"verdict,omitempty"`
+	Deliveries int16   `json:"deliveries,omitempty"`
 
 	Generation int64         `json:"generation,omitempty"`
 	Retention  time.Duration `json:"retention,omitempty"`

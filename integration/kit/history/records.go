@@ -9,7 +9,7 @@ import (
 // buildLog merges all sightings of committed records.
 func (c *checker) buildLog() {
 	records, witness := map[int64]Record{}, map[int64]*Event{}
-	for _, e := range c.of(Acked, Read, ReadCommitted, Published, Final, Scanned, Stored, Recovered) {
+	for _, e := range c.of(Acked, Read, ReadCommitted, Published, Final, Scanned, Stored, Recovered, Delivered, DeliveredCommitted) {
 		for _, r := range e.Records {
 			if first, seen := records[r.Offset]; !seen {
 				records[r.Offset], witness[r.Offset] = r, &e
@@ -45,7 +45,7 @@ func (c *checker) checkProducers() {
 		return // an internal topic
 	}
 	for _, r := range c.log {
-		if r.Marker != "" {
+		if r.Marker != "" || r.Letter != (Letter{}) {
 			continue
 		}
 		if !sent[r.Content] {

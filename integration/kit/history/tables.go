@@ -180,6 +180,7 @@ type Work struct {
 	Purges int
 	// Forwarded counts writes that a follower acknowledged, and Overtaken those events.
 	Forwarded, Overtaken int
+	Queues               QueueWork
 }
 
 // WorkIn returns the work that a history shows.
@@ -188,6 +189,9 @@ func WorkIn(events []Event) (w Work) {
 		w.Rewrites += len(c.of(Swapped))
 		w.Imports += min(1, len(c.of(Imported)))
 		w.Forwarded, w.Overtaken = w.Forwarded+c.forwarded(), w.Overtaken+len(c.of(Overtaken))
+		for _, q := range c.queues {
+			w.Queues.Add(q.work())
+		}
 		c.buildLog()
 		uploaded := c.contents(Published)
 		for _, final := range c.of(Final) {

@@ -28,7 +28,7 @@ func newLedger(events []Event) ledger {
 			l[e.Txn] = t
 		case TxnCommitted, OffsetRead, StableOffsetRead:
 			l.prove(e.Txn, e)
-		case ReadCommitted:
+		case ReadCommitted, DeliveredCommitted:
 			for _, r := range e.Records {
 				l.prove(r.Txn, e)
 			}

@@ -131,6 +131,7 @@ func (c *Cluster) settings(node int32, alone bool) map[string]string {
 	set["remote.store.url"] = "mem:"
 	maps.Copy(set, c.plan.MoveSettings(node))
 	maps.Copy(set, c.plan.BucketSettings(node))
+	maps.Copy(set, c.plan.QueueSettings())
 	if alone {
 		return set
 	}

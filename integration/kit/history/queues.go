@@ -1,0 +1,191 @@
+package history
+
+import (
+	"slices"
+	"time"
+)
+
+// Verdict is what a share consumer says about a record.
+type Verdict string
+
+// The verdicts.
+const (
+	Accept  Verdict = "accept"
+	Release Verdict = "release"
+	Reject  Verdict = "reject"
+	Renew   Verdict = "renew"
+)
+
+// Letter is what a dead letter says about its source. The record's Sum and Tombstone are the source's.
+type Letter struct {
+	Group, Topic string
+	Offset       int64
+	Deliveries   int16
+	Rejected     bool
+}
+
+// queue is the history of one share group in one partition.
+type queue struct {
+	// Event is the Subscribed one.
+	Event
+	events []Event
+	// letters has those of the dead-letter topic's final log, by their source's offset.
+	letters map[int64][]Record
+}
+
+// queuesIn returns the queues of each partition.
+func queuesIn(events []Event) map[string][]*queue {
+	queues, byName := map[string][]*queue{}, map[[2]string]*queue{}
+	for _, e := range events {
+		name := [2]string{e.Group, e.Partition}
+		if q := byName[name]; q != nil {
+			q.events = append(q.events, e)
+		} else if e.Kind == Subscribed || e.Kind == SubscribedCommitted {
+			byName[name] = &queue{Event: e, letters: map[int64][]Record{}}
+			queues[e.Partition] = append(queues[e.Partition], byName[name])
+		}
+		for _, r := range e.Records {
+			if q := byName[[2]string{r.Letter.Group, r.Letter.Topic}]; q != nil && e.Kind == Final {
+				q.letters[r.Letter.Offset] = append(q.letters[r.Letter.Offset], r)
+			}
+		}
+	}
+	return queues
+}
+
+// mayHave returns the records for which a verdict may have taken effect.
+func (q *queue) mayHave(verdict Verdict) map[Record]bool {
+	open := map[Record]int{}
+	for _, e := range q.events {
+		for _, r := range e.Records {
+			if e.Verdict == verdict && e.Kind == VerdictSent {
+				open[place(r)]++
+			} else if e.Verdict == verdict && e.Kind == VerdictRefused {
+				open[place(r)]--
+			}
+		}
+	}
+	records := map[Record]bool{}
+	for r, count := range open {
+		records[r] = count > 0
+	}
+	return records
+}
+
+// place keeps what tells records apart, also where an unclean election has reused their offset.
+func place(r Record) Record { return Record{Offset: r.Offset, Content: r.Content} }
+
+func (c *checker) checkQueues() {
+	for _, q := range c.queues {
+		c.checkFinished(q)
+		if !c.unprotected { // after a loss, a queue may begin again at any offset
+			c.checkDeliveries(q)
+			c.checkLetters(q)
+		}
+	}
+}
+
+// checkFinished goes by the final log. A record there has been in the log since it was written.
+func (c *checker) checkFinished(q *queue) {
+	drained := slices.IndexFunc(q.events, func(e Event) bool { return e.Kind == Drained })
+	if drained < 0 || !c.lettersRead {
+		return
+	}
+	accepted := q.mayHave(Accept)
+	for _, final := range c.of(Final) {
+		for _, r := range final.Records {
+			due := r.Offset < q.events[drained].Offset && r.Marker == "" && (q.Kind == Subscribed || c.ledger.counts(r))
+			if due && !accepted[place(r)] && len(q.letters[r.Offset]) == 0 {
+				c.fail(NothingSkipped, "group %s has passed %v, which was not accepted and has no dead letter", q.Group, r)
+			}
+		}
+	}
+}
+
+// checkDeliveries holds each fetch to the verdicts that were confirmed before it was sent.
+func (c *checker) checkDeliveries(q *queue) {
+	confirmed := map[int64][]*Event{}
+	for i := range q.events {
+		e := &q.events[i]
+		for _, r := range e.Records {
+			switch e.Kind {
+			case VerdictConfirmed:
+				confirmed[r.Offset] = append(confirmed[r.Offset], e)
+			case Delivered, DeliveredCommitted:
+				c.checkDelivery(q, *e, r, confirmed[r.Offset])
+			default:
+			}
+		}
+	}
+}
+
+func (c *checker) checkDelivery(q *queue, e Event, r Record, confirmed []*Event) {
+	if e.Deliveries < 1 || e.Deliveries > q.Deliveries {
+		c.fail(AttemptsCount, "%s gives group %s %v as delivery %d of %d", source(e), q.Group, r, e.Deliveries, q.Deliveries)
+	}
+	if why := c.ledger.hidden(r.Txn, e.At); why != "" && e.Kind == DeliveredCommitted {
+		c.fail(Atomic, "%s gives group %s %v, but that transaction %s", source(e), q.Group, r, why)
+	}
+	for _, before := range confirmed {
+		switch {
+		case !before.At.Before(e.Asked):
+		case before.Verdict == Accept || before.Verdict == Reject:
+			c.fail(StaysFinished, "%s gives group %s %v after its verdict %q (%s)", source(e), q.Group, r, before.Verdict, source(*before))
+		case before.Verdict == Release && e.Deliveries <= before.Deliveries:
+			c.fail(AttemptsCount, "%s gives group %s %v as delivery %d, after the release of delivery %d (%s)",
+				source(e), q.Group, r, e.Deliveries, before.Deliveries, source(*before))
+		}
+	}
+}
+
+// checkLetters requires a cause for each dead letter, and the source's value. A letter may repeat.
+func (c *checker) checkLetters(q *queue) {
+	rejected := q.mayHave(Reject)
+	for _, r := range c.log {
+		for _, l := range q.letters[r.Offset] {
+			switch gone := c.removable(r) || r.Offset < c.highest(DeleteSent); {
+			case r.Marker != "" || q.Kind == SubscribedCommitted && c.ledger.hidden(r.Txn, time.Unix(1<<40, 0)) != "":
+				c.fail(LettersHaveCause, "group %s has a dead letter for %v, which it may not read", q.Group, r)
+			case l.Letter.Rejected && !rejected[place(r)], !l.Letter.Rejected && l.Letter.Deliveries != q.Deliveries:
+				c.fail(LettersHaveCause, "%v has the dead letter %+v", r, l.Letter)
+			case (l.Sum != r.Sum || l.Tombstone != r.Tombstone) && (!gone || !l.Tombstone):
+				c.fail(LettersHaveCause, "the dead letter of group %s for %v has another value", q.Group, r)
+			}
+		}
+	}
+}
+
+// QueueWork counts records, to show that a run has tried each outcome.
+type QueueWork struct {
+	Accepted, Renewed, Refused, Retried int
+	// Rejected and Exhausted count dead letters.
+	Rejected, Exhausted int
+}
+
+// Add adds the work of another run.
+func (w *QueueWork) Add(o QueueWork) {
+	*w = QueueWork{w.Accepted + o.Accepted, w.Renewed + o.Renewed, w.Refused + o.Refused, w.Retried + o.Retried, w.Rejected + o.Rejected, w.Exhausted + o.Exhausted}
+}
+
+func (q *queue) work() (w QueueWork) {
+	for _, e := range q.events {
+		switch n := len(e.Records); {
+		case e.Kind == VerdictConfirmed && e.Verdict == Accept:
+			w.Accepted += n
+		case e.Kind == VerdictConfirmed && e.Verdict == Renew:
+			w.Renewed += n
+		case e.Kind == VerdictRefused:
+			w.Refused += n
+		case e.Verdict == "" && e.Deliveries > 1:
+			w.Retried += n
+		}
+	}
+	for _, letters := range q.letters {
+		if letters[0].Letter.Rejected {
+			w.Rejected++
+		} else {
+			w.Exhausted++
+		}
+	}
+	return w
+}
