@@ -29,7 +29,7 @@ var causeLabels = map[string]string{
 }
 
 var directReasons = map[string]string{
-	"small":      "their bundles were smaller than bucket.write.min.bytes",
+	"small":      "their bundles were smaller than bucket.write.min.bytes. After a switch, producers fill bundles better from their next metadata refresh on",
 	"put_failed": "the store did not take their bundles",
 	"get_failed": "the store did not return their bundles",
 	"stopping":   "a broker was stopping",
@@ -124,11 +124,12 @@ func zoneNotes(z *report.Zones) (notes []string) {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(z.Direct)) {
 		bytes := z.Direct[reason]
-		notes = append(notes, fmt.Sprintf("Bucket topics have sent %s direct since the start, and %s a month at the recent rate: %s.",
+		notes = append(notes, fmt.Sprintf("All bucket topics together have sent %s direct since the start, and %s a month at the recent rate: %s.",
 			output.SizeText(int64(bytes.SinceStart)), output.SizeText(int64(bytes.PerMonth)), cmp.Or(directReasons[reason], reason)))
 	}
 	if z.Causes[billing.Unknown].SinceStart > 0 {
-		notes = append(notes, "Clients without a zone may or may not cross zones, and a switch does not change that. Put `zone=NAME` into their client.id, or set client.zone.networks.")
+		notes = append(notes, "Clients without a zone may or may not cross zones, and a switch does not change that. Put `zone=NAME` into their client.id, or set client.zone.networks. "+
+			"NAME must equal a broker's rack, which `strandline cluster status` shows.")
 		if z.ClientsHidden {
 			notes = append(notes, "Their names need DescribeConfigs on the cluster.")
 		}
@@ -140,6 +141,9 @@ func zoneNotes(z *report.Zones) (notes []string) {
 			basis += ", so a burst or a pause counts as if it went on all month"
 		}
 		basis += "."
+		if slices.ContainsFunc(z.Topics, func(t *billing.ZoneTopic) bool { return t.WritePath == config.WritePathBucket }) {
+			basis += " That period may include the time before a topic was created or switched; \"since start\" shows at once whether bytes still cross."
+		}
 	}
 	return append(notes, basis)
 }
@@ -162,7 +166,7 @@ func printZones(w io.Writer, z *report.Zones) {
 		printZoneTopics(w, z)
 	}
 	if len(z.Clients) > 0 {
-		fmt.Fprintln(w, "\nclient without a zone\taddress\tprincipal\tsince start\ta month\tcost a month")
+		fmt.Fprintln(w, "\nclient without a zone (all topics)\taddress\tprincipal\tsince start\ta month\tcost a month")
 	}
 	for _, c := range z.Clients {
 		l := ZoneItemOf(z, billing.Unknown, c.Priced)
