@@ -109,13 +109,9 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 	var deleted []deletedOffset
 	err = f.WithGroups(ctx, group, func(ctx context.Context, conn *client.Connection) error {
 		adm := conn.Admin()
-		described, refused, err := describeGroups(ctx, conn, []string{group})
-		if err != nil || f.FailingOver(refused) { // the deletion reports any other refusal
-			return cmp.Or(err, refused)
-		}
-		share := len(described) > 0 && described[0].IsShare()
-		if share && slices.ContainsFunc(f.topics, func(t string) bool { return strings.Contains(t, ":") }) {
-			return usage.Errorf("%s is a share group, so its offsets are deleted by topic; give --topic without partitions", output.Shown(group))
+		share, err := f.isShare(ctx, conn, group)
+		if err != nil {
+			return err
 		}
 		if err := allPartitions(ctx, adm, set); err != nil {
 			return err
@@ -167,6 +163,19 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", d.Topic, d.Partition, d.Old)
 	}
 	return errors.Join(w.Flush(), failed.Err())
+}
+
+// isShare reports whether the group is a share group, and checks the flags for one.
+func (f *groupDeleteOffsetsFlags) isShare(ctx context.Context, conn *client.Connection, group string) (bool, error) {
+	described, refused, err := describeGroups(ctx, conn, []string{group})
+	if err != nil || f.FailingOver(refused) { // the deletion reports any other refusal
+		return false, cmp.Or(err, refused)
+	}
+	share := len(described) > 0 && described[0].IsShare()
+	if share && slices.ContainsFunc(f.topics, func(t string) bool { return strings.Contains(t, ":") }) {
+		return false, usage.Errorf("%s is a share group, so its offsets are deleted by topic; give --topic without partitions", output.Shown(group))
+	}
+	return share, nil
 }
 
 // allPartitions expands bare topics to all their partitions and checks that the
