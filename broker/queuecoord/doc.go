@@ -21,13 +21,14 @@
 //
 // # Goroutines
 //
-// One per owner, and another while it has dead letters. One per remote read of a tap, one
+// One per owner, and another while it has dead letters. One per remote read or release of a tap, one
 // per load, save or append being served, and those of the streams. Close ends them all.
 //
 // # Locks
 //
 // The order is Session.mu, Queues.mu, owner.mu, tap.mu. A partition's lock may precede tap.mu.
 // A reply may run under owner.mu, so it only stores a result and signals a channel.
+// No call to a disk runs under these locks, since the metadata's subscriber takes them.
 //
 // # Invariants
 //

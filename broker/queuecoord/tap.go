@@ -147,11 +147,14 @@ func (t *tap) follow(img *image.Image) {
 	t.update(func() { t.committed = committed })
 }
 
-// keep replaces the remote page, with t.mu held.
+// keep replaces the remote page, with t.mu held. The old one is released on another
+// goroutine, because that may close a file on a disk that hangs.
 func (t *tap) keep(p *page) {
 	if t.remote != nil {
 		t.expiry.Stop()
-		t.remote.release()
+		if !t.q.spawn(t.remote.release) {
+			t.remote.release()
+		}
 	}
 	if t.remote = p; p != nil {
 		t.expiry = time.AfterFunc(pageLife, func() {
@@ -227,13 +230,15 @@ func (t *tap) take(ctx context.Context, f *Fetch, want Want) (Records, error) {
 
 // putBack keeps a remote page that has more to give, so the store is read once and in order.
 func (t *tap) putBack(p *page) {
+	kept := false
 	t.update(func() {
-		if p.read.Tier == partition.Remote && t.remote == nil && t.next < p.End {
+		if kept = p.read.Tier == partition.Remote && t.remote == nil && t.next < p.End; kept {
 			t.keep(p)
-		} else {
-			p.release()
 		}
 	})
+	if !kept {
+		p.release()
+	}
 }
 
 // readLocal returns no page if the offset lies in the remote tier. It then starts a read
