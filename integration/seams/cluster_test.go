@@ -47,10 +47,12 @@ type cluster struct {
 	runs   int
 	// ids holds the id that each topic got at its creation, here or on a predecessor.
 	ids map[string]kadm.TopicID
+	// accepted holds the records that the share group has accepted, likewise.
+	accepted map[string]bool
 }
 
 func start(t *testing.T, name string, shape sim.Plain) *cluster {
-	c := &cluster{t: t, name: name, shape: shape, sim: shape.Start(), ids: map[string]kadm.TopicID{}}
+	c := &cluster{t: t, name: name, shape: shape, sim: shape.Start(), ids: map[string]kadm.TopicID{}, accepted: map[string]bool{}}
 	t.Cleanup(c.sim.Close)
 	c.client = c.connect(c.sim.Address(1))
 	t.Cleanup(c.client.Close)

@@ -37,6 +37,8 @@ func features() []feature {
 		{name: "flushes", change: flushSometimes},
 		{name: "deleted records", change: deleteRecords},
 		{name: "groups", always: true, configure: drawOffsetsTopic, change: commitOffsets, portray: portrayOffsets, concede: concedeOffsets},
+		{name: "share groups", change: workOnQueues, portray: portrayQueues, concede: concedeQueues},
+		{name: "Streams groups", change: runApplication},
 		{name: "group configs", change: configureGroup, portray: portrayGroupConfigs},
 		{name: "added partitions", change: addPartition},
 		{name: "moves", change: moveTopic},

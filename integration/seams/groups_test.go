@@ -2,6 +2,8 @@ package seams
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -9,6 +11,9 @@ import (
 )
 
 var groups = []string{"audit", "search", "mail"}
+
+// committers returns all groups that may have offsets.
+func committers() []string { return slices.Concat(groups, slices.Sorted(maps.Values(applications))) }
 
 func drawOffsetsTopic(w *world, file map[string]string) {
 	file["offsets.topic.num.partitions"] = pick(w, "1", "2", "3")
@@ -62,7 +67,7 @@ func commitOffsets(w *world) {
 }
 
 func portrayOffsets(_ *world, c *cluster, p portrait) error {
-	for _, group := range groups {
+	for _, group := range committers() {
 		for _, o := range c.offsets(group).Sorted() {
 			p[offsetFact(group, o.Topic, o.Partition)] = fmt.Sprintf("%d %q", o.At, o.Metadata)
 		}
@@ -72,7 +77,7 @@ func portrayOffsets(_ *world, c *cluster, p portrait) error {
 
 // concedeOffsets drops the offsets of an undeleted topic, and takes those of an emptied one to its end.
 func concedeOffsets(w *world, plan *recovery.Plan, before portrait) {
-	for _, group := range groups {
+	for _, group := range committers() {
 		for _, t := range plan.Topics {
 			if t.Action == recovery.Undelete {
 				w.twin.forget(group, t.Name)
