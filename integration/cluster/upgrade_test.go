@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -21,18 +22,28 @@ import (
 // release moves it forward. TEST_UPGRADE_FROM names another.
 const previousRelease = "f6bdcfa"
 
+// lastOfLevel4 is the last release without bucket topics.
+const lastOfLevel4 = "e3c8fb26"
+
 // TestRollingUpgrade replaces the build on one node after the other, and back, under
 // writes and commits. Every mix of the two builds also creates a topic. After a second
-// upgrade, the first transaction closes the way back.
+// upgrade, the first transaction closes the way back, and the topic becomes a bucket topic.
+// In the long form that upgrade goes by way of lastOfLevel4, which only the bucket topic locks out.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	previous, differs := kit.EarlierBuild(t, cmp.Or(os.Getenv("TEST_UPGRADE_FROM"), previousRelease))
+	builds, recent := []string{kit.Binary(t), previous, kit.Binary(t)}, ""
+	if kit.Long() {
+		recent, _ = kit.EarlierBuild(t, lastOfLevel4)
+		builds = slices.Insert(builds, 2, recent)
+	}
 	c := kit.NewCluster(t, 3, map[string]string{
 		"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "remote.store.url": "file://" + t.TempDir(),
 		"log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100", "remote.log.manager.task.interval.ms": "100",
 	})
-	for _, s := range c.Nodes {
+	for i, s := range c.Nodes {
 		s.Build = previous
+		s.Set("broker.rack", fmt.Sprint("zone-", i))
 	}
 	c.Start()
 	c.CreateTopic("t", 1, -1, "internal.segment.bytes=4000", "local.retention.bytes=4000")
@@ -40,7 +51,7 @@ func TestRollingUpgrade(t *testing.T) {
 	var written atomic.Int64
 	var done atomic.Bool
 	workers := kit.NewWorkers(t)
-	client := c.Client(kgo.DefaultProduceTopic("t"))
+	client := c.Client(kgo.DefaultProduceTopic("t"), kgo.ClientID("zone=zone-1"))
 	admin := kadm.NewClient(client)
 	workers.Go(func() {
 		for !done.Load() {
@@ -50,23 +61,46 @@ func TestRollingUpgrade(t *testing.T) {
 			commitPatiently(t, admin, "g", offsets)
 		}
 	})
-	for round, build := range []string{kit.Binary(t), previous, kit.Binary(t)} {
+	awaitWrites := func() {
+		goal := written.Load() + 30
+		kit.Eventually(t, kit.ClusterPatience, "writes go on", func() bool { return written.Load() >= goal })
+	}
+	swap := func(s *kit.Server, build string) {
+		awaitWrites()
+		s.Build = build
+		s.Restart(false)
+		c.AwaitInSync("t", "__consumer_offsets")
+	}
+	for round, build := range builds {
 		for i, s := range c.Nodes {
-			goal := written.Load() + 30
-			kit.Eventually(t, kit.ClusterPatience, "writes go on", func() bool { return written.Load() >= goal })
-			s.Build = build
-			s.Restart(false)
-			c.AwaitInSync("t", "__consumer_offsets")
+			if round == len(builds)-1 && i == 1 { // the producer's receiver; earlier builds refuse these keys
+				s.Set("bucket.write.min.bytes", "0")
+				s.Set("bucket.write.linger.ms", "1")
+			}
+			swap(s, build)
 			_, stderr, code := s.CLI("", "topic", "create", fmt.Sprintf("t-%d-%d", round, i))
 			require.Zero(t, code, stderr)
 			if differs && round == 0 && i == 1 {
 				transactionsAreRefused(t, c)
 			}
+			if differs && round == len(builds)-1 && i == 1 {
+				bucketTopicsAreRefused(t, c)
+			}
 		}
 	}
+	require.Equal(t, 2, c.Node(1).Feature(levelFeature), "the upgrade alone raises nothing")
 	transactionsStart(t, c)
 	if differs {
-		buildIsRefused(t, c, previous)
+		buildIsRefused(t, c, previous, 3)
+	}
+	if recent != "" {
+		swap(c.Node(3), recent)
+		swap(c.Node(3), "")
+	}
+	bucketTopicsStart(t, c, client)
+	awaitWrites()
+	if recent != "" {
+		buildIsRefused(t, c, recent, 5)
 	}
 	done.Store(true)
 	workers.Wait()
@@ -118,14 +152,40 @@ func transactionsStart(t *testing.T, c *kit.Cluster) {
 	c.AwaitInSync("__transaction_state")
 }
 
+var toBucket = []string{"topic", "alter", "t", "--config", "write.path=bucket"}
+
+// bucketTopicsAreRefused expects node 3 to run an earlier release. If that node is the controller,
+// it refuses the unknown key. While it is stopped, it still counts.
+func bucketTopicsAreRefused(t *testing.T, c *kit.Cluster) {
+	const remedy = "level 5 of strandline.version on every node: upgrade node 3 (version "
+	_, stderr, code := c.Node(1).CLI("", toBucket...)
+	require.NotZero(t, code, stderr)
+	require.Zero(t, c.Node(3).Stop())
+	for _, args := range [][]string{toBucket, {"topic", "create", "early", "--config", "write.path=bucket"}} {
+		_, stderr, _ = c.Node(1).CLI("", args...)
+		require.Contains(t, stderr, remedy)
+	}
+	c.Start(3)
+}
+
+func bucketTopicsStart(t *testing.T, c *kit.Cluster, producer *kgo.Client) {
+	_, stderr, code := c.Node(1).CLI("", toBucket...)
+	require.Zero(t, code, stderr)
+	kit.Eventually(t, kit.ClusterPatience, "the producer's zone writes bundles", func() bool {
+		producer.ForceMetadataRefresh() // the true leader goes on taking its writes
+		return c.Node(2).Metric("strandline_bucket_bundled_bytes_total") > 0
+	})
+	require.Equal(t, 5, c.Node(2).Feature(levelFeature))
+}
+
 // buildIsRefused tries a build on a member's directories and on empty ones.
-func buildIsRefused(t *testing.T, c *kit.Cluster, build string) {
+func buildIsRefused(t *testing.T, c *kit.Cluster, build string, level int) {
 	for code, s := range map[int]*kit.Server{3: c.Node(3), 2: c.Add(nil)} {
 		s.Kill()
 		s.Build = build
 		s.Spawn()
 		require.Equal(t, code, s.Wait(kit.ClusterPatience), s.Log())
-		require.Contains(t, s.Log(), "level 3 of strandline.version")
+		require.Contains(t, s.Log(), fmt.Sprintf("level %d of strandline.version", level))
 		s.Build = ""
 	}
 	c.Start(3)
