@@ -24,6 +24,8 @@ type Offer struct {
 	// MaxRecords is rounded up to the end of a batch, unless Exact is set.
 	MaxRecords int64
 	Exact      bool
+	// Accompanied says that the response already has records of another partition.
+	Accompanied bool
 }
 
 // Delivery is a range of acquired offsets.
@@ -33,6 +35,10 @@ type Delivery struct {
 	Count int16
 }
 
+// Alone reports whether a delivery is a last attempt that no other record may accompany.
+// With two attempts only, every retry would be one.
+func (d Delivery) Alone(limit int16) bool { return limit > 2 && d.Count >= limit }
+
 // Acquire locks the offered records that are available, in order. It finishes the offsets
 // without records that it passes.
 func (q *Queue) Acquire(h Holder, o Offer, now time.Time) []Delivery {
@@ -40,7 +46,7 @@ func (q *Queue) Acquire(h Holder, o Offer, now time.Time) []Delivery {
 		return nil
 	}
 	defer q.tidy()
-	t := taking{q: q, exact: o.Exact, soft: o.MaxRecords, hard: math.MaxInt64, room: q.room()}
+	t := taking{q: q, exact: o.Exact, accompanied: o.Accompanied, soft: o.MaxRecords, hard: math.MaxInt64, room: q.room()}
 	if o.Exact {
 		t.hard = o.MaxRecords
 	}
@@ -69,8 +75,8 @@ func (q *Queue) Acquire(h Holder, o Offer, now time.Time) []Delivery {
 
 // taking chooses the records of one Acquire.
 type taking struct {
-	q     *Queue
-	exact bool
+	q                  *Queue
+	exact, accompanied bool
 	// No batch is begun at soft records, and no record is taken at hard.
 	soft, hard int64
 	room       int64
@@ -85,6 +91,9 @@ func (t *taking) take(first, end cluster.Offset) bool {
 		r := &q.runs[i]
 		if !r.waiting() || !r.until.IsZero() {
 			continue
+		}
+		if t.accompanied && (Delivery{Count: r.deliveries + 1}).Alone(q.Settings.DeliveryLimit) {
+			return false
 		}
 		t.hard = min(t.hard, q.company(r))
 		if !t.add(max(first, r.first), min(end, r.end), r.deliveries+1) {

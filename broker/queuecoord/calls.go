@@ -107,6 +107,7 @@ func (c call) appendTo(b []byte) []byte {
 	b = varint.Int(varint.Int(b, int64(c.key.Partition)), int64(c.epoch))
 	b = varint.Int(varint.String(b, c.member), c.number)
 	b = varint.Bool(varint.Int(appendSpan(b, c.offer.Span), c.offer.MaxRecords), c.offer.Exact)
+	b = varint.Bool(b, c.offer.Accompanied)
 	b = varint.Uint(b, uint64(len(c.offer.Batches)))
 	for _, s := range c.offer.Batches {
 		b = appendSpan(b, s)
@@ -121,7 +122,7 @@ func (c call) appendTo(b []byte) []byte {
 func readCall(in *varint.Reader) call {
 	c := call{
 		kind: kind(in.Byte()), key: group.QueueKey{Group: in.String(), Topic: in.ID(), Partition: in.Int32()}, epoch: cluster.LeaderEpoch(in.Int32()),
-		member: in.String(), number: in.Int(), offer: queue.Offer{Span: readSpan(in), MaxRecords: in.Int(), Exact: in.Bool()},
+		member: in.String(), number: in.Int(), offer: queue.Offer{Span: readSpan(in), MaxRecords: in.Int(), Exact: in.Bool(), Accompanied: in.Bool()},
 	}
 	for range in.Count(2) {
 		c.offer.Batches = append(c.offer.Batches, readSpan(in))

@@ -27,6 +27,8 @@ type Want struct {
 	// Bytes is exceeded only by the first batch, and only with MinOneBatch.
 	Bytes       int
 	MinOneBatch bool
+
+	accompanied bool // see queue.Offer
 }
 
 // Records is what a fetch has acquired in one partition. Its holder releases the regions.
@@ -150,7 +152,10 @@ func (f *Fetch) attempt(ctx context.Context, late bool) (over bool) {
 		}
 		f.session.served(p.TopicPartition)
 		for _, d := range p.Deliveries {
-			want.Records -= int64(d.End - d.First)
+			want.Records, want.accompanied = want.Records-int64(d.End-d.First), true
+			if d.Count > 1 && d.Alone(p.tap.q.Settings(p.tap.key.Group).DeliveryLimit) {
+				want.Records = 0
+			}
 		}
 		want.Bytes, want.MinOneBatch = want.Bytes-p.Bytes, want.MinOneBatch && p.Bytes == 0
 		p.Traffic, over = p.tap.replica.Traffic(), true

@@ -121,7 +121,7 @@ func (p *page) from(o cluster.Offset) []located {
 
 // offer lists the batches from an offset on that fit a fetch.
 func (p *page) offer(from cluster.Offset, want Want) queue.Offer {
-	o := queue.Offer{Span: queue.Span{First: from, End: p.End}, MaxRecords: want.Records, Exact: want.Exact}
+	o := queue.Offer{Span: queue.Span{First: from, End: p.End}, MaxRecords: want.Records, Exact: want.Exact, Accompanied: want.accompanied}
 	records, bytes := want.Records, int64(want.Bytes)
 	for i, b := range p.from(from) {
 		if bytes -= b.bytes; records <= 0 || bytes < 0 && (i > 0 || !want.MinOneBatch) {

@@ -44,7 +44,7 @@ type tap struct {
 	next      cluster.Offset
 	turn      uint64
 	committed bool
-	// line has the fetches that wait, in order. Only the first one reads.
+	// line has the fetches that wait, in order. Only those that readers yields may read.
 	line []*Fetch
 	// paused is set during a remote read, and for a moment after a read that led nowhere.
 	paused bool
@@ -112,8 +112,33 @@ func (t *tap) update(change func()) {
 			poke(f.wake)
 		}
 	case len(t.line) > 0 && t.ready():
-		poke(t.line[0].wake)
+		for f := range t.readers {
+			poke(f.wake)
+		}
 	}
+}
+
+// readers yields the first fetch in line, with t.mu held. It also yields each that waits for
+// fewer bytes than all before it, which would otherwise starve behind them.
+func (t *tap) readers(yield func(*Fetch) bool) {
+	least := math.MaxInt
+	for _, f := range t.line {
+		if f.MinBytes >= least {
+			continue
+		}
+		if least = f.MinBytes; !yield(f) || least <= 1 {
+			return
+		}
+	}
+}
+
+func (t *tap) mayRead(f *Fetch) bool {
+	for reader := range t.readers {
+		if reader == f {
+			return true
+		}
+	}
+	return false
 }
 
 // ready reports whether a read could find something, with t.mu held.
@@ -183,10 +208,10 @@ func (t *tap) backlog(most int) int {
 	return read.Bytes
 }
 
-// take acquires records for a fetch if it is the first in line.
+// take acquires records for a fetch if it is its turn.
 func (t *tap) take(ctx context.Context, f *Fetch, want Want) (Records, error) {
 	t.mu.Lock()
-	if t.err != nil || t.line[0] != f || !t.ready() {
+	if t.err != nil || !t.mayRead(f) || !t.ready() {
 		defer t.mu.Unlock()
 		return Records{}, t.err
 	}

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -208,5 +209,47 @@ func TestManyMembersShareASmallWindow(t *testing.T) {
 		}
 		w.is(2000, total)
 		w.is([2]int64{2000, 0}, w.stored())
+	})
+}
+
+func TestFetchThatGathersBytesStarvesNoOther(t *testing.T) {
+	run(t, 1, nil, func(w *world) {
+		w.create("jobs", lone)
+		ann, bob := w.member("ann", 1), w.member("bob", 1)
+		ann.wait = 15_000
+		req := ann.request(10)
+		req.MinBytes = 1_000_000
+		ann.Send(req)
+		elapse(time.Second)
+		w.write(1, 5)
+		w.is("0-4#1", bob.fetch(10))
+	})
+}
+
+func TestLastAttemptHasNoCompanyFromOtherPartitions(t *testing.T) {
+	run(t, 1, nil, func(w *world) {
+		w.create("jobs", lone)
+		w.setGroup("share.delivery.count.limit=3")
+		_, err := w.admin.CreatePartitions(ctx, 1, "jobs")
+		require.NoError(w, err)
+		w.write(1, 1)
+		require.NoError(w, w.connect().ProduceSync(ctx, &kgo.Record{Topic: "jobs", Partition: 1}).FirstErr())
+		ann := w.member("ann", 1)
+		w.is("0-0#1", ann.awaitRecords(10))
+		w.is("", ann.acknowledge(ack(0, 0, release)))
+		ann.partition = 1
+		var deliveries []int16
+		for range 10 {
+			var counts []int16
+			for _, p := range ann.send(ann.request(10)).Topics[0].Partitions {
+				for _, r := range p.AcquiredRecords {
+					counts, ann.partition = append(counts, r.DeliveryCount), p.Partition
+					w.is("", ann.acknowledge(ack(0, 0, release)))
+				}
+			}
+			require.True(w, len(counts) < 2 || slices.Max(counts) < 3, "one response has the attempts %v", counts)
+			deliveries = append(deliveries, counts...)
+		}
+		require.ElementsMatch(w, []int16{1, 2, 2, 3, 3}, deliveries)
 	})
 }

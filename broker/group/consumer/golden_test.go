@@ -64,8 +64,8 @@ func samples() map[string]struct {
 		"target":            {kindTarget, "", targetValue{Epoch: 9, At: at}},
 		"target-no-time":    {kindTarget, "", targetValue{Epoch: 9}},
 		"target-gone":       {kindTarget, "", nil},
-		"target-of":         {kindTargetMember, "m", targetMemberValue{assignment{a: {0, 1, 200}, b: {3}}}},
-		"target-of-nothing": {kindTargetMember, "m", targetMemberValue{assignment{}}},
+		"target-of":         {kindTargetMember, "m", targetMemberValue{Partitions: assignment{a: {0, 1, 200}, b: {3}}}},
+		"target-of-nothing": {kindTargetMember, "m", targetMemberValue{Partitions: assignment{}}},
 		"target-of-gone":    {kindTargetMember, "m", nil},
 		"current": {kindCurrent, "m", currentValue{
 			Epoch: 9, Previous: 8, State: roster.Unrevoked, Assigned: holding{a: {0: 5, 1: 6}}, Revoking: holding{a: {4: 7}, b: {0: 3}},

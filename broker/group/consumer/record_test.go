@@ -113,7 +113,7 @@ func TestRecordsComeBack(t *testing.T) {
 			kindGroup:        groupValue{Epoch: epoch.Draw(t, "epoch"), Hash: rapid.Uint64().Draw(t, "hash")},
 			kindMember:       member,
 			kindTarget:       targetValue{Epoch: epoch.Draw(t, "epoch"), At: at},
-			kindTargetMember: targetMemberValue{target},
+			kindTargetMember: targetMemberValue{Partitions: target},
 			kindCurrent: currentValue{
 				Epoch: epoch.Draw(t, "epoch"), Previous: epoch.Draw(t, "previous"),
 				State: rapid.SampledFrom([]roster.MemberState{roster.Stable, roster.Unrevoked, roster.Unreleased, roster.Unknown}).Draw(t, "state"), Assigned: hold(), Revoking: hold(),
@@ -217,7 +217,7 @@ func TestUnknownStateBeginsAgain(t *testing.T) {
 		e.put(kindMember, "m", memberValue{topics: []string{"a"}, rebalanceTimeout: time.Minute})
 		e.put(kindGroup, "", groupValue{Epoch: 4, Hash: roster.HashTopics(w, g.topicNames())})
 		e.put(kindTarget, "", targetValue{Epoch: 4})
-		e.put(kindTargetMember, "m", targetMemberValue{assignment{topic.ID: {0}}})
+		e.put(kindTargetMember, "m", targetMemberValue{Partitions: assignment{topic.ID: {0}}})
 		e.put(kindCurrent, "m", currentValue{Epoch: 3, Previous: 2, State: roster.Unknown, Assigned: holding{}, Revoking: holding{}})
 		return g
 	}
@@ -257,7 +257,7 @@ func TestOddValues(t *testing.T) {
 	b = append(append(b, entry(2)...), 0)
 	v, err := decodeValue(kindTargetMember, b)
 	require.NoError(t, err)
-	require.Equal(t, targetMemberValue{assignment{id: {1, 2, 5}}}, v)
+	require.Equal(t, targetMemberValue{Partitions: assignment{id: {1, 2, 5}}}, v)
 	v, err = decodeValue(kindRegex, append([]byte{0, 0, 4, 2, 'b', 2, 'a', 2, 'b'}, make([]byte, 17)...))
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "b"}, v.(regexValue).topics)
