@@ -219,9 +219,10 @@ func (r *Roster[M]) Bump(put Put, always bool, topics Topics, names iter.Seq[str
 }
 
 // TargetDue reports whether the group is in a newer epoch than its target assignment,
-// and that assignment is at least interval old.
+// and that assignment is at least interval old. A time in the future does not delay the
+// next one, since it comes from a clock that was ahead.
 func (r *Roster[M]) TargetDue(now time.Time, interval time.Duration) bool {
-	return r.Target.Epoch < r.Epoch && (r.Target.At.IsZero() || !now.Before(r.Target.At.Add(interval)))
+	return r.Target.Epoch < r.Epoch && (r.Target.At.IsZero() || now.Before(r.Target.At) || !now.Before(r.Target.At.Add(interval)))
 }
 
 // SetTargets records the target assignment of this epoch: a target for each of ids.

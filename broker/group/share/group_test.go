@@ -62,6 +62,18 @@ func TestAssignmentsAreEvenAndSurviveALoad(t *testing.T) {
 	}
 }
 
+func TestAClockThatWasAheadDelaysNoAssignment(t *testing.T) {
+	g, spaced := New("g"), env
+	spaced.Config.AssignmentInterval = time.Second
+	join := func(id string, now time.Time) roster.Holding {
+		g.Heartbeat(now, spaced, HeartbeatRequest{MemberID: id, SubscribedTopics: []string{"1"}})
+		return g.Members[id].Assigned
+	}
+	require.NotEmpty(t, join("first", start.Add(time.Hour)))
+	require.NotEmpty(t, join("after the clock went back", start))
+	require.Empty(t, join("within the interval", start))
+}
+
 // requireEven checks S1 and S2.
 func requireEven(t *testing.T, g *Group, topic roster.Topic) {
 	var shares []int
