@@ -84,6 +84,7 @@ func TestRollingUpgrade(t *testing.T) {
 				transactionsAreRefused(t, c)
 			}
 			if differs && round == len(builds)-1 && i == 1 {
+				groupKindsAreRefused(t, c)
 				bucketTopicsAreRefused(t, c)
 			}
 		}
@@ -104,6 +105,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	done.Store(true)
 	workers.Wait()
+	shareGroupsStart(t, c)
 	count := int(written.Load())
 	require.Equal(t, kit.Numbered("v", count), c.Read("t", 0, count))
 	committed, err := admin.FetchOffsets(t.Context(), "g")
