@@ -86,15 +86,16 @@ func (c *checker) checkQueues() {
 }
 
 // checkFinished goes by the final log. A record there has been in the log since it was written.
+// A DeleteRecords without an answer may have moved the queue's start, and not the next leader's log start.
 func (c *checker) checkFinished(q *queue) {
 	drained := slices.IndexFunc(q.events, func(e Event) bool { return e.Kind == Drained })
 	if drained < 0 || !c.lettersRead {
 		return
 	}
-	accepted := q.mayHave(Accept)
+	accepted, deleted := q.mayHave(Accept), c.highest(DeleteSent)
 	for _, final := range c.of(Final) {
 		for _, r := range final.Records {
-			due := r.Offset < q.events[drained].Offset && r.Marker == "" && (q.Kind == Subscribed || c.ledger.counts(r))
+			due := r.Offset >= deleted && r.Offset < q.events[drained].Offset && r.Marker == "" && (q.Kind == Subscribed || c.ledger.counts(r))
 			if due && !accepted[place(r)] && len(q.letters[r.Offset]) == 0 {
 				c.fail(NothingSkipped, "group %s has passed %v, which was not accepted and has no dead letter", q.Group, r)
 			}

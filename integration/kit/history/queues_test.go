@@ -55,6 +55,7 @@ func TestRulesOfQueues(t *testing.T) {
 		"an aborted letter":     {LettersHaveCause, []Event{onlyCommitted, aborted}, drainedTo("t-", exhausted)},
 		"another record":        {OneContent, []Event{all, span(Acked, 0, "b"), first}, nil},
 		"an unknown outcome":    {"", []Event{all, first, accept, second}, drainedTo("a")},
+		"perhaps deleted":       {"", []Event{all, {Kind: DeleteSent, Offset: 1}}, drainedTo("a")},
 		"a concurrent fetch":    {"", []Event{all, confirmed, concurrent}, nil},
 		"a repeated letter":     {"", []Event{all, reject}, drainedTo("a", rejected, rejected)},
 		"exhausted":             {"", []Event{all, first, released, second}, drainedTo("a", exhausted)},
