@@ -88,10 +88,10 @@ type Queue struct {
 	// Sequence orders saves. The leader adds 1 for each new save. A load raises it
 	// above every save that an earlier load may still send.
 	Sequence int64
-	// Retries, DeadLetters and Expired count records since the queue's creation: those
-	// delivered again, those written to the dead-letter topic, and those that the log
-	// start passed while they were unfinished.
-	Retries, DeadLetters, Expired int64
+	// These count records since the queue's creation: those delivered again, those
+	// written to the dead-letter topic, those that the log start passed while they were
+	// unfinished, and those that were rejected or exhausted and got no dead letter.
+	Retries, DeadLetters, Expired, Dropped int64
 }
 
 // StoredQueue is a queue and where it belongs.
@@ -195,7 +195,7 @@ func (q Queue) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, queueVersion)
 	for _, n := range [...]int64{
 		int64(q.Start), q.StateEpoch, int64(q.LeaderEpoch), int64(q.SavedEpoch), q.Sequence,
-		q.Retries, q.DeadLetters, q.Expired, int64(len(q.Runs)),
+		q.Retries, q.DeadLetters, q.Expired, q.Dropped, int64(len(q.Runs)),
 	} {
 		dst = binary.AppendVarint(dst, n)
 	}
@@ -220,7 +220,7 @@ func ParseQueue(value []byte) (Queue, error) {
 	epoch := func() cluster.LeaderEpoch { return cluster.LeaderEpoch(r.varint(math.MinInt32, math.MaxInt32)) }
 	q := Queue{
 		Start: cluster.Offset(long()), StateEpoch: long(), LeaderEpoch: epoch(), SavedEpoch: epoch(), Sequence: long(),
-		Retries: long(), DeadLetters: long(), Expired: long(),
+		Retries: long(), DeadLetters: long(), Expired: long(), Dropped: long(),
 	}
 	next := q.Start
 	for range r.varint(0, int64(len(r.rest)/4)) {

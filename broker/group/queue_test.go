@@ -10,12 +10,12 @@ import (
 )
 
 var someQueue = Queue{
-	Start: 10, StateEpoch: 7, LeaderEpoch: 3, SavedEpoch: 2, Sequence: 5, Retries: 4, DeadLetters: 1, Expired: 6,
+	Start: 10, StateEpoch: 7, LeaderEpoch: 3, SavedEpoch: 2, Sequence: 5, Retries: 4, DeadLetters: 1, Expired: 6, Dropped: 9,
 	Runs: []Run{{10, 11, RunAvailable, 2}, {12, 19, RunDone, 1}, {30, 30, RunRejected, 1}, {31, 40, RunDone, 0}},
 }
 
 func TestAQueueKeepsItsStoredForm(t *testing.T) {
-	const golden = "0000" + "140e06040a08020c08" + "00020004" + "000e0202" + "14000402" + "00120200"
+	const golden = "0000" + "140e06040a08020c1208" + "00020004" + "000e0202" + "14000402" + "00120200"
 	require.Equal(t, golden, hex.EncodeToString(someQueue.Append(nil)))
 	value := someQueue.Append(nil)
 	q, err := ParseQueue(value)

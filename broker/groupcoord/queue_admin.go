@@ -115,7 +115,7 @@ func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.S
 			}
 			s.stateEpoch = max(s.stateEpoch, old.StateEpoch)
 			q := s.newQueue(s.now, given.Start)
-			q.Runs, q.Retries, q.DeadLetters, q.Expired = given.Runs, old.Retries, old.DeadLetters, old.Expired
+			q.Runs, q.Retries, q.DeadLetters, q.Expired, q.Dropped = given.Runs, old.Retries, old.DeadLetters, old.Expired, old.Dropped
 			if err := q.Check(); err != nil {
 				return false, err
 			}

@@ -56,13 +56,15 @@ type Counts struct {
 	DeadLetters int64
 	// Expired counts the offsets that the log start passed while they were unfinished.
 	Expired int64
+	// Dropped counts the rejected and exhausted records that got no dead letter.
+	Dropped int64
 }
 
 // Add adds other counts.
 func (c *Counts) Add(o Counts) {
 	*c = Counts{
 		c.Delivered + o.Delivered, c.Retries + o.Retries, c.Accepted + o.Accepted, c.Released + o.Released, c.Rejected + o.Rejected,
-		c.TimedOut + o.TimedOut, c.Exhausted + o.Exhausted, c.DeadLetters + o.DeadLetters, c.Expired + o.Expired,
+		c.TimedOut + o.TimedOut, c.Exhausted + o.Exhausted, c.DeadLetters + o.DeadLetters, c.Expired + o.Expired, c.Dropped + o.Dropped,
 	}
 }
 
@@ -81,7 +83,7 @@ type Queue struct {
 
 // New returns the queue of a stored form, which must have a start and pass Check.
 func New(stored group.Queue, settings group.ShareSettings) *Queue {
-	q := &Queue{Settings: settings, start: stored.Start, earlier: Counts{Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired}}
+	q := &Queue{Settings: settings, start: stored.Start, earlier: Counts{Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}}
 	for _, r := range stored.Runs {
 		q.extend(r.First)
 		q.runs = append(q.runs, run{r.First, r.Last + 1, status{state: r.State, deliveries: r.Deliveries}})
@@ -94,7 +96,7 @@ func New(stored group.Queue, settings group.ShareSettings) *Queue {
 func (q *Queue) Stored() group.Queue {
 	total := q.earlier
 	total.Add(q.Counts)
-	stored := group.Queue{Start: q.start, Retries: total.Retries, DeadLetters: total.DeadLetters, Expired: total.Expired}
+	stored := group.Queue{Start: q.start, Retries: total.Retries, DeadLetters: total.DeadLetters, Expired: total.Expired, Dropped: total.Dropped}
 	for i := range q.runs {
 		r := &q.runs[i]
 		next := group.Run{First: r.first, Last: r.end - 1, State: r.state, Deliveries: r.deliveries}
@@ -198,6 +200,7 @@ func (q *Queue) release(r *run, now time.Time) {
 
 func (q *Queue) giveUp(r *run, cause group.RunState) {
 	if r.status = (status{state: cause, deliveries: r.deliveries}); q.Settings.DeadLetterTopic == "" {
+		q.Counts.Dropped += r.size()
 		r.status = done
 	}
 }
@@ -260,6 +263,8 @@ func (q *Queue) Bury(first, end cluster.Offset, written bool) {
 		if r.dying() {
 			if written {
 				q.Counts.DeadLetters += r.size()
+			} else {
+				q.Counts.Dropped += r.size()
 			}
 			r.status = done
 			q.version++
@@ -285,14 +290,14 @@ type Summary struct {
 	Finished, Retrying, Dying int64
 	// Held is keyed by member id.
 	Held map[string]Holding
-	// Retries, DeadLetters and Expired are those of Counts, since the queue's creation.
-	Retries, DeadLetters, Expired int64
+	// Retries, DeadLetters, Expired and Dropped are those of Counts, since the queue's creation.
+	Retries, DeadLetters, Expired, Dropped int64
 }
 
 // Summary sums up the runs.
 func (q *Queue) Summary() Summary {
 	stored := q.Stored()
-	s := Summary{Start: q.start, End: q.end(), Held: map[string]Holding{}, Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired}
+	s := Summary{Start: q.start, End: q.end(), Held: map[string]Holding{}, Retries: stored.Retries, DeadLetters: stored.DeadLetters, Expired: stored.Expired, Dropped: stored.Dropped}
 	for _, r := range q.runs {
 		switch {
 		case r.held:

@@ -97,6 +97,21 @@ func TestPoisonRecordTakesNoNeighbourWithIt(t *testing.T) {
 	require.EqualValues(t, 1, q.Counts.Exhausted)
 }
 
+func TestRecordsWithoutADeadLetterCountAsDropped(t *testing.T) {
+	q := New(group.Queue{Dropped: 10}, settings())
+	q.Settings.DeliveryLimit = 1
+	q.Acquire(ann, tens(q, 10, true), t0)
+	require.NoError(t, q.Acknowledge("ann", []Ack{{Span{0, 1}, Reject}, {Span{1, 3}, Release}, {Span{3, 4}, Accept}}, t0))
+	require.EqualValues(t, 13, q.Stored().Dropped)
+
+	q.Settings.DeadLetterTopic = "dlq.t"
+	require.NoError(t, q.Acknowledge("ann", ack(4, 10, Reject), t0))
+	q.Bury(4, 6, true)
+	require.EqualValues(t, 13, q.Summary().Dropped)
+	q.Bury(6, 10, false)
+	require.EqualValues(t, 17, q.Summary().Dropped)
+}
+
 func TestBackOffDoublesUpToItsMaximum(t *testing.T) {
 	q, now := New(group.Queue{}, settings()), t0
 	q.Settings.RetryBackoff, q.Settings.RetryBackoffMax = time.Second, 3*time.Second

@@ -28,9 +28,11 @@ type QueueWork struct {
 	AwaitingRetry      int64 `json:"awaitingRetry"`
 	AwaitingDeadLetter int64 `json:"awaitingDeadLetter"`
 	// These count since the queue's creation or reset. Expired records left the log unfinished.
+	// Dropped records were rejected or had no attempt left, and got no dead letter.
 	Retries     int64 `json:"retries"`
 	DeadLetters int64 `json:"deadLetters"`
 	Expired     int64 `json:"expired"`
+	Dropped     int64 `json:"dropped"`
 	// DeadLetterError says why dead letters wait, and SaveError why nothing is delivered.
 	DeadLetterError string `json:"deadLetterError,omitempty"`
 	SaveError       string `json:"saveError,omitempty"`

@@ -85,7 +85,7 @@ func queueState(topic string, stored group.StoredQueue, led ledQueue) report.Que
 	}
 	q := report.Queue{Topic: topic, Partition: stored.Partition, Start: int64(s.Start), QueueWork: report.QueueWork{
 		OldestAgeMs: led.AgeMs, Held: map[string]int64{}, AwaitingRetry: s.Retrying, AwaitingDeadLetter: s.Dying,
-		Retries: s.Retries, DeadLetters: s.DeadLetters, Expired: s.Expired, DeadLetterError: s.Stuck, SaveError: s.Unsaved,
+		Retries: s.Retries, DeadLetters: s.DeadLetters, Expired: s.Expired, Dropped: s.Dropped, DeadLetterError: s.Stuck, SaveError: s.Unsaved,
 	}}
 	for member, h := range s.Held {
 		q.Held[member] = h.Records

@@ -59,7 +59,7 @@ func TestQueueCommands(t *testing.T) {
 	})
 	for name, run := range map[string]func(shell, string){
 		"manual": queuesOfTheManual, "print": printedIsAccepted, "start": queueBegins, "held": heldRecords, "stuck": stuckLetters,
-		"pipe": closedPipeReleases, "mistakes": queueMistakes, "rights": queueRights,
+		"pipe": closedPipeReleases, "mistakes": queueMistakes, "rights": queueRights, "dropped": droppedRecords,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -134,7 +134,7 @@ func heldRecords(s shell, name string) {
 	s.does("", "group", "alter", name, "--config", "share.record.lock.duration.ms=3000")
 	gate := filepath.Join(s.t.TempDir(), "gate")
 	require.NoError(s.t, syscall.Mkfifo(gate, 0o600))
-	worker := s.reader(name, "--share", name, "--exec", `cat '`+gate+`' -; echo " $RECORD_TOPIC $RECORD_PARTITION $RECORD_OFFSET $RECORD_KEY $RECORD_ATTEMPT"`)
+	worker := s.reader(name, "--share", name, "--format", "%v", "--exec", `cat '`+gate+`' -; echo " $RECORD_TOPIC $RECORD_PARTITION $RECORD_OFFSET $RECORD_KEY $RECORD_ATTEMPT"`)
 	g := s.awaitQueue(name, "a record is held", func(g shareGroup) bool { return len(g.Queue.Held) > 0 })
 	require.Equal(s.t, map[string]int64{g.Members[0].MemberID: 1}, g.Queue.Held)
 	require.Regexp(s.t, regexp.QuoteMeta(g.Members[0].MemberID)+` +\S+ +\S+ +1 +held:0`, s.does("", "group", "describe", name, "--members"))
@@ -160,6 +160,17 @@ func stuckLetters(s shell, name string) {
 	s.fails(1, "", []string{"consume", name, "--share", name, "--exit-at-end", "--timeout", "3s"}, "no progress")
 	s.does("", "topic", "create", "dlq.late", "--config", "errors.deadletterqueue.group.enable=true")
 	s.awaitQueue(name, "the letters are written", func(g shareGroup) bool { return g.Queue.DeadLetters == 2 && g.Queue.DeadLetterError == "" })
+}
+
+func droppedRecords(s shell, name string) {
+	s.jobs(name, "a", "b", "c")
+	s.does("", "group", "alter", name, "--config", "share.delivery.count.limit=2")
+	out, stderr, code := s.CLI("", "consume", name, "--share", name, "--exit-at-end", "--exec", `while read j; do case $j in a) exit 1;; b) exit 65;; esac; echo "did $j"; done`)
+	require.Zero(s.t, code, stderr)
+	require.Equal(s.t, "did c\n", out)
+	require.Contains(s.t, stderr, "offset 0 failed at attempt 2")
+	require.EqualValues(s.t, 2, s.shareGroup(name).Queue.Dropped)
+	require.Regexp(s.t, `dropped 2 records .*errors.deadletterqueue.topic.name`, s.does("", "group", "describe", name))
 }
 
 func closedPipeReleases(s shell, name string) {

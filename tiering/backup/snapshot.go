@@ -82,6 +82,7 @@ type Queue struct {
 	Retries     int64          `json:"retries,omitempty"`
 	DeadLetters int64          `json:"deadLetters,omitempty"`
 	Expired     int64          `json:"expired,omitempty"`
+	Dropped     int64          `json:"dropped,omitempty"`
 }
 
 // Run is a group.Run.
@@ -95,7 +96,7 @@ type Run struct {
 func queueOf(q group.StoredQueue) Queue {
 	saved := Queue{
 		Group: q.Group, Topic: TopicID(q.Topic), Partition: q.Partition, Start: q.Start,
-		Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired,
+		Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired, Dropped: q.Dropped,
 	}
 	for _, r := range q.Runs {
 		saved.Runs = append(saved.Runs, Run(r))
@@ -107,7 +108,7 @@ func queueOf(q group.StoredQueue) Queue {
 func (q Queue) Stored() group.StoredQueue {
 	stored := group.StoredQueue{
 		QueueKey: group.QueueKey{Group: q.Group, Topic: cluster.TopicID(q.Topic), Partition: q.Partition},
-		Queue:    group.Queue{Start: q.Start, Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired},
+		Queue:    group.Queue{Start: q.Start, Retries: q.Retries, DeadLetters: q.DeadLetters, Expired: q.Expired, Dropped: q.Dropped},
 	}
 	for _, r := range q.Runs {
 		stored.Runs = append(stored.Runs, group.Run(r))

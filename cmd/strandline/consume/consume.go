@@ -47,11 +47,13 @@ the records that existed at the start.
 
   strandline consume jobs --share workers --exec './resize "$RECORD_KEY"'
 
---exec runs a shell command for each record, with the value on standard input.
-The output flags change that input. The environment has RECORD_TOPIC,
+--exec runs a shell command for each record, with the value and a newline on
+standard input. The output flags change that input, and --format %v gives the
+bare value. The environment has RECORD_TOPIC,
 RECORD_PARTITION, RECORD_OFFSET, RECORD_TIMESTAMP, RECORD_KEY and RECORD_ATTEMPT.
-Exit status 0 accepts the record, 65 rejects it, and any other releases it for
-another attempt. 126 and 127 also stop the worker.`
+Exit status 0 accepts the record, 65 rejects it, and any other uses up one of
+its attempts. 126 and 127 also stop the worker. A record that is rejected or has
+no attempt left is dropped, unless the group names a dead-letter topic.`
 
 type consumeFlags struct {
 	*client.Flags

@@ -31,26 +31,26 @@ func (w *worker) execute(r *kgo.Record) verdict {
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return verdict{err: fmt.Errorf("--exec: %w", err)}
 	}
-	status, outcome := kgo.AckRelease, "released"
 	switch code := cmd.ProcessState.ExitCode(); {
 	case code == 0:
 		return verdict{status: kgo.AckAccept}
 	case code == exitCannotRun || code == exitNotFound:
-		return verdict{err: fmt.Errorf("--exec: the shell cannot run the command (exit status %d); the record is released", code)}
+		return verdict{err: fmt.Errorf("--exec: the shell cannot run the command (exit status %d); mend it before you start the worker again, "+
+			"because each start uses up an attempt of a record (this was attempt %d of %s partition %d offset %d)", code, r.DeliveryCount(), r.Topic, r.Partition, r.Offset)}
 	case cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGPIPE:
 		return verdict{err: fmt.Errorf("--exec: %w", syscall.EPIPE)}
 	case code == exitReject:
-		status, outcome = kgo.AckReject, "rejected"
+		w.Notef("rejected %s partition %d offset %d after attempt %d: %s", r.Topic, r.Partition, r.Offset, r.DeliveryCount(), cmd.ProcessState)
+		return verdict{status: kgo.AckReject}
 	}
-	w.Notef("%s %s partition %d offset %d after attempt %d: %s", outcome, r.Topic, r.Partition, r.Offset, r.DeliveryCount(), cmd.ProcessState)
-	return verdict{status: status}
+	// The group's limit may change at any time, and a worker needs no right to read it.
+	w.Notef("%s partition %d offset %d failed at attempt %d: %s; if no attempt is left, the record is dropped or becomes a dead letter",
+		r.Topic, r.Partition, r.Offset, r.DeliveryCount(), cmd.ProcessState)
+	return verdict{status: kgo.AckRelease}
 }
 
-// input is the record's value, or what the output flags make of the record.
+// input is what consume would print. A shell's read fails on a line without its newline.
 func (w *worker) input(r *kgo.Record) []byte {
-	if !w.JSON() && w.formatter == nil && !w.headers && w.keySeparator == "" {
-		return w.orNullMarker(r.Value)
-	}
 	var text bytes.Buffer
 	out := bufio.NewWriter(&text)
 	_, _ = w.printRecord(out, r), out.Flush() // a buffer takes every write

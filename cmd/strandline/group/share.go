@@ -161,6 +161,7 @@ func (d *Group) setQueues(queues report.Queues) {
 		sum.Retries += q.Retries
 		sum.DeadLetters += q.DeadLetters
 		sum.Expired += q.Expired
+		sum.Dropped += q.Dropped
 		sum.DeadLetterError, sum.SaveError = cmp.Or(sum.DeadLetterError, q.DeadLetterError), cmp.Or(sum.SaveError, q.SaveError)
 	}
 	if d.Queue = sum; d.Age().Ms.OK {
@@ -190,6 +191,10 @@ func (d *Group) printQueueTotals(w io.Writer) {
 		}
 		if q.SaveError != "" {
 			fmt.Fprintf(w, "warning\ta queue cannot be saved, so it delivers nothing: %s\n", output.Shown(q.SaveError))
+		}
+		if q.Dropped > 0 {
+			fmt.Fprintf(w, "warning\tdropped %s after a rejection or the last attempt; to keep such records, name a dead-letter topic with `strandline group alter %s --config errors.deadletterqueue.topic.name=TOPIC`\n",
+				output.Counted(q.Dropped, "record"), output.ShellWord(d.Group))
 		}
 		if q.Expired > 0 {
 			fmt.Fprintf(w, "warning\t%s left the log unfinished\n", output.Counted(q.Expired, "record"))
