@@ -313,4 +313,7 @@ func TestShareGroupPage(t *testing.T) {
 	b.See("#letters", "waiting")
 	b.See("#partitions thead", "Start", "Oldest", "Dead letters")
 	b.Shoot("queue")
+
+	cli(t, c, "group", "alter", name, "--delete-config", "errors.deadletterqueue.topic.name")
+	b.Reloading("#dropped", "The group dropped", "dead-letter topic")
 }

@@ -201,11 +201,30 @@ func queueMistakes(s shell, name string) {
 	s.fails(2, "", []string{"consume", name, "--exec", "true"}, "--share")
 	s.fails(1, "", []string{"consume", "absent", "--share", name}, "UNKNOWN_TOPIC_OR_PARTITION")
 	s.does("", "group", "reset-offsets", name, "--topic", name, "--to", "0", "--execute")
-	s.fails(1, "", []string{"consume", name, "--share", name}, "is a classic group")
-	s.fails(1, "", []string{"group", "reset-offsets", name, "--share", "--all-topics", "--to", "0"}, "is a classic group")
+	s.fails(1, "", []string{"consume", name, "--share", name}, "is a classic group", "group delete "+name)
+	s.fails(1, "", []string{"group", "reset-offsets", name, "--share", "--all-topics", "--to", "0"}, "is a classic group", "group delete "+name)
 	s.fails(1, "", []string{"group", "alter", name, "--delete-config", "share.delivery.count.limt"}, "did you mean share.delivery.count.limit?")
 	s.fails(1, "", []string{"group", "alter", name, "--config", "share.delivery.count.limit=99"}, "INVALID_CONFIG")
 	s.fails(2, "", []string{"group", "alter", name}, "nothing to change")
+
+	warning := func(setting string) string {
+		_, stderr, code := s.CLI("", "group", "alter", name, "--config", setting)
+		require.Zero(s.t, code, stderr)
+		return stderr
+	}
+	s.does("", "group", "delete", name)
+	require.NotContains(s.t, warning("share.auto.offset.reset=earliest"), "warning")
+	s.does("", "group", "reset-offsets", name, "--share", "--topic", name, "--to", "0", "--execute")
+	require.Contains(s.t, warning("share.auto.offset.reset=latest"), "only to new queues")
+	s.fails(1, "", []string{"consume", name, "--group", name}, "is a share group", "--share")
+
+	const letters = "errors.deadletterqueue.topic.name="
+	require.Contains(s.t, warning(letters+name), `must begin with "dlq."`)
+	require.Contains(s.t, warning(letters+"dlq.mistakes"), "does not exist")
+	s.does("", "topic", "create", "dlq.mistakes")
+	require.Contains(s.t, warning(letters+"dlq.mistakes"), "topic alter dlq.mistakes")
+	s.does("", "topic", "alter", "dlq.mistakes", "--config", "errors.deadletterqueue.group.enable=true")
+	require.NotContains(s.t, warning(letters+"dlq.mistakes"), "warning")
 }
 
 // The preset is enough to work and to watch. The page of the queues hides what it does not cover.

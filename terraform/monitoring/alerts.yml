@@ -305,7 +305,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Share group {{ $labels.group }} cannot write its dead letters for {{ $labels.topic }}."
-          remedy: "Mend the cause that `strandline group describe` shows; the records wait until then."
+          remedy: "Mend the cause that `strandline group describe` shows, and start a worker if the group has none; the records wait until then."
 
       - alert: StrandlineGroupsRebalancing
         expr: sum by (job) (rate(strandline_group_rebalances_total[10m])) * 60 > 5

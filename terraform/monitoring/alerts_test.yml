@@ -551,7 +551,7 @@ tests:
           - exp_labels: {severity: warning, job: strandline, group: stuck, topic: t}
             exp_annotations:
               summary: "Share group stuck cannot write its dead letters for t."
-              remedy: "Mend the cause that `strandline group describe` shows; the records wait until then."
+              remedy: "Mend the cause that `strandline group describe` shows, and start a worker if the group has none; the records wait until then."
       - {alertname: StrandlineGroupStalled, eval_time: 40m, exp_alerts: []}
       - {alertname: StrandlineDeadLettersStuck, eval_time: 70m, exp_alerts: []}
 

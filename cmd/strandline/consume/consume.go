@@ -86,7 +86,7 @@ func Command(c *client.Flags) *cobra.Command {
 				return f.runShare(cmd.Context(), args[0], cmd.Flags().Changed("offset"))
 			}
 			if f.group != "" {
-				return f.runGroup(cmd.Context(), args[0])
+				return f.explainShareGroup(cmd.Context(), f.runGroup(cmd.Context(), args[0]))
 			}
 			return f.run(cmd.Context(), args[0])
 		},

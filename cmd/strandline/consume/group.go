@@ -90,6 +90,23 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 	return f.asMember(ctx, g.cl, func() error { return g.read(ctx) })
 }
 
+// explainShareGroup corrects the advice if --group names a share group. Brokers refuse that
+// with the same code as a member with another assignor.
+func (f *consumeFlags) explainShareGroup(ctx context.Context, err error) error {
+	if !errors.Is(err, kerr.InconsistentGroupProtocol) {
+		return err
+	}
+	var listed kadm.ListedGroups
+	_ = f.WithAdmin(ctx, func(ctx context.Context, adm *kadm.Client) (err error) { // without an answer, err stands
+		listed, err = adm.ListGroups(ctx)
+		return err
+	})
+	if listed[f.group].GroupType != "share" {
+		return err
+	}
+	return client.KafkaErrorf(kerr.InconsistentGroupProtocol, "%s is a share group; join it with --share instead of --group", output.Shown(f.group))
+}
+
 // asMember runs read and then leaves the group.
 func (f *consumeFlags) asMember(ctx context.Context, cl *consumer, read func() error) error {
 	// While SIGPIPE is caught, a write to a closed pipe fails instead of ending the

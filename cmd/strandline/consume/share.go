@@ -104,7 +104,8 @@ func (f *consumeFlags) beginQueues(ctx context.Context, conn *client.Connection,
 	}
 	// The client library would try to join a group of another type for ever.
 	if listed, _ := conn.Admin().ListGroups(ctx); listed[f.share].Group != "" && listed[f.share].GroupType != "share" {
-		return client.KafkaErrorf(kerr.GroupIDNotFound, "%s is a %s group; give --share another name", group, listed[f.share].GroupType)
+		return client.KafkaErrorf(kerr.GroupIDNotFound, "%s is a %s group; give --share another name, or delete that group and its offsets with `%s`",
+			group, listed[f.share].GroupType, f.Command("group delete "+output.ShellWord(f.share)))
 	}
 	leftToGroup := func(why string) {
 		f.Notef("warning: %s, so its share.auto.offset.reset decides where it begins topic %s, by default at the end. To get the older records, stop its members and run `%s`",

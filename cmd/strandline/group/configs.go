@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -87,6 +88,7 @@ func newGroupAlter(c *client.Flags) *cobra.Command {
 			if err := c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error { return alter(ctx, conn, args[0], changes) }); err != nil {
 				return err
 			}
+			warnOf(cmd.Context(), c, args[0], changes)
 			return c.Print(map[string]any{"group": args[0]}, "altered group "+output.Shown(args[0]))
 		},
 	}
@@ -124,4 +126,58 @@ func alter(ctx context.Context, conn *client.Connection, group string, changes [
 		err = errors.Join(err, client.Answered(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
+}
+
+// warnOf names the new settings that will not work as they read. It leaves out what it
+// cannot look up, because the change is made.
+func warnOf(ctx context.Context, c *client.Flags, group string, changes []kmsg.IncrementalAlterConfigsRequestResourceConfig) {
+	_ = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		for _, change := range changes {
+			switch {
+			case change.Value == nil || *change.Value == "":
+			case change.Name == "errors.deadletterqueue.topic.name":
+				if fault := deadLetterFault(ctx, conn.Admin(), *change.Value); fault != "" {
+					c.Notef("warning: dead letters will wait, because %s", fault)
+				}
+			case change.Name == "share.auto.offset.reset":
+				starts := conn.FetchQueueStarts(ctx, group)[group].Fetched.Sorted()
+				if slices.ContainsFunc(starts, func(o kadm.OffsetResponse) bool { return o.Err == nil && o.At >= 0 }) {
+					c.Notef("warning: share.auto.offset.reset applies only to new queues; `strandline group reset-offsets` moves those that group %s already has", output.Shown(group))
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// deadLetterFault says why a topic cannot take dead letters, or returns "".
+func deadLetterFault(ctx context.Context, adm *kadm.Client, topic string) string {
+	const enableKey, prefixKey = "errors.deadletterqueue.group.enable", "errors.deadletterqueue.topic.name.prefix"
+	var broker kadm.ResourceConfigs
+	if m, err := adm.BrokerMetadata(ctx); err == nil && len(m.Brokers) > 0 {
+		broker, _ = adm.DescribeBrokerConfigs(ctx, m.Brokers[0].NodeID)
+	}
+	if prefix := valueIn(broker, prefixKey); !strings.HasPrefix(topic, prefix) {
+		return fmt.Sprintf("the name of topic %s must begin with %q (%s)", output.Shown(topic), prefix, prefixKey)
+	}
+	configs, _ := adm.DescribeTopicConfigs(ctx, topic)
+	switch {
+	case len(configs) == 1 && errors.Is(configs[0].Err, kerr.UnknownTopicOrPartition) && valueIn(broker, "errors.deadletterqueue.auto.create.topics.enable") != "true":
+		return fmt.Sprintf("topic %s does not exist; run `strandline topic create %s --config %s=true`", output.Shown(topic), output.ShellWord(topic), enableKey)
+	case strings.EqualFold(valueIn(configs, enableKey), "false"):
+		return fmt.Sprintf("topic %s lacks a setting; run `strandline topic alter %s --config %s=true`", output.Shown(topic), output.ShellWord(topic), enableKey)
+	}
+	return ""
+}
+
+// valueIn returns the value of a key, or "" if the answer lacks it.
+func valueIn(resources kadm.ResourceConfigs, key string) string {
+	for _, r := range resources {
+		for _, c := range r.Configs {
+			if c.Key == key {
+				return c.MaybeValue()
+			}
+		}
+	}
+	return ""
 }

@@ -341,7 +341,8 @@ func (r *resetRule) resettable(ctx context.Context, conn *client.Connection, gro
 	case len(described) == 0:
 		return false, failed
 	case r.share && !described[0].IsShare():
-		return false, fmt.Errorf("%s is a %s group; leave out --share", output.Shown(group), described[0].Type)
+		return false, fmt.Errorf("%s is a %s group; leave out --share, or delete that group and its offsets with `strandline group delete %s`",
+			output.Shown(group), described[0].Type, output.ShellWord(group))
 	}
 	r.share = described[0].IsShare()
 	if g := described[0]; g.State != "Empty" {
