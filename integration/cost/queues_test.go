@@ -57,8 +57,8 @@ func workOff(b *testing.B, p *peer, topic string) {
 			workers.Go(func() { q.consume(b, conn, fmt.Sprint("member-", member)) })
 		}
 		workers.Wait()
-		p.note(fmt.Sprint(consumers, "-consumers-records/s"), float64(q.accepted)/q.last.Sub(q.first).Seconds())
-		p.note(fmt.Sprint(consumers, "-consumers-CPU-s/million"), (servingCPU(b, p.pid)-cpu).Seconds()*1e6/float64(q.accepted))
+		p.note(fmt.Sprint(consumers, "-consumers-records/s"), float64(q.delivered)/q.last.Sub(q.first).Seconds())
+		p.note(fmt.Sprint(consumers, "-consumers-CPU-s/million"), (servingCPU(b, p.pid)-cpu).Seconds()*1e6/float64(q.delivered))
 	}
 }
 
@@ -69,22 +69,23 @@ type workQueue struct {
 	backlog int
 
 	mu sync.Mutex
-	// accepted counts the confirmed records. first is the time of the first delivery, and last that of the last confirmation.
-	accepted    int
+	// delivered counts records, and first and last are the times of their responses. The last
+	// confirmation would come later, with a fetch that waits in vain.
+	delivered   int
 	first, last time.Time
 }
 
-// note counts a response, and reports whether the load goes on.
-func (q *workQueue) note(confirmed, delivered int) bool {
+// note counts the records of a response, and reports whether the load goes on.
+func (q *workQueue) note(records int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if confirmed > 0 {
-		q.accepted, q.last = q.accepted+confirmed, time.Now()
+	if records > 0 {
+		q.delivered, q.last = q.delivered+records, time.Now()
 	}
-	if delivered > 0 && q.first.IsZero() {
-		q.first = time.Now()
+	if q.first.IsZero() {
+		q.first = q.last
 	}
-	return q.accepted < q.backlog && q.last.Sub(q.first) < workTime
+	return q.delivered < q.backlog && q.last.Sub(q.first) < workTime
 }
 
 // consume does what Java's client does by default: it asks for 500 records, and accepts them
@@ -96,13 +97,13 @@ func (q *workQueue) consume(b *testing.B, conn *kit.Raw, member string) {
 		Version: 1, GroupID: &q.group, MemberID: &member, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20, MaxRecords: 500, BatchSize: 500,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: q.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 	}
-	acks, held := &req.Topics[0].Partitions[0].AcknowledgementBatches, 0
+	acks := &req.Topics[0].Partitions[0].AcknowledgementBatches
 	for deadline, more := time.Now().Add(time.Minute), true; more; req.ShareSessionEpoch++ {
 		resp := conn.Call(req).(*kmsg.ShareFetchResponse)
 		require.Zero(b, resp.ErrorCode)
 		require.True(b, time.Now().Before(deadline), "the queue delivers nothing")
-		confirmed := held
-		*acks, held = nil, 0
+		*acks = nil
+		held := 0
 		for _, t := range resp.Topics {
 			p := t.Partitions[0]
 			require.Zero(b, p.ErrorCode)
@@ -112,6 +113,6 @@ func (q *workQueue) consume(b *testing.B, conn *kit.Raw, member string) {
 				*acks = append(*acks, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: []int8{accept}})
 			}
 		}
-		more = q.note(confirmed, held)
+		more = q.note(held)
 	}
 }
