@@ -11,7 +11,6 @@ import (
 	"strandline/broker/queue"
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
-	"strandline/internal/planted"
 )
 
 const (
@@ -210,7 +209,7 @@ func (o *owner) install(stored group.Queue, keep bool, end cluster.Offset) {
 		o.counted, o.saved = o.counts(), 0
 		o.state = queue.New(stored, o.q.Settings(o.key.Group))
 	}
-	if end != cluster.NoOffset && !planted.On(planted.QueueNotCut) {
+	if end != cluster.NoOffset {
 		o.state.Cut(end)
 	}
 	o.state.Trim(o.replica.LogStartOffset())

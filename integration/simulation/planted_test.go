@@ -31,7 +31,6 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		planted.BundlesOutOfOrder:    history.ConnectionOrder,
 		planted.BatchAfterItsMarker:  history.Atomic,
 		planted.AcceptBeforeSave:     history.StaysFinished,
-		planted.QueueNotCut:          history.NothingSkipped,
 	} {
 		t.Run(string(bug), func(t *testing.T) {
 			t.Parallel()
@@ -42,7 +41,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 			if bug == planted.BundlesOutOfOrder || bug == planted.BatchAfterItsMarker {
 				planOf = chaos.NewBucketPlan
 			}
-			if rule == history.StaysFinished || rule == history.NothingSkipped {
+			if rule == history.StaysFinished {
 				planOf = chaos.NewQueuePlan
 			}
 			for _, seed := range chaos.Seeds(t, 50) {

@@ -18,6 +18,5 @@ const (
 	BundlesOutOfOrder    Bug = "bundles-out-of-order"
 	BatchAfterItsMarker  Bug = "batch-after-its-marker"
 	AcceptBeforeSave     Bug = "accept-before-save"
-	QueueNotCut          Bug = "queue-not-cut"
 	SwapByDeposedLeader  Bug = "swap-by-deposed-leader"
 )
