@@ -197,11 +197,20 @@ func twoSources(_ *world, resp kmsg.Response) {
 	}
 }
 
+// kafkasGroupKeys is twoSources without the back-off of queues, which Apache Kafka lacks.
+func kafkasGroupKeys(w *world, resp kmsg.Response) {
+	twoSources(w, resp)
+	r := &resp.(*kmsg.DescribeConfigsResponse).Resources[0]
+	r.Configs = slices.DeleteFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return strings.HasPrefix(c.Name, "share.retry.backoff.")
+	})
+}
+
 var describeConfigsRow = walkRow{scenarios: []scenario{
 	{name: "a topic's", mean: twoSources, ask: describing(ofTopic, aTopic, "segment.bytes", "retention.ms", "compression.type", "unclean.leader.election.enable")},
 	{name: "a broker's", mean: twoSources, ask: describing(ofBroker, itself("1"), "log.segment.bytes", "num.partitions", "compression.type")},
 	{name: "the cluster's default", mean: twoSources, ask: describing(ofBroker, itself(""), "log.segment.bytes")},
-	{name: "a group's", mean: twoSources, ask: describing(ofGroup, aGroup)},
+	{name: "a group's", mean: kafkasGroupKeys, ask: describing(ofGroup, aGroup)},
 	{name: "a group's that has none", mean: twoSources, ask: describing(ofGroup, (*world).name, "consumer.session.timeout.ms")},
 	{name: "no group's", mean: twoSources, ask: describing(ofGroup, itself(""))},
 	{name: "no such key", mean: twoSources, ask: describing(ofTopic, aTopic, "no.such.key")},
