@@ -173,8 +173,12 @@ func (l *letters) headers(r group.Run, at cluster.Offset) (headers []recordbatch
 		cause = "Offset delivery count exceeded the threshold."
 	}
 	for _, h := range [...][2]string{
-		{"topic", l.topic}, {"partition", strconv.Itoa(int(l.o.key.Partition))}, {"offset", strconv.FormatInt(int64(at), 10)},
-		{"group", l.o.key.Group}, {"delivery.count", strconv.Itoa(int(r.Deliveries))}, {"message", cause},
+		{"topic", l.topic},
+		{"partition", strconv.Itoa(int(l.o.key.Partition))},
+		{"offset", strconv.FormatInt(int64(at), 10)},
+		{"group", l.o.key.Group},
+		{"delivery.count", strconv.Itoa(int(r.Deliveries))},
+		{"message", cause},
 	} {
 		headers = append(headers, recordbatch.Header{Key: "__dlq.errors." + h[0], Value: []byte(h[1])})
 	}

@@ -56,10 +56,19 @@ func TestProduceToABucketTopic(t *testing.T) {
 			version, acks int16
 			records       []byte
 		}{
-			{2, 1, set}, {2, 1, nil}, {3, -1, batchOf("v3", nil)}, {9, 1, batchOf("v9", nil)},
-			{12, -1, batchOf("once", &recordbatch.Producer{ID: 1})}, {12, -1, batchOf("once", &recordbatch.Producer{ID: 1})},
-			{9, -1, batchOf("gap", &recordbatch.Producer{ID: 1, BaseSequence: 5})}, {9, -1, batchOf("transactional", &recordbatch.Producer{ID: 2})},
-			{9, 2, batchOf("acks", nil)}, {9, 1, set}, {9, 1, nil}, {9, 1, damaged}, {9, 1, batchOf(strings.Repeat("large", 300), nil)},
+			{2, 1, set},
+			{2, 1, nil},
+			{3, -1, batchOf("v3", nil)},
+			{9, 1, batchOf("v9", nil)},
+			{12, -1, batchOf("once", &recordbatch.Producer{ID: 1})},
+			{12, -1, batchOf("once", &recordbatch.Producer{ID: 1})},
+			{9, -1, batchOf("gap", &recordbatch.Producer{ID: 1, BaseSequence: 5})},
+			{9, -1, batchOf("transactional", &recordbatch.Producer{ID: 2})},
+			{9, 2, batchOf("acks", nil)},
+			{9, 1, set},
+			{9, 1, nil},
+			{9, 1, damaged},
+			{9, 1, batchOf(strings.Repeat("large", 300), nil)},
 		} {
 			var got [2]kmsg.ProduceResponseTopicPartition
 			for j, conn := range []*kit.Raw{ordinary, receiver} {

@@ -35,7 +35,8 @@ type ShareGroup struct {
 var shareNumbers = []boundedKey{
 	bounded("heartbeat.interval.ms"), bounded("session.timeout.ms"), bounded("record.lock.duration.ms"),
 	bounded("delivery.count.limit"), bounded("partition.max.record.locks"), bounded("assignment.interval.ms"),
-	{key: "retry.backoff.ms"}, {key: "retry.backoff.max.ms"},
+	{key: "retry.backoff.ms"},
+	{key: "retry.backoff.max.ms"},
 }
 
 func shareBrokerKeys() []Key {

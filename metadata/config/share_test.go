@@ -29,9 +29,14 @@ func TestShareSettingsHaveDefaultsAndBounds(t *testing.T) {
 	)}))
 
 	for _, bad := range [][2]string{
-		{"share.record.lock.duration.ms", "14999"}, {"share.delivery.count.limit", "11"}, {"errors.deadletterqueue.topic.name", "__d"},
-		{"share.auto.offset.reset", "none"}, {"share.auto.offset.reset", "PT1H"}, {"share.auto.offset.reset", "by_duration:"},
-		{"share.auto.offset.reset", "by_duration:PT"}, {"share.auto.offset.reset", "by_duration:-PT1H"},
+		{"share.record.lock.duration.ms", "14999"},
+		{"share.delivery.count.limit", "11"},
+		{"errors.deadletterqueue.topic.name", "__d"},
+		{"share.auto.offset.reset", "none"},
+		{"share.auto.offset.reset", "PT1H"},
+		{"share.auto.offset.reset", "by_duration:"},
+		{"share.auto.offset.reset", "by_duration:PT"},
+		{"share.auto.offset.reset", "by_duration:-PT1H"},
 	} {
 		require.ErrorIs(t, ValidateGroup(m(bad[:]...), b.Groups), ErrInvalid, "%s", bad)
 	}

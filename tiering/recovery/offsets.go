@@ -41,21 +41,7 @@ func (p *planner) planOffsets() {
 				p.plan.OffsetsMs = max(p.plan.OffsetsMs, offsets.CreatedMs)
 				return t
 			}
-			for _, g := range offsets.Groups {
-				for _, o := range g.Offsets {
-					if t := take(g.ID, o.Topic, o.Partition); t != nil {
-						end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).end
-						p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
-							Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,
-						})
-					}
-				}
-			}
-			for _, q := range offsets.Queues {
-				if take(q.Group, q.Topic, q.Partition) != nil {
-					p.planQueue(q.Stored())
-				}
-			}
+			p.planPositions(offsets.Groups, offsets.Queues, take)
 		}
 		if b.Snapshot != nil {
 			later = later.with(b.Snapshot.Settled)
@@ -64,6 +50,25 @@ func (p *planner) planOffsets() {
 	if p.plan.Groups = len(p.offsets) + len(p.queues); len(leftOut) > 0 {
 		p.plan.LeftOut.Groups = slices.Sorted(maps.Keys(leftOut))
 		p.warn("these groups were deleted since the loss, and their offsets do not return: %s", someOf(p.plan.LeftOut.Groups, ", "))
+	}
+}
+
+// planPositions plans the offsets and queues of one object for which take returns a topic.
+func (p *planner) planPositions(groups []backup.Group, queues []backup.Queue, take func(string, backup.TopicID, int32) *foundTopic) {
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			if t := take(g.ID, o.Topic, o.Partition); t != nil {
+				end := p.partition(cluster.TopicPartition{Topic: t.ID, Partition: o.Partition}).end
+				p.offsets[g.ID] = append(p.offsets[g.ID], group.CommitPartition{
+					Topic: t.Name, TopicID: t.ID, Partition: o.Partition, Offset: min(o.Offset, end), LeaderEpoch: cluster.NoLeaderEpoch, Metadata: o.Metadata,
+				})
+			}
+		}
+	}
+	for _, q := range queues {
+		if take(q.Group, q.Topic, q.Partition) != nil {
+			p.planQueue(q.Stored())
+		}
 	}
 }
 

@@ -154,15 +154,19 @@ func (f *groupDeleteOffsetsFlags) run(ctx context.Context, group string) error {
 	if f.JSON() {
 		return errors.Join(output.PrintJSON(deleted), failed.Err())
 	}
+	return errors.Join(printDeleted(deleted), failed.Err())
+}
+
+func printDeleted(deleted []deletedOffset) error {
 	if len(deleted) == 0 {
-		return failed.Err()
+		return nil
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\tdeleted offset")
 	for _, d := range deleted {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", d.Topic, d.Partition, d.Old)
 	}
-	return errors.Join(w.Flush(), failed.Err())
+	return w.Flush()
 }
 
 // isShare reports whether the group is a share group, and checks the flags for one.
