@@ -48,7 +48,7 @@ const simulation = "strandline/integration/simulation"
 func sequential(pkg string) bool {
 	return slices.Contains([]string{
 		"broker/storage/cleaner", "broker/group/classic", "broker/group/consumer", "broker/storage/recordbatch",
-		"metadata/controller", "tiering/segmentobject",
+		"broker/group/streams", "broker/queue", "metadata/controller", "tiering/segmentobject",
 	}, strings.TrimPrefix(pkg, module))
 }
 
