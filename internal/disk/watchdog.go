@@ -17,7 +17,7 @@ const (
 	hungTicks   = 20 // WatchdogConfig.Limit
 	slowTicks   = 4  // a call of this age is slow
 	idleTicks   = 4  // without a sync, before a probe
-	mendedTicks = 6  // without a slow call, which end a hang
+	mendedTicks = 7  // without a slow call, which end a hang; more than the next probe needs to become slow
 	fitTicks    = 12 // without a slow call, which end cluster.Ailing
 )
 
