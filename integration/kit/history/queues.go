@@ -96,11 +96,23 @@ func (c *checker) checkFinished(q *queue) {
 	for _, final := range c.of(Final) {
 		for _, r := range final.Records {
 			due := r.Offset >= deleted && r.Offset < q.events[drained].Offset && r.Marker == "" && (q.Kind == Subscribed || c.ledger.counts(r))
-			if due && !accepted[place(r)] && len(q.letters[r.Offset]) == 0 {
+			if due && !accepted[place(r)] && len(q.letters[r.Offset]) == 0 && !c.compactedElsewhere(r) {
 				c.fail(NothingSkipped, "group %s has passed %v, which was not accepted and has no dead letter", q.Group, r)
 			}
 		}
 	}
+}
+
+// compactedElsewhere reports whether a replica has only a later record with r's key. Replicas
+// compact on their own, and the queue may have read that one.
+func (c *checker) compactedElsewhere(r Record) bool {
+	for _, replica := range c.of(Replica) {
+		i := slices.IndexFunc(replica.Records, func(o Record) bool { return o.Key == r.Key && o.Offset >= r.Offset })
+		if r.Key != "" && i >= 0 && replica.Records[i].Offset > r.Offset {
+			return true
+		}
+	}
+	return false
 }
 
 // checkDeliveries holds each fetch to the verdicts that were confirmed before it was sent.
