@@ -32,7 +32,7 @@
 //     answered, so the leader can ask for them.
 //   - B6 A transactional batch that arrived before its producer's last marker is not
 //     appended after it.
-//   - B7 A follower reports only offsets whose bytes are in its log.
+//   - B7 A follower reports an offset only after it has appended the records below it.
 //   - B8 The leader that is named to a client depends only on the image and the client's
 //     zone. Its epoch is the true one, and rises when a bucket topic's ISR or write.path changes.
 //   - B9 No lock, stream or fetch loop waits for the store. A full buffer pauses only the

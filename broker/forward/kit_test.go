@@ -209,7 +209,7 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// delays returns a hook whose n-th call takes the n-th duration.
+// delays returns a store hook. Its n-th call blocks for the n-th duration.
 func delays(d ...time.Duration) func(context.Context) error {
 	var calls atomic.Int64
 	return func(ctx context.Context) error {

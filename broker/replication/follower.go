@@ -110,8 +110,8 @@ func (p *follower) apply(a *answer) (err error) {
 	return nil
 }
 
-// final reports whether the leader now waits for a new position (R2). So it does after
-// references, but those never run on the loop, and their follower always asks again.
+// final reports whether the leader now waits for a new position (R2). It ignores
+// unresolved references, because a follower always sends a position after those.
 func (a *answer) final() bool { return len(a.Records) > 0 || a.refusal != nil || a.diverging != nil }
 
 func (p *follower) locate() error {

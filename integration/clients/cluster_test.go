@@ -13,7 +13,7 @@ import (
 	"strandline/integration/kit"
 )
 
-// quickGroups are the settings of a cluster whose groups form at once.
+// quickGroups are broker settings under which groups form at once.
 func quickGroups() map[string]string {
 	return map[string]string{
 		"group.initial.rebalance.delay.ms": "200", "offsets.topic.num.partitions": "3",

@@ -70,8 +70,8 @@ func workOnQueues(w *world) {
 	}
 }
 
-// take acquires every available record in one session. It releases those whose offset has
-// its bit in spared, but not so often that they are exhausted. It accepts the others.
+// take acquires every available record in one session. It releases a record if its offset's
+// bit is set in spared, but never uses up the record's attempts. It accepts the others.
 func (c *cluster) take(topic string, partition int32, spared uint64) (came map[string]bool) {
 	const accept, release = 1, 2
 	id, leader := c.topics()[topic].ID, c.leader(topic, partition)

@@ -177,7 +177,7 @@ func (c storeClock) reached(now time.Time) (latest time.Time) {
 	return latest
 }
 
-// forget drops the sightings whose objects have expired. So a stamp from the future shortens
+// forget drops the sightings of expired objects. So a stamp from the future shortens
 // the life of bundles for one retention only.
 func (c *storeClock) forget(now time.Time, age time.Duration) {
 	*c = slices.DeleteFunc(*c, func(s sighting) bool { return now.Sub(s.at) >= age })

@@ -17,7 +17,7 @@ import (
 	"strandline/tiering/objstore/mem"
 )
 
-// skewed is a store with another clock, whose stamps are whole seconds like those of S3.
+// skewed is a store with another clock. Its timestamps are whole seconds, as in S3.
 type skewed struct {
 	objstore.Store
 	by time.Duration

@@ -55,8 +55,8 @@ func (f *filter) enter(aborted []producerstate.AbortedTxn) {
 	}
 }
 
-// abortedTxns returns the entries of the output: those whose marker is in it or after its
-// end. An input of an earlier release may have an entry whose marker is long gone.
+// abortedTxns returns the output's entries of aborted transactions. It keeps an entry only if
+// its marker is in the output or after it. An earlier release may have dropped the marker alone.
 func (f *filter) abortedTxns(end cluster.Offset) []producerstate.AbortedTxn {
 	maps.DeleteFunc(f.aborted, func(marker cluster.Offset, _ producerstate.AbortedTxn) bool {
 		return marker < end && !f.markers[marker]

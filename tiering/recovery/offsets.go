@@ -10,8 +10,8 @@ import (
 	"strandline/tiering/backup"
 )
 
-// planOffsets takes each group's latest offsets and queues, back to the generation whose snapshot last
-// had the topic. None stays past its partition's end, because new records use those offsets again.
+// planOffsets takes each group's latest offsets and queues, back to the last generation with the
+// topic in its snapshot. It cuts each at its partition's end, because new records reuse those offsets.
 func (p *planner) planOffsets() {
 	byID := map[backup.TopicID]*foundTopic{}
 	for _, t := range p.topics {

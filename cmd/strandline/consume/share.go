@@ -222,7 +222,7 @@ type verdict struct {
 // acknowledges every record, since the next poll would accept the others.
 func (w *worker) work(ctx context.Context, records []*kgo.Record) error {
 	defer w.cl.MarkAcks(kgo.AckRelease, slices.Clone(records)...) // it changes no earlier verdict
-	// A record whose lock ended before the poll may be with another member.
+	// If a record's lock expired before the poll, another member may have acquired the record.
 	records = slices.DeleteFunc(records, func(r *kgo.Record) bool {
 		if r.Attrs.IsControl() {
 			r.Ack(kgo.AckAccept)
