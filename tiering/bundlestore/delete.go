@@ -37,7 +37,7 @@ type Claim interface {
 // DeleterConfig configures the deletion of old bundles.
 type DeleterConfig struct {
 	Claim Claim
-	// Used reports whether the cluster has ever had a bucket topic. Until then, each broker
+	// Used reports whether the cluster may have had a bucket topic. Until then, each broker
 	// only deletes what it finds after its start, such as the bundles of a recovered cluster.
 	Used func() bool
 	// Responsible reports whether this broker is the one that deletes.
