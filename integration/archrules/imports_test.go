@@ -134,7 +134,7 @@ var table = map[string][]string{
 
 	"cmd/console": append([]string{
 		"broker/api", "broker/storage/recordbatch", "tiering/billing", "cmd/strandline/cluster", "cmd/strandline/consume", "cmd/strandline/group",
-		"cmd/strandline/produce", "cmd/strandline/tier", "cmd/strandline/topic", "cmd/strandline/txn",
+		"cmd/strandline/produce", "cmd/strandline/tier", "cmd/strandline/topic", "cmd/strandline/txn", "cmd/strandline/acl", "cmd/strandline/quota", "cmd/strandline/user",
 	}, family...),
 	"cmd/console/page":  append([]string{"cmd/console/visit"}, family...),
 	"cmd/console/visit": family,
@@ -167,7 +167,7 @@ var table = map[string][]string{
 	"cmd/strandline/client":   {"cmd/strandline/output", "cmd/strandline/usage", "cmd/configfile", "cmd/report", "broker/api", "broker/security/sasl", "internal/jaas", "internal/keystore", "internal/peer"},
 	"cmd/strandline/security": append([]string{"cmd/authority", "cmd/configfile"}, family...),
 	"cmd/strandline/server":   append([]string{"cmd/console/door", "cmd/serve", "internal/background"}, family...),
-	"cmd/strandline/topic":    append([]string{"metadata/placement", "tiering/backup"}, family...),
+	"cmd/strandline/topic":    append([]string{"cmd/strandline/group", "metadata/placement", "tiering/backup"}, family...),
 	"cmd/strandline/acl":      append([]string{"broker/security/authorizer"}, family...),
 	"cmd/strandline/user":     family,
 	"cmd/strandline/group":    family,

@@ -27,7 +27,7 @@ const (
 // Discards reports whether a command can destroy records, offsets, rights or a node's membership.
 func Discards(cmd *cobra.Command) bool {
 	switch cmd.Name() {
-	case "delete", "revoke", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "drain", "forget", "remove-voter":
+	case "delete", "trim", "revoke", "delete-offsets", "reset-offsets", "alter", "abort", "elect", "drain", "forget", "remove-voter":
 		return true
 	}
 	return false

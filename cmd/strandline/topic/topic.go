@@ -38,7 +38,7 @@ type topicFlags struct {
 
 func Command(c *client.Flags) *cobra.Command {
 	f := &topicFlags{Flags: c}
-	cmd := usage.ParentOf(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter and delete topics"})
+	cmd := usage.ParentOf(&cobra.Command{Use: "topic", Short: "Create, list, describe, alter, trim and delete topics"})
 	c.AddTo(cmd)
 	create := &cobra.Command{
 		Use: "create NAME", Short: "Create a topic", Args: usage.ExactArgs(1, "one topic name"),
@@ -83,7 +83,7 @@ func Command(c *client.Flags) *cobra.Command {
 	del.Flags().BoolVar(&f.wait, "wait", false, "wait until the topic's objects are deleted too; only an explicit --timeout limits the wait")
 	alter.Flags().BoolVar(&f.force, "force", false, "add partitions even to "+cluster.TransactionsTopic)
 	del.Flags().BoolVar(&f.force, "force", false, "delete even "+cluster.TransactionsTopic)
-	cmd.AddCommand(create, list, describe, alter, del)
+	cmd.AddCommand(create, list, describe, alter, newTrim(c), del)
 	return cmd
 }
 

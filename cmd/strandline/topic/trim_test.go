@@ -1,0 +1,44 @@
+package topic
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+)
+
+func TestWhereATrimCuts(t *testing.T) {
+	offset := func(n int64) client.Position { return client.Position{Kind: client.AtOffset, N: n} }
+	atTime, atEnd := client.Position{Kind: client.AtTime}, client.Position{Kind: client.AtLatest}
+	quiet, open := logBounds{start: 10, stable: 50, end: 50}, logBounds{start: 10, stable: 30, end: 50}
+	for name, c := range map[string]struct {
+		log           logBounds
+		before        client.Position
+		want          int64
+		note, refusal string
+	}{
+		"an offset":                     {log: quiet, before: offset(20), want: 20},
+		"an offset below the start":     {log: quiet, before: offset(3), want: 10},
+		"the offset of the end":         {log: quiet, before: offset(50), want: 50},
+		"an offset past the end":        {log: quiet, before: offset(51), refusal: "past the end"},
+		"a time":                        {log: logBounds{10, 50, 50, output.KnownTo(25)}, before: atTime, want: 25},
+		"a time after the last record":  {log: quiet, before: atTime, want: 50, note: "becomes empty"},
+		"a record that came meanwhile":  {log: logBounds{10, 60, 50, output.KnownTo(55)}, before: atTime, want: 50},
+		"the end, with a transaction":   {log: open, before: atEnd, want: 30, note: "open transaction"},
+		"up to a transaction":           {log: open, before: offset(30), want: 30},
+		"an offset in a transaction":    {log: open, before: offset(31), refusal: "open from offset 30"},
+		"a time after a transaction":    {log: open, before: atTime, refusal: "open from offset 30"},
+		"a transaction below the start": {log: logBounds{start: 10, stable: 5, end: 50}, before: offset(10), want: 10},
+	} {
+		got, note, err := c.log.cut(c.before)
+		if c.refusal != "" {
+			require.ErrorContains(t, err, c.refusal, name)
+			continue
+		}
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, got, name)
+		require.Contains(t, note, c.note, name)
+	}
+}
