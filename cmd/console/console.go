@@ -6,6 +6,7 @@ import (
 	"embed"
 	"net/http"
 
+	"strandline/cmd/console/access"
 	"strandline/cmd/console/door"
 	"strandline/cmd/console/groups"
 	"strandline/cmd/console/overview"
@@ -32,6 +33,7 @@ func Pages() *door.Pages {
 	txns.Routes(mux)
 	tier.Routes(mux)
 	records.Routes(mux)
+	access.Routes(mux)
 	mux.HandleFunc("GET /", notFound)
 	return &door.Pages{Routes: withVisitor(mux), Login: login}
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"time"
 
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/visit"
@@ -106,9 +107,11 @@ func show(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var g group.Group
+	var abandoned map[string]bool
 	err := visit.Client(r).WithGroups(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
 		if g, err = group.Describe(ctx, conn, group.PageWait, name); err == nil {
 			group.AddAges(ctx, conn, detailWait, []group.Group{g})
+			abandoned = group.Abandoned(ctx, conn, detailWait, []group.Group{g}, time.Now().Add(-growthWindow))
 		}
 		return err
 	})
@@ -121,6 +124,7 @@ func show(w http.ResponseWriter, r *http.Request) {
 		Group: summarize(&g), Partitions: page.List(r, g.Offsets, offsets), Members: page.List(r, membersOf(&g), members),
 		AgesMax: group.AgesMax, ReadOnly: visit.Of(r).ReadOnly, Command: command(r, "describe", name, "--members", "--offsets"),
 	}
+	v.Group.abandoned = abandoned[name]
 	for _, o := range g.Offsets {
 		v.Deleted += o.Unread.Deleted
 	}

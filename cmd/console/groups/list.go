@@ -17,11 +17,22 @@ import (
 // detailWait is how long a page waits for the ages that it shows.
 const detailWait = 1500 * time.Millisecond
 
+// growthWindow is how recent a partition's last record must be for its lag to count as growing.
+const growthWindow = 5 * time.Minute
+
 // summary is a group with what the list and its page show at a glance.
 type summary struct {
 	*group.Group
 	Topics      []string
 	MemberCount output.Known
+	abandoned   bool // see group.Abandoned
+}
+
+// Stalled reports whether the group has no members and a growing lag. A lag that is known to
+// hold only transaction markers does not count.
+func (s *summary) Stalled() bool {
+	age := s.Age()
+	return s.abandoned && (!age.Ms.OK || age.Ms.N > 0)
 }
 
 func summarize(g *group.Group) *summary {
@@ -66,22 +77,27 @@ type listView struct {
 	Stable, Rebalancing, Empty int
 	Lag                        int64
 	Unknown                    []*summary // their lag is unknown in whole or in part
+	Stalled                    []*summary // the largest lag first
 	Partial                    []*summary // their lag leaves out partitions without a commit
 }
 
 func list(w http.ResponseWriter, r *http.Request) {
 	var v listView
 	c := visit.Client(r)
-	c.Timeout = 3*group.PageWait + detailWait
+	c.Timeout = 3*group.PageWait + 2*detailWait
 	err := c.WithConn(r.Context(), func(ctx context.Context, conn *client.Connection) error {
 		groups, missing := group.Survey(ctx, conn, group.PageWait)
+		abandoned := group.Abandoned(ctx, conn, detailWait, groups, time.Now().Add(-growthWindow))
 		var rows []*summary
 		for i := range groups {
 			rows = append(rows, summarize(&groups[i]))
+			rows[i].abandoned = abandoned[rows[i].Name()]
 			v.count(rows[i])
 		}
 		v.Table, v.Missing = page.List(r, rows, groupListing), missing
-		addAges(ctx, conn, v.Table.Rows)
+		addAges(ctx, conn, slices.Concat(v.Table.Rows, v.Stalled))
+		v.Stalled = slices.DeleteFunc(v.Stalled, func(s *summary) bool { return !s.Stalled() })
+		slices.SortStableFunc(v.Stalled, page.By(func(s *summary) int64 { return -s.TotalLag }))
 		return nil
 	})
 	if err != nil {
@@ -102,6 +118,9 @@ func (v *listView) count(s *summary) {
 	}
 	if v.Lag += s.TotalLag; s.LagProblem() != "" {
 		v.Unknown = append(v.Unknown, s)
+	}
+	if s.abandoned {
+		v.Stalled = append(v.Stalled, s)
 	}
 	if s.LeftOut() != "" {
 		v.Partial = append(v.Partial, s)

@@ -60,7 +60,9 @@ func resetOf(form url.Values) (reset group.Reset, flags []string, err error) {
 			err = usage.Errorf("give the offset")
 		}
 	case "time":
-		reset.To, err = position(value)
+		var at time.Time
+		at, err = page.ParseTime(value)
+		reset.To = "@" + strconv.FormatInt(at.UnixMilli(), 10)
 	case "age":
 		if reset.ByDuration = value; value == "" {
 			err = usage.Errorf("give the time to go back, as in 90m, 36h or 7d")
@@ -79,16 +81,6 @@ func resetOf(form url.Values) (reset group.Reset, flags []string, err error) {
 		err = usage.Errorf("choose where the group is to go on")
 	}
 	return reset, append(flags, "--to", reset.To), err
-}
-
-// position turns a browser's date and time into a value of --to.
-func position(value string) (string, error) {
-	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if t, err := time.Parse(layout, value); err == nil {
-			return "@" + strconv.FormatInt(t.UnixMilli(), 10), nil
-		}
-	}
-	return "", usage.Errorf("give a date and a time")
 }
 
 type resetView struct {

@@ -39,7 +39,8 @@
     }
   }
 
-  // The filter's box stays in place, so that typing goes on. What follows it is replaced.
+  // The filter's box stays in place, so that typing goes on. What follows it is replaced, apart
+  // from rows with data-keep that have an edited field.
   let filtering;
   async function filter(form) {
     filtering?.abort();
@@ -51,9 +52,14 @@
     const index = [...document.querySelectorAll('form.filter')].indexOf(form);
     let kept = form, twin = fresh?.querySelectorAll('form.filter')[index];
     if (!twin) return location.assign(url);
+    const edited = [...document.querySelectorAll('tr[data-keep]')].filter(row => [...row.querySelectorAll('input')].some(e => e.value !== e.defaultValue));
     for (; kept.id !== 'main' && twin; kept = kept.parentElement, twin = twin.parentElement) {
       while (kept.nextSibling) kept.nextSibling.remove();
       while (twin.nextSibling) kept.parentElement.append(twin.nextSibling);
+    }
+    for (const row of edited) {
+      const unedited = document.getElementById(row.id);
+      if (unedited) unedited.replaceWith(row); else document.querySelector('main tbody').prepend(row);
     }
     history.replaceState(null, '', url);
   }

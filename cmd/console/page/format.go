@@ -13,26 +13,28 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
 	"strandline/cmd/units"
 )
 
 var funcs = template.FuncMap{
-	"shown":    func(v any) string { return output.Shown(fmt.Sprint(v)) },
-	"prose":    prose,
-	"command":  command,
-	"tone":     GroupTone,
-	"problem":  problemOf,
-	"count":    count,
-	"counted":  counted,
-	"bytes":    numeric(func(n float64) string { return units.Bytes(int64(n)) }),
-	"rate":     numeric(func(n float64) string { return units.Bytes(int64(math.Round(n))) + "/s" }),
-	"millis":   numeric(func(n float64) string { return units.Millis(int64(n)) }),
-	"seconds":  numeric(func(n float64) string { return duration(time.Duration(n * float64(time.Second))) }),
-	"percent":  numeric(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
-	"money":    numeric(output.Dollars),
-	"width":    func(share float64) string { return fmt.Sprintf("%.1f", 100*min(max(share, 0), 1)) },
-	"duration": duration,
-	"time":     timeElement,
+	"shown":       func(v any) string { return output.Shown(fmt.Sprint(v)) },
+	"prose":       prose,
+	"heldUploads": HeldUploads,
+	"command":     command,
+	"tone":        GroupTone,
+	"problem":     problemOf,
+	"count":       count,
+	"counted":     counted,
+	"bytes":       numeric(func(n float64) string { return units.Bytes(int64(n)) }),
+	"rate":        numeric(func(n float64) string { return units.Bytes(int64(math.Round(n))) + "/s" }),
+	"millis":      numeric(func(n float64) string { return units.Millis(int64(n)) }),
+	"seconds":     numeric(func(n float64) string { return duration(time.Duration(n * float64(time.Second))) }),
+	"percent":     numeric(func(n float64) string { return fmt.Sprintf("%.0f%%", 100*n) }),
+	"money":       numeric(output.Dollars),
+	"width":       func(share float64) string { return fmt.Sprintf("%.1f", 100*min(max(share, 0), 1)) },
+	"duration":    duration,
+	"time":        timeElement,
 	"ids": func(ids any) string {
 		return output.OrDash(strings.Join(strings.Fields(strings.Trim(fmt.Sprint(ids), "[]")), ", "))
 	},
@@ -120,6 +122,16 @@ func timeElement(v any) template.HTML {
 		return "-"
 	}
 	return template.HTML(t.UTC().Format(`<time datetime="2006-01-02T15:04:05.000Z">2006-01-02 15:04:05 UTC</time>`))
+}
+
+// ParseTime reads what a browser's field for a date and a time sends, as UTC.
+func ParseTime(text string) (time.Time, error) {
+	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", time.RFC3339} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, usage.Errorf("give a date and a time, as in 2026-01-31T08:00")
 }
 
 // prose shows a message of the commands. What stands between backquotes becomes code.

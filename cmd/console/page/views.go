@@ -31,6 +31,7 @@ var (
 	Groups       = Section{"Groups", "/console/groups"}
 	Transactions = Section{"Transactions", "/console/transactions"}
 	Tier         = Section{"Tier", "/console/tier"}
+	Access       = Section{"Access", "/console/access"}
 )
 
 // Visitor is what the frame shows about the person behind a request.
@@ -101,7 +102,7 @@ func (v *Views) Render(w http.ResponseWriter, r *http.Request, name string, view
 		Visitor
 		Sections []Section
 		Main     template.HTML
-	}{view, VisitorOf(r), []Section{Cluster, Topics, Groups, Transactions, Tier}, main})
+	}{view, VisitorOf(r), []Section{Cluster, Topics, Groups, Transactions, Tier, Access}, main})
 }
 
 func (v *Views) write(w http.ResponseWriter, status int, name string, data any) {

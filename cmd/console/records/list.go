@@ -30,6 +30,7 @@ type list struct {
 	Upward         bool   // the scan moves towards the top of the list
 
 	Empty                         bool // the logs hold no offsets
+	Recreated                     bool // a live list has reached a new topic of the same name
 	Ended, OutOfBytes             bool
 	Bytes, Passed, Offsets, Found int64
 	Skipped                       int64 // offsets that a live list has passed over
@@ -48,6 +49,9 @@ func read(r *http.Request, q request, query scan.Query) (t *scan.Topic, p scan.P
 	}
 	if query.From == nil {
 		query.From = t.Seek(ctx, q.position)
+	}
+	if q.Follow && q.recreated(t) {
+		query.Floor = nil // all of its records are new
 	}
 	if q.Follow && q.since == nil && q.Text != "" {
 		query.Floor = query.From // only new records are searched
@@ -89,7 +93,8 @@ func newList(q request, t *scan.Topic, p scan.Page) list {
 		l.Only = &t.Logs[0]
 	}
 	if q.Follow {
-		l.Skipped, l.Continuation = p.Ahead, q.link("follow", "1", "since", followedTo(q, t, p).String())
+		l.Skipped, l.Continuation = p.Ahead, q.link("follow", "1", "since", followedTo(q, t, p).String(), "id", t.ID)
+		l.Recreated = q.recreated(t)
 		if q.since == nil {
 			l.Skipped = 0
 		}
@@ -121,8 +126,12 @@ func newList(q request, t *scan.Topic, p scan.Page) list {
 func followedTo(q request, t *scan.Topic, p scan.Page) scan.Cursor {
 	to := slices.Clone(p.From)
 	for _, failed := range p.Failed {
-		if i := int(failed.Partition - t.Logs[0].Partition); i < len(q.since) && p.To[i] == p.From[i] {
+		switch i := int(failed.Partition - t.Logs[0].Partition); {
+		case q.since == nil || p.To[i] != p.From[i]:
+		case i < len(q.since) && !q.recreated(t):
 			to[i] = q.since[i]
+		default: // the partition is new
+			to[i] = 0
 		}
 	}
 	return to

@@ -21,17 +21,18 @@
     const page = new DOMParser().parseFromString(await response.text(), 'text/html');
     if (response.ok && page.getElementById('scan')) return page;
     const reason = page.querySelector('.problem')?.textContent ?? 'The console has refused the request. Reload the page.';
-    throw Object.assign(new Error(reason), {final: response.status < 500});
+    throw Object.assign(new Error(reason), {final: response.status < 500 && response.status !== 404}); // a deleted topic may return
   }
 
   function addLive(page) {
-    const fresh = [...page.getElementById('rows').children], skipped = Number(page.getElementById('scan').dataset.skipped);
-    if (skipped > 0) {
-      const row = document.createElement('tr');
-      row.className = 'skipped';
-      Object.assign(row.insertCell(), {colSpan: 4, textContent: `Skipped ${skipped.toLocaleString('en')} offsets to keep up.`});
+    const fresh = [...page.getElementById('rows').children], {skipped, recreated} = page.getElementById('scan').dataset;
+    const note = textContent => {
+      const row = Object.assign(document.createElement('tr'), {className: 'skipped'});
+      Object.assign(row.insertCell(), {colSpan: 4, textContent});
       fresh.push(row);
-    }
+    };
+    if (skipped > 0) note(`Skipped ${Number(skipped).toLocaleString('en')} offsets to keep up.`);
+    if (recreated !== undefined) note('The topic was deleted and created again.');
     rows.prepend(...fresh);
     while (rows.children.length > rowsMax) rows.lastElementChild.remove();
   }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"strandline/cmd/console/page"
 	"strandline/cmd/console/records/scan"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/usage"
@@ -30,6 +31,8 @@ type request struct {
 	position client.Position
 	// A link to another page has one of these. since is the link of a live list.
 	before, after, since scan.Cursor
+	// id is that of the topic for which the link was made, or empty.
+	id string
 	// A search that continues has come this far.
 	bytes, passed, found int64
 
@@ -59,7 +62,7 @@ func parseRequest(query url.Values) (q request, err error) {
 		From: query.Get("from"), Offset: query.Get("offset"), Time: query.Get("time"),
 		Text: query.Get("q"), Place: query.Get("in"), Limit: max(number("limit", defaultLimit, limitMax), 1),
 		Committed: query.Get("committed") != "", Follow: query.Get("follow") != "",
-		before: cursor("before"), after: cursor("after"), since: cursor("since"),
+		before: cursor("before"), after: cursor("after"), since: cursor("since"), id: query.Get("id"),
 		bytes: number("bytes", 0, 1<<60), passed: number("passed", 0, 1<<62), found: number("found", 0, pageRecords-1),
 		form: url.Values{},
 	}
@@ -84,8 +87,8 @@ func parseRequest(query url.Values) (q request, err error) {
 	case "offset":
 		q.position = client.Position{Kind: client.AtOffset, N: number("offset", 0, 1<<63-2)}
 	case "time":
-		millis, bad := parseTime(q.Time)
-		q.position, err = client.Position{Kind: client.AtTime, N: millis}, cmp.Or(err, bad)
+		at, bad := page.ParseTime(q.Time)
+		q.position, err = client.Position{Kind: client.AtTime, N: max(at.UnixMilli(), 0)}, cmp.Or(err, bad)
 	default:
 		err = usage.Errorf("from %s: want end, start, offset or time", q.From)
 	}
@@ -98,15 +101,8 @@ func parseRequest(query url.Values) (q request, err error) {
 	return q, err
 }
 
-// parseTime reads what a browser's field for a date and a time sends, as UTC.
-func parseTime(text string) (millis int64, err error) {
-	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", time.RFC3339} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return max(t.UnixMilli(), 0), nil
-		}
-	}
-	return 0, usage.Errorf("give a date and a time, as in 2026-01-31T08:00")
-}
+// recreated reports whether the link was made for an earlier topic of this name.
+func (q request) recreated(t *scan.Topic) bool { return q.id != "" && q.id != t.ID }
 
 func (q request) isolation() string {
 	if q.Committed {

@@ -30,10 +30,35 @@ type configRow struct {
 	Key, Value, Meaning, Doc string
 	Source, From             string // From is the broker's key that gives the value
 	Own                      bool   // set on the topic
+	Section                  int    // an index of configSections
 }
 
-func configRows(settings topic.Settings) []configRow {
-	var own, others []configRow
+// configSections order the configs. A config belongs to the first section that takes it.
+var configSections = []struct {
+	Title string
+	takes func(configRow) bool
+}{
+	{"Set on this topic", func(c configRow) bool { return c.Own }},
+	{"Retention", keyIn("retention.ms", "retention.bytes")},
+	{"Compaction", keyIn("cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio")},
+	{"Tier", func(c configRow) bool {
+		return strings.HasPrefix(c.Key, "remote.") || strings.HasPrefix(c.Key, "local.") || c.Key == "write.path"
+	}},
+	{"Set on the brokers", func(c configRow) bool { return c.From != "" }},
+	{"Other", func(configRow) bool { return true }},
+}
+
+func keyIn(keys ...string) func(configRow) bool {
+	return func(c configRow) bool { return slices.Contains(keys, c.Key) }
+}
+
+func (c configRow) Title() string { return configSections[c.Section].Title }
+
+var configListing = page.Listing[configRow]{
+	Noun: "config", PerPage: 1000, Text: func(c configRow) string { return c.Key + " " + c.Title() },
+}
+
+func configRows(settings topic.Settings) (rows []configRow) {
 	for _, c := range settings {
 		source := config.Source(c.Source)
 		key, _ := config.TopicKey(c.Key)
@@ -41,16 +66,16 @@ func configRows(settings topic.Settings) []configRow {
 		if key.Effect == config.Ignored {
 			row.Doc = "No effect: " + key.Reason + "."
 		}
-		if row.Own {
-			own = append(own, row)
-			continue
-		}
-		if source != config.SourceDefault && len(c.Synonyms) > 0 {
+		if !row.Own && source != config.SourceDefault && len(c.Synonyms) > 0 {
 			row.From = c.Synonyms[0].Key
 		}
-		others = append(others, row)
+		for !configSections[row.Section].takes(row) {
+			row.Section++
+		}
+		rows = append(rows, row)
 	}
-	return append(own, others...)
+	slices.SortStableFunc(rows, page.By(func(c configRow) int { return c.Section }))
+	return rows
 }
 
 // meaning returns a value in units, or "".
@@ -81,10 +106,10 @@ func configs(w http.ResponseWriter, r *http.Request, h heading) {
 	}
 	render(w, r, "configs.html", h.Name, err, struct {
 		heading
-		Rows       []configRow
+		Table      page.Table[configRow]
 		Partitions int
 		Err        error
-	}{h, configRows(settings), partitions, err})
+	}{h, page.List(r, configRows(settings), configListing), partitions, err})
 }
 
 // changeIn reads the form of configs. An emptied field resets its key.

@@ -1,5 +1,5 @@
 // Package topics is the console's list of topics, a topic's page with a strip for each
-// partition, and the forms that create, configure and delete a topic. It reads and acts
+// partition, and the forms that create, configure, trim and delete a topic. It reads and acts
 // through cmd/strandline/topic.
 //
 // A strip's horizontal axis is the partition's offsets, from log start to log end. It has a

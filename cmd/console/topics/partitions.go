@@ -65,6 +65,7 @@ type topicView struct {
 	Rate     *report.Rate
 	Total    struct{ Records, Local, Remote int64 }
 	Troubles map[string]int // partitions by their Trouble
+	Held     []page.Held
 	Legend   []legendEntry
 	Skyline  *skyline
 	Table    page.Table[partitionRow]
@@ -146,6 +147,9 @@ func (v *topicView) summarize(rows []partitionRow) {
 		}
 		if p.Trouble != "" {
 			v.Troubles[p.Trouble]++
+		}
+		if t := p.OpenTransaction; t != nil && t.HeldSegments > 0 {
+			v.Held = append(v.Held, page.Held{Topic: p.Topic, Partition: p.Partition, OpenTransaction: t})
 		}
 		for _, l := range p.Strip.Lanes {
 			lanes[l.Name] = true

@@ -26,6 +26,7 @@ func Routes(mux *http.ServeMux) {
 		mux.HandleFunc(method+" /console/topics/create", create)
 		mux.HandleFunc(method+" /console/topic/alter", named(alter))
 		mux.HandleFunc(method+" /console/topic/delete", named(remove))
+		mux.HandleFunc(method+" /console/topic/trim", named(trim))
 	}
 }
 

@@ -6,10 +6,12 @@ import (
 	"embed"
 	"html/template"
 	"net/http"
+	"slices"
 	"sync"
 
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/visit"
+	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/txn"
 )
@@ -52,7 +54,13 @@ type view struct {
 	Open                page.Table[txn.Row]
 	Hanging             page.Table[txn.Hanging]
 	OpenErr, HangingErr error
+	Held                []page.Held
 	Visit               visit.Visit
+}
+
+// HoldsUploads reports whether a producer's transaction keeps segments from the store.
+func (v view) HoldsUploads(producer int64) bool {
+	return slices.ContainsFunc(v.Held, func(h page.Held) bool { return int64(h.ProducerID) == producer })
 }
 
 func show(w http.ResponseWriter, r *http.Request) {
@@ -69,5 +77,10 @@ func show(w http.ResponseWriter, r *http.Request) {
 	open, err := txn.Open(r.Context(), visit.Client(r))
 	v.Open, v.OpenErr = page.List(r, open, openListing), err
 	searching.Wait()
+	if v.Open.Total+v.Hanging.Total > 0 {
+		var tier report.Tier
+		_ = visit.Client(r).GetPage(r.Context(), report.TierPath, &tier) // the lists need neither a store nor this right
+		v.Held = page.HeldUploads(tier.Partitions)
+	}
 	views.Render(w, r, "txns.html", page.View{Title: "Transactions", Section: page.Transactions, Data: v})
 }

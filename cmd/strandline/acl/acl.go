@@ -64,8 +64,8 @@ func wireFilter(f access.Filter) kmsg.DeleteACLsRequestFilter {
 	}
 }
 
-// aclRow is one ACL in the output.
-type aclRow struct {
+// Row is one ACL in the output.
+type Row struct {
 	Principal  string `json:"principal"`
 	Permission string `json:"permission"`
 	Operation  string `json:"operation"`
@@ -83,12 +83,16 @@ func sorted(acls []access.ACL) []access.ACL {
 	}))
 }
 
-// printACLs prints a table or JSON. A verb, if given, is reported with the count.
-func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
-	var rows []aclRow
+func rowsOf(acls []access.ACL) (rows []Row) {
 	for _, a := range sorted(acls) {
 		rows = append(rows, *rowOf(&a))
 	}
+	return rows
+}
+
+// printACLs prints a table or JSON. A verb, if given, is reported with the count.
+func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
+	rows := rowsOf(acls)
 	if c.JSON() {
 		return output.PrintJSON(rows)
 	}

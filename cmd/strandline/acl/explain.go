@@ -94,8 +94,8 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.Explanati
 	if c.JSON() {
 		return output.PrintJSON([]struct {
 			report.Explanation
-			ACL     *aclRow `json:"acl,omitempty"`
-			Command string  `json:"command,omitempty"`
+			ACL     *Row   `json:"acl,omitempty"`
+			Command string `json:"command,omitempty"`
 		}{{e, rowOf(e.ACL), remedy}})
 	}
 	fmt.Printf("%s: %s to %s %s %s\nreason: %s\n", verdict, output.Shown(q.Principal), q.Operation, q.Resource, output.Shown(q.Name), output.Shown(e.Reason))
@@ -113,11 +113,11 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.Explanati
 	return nil
 }
 
-func rowOf(a *access.ACL) *aclRow {
+func rowOf(a *access.ACL) *Row {
 	if a == nil {
 		return nil
 	}
-	return &aclRow{a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host}
+	return &Row{a.Principal, a.Permission.String(), a.Operation.String(), a.Resource.String(), a.Name, a.Pattern.String(), a.Host}
 }
 
 // allowing returns the ACL that grants a right from every host.

@@ -63,7 +63,7 @@ func readList(in io.Reader) ([]access.ACL, error) {
 	}
 	var acls []access.ACL
 	for rows := json.NewDecoder(bytes.NewReader(data)); ; {
-		var row aclRow
+		var row Row
 		if err := rows.Decode(&row); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
@@ -81,7 +81,7 @@ func readList(in io.Reader) ([]access.ACL, error) {
 	return acls, nil
 }
 
-func (r aclRow) acl() (access.ACL, error) {
+func (r Row) acl() (access.ACL, error) {
 	a := access.ACL{
 		Resource: named(r.Resource, access.Topic, access.User), Pattern: named(r.Pattern, access.Literal, access.Prefixed),
 		Operation: named(r.Operation, access.All, access.TwoPhaseCommit), Permission: named(r.Permission, access.Deny, access.Allow),

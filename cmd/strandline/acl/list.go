@@ -43,6 +43,16 @@ func newList(c *client.Flags) *cobra.Command {
 	return cmd
 }
 
+// List returns all ACLs.
+func List(ctx context.Context, c *client.Flags) (rows []Row, err error) {
+	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		found, err := describe(ctx, conn, everything)
+		rows = rowsOf(found)
+		return err
+	})
+	return rows, err
+}
+
 func (s *selection) listFilters() (filters []access.Filter) {
 	var ofResources []access.Filter
 	for _, r := range s.resources() {

@@ -48,7 +48,7 @@ func newSuggest(c *client.Flags) *cobra.Command {
 
 // suggestion is an ACL that requests have lacked.
 type suggestion struct {
-	aclRow
+	Row
 	Denials int64  `json:"denials"`
 	Command string `json:"command"`
 	// DeniedBy is an ACL that would beat the suggested one.

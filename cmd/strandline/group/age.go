@@ -112,6 +112,33 @@ func AddAges(ctx context.Context, conn *client.Connection, wait time.Duration, g
 	}
 }
 
+// Abandoned returns the names of the groups that have no members and a growing lag: a
+// partition in which the group is behind has a record with a timestamp from since on.
+// It needs no right beyond those for the lag, and leaves out what it cannot learn within wait.
+func Abandoned(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group, since time.Time) map[string]bool {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	readers, partitions := map[place][]string{}, kadm.TopicsSet{}
+	for _, g := range groups {
+		for _, o := range g.Offsets {
+			if at := (place{o.Topic, o.Partition}); g.State == "Empty" && o.Lag.N > 0 {
+				readers[at] = append(readers[at], g.Group)
+				partitions.Add(o.Topic, o.Partition)
+			}
+		}
+	}
+	recent, _ := listOffsets(ctx, conn, partitions, since.UnixMilli()) // each partition has its error
+	abandoned := map[string]bool{}
+	for at, names := range readers {
+		if l, ok := recent.Lookup(at.topic, at.partition); ok && l.Err == nil && l.Offset >= 0 {
+			for _, name := range names {
+				abandoned[name] = true
+			}
+		}
+	}
+	return abandoned
+}
+
 // chooseProbes takes the partition with the most lag of each group, then the second, and
 // so on. A partition without lag needs no probe.
 func chooseProbes(groups []Group) (probes []*probe) {

@@ -205,16 +205,32 @@ func list(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, _
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ENTITY\tQUOTA\tVALUE")
+	for _, l := range linesOf(rows) {
+		fmt.Fprintf(w, "%s\t%s\t%s\n", l.Entity, l.Key, l.Value)
+	}
+	return w.Flush()
+}
+
+// Line is one quota as quota list prints it. Entity is the flags that name the entity.
+type Line struct{ Entity, Key, Value string }
+
+// List returns all quotas.
+func List(ctx context.Context, c *client.Flags) ([]Line, error) {
+	rows, err := describe(ctx, c, nil, false)
+	return linesOf(rows), err
+}
+
+func linesOf(rows []row) (lines []Line) {
 	for _, r := range rows {
 		for _, key := range slices.Sorted(maps.Keys(r.Quotas)) {
 			value := strconv.FormatFloat(r.Quotas[key], 'f', -1, 64)
 			if isBytes(key) {
 				value += " (" + output.SizeText(int64(r.Quotas[key])) + "/s)"
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\n", r.flags(), key, value)
+			lines = append(lines, Line{r.flags(), key, value})
 		}
 	}
-	return w.Flush()
+	return lines
 }
 
 // describe returns the entities that have the given parts, and with exact no others.

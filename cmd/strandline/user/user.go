@@ -53,7 +53,8 @@ func oneName(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-type userRow struct {
+// Row is one user in the output.
+type Row struct {
 	User        string          `json:"user"`
 	Credentials []credentialRow `json:"credentials,omitempty"`
 }
@@ -83,7 +84,7 @@ func newSet(c *client.Flags) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			return c.Print(userRow{User: args[0]}, "set the password of user "+output.Shown(args[0]))
+			return c.Print(Row{User: args[0]}, "set the password of user "+output.Shown(args[0]))
 		},
 	}
 	cmd.Flags().StringVar(&file, "password-file", "", "read the password from this `file`; - is standard input")
@@ -149,7 +150,7 @@ func newDelete(c *client.Flags) *cobra.Command {
 			if !found {
 				return client.KafkaErrorf(kerr.ResourceNotFound, "there is no user %s; `strandline user list` lists them", output.Shown(args[0]))
 			}
-			return c.Print(userRow{User: args[0]}, "deleted user "+output.Shown(args[0]))
+			return c.Print(Row{User: args[0]}, "deleted user "+output.Shown(args[0]))
 		},
 	}
 }
@@ -158,30 +159,36 @@ func newList(c *client.Flags) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the users with their mechanisms", Args: usage.ExactArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.WithConn(cmd.Context(), func(ctx context.Context, conn *client.Connection) error {
-				resp, err := new(kmsg.DescribeUserSCRAMCredentialsRequest).RequestWith(ctx, conn)
-				if err != nil {
-					return err
-				}
-				if err := client.Answered(resp.ErrorCode, resp.ErrorMessage); err != nil {
-					return err
-				}
-				return printUsers(c, resp.Results)
-			})
+			rows, err := List(cmd.Context(), c)
+			if err != nil {
+				return err
+			}
+			return printUsers(c, rows)
 		},
 	}
 }
 
-func printUsers(c *client.Flags, users []kmsg.DescribeUserSCRAMCredentialsResponseResult) error {
-	var rows []userRow
-	for _, u := range users {
-		row := userRow{User: u.User}
-		for _, info := range u.CredentialInfos {
-			row.Credentials = append(row.Credentials, credentialRow{access.Mechanism(info.Mechanism).String(), info.Iterations})
+// List returns the SCRAM users, sorted by name.
+func List(ctx context.Context, c *client.Flags) (rows []Row, err error) {
+	err = c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		resp, err := new(kmsg.DescribeUserSCRAMCredentialsRequest).RequestWith(ctx, conn)
+		if err != nil {
+			return err
 		}
-		rows = append(rows, row)
-	}
-	slices.SortFunc(rows, func(a, b userRow) int { return cmp.Compare(a.User, b.User) })
+		for _, u := range resp.Results {
+			row := Row{User: u.User}
+			for _, info := range u.CredentialInfos {
+				row.Credentials = append(row.Credentials, credentialRow{access.Mechanism(info.Mechanism).String(), info.Iterations})
+			}
+			rows = append(rows, row)
+		}
+		return client.Answered(resp.ErrorCode, resp.ErrorMessage)
+	})
+	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.User, b.User) })
+	return rows, err
+}
+
+func printUsers(c *client.Flags, rows []Row) error {
 	if c.JSON() {
 		return output.PrintJSON(rows)
 	}

@@ -3,6 +3,7 @@ package scan
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"math"
 	"sync"
@@ -28,6 +29,7 @@ type Log struct {
 
 // Topic is the partitions that a scan reads.
 type Topic struct {
+	ID         string // differs once the topic is deleted and created again
 	Logs       []Log
 	Partitions int // of the whole topic
 
@@ -53,7 +55,7 @@ func Open(ctx context.Context, conn *client.Connection, name string, partition i
 	if int(partition) >= len(detail.Partitions) {
 		return nil, client.UnknownPartition(name, partition, len(detail.Partitions))
 	}
-	t := &Topic{Partitions: len(detail.Partitions), name: name}
+	t := &Topic{ID: hex.EncodeToString(detail.ID[:]), Partitions: len(detail.Partitions), name: name}
 	t.fetch = func(ctx context.Context, parts []consume.Part) ([]kmsg.FetchResponseTopicPartition, error) {
 		return consume.Fetch(ctx, conn, detail, isolation, parts)
 	}
