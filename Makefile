@@ -151,7 +151,7 @@ test-long-bucket: tools ## bucket topics through kills: seven client libraries, 
 	$(LONG) -timeout 30m -p 1 -run BucketTopic ./integration/clients ./integration/streams ./integration/migration
 
 test-long-seeds: ## the seeded unit tests with all their seeds under the race detector; a fault at every call of the tier; 120 runs of disk errors
-	$(GO) test -count=1 -race -timeout 60m ./broker/... ./internal/... ./metadata/... ./tiering/...
+	$(GO) test -count=1 -race -timeout 60m ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
 	$(LONG) -timeout 60m -run 'TestEveryCallMayFail|TestDiskErrors' ./tiering/sweep ./integration/crashes
 
 test-long-terraform: tools ## the AWS examples with the real provider against moto, from apply to destroy; needs root
@@ -165,7 +165,7 @@ test-long-release: tools-deploy ## make release for all four targets
 	$(LONG) -timeout 60m -tags deploy -run TestRelease ./integration/deploy
 
 fuzz: ## every fuzz target for FUZZTIME, one after the other
-	@grep -rlE '^func Fuzz' --include='*_test.go' broker internal cmd metadata tiering | xargs -n1 dirname | sort -u | while read -r dir; do \
+	@grep -rlE '^func Fuzz' --include='*_test.go' broker internal cmd metadata schema tiering | xargs -n1 dirname | sort -u | while read -r dir; do \
 	  for target in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]+' $$dir/*_test.go | cut -c6-); do \
 	    echo "$$dir $$target"; \
 	    $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$dir || exit 1; \
@@ -195,7 +195,7 @@ lint: deadcode ## deadcode, and golangci-lint on all code, also that behind buil
 	GOOS=darwin $(LINT) --tests=false --disable unused ./broker/wire ./internal/background ./internal/disk
 
 bench: ## Go benchmarks of the hot path
-	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./tiering/...
+	$(GO) test -run '^$$' -bench . -benchmem ./broker/... ./internal/... ./metadata/... ./schema/... ./tiering/...
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)

@@ -85,7 +85,7 @@ var effects = []struct {
 	},
 	{does: "uses a double outside a test", uses: `.*/(bundletest|disktest|tiertest|objstoretest|faultstore)\.\w+`},
 	{does: "uses the catalog's double", uses: `.*/catalogtest\.\w+`, only: []string{"tiering/archive/tiertest"}},
-	{does: "reads the clock", uses: usesClock, never: []string{"broker/fetchsession", "broker/storage/cleaner"}},
+	{does: "reads the clock", uses: usesClock, never: []string{"broker/fetchsession", "broker/storage/cleaner", "schema/format"}},
 	{does: "reads the environment", uses: `os\.(Getenv|LookupEnv|Environ|ExpandEnv|Args)`, never: []string{"metadata/config"}},
 	{does: "imports a package of this project", uses: module + `.*`, never: []string{"internal/cluster"}},
 }

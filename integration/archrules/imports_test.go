@@ -114,6 +114,9 @@ var table = map[string][]string{
 	"tiering/location":      {"internal/disk", "internal/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         append([]string{"tiering/backup"}, archive...),
 
+	"schema/format": {},
+	"schema/serde":  {"schema/format"},
+
 	"cmd/authority":  {},
 	"cmd/configfile": {},
 	"cmd/ready":      {"metadata/image"},
@@ -197,6 +200,10 @@ var engines = map[string]string{
 	"github.com/hashicorp/raft":     "metadata/quorum",
 	"github.com/aws/":               "tiering/objstore",
 	"github.com/minio/":             "tiering/objstore",
+	"github.com/twmb/avro":          "schema/format",
+	"github.com/bufbuild/":          "schema/format",
+	"github.com/santhosh-tekuri/":   "schema/format",
+	"google.golang.org/protobuf":    "schema/format",
 }
 
 // sourceFile is one parsed file of ours.
@@ -283,7 +290,7 @@ func TestImportsFollowTheTable(t *testing.T) {
 }
 
 func TestPlanesImportOneWay(t *testing.T) {
-	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "cmd": 4, "integration": 5}
+	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "schema": 4, "cmd": 5, "integration": 6}
 	for _, f := range sources(t) {
 		from, _, _ := strings.Cut(f.pkg, "/")
 		if strings.HasSuffix(f.name, "_test.go") {

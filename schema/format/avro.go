@@ -1,0 +1,229 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/avro"
+)
+
+type avroSchema struct {
+	text   string
+	parsed *avro.Schema
+	// root is the tree of types, with each reference replaced by its definition. It can have cycles.
+	root func() *avro.SchemaNode
+	// plain has no logical types, so it decodes every value without loss.
+	plain func() (*avro.Schema, error)
+}
+
+// Avro returns the library's form of an Avro schema, and nil for other types.
+func (s *Schema) Avro() *avro.Schema {
+	if a, ok := s.language.(*avroSchema); ok {
+		return a.parsed
+	}
+	return nil
+}
+
+func parseAvro(text string, imports []Import) (language, string, error) {
+	names := avro.WithLaxNames(avro.JavaNaming)
+	parse := avro.Parse
+	if len(imports) > 0 {
+		parse = new(avro.SchemaCache).Parse
+	}
+	read := func(text string) (*avroSchema, error) {
+		tree, err := readSchemaJSON(text)
+		if err != nil {
+			return nil, err
+		}
+		parsed, err := parse(avroLayout{forParser: true}.text(tree), names)
+		return &avroSchema{text: avroLayout{}.text(tree), parsed: parsed}, err
+	}
+	for _, i := range imports {
+		if _, err := read(i.Source.Text); err != nil {
+			return nil, "", fmt.Errorf("reference %q: %w", i.Name, err)
+		}
+	}
+	a, err := read(text)
+	if err != nil {
+		return nil, "", err
+	}
+	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(a.parsed.Canonical()), names) })
+	a.root = sync.OnceValue(func() *avro.SchemaNode { return linkAvro(a.parsed.Root()) })
+	return a, a.text, nil
+}
+
+func (a *avroSchema) normalized() string {
+	tree, _ := readSchemaJSON(a.text)
+	return avroLayout{sorted: true}.text(tree)
+}
+
+func (a *avroSchema) problems(writer language) []Problem {
+	err := avro.CheckCompatibility(writer.(*avroSchema).parsed, a.parsed)
+	if err == nil {
+		return nil
+	}
+	e, ok := errors.AsType[*avro.CompatibilityError](err)
+	if !ok {
+		return []Problem{{Reason: err.Error()}}
+	}
+	p := Problem{Field: strings.TrimPrefix(strings.TrimPrefix(e.Path, "(root)"), "."), Reason: e.Detail}
+	if e.WriterType != "" && e.WriterType != e.ReaderType {
+		p.Reason += fmt.Sprintf(" (the reader has %s, and the writer has %s)", e.ReaderType, e.WriterType)
+	}
+	return []Problem{p}
+}
+
+var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
+
+// linkAvro overwrites each reference with its definition, and gives named types their full name.
+func linkAvro(root *avro.SchemaNode) *avro.SchemaNode {
+	defined := map[string]*avro.SchemaNode{}
+	references := map[*avro.SchemaNode]string{}
+	var visit func(n *avro.SchemaNode, namespace string)
+	visit = func(n *avro.SchemaNode, namespace string) {
+		if !n.OkLogicalType() {
+			n.LogicalType = ""
+		}
+		switch n.Type {
+		case "record", "error", "enum", "fixed":
+			namespace, n.Name = splitName(n.Name, n.Namespace)
+			n.Name = join(namespace, n.Name)
+			defined[n.Name] = n
+			if n.Type == "record" || n.Type == "error" {
+				n.Type = "record"
+				for i := range n.Fields {
+					visit(&n.Fields[i].Type, namespace)
+				}
+			}
+		case "array":
+			visit(n.Items, namespace)
+		case "map":
+			visit(n.Values, namespace)
+		case "union":
+			for i := range n.Branches {
+				visit(&n.Branches[i], namespace)
+			}
+		default:
+			if !slices.Contains(avroPrimitives, n.Type) {
+				references[n] = join(splitName(n.Type, namespace))
+			}
+		}
+	}
+	visit(root, "")
+	for n, name := range references {
+		if defined[name] == nil {
+			name = n.Type // a type without a namespace
+		}
+		*n = *defined[name]
+	}
+	return root
+}
+
+// splitName returns the namespace and the short name of a name that is written within a namespace.
+func splitName(name, enclosing string) (namespace, short string) {
+	if i := strings.LastIndexByte(name, '.'); i >= 0 {
+		return name[:i], name[i+1:]
+	}
+	return enclosing, name
+}
+
+// avroLayout writes a schema as Avro's Java library does, so that spellings of one
+// schema get one text. It passes on what is malformed, for the parser to refuse.
+type avroLayout struct {
+	sorted bool // sort the custom properties
+	// forParser drops "default": null where the type has no null. Confluent's
+	// registry accepts this common mistake, and the parser does not.
+	forParser bool
+}
+
+func (l avroLayout) text(tree any) string { return string(appendJSON(nil, l.schema(tree, ""), false)) }
+
+func (l avroLayout) schema(tree any, enclosing string) any {
+	switch v := tree.(type) {
+	case string:
+		if namespace, short := splitName(v, enclosing); namespace == enclosing && namespace != "" && !slices.Contains(avroPrimitives, short) {
+			return short
+		}
+	case []any:
+		branches := make([]any, len(v))
+		for i := range v {
+			branches[i] = l.schema(v[i], enclosing)
+		}
+		return branches
+	case *object:
+		switch kind, _ := v.values["type"].(string); kind {
+		case "record", "error", "enum", "fixed":
+			return l.named(v, enclosing)
+		case "array", "map":
+			key := map[string]string{"array": "items", "map": "values"}[kind]
+			o := l.ordered(v, "type", key)
+			o.values[key] = l.schema(o.values[key], enclosing)
+			return o
+		default:
+			if len(v.keys) == 1 && slices.Contains(avroPrimitives, kind) {
+				return kind
+			}
+			return l.ordered(v, "type")
+		}
+	}
+	return tree
+}
+
+func (l avroLayout) named(v *object, enclosing string) *object {
+	name, ok := v.values["name"].(string)
+	namespace, written := v.values["namespace"].(string)
+	if !ok || !written && v.values["namespace"] != nil {
+		return v
+	}
+	if !written {
+		namespace = enclosing
+	}
+	namespace, name = splitName(name, namespace)
+	v = l.ordered(v)
+	v.set("name", name)
+	v.set("namespace", namespace)
+	if namespace == enclosing {
+		delete(v.values, "namespace")
+	}
+	o := l.ordered(v, "type", "name", "namespace", "doc", "fields", "symbols", "size", "default")
+	if fields, ok := o.values["fields"].([]any); ok {
+		fields = slices.Clone(fields)
+		for i := range fields {
+			if field, ok := fields[i].(*object); ok {
+				fields[i] = l.field(field, namespace)
+			}
+		}
+		o.values["fields"] = fields
+	}
+	return o
+}
+
+func (l avroLayout) field(v *object, namespace string) *object {
+	o := l.ordered(v, "name", "type", "doc", "default", "order", "aliases")
+	kind := l.schema(o.values["type"], namespace)
+	o.values["type"] = kind
+	branches, _ := kind.([]any)
+	if l.forParser && o.values["default"] == nil && kind != "null" && !slices.Contains(branches, "null") {
+		delete(o.values, "default")
+		return l.ordered(o)
+	}
+	return o
+}
+
+// ordered copies an object, with the given keys first.
+func (l avroLayout) ordered(v *object, first ...string) *object {
+	rest := v.keys
+	if l.sorted {
+		rest = slices.Sorted(slices.Values(rest))
+	}
+	o := newObject()
+	for _, key := range slices.Concat(first, rest) {
+		if value, ok := v.values[key]; ok {
+			o.set(key, value)
+		}
+	}
+	return o
+}

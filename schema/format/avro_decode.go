@@ -1,0 +1,272 @@
+package format
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/twmb/avro"
+)
+
+var errCutShort = errors.New("the payload is cut short, or was written with another schema")
+
+// avroMeter walks a payload and counts its values before the library allocates
+// them. Nulls and empty records take no bytes, so a payload's length bounds nothing.
+type avroMeter struct {
+	budget
+	rest []byte
+}
+
+func (m *avroMeter) long() (int64, error) {
+	v, n := binary.Varint(m.rest)
+	if n <= 0 {
+		return 0, errCutShort
+	}
+	m.rest = m.rest[n:]
+	return v, nil
+}
+
+func (m *avroMeter) skip(n int64, err error) error {
+	if err != nil || n < 0 || n > int64(len(m.rest)) {
+		return errCutShort
+	}
+	m.rest = m.rest[n:]
+	return nil
+}
+
+func (m *avroMeter) value(n *avro.SchemaNode, depth, nameBytes int) error {
+	if n.Type == "union" {
+		i, err := m.long()
+		if err != nil || i < 0 || i >= int64(len(n.Branches)) {
+			return errCutShort
+		}
+		if !optional(n) {
+			depth++
+			nameBytes += len(n.Branches[i].Name)
+		}
+		n = &n.Branches[i]
+	}
+	if err := m.spend(depth, nameBytes); err != nil {
+		return err
+	}
+	switch n.Type {
+	case "record":
+		for i := range n.Fields {
+			if err := m.value(&n.Fields[i].Type, depth+1, len(n.Fields[i].Name)); err != nil {
+				return err
+			}
+		}
+	case "array", "map":
+		return m.blocks(n, depth+1)
+	case "int", "long", "enum":
+		i, err := m.long()
+		if n.Type == "enum" && i >= 0 && i < int64(len(n.Symbols)) {
+			m.bytes += len(n.Symbols[i])
+		}
+		return err
+	case "string", "bytes":
+		m.bytes += min(n.Scale, maxDigits)
+		return m.skip(m.long())
+	case "boolean":
+		return m.skip(1, nil)
+	case "float":
+		return m.skip(4, nil)
+	case "double":
+		return m.skip(8, nil)
+	case "fixed":
+		return m.skip(int64(n.Size), nil)
+	}
+	return nil
+}
+
+func (m *avroMeter) blocks(n *avro.SchemaNode, depth int) error {
+	for {
+		count, err := m.long()
+		if count < 0 { // the block's size follows
+			count = -count
+			_, err = m.long()
+		}
+		if err != nil || count == 0 {
+			return err
+		}
+		for range count {
+			if n.Type == "array" {
+				err = m.value(n.Items, depth, 0)
+			} else if err = m.skip(m.long()); err == nil {
+				err = m.value(n.Values, depth, 0)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// measure refuses a payload that passes the bounds, or that is not exactly one value.
+func (a *avroSchema) measure(payload []byte) error {
+	m := avroMeter{rest: payload}
+	if err := m.value(a.root(), 1, 0); err != nil {
+		return err
+	}
+	if len(m.rest) > 0 {
+		return fmt.Errorf("%d bytes follow the value, so it was written with another schema", len(m.rest))
+	}
+	return nil
+}
+
+func (a *avroSchema) decode(payload []byte) ([]byte, error) {
+	if a.root().Type == "bytes" {
+		// Confluent's serializers write such a value without its length.
+		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
+	}
+	if err := a.measure(payload); err != nil {
+		return nil, err
+	}
+	plain, err := a.plain()
+	if err != nil {
+		return nil, err
+	}
+	var native any
+	if _, err := plain.Decode(payload, &native, avro.TaggedUnions()); err != nil {
+		return nil, err
+	}
+	value, err := avroToJSON(a.root(), native)
+	if err != nil {
+		return nil, err
+	}
+	return appendJSON(nil, value, false), nil
+}
+
+// avroToJSON converts what the library decoded to the JSON that people read. The
+// library's own JSON shows decimals as bytes, and its bare unions are ambiguous.
+func avroToJSON(n *avro.SchemaNode, native any) (any, error) {
+	if text, ok := showLogical(n, native); ok {
+		return text, nil
+	}
+	switch v := native.(type) {
+	case int32:
+		return json.Number(strconv.Itoa(int(v))), nil
+	case int64:
+		return json.Number(strconv.FormatInt(v, 10)), nil
+	case float32:
+		return floatToJSON(float64(v), 32), nil
+	case float64:
+		return floatToJSON(v, 64), nil
+	case string:
+		if !utf8.ValidString(v) {
+			return nil, refuse("the string is not UTF-8")
+		}
+	case []byte:
+		points := make([]rune, len(v))
+		for i, b := range v {
+			points[i] = rune(b)
+		}
+		return string(points), nil
+	case []any:
+		for i := range v {
+			var err error
+			if v[i], err = avroToJSON(n.Items, v[i]); err != nil {
+				return nil, within(fmt.Sprintf("[%d]", i), err)
+			}
+		}
+	case map[string]any:
+		if n.Type == "union" {
+			return unionToJSON(n, v)
+		}
+		return membersToJSON(n, v)
+	}
+	return native, nil
+}
+
+func membersToJSON(n *avro.SchemaNode, members map[string]any) (any, error) {
+	o := &object{values: members}
+	if n.Type == "map" {
+		o.keys = slices.Sorted(maps.Keys(members))
+	} else {
+		for i := range n.Fields {
+			o.keys = append(o.keys, n.Fields[i].Name)
+		}
+	}
+	for i, key := range o.keys {
+		member := n.Values
+		if n.Type == "record" {
+			member = &n.Fields[i].Type
+		}
+		if !utf8.ValidString(key) {
+			return nil, refuse("a key is not UTF-8")
+		}
+		var err error
+		if members[key], err = avroToJSON(member, members[key]); err != nil {
+			return nil, within(key, err)
+		}
+	}
+	return o, nil
+}
+
+// unionToJSON names the branch only where the bare value could encode as another one.
+func unionToJSON(n *avro.SchemaNode, tagged map[string]any) (any, error) {
+	branch := branchOf(n, tagged)
+	tag := tagOf(branch)
+	value, err := avroToJSON(branch, tagged[tag])
+	if err != nil || optional(n) || branch.Type == "array" {
+		return value, err
+	}
+	if _, isObject := value.(*object); !isObject {
+		if again, err := new(avroReader).bare(n, value, 0); err == nil && branchOf(n, again.(map[string]any)) == branch {
+			return value, nil
+		}
+	}
+	return &object{keys: []string{tag}, values: map[string]any{tag: value}}, nil
+}
+
+// branchOf returns the branch that the only member of tagged names, or nil.
+func branchOf(union *avro.SchemaNode, tagged map[string]any) *avro.SchemaNode {
+	for i := range union.Branches {
+		if _, ok := tagged[tagOf(&union.Branches[i])]; ok && len(tagged) == 1 {
+			return &union.Branches[i]
+		}
+	}
+	return nil
+}
+
+func tagOf(n *avro.SchemaNode) string {
+	if n.Type == "record" || n.Type == "enum" || n.Type == "fixed" {
+		return n.Name
+	}
+	return n.Type
+}
+
+// optional reports whether a union has at most one branch besides null.
+func optional(union *avro.SchemaNode) bool {
+	return len(union.Branches) < 2 || len(union.Branches) == 2 && nullable(union)
+}
+
+func nullable(n *avro.SchemaNode) bool {
+	for i := range n.Branches {
+		if n.Branches[i].Type == "null" {
+			return true
+		}
+	}
+	return n.Type == "null"
+}
+
+func floatToJSON(v float64, bits int) any {
+	switch {
+	case math.IsNaN(v):
+		return "NaN"
+	case math.IsInf(v, 1):
+		return "Infinity"
+	case math.IsInf(v, -1):
+		return "-Infinity"
+	}
+	if size := math.Abs(v); size != 0 && (size < 1e-6 || size >= 1e21) {
+		return json.Number(strconv.FormatFloat(v, 'e', -1, bits))
+	}
+	return json.Number(strconv.FormatFloat(v, 'f', -1, bits))
+}

@@ -1,0 +1,274 @@
+package format
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/avro"
+)
+
+func (a *avroSchema) encode(text []byte, _ string) ([]byte, error) {
+	value, err := readJSON(text)
+	if err != nil {
+		return nil, err
+	}
+	native, err := new(avroReader).value(a.root(), value, 1)
+	if err != nil {
+		return nil, err
+	}
+	payload, err := a.parsed.Encode(native)
+	if e, ok := errors.AsType[*avro.SemanticError](err); ok && e.Err != nil {
+		return nil, within(e.Field, refuse("%v", e.Err))
+	}
+	if err == nil {
+		err = a.measure(payload) // defaults add to a value
+	}
+	if err != nil {
+		return nil, err
+	}
+	if a.root().Type == "bytes" {
+		_, n := binary.Varint(payload)
+		return payload[n:], nil
+	}
+	return payload, nil
+}
+
+// avroReader converts JSON to the values that the library encodes, with every union
+// tagged. Its budget also bounds the search through nested unions.
+type avroReader struct{ budget }
+
+func (r *avroReader) value(n *avro.SchemaNode, value any, depth int) (any, error) {
+	if n.Type == "union" {
+		return r.union(n, value, depth)
+	}
+	if err := r.spend(depth, 0); err != nil {
+		return nil, err
+	}
+	switch v := value.(type) {
+	case *object:
+		if n.Type == "record" {
+			return r.record(n, v, depth+1)
+		}
+		if n.Type == "map" {
+			return r.entries(n, v, depth+1)
+		}
+	case []any:
+		if n.Type == "array" {
+			return r.items(n, v, depth+1)
+		}
+	default:
+		if native, ok := avroScalar(n, value); ok {
+			return native, nil
+		}
+	}
+	return nil, refuse("expected %s, got %s", expected(n), shown(value))
+}
+
+func (r *avroReader) items(n *avro.SchemaNode, list []any, depth int) (_ any, err error) {
+	items := make([]any, len(list))
+	for i := range list {
+		if items[i], err = r.value(n.Items, list[i], depth); err != nil {
+			return nil, within(fmt.Sprintf("[%d]", i), err)
+		}
+	}
+	return items, nil
+}
+
+func (r *avroReader) entries(n *avro.SchemaNode, o *object, depth int) (_ any, err error) {
+	entries := map[string]any{}
+	for _, key := range o.keys {
+		if entries[key], err = r.value(n.Values, o.values[key], depth); err != nil {
+			return nil, within(key, err)
+		}
+	}
+	return entries, nil
+}
+
+func (r *avroReader) record(n *avro.SchemaNode, o *object, depth int) (_ any, err error) {
+	fields := map[string]any{}
+	var missing error
+	for i := range n.Fields {
+		f := &n.Fields[i]
+		value, given := o.values[f.Name]
+		switch {
+		case given:
+			if fields[f.Name], err = r.value(&f.Type, value, depth); err != nil {
+				return nil, within(f.Name, err)
+			}
+		case f.HasDefault: // the library fills it in
+		case nullable(&f.Type):
+			fields[f.Name] = nil
+		case missing == nil:
+			missing = within(f.Name, refuse("it is missing, and has no default"))
+		}
+	}
+	// A misspelled field is also a missing one, and the spelling is the better hint.
+	for _, key := range o.keys {
+		if _, ok := fields[key]; !ok {
+			return nil, within(key, refuse("%s has no such field", n.Name))
+		}
+	}
+	return fields, missing
+}
+
+// union takes a bare value, or {"branch": value} as in Avro's own JSON. An object
+// that fits both ways is read as unionToJSON writes it.
+func (r *avroReader) union(n *avro.SchemaNode, value any, depth int) (any, error) {
+	var branch *avro.SchemaNode
+	o, isObject := value.(*object)
+	if isObject {
+		branch = branchOf(n, o.values)
+	}
+	if branch == nil || branch.Type == "null" {
+		return r.bare(n, value, depth)
+	}
+	if optional(n) {
+		if native, err := r.bare(n, value, depth); err == nil {
+			return native, nil
+		}
+	}
+	native, err := r.value(branch, o.values[o.keys[0]], depth)
+	if err != nil && !optional(n) {
+		if native, err := r.bare(n, value, depth); err == nil {
+			return native, nil
+		}
+	}
+	return map[string]any{tagOf(branch): native}, err
+}
+
+// bare takes the first branch that fits. A whole number prefers a branch that does not round it.
+func (r *avroReader) bare(n *avro.SchemaNode, value any, depth int) (any, error) {
+	if value == nil && nullable(n) {
+		return nil, nil
+	}
+	number, isNumber := value.(json.Number)
+	whole := isNumber && !strings.ContainsAny(string(number), ".eE")
+	var rounded any
+	var inner error // from a field of a branch
+	for i := range n.Branches {
+		branch := &n.Branches[i]
+		native, err := r.value(branch, value, depth)
+		e, refused := errors.AsType[*FieldError](err)
+		switch {
+		case refused:
+			if inner == nil && e.Field != "" {
+				inner = err
+			}
+		case err != nil:
+			return nil, err
+		case !whole || branch.Type != "float" && branch.Type != "double":
+			return map[string]any{tagOf(branch): native}, nil
+		case rounded == nil:
+			rounded = map[string]any{branch.Type: native}
+		}
+	}
+	if rounded != nil {
+		return rounded, nil
+	}
+	if inner != nil {
+		return nil, inner
+	}
+	return nil, refuse("expected %s, got %s", expected(n), shown(value))
+}
+
+func avroScalar(n *avro.SchemaNode, value any) (any, bool) {
+	if native, ok := readLogical(n, value); ok {
+		return native, true
+	}
+	switch v := value.(type) {
+	case nil:
+		return nil, n.Type == "null"
+	case bool:
+		return v, n.Type == "boolean"
+	case json.Number:
+		return avroNumber(n, string(v))
+	case string:
+		switch n.Type {
+		case "string":
+			return v, true
+		case "enum":
+			return v, slices.Contains(n.Symbols, v)
+		case "float", "double":
+			if v == "NaN" || v == "Infinity" || v == "-Infinity" {
+				return avroNumber(n, v)
+			}
+		case "bytes", "fixed":
+			raw, ok := latin1(v)
+			return raw, ok && (n.Type == "bytes" || len(raw) == n.Size) && !shownAsDecimal(n)
+		}
+	}
+	return nil, false
+}
+
+// latin1 reads bytes as Avro's JSON writes them: one code point for each byte.
+func latin1(text string) ([]byte, bool) {
+	raw := make([]byte, 0, len(text))
+	for _, point := range text {
+		if point > 0xff {
+			return nil, false
+		}
+		raw = append(raw, byte(point))
+	}
+	return raw, true
+}
+
+func avroNumber(n *avro.SchemaNode, text string) (any, bool) {
+	switch n.Type {
+	case "float":
+		v, err := strconv.ParseFloat(text, 32)
+		return float32(v), err == nil
+	case "double":
+		v, err := strconv.ParseFloat(text, 64)
+		if math.IsNaN(v) {
+			v = math.Float64frombits(0x7ff8 << 48) // the NaN of Java and Python; Go's has another bit set
+		}
+		return v, err == nil
+	case "int", "long":
+		if exact, ok := new(big.Rat).SetString(text); ok && exact.IsInt() && exact.Num().IsInt64() {
+			return avroInteger(n, exact.Num().Int64())
+		}
+	}
+	return nil, false
+}
+
+func avroInteger(n *avro.SchemaNode, v int64) (any, bool) {
+	if n.Type == "int" {
+		return int32(v), v == int64(int32(v))
+	}
+	return v, true
+}
+
+// expected describes the JSON that a type takes.
+func expected(n *avro.SchemaNode) string {
+	if clock, ok := clocks[n.LogicalType]; ok {
+		return fmt.Sprintf("%s as a number or like %q", n.LogicalType, clock.example())
+	}
+	if shownAsDecimal(n) {
+		return fmt.Sprintf("a decimal of at most %d digits, %d of them after the point", n.Precision, n.Scale)
+	}
+	switch n.Type {
+	case "union":
+		var branches []string
+		for i := range min(len(n.Branches), 10) {
+			branches = append(branches, expected(&n.Branches[i]))
+		}
+		return strings.Join(branches, " or ")
+	case "enum":
+		if len(n.Symbols) <= 10 {
+			return "one of " + strings.Join(n.Symbols, ", ")
+		}
+		return "a symbol of " + n.Name
+	case "bytes":
+		return `bytes as a string of \u0000 to \u00ff`
+	case "fixed":
+		return fmt.Sprintf(`%d bytes as a string of \u0000 to \u00ff`, n.Size)
+	}
+	return tagOf(n)
+}

@@ -1,0 +1,181 @@
+package format
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// object is a JSON object that keeps the order of its members. The other JSON
+// values are nil, bool, json.Number, string and []any.
+type object struct {
+	keys   []string
+	values map[string]any
+}
+
+func newObject() *object { return &object{values: map[string]any{}} }
+
+func (o *object) set(key string, value any) {
+	if _, ok := o.values[key]; !ok {
+		o.keys = append(o.keys, key)
+	}
+	o.values[key] = value
+}
+
+// readSchemaJSON lets the last of two members with one name count, as Confluent's registry does.
+func readSchemaJSON(text string) (any, error) {
+	return readJSON([]byte(text), jsontext.AllowDuplicateNames(true))
+}
+
+// readJSON parses exactly one JSON value within the bounds.
+func readJSON(text []byte, options ...jsontext.Options) (any, error) {
+	d := jsontext.NewDecoder(bytes.NewBuffer(text), options...)
+	value, err := readValue(d, &budget{})
+	if err == nil && len(bytes.TrimSpace(text[d.InputOffset():])) > 0 {
+		return nil, fmt.Errorf("not JSON: more text follows the value at byte %d", d.InputOffset())
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return nil, within(pathOf(slices.Collect(syntax.JSONPointer.Tokens())), refuse("not JSON: %v at byte %d", syntax.Err, syntax.ByteOffset))
+	}
+	if errors.Is(err, io.EOF) {
+		return nil, errors.New("not JSON: the text is empty")
+	}
+	return value, err
+}
+
+func readValue(d *jsontext.Decoder, b *budget) (any, error) {
+	token, err := d.ReadToken()
+	if err == nil {
+		err = b.spend(d.StackDepth(), 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	switch token.Kind() {
+	case 'n':
+		return nil, nil
+	case 't', 'f':
+		return token.Bool(), nil
+	case '"':
+		return token.String(), nil
+	case '0':
+		if !modest(token.String()) {
+			return nil, within(pathOf(slices.Collect(d.StackPointer().Tokens())), refuse("the number has too many digits"))
+		}
+		return json.Number(token.String()), nil
+	case '[':
+		list := []any{}
+		for d.PeekKind() != ']' {
+			item, err := readValue(d, b)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, item)
+		}
+		_, err = d.ReadToken()
+		return list, err
+	}
+	o := newObject()
+	for {
+		if token, err = d.ReadToken(); err != nil || token.Kind() == '}' {
+			return o, err
+		}
+		key := token.String()
+		value, err := readValue(d, b)
+		if err != nil {
+			return nil, err
+		}
+		o.set(key, value)
+	}
+}
+
+// maxDigits bounds the length and the exponent of a number, so that exact arithmetic on it is cheap.
+const maxDigits = 2000
+
+func modest(number string) bool {
+	if i := strings.IndexAny(number, "eE"); i >= 0 {
+		if exponent, err := strconv.Atoi(number[i+1:]); err != nil || exponent > maxDigits || exponent < -maxDigits {
+			return false
+		}
+	}
+	return len(number) <= maxDigits
+}
+
+// pathOf writes the tokens of a JSON pointer as a field's path.
+func pathOf(tokens []string) (path string) {
+	for _, token := range tokens {
+		if _, err := strconv.ParseUint(token, 10, 32); err == nil {
+			token = "[" + token + "]"
+		}
+		path = join(path, token)
+	}
+	return path
+}
+
+// appendJSON writes compact JSON, with the members of objects in their own order or sorted.
+func appendJSON(out []byte, value any, sorted bool) []byte {
+	switch v := value.(type) {
+	case bool:
+		return strconv.AppendBool(out, v)
+	case json.Number:
+		return append(out, v...)
+	case string:
+		out, _ = jsontext.AppendQuote(out, v) // the callers have checked that v is UTF-8
+		return out
+	case []any:
+		out = append(out, '[')
+		for i, item := range v {
+			if i > 0 {
+				out = append(out, ',')
+			}
+			out = appendJSON(out, item, sorted)
+		}
+		return append(out, ']')
+	case *object:
+		keys := v.keys
+		if sorted {
+			keys = slices.Sorted(maps.Keys(v.values))
+		}
+		out = append(out, '{')
+		for i, key := range keys {
+			if i > 0 {
+				out = append(out, ',')
+			}
+			out = appendJSON(append(appendJSON(out, key, false), ':'), v.values[key], sorted)
+		}
+		return append(out, '}')
+	}
+	return append(out, "null"...)
+}
+
+// shown describes a JSON value briefly, for an error.
+func shown(value any) string {
+	switch value.(type) {
+	case *object:
+		return "an object"
+	case []any:
+		return "an array"
+	}
+	text := string(appendJSON(nil, value, false))
+	if len(text) > 60 {
+		return strings.ToValidUTF8(text[:60], "") + "..."
+	}
+	return text
+}
+
+// compact checks JSON against the bounds, and removes its white space.
+func compact(text []byte) ([]byte, error) {
+	value, err := readJSON(text)
+	if err != nil {
+		return nil, err
+	}
+	return appendJSON(nil, value, false), nil
+}

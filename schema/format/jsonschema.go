@@ -1,0 +1,262 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"github.com/santhosh-tekuri/jsonschema/v6/kind"
+	"golang.org/x/text/message"
+)
+
+const (
+	// maxSubschemas bounds the objects and booleans of a JSON Schema with its
+	// references. The compiler's time is quadratic in them.
+	maxSubschemas = 10_000
+	// maxSteps bounds a comparison of two schemas, and the check of a small value.
+	maxSteps = 200_000
+	// baseURL is what a relative $ref resolves against. Nothing connects to it.
+	baseURL = "https://schema.invalid/"
+)
+
+type jsonSchema struct {
+	text string
+	root *jsonschema.Schema
+
+	mu    sync.Mutex // held during a validation
+	steps int        // left to the current validation
+}
+
+// JSON returns the library's form of a JSON Schema, and nil for other types. It is
+// only for reading the keywords: validate with Encode. Every subschema has a Format,
+// which has no name where the schema gives none.
+func (s *Schema) JSON() *jsonschema.Schema {
+	if j, ok := s.language.(*jsonSchema); ok {
+		return j.root
+	}
+	return nil
+}
+
+func parseJSONSchema(text string, imports []Import) (language, string, error) {
+	tree, err := readSchemaJSON(text)
+	if err != nil {
+		return nil, "", err
+	}
+	loader := &importLoader{imports: imports}
+	document, err := loader.document(tree)
+	if err != nil {
+		return nil, "", err
+	}
+	c := jsonschema.NewCompiler()
+	c.DefaultDraft(jsonschema.Draft7)
+	c.UseLoader(loader)
+	c.UseRegexpEngine(parsePattern)
+	if err := c.AddResource(baseURL, document); err != nil {
+		return nil, "", err
+	}
+	j := &jsonSchema{text: string(appendJSON(nil, tree, false))}
+	if j.root, err = c.Compile(baseURL); err != nil {
+		if e, ok := errors.AsType[*jsonschema.SchemaValidationError](err); ok {
+			return nil, "", fmt.Errorf("not a JSON Schema: %w", explain(e.Err))
+		}
+		if e, ok := errors.AsType[*jsonschema.LoadURLError](err); ok {
+			return nil, "", e.Err
+		}
+		return nil, "", errors.New(strings.ReplaceAll(err.Error(), baseURL, ""))
+	}
+	j.meter(j.root, map[*jsonschema.Schema]bool{nil: true})
+	return j, j.text, nil
+}
+
+// importLoader replaces the library's loader, which reads files.
+type importLoader struct {
+	imports           []Import
+	loads, subschemas int
+}
+
+// Load finds the import with a URL as its name. A relative name matches the end of
+// the URL, because the library has resolved the $ref against the $id around it.
+func (l *importLoader) Load(url string) (any, error) {
+	var best *Import
+	for i, candidate := range l.imports {
+		name := strings.TrimSuffix(candidate.Name, "#")
+		if name == url {
+			best = &l.imports[i]
+			break
+		}
+		if strings.HasSuffix(strings.ReplaceAll(url, "%20", " "), "/"+strings.TrimLeft(name, "./")) && (best == nil || len(name) > len(best.Name)) {
+			best = &l.imports[i]
+		}
+	}
+	if best == nil {
+		return nil, fmt.Errorf("%q is not among the schema's references", strings.TrimPrefix(url, baseURL))
+	}
+	if l.loads++; l.loads > 2*MaxImports {
+		return nil, errors.New("the references form a loop")
+	}
+	tree, err := readSchemaJSON(best.Source.Text)
+	if err != nil {
+		return nil, fmt.Errorf("reference %q: %w", best.Name, err)
+	}
+	return l.document(tree)
+}
+
+// document converts a schema for the compiler. An unknown $schema means draft 7, as in Confluent's registry.
+func (l *importLoader) document(tree any) (any, error) {
+	document := plainJSON(tree, &l.subschemas)
+	if l.subschemas > maxSubschemas {
+		return nil, fmt.Errorf("the schema is too large: the limit is %d objects and booleans", maxSubschemas)
+	}
+	if members, ok := document.(map[string]any); ok {
+		if draft, ok := members["$schema"].(string); ok && !strings.Contains(draft, "//json-schema.org/draft") {
+			delete(members, "$schema")
+		}
+	}
+	return document, nil
+}
+
+// plainJSON turns objects into maps, and counts the objects and booleans.
+func plainJSON(tree any, count *int) any {
+	switch v := tree.(type) {
+	case bool:
+		*count++
+	case []any:
+		list := make([]any, len(v))
+		for i := range v {
+			list[i] = plainJSON(v[i], count)
+		}
+		return list
+	case *object:
+		*count++
+		members := make(map[string]any, len(v.keys))
+		for key, value := range v.values {
+			members[key] = plainJSON(value, count)
+		}
+		return members
+	}
+	return tree
+}
+
+// pattern compiles at its first use. A schema with a pattern that Go lacks the
+// syntax for, such as a lookahead, can thus be registered and can decode.
+type pattern struct {
+	text     string
+	compiled func() (*regexp.Regexp, error)
+}
+
+var unicodeEscape = regexp.MustCompile(`(^|[^\\])\\u([[:xdigit:]]{4})`)
+
+func parsePattern(text string) (jsonschema.Regexp, error) {
+	// Adjacent escapes overlap in the expression, so it takes two rounds.
+	inGo := unicodeEscape.ReplaceAllString(unicodeEscape.ReplaceAllString(text, `$1\x{$2}`), `$1\x{$2}`)
+	_, err := syntax.Parse(inGo, syntax.Perl)
+	if e, ok := errors.AsType[*syntax.Error](err); ok && slices.Contains([]syntax.ErrorCode{
+		syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrMissingRepeatArgument, syntax.ErrTrailingBackslash,
+	}, e.Code) {
+		return nil, err
+	}
+	return &pattern{text, sync.OnceValues(func() (*regexp.Regexp, error) { return regexp.Compile(inGo) })}, nil
+}
+
+func (p *pattern) String() string { return p.text }
+
+func (p *pattern) MatchString(s string) bool {
+	compiled, err := p.compiled()
+	if err != nil {
+		panic(abort{fmt.Errorf("cannot check the schema's pattern %q: %w", p.text, err)})
+	}
+	return compiled.MatchString(s)
+}
+
+func (j *jsonSchema) normalized() string {
+	tree, _ := readSchemaJSON(j.text)
+	return string(appendJSON(nil, tree, true))
+}
+
+// decode does not validate: JSON is readable without its schema.
+func (j *jsonSchema) decode(payload []byte) ([]byte, error) { return compact(payload) }
+
+func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
+	tree, err := readJSON(text)
+	if err != nil {
+		return nil, err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.steps = maxSteps + 2*len(text)
+	if err := j.root.Validate(plainJSON(tree, new(int))); err != nil {
+		return nil, explain(err)
+	}
+	return appendJSON(nil, tree, false), nil
+}
+
+// meter makes each subschema count its visits, because nested anyOf and allOf take
+// exponential time. The validator calls a format before it enters other subschemas.
+func (j *jsonSchema) meter(s *jsonschema.Schema, seen map[*jsonschema.Schema]bool) {
+	if seen[s] {
+		return
+	}
+	seen[s] = true
+	step := func(any) error {
+		if j.steps--; j.steps < 0 {
+			panic(abort{errors.New("the schema takes too many steps to check this value")})
+		}
+		return nil
+	}
+	children := slices.Concat(s.AllOf, s.AnyOf, s.OneOf, s.PrefixItems, []*jsonschema.Schema{
+		s.Ref, s.RecursiveRef, s.Not, s.If, s.Then, s.Else, s.PropertyNames, s.UnevaluatedProperties, s.Contains, s.Items2020, s.UnevaluatedItems,
+	})
+	if s.DynamicRef != nil {
+		children = append(children, s.DynamicRef.Ref)
+	}
+	children = slices.AppendSeq(children, maps.Values(s.Properties))
+	children = slices.AppendSeq(children, maps.Values(s.PatternProperties))
+	children = slices.AppendSeq(children, maps.Values(s.DependentSchemas))
+	for _, other := range slices.AppendSeq([]any{s.AdditionalProperties, s.Items, s.AdditionalItems}, maps.Values(s.Dependencies)) {
+		switch v := other.(type) {
+		case *jsonschema.Schema:
+			children = append(children, v)
+		case []*jsonschema.Schema:
+			children = append(children, v...)
+		}
+	}
+	for _, child := range children {
+		j.meter(child, seen)
+	}
+	own := s.Format
+	s.Format = &jsonschema.Format{Validate: step}
+	if own != nil {
+		s.Format = &jsonschema.Format{Name: own.Name, Validate: func(v any) error { return errors.Join(step(v), own.Validate(v)) }}
+	}
+}
+
+// explain reduces the validator's tree of errors to its deepest one.
+func explain(err error) error {
+	root, ok := errors.AsType[*jsonschema.ValidationError](err)
+	if !ok {
+		return err
+	}
+	var best *jsonschema.ValidationError
+	for queue := []*jsonschema.ValidationError{root}; len(queue) > 0; queue = queue[1:] {
+		e := queue[0]
+		queue = append(queue, e.Causes...)
+		if len(e.Causes) == 0 && (best == nil || len(e.InstanceLocation) > len(best.InstanceLocation) ||
+			len(e.InstanceLocation) == len(best.InstanceLocation) && slices.Compare(e.InstanceLocation, best.InstanceLocation) < 0) {
+			best = e
+		}
+	}
+	path := pathOf(best.InstanceLocation)
+	switch k := best.ErrorKind.(type) {
+	case *kind.Required:
+		return within(join(path, k.Missing[0]), refuse("it is missing, and the schema requires it"))
+	case *kind.AdditionalProperties:
+		return within(join(path, slices.Min(k.Properties)), refuse("the schema has no such field"))
+	}
+	return within(path, refuse("%.300s", best.ErrorKind.LocalizedString(message.NewPrinter(message.MatchLanguage("en")))))
+}

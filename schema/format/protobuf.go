@@ -1,0 +1,207 @@
+package format
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/ast"
+	"github.com/bufbuild/protocompile/linker"
+	"github.com/bufbuild/protocompile/options"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// rootFile is the name that Confluent's registry gives to a schema's own file.
+const rootFile = "default"
+
+type protoSchema struct {
+	file  linker.Result
+	files linker.Files // with all direct and indirect imports
+}
+
+// Protobuf returns the descriptor of a Protobuf schema, and nil for other types.
+func (s *Schema) Protobuf() protoreflect.FileDescriptor {
+	if p, ok := s.language.(*protoSchema); ok {
+		return p.file
+	}
+	return nil
+}
+
+func parseProtobuf(text string, imports []Import) (language, string, error) {
+	c := protoCompiler{sources: map[string]string{}, done: map[string]linker.File{rootFile: nil}}
+	for _, i := range imports {
+		c.sources[i.Name] = i.Source.Text
+	}
+	file, err := c.compile(rootFile, text)
+	if err != nil {
+		return nil, "", err
+	}
+	p := &protoSchema{file, append(c.files, file)}
+	return p, printProto(p, false), nil
+}
+
+func (p *protoSchema) normalized() string { return printProto(p, true) }
+
+func (p *protoSchema) serialized() string {
+	raw, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(p.file.FileDescriptorProto())
+	return base64.StdEncoding.EncodeToString(raw)
+}
+
+// protoCompiler compiles one schema and the files that it imports.
+type protoCompiler struct {
+	sources map[string]string
+	done    map[string]linker.File // nil while the file is being compiled
+	files   linker.Files
+	symbols linker.Symbols
+}
+
+var standardFiles = protocompile.WithStandardImports(protocompile.CompositeResolver{})
+
+func (c *protoCompiler) load(name string) (file linker.File, err error) {
+	if file, ok := c.done[name]; ok {
+		if file == nil {
+			return nil, fmt.Errorf("%q imports itself", name)
+		}
+		return file, nil
+	}
+	c.done[name] = nil
+	// The standard files import each other, so a reference cannot replace one of them.
+	if standard, missing := standardFiles.FindFileByPath(name); missing == nil {
+		file, err = linker.NewFileRecursive(standard.Desc)
+	} else if text, ok := c.sources[name]; ok {
+		file, err = c.compile(name, text)
+	} else if body, ok := builtInFiles[name]; ok {
+		file, err = c.compile(name, builtInText(name, body))
+	} else {
+		err = fmt.Errorf("the import %q is not among the schema's references", name)
+	}
+	if err == nil {
+		c.done[name], c.files = file, append(c.files, file)
+	}
+	return file, err
+}
+
+// compile takes a descriptor through its .proto text, because only text gets all of the compiler's checks.
+func (c *protoCompiler) compile(name, text string) (linker.Result, error) {
+	descriptor, err := readDescriptor(name, text)
+	if err != nil {
+		return nil, err
+	}
+	if descriptor != nil {
+		descriptor.Name, descriptor.SourceCodeInfo = &name, nil
+		file, err := c.link(parser.ResultWithoutAST(descriptor), &linker.Symbols{})
+		if err != nil {
+			return nil, err
+		}
+		text = printProto(&protoSchema{file, append(slices.Clip(c.files), file)}, false)
+	}
+	parsed, err := readProto(name, text, true)
+	if err != nil {
+		return nil, err
+	}
+	return c.link(parsed, &c.symbols)
+}
+
+func (c *protoCompiler) link(parsed parser.Result, symbols *linker.Symbols) (linker.Result, error) {
+	var imports linker.Files
+	for _, name := range parsed.FileDescriptorProto().GetDependency() {
+		file, err := c.load(name)
+		if err != nil {
+			return nil, err
+		}
+		imports = append(imports, file)
+	}
+	handler := reporter.NewHandler(nil)
+	file, err := linker.Link(parsed, imports, symbols, handler)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := options.InterpretOptions(file, handler); err != nil {
+		return nil, err
+	}
+	if parsed.AST() != nil {
+		err = file.ValidateOptions(handler, symbols)
+	}
+	file.RemoveAST()
+	return file, err
+}
+
+// readDescriptor returns nil for ordinary .proto text. Confluent's registry prints
+// a descriptor's maps as messages with the option map_entry. A compiler refuses
+// that text, so it is read as a descriptor too.
+func readDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+	if raw, err := base64.StdEncoding.DecodeString(text); err == nil {
+		descriptor := &descriptorpb.FileDescriptorProto{}
+		if err := (proto.UnmarshalOptions{RecursionLimit: MaxDepth}).Unmarshal(raw, descriptor); err != nil {
+			return nil, errors.New("the schema is neither a .proto file nor a descriptor in base64")
+		}
+		return descriptor, nil
+	}
+	if !strings.Contains(text, "map_entry") {
+		return nil, nil
+	}
+	parsed, err := readProto(name, text, false)
+	if err != nil {
+		return nil, err
+	}
+	markMapEntries(parsed.FileDescriptorProto().GetMessageType())
+	return parsed.FileDescriptorProto(), nil
+}
+
+func markMapEntries(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		if o := m.GetOptions().GetUninterpretedOption(); len(o) == 1 && o[0].GetName()[0].GetNamePart() == "map_entry" {
+			m.Options = &descriptorpb.MessageOptions{MapEntry: new(o[0].GetIdentifierValue() == "true")}
+		}
+		markMapEntries(m.GetNestedType())
+	}
+}
+
+func readProto(name, text string, validate bool) (parser.Result, error) {
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse(name, strings.NewReader(text), handler)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkProtoDepth(tree); err != nil {
+		return nil, err
+	}
+	parsed, err := parser.ResultFromAST(tree, validate, handler)
+	if err != nil {
+		return nil, err
+	}
+	// Kafka Connect writes Confluent's options without their import.
+	if file := parsed.FileDescriptorProto(); usesMeta.MatchString(text) && !slices.Contains(file.GetDependency(), metaFile) {
+		file.Dependency = append(file.Dependency, metaFile)
+	}
+	return parsed, nil
+}
+
+// checkProtoDepth runs before any recursion over the tree. Each dot of an option's name is a level too.
+func checkProtoDepth(tree *ast.FileNode) error {
+	depth, dots := 0, 0
+	tokens := tree.Tokens()
+	for token, ok := tokens.First(); ok; token, ok = tokens.Next(token) {
+		switch tree.TokenInfo(token).RawText() {
+		case "{", "[", "<":
+			depth++
+		case "}", "]", ">":
+			depth--
+		case ".":
+			dots++
+		case ";", ",", ":":
+			dots = 0
+		}
+		if depth+dots > MaxDepth/2 {
+			return fmt.Errorf("nested more than %d levels deep", MaxDepth/2)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,235 @@
+package format
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	pr "google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+// readIndexes returns the message that a payload's indexes name, and the bytes after them.
+func (p *protoSchema) readIndexes(payload []byte) (pr.MessageDescriptor, []byte, error) {
+	count, n := binary.Varint(payload)
+	if n <= 0 || count < 0 || count > MaxDepth {
+		return nil, nil, errors.New("the payload does not start with message indexes")
+	}
+	payload = payload[n:]
+	var message pr.MessageDescriptor
+	messages := p.file.Messages()
+	for range max(count, 1) { // no indexes stand for the first message
+		var index int64
+		if count > 0 {
+			if index, n = binary.Varint(payload); n <= 0 {
+				return nil, nil, errCutShort
+			}
+			payload = payload[n:]
+		}
+		if index < 0 || index >= int64(messages.Len()) {
+			return nil, nil, fmt.Errorf("the schema has no message with the index %d", index)
+		}
+		message = messages.Get(int(index))
+		if message.IsMapEntry() {
+			// Confluent's Java serializer does not count maps when it works from .proto text.
+			if others := slices.DeleteFunc(all(messages), pr.MessageDescriptor.IsMapEntry); index < int64(len(others)) {
+				message = others[index]
+			}
+		}
+		messages = message.Messages()
+	}
+	return message, payload, nil
+}
+
+func appendIndexes(out []byte, message pr.Descriptor) []byte {
+	var indexes []int
+	for d := message; d.Parent() != nil; d = d.Parent() {
+		indexes = append(indexes, d.Index())
+	}
+	if slices.Equal(indexes, []int{0}) {
+		return append(out, 0)
+	}
+	out = binary.AppendVarint(out, int64(len(indexes)))
+	for _, index := range slices.Backward(indexes) {
+		out = binary.AppendVarint(out, int64(index))
+	}
+	return out
+}
+
+// Message returns the Protobuf message with a name, which may leave out the package.
+// The name "" is the file's first message.
+func (s *Schema) Message(name string) (pr.MessageDescriptor, error) {
+	p, ok := s.language.(*protoSchema)
+	if !ok {
+		return nil, fmt.Errorf("only Protobuf schemas have messages, and this schema is %s", s.kind)
+	}
+	return p.message(name)
+}
+
+func (p *protoSchema) message(name string) (pr.MessageDescriptor, error) {
+	if p.file.Messages().Len() == 0 {
+		return nil, errors.New("the schema has no message")
+	}
+	if name == "" {
+		return p.file.Messages().Get(0), nil
+	}
+	for _, full := range []string{strings.TrimPrefix(name, "."), join(string(p.file.Package()), name)} {
+		if m, ok := p.file.FindDescriptorByName(pr.FullName(full)).(pr.MessageDescriptor); ok && !m.IsMapEntry() {
+			return m, nil
+		}
+	}
+	var names []string
+	for _, m := range all(p.file.Messages()) {
+		names = append(names, string(m.Name()))
+	}
+	return nil, fmt.Errorf("the schema has no message %s: it has %s", name, strings.Join(names, ", "))
+}
+
+// protoMeter walks a payload and counts its values before the library allocates them.
+// It also enters each Any, which the library's own limit on depth does not.
+type protoMeter struct {
+	budget
+	schema *protoSchema
+}
+
+func (m *protoMeter) message(d pr.MessageDescriptor, payload []byte, depth int) error {
+	fields := d.Fields()
+	if err := m.spend(depth, 0); err != nil {
+		return err
+	}
+	for i := range fields.Len() { // JSON shows the fields that have their default too
+		if f := fields.Get(i); !f.HasPresence() {
+			m.items++
+			m.bytes += len(f.Name())
+		}
+	}
+	var anyParts [3][]byte
+	for len(payload) > 0 {
+		number, kind, tag := protowire.ConsumeTag(payload)
+		if tag < 0 {
+			return errCutShort
+		}
+		size := protowire.ConsumeFieldValue(number, kind, payload[tag:])
+		if size < 0 {
+			return errCutShort
+		}
+		value := payload[tag : tag+size]
+		payload = payload[tag+size:]
+		switch kind {
+		case protowire.BytesType:
+			value, _ = protowire.ConsumeBytes(value)
+		case protowire.StartGroupType:
+			value, _ = protowire.ConsumeGroup(number, value)
+		default:
+			value = nil
+		}
+		if int(number) < len(anyParts) && kind == protowire.BytesType {
+			anyParts[number] = value
+		}
+		if err := m.field(d, number, value, depth); err != nil {
+			return err
+		}
+	}
+	if d.FullName() == "google.protobuf.Any" {
+		if inner, err := m.schema.files.AsResolver().FindMessageByURL(string(anyParts[1])); err == nil {
+			m.bytes += len(anyParts[2]) // each level copies its content
+			return m.message(inner.Descriptor(), anyParts[2], depth+1)
+		}
+	}
+	return nil
+}
+
+func (m *protoMeter) field(d pr.MessageDescriptor, number pr.FieldNumber, value []byte, depth int) error {
+	f := d.Fields().ByNumber(number)
+	if f == nil {
+		extension, err := m.schema.files.AsResolver().FindExtensionByNumber(d.FullName(), number)
+		if err != nil {
+			return m.spend(depth, 0)
+		}
+		f = extension.TypeDescriptor()
+	}
+	m.bytes += len(f.Name())
+	switch {
+	case f.Message() != nil:
+		return m.message(f.Message(), value, depth+1)
+	case !f.IsList() || f.Kind() == pr.StringKind || f.Kind() == pr.BytesKind:
+	case f.Kind() == pr.DoubleKind || f.Kind() == pr.Fixed64Kind || f.Kind() == pr.Sfixed64Kind:
+		m.items += len(value) / 8
+	case f.Kind() == pr.FloatKind || f.Kind() == pr.Fixed32Kind || f.Kind() == pr.Sfixed32Kind:
+		m.items += len(value) / 4
+	default:
+		for _, b := range value {
+			m.items += int(^b >> 7) // the last byte of a varint
+		}
+	}
+	return m.spend(depth, 0)
+}
+
+func (p *protoSchema) unmarshal(payload []byte) (*dynamicpb.Message, error) {
+	descriptor, payload, err := p.readIndexes(payload)
+	if err != nil {
+		return nil, err
+	}
+	if err := (&protoMeter{schema: p}).message(descriptor, payload, 1); err != nil {
+		return nil, err
+	}
+	message := dynamicpb.NewMessage(descriptor)
+	return message, proto.UnmarshalOptions{Resolver: p.files.AsResolver()}.Unmarshal(payload, message)
+}
+
+func (p *protoSchema) decode(payload []byte) ([]byte, error) {
+	message, err := p.unmarshal(payload)
+	if err != nil {
+		return nil, err
+	}
+	text, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: p.files.AsResolver()}.Marshal(message)
+	if err != nil {
+		return nil, err
+	}
+	return compact(text)
+}
+
+func (p *protoSchema) encode(text []byte, name string) ([]byte, error) {
+	descriptor, err := p.message(name)
+	if err != nil {
+		return nil, err
+	}
+	if text, err = compact(text); err != nil {
+		return nil, err
+	}
+	message := dynamicpb.NewMessage(descriptor)
+	if err := (protojson.UnmarshalOptions{Resolver: p.files.AsResolver()}).Unmarshal(text, message); err != nil {
+		return nil, locate(text, err)
+	}
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(nil, descriptor), message)
+}
+
+var protoPosition = regexp.MustCompile(`\(line 1:(\d+)\): (.*)`)
+
+// locate replaces the column in an error of protojson with the field at that column.
+// The library gives the position only as text. An error without one stays as it is.
+func locate(text []byte, err error) error {
+	match := protoPosition.FindStringSubmatch(err.Error())
+	if match == nil {
+		return err
+	}
+	column, _ := strconv.Atoi(match[1])
+	runes := bytes.Runes(text)
+	offset := int64(len(string(runes[:min(column, len(runes))])))
+	d := jsontext.NewDecoder(bytes.NewBuffer(text))
+	for d.InputOffset() < offset {
+		if _, err := d.ReadToken(); err != nil {
+			break
+		}
+	}
+	return within(pathOf(slices.Collect(d.StackPointer().Tokens())), refuse("%s", match[2]))
+}

@@ -1,0 +1,273 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// The bounds of schemas and values.
+const (
+	MaxSchemaBytes = 1 << 20 // of one schema's text
+	MaxImports     = 100     // direct and indirect references of a schema
+	MaxDepth       = 200     // nested levels of a schema, or of a value's JSON
+	MaxValueBytes  = 64 << 20
+	MaxValueItems  = 1_000_000 // fields and elements of one value, at all levels
+
+	maxTotalBytes = 4 << 20 // of a schema with all its references
+	maxProblems   = 100
+)
+
+var (
+	errTooDeep  = fmt.Errorf("nested more than %d levels deep", MaxDepth)
+	errTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
+)
+
+// Type is a schema language, spelled as the registry's API spells it.
+type Type string
+
+// The schema languages.
+const (
+	Avro     Type = "AVRO"
+	Protobuf Type = "PROTOBUF"
+	JSON     Type = "JSON"
+)
+
+// Source is a schema's text with the schemas that it refers to. The text of a
+// Protobuf schema is a .proto file or a FileDescriptorProto in base64.
+type Source struct {
+	Type    Type
+	Text    string
+	Imports []Import
+}
+
+// Import is a referenced schema. Name is an Avro type's name, a Protobuf import's
+// path, or the URL in a $ref. Of several imports with one name, the first counts.
+type Import struct {
+	Name   string
+	Source Source
+}
+
+// Schema is a parsed schema.
+type Schema struct {
+	kind     Type
+	text     string
+	language language
+}
+
+// language is what differs between the three types of schema.
+type language interface {
+	normalized() string
+	decode(payload []byte) ([]byte, error)
+	encode(text []byte, message string) ([]byte, error)
+	// problems takes a writer of the receiver's own type.
+	problems(writer language) []Problem
+}
+
+// Problem is what is wrong with one field. Field is a dotted path, and is empty
+// for the whole schema or value.
+type Problem struct{ Field, Reason string }
+
+func (p Problem) String() string {
+	if p.Field == "" {
+		return p.Reason
+	}
+	return "field " + p.Field + ": " + p.Reason
+}
+
+// FieldError is a value's [Problem] as an error.
+type FieldError struct{ Problem }
+
+func (e *FieldError) Error() string { return e.String() }
+
+func refuse(reason string, args ...any) error {
+	return &FieldError{Problem{Reason: fmt.Sprintf(reason, args...)}}
+}
+
+// within puts a field's name, or an index such as "[2]", before the path of a FieldError.
+func within(name string, err error) error {
+	if e, ok := errors.AsType[*FieldError](err); ok {
+		return &FieldError{Problem{join(name, e.Field), e.Reason}}
+	}
+	return err
+}
+
+func join(parent, child string) string {
+	if parent == "" || child == "" || child[0] == '[' {
+		return parent + child
+	}
+	return parent + "." + child
+}
+
+// Parse parses a schema with its references.
+func Parse(source Source) (_ *Schema, err error) {
+	defer contain(&err)
+	imports, err := flatten(source)
+	if err != nil {
+		return nil, err
+	}
+	s := &Schema{kind: source.Type}
+	switch source.Type {
+	case Avro:
+		s.language, s.text, err = parseAvro(source.Text, imports)
+	case Protobuf:
+		s.language, s.text, err = parseProtobuf(source.Text, imports)
+	case JSON:
+		s.language, s.text, err = parseJSONSchema(source.Text, imports)
+	default:
+		err = fmt.Errorf("the schema type %q is not AVRO, PROTOBUF or JSON", source.Type)
+	}
+	if err == nil {
+		// Text must parse again, and can be longer than the source.
+		err = checkText(s.text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func checkText(text string) error {
+	switch {
+	case len(text) > MaxSchemaBytes:
+		return fmt.Errorf("the schema is too large: it has %d bytes, and the limit is %d", len(text), MaxSchemaBytes)
+	case strings.TrimSpace(text) == "":
+		return errors.New("the schema is empty")
+	case !utf8.ValidString(text):
+		return errors.New("the schema is not UTF-8")
+	}
+	return nil
+}
+
+// flatten lists each import once, after the imports that it needs.
+func flatten(root Source) ([]Import, error) {
+	var list []Import
+	seen, total := map[string]bool{}, 0
+	var visit func(Source) error
+	visit = func(source Source) error {
+		if err := checkText(source.Text); err != nil {
+			return err
+		}
+		if total += len(source.Text); total > maxTotalBytes || len(seen) > MaxImports {
+			return fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB", MaxImports, maxTotalBytes>>20)
+		}
+		for _, i := range source.Imports {
+			if seen[i.Name] {
+				continue
+			}
+			seen[i.Name] = true
+			if i.Source.Type != root.Type {
+				return fmt.Errorf("reference %q has the type %s, not %s", i.Name, i.Source.Type, root.Type)
+			}
+			if err := visit(i.Source); err != nil {
+				return err
+			}
+			list = append(list, i)
+		}
+		return nil
+	}
+	return list, visit(root)
+}
+
+// abort is a panic that leaves a library's recursion from one of our callbacks.
+type abort struct{ error }
+
+// contain turns a panic into an error. It also keeps a library's panic on malformed
+// input, such as a descriptor with a wrong index, from ending the process.
+func contain(err *error) {
+	switch r := recover().(type) {
+	case nil:
+	case abort:
+		*err = r.error
+	default:
+		*err = fmt.Errorf("malformed input: %v", r)
+	}
+}
+
+// Type returns the schema's language.
+func (s *Schema) Type() Type { return s.kind }
+
+// Text returns the schema as a registry stores and serves it: compact JSON, or a
+// .proto file without comments. Parsing it gives the same Text.
+func (s *Schema) Text() string { return s.text }
+
+// Normalized is like Text, and also sorts the parts that have no meaningful order.
+func (s *Schema) Normalized() string { return s.language.normalized() }
+
+// Serialized returns a Protobuf schema's FileDescriptorProto in base64, and the Text of other schemas.
+func (s *Schema) Serialized() string {
+	if p, ok := s.language.(*protoSchema); ok {
+		return p.serialized()
+	}
+	return s.text
+}
+
+// Decode converts a payload to one line of JSON, which Encode accepts. The payload
+// is what follows the schema id, so for Protobuf it starts with the message indexes.
+func (s *Schema) Decode(payload []byte) (_ []byte, err error) {
+	defer contain(&err)
+	if len(payload) > MaxValueBytes {
+		return nil, errTooLarge
+	}
+	text, err := s.language.decode(payload)
+	if len(text) > MaxValueBytes {
+		return nil, errTooLarge
+	}
+	return text, err
+}
+
+// Encode converts JSON to a payload. For Protobuf, message names the type, and ""
+// is the file's first message. An error about one field is a [*FieldError].
+func (s *Schema) Encode(text []byte, message string) (_ []byte, err error) {
+	defer contain(&err)
+	if len(text) > MaxValueBytes {
+		return nil, errTooLarge
+	}
+	return s.language.encode(text, message)
+}
+
+// Incompatibilities lists why reader cannot read all that writer can write. It
+// lists at most 100 problems, and for Avro only the first.
+func Incompatibilities(reader, writer *Schema) []Problem {
+	if reader.kind != writer.kind {
+		return []Problem{{Reason: fmt.Sprintf("the reader's schema is %s, and the writer's is %s", reader.kind, writer.kind)}}
+	}
+	var problems []Problem
+	err := func() (err error) {
+		defer contain(&err)
+		problems = reader.language.problems(writer.language)
+		return nil
+	}()
+	if err != nil {
+		return []Problem{{Reason: err.Error()}}
+	}
+	return merge(nil, problems...)
+}
+
+// merge appends the problems that list lacks, up to maxProblems.
+func merge(list []Problem, more ...Problem) []Problem {
+	for _, p := range more {
+		if len(list) < maxProblems && !slices.Contains(list, p) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// budget counts what one value has used of its bounds.
+type budget struct{ items, bytes int }
+
+// spend counts one field or element at a depth, with the bytes of its name.
+func (b *budget) spend(depth, bytes int) error {
+	b.items++
+	b.bytes += bytes
+	switch {
+	case depth > MaxDepth:
+		return errTooDeep
+	case b.items > MaxValueItems || b.bytes > MaxValueBytes:
+		return errTooLarge
+	}
+	return nil
+}
