@@ -178,8 +178,9 @@ var table = map[string][]string{
 	"cmd/strandline/txn":      family,
 	"cmd/strandline/tier":     append([]string{"cmd/strandline/server", "cmd/serve", "tiering/backup", "tiering/billing", "tiering/recovery", "tiering/move", "tiering/verify", "tiering/objstore"}, family...),
 	"cmd/strandline/cluster":  append([]string{"broker/api", "broker/loglevel", "metadata/request"}, family...),
-	"cmd/strandline/produce":  family,
-	"cmd/strandline/consume":  family,
+	"cmd/strandline/produce":  append([]string{"schema/serde"}, family...),
+	"cmd/strandline/consume":  append([]string{"schema/serde"}, family...),
+	"cmd/strandline/schema":   append([]string{"schema/format", "schema/serde"}, family...),
 }
 
 // family is what every family of commands may import.

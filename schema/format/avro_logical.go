@@ -33,7 +33,9 @@ var clocks = map[string]clock{
 	"local-timestamp-nanos":  {time.Nanosecond, localTime},
 }
 
-func (c clock) example() string { return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(c.layout) }
+func (c clock) example() string {
+	return time.Date(2026, 1, 31, 9, 30, 0, 0, time.UTC).Format(c.layout)
+}
 
 // show fails for a count that its text would not give back, such as one past the year 9999.
 func (c clock) show(count int64) (string, bool) {

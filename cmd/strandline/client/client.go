@@ -50,6 +50,7 @@ type Flags struct {
 	Bootstrap      string
 	Admin          string // empty until FindAdmin has asked the broker
 	commandConfigs []string
+	registryURL    string
 	Output         string
 	Timeout        time.Duration
 
@@ -59,6 +60,7 @@ type Flags struct {
 	fileOptions              []kgo.Opt
 	security                 security
 	fileOf                   map[string]string // the --command-config file that each key came from
+	settings                 map[string]string // of the --command-config files
 	Stderr                   io.Writer
 
 	cluster        clusterIdentity

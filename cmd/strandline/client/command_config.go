@@ -147,11 +147,13 @@ func (c *Flags) loadCommandConfigs(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	c.settings = values
 	var unknown []string
 	ineffective := map[string][]string{} // by file
 	// The order lets delivery.timeout.ms override default.api.timeout.ms.
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		switch apply := clientKeys[key]; {
+		case registryKey.MatchString(key) && cmd.Flags().Lookup(registryFlag) != nil: // see Registry
 		case unusedKey(key, values):
 			ineffective[c.fileOf[key]] = append(ineffective[c.fileOf[key]], output.Shown(key))
 		case slices.Contains(securityKeys, key):
@@ -195,7 +197,7 @@ func unusedKey(key string, values map[string]string) bool {
 		}
 		return protocol != "" || values[key] == ""
 	}
-	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, "schema.registry.")
+	return slices.Contains(ineffectiveKeys, key) || strings.HasPrefix(key, registryPrefix) || registryKey.MatchString(key)
 }
 
 // unknownKey warns about a key or rejects it. It never prints the value, which may

@@ -1,0 +1,52 @@
+package serde
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// UnavailableError is a registry that did not answer, failed, or refused the login or the right to read.
+type UnavailableError struct {
+	Status int // of the HTTP response, or 0
+	Err    error
+}
+
+func (e *UnavailableError) Error() string { return e.Err.Error() }
+
+func (e *UnavailableError) Unwrap() error { return e.Err }
+
+func unavailable(err error) error {
+	down := &UnavailableError{Err: Explain(err)}
+	if answer, ok := errors.AsType[*sr.ResponseError](err); ok {
+		down.Status = answer.StatusCode
+	}
+	return down
+}
+
+// NotFound reports whether a registry says that it lacks a subject, a version, a schema or a
+// setting. A 404 without such a code comes from a wrong URL or a proxy.
+func NotFound(err error) bool {
+	answer, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && answer.ErrorCode/100 == http.StatusNotFound
+}
+
+// Explain shortens an error of the registry's client for people.
+func Explain(err error) error {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return failed.Err
+	}
+	answer, ok := errors.AsType[*sr.ResponseError](err)
+	switch {
+	case !ok:
+		return err
+	case answer.StatusCode == http.StatusUnauthorized:
+		return errors.New("the schema registry refuses the login; check basic.auth.user.info in --command-config")
+	case answer.ErrorCode == 0 || answer.ErrorCode == http.StatusNotFound:
+		return fmt.Errorf("%s answers %d %s; check that it is a schema registry", answer.URL, answer.StatusCode, http.StatusText(answer.StatusCode))
+	}
+	return fmt.Errorf("the schema registry answers: %w (error %d)", answer, answer.ErrorCode)
+}

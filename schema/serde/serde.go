@@ -1,0 +1,188 @@
+package serde
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"strandline/schema/format"
+)
+
+const (
+	headerBytes = 5
+	// cacheBytes bounds the text of the cached schemas. Each also counts entryBytes.
+	cacheBytes, entryBytes = 16 << 20, 4 << 10
+	// A failed id is remembered briefly, because many plain numbers start with a zero byte.
+	failureTime, maxFailures = 2 * time.Second, 10_000
+)
+
+// ErrNotFramed is the error for data that does not start with a schema id.
+var ErrNotFramed = errors.New("it does not start with a zero byte and a schema id")
+
+// Split returns the schema id and the payload of framed data.
+func Split(data []byte) (id int, payload []byte, framed bool) {
+	if len(data) < headerBytes || data[0] != 0 || binary.BigEndian.Uint32(data[1:]) > math.MaxInt32 {
+		return 0, nil, false
+	}
+	return int(binary.BigEndian.Uint32(data[1:])), data[headerBytes:], true
+}
+
+// Codec caches the parsed schemas of one registry. Users with different rights need a Codec each.
+type Codec struct {
+	registry *sr.Client
+
+	mu       sync.Mutex
+	schemas  map[int]cached
+	bytes    int
+	failures map[int]failure
+	outage   failure // applies to every id that is not cached
+}
+
+type cached struct {
+	schema *format.Schema
+	bytes  int
+}
+
+type failure struct {
+	err   error
+	until time.Time
+}
+
+func New(registry *sr.Client) *Codec {
+	return &Codec{registry: registry, schemas: map[int]cached{}, failures: map[int]failure{}}
+}
+
+// Decode returns framed data as one line of JSON. It returns the id with every error but ErrNotFramed.
+func (c *Codec) Decode(ctx context.Context, data []byte) (id int, text []byte, err error) {
+	id, payload, framed := Split(data)
+	if !framed {
+		return 0, nil, ErrNotFramed
+	}
+	schema, err := c.Schema(ctx, id)
+	if err != nil {
+		return id, nil, err
+	}
+	if text, err = schema.Decode(payload); err != nil {
+		return id, nil, fmt.Errorf("it does not fit schema %d: %w", id, err)
+	}
+	return id, text, nil
+}
+
+// Schema returns the schema with an id.
+func (c *Codec) Schema(ctx context.Context, id int) (*format.Schema, error) {
+	if schema, err := c.recall(id); schema != nil || err != nil {
+		return schema, err
+	}
+	start := time.Now()
+	entry, err := c.load(ctx, id)
+	if ctx.Err() == nil { // one caller's deadline says nothing to the others
+		c.remember(id, entry, err, time.Since(start))
+	}
+	return entry.schema, err
+}
+
+func (c *Codec) recall(id int) (*format.Schema, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if entry, ok := c.schemas[id]; ok {
+		return entry.schema, nil
+	}
+	for _, f := range []failure{c.failures[id], c.outage} {
+		if time.Now().Before(f.until) {
+			return nil, f.err
+		}
+	}
+	return nil, nil
+}
+
+func (c *Codec) remember(id int, entry cached, err error, took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		// A slow failure is kept longer, so that a registry that hangs does not slow every record.
+		f := failure{err, time.Now().Add(max(failureTime, took))}
+		if down, ok := errors.AsType[*UnavailableError](err); ok && down.Status != http.StatusForbidden {
+			c.outage = f
+			return
+		}
+		if len(c.failures) >= maxFailures {
+			clear(c.failures)
+		}
+		c.failures[id] = f
+		return
+	}
+	c.bytes += entry.bytes - c.schemas[id].bytes
+	c.schemas[id] = entry
+	for other, old := range c.schemas { // in random order
+		if c.bytes <= cacheBytes {
+			break
+		}
+		if other != id {
+			c.bytes -= old.bytes
+			delete(c.schemas, other)
+		}
+	}
+}
+
+func (c *Codec) load(ctx context.Context, id int) (cached, error) {
+	stored, err := c.registry.SchemaByID(ctx, id)
+	if NotFound(err) {
+		return cached{}, fmt.Errorf("the registry has no schema %d", id)
+	}
+	if err != nil {
+		return cached{}, unavailable(err)
+	}
+	entry, err := c.parse(ctx, stored)
+	if err != nil {
+		return cached{}, fmt.Errorf("schema %d: %w", id, err)
+	}
+	return entry, nil
+}
+
+func (c *Codec) parse(ctx context.Context, stored sr.Schema) (cached, error) {
+	r := resolver{registry: c.registry, seen: map[string]bool{}}
+	source, err := r.source(sr.WithParams(ctx, sr.ShowDeleted), stored)
+	if err != nil {
+		return cached{}, err
+	}
+	schema, err := format.Parse(source)
+	return cached{schema, entryBytes + r.bytes}, err
+}
+
+// resolver fetches each name once, in the order in which package format reads imports.
+type resolver struct {
+	registry *sr.Client
+	seen     map[string]bool
+	bytes    int
+}
+
+func (r *resolver) source(ctx context.Context, stored sr.Schema) (format.Source, error) {
+	source := format.Source{Type: format.Type(stored.Type.String()), Text: stored.Schema}
+	r.bytes += len(stored.Schema)
+	for _, ref := range stored.References {
+		if r.seen[ref.Name] || len(r.seen) > format.MaxImports || r.bytes > cacheBytes { // Parse refuses what is too large
+			continue
+		}
+		r.seen[ref.Name] = true
+		found, err := r.registry.SchemaByVersion(ctx, ref.Subject, ref.Version)
+		if NotFound(err) {
+			return source, fmt.Errorf("it refers to version %d of subject %q, which the registry does not have", ref.Version, ref.Subject)
+		}
+		if err != nil {
+			return source, unavailable(err)
+		}
+		imported, err := r.source(ctx, found.Schema)
+		if err != nil {
+			return source, err
+		}
+		source.Imports = append(source.Imports, format.Import{Name: ref.Name, Source: imported})
+	}
+	return source, nil
+}
