@@ -243,25 +243,8 @@ func (r *reserve) region(b []byte) disk.Region {
 	share := min(int64(len(b)), r.left)
 	r.left -= share
 	bytes := r.bytes
-	h := disk.NewHandle(converted{b: b}, func(error) { bytes.Release(share) })
+	h := disk.NewHandle(disk.MemoryFile("converted", b), func(error) { bytes.Release(share) })
 	return disk.Region{Handle: h, Bytes: int64(len(b)), Resident: true}
 }
 
 func (r *reserve) release() { r.bytes.Release(r.left) }
-
-// converted is a read-only file in memory.
-type converted struct {
-	disk.File // nil: the other methods are never called
-	b         []byte
-}
-
-func (c converted) ReadAt(p []byte, off int64) (int, error) {
-	n := copy(p, c.b[min(off, int64(len(c.b))):])
-	if n < len(p) {
-		return n, io.EOF
-	}
-	return n, nil
-}
-
-func (c converted) Fd() (uintptr, bool) { return 0, false }
-func (c converted) Close() error        { return nil }

@@ -17,7 +17,6 @@ import (
 	"strandline/broker/storage/producerstate"
 	"strandline/broker/storage/segment"
 	"strandline/internal/cluster"
-	"strandline/internal/descriptors"
 	"strandline/internal/disk"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -72,9 +71,6 @@ func (m *Manager) apply(w work) {
 	todo := m.todo(img, w, all)
 	m.removeReplicas(todo.remove)
 	m.hostReplicas(img, todo.host)
-	if m.ownsHand {
-		m.handles.SetLimit(m.cfg.Descriptors.Handles())
-	}
 	for tp := range w.remote {
 		if r := m.hosted.lookup(tp); r != nil && r.p != nil {
 			r.p.RemoteAdvanced()
@@ -291,7 +287,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	r.home.Store(f.dir)
 	tp := f.TopicPartition()
 	cfg.Replicated = !m.started && hasPeers(m.cfg.Watch.Image(), tp) // Incomplete reports a lost tail
-	log, err := openCounted(m.cfg.Descriptors, f.Key.Topic, cfg)
+	log, err := openLog(cfg)
 	if err != nil {
 		r.err = err
 		m.cfg.Logger.Error("replica cannot be opened", "partition", f.Key.String(), "dir", f.dir.Path, "err", err, "remedy", openRemedy(f, err))
@@ -330,18 +326,6 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 	return r
 }
 
-// openCounted is openLog for a log that counts in the budget until its replica is closed.
-func openCounted(budget *descriptors.Budget, topic string, cfg locallog.Config) (*locallog.Log, error) {
-	if err := budget.OpenReplica(cluster.InternalTopic(topic)); err != nil {
-		return nil, err
-	}
-	log, err := openLog(cfg)
-	if err != nil {
-		budget.CloseReplica()
-	}
-	return log, err
-}
-
 // openLog opens a replica's log. With flush.messages=1 the high watermark cannot pass
 // the flushed offset, and recovery counts records past the checkpoint as unflushed. They
 // are synced here, or a new leader would briefly hide records that it had acknowledged.
@@ -363,7 +347,7 @@ func openRemedy(f folder, err error) string {
 	case noSpace(err):
 		return "free some room; the replica is opened again by itself"
 	case disk.NoDescriptor(err):
-		return "delete topics, and the replica is opened by itself; or raise the limit of open files (ulimit -n) and restart"
+		return "the replica is opened again by itself; if this repeats, raise the limit of open files (ulimit -n) and restart"
 	case isDamaged(err):
 		return "restore the file from a copy and restart (strandline segment dump --deep tells what is damaged); or, where the leader, another replica or the object store has the records, move the folder " +
 			f.Path() + " out of the log directory and restart: the replica is then made anew from those, and without them it begins empty"
@@ -411,6 +395,7 @@ func (m *Manager) logConfig(settings config.Topic, f folder, o opening) (locallo
 		LogStart: cluster.NoOffset, RemoteBelow: m.cfg.Remote != nil, FolderSync: func() error { return f.Sync(m.fs) },
 		Producers: producerstate.Config{Expiration: settings.ProducerIDExpiration},
 		Handles:   m.handles, Recent: m.recent, Now: m.cfg.Now, Logger: m.cfg.Logger, Hook: m.cfg.Hook,
+		Writers: f.dir.writers, OnSync: func() { m.hosted.noteSync(f.TopicPartition()) },
 	}
 	mark := cluster.NoOffset
 	if !o.made {
@@ -466,7 +451,7 @@ func (m *Manager) dirTrouble(d *dir, err error) {
 		return
 	}
 	if disk.NoDescriptor(err) {
-		m.cfg.Logger.Error("no file descriptor is left: fewer connections or partitions, or a higher limit (ulimit -n), are needed", "dir", d.Path, "err", err)
+		m.cfg.Logger.Error("no file descriptor is left: fewer connections, or a higher limit (ulimit -n), are needed", "dir", d.Path, "err", err)
 		return
 	}
 	if !d.offline.CompareAndSwap(nil, &err) {
@@ -499,9 +484,6 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		if !ok || r.dir.room.full.Load() || now.Before(at) {
 			continue
 		}
-		if r.p == nil && !cluster.InternalTopic(topic.Name) && m.cfg.Descriptors.ReplicasLeft() <= 0 {
-			continue
-		}
 		if len(p.Replicas) > 1 && p.Dir(m.self) != cluster.LostDirectory {
 			continue // the log may come back shorter, so it leaves the ISR and its epoch first
 		}
@@ -509,7 +491,6 @@ func (m *Manager) revive() []cluster.TopicPartition {
 		from := openAgain
 		if r.p != nil {
 			_ = r.p.Close(false)
-			m.cfg.Descriptors.CloseReplica()
 			last := r.p.Checkpoints()
 			from.flushed, from.start, from.mark = last.RecoveryPoint, last.LogStart, last.HighWatermark
 		}

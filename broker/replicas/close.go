@@ -38,10 +38,7 @@ func (m *Manager) close(ctx context.Context) error {
 		}
 		err = errors.Join(err, m.attest(d))
 	}
-	if m.ownsHand {
-		err = errors.Join(err, m.handles.Close())
-	}
-	return errors.Join(err, m.cfg.Dirs.Close())
+	return errors.Join(err, m.handles.Close(), m.cfg.Dirs.Close())
 }
 
 // closeLogs closes every log and says which directories are clean.

@@ -3,6 +3,7 @@ package replicas
 import (
 	"sync/atomic"
 
+	"strandline/broker/storage/locallog"
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
@@ -14,6 +15,7 @@ type dir struct {
 	offline atomic.Pointer[error]
 	room    headroom
 	ballast *disk.Ballast // file system for the directory's own files
+	writers *locallog.Writers
 	// As last measured.
 	freeBytes, totalBytes atomic.Int64
 	// slots bounds the syncs that run at once, earlySlots the early ones among them.

@@ -36,13 +36,10 @@ type Config struct {
 	ImageComplete bool
 	Remote        partition.RemoteLog      // nil: no tier
 	Keeper        partition.LogStartKeeper // nil: no tier
-	// Descriptors bounds the open logs and their files. Nil: no bound.
+	// Descriptors bounds the files that the logs hold open. Nil: no bound.
 	Descriptors *descriptors.Budget
-	// Handles caches the file descriptors of sealed segments, for all logs. If it is nil,
-	// Descriptors sets the size of a new cache.
-	Handles *disk.HandleCache
-	Now     func() time.Time // nil: time.Now
-	Logger  *slog.Logger     // nil: none
+	Now         func() time.Time // nil: time.Now
+	Logger      *slog.Logger     // nil: none
 	// OnOffer, if set, is called when a partition has a flushed, sealed segment
 	// for the tier. It must not block.
 	OnOffer func(tp cluster.TopicPartition)
@@ -127,14 +124,13 @@ type Manager struct {
 	Space      *Space
 	Moves      *Moves
 
-	cfg      Config
-	dirs     []*dir
-	absent   []*dir // known, not listed in log.dirs
-	fs       disk.FS
-	self     cluster.BrokerID
-	handles  *disk.HandleCache
-	ownsHand bool
-	recent   *locallog.Recent
+	cfg     Config
+	dirs    []*dir
+	absent  []*dir // known, not listed in log.dirs
+	fs      disk.FS
+	self    cluster.BrokerID
+	handles *disk.HandleCache
+	recent  *locallog.Recent
 
 	hosted   registry
 	settings liveSettings
@@ -211,13 +207,13 @@ func New(cfg Config) *Manager {
 		cfg.Descriptors = descriptors.Unlimited()
 	}
 	m := &Manager{
-		cfg: cfg, fs: cfg.FS, self: cluster.BrokerID(cfg.Broker.NodeID), handles: cfg.Handles,
+		cfg: cfg, fs: cfg.FS, self: cluster.BrokerID(cfg.Broker.NodeID), handles: disk.NewHandleCache(cfg.Descriptors.Guard(cfg.FS), cfg.Descriptors.Handles()),
 		recent: locallog.NewRecent(0), retry: map[cluster.TopicPartition]struct{}{}, starved: map[cluster.TopicPartition]time.Time{},
 	}
-	if m.handles == nil {
-		m.handles, m.ownsHand = disk.NewHandleCache(cfg.Descriptors.Guard(cfg.FS), cfg.Descriptors.Handles()), true
-	}
 	m.dirs, m.absent = useDirs(cfg.Dirs.Listed), useDirs(cfg.Dirs.Absent)
+	for _, d := range m.dirs {
+		d.writers = locallog.NewWriters(func() int { return max(cfg.Descriptors.Writers(m.handles.Lingering())/len(m.dirs), 1) })
+	}
 	m.replicated, m.promotions, m.assignNow = make(chan struct{}), make(chan struct{}, promotionsMax), make(chan struct{}, 1)
 	m.roleChange.Store(new(make(chan struct{})))
 	m.misplaced.Store(true)
@@ -334,7 +330,7 @@ func (m *Manager) Ready() (bool, []string) {
 	}
 	ready := len(reasons) == 0
 	if starved > 0 {
-		reasons = append(reasons, fmt.Sprintf("replicas: %d are offline for lack of file descriptors; delete topics, or raise ulimit -n", starved))
+		reasons = append(reasons, fmt.Sprintf("replicas: %d are offline for lack of file descriptors; raise ulimit -n", starved))
 	}
 	return ready, reasons
 }

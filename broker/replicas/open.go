@@ -1,11 +1,9 @@
 package replicas
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"strandline/broker/storage/logdir"
@@ -65,7 +63,6 @@ func (m *Manager) openAll(ctx context.Context) error {
 			m.unknown = append(m.unknown, f)
 		}
 	}
-	slices.SortStableFunc(hosted, func(a, b folder) int { return cmp.Compare(seniority(img, a), seniority(img, b)) })
 	parallel(len(hosted), int(m.cfg.Broker.RecoveryThreads)*len(m.dirs), func(i int) {
 		if ctx.Err() != nil || m.ctx.Err() != nil {
 			return
@@ -85,16 +82,6 @@ func (m *Manager) openAll(ctx context.Context) error {
 		m.dropEntries(d, found)
 	}
 	return nil
-}
-
-// seniority orders the logs at a start. If descriptors do not suffice for all, internal
-// topics and then the oldest are served, and all brokers choose the same ones.
-func seniority(img *image.Image, f folder) int64 {
-	topic, _ := img.TopicByID(f.Meta.Topic)
-	if topic.Internal {
-		return math.MinInt64
-	}
-	return topic.CreatedMs
 }
 
 // lastIndex is the index that nothing in a directory can be past (M6).

@@ -49,6 +49,13 @@ func (g *registry) open(tp cluster.TopicPartition) (*replica, error) {
 	return r, nil
 }
 
+// noteSync lets a replica's flusher take up the outcome of a sync that its log ran by itself.
+func (g *registry) noteSync(tp cluster.TopicPartition) {
+	if r := g.lookup(tp); r != nil && r.p != nil {
+		r.p.FlushSoon()
+	}
+}
+
 // all iterates over everything hosted.
 func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 	return func(yield func(cluster.TopicPartition, *replica) bool) {

@@ -33,7 +33,6 @@ func (m *Manager) removeReplicas(gone []*replica) {
 		var delay time.Duration
 		if r.p != nil {
 			delay = r.p.Settings().FileDeleteDelay
-			m.cfg.Descriptors.CloseReplica()
 			if err := r.p.Close(false); err != nil {
 				m.cfg.Logger.Warn("log of a deleted replica did not close", "partition", r.Key.String(), "err", err)
 			}

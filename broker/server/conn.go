@@ -40,7 +40,6 @@ type conn struct {
 	stream  net.Conn // nc, or TLS over it
 	greeted bool     // bytes have arrived
 	ip      string
-	opened  time.Time
 	ctx     context.Context
 	cancel  context.CancelFunc
 	charged context.Context // ctx with the client's quotas, for the handler
@@ -67,8 +66,8 @@ type conn struct {
 }
 
 func newConn(s *Server, listener, ip string, nc net.Conn) *conn {
-	c := &conn{server: s, nc: nc, stream: nc, ip: ip, opened: time.Now()}
-	c.lastUsed.Store(c.opened.UnixNano())
+	c := &conn{server: s, nc: nc, stream: nc, ip: ip}
+	c.lastUsed.Store(time.Now().UnixNano())
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.info = api.Conn{Listener: listener, Remote: nc.RemoteAddr().String(), Principal: api.Anonymous, Draining: s.draining}
 	c.reader = wire.NewReader(source{c}, s.cfg.MaxRequestBytes)

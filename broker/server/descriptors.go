@@ -5,8 +5,6 @@ import "time"
 const (
 	// spareAfter is how long a connection must be unused before it gives up its descriptor.
 	spareAfter = 2 * time.Second
-	// turn is how long a busy connection keeps its descriptor on a broker that is full of replicas.
-	turn = 5 * time.Second
 	// shareEvery is how often the server looks whether its share of descriptors has changed.
 	shareEvery = time.Second
 )
@@ -16,7 +14,6 @@ type Descriptors interface {
 	SetClients(open int)
 	ClientsMax() int
 	AdmitsClient() bool
-	ReplicasLeft() int
 }
 
 // followShare closes idle connections above Descriptors.ClientsMax, and wakes the accept
@@ -28,19 +25,16 @@ func (s *Server) followShare() {
 	s.room.Broadcast()
 }
 
-// freeDescriptorLocked closes an idle connection if a new one lacks a descriptor. A broker
-// that is full of replicas has few, so there busy clients take turns too. Otherwise they
-// would lock out the command that deletes topics.
+// freeDescriptorLocked closes an idle connection if a new one lacks a descriptor.
 func (s *Server) freeDescriptorLocked() {
 	if s.cfg.Descriptors.AdmitsClient() {
 		return
 	}
 	if _, ok := s.warnings.admit("descriptors", time.Now()); ok {
-		s.cfg.Logger.Warn("new clients wait, because replicas and connections have used the file descriptors; raise ulimit -n, or delete topics",
+		s.cfg.Logger.Warn("new clients wait, because connections and logs have used the file descriptors; raise ulimit -n",
 			"connections", len(s.conns))
 	}
-	full := s.cfg.Descriptors.ReplicasLeft() <= 0
-	s.closeLeastUsedLocked(1, func(c *conn) bool { return c.isSpare() || full && time.Since(c.opened) >= turn })
+	s.closeLeastUsedLocked(1, (*conn).isSpare)
 }
 
 func (c *conn) isSpare() bool {

@@ -10,18 +10,16 @@ import (
 )
 
 // fixedShare is a share of descriptors that a test sets.
-type fixedShare struct{ open, most, replicasLeft atomic.Int64 }
+type fixedShare struct{ open, most atomic.Int64 }
 
 func (f *fixedShare) SetClients(open int) { f.open.Store(int64(open)) }
 func (f *fixedShare) ClientsMax() int     { return int(f.most.Load()) }
-func (f *fixedShare) ReplicasLeft() int   { return int(f.replicasLeft.Load()) }
 func (f *fixedShare) AdmitsClient() bool  { return f.open.Load() < f.most.Load() }
 
 func TestIdleConnectionsGiveUpTheirDescriptors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		share := new(fixedShare)
 		share.most.Store(2)
-		share.replicasLeft.Store(1)
 		s, m := startMemory(t, Config{Handler: &script{}, Descriptors: share})
 		idle, active := m.dial(), m.dial()
 		began := time.Now()
@@ -33,7 +31,7 @@ func TestIdleConnectionsGiveUpTheirDescriptors(t *testing.T) {
 		ended(t, idle)
 		require.EqualValues(t, 2, share.open.Load())
 
-		share.most.Store(1) // more replicas
+		share.most.Store(1) // more nodes
 		for range 5 {
 			requireServed(t, active)
 			time.Sleep(spareAfter / 2)
@@ -41,25 +39,6 @@ func TestIdleConnectionsGiveUpTheirDescriptors(t *testing.T) {
 		require.EqualValues(t, 1, share.open.Load())
 		ended(t, late)
 		require.NoError(t, active.Close())
-		closeNow(t, s)
-	})
-}
-
-func TestBusyClientsTakeTurnsOnABrokerFullOfReplicas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		share := new(fixedShare)
-		share.most.Store(1)
-		s, m := startMemory(t, Config{Handler: &script{}, Descriptors: share})
-		busy, began := m.dial(), time.Now()
-		operator := m.dial()
-		for time.Since(began) < turn {
-			requireServed(t, busy)
-			time.Sleep(spareAfter / 4)
-		}
-		requireServed(t, operator)
-		require.Equal(t, turn, time.Since(began))
-		ended(t, busy)
-		require.NoError(t, operator.Close())
 		closeNow(t, s)
 	})
 }

@@ -78,6 +78,6 @@ func (n *Node) becomeReady(ctx context.Context, began time.Time) error {
 	n.line.Tier = ready.Tier(b, n.meta.Image().Topics(), n.location.TierIsOff())
 	n.line.StartMS = time.Since(began).Milliseconds()
 	n.cfg.Logger.Info("broker ready", "node.id", n.line.NodeID, "cluster.id", n.line.ClusterID, "listeners", strings.Join(n.line.Listeners, ","),
-		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "replica_limit", n.descriptors.StatedLimit(), "start_ms", n.line.StartMS)
+		"admin", n.line.Admin, "data", strings.Join(b.LogDirs, ","), "tier", n.line.Tier, "replica_limit", n.descriptors.ReplicaLimit(), "start_ms", n.line.StartMS)
 	return nil
 }

@@ -197,7 +197,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.Close(stop))
 		}
 	}()
-	n.descriptors = descriptors.New(descriptors.OfProcess(), int(cfg.Broker.OffsetsTopic.Partitions)+int(cfg.Broker.Transactions.Partitions), int(cfg.Broker.ReplicasMax))
+	n.descriptors = descriptors.New(descriptors.OfProcess(), int(cfg.Broker.ReplicasMax))
 	n.audit = audit.New(cfg.Logger, n.registry)
 	n.authorizer = n.newAuthorizer()
 	n.traffic = traffic.New(cfg.Broker.Rack, n.Image)

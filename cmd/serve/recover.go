@@ -17,7 +17,7 @@ func (n *Node) offerRecovery(context.Context) error {
 	coordinators.Answer()
 	n.recoveries = recovery.NewService(recovery.ServiceConfig{
 		Broker: n.cfg.Broker, Store: n.store, Ownership: n.ownership, Metadata: n.meta, CatchUp: n.catchUpCatalog,
-		RestoreOffsets: coordinators.RestoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now, ReplicaLimit: n.descriptors.CurrentLimit,
+		RestoreOffsets: coordinators.RestoreOffsets, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now, ReplicaLimit: n.descriptors.ReplicaLimit,
 		RestoreQueues: coordinators.RestoreQueues,
 		SaveRecovered: func(ctx context.Context) error { return n.flushes.SaveRecovered(ctx) },
 	})

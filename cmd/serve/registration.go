@@ -24,7 +24,7 @@ func (n *Node) register(ctx context.Context) error {
 		Features: backup.WithConsent(image.SupportedFeatures(), b), PreviousEpoch: n.dirs.PreviousEpoch(), Defaults: b.SharedDefaults(),
 		Missing: n.replicas.Missing(), Incomplete: n.replicas.Incomplete(),
 	}
-	reg.Defaults[config.ReplicaLimitDefault] = strconv.Itoa(n.descriptors.StatedLimit())
+	reg.Defaults[config.ReplicaLimitDefault] = strconv.Itoa(n.descriptors.ReplicaLimit())
 	for _, a := range b.AdvertisedListeners {
 		reg.Listeners = append(reg.Listeners, request.Listener{Name: a.Name, Host: a.Host, Port: a.Port, Security: b.SecurityProtocols[a.Name]})
 	}
@@ -33,7 +33,7 @@ func (n *Node) register(ctx context.Context) error {
 		peers = n.meta
 	}
 	n.lifecycle = lifecycle.Start(lifecycle.Config{
-		Cluster: peers, Ping: n.pingBroker, Failed: n.failed, ReplicaLimit: n.descriptors.CurrentLimit,
+		Cluster: peers, Ping: n.pingBroker, Failed: n.failed, ReplicaLimit: n.descriptors.ReplicaLimit,
 		Submit: n.meta, Registration: reg, HeartbeatEvery: b.HeartbeatInterval, RequestTimeout: b.SessionTimeout / 2,
 		RegistrationTimeout: b.RegistrationTimeout, Activate: n.replicas.Activate, AppliedIndex: n.replicas.AppliedIndex,
 		OfflineDirs: n.replicas.OfflineDirs, Cordoned: n.replicas.Cordoned, Disks: n.disks.Condition, Logger: n.cfg.Logger,

@@ -46,21 +46,19 @@ func TestReplicaLimitHoldsAcrossAFailover(t *testing.T) {
 	lacksRoom(t, c.Node(controller%3+1), "topic create u --partitions 1 --replication-factor 3", "broker 1 holds 4 and its limit is 4")
 }
 
-func TestBrokersWithTooFewDescriptorsStartAndRecover(t *testing.T) {
+func TestBrokersBeyondTheirLimitServeAllReplicas(t *testing.T) {
 	t.Parallel()
 	c := kit.StartCluster(t, 3, nil)
-	c.CreateTopic("old", 1, 3)
 	c.CreateTopic("wide", 200, 3)
-	c.CreateTopic("young", 1, 3)
-	c.Write("young", 0, "kept")
+	c.Write("wide", 199, "kept")
 	c.KillAll()
 	for _, s := range c.Nodes {
 		s.LimitOpenFiles(300)
+		s.Set("broker.replicas.max", "100")
 	}
 	c.Start()
-	c.Write("old", 0, "served")
-	require.Contains(t, c.Node(1).Log(), "partition=young-0")
-	lacksRoom(t, c.Node(1), "topic create more --partitions 1 --replication-factor 1", "holds 202")
+	c.Write("wide", 0, "served")
+	lacksRoom(t, c.Node(1), "topic create more --partitions 1 --replication-factor 1", "holds 200")
 
 	// Clients that say nothing must not take the descriptors that are left.
 	for _, s := range c.Nodes {
@@ -74,27 +72,9 @@ func TestBrokersWithTooFewDescriptorsStartAndRecover(t *testing.T) {
 		code, _ := s.Get("/livez")
 		require.Equal(t, http.StatusOK, code)
 	}
-	accepted(t, c.Node(1), "topic delete wide --timeout 60s")
-	require.Equal(t, []string{"kept"}, c.Read("young", 0, 1))
-	c.AwaitInSync("old", "young")
+	require.Equal(t, []string{"kept"}, c.Read("wide", 199, 1))
+	c.AwaitInSync("wide")
 	for _, s := range c.Nodes {
 		require.True(t, s.Running())
 	}
-}
-
-func TestALoneBrokerPastItsLimitIsNotHealthy(t *testing.T) {
-	t.Parallel()
-	c := kit.StartCluster(t, 1, nil)
-	c.CreateTopic("wide", 250, 1)
-	c.KillAll()
-	c.Node(1).LimitOpenFiles(300)
-	c.Start()
-	_, said, code := c.Node(1).CLI("", "cluster", "status", "--check")
-	require.Equal(t, 1, code)
-	require.Contains(t, said, "cannot open replicas")
-	accepted(t, c.Node(1), "topic delete wide --timeout 60s")
-	kit.Eventually(t, kit.ClusterPatience, "the broker is healthy", func() bool {
-		_, _, code := c.Node(1).CLI("", "cluster", "status", "--check")
-		return code == 0
-	})
 }

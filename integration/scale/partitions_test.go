@@ -98,7 +98,7 @@ func TestManyPartitions(t *testing.T) {
 	rest()
 	full := kit.ProcessOf(t, s.Pid())
 	t.Logf("%d partitions: %+v, without them %+v", z.all(), full, empty)
-	// The segments being written are open; of the others as many as the cache has.
+	// The segments that were just written are open; of the others as many as the cache has.
 	require.LessOrEqual(t, full.Descriptors-empty.Descriptors, z.all()+1024+16)
 	require.Less(t, full.Threads-empty.Threads, z.all()/4, "threads grow with partitions")
 	require.Less(t, (full.ResidentBytes-empty.ResidentBytes)/int64(z.all()), int64(256<<10), "resident bytes a partition")

@@ -15,39 +15,35 @@ import (
 func budget(t *testing.T, total int, settings map[string]string) *Budget {
 	b, _, err := config.ParseBroker(settings)
 	require.NoError(t, err)
-	budget := New(total, int(b.OffsetsTopic.Partitions)+int(b.Transactions.Partitions), int(b.ReplicasMax))
+	budget := New(total, int(b.ReplicasMax))
 	budget.lowestFree = func() int { return 0 }
 	return budget
 }
 
 // The manual has this table.
-func TestStatedLimit(t *testing.T) {
-	for total, want := range map[int]int{256: 128, 1024: 764, 2000: 1740, 4096: 3804, 20000: 19211, 65536: 63324, 524288: 515996} {
-		require.Equal(t, want, budget(t, total, nil).StatedLimit(), total)
+func TestLimits(t *testing.T) {
+	for total, want := range map[int][2]int{1024: {8192, 602}, 4096: {32768, 2870}, 10000: {80000, 7191}, 65536: {524288, 52290}, 524288: {4194304, 453250}} {
+		b := budget(t, total, nil)
+		b.SetPeers(2)
+		require.Equal(t, want, [2]int{b.ReplicaLimit(), b.Writers(0)}, total)
 	}
-	set := budget(t, 2000, map[string]string{"broker.replicas.max": "5000"})
-	set.SetClients(1000)
-	require.Equal(t, []int{5000, 5000}, []int{set.StatedLimit(), set.CurrentLimit()})
+	require.Equal(t, 5000, budget(t, 2000, map[string]string{"broker.replicas.max": "5000"}).ReplicaLimit())
 }
 
 func TestSharesFitAtEveryFill(t *testing.T) {
-	for _, total := range []int{1024, 2000, 20000, 65536} {
-		for _, clients := range []int{0, 20, total / 10, total / 2} {
-			b := budget(t, total, nil)
-			b.SetPeers(2)
+	for _, total := range []int{256, 1024, 2000, 20000, 65536} {
+		b := budget(t, total, nil)
+		b.SetPeers(2)
+		lent := disk.LingeringPerCached * b.Handles()
+		for _, clients := range []int{0, 20, total / 10, b.ClientsMax()} {
 			b.SetClients(clients)
-			require.LessOrEqual(t, b.CurrentLimit(), b.StatedLimit())
-			for range b.CurrentLimit() + b.internal {
-				require.True(t, b.OpenReplica(false) == nil)
-			}
-			require.True(t, b.AdmitsClient(), "a broker at its limit keeps its %d clients of %d, and takes more", clients, total)
-			for b.OpenReplica(false) == nil {
-				require.True(t, int(b.replicas.Load())+b.ClientsMax()+2*b.Handles() <= b.shared())
-			}
-			require.Zero(t, b.ReplicasLeft())
-			require.Greater(t, b.ClientsMax(), b.least())
-			require.NoError(t, b.OpenReplica(true))
+			require.LessOrEqual(t, clients+b.Handles()+lent+b.Writers(lent), b.shared(), "%d clients of %d", clients, total)
+			require.Equal(t, clients < b.ClientsMax(), b.AdmitsClient())
 		}
+		b.SetClients(0)
+		held := b.Writers(0) // a response holds every file that was being written
+		require.LessOrEqual(t, held+b.Handles()+b.Writers(held), b.shared())
+		require.Positive(t, b.Writers(total))
 	}
 }
 
@@ -83,12 +79,11 @@ func TestLowestFreeIsTheNextDescriptor(t *testing.T) {
 }
 
 func TestWarningsOfAShortage(t *testing.T) {
-	warnings := func(total, override int) string {
+	warnings := func(total int) string {
 		var log bytes.Buffer
-		New(total, 100, override).WarnOfShortage(slog.New(slog.NewTextHandler(&log, nil)))
+		New(total, 0).WarnOfShortage(slog.New(slog.NewTextHandler(&log, nil)))
 		return log.String()
 	}
-	require.Empty(t, warnings(Few, 0))
-	require.Contains(t, warnings(Few-1, 0), "few file descriptors")
-	require.Contains(t, warnings(Few, Few), "lower broker.replicas.max")
+	require.Empty(t, warnings(Few))
+	require.Contains(t, warnings(Few-1), "few file descriptors")
 }

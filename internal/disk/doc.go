@@ -9,7 +9,8 @@
 //
 // May not touch: logs, segments or metadata.
 //
-// Goroutines: a Watchdog has one that ticks, and one for each directory's probes.
+// Goroutines: a Watchdog has one that ticks, and one for each directory's probes. A
+// HandleCache has a timer while it holds files.
 //
 // Durability contract, which disktest.Crash enforces: data written is durable after
 // File.SyncData returned nil; a file created, renamed, linked or removed is

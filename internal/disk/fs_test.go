@@ -303,11 +303,11 @@ func TestHandleCache(t *testing.T) {
 		write(t, fs, name, name)
 	}
 	c := disk.NewHandleCache(fs, 2)
-	a, err := c.GetAs("/a", "/a")
+	a, err := c.Get(disk.HandleKey{Name: "/a"})
 	require.NoError(t, err)
 	var got []*disk.Handle
 	for _, name := range []string{"/b", "/c", "/c", "/b"} {
-		h, err := c.GetAs(name, name)
+		h, err := c.Get(disk.HandleKey{Name: name})
 		require.NoError(t, err)
 		got = append(got, h)
 		h.Release()
@@ -321,13 +321,13 @@ func TestHandleCache(t *testing.T) {
 	_, err = a.File().ReadAt(buf, 0)
 	require.ErrorIs(t, err, os.ErrClosed)
 
-	c.Drop("/b")
-	c.Drop("/nothing")
-	_, err = c.GetAs("/none", "/none")
+	c.Drop(disk.HandleKey{Name: "/b"})
+	c.Drop(disk.HandleKey{Name: "/nothing"})
+	_, err = c.Get(disk.HandleKey{Name: "/none"})
 	require.ErrorIs(t, err, os.ErrNotExist)
 	require.NoError(t, c.Close())
 	require.NoError(t, c.Close())
-	h, err := c.GetAs("/a", "/a")
+	h, err := c.Get(disk.HandleKey{Name: "/a"})
 	require.NoError(t, err)
 	h.Release()
 	for _, h := range append(got, h) {

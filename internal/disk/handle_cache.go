@@ -2,132 +2,198 @@ package disk
 
 import (
 	"container/list"
+	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// IdleAfter is how often open files are checked for use. A file closes between one and two
+// of these periods after its last use.
+const IdleAfter = 10 * time.Second
+
+const (
+	// LingeringPerCached is how many files may linger for each one that a cache may keep.
+	// Beyond that, Lend copies.
+	LingeringPerCached = 4
+	// copiedBytesMax bounds the memory of Lend's copies.
+	copiedBytesMax = 256 << 20
 )
 
 // HandleCache keeps up to a number of read-only files open, the least recently
-// used one leaving first. Handles given out stay valid after they left: leaving
-// only drops the cache's own reference.
+// used one leaving first. An idle file leaves too. Handles given out stay valid after they
+// left: leaving only drops the cache's own reference.
 type HandleCache struct {
-	fs FS
+	fs    FS
+	limit int
+
+	lingering, copiedBytes atomic.Int64
 
 	mu struct {
 		sync.Mutex
-		limit  int
 		closed bool
-		byName map[string]*list.Element
-		recent list.List // of *cachedHandle, most recent first
+		byKey  map[HandleKey]*list.Element
+		recent list.List   // of *cachedHandle, most recent first
+		expiry *time.Timer // nil while no check for idle files is planned
 	}
 }
 
+// HandleKey names a file. Version keeps a replaced file and its replacement apart.
+type HandleKey struct {
+	Name    string
+	Version int64
+}
+
 type cachedHandle struct {
-	name   string
+	key    HandleKey
 	handle *Handle
+	used   bool // since the last check
 }
 
 // NewHandleCache returns a cache of at most limit (at least 1) open files.
 func NewHandleCache(fs FS, limit int) *HandleCache {
-	c := &HandleCache{fs: fs}
-	c.mu.limit, c.mu.byName = max(limit, 1), map[string]*list.Element{}
+	c := &HandleCache{fs: fs, limit: max(limit, 1)}
+	c.mu.byKey = map[HandleKey]*list.Element{}
 	return c
 }
 
-// GetAs returns the file's handle with a reference that the caller must Release.
-// The key keeps a replaced file and its replacement apart. The file is opened
-// without the cache's lock held.
-func (c *HandleCache) GetAs(key, name string) (*Handle, error) {
+// Get returns the file's handle with a reference that the caller must Release.
+// The file is opened without the cache's lock held.
+func (c *HandleCache) Get(key HandleKey) (*Handle, error) {
 	if h := c.lookup(key); h != nil {
 		return h, nil
 	}
-	f, err := c.fs.OpenReadOnly(name)
+	f, err := c.fs.OpenReadOnly(key.Name)
 	if err != nil {
 		return nil, err
 	}
 	h := NewHandle(f, nil)
 	h.Acquire() // one for the caller, one for the cache
-	for _, evicted := range c.insert(key, h) {
-		evicted.Release()
-	}
+	c.Disown(c.insert(key, h)...)
 	return h, nil
 }
 
-func (c *HandleCache) lookup(name string) *Handle {
+func (c *HandleCache) lookup(key HandleKey) *Handle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e, ok := c.mu.byName[name]
+	e, ok := c.mu.byKey[key]
 	if !ok {
 		return nil
 	}
-	h := e.Value.(*cachedHandle).handle
-	h.Acquire() // the cache's own reference keeps it above zero
+	entry := e.Value.(*cachedHandle)
+	entry.used = true
+	entry.handle.Acquire() // the cache's own reference keeps it above zero
 	c.mu.recent.MoveToFront(e)
-	return h
+	return entry.handle
 }
 
-// insert returns the handles whose cache reference the caller must release.
-func (c *HandleCache) insert(name string, h *Handle) []*Handle {
+// insert returns the handles that have left the cache.
+func (c *HandleCache) insert(key HandleKey, h *Handle) (out []*Handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.closed {
 		return []*Handle{h}
 	}
-	var out []*Handle
-	if e, ok := c.mu.byName[name]; ok { // two opened it at once: the later one stays
+	if e, ok := c.mu.byKey[key]; ok { // two opened it at once: the later one stays
 		out = append(out, c.removeLocked(e))
 	}
-	c.mu.byName[name] = c.mu.recent.PushFront(&cachedHandle{name: name, handle: h})
-	return append(out, c.trimLocked()...)
-}
-
-// SetLimit changes the number of files that stay open (at least 1).
-func (c *HandleCache) SetLimit(limit int) {
-	c.mu.Lock()
-	c.mu.limit = max(limit, 1)
-	out := c.trimLocked()
-	c.mu.Unlock()
-	for _, h := range out {
-		h.Release()
-	}
-}
-
-func (c *HandleCache) trimLocked() (out []*Handle) {
-	for c.mu.recent.Len() > c.mu.limit {
+	c.mu.byKey[key] = c.mu.recent.PushFront(&cachedHandle{key: key, handle: h, used: true})
+	if c.mu.recent.Len() > c.limit {
 		out = append(out, c.removeLocked(c.mu.recent.Back()))
+	}
+	if c.mu.expiry == nil {
+		c.mu.expiry = time.AfterFunc(IdleAfter, c.expire)
 	}
 	return out
 }
 
+// expire drops the files that were not used since its last call.
+func (c *HandleCache) expire() {
+	c.mu.Lock()
+	var out []*Handle
+	for _, e := range c.mu.byKey {
+		entry := e.Value.(*cachedHandle)
+		if !entry.used {
+			out = append(out, c.removeLocked(e))
+		}
+		entry.used = false
+	}
+	if c.mu.recent.Len() > 0 {
+		c.mu.expiry.Reset(IdleAfter)
+	} else {
+		c.mu.expiry = nil
+	}
+	c.mu.Unlock()
+	c.Disown(out...)
+}
+
 func (c *HandleCache) removeLocked(e *list.Element) *Handle {
 	entry := c.mu.recent.Remove(e).(*cachedHandle)
-	delete(c.mu.byName, entry.name)
+	delete(c.mu.byKey, entry.key)
 	return entry.handle
 }
 
-// Drop forgets a name, as must happen before the file is renamed, removed or
-// made anew.
-func (c *HandleCache) Drop(name string) {
-	c.mu.Lock()
-	var h *Handle
-	if e, ok := c.mu.byName[name]; ok {
-		h = c.removeLocked(e)
-	}
-	c.mu.Unlock()
-	if h != nil {
+// Disown releases the references that kept files open between uses. A file that a reader
+// still holds counts as lingering until it closes.
+func (c *HandleCache) Disown(handles ...*Handle) {
+	for _, h := range handles {
+		c.lingering.Add(1)
+		h.lingersIn = c
 		h.Release()
 	}
 }
 
-// Close drops every name. Later Gets open a file of their own each.
+// Lingering returns the number of files that are open only because readers hold them.
+func (c *HandleCache) Lingering() int { return int(c.lingering.Load()) }
+
+// Lend prepares a region for a reader that may hold it for long. While many files linger, it
+// releases r and returns a copy in memory. One response can thus span more files than the
+// process may open, and no reader waits for a descriptor while it holds others. After an
+// error r is released too.
+func (c *HandleCache) Lend(r Region) (Region, error) {
+	if c.Lingering() < LingeringPerCached*c.limit {
+		return r, nil
+	}
+	bytes := r.Bytes
+	if c.copiedBytes.Add(bytes) > copiedBytesMax {
+		c.copiedBytes.Add(-bytes)
+		return r, nil
+	}
+	defer r.Release()
+	name, data := r.Handle.file.Name(), make([]byte, bytes)
+	if n, err := r.ReadAt(data, 0); n < len(data) {
+		c.copiedBytes.Add(-bytes)
+		return Region{}, fmt.Errorf("%s: read %d bytes at %d: %w", name, bytes, r.Position, err)
+	}
+	h := NewHandle(MemoryFile(name, data), func(error) { c.copiedBytes.Add(-bytes) })
+	return Region{Handle: h, Bytes: bytes, Resident: true}, nil
+}
+
+// Drop forgets a file, as must happen before it is renamed, removed or made anew.
+func (c *HandleCache) Drop(key HandleKey) {
+	c.mu.Lock()
+	var h *Handle
+	if e, ok := c.mu.byKey[key]; ok {
+		h = c.removeLocked(e)
+	}
+	c.mu.Unlock()
+	if h != nil {
+		c.Disown(h)
+	}
+}
+
+// Close drops every file. Later Gets open a file of their own each.
 func (c *HandleCache) Close() error {
 	c.mu.Lock()
 	c.mu.closed = true
+	if c.mu.expiry != nil {
+		c.mu.expiry.Stop()
+	}
 	var out []*Handle
 	for c.mu.recent.Len() > 0 {
 		out = append(out, c.removeLocked(c.mu.recent.Back()))
 	}
 	c.mu.Unlock()
-	for _, h := range out {
-		h.Release()
-	}
+	c.Disown(out...)
 	return nil
 }

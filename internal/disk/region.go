@@ -16,6 +16,8 @@ type Handle struct {
 	failed     atomic.Pointer[error]
 	// onClose, if set, is called after the file was closed.
 	onClose func(error)
+	// lingersIn is set by HandleCache.Disown, before it releases its reference.
+	lingersIn *HandleCache
 }
 
 // NewHandle takes ownership of f and returns a handle with one reference.
@@ -67,6 +69,9 @@ func (h *Handle) Release() {
 	switch n := h.refs.Add(-1); {
 	case n == 0:
 		err := h.file.Close()
+		if h.lingersIn != nil {
+			h.lingersIn.lingering.Add(-1)
+		}
 		if h.unreadable.Load() {
 			err = errors.Join(ErrUnreadable, h.Failed(), err)
 		}

@@ -66,5 +66,5 @@ func (r Room) Explain(short []cluster.BrokerID) string {
 		fills = append(fills, fmt.Sprintf("%d more brokers lack room", len(short)-most))
 	}
 	return "The replicas do not fit: " + strings.Join(fills, "; ") + ". Delete topics, add a broker, or restart with a higher " +
-		"limit of open files (ulimit -n), which replicas and connections share. broker.replicas.max overrides the limit."
+		"limit of open files (ulimit -n). broker.replicas.max overrides the limit."
 }

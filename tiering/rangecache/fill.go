@@ -230,7 +230,7 @@ func (c *Cache) readAround(ctx context.Context, keys []Key, src Source) ([]disk.
 	used := newCountdown(len(keys), func() { <-c.bypass })
 	for i, d := range data {
 		regions[i] = disk.Region{
-			Handle:   disk.NewHandle(memoryFile{data: d, name: keys[i].String()}, func(error) { used.done() }),
+			Handle:   disk.NewHandle(disk.MemoryFile(keys[i].String(), d), func(error) { used.done() }),
 			Bytes:    int64(len(d)),
 			Resident: true,
 		}

@@ -1,30 +1,6 @@
 package rangecache
 
-import (
-	"bytes"
-	"errors"
-	"sync/atomic"
-)
-
-// memoryFile is a range in memory in the shape of a file.
-type memoryFile struct {
-	data []byte
-	name string
-}
-
-var errReadOnly = errors.New("a range in memory is read-only")
-
-func (m memoryFile) ReadAt(p []byte, off int64) (int, error) {
-	return bytes.NewReader(m.data).ReadAt(p, off)
-}
-func (m memoryFile) WriteAt([]byte, int64) (int, error)  { return 0, errReadOnly }
-func (m memoryFile) WriteV([][]byte, int64) (int, error) { return 0, errReadOnly }
-func (m memoryFile) Truncate(int64) error                { return errReadOnly }
-func (m memoryFile) SyncData() error                     { return nil }
-func (m memoryFile) Size() (int64, error)                { return int64(len(m.data)), nil }
-func (m memoryFile) Name() string                        { return m.name }
-func (m memoryFile) Fd() (uintptr, bool)                 { return 0, false }
-func (m memoryFile) Close() error                        { return nil }
+import "sync/atomic"
 
 // countdown calls f at the n-th call of done.
 type countdown struct {

@@ -46,6 +46,12 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	if err != nil {
 		return info, err
 	}
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	l.holdPlace()
+	if err := l.usable(); err != nil { // the sync of a closer may have failed
+		return info, err
+	}
 	settings := l.settings.Load()
 	active := l.active()
 	if l.mustRoll(active, info, len(batches), settings) {
@@ -61,6 +67,9 @@ func (l *Log) Append(batches []byte) (AppendInfo, error) {
 	}
 	if err := active.WriteIndexes(false); err != nil {
 		return info, l.refused("write index", err)
+	}
+	if err := active.OpenFile(); err != nil {
+		return info, l.refused("open segment", err)
 	}
 	if err := active.Write(batches); err != nil {
 		return info, l.writeFailed(active, err)
@@ -225,6 +234,7 @@ func (l *Log) roll(base cluster.Offset) error {
 	if err != nil {
 		return l.refused("roll: create segment", err)
 	}
+	fresh.CloseFile() // an idle log rolls too
 	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 		if disk.NoDescriptor(err) {
 			return errors.Join(l.refused("roll: sync folder", err), l.removeFiles(fresh, time.Time{}))

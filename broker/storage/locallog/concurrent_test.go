@@ -32,8 +32,8 @@ type slowFile struct {
 	s *slowSync
 }
 
-func (s *slowSync) Create(name string) (disk.File, error) {
-	f, err := s.FS.Create(name)
+func (s *slowSync) Open(name string) (disk.File, error) {
+	f, err := s.FS.Open(name)
 	if err == nil && path.Ext(name) == segment.LogSuffix {
 		f = slowFile{f, s}
 	}

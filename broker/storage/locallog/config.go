@@ -65,9 +65,15 @@ type Config struct {
 	FolderSync func() error
 	// Producers configures the producer state.
 	Producers producerstate.Config
-	// Handles keeps sealed segments' descriptors; shared between logs of one FS.
+	// Handles keeps the files open that are only read; shared between logs of one FS.
 	// Where nil the log has a small one of its own.
 	Handles *disk.HandleCache
+	// Writers closes the active segment's file; shared between the logs of one disk.
+	// Where nil the file stays open from an append until the segment is sealed and synced.
+	Writers *Writers
+	// OnSync, if set, is called after Writers has tried to sync the log, which may have
+	// taken it offline. It must not block.
+	OnSync func()
 	// Recent tells which regions are in the page cache for sure; shared between
 	// the logs of a machine. Where nil the log has one of its own.
 	Recent *Recent

@@ -12,7 +12,8 @@
 // May not touch: leadership, high watermark, retention policy, the remote tier.
 // It knows the partition as a name for messages only.
 //
-// Goroutines: none. Flush runs in its caller, and concurrent callers share one
+// Goroutines: Writers has a bounded number while it has files to close, and a timer while
+// any are open. Flush runs in its caller, and concurrent callers share one
 // sync. RunDeferred removes expired files on its caller's goroutine.
 //
 // Concurrency: one writer at a time calls Append, AppendReplicated, Roll, RollIfDue, TruncateTo,
@@ -58,4 +59,7 @@
 //   - L11 Open compares indexes and snapshots with the stamp at the end of each
 //     snapshot, and the leader epochs with the batches at their bounds. A file that
 //     differs is rebuilt from the batches.
+//   - L12 A log holds a file open for writing only from an append until Writers closes it.
+//     What this process wrote to the file is synced first, unless the log fails or is closed
+//     uncleanly.
 package locallog

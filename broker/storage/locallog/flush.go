@@ -198,7 +198,7 @@ func (l *Log) syncSealed(u unsynced) error {
 		return nil
 	}
 	if err == nil {
-		u.segment.Synced()
+		u.segment.CloseFile()
 	}
 	return err
 }

@@ -58,6 +58,14 @@ type Log struct {
 	// synced, or NoOffset.
 	unsyncedFrom cluster.Offset
 
+	// writing is held over an append, and while Writers closes the active segment's file.
+	// It guards placed, which says that the log counts among the Writers.
+	writing disk.Mutex
+	placed  bool
+	place   place
+	// written says that there was an append since Writers last looked.
+	written atomic.Bool
+
 	// syncMarked says that the file SyncMarkName exists. The flight guards it.
 	syncMarked bool
 

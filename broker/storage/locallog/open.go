@@ -85,6 +85,13 @@ func (l *Log) open() error {
 	if !l.FlushNeeded() {
 		l.unmarkSync()
 	}
+	if l.inDoubt && l.FlushNeeded() { // recovery has written records again
+		l.writing.Lock()
+		defer l.writing.Unlock()
+		l.holdPlace()
+	} else {
+		l.active().CloseFile()
+	}
 	return nil
 }
 
@@ -265,6 +272,9 @@ func (l *Log) Close(clean bool) error {
 	l.publish(row) // wakes readers that wait for a change
 	for _, seg := range row {
 		seg.Close()
+	}
+	if l.config.Writers != nil {
+		l.config.Writers.leave(l)
 	}
 	if l.ownHandles != nil {
 		l.closeErr = errors.Join(l.closeErr, l.ownHandles.Close())

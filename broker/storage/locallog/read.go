@@ -139,7 +139,11 @@ func (l *Log) readFrom(s *segments, lim segment.Limits, slice *Slice) error {
 			if err != nil {
 				return err
 			}
-			slice.Regions = append(slice.Regions, disk.Region{Handle: h, Position: r.Start, Bytes: bytes, Resident: seg.Resident(r.Start, since)})
+			region, err := l.config.Handles.Lend(disk.Region{Handle: h, Position: r.Start, Bytes: bytes, Resident: seg.Resident(r.Start, since)})
+			if err != nil {
+				return err
+			}
+			slice.Regions = append(slice.Regions, region)
 			slice.Bytes += bytes
 			slice.NextOffset = r.Next
 			lim.MaxBytes -= bytes

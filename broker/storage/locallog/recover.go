@@ -180,7 +180,7 @@ func (l *Log) sealRecovered(s *segment.Segment, next cluster.Offset, synced bool
 	if err := s.Seal(next); err != nil {
 		return err
 	}
-	s.Synced() // a sync opens the file again: with many logs they would be too many
+	s.CloseFile() // a sync opens the file again: with many logs they would be too many
 	l.producersEnd = next
 	if synced {
 		return l.writeSnapshot(next, l.producers.Snapshot(), s)

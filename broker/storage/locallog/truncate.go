@@ -78,6 +78,7 @@ func (l *Log) truncate(row []*segment.Segment, i int, end cluster.Offset) error 
 	if err != nil {
 		return err
 	}
+	active.CloseFile()
 	if err := l.forgetFrom(active.Next(), row[i:]); err != nil {
 		active.Close()
 		return err
@@ -203,6 +204,7 @@ func (l *Log) reset(start cluster.Offset, epochs *leaderepoch.List, producers *p
 	if err != nil {
 		return err
 	}
+	active.CloseFile()
 	if err := l.config.FS.SyncDir(l.config.Dir); err != nil {
 		return err
 	}

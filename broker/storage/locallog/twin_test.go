@@ -394,13 +394,14 @@ func TestAppendIsOneWrite(t *testing.T) {
 	cfg := config(fault)
 	cfg.Settings.SegmentBytes = 1 << 20
 	l := openLog(t, cfg)
+	appendBatch(t, l, 3) // opens the file
 	ops := 0
 	fault.SetInjector(func(op disktest.Op) error {
 		ops++
 		require.Equal(t, disktest.OpWriteAt, op.Kind)
 		return nil
 	})
-	fill(t, l, 300)
+	fill(t, l, 303)
 	require.Equal(t, 100, ops)
 	fault.SetInjector(nil)
 }

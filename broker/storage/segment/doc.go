@@ -12,7 +12,7 @@
 //
 // Goroutines: none.
 //
-// Concurrency: one writer at a time calls Append, Seal, Truncate, WriteIndexes,
+// Concurrency: one writer at a time calls OpenFile, Append, Seal, Truncate, WriteIndexes,
 // Recover, Rename and Close of a Segment; lookups may run beside it. mu is held over no
 // I/O. A second lock is held while CheckTimes reads the file.
 //

@@ -70,7 +70,7 @@ func sealedAndSynced(t *testing.T, w Where) *Segment {
 	_, err := s.SyncLog()
 	require.NoError(t, err)
 	require.NoError(t, s.SyncIndexes())
-	s.Synced()
+	s.CloseFile()
 	return s
 }
 

@@ -353,7 +353,7 @@ func TestTruncateFilesDropsTheOffsetItCutsAt(t *testing.T) {
 	bad.txns = append(bytes.Clone(f.txns[:TxnEntryBytes]), 0, 9)
 	bad.txns = append(bad.txns, f.txns[TxnEntryBytes+2:]...)
 	bad.write(t, w, 0)
-	w.Handles.Drop(s.txnName)
+	s.drop(s.txnName)
 	require.NoError(t, s.TruncateFiles(200, 2))
 	s, err = OpenActive(w, 0, testInterval)
 	require.NoError(t, err)

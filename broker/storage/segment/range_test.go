@@ -28,7 +28,7 @@ var forms = []struct {
 	}},
 	{"synced", func(t *testing.T, _ Where, s *Segment) *Segment {
 		require.NoError(t, s.Seal(5000))
-		s.Synced()
+		s.CloseFile()
 		return s
 	}},
 	{"opened", func(t *testing.T, w Where, s *Segment) *Segment {
@@ -272,7 +272,7 @@ func TestLookupsInAnEmptySegment(t *testing.T) {
 	for _, sealed := range []bool{false, true} {
 		if sealed {
 			require.NoError(t, s.Seal(70))
-			s.Synced()
+			s.CloseFile()
 			s, err = OpenSealed(w, 70, 70, testInterval)
 			require.NoError(t, err)
 		}
@@ -333,7 +333,7 @@ func TestReadsOfALookup(t *testing.T) {
 	const base cluster.Offset = 100_000
 	s := even(t, w, base, 4000)
 	require.NoError(t, s.Seal(base+4000))
-	s.Synced()
+	s.CloseFile()
 	index, err := s.OffsetIndex()
 	require.NoError(t, err)
 	require.Len(t, index, 3999)
@@ -524,7 +524,7 @@ func TestRemovedSegmentsAreNotRead(t *testing.T) {
 	s, _ := write(t, w, 0, 40)
 	s.AddAborted(producerstate.AbortedTxn{ProducerID: 1, First: 1, Last: 2, LastStableOffset: 3})
 	require.NoError(t, s.Seal(5000))
-	s.Synced()
+	s.CloseFile()
 	h, err := s.Acquire()
 	require.NoError(t, err)
 	halves := 0

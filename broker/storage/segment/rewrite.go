@@ -2,18 +2,13 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 )
-
-// rewrites counts the segments that were rewritten, for Segment.version.
-var rewrites atomic.Int64
 
 // FileSuffixes are those of a segment's files, the .log file last.
 func FileSuffixes() []string {
@@ -72,7 +67,6 @@ func (s *Segment) Rewritten(next cluster.Offset, created, modified time.Time) *S
 	st := s.state()
 	s.Close()
 	fresh := newSegment(s.where, s.base)
-	fresh.version = fmt.Sprintf("#%d", rewrites.Add(1))
 	st.handle, st.sealed = nil, true
 	st.dataEnd, st.next = st.next, next
 	st.created, st.modified = created, modified

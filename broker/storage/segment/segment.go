@@ -32,23 +32,22 @@ const indexWriteBytes = 512 * OffsetEntryBytes
 type Where struct {
 	FS  disk.FS
 	Dir string
-	// Handles keeps the files of sealed segments open.
+	// Handles keeps the files open that are only read.
 	Handles *disk.HandleCache
 	// Reindexed, if set, is called after a segment's damaged indexes were rebuilt.
 	Reindexed func(base cluster.Offset, cause error)
 }
 
 // Segment is a .log file with its indexes. While it is written its indexes are
-// in memory and its file stays open; once it is sealed they are read from their
-// files, which the handle cache keeps open.
+// in memory; once it is sealed they are read from their files. The .log file is open from
+// a Write until CloseFile. All other reads go through the handle cache.
 type Segment struct {
 	where Where
 	base  cluster.Offset
 
 	logName, indexName, timeName, txnName string
-	// version tells the handles of a rewritten segment from those of the one whose
-	// name it has.
-	version string
+	// version tells its cached handles from those of an earlier segment of the same name.
+	version int64
 
 	removed, closed atomic.Bool
 	// reindexed says that a lookup has tried to make the indexes anew.
@@ -84,7 +83,7 @@ type Segment struct {
 
 // state holds the fields that a reader copies under the lock.
 type state struct {
-	// handle is the open .log file; nil once sealed and synced.
+	// handle is the .log file while it is open for writing.
 	handle *disk.Handle
 	sealed bool
 	bytes  int64
@@ -106,12 +105,15 @@ type state struct {
 	txnCount              int
 }
 
+// versions counts the segments, for Segment.version.
+var versions atomic.Int64
+
 func newSegment(w Where, base cluster.Offset) *Segment { return newSegmentNamed(w, base, "") }
 
 // newSegmentNamed is newSegment whose files' names end in a suffix.
 func newSegmentNamed(w Where, base cluster.Offset, suffix string) *Segment {
 	s := &Segment{
-		where: w, base: base,
+		where: w, base: base, version: versions.Add(1),
 		logName:   path.Join(w.Dir, Name(base, LogSuffix)+suffix),
 		indexName: path.Join(w.Dir, Name(base, IndexSuffix)+suffix),
 		timeName:  path.Join(w.Dir, Name(base, TimeIndexSuffix)+suffix),
@@ -254,13 +256,13 @@ func (s *Segment) open() *disk.Handle {
 	return s.mu.handle
 }
 
-// cached opens one of the sealed segment's files through the handle cache. A
+// cached opens one of the segment's files through the handle cache. A
 // segment that was removed in between leaves nothing in it.
 func (s *Segment) cached(name string) (*disk.Handle, error) {
 	if s.removed.Load() || s.closed.Load() {
 		return nil, ErrRemoved
 	}
-	h, err := s.where.Handles.GetAs(name+s.version, name)
+	h, err := s.where.Handles.Get(disk.HandleKey{Name: name, Version: s.version})
 	if s.removed.Load() || s.closed.Load() {
 		if err == nil {
 			h.Release()
@@ -272,7 +274,9 @@ func (s *Segment) cached(name string) (*disk.Handle, error) {
 }
 
 // drop makes the handle cache forget one of the segment's files.
-func (s *Segment) drop(name string) { s.where.Handles.Drop(name + s.version) }
+func (s *Segment) drop(name string) {
+	s.where.Handles.Drop(disk.HandleKey{Name: name, Version: s.version})
+}
 
 // Fits says whether an append of that many bytes up to that last offset can be
 // indexed: positions and relative offsets are 31 bits wide.
@@ -285,6 +289,25 @@ func (s *Segment) Fits(bytes int, last cluster.Offset) bool {
 func (s *Segment) IndexFull(limitBytes int) bool {
 	st := s.state()
 	return (st.indexCount+1)*OffsetEntryBytes > limitBytes || (st.timeCount+2)*TimeEntryBytes > limitBytes
+}
+
+// OpenFile opens the .log file for writing again after CloseFile.
+func (s *Segment) OpenFile() error {
+	s.mu.RLock()
+	open := s.mu.handle != nil
+	s.mu.RUnlock()
+	if open {
+		return nil
+	}
+	f, err := s.where.FS.Open(s.logName)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.mu.handle = disk.NewHandle(f, nil)
+	s.mu.Unlock()
+	s.drop(s.logName)
+	return nil
 }
 
 // Write writes whole batches at the end of the file, in one call, and nothing
@@ -441,7 +464,7 @@ func (s *Segment) Finish() error {
 }
 
 // Seal ends the segment: next is the base of the one that follows. The file
-// stays open until Synced.
+// stays open until CloseFile.
 func (s *Segment) Seal(next cluster.Offset) error {
 	if err := s.Finish(); err != nil {
 		return err
@@ -500,15 +523,15 @@ func syncFile(fs disk.FS, name string) error {
 	return errors.Join(f.SyncData(), f.Close())
 }
 
-// Synced gives up the sealed segment's open file: the handle cache opens it
-// again when it is read.
-func (s *Segment) Synced() {
+// CloseFile gives up the file that is open for writing. The caller has synced what it
+// wrote: Linux may forget a failed write-back once a file is closed.
+func (s *Segment) CloseFile() {
 	s.mu.Lock()
 	h := s.mu.handle
 	s.mu.handle = nil
 	s.mu.Unlock()
 	if h != nil {
-		h.Release()
+		s.where.Handles.Disown(h)
 	}
 }
 
@@ -516,7 +539,7 @@ func (s *Segment) Synced() {
 // the handle cache too: else they would keep the space of files that are removed.
 func (s *Segment) Close() {
 	s.closed.Store(true)
-	s.Synced()
+	s.CloseFile()
 	for _, name := range []string{s.logName, s.indexName, s.timeName, s.txnName} {
 		s.drop(name)
 	}

@@ -103,7 +103,7 @@ func TestLookupsWhileWrittenAndSealed(t *testing.T) {
 	require.Greater(t, len(index), 10)
 	require.NoError(t, s.Seal(5000))
 	requireLookups(t, s, headers)
-	s.Synced()
+	s.CloseFile()
 	requireLookups(t, s, headers)
 
 	again, err := OpenSealed(w, 1000, 5000, testInterval)
@@ -153,7 +153,7 @@ func TestBadIndexesAreFoundAndMadeAnew(t *testing.T) {
 				w := testWhere(t)
 				s, headers := write(t, w, 0, 600)
 				require.NoError(t, s.Seal(5000))
-				s.Synced()
+				s.CloseFile()
 				file := testDir + "/" + Name(0, suffix)
 				want, err := disk.ReadFile(w.FS, file)
 				require.NoError(t, err)
@@ -186,7 +186,7 @@ func TestIndexesThatLieAreNotBelieved(t *testing.T) {
 	w := testWhere(t)
 	s, headers := write(t, w, 0, 60)
 	require.NoError(t, s.Seal(5000))
-	s.Synced()
+	s.CloseFile()
 	file := testDir + "/" + Name(0, IndexSuffix)
 	good, err := disk.ReadFile(w.FS, file)
 	require.NoError(t, err)
@@ -194,7 +194,7 @@ func TestIndexesThatLieAreNotBelieved(t *testing.T) {
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x11
 		require.NoError(t, disk.WriteFileUnsynced(w.FS, file, bad))
-		w.Handles.Drop(file)
+		s.drop(file)
 		s, err := OpenSealed(w, 0, 5000, testInterval)
 		require.NoError(t, err)
 		for _, h := range headers {
@@ -280,7 +280,7 @@ func TestTruncateFiles(t *testing.T) {
 			s, headers := write(t, w, 0, 40)
 			if sealed {
 				require.NoError(t, s.Seal(5000))
-				s.Synced()
+				s.CloseFile()
 			}
 			require.NoError(t, s.TruncateFiles(headers[keep].Position, headers[keep].Base))
 			_, _, err := s.FindBatch(0)
@@ -428,7 +428,7 @@ func TestDump(t *testing.T) {
 	s, headers := write(t, w, 0, 40)
 	s.AddAborted(producerstate.AbortedTxn{ProducerID: 4, First: 2, Last: 9, LastStableOffset: 10})
 	require.NoError(t, s.Seal(5000))
-	s.Synced()
+	s.CloseFile()
 	m := producerstate.New(producerstate.Config{})
 	_, _, err := m.Update(recordbatchOf(11), time.UnixMilli(5))
 	require.NoError(t, err)

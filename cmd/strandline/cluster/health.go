@@ -115,7 +115,7 @@ func nodeTrouble(n report.Node) *Trouble {
 	case n.Unopened:
 		return &Trouble{
 			Cause:  fmt.Sprintf("node %d cannot open replicas that it should lead", n.ID),
-			Remedy: "Its log has the cause for each. If it lacks file descriptors, delete topics or raise `ulimit -n`.",
+			Remedy: "Its log has the cause for each. If it lacks file descriptors, raise `ulimit -n`.",
 		}
 	case len(n.Unreached) > 0:
 		return &Trouble{Cause: fmt.Sprintf("node %d: %s", n.ID, report.BrokenLinks(n.Unreached)), Remedy: "Check that link, and the broker's `advertised.listeners`."}

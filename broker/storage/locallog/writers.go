@@ -1,0 +1,186 @@
+package locallog
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+
+	"strandline/internal/disk"
+)
+
+const (
+	// closersMax bounds the logs that are synced at once to make room. A file system
+	// batches concurrent syncs.
+	closersMax = 32
+	// idleClosersMax bounds those that are synced at once because they are idle. No append
+	// waits for them, and more would delay the busy logs.
+	idleClosersMax = 4
+)
+
+// Writers bounds the logs that have their active segment open for writing. It syncs and closes
+// the file of an idle log, and near its limit the files that were opened first. The next append
+// opens the file again (L12).
+//
+// An append waits for a place only until syncs end, and a sync waits for no place. Give each
+// disk its own Writers, so that one that hangs delays no other.
+type Writers struct {
+	limit func() int
+
+	mu sync.Mutex
+	// busy and idle hold *Log, the oldest first. closing counts the logs that closers have
+	// taken from them.
+	busy, idle       list.List
+	closing, closers int
+	refusals         int         // syncs that a full disk or a lack of descriptors has prevented
+	room             sync.Cond   // a file has closed, or refusals has risen
+	check            *time.Timer // nil while no check for idle logs is planned
+}
+
+// place is a log's entry in Writers, whose lock guards it.
+type place struct {
+	in *list.List // nil: the log has no entry, or a closer has taken it
+	at *list.Element
+}
+
+// NewWriters returns Writers for at most limit() logs, which must be at least 1.
+func NewWriters(limit func() int) *Writers {
+	w := &Writers{limit: limit}
+	w.room.L = &w.mu
+	return w
+}
+
+// enter waits for a place and gives it to l. If syncs are refused meanwhile, l gets one
+// beyond the limit: the append that waits may be needed to free the disk.
+func (w *Writers) enter(l *Log) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for refusals := w.refusals; w.queuedLocked()+w.closing >= w.limit() && refusals == w.refusals; {
+		w.startCloserLocked()
+		w.room.Wait()
+	}
+	w.queueLocked(&w.busy, l)
+	w.startCloserLocked()
+	w.room.Signal() // the limit may have risen
+}
+
+// leave takes a closed log's place away.
+func (w *Writers) leave(l *Log) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l.place.remove()
+	w.room.Signal()
+}
+
+func (p *place) remove() {
+	if p.in != nil {
+		p.in.Remove(p.at)
+		*p = place{}
+	}
+}
+
+func (w *Writers) queuedLocked() int { return w.busy.Len() + w.idle.Len() }
+
+func (w *Writers) queueLocked(in *list.List, l *Log) {
+	l.place.remove()
+	l.place = place{in, in.PushBack(l)}
+	if w.check == nil {
+		w.check = time.AfterFunc(disk.IdleAfter, w.findIdle)
+	}
+}
+
+// findIdle passes the logs without an append since its last call to the closers.
+func (w *Writers) findIdle() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for e := w.busy.Front(); e != nil; {
+		l := e.Value.(*Log)
+		if e = e.Next(); !l.written.Swap(false) {
+			w.queueLocked(&w.idle, l)
+		}
+	}
+	if w.queuedLocked() == 0 {
+		w.check = nil
+		return
+	}
+	w.check.Reset(disk.IdleAfter)
+	w.startCloserLocked()
+}
+
+// closersWantedLocked keeps a sixteenth of the places free, so that appends seldom wait.
+func (w *Writers) closersWantedLocked() int {
+	if limit, queued := w.limit(), w.queuedLocked(); queued > 0 && queued >= limit-limit/16 {
+		return closersMax
+	}
+	if w.idle.Len() > 0 {
+		return idleClosersMax
+	}
+	return 0
+}
+
+func (w *Writers) startCloserLocked() {
+	if w.closers < w.closersWantedLocked() {
+		w.closers++
+		go w.runCloser()
+	}
+}
+
+func (w *Writers) runCloser() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	defer func() { w.closers-- }()
+	for w.closers <= w.closersWantedLocked() {
+		first := w.idle.Front()
+		if first == nil {
+			first = w.busy.Front()
+		}
+		l := first.Value.(*Log)
+		l.place.remove()
+		w.closing++
+		w.startCloserLocked()
+		w.mu.Unlock()
+		closed := l.closeActive()
+		w.mu.Lock()
+		w.closing--
+		if !closed && !l.closed.Load() { // the next append or check tries again
+			w.queueLocked(&w.busy, l)
+			w.refusals++
+			w.room.Broadcast()
+			return
+		}
+		w.room.Signal()
+	}
+}
+
+// holdPlace gives the log a place among the Writers, if it has none. The caller holds
+// l.writing.
+func (l *Log) holdPlace() {
+	if !l.written.Load() {
+		l.written.Store(true)
+	}
+	if !l.placed && l.config.Writers != nil {
+		l.config.Writers.enter(l)
+		l.placed = true
+	}
+}
+
+// closeActive syncs the log and closes the active segment's file. It returns false if the
+// sync was refused and can be repeated. A sync that fails takes the log offline, as any does.
+func (l *Log) closeActive() bool {
+	if l.config.OnSync != nil {
+		defer l.config.OnSync()
+	}
+	// Appends go on during the first sync. The second has work only if there were any.
+	err := l.Flush(context.Background())
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if err == nil {
+		err = l.Flush(context.Background())
+	}
+	if err != nil && l.usable() == nil {
+		return false
+	}
+	l.active().CloseFile()
+	l.placed = false
+	return true
+}

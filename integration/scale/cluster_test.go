@@ -1,0 +1,214 @@
+package scale
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+// TestMorePartitionsThanDescriptors is the short form of TestLifeOfALargeCluster.
+func TestMorePartitionsThanDescriptors(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts servers")
+	}
+	const openFiles = 256
+	c := limitedCluster(t, openFiles)
+	c.Start()
+	f := newFleet(t, c.Addrs(), 3, 100)
+	f.create()
+	f.awaitInSync(3)
+	f.write(f.all(), 30_000) // too large for a response's buffer, so it is sent from the file
+	f.read(f.all())
+	require.Zero(t, f.storageErrors)
+	for _, s := range c.Nodes {
+		require.NotContains(t, s.Log(), "level=ERROR")
+	}
+
+	c.KillAll()
+	c.Start()
+	f.awaitInSync(3)
+	f.read(f.all())
+}
+
+func limitedCluster(t *testing.T, openFiles int) *kit.Cluster {
+	c := kit.NewCluster(t, 3, nil)
+	for _, s := range c.Nodes {
+		s.LimitOpenFiles(openFiles)
+	}
+	return c
+}
+
+func setting(t *testing.T, name string, otherwise int) int {
+	n, err := strconv.Atoi(cmp.Or(os.Getenv(name), strconv.Itoa(otherwise)))
+	require.NoError(t, err, name)
+	return n
+}
+
+// TestLifeOfALargeCluster prints what SCALE_PARTITIONS partitions of three replicas cost three
+// brokers with 10,000 descriptors each. A topic has SCALE_PER_TOPIC partitions.
+func TestLifeOfALargeCluster(t *testing.T) {
+	kit.OnlyLong(t, "test-long-scale")
+	const openFiles = 10_000
+	c := limitedCluster(t, openFiles)
+	c.Start()
+	l := newLife(t, "Strandline", c.Addrs())
+	for _, s := range c.Nodes {
+		t.Log("profiles are at", s.Admin+"/debug/pprof/")
+		l.nodes = append(l.nodes, member{s, s.Running, func() { s.Signal(syscall.SIGTERM); <-s.Exited() }})
+	}
+	l.live()
+	for _, s := range c.Nodes {
+		require.NoError(t, s.AwaitReady(patience))
+	}
+	first := c.Node(1)
+	command := func(args string) {
+		_, said, code := first.CLI("", strings.Fields(args)...)
+		require.Zero(t, code, said)
+	}
+	l.step("`cluster status`", func() { command("cluster status") })
+	for _, page := range []string{"/metrics", "/", "/console/topics", "/console/topic?name=" + l.topic(0), "/console/tier"} {
+		l.step("`"+page+"`", func() {
+			code, text := first.Get(page)
+			require.Equal(t, http.StatusOK, code, text)
+		})
+	}
+
+	fourth := c.Add(map[string]string{"process.roles": "broker", "listeners": "PLAINTEXT://" + kit.FreeAddr(t)})
+	fourth.LimitOpenFiles(openFiles)
+	fourth.MustStart()
+	l.nodes = append(l.nodes, member{broker: fourth, running: fourth.Running})
+	l.step("drain of a broker", func() { command("cluster drain 3") })
+	l.read(l.all())
+}
+
+// TestLifeOfALargeKafkaCluster is the same for Apache Kafka, with all descriptors that the
+// machine allows.
+func TestLifeOfALargeKafkaCluster(t *testing.T) {
+	kit.OnlyLong(t, "test-long-scale")
+	var addrs []string
+	var nodes []member
+	for _, k := range kit.StartKafkaCluster(t, 3, "2G") {
+		running := func() bool { return syscall.Kill(k.Pid(), 0) == nil }
+		addrs, nodes = append(addrs, k.Addr), append(nodes, member{k, running, k.Stop})
+	}
+	l := newLife(t, "Apache Kafka "+kit.KafkaVersion, addrs)
+	l.nodes = nodes
+	l.live()
+}
+
+// member is a broker of a cluster.
+type member struct {
+	broker
+	running func() bool
+	stop    func()
+}
+
+// life takes a cluster through its steps and enters what they cost.
+type life struct {
+	*fleet
+	name  string
+	nodes []member
+	rows  *table
+}
+
+func newLife(t *testing.T, name string, addrs []string) *life {
+	perTopic := setting(t, "SCALE_PER_TOPIC", 50)
+	l := &life{fleet: newFleet(t, addrs, setting(t, "SCALE_PARTITIONS", 5000)/perTopic, perTopic), name: name, rows: newTable()}
+	t.Cleanup(func() { t.Log("\n" + l.rows.String()) })
+	return l
+}
+
+func (l *life) live() {
+	all := l.all()
+	var busy []partitionID
+	for some := range slices.Chunk(all, max(len(all)/1000, 1)) {
+		busy = append(busy, some[0])
+	}
+	l.step("creation, a topic at a time", func() { l.create(); l.awaitInSync(3) })
+	l.step("1,000 partitions written and read, 20 times", func() {
+		for range 20 {
+			l.write(busy, 1000)
+			l.read(busy)
+		}
+	})
+	l.step("a write to every partition", func() { l.write(all, 1000) })
+	l.step("a read of every partition", func() { l.read(all) })
+	l.put("KAFKA_STORAGE_ERROR answers", "%d", l.storageErrors)
+	l.rest("idle")
+
+	l.step("`kill -9` of a broker, until all have leaders", func() { l.nodes[2].Kill(); l.awaitInSync(2) })
+	l.write(busy, 1000)
+	l.step("its return, until all are in sync", func() { l.nodes[2].Spawn(); l.awaitInSync(3) })
+
+	began := time.Now()
+	stopping := kit.NewWorkers(l.t)
+	for _, n := range l.nodes {
+		stopping.Go(n.stop)
+	}
+	stopping.Wait()
+	l.put("SIGTERM to all three", "%.1f s", time.Since(began).Seconds())
+	l.step("their start, until all are in sync and read", func() {
+		for _, n := range l.nodes {
+			n.Spawn()
+		}
+		l.awaitInSync(3)
+		l.read(all)
+		l.awaitInSync(3)
+	})
+	l.rest("idle after the start")
+}
+
+func (l *life) put(row, format string, args ...any) {
+	l.rows.put(row, l.name, fmt.Sprintf(format, args...))
+	l.t.Logf("%s: %s: %s", time.Now().Format(time.TimeOnly), row, fmt.Sprintf(format, args...))
+}
+
+// processes describes the running brokers, by process id.
+func (l *life) processes() map[int]kit.Process {
+	all := map[int]kit.Process{}
+	for _, n := range l.nodes {
+		if n.running() {
+			all[n.Pid()] = kit.ProcessOf(l.t, n.Pid())
+		}
+	}
+	return all
+}
+
+// measure returns the time that work takes, and the CPU time of all brokers together.
+func (l *life) measure(work func()) (c cost) {
+	before, began := l.processes(), time.Now()
+	work()
+	c.wall = time.Since(began)
+	for pid, p := range l.processes() {
+		c.cpu += p.CPU - before[pid].CPU
+	}
+	return c
+}
+
+func (l *life) step(name string, work func()) { l.put(name, "%v", l.measure(work)) }
+
+// rest lets idle files close. It then enters the brokers' mean CPU load, and the most
+// memory and descriptors of any.
+func (l *life) rest(when string) {
+	<-time.After(time.Duration(setting(l.t.(*testing.T), "SCALE_SETTLE_SECONDS", 40)) * time.Second)
+	c := l.measure(func() { <-time.After(idle) })
+	var most kit.Process
+	for _, p := range l.processes() {
+		most.ResidentBytes, most.PeakResidentBytes = max(most.ResidentBytes, p.ResidentBytes), max(most.PeakResidentBytes, p.PeakResidentBytes)
+		most.Descriptors = max(most.Descriptors, p.Descriptors)
+	}
+	l.put(when+": CPU of a broker", "%.1f %%", 100*c.cpu.Seconds()/c.wall.Seconds()/float64(len(l.nodes)))
+	l.put(when+": resident memory, and its peak", "%d MB, %d MB", most.ResidentBytes/1e6, most.PeakResidentBytes/1e6)
+	l.put(when+": descriptors", "%d", most.Descriptors)
+}
