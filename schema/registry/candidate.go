@@ -1,0 +1,168 @@
+package registry
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strandline/schema/format"
+)
+
+// problemsMax bounds the reasons that a refusal gives.
+const problemsMax = 20
+
+// candidate is a schema from a client, parsed and in the form that the registry stores.
+type candidate struct {
+	Schema
+	parsed *format.Schema
+	// loose says that it equals every schema with the same normal form.
+	loose bool
+}
+
+func invalid(cause any) error { return Errorf(CodeInvalidSchema, "Invalid schema: %v", cause) }
+
+// prepare resolves the references of a client's schema, and parses it.
+func (s *State) prepare(subject string, in Schema, normalize, deleted bool) (candidate, error) {
+	c := candidate{Schema: Schema{Type: cmp.Or(in.Type, format.Avro), Text: in.Text, References: slices.Clone(in.References)}}
+	for i, ref := range c.References {
+		v, err := s.Version(ref.Subject, ref.Version, deleted)
+		if err != nil {
+			return c, invalid(fmt.Sprintf("the reference %q names version %d of the subject %q, which does not exist", ref.Name, ref.Version, ref.Subject))
+		}
+		c.References[i].Version, c.References[i].ID = v.Number, v.ID
+	}
+	var err error
+	if c.parsed, err = s.Parse(c.Schema); err != nil {
+		return c, invalid(err)
+	}
+	c.Text = c.parsed.Text()
+	if byDefault := s.Effective(subject).Normalize; normalize || byDefault != nil && *byDefault {
+		c.Text, c.loose = c.parsed.Normalized(), true
+		slices.SortStableFunc(c.References, byName)
+	} else if c.Type == format.Protobuf {
+		// A descriptor has lost the comments and the layout of its file.
+		_, err := base64.StdEncoding.DecodeString(in.Text)
+		c.loose = err == nil
+	}
+	return c, nil
+}
+
+func byName(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
+
+// Parse parses a schema with all that it refers to.
+func (s *State) Parse(schema Schema) (*format.Schema, error) {
+	source, err := s.source(schema, map[int]*format.Source{})
+	if err != nil {
+		return nil, err
+	}
+	return format.Parse(source)
+}
+
+// source builds each import once, so that a diamond of references does not grow exponentially.
+func (s *State) source(schema Schema, built map[int]*format.Source) (format.Source, error) {
+	out := format.Source{Type: schema.Type, Text: schema.Text}
+	for _, ref := range schema.References {
+		imported, begun := built[ref.ID]
+		if !begun && s.entries[ref.ID] != nil {
+			built[ref.ID] = nil
+			source, err := s.source(s.entries[ref.ID].Schema, built)
+			if err != nil {
+				return out, err
+			}
+			imported, built[ref.ID] = &source, &source
+		}
+		if imported == nil {
+			return out, fmt.Errorf("the schema %d of the reference %q was lost in a recovery", ref.ID, ref.Name)
+		}
+		out.Imports = append(out.Imports, format.Import{Name: ref.Name, Source: *imported})
+	}
+	return out, nil
+}
+
+// find returns the highest of the versions that has the candidate's schema.
+func (s *State) find(c candidate, versions []Version) (Version, bool) {
+	ids := s.byDigest[c.digest()]
+	for _, v := range slices.Backward(versions) {
+		if slices.Contains(ids, v.ID) {
+			return v, true
+		}
+	}
+	if !c.loose {
+		return Version{}, false
+	}
+	sorted := func(refs []Reference) []Reference { return slices.SortedStableFunc(slices.Values(refs), byName) }
+	normal := c.parsed.Normalized()
+	for _, v := range slices.Backward(versions) {
+		if old := s.Schema(v.ID); old.Type == c.Type && slices.Equal(sorted(old.References), sorted(c.References)) {
+			if parsed, err := s.Parse(old); err == nil && parsed.Normalized() == normal {
+				return v, true
+			}
+		}
+	}
+	return Version{}, false
+}
+
+// Lookup returns the version of a subject that has a schema.
+func (s *State) Lookup(subject string, in Schema, normalize, deleted bool) (Version, error) {
+	versions, err := s.Versions(subject, deleted)
+	if err != nil {
+		return Version{}, err
+	}
+	c, err := s.prepare(subject, in, normalize, true)
+	if err != nil {
+		return Version{}, err
+	}
+	if v, found := s.find(c, versions); found {
+		return v, nil
+	}
+	return Version{}, Errorf(CodeNoSchema, "Schema not found")
+}
+
+// Check returns why a schema is incompatible with a version, under the subject's level.
+// With the number 0, it checks as a registration would.
+func (s *State) Check(subject string, number int, in Schema, normalize bool) ([]string, error) {
+	versions := copies(s.subjects[subject], false)
+	if number != 0 && (number != Latest || versions != nil) {
+		v, err := s.Version(subject, number, false)
+		if err != nil {
+			return nil, Errorf(CodeNoVersion, "Version %d not found.", number)
+		}
+		versions = []Version{v}
+	}
+	c, err := s.prepare(subject, in, normalize, false)
+	if err != nil {
+		return nil, err
+	}
+	return s.problems(c, s.Effective(subject).Level, versions), nil
+}
+
+// problems compares a candidate with the last of the versions, or with all under a transitive
+// level. It returns the problems with the highest version that has any.
+func (s *State) problems(c candidate, level Level, versions []Version) (out []string) {
+	for _, v := range slices.Backward(versions) {
+		if level == "NONE" {
+			break
+		}
+		old, err := s.Parse(s.Schema(v.ID))
+		if err != nil {
+			return []string{fmt.Sprintf("version %d does not parse: %v", v.Number, err)}
+		}
+		note := func(what string, reader, writer *format.Schema) {
+			for _, p := range format.Incompatibilities(reader, writer) {
+				out = append(out, fmt.Sprintf(what+": %s", v.Number, p))
+			}
+		}
+		if level.has("BACKWARD") {
+			note("the new schema cannot read records of version %d", c.parsed, old)
+		}
+		if level.has("FORWARD") {
+			note("version %d cannot read records of the new schema", old, c.parsed)
+		}
+		if out != nil || !level.transitive() {
+			break
+		}
+	}
+	return out[:min(len(out), problemsMax)]
+}

@@ -1,0 +1,160 @@
+package registry
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+)
+
+// world is a registry with its log, of which the store has a prefix.
+type world struct {
+	t     testing.TB
+	log   [][]byte
+	state *State
+	tier  Tier
+}
+
+func newWorld(t testing.TB) *world { return &world{t: t, state: New(), tier: Tier{Used: true}} }
+
+func (w *world) change(c Change) (Outcome, error) {
+	for {
+		d, err := w.state.Decide(c, w.tier)
+		if err == nil && d.Record != nil {
+			value, _ := json.Marshal(d.Record)
+			require.NoError(w.t, w.state.Apply(cluster.Offset(len(w.log)), value))
+			w.log = append(w.log, value)
+		}
+		if err != nil || !d.Again {
+			return d.Outcome, err
+		}
+	}
+}
+
+func (w *world) upload() { w.tier.Stored = cluster.Offset(len(w.log)) }
+
+func (w *world) replay() {
+	w.state = New()
+	for offset, value := range w.log {
+		require.NoError(w.t, w.state.Apply(cluster.Offset(offset), value))
+	}
+}
+
+// lose keeps only what the store has.
+func (w *world) lose() {
+	w.log, w.tier.LocalStart = w.log[:w.tier.Stored], w.tier.Stored
+	w.replay()
+}
+
+func numbered(n int) Change {
+	return Change{Op: Register, Subject: fmt.Sprint("s", n), Schema: Schema{Text: fmt.Sprintf(`{"type":"fixed","name":"f","size":%d}`, n+1)}}
+}
+
+func TestAnIDNeverGetsASecondMeaning(t *testing.T) {
+	for seed := range uint64(50) {
+		w, rng, meanings := newWorld(t), rand.New(rand.NewPCG(seed, 0)), map[int]string{}
+		for range 400 {
+			c := numbered(rng.IntN(60))
+			switch rng.IntN(12) {
+			case 0, 1:
+				w.upload()
+			case 2:
+				w.lose()
+			case 3:
+				w.replay()
+			case 4:
+				_, _ = w.change(Change{Op: DeleteSubject, Subject: c.Subject})
+				_, _ = w.change(Change{Op: DeleteSubject, Subject: c.Subject, Permanent: true})
+			default:
+				out, err := w.change(c)
+				if errors.Is(err, ErrNotStored) {
+					continue
+				}
+				require.NoError(t, err)
+				if former, used := meanings[out.ID]; used {
+					require.Equal(t, former, c.Schema.Text, "seed %d, id %d", seed, out.ID)
+				}
+				meanings[out.ID] = c.Schema.Text
+			}
+		}
+		require.Greater(t, len(meanings), 30, "seed %d", seed)
+	}
+}
+
+func TestRegistrationsGoOnWhileTheStoreIsDown(t *testing.T) {
+	w := newWorld(t)
+	_, err := w.change(numbered(0))
+	require.ErrorIs(t, err, ErrNotStored)
+	w.upload()
+	for n := range 2 * idsAhead {
+		out, err := w.change(numbered(n))
+		require.NoError(t, err)
+		require.Equal(t, n+1, out.ID)
+	}
+	_, err = w.change(numbered(2 * idsAhead))
+	require.ErrorIs(t, err, ErrNotStored)
+}
+
+func TestAnImportedIDIsReservedToo(t *testing.T) {
+	w, c := newWorld(t), numbered(0)
+	_, err := w.change(Change{Op: SetMode, Subject: c.Subject, Settings: Settings{Mode: Import}})
+	require.NoError(t, err)
+	c.ID = 100_000
+	_, err = w.change(c)
+	require.ErrorIs(t, err, ErrNotStored)
+	w.upload()
+	_, err = w.change(c)
+	require.NoError(t, err)
+	w.lose()
+	_, err = w.change(numbered(1))
+	require.ErrorIs(t, err, ErrNotStored)
+	w.upload()
+	out, err := w.change(numbered(1))
+	require.NoError(t, err)
+	require.Greater(t, out.ID, c.ID)
+}
+
+// The records of FORMAT.md, as the first release with a registry wrote them.
+func TestStoredRecordsReplay(t *testing.T) {
+	w := newWorld(t)
+	for _, value := range []string{
+		`{"kind":"reserve","limit":2001}`,
+		`{"kind":"version","subject":"a","version":1,"id":1,"schema":{"schemaType":"AVRO","schema":"\"int\""}}`,
+		`{"kind":"version","subject":"b","version":1,"id":2,"schema":{"schemaType":"AVRO","schema":"\"long\"","references":[{"name":"n","subject":"a","version":1,"id":1}]}}`,
+		`{"kind":"version","subject":"b","version":2,"id":1,"schema":{"schemaType":"AVRO","schema":"\"int\""}}`,
+		`{"kind":"delete","subject":"b","drops":[1,2]}`,
+		`{"kind":"purge","subject":"b","drops":[2]}`,
+		`{"kind":"settings","subject":"a","settings":{"compatibility":"FULL","mode":"READONLY"}}`,
+		`{"kind":"reserve","first":2001,"limit":4001}`,
+	} {
+		w.log = append(w.log, []byte(value))
+	}
+	w.replay()
+	w.upload()
+	require.Equal(t, []Version{{"b", 1, 2, true}}, w.state.Referrers(Version{"a", 1, 1, false}, true))
+	require.Equal(t, []Version{{"a", 1, 1, false}}, w.state.Uses(1, true))
+	require.Equal(t, Settings{Level: "FULL", Mode: readOnly}, w.state.Effective("a"))
+	out, err := w.change(numbered(0))
+	require.NoError(t, err)
+	require.Equal(t, 2001, out.ID)
+	require.ErrorContains(t, w.state.Apply(9, []byte(`{"kind":"later"}`)), "upgrade this broker")
+}
+
+func BenchmarkReplayOf10000Schemas(b *testing.B) {
+	w := newWorld(b)
+	w.tier.Used = false
+	for n := range 10_000 {
+		c := numbered(n)
+		c.Schema.Text = fmt.Sprintf(`{"type":"fixed","name":"f","size":%d,"doc":"%01000d"}`, n+1, 0)
+		_, err := w.change(c)
+		require.NoError(b, err)
+	}
+	for b.Loop() {
+		w.replay()
+	}
+}

@@ -1,0 +1,71 @@
+package registry
+
+import (
+	"maps"
+	"slices"
+)
+
+// Latest stands for a subject's highest version.
+const Latest = -1
+
+// Subjects returns the names in order. With deleted, soft-deleted versions count; so in all queries.
+func (s *State) Subjects(deleted bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.subjects)), func(name string) bool {
+		return !deleted && !slices.ContainsFunc(s.subjects[name], func(v *Version) bool { return !v.Deleted })
+	})
+}
+
+func copies(versions []*Version, deleted bool) (out []Version) {
+	for _, v := range versions {
+		if deleted || !v.Deleted {
+			out = append(out, *v)
+		}
+	}
+	return out
+}
+
+// Versions returns at least one version, in order.
+func (s *State) Versions(subject string, deleted bool) ([]Version, error) {
+	if out := copies(s.subjects[subject], deleted); out != nil {
+		return out, nil
+	}
+	return nil, noSubject(subject)
+}
+
+// Version returns a version by its number, or the Latest.
+func (s *State) Version(subject string, number int, deleted bool) (Version, error) {
+	if at, found := s.search(subject, number); found && (deleted || !s.subjects[subject][at].Deleted) {
+		return *s.subjects[subject][at], nil
+	}
+	all, err := s.Versions(subject, deleted)
+	switch {
+	case err != nil:
+		return Version{}, err
+	case number == Latest:
+		return all[len(all)-1], nil
+	}
+	return Version{}, Errorf(CodeNoVersion, "Version %d not found.", number)
+}
+
+// Uses returns the versions that have an id.
+func (s *State) Uses(id int, deleted bool) []Version {
+	if e := s.entries[id]; e != nil {
+		return copies(e.versions, deleted)
+	}
+	return nil
+}
+
+// Schema returns the meaning of an id that a Version has. The caller may not change it.
+func (s *State) Schema(id int) Schema { return s.entries[id].Schema }
+
+// Referrers returns the versions that refer to v.
+func (s *State) Referrers(v Version, deleted bool) (out []Version) {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(s.entries[v.ID].referrers))) {
+		if slices.ContainsFunc(s.entries[id].References, func(r Reference) bool {
+			return r.Subject == v.Subject && r.Version == v.Number && r.ID == v.ID
+		}) {
+			out = append(out, s.Uses(id, deleted)...)
+		}
+	}
+	return out
+}

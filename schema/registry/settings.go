@@ -1,0 +1,114 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// Level is a compatibility level.
+type Level string
+
+var levels = []Level{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
+
+func (l Level) has(prefix string) bool {
+	return strings.HasPrefix(string(l), prefix) || strings.HasPrefix(string(l), "FULL")
+}
+
+func (l Level) transitive() bool { return strings.HasSuffix(string(l), "_TRANSITIVE") }
+
+// Mode says which changes a subject takes.
+type Mode string
+
+// The modes. The registry's readOnlyOverride beats the mode of every subject.
+const (
+	readWrite        Mode = "READWRITE"
+	readOnly         Mode = "READONLY"
+	readOnlyOverride Mode = "READONLY_OVERRIDE"
+	Import           Mode = "IMPORT"
+)
+
+// Effective returns the settings in force for a subject, or for the registry if it is "".
+func (s *State) Effective(subject string) Settings {
+	own, global := s.settings[subject], s.settings[""]
+	if global.Mode == readOnlyOverride {
+		own.Mode = readOnlyOverride
+	}
+	return Settings{
+		Level: cmp.Or(own.Level, global.Level, "BACKWARD"), Normalize: cmp.Or(own.Normalize, global.Normalize),
+		Mode: cmp.Or(own.Mode, global.Mode, readWrite),
+	}
+}
+
+// Config returns the settings in force. Unless inherit is set, a subject must have a config of its own.
+func (s *State) Config(subject string, inherit bool) (Settings, error) {
+	if own := s.settings[subject]; subject != "" && !inherit && own.Level == "" && own.Normalize == nil {
+		return Settings{}, Errorf(codeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured", subject)
+	}
+	return s.Effective(subject), nil
+}
+
+// Mode is Config for the mode.
+func (s *State) Mode(subject string, inherit bool) (Settings, error) {
+	if subject != "" && !inherit && s.settings[subject].Mode == "" {
+		return Settings{}, Errorf(codeNoSubjectMode, "Subject '%s' does not have subject-level mode configured", subject)
+	}
+	return s.Effective(subject), nil
+}
+
+func (s *State) writable(subject string) error {
+	if mode := s.Effective(subject).Mode; mode == readOnly || mode == readOnlyOverride {
+		return Errorf(CodeNotPermitted, "Subject %s is in read-only mode", cmp.Or(subject, "null"))
+	}
+	return nil
+}
+
+func (s *State) setConfig(c Change) (Decision, error) {
+	level := Level(strings.ToUpper(string(c.Settings.Level)))
+	if !slices.Contains(levels, level) && (level != "" || c.Settings.Normalize == nil) {
+		return Decision{}, Errorf(CodeInvalidLevel,
+			"Invalid compatibility level. Valid values are none, backward, forward, full, backward_transitive, forward_transitive, and full_transitive")
+	}
+	own := s.settings[c.Subject]
+	own.Level, own.Normalize = cmp.Or(level, own.Level), cmp.Or(c.Settings.Normalize, own.Normalize)
+	return s.replace(c.Subject, own, Settings{Level: level, Normalize: c.Settings.Normalize}), s.writable(c.Subject)
+}
+
+func (s *State) clearConfig(c Change) (Decision, error) {
+	before, err := s.Config(c.Subject, false)
+	if err != nil {
+		return Decision{}, noSubject(c.Subject)
+	}
+	return s.replace(c.Subject, Settings{Mode: s.settings[c.Subject].Mode}, before), s.writable(c.Subject)
+}
+
+func (s *State) setMode(c Change) (Decision, error) {
+	own := s.settings[c.Subject]
+	own.Mode = Mode(strings.ToUpper(string(c.Settings.Mode)))
+	if !slices.Contains([]Mode{readWrite, readOnly, readOnlyOverride, Import}, own.Mode) {
+		return Decision{}, Errorf(codeInvalidMode, "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT.")
+	}
+	if own.Mode == Import && s.Effective(c.Subject).Mode != Import && !c.Force &&
+		slices.ContainsFunc(s.Subjects(false), func(name string) bool { return c.Subject == "" || name == c.Subject }) {
+		return Decision{}, Errorf(CodeNotPermitted, "Cannot import since found existing subjects")
+	}
+	return s.replace(c.Subject, own, Settings{Mode: own.Mode}), nil
+}
+
+func (s *State) clearMode(c Change) (Decision, error) {
+	before, err := s.Mode(c.Subject, false)
+	if err != nil {
+		return Decision{}, noSubject(c.Subject)
+	}
+	own := s.settings[c.Subject]
+	own.Mode = ""
+	return s.replace(c.Subject, own, before), nil
+}
+
+func (s *State) replace(subject string, own, answer Settings) Decision {
+	d := Decision{Outcome: Outcome{Settings: answer}}
+	if own != s.settings[subject] {
+		d.Record = &Record{Kind: kindSettings, Subject: subject, Settings: own}
+	}
+	return d
+}

@@ -1,0 +1,163 @@
+package registry
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"strandline/internal/cluster"
+	"strandline/schema/format"
+)
+
+// Schema is the meaning of an id.
+type Schema struct {
+	Type       format.Type `json:"schemaType,omitempty"`
+	Text       string      `json:"schema"`
+	References []Reference `json:"references,omitempty"`
+}
+
+// Reference names a version that a schema imports. The registry fills in ID.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
+	ID      int    `json:"id,omitempty"`
+}
+
+type digest [sha256.Size]byte
+
+func (s Schema) digest() digest {
+	h := sha256.New()
+	_, _ = fmt.Fprintf(h, "%s %#v %s", s.Type, append([]Reference{}, s.References...), s.Text)
+	return digest(h.Sum(nil))
+}
+
+// Version is one version of a subject.
+type Version struct {
+	Subject string
+	Number  int
+	ID      int
+	Deleted bool // softly
+}
+
+// Settings are those of a subject or of the registry. A zero field is inherited.
+type Settings struct {
+	Level     Level `json:"compatibility,omitempty"`
+	Normalize *bool `json:"normalize,omitempty"`
+	Mode      Mode  `json:"mode,omitempty"`
+}
+
+// Record is one entry of the log. FORMAT.md has its kinds.
+type Record struct {
+	Kind     string   `json:"kind"`
+	Subject  string   `json:"subject,omitempty"`
+	Version  int      `json:"version,omitempty"`
+	ID       int      `json:"id,omitempty"`
+	Schema   Schema   `json:"schema,omitzero"`
+	Drops    []int    `json:"drops,omitempty"`
+	Whole    bool     `json:"whole,omitempty"`
+	Settings Settings `json:"settings,omitzero"`
+	First    int      `json:"first,omitempty"`
+	Limit    int      `json:"limit,omitempty"`
+}
+
+const (
+	kindVersion  = "version"
+	kindDelete   = "delete"
+	kindPurge    = "purge"
+	kindSettings = "settings"
+	kindReserve  = "reserve"
+)
+
+// entry is an id. It outlives its versions (R2).
+type entry struct {
+	Schema
+	versions  []*Version
+	referrers []int // the ids that refer to this one
+}
+
+// State is the registry after a prefix of its log. It is not safe for concurrent changes.
+type State struct {
+	subjects map[string][]*Version // by number; none is empty
+	entries  map[int]*entry
+	byDigest map[digest][]int // an import can give one schema several ids
+	settings map[string]Settings
+	ids      ids
+}
+
+// New returns the state of an empty log.
+func New() *State {
+	return &State{
+		subjects: map[string][]*Version{}, entries: map[int]*entry{}, byDigest: map[digest][]int{}, settings: map[string]Settings{},
+		ids: ids{next: 1},
+	}
+}
+
+// Apply replays the value of the record at an offset. After an error the state is unchanged.
+func (s *State) Apply(offset cluster.Offset, value []byte) error {
+	var r Record
+	if err := json.Unmarshal(value, &r); err != nil {
+		return fmt.Errorf("the record at offset %d is no record of the registry: %w", offset, err)
+	}
+	switch r.Kind {
+	case kindVersion:
+		s.remove(r.Subject, append(r.Drops, r.Version))
+		s.add(r)
+	case kindDelete:
+		for _, v := range s.subjects[r.Subject] {
+			v.Deleted = v.Deleted || slices.Contains(r.Drops, v.Number)
+		}
+	case kindPurge:
+		s.remove(r.Subject, r.Drops)
+		if r.Whole {
+			delete(s.settings, r.Subject)
+		}
+	case kindSettings:
+		s.settings[r.Subject] = r.Settings
+	case kindReserve:
+		s.ids.reserve(offset, r)
+	default:
+		return fmt.Errorf("the record at offset %d has the kind %q of a later release; upgrade this broker", offset, r.Kind)
+	}
+	return nil
+}
+
+func (s *State) add(r Record) {
+	e := s.entries[r.ID]
+	if e == nil {
+		e = &entry{Schema: r.Schema}
+		d := r.Schema.digest()
+		s.entries[r.ID], s.byDigest[d] = e, append(s.byDigest[d], r.ID)
+		for _, ref := range r.Schema.References {
+			if target := s.entries[ref.ID]; target != nil {
+				target.referrers = append(target.referrers, r.ID)
+			}
+		}
+	}
+	v := &Version{Subject: r.Subject, Number: r.Version, ID: r.ID}
+	at, _ := s.search(r.Subject, r.Version)
+	s.subjects[r.Subject] = slices.Insert(s.subjects[r.Subject], at, v)
+	e.versions = append(e.versions, v)
+	s.ids.next = max(s.ids.next, r.ID+1)
+}
+
+func (s *State) search(subject string, number int) (int, bool) {
+	return slices.BinarySearchFunc(s.subjects[subject], number, func(v *Version, n int) int { return cmp.Compare(v.Number, n) })
+}
+
+func (s *State) remove(subject string, numbers []int) {
+	for _, n := range numbers {
+		at, found := s.search(subject, n)
+		if !found {
+			continue
+		}
+		v := s.subjects[subject][at]
+		e := s.entries[v.ID]
+		e.versions = slices.DeleteFunc(e.versions, func(other *Version) bool { return other == v })
+		if s.subjects[subject] = slices.Delete(s.subjects[subject], at, at+1); len(s.subjects[subject]) == 0 {
+			delete(s.subjects, subject)
+		}
+	}
+}
