@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strandline/broker/txn"
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -37,6 +38,13 @@ func transactionsTopicFor(img *image.Image, b config.Broker) request.NewTopic {
 		t.Configs["min.insync.replicas"] = strconv.Itoa(int(b.Transactions.MinISR))
 	}
 	return t
+}
+
+// SchemasTopicFor describes the topic of the schema registry. It is replicated like the offsets topic.
+func SchemasTopicFor(img *image.Image, b config.Broker, tiered bool) request.NewTopic {
+	return request.NewTopic{
+		Name: cluster.SchemasTopic, Partitions: 1, Replication: groupsTopicFor(img, b).Replication, Internal: true, Configs: config.SchemasTopicConfigs(tiered),
+	}
 }
 
 func internalTopic(name string, partitions, segmentBytes int32) request.NewTopic {

@@ -19,7 +19,7 @@ func (r *Reporter) backupOf(q Query, rows []report.TierPartition, answers map[cl
 		}
 	}
 	for t := range q.img.Topics() {
-		if t.Internal || !q.wants(t) {
+		if cluster.CoordinatorTopic(t.Name) || !q.wants(t) {
 			continue
 		}
 		if why := backup.Unbounded(r.topicConfig(t)); why != "" {

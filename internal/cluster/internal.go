@@ -3,9 +3,16 @@ package cluster
 // TransactionsTopic is the internal topic that stores transactional ids.
 const TransactionsTopic = "__transaction_state"
 
-// InternalTopic says whether a name is one that Apache Kafka keeps for topics in
-// which brokers have their own state.
-func InternalTopic(name string) bool {
+// SchemasTopic is the internal topic of the schema registry. It is tiered and recovered
+// like the topics of clients.
+const SchemasTopic = "_strandline_schemas"
+
+// InternalTopic says whether a name is kept for a topic in which brokers have their own state.
+func InternalTopic(name string) bool { return CoordinatorTopic(name) || name == SchemasTopic }
+
+// CoordinatorTopic says whether a name is that of one of Apache Kafka's internal topics.
+// They are compacted, and never in the store.
+func CoordinatorTopic(name string) bool {
 	switch name {
 	case "__consumer_offsets", TransactionsTopic, "__share_group_state":
 		return true

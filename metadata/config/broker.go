@@ -32,6 +32,7 @@ type Broker struct {
 	AdminToken      string
 	AdminPrincipals []string // with super.users
 	Console         Console
+	SchemaRegistry  SchemaRegistry
 	// BootstrapServers is controller.quorum.bootstrap.servers, as host:port. It is
 	// empty unless it names another node.
 	BootstrapServers []string

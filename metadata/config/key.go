@@ -109,7 +109,7 @@ func keyErr(key, format string, args ...any) error {
 
 var (
 	topicTable  = table(TopicScope, topicKeys())
-	brokerTable = table(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), movementKeys(), ignoredKeys(), unsafeKeys())
+	brokerTable = table(BrokerScope, brokerKeys(), authorizerKeys(), nodeKeys(), connectionKeys(), quotaKeys(), tlsKeys(), consoleKeys(), schemaRegistryKeys(), saslKeys(), storeKeys(), bucketKeys(), zoneKeys(), PriceKeys(), cleanerKeys(), throttleKeys(), groupBrokerKeys(), shareBrokerKeys(), streamsBrokerKeys(), offsetsTopicKeys(), transactionKeys(), leaderBalanceKeys(), movementKeys(), ignoredKeys(), unsafeKeys())
 	groupTable  = table(GroupScope, groupKeys())
 )
 

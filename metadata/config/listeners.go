@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -84,12 +83,8 @@ func listeners(b *Broker, v values) error {
 	if err := interBroker(b, v); err != nil {
 		return err
 	}
-	b.AdminListeners = v.list("admin.listeners")
-	for _, a := range b.AdminListeners {
-		u, err := url.Parse(a)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.Port() == "" || strings.Trim(u.Path, "/") != "" {
-			return keyErr("admin.listeners", "admin.listeners: %q is not of the form http://host:port or https://host:port", a)
-		}
+	if b.AdminListeners, err = httpAddresses(v, "admin.listeners"); err != nil {
+		return err
 	}
 	if err := console(b, v); err != nil {
 		return err

@@ -139,6 +139,9 @@ func tlsListeners(b *Broker, v values) error {
 	if err := adminSecurity(b, v); err != nil {
 		return err
 	}
+	if err := schemaRegistry(b, v); err != nil {
+		return err
+	}
 	if len(b.TLS) > 0 || b.Secured() {
 		return nil
 	}
@@ -175,7 +178,7 @@ func adminSecurity(b *Broker, v values) error {
 			b.AdminPrincipals = append(b.AdminPrincipals, principal)
 		}
 	}
-	if !slices.ContainsFunc(b.AdminListeners, func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }) {
+	if !anyHTTPS(b.AdminListeners) {
 		if v.text("admin.principals") != "" {
 			return keyErr("admin.principals", "admin.principals needs an https address in admin.listeners")
 		}

@@ -111,6 +111,9 @@ func (c *Controller) alterTopic(a request.AlterConfig) ([]command.Record, error)
 	if err != nil {
 		return nil, err
 	}
+	if err := checkSchemasConfigs(t, diff); err != nil {
+		return nil, err
+	}
 	if err := c.checkStaysTiered(t, after, a.LocalStarts); err != nil {
 		return nil, err
 	}

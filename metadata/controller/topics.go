@@ -89,6 +89,10 @@ func (c *Controller) createTopic(
 	if out.Err = c.checkNewName(nt.Name, unified); out.Err != nil {
 		return nil
 	}
+	if nt.Name == cluster.SchemasTopic && !nt.Internal {
+		out.Err = request.Refuse(request.ErrInvalidTopicName, "The name %s is kept for the schema registry.", nt.Name)
+		return nil
+	}
 	internal := nt.Internal || cluster.InternalTopic(nt.Name)
 	nt.Configs = withWritePath(c, nt, internal)
 	layers := c.layers(nt.Configs, false)
@@ -213,6 +217,8 @@ func (c *Controller) deleteTopics(r request.DeleteTopics) (request.Result, error
 		case err != nil:
 		case !c.cfg.Broker.DeleteTopicEnable:
 			result.Errs[n] = request.Refuse(request.ErrTopicDeletionDisabled, "Topic deletion is disabled.")
+		case holdsSchemas(t):
+			result.Errs[n] = request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, and cannot be deleted.", t.Name)
 		case t.Hold != cluster.NoHold:
 			result.Errs[n] = request.Refuse(request.ErrInvalidRequest, "Topic %s was recovered, and cannot be deleted before `strandline tier resume`.", t.Name)
 		case seen[t.ID] > 1 && ref.Name != "":
@@ -282,6 +288,9 @@ func (c *Controller) morePartitions(mp request.MorePartitions, load *load) ([]co
 	t, err := c.findTopic(request.TopicRef{Name: mp.Name})
 	if err != nil || mp.Name == "" {
 		return nil, request.Refuse(request.ErrUnknownTopic, "This server does not host this topic-partition.")
+	}
+	if holdsSchemas(t) {
+		return nil, request.Refuse(request.ErrInvalidTopicName, "%s holds the schema registry, which needs exactly one partition.", t.Name)
 	}
 	have := int32(len(t.Partitions))
 	if mp.Total == have {

@@ -38,7 +38,7 @@ func Describe(img *image.Image, b config.Broker) *Snapshot {
 		}
 	}
 	for t := range img.Topics() {
-		if !t.Internal {
+		if !cluster.CoordinatorTopic(t.Name) {
 			s.Topics = append(s.Topics, topicOf(t, inherited))
 		}
 	}

@@ -148,7 +148,7 @@ func (f *Flushes) run(id string) *flush {
 
 func (run *flush) plan(k *Keeper, only string) error {
 	img := k.cfg.Image()
-	if t, ok := img.Topic(only); only != "" && (!ok || t.Internal) {
+	if t, ok := img.Topic(only); only != "" && (!ok || cluster.CoordinatorTopic(t.Name)) {
 		return fmt.Errorf("there is no topic %q to flush; see `strandline topic list`", only)
 	}
 	for t := range img.Topics() {
@@ -158,7 +158,8 @@ func (run *flush) plan(k *Keeper, only string) error {
 			for i := range t.Partitions {
 				run.open = append(run.open, Item{Series: Series(i)})
 			}
-		case t.Internal || only != "" && t.Name != only:
+		case cluster.CoordinatorTopic(t.Name):
+		case only != "" && t.Name != only && (t.Name != cluster.SchemasTopic || why != ""): // a topic's records need their schemas
 		case why != "":
 			run.state.NotCovered = append(run.state.NotCovered, Gap{Topic: t.Name, Partition: -1, Reason: why})
 		default:

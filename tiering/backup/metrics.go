@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"strandline/internal/cluster"
 	"strandline/metadata/config"
 )
 
@@ -30,7 +31,7 @@ func (k *Keeper) Collectors() []prometheus.Collector {
 				return 0
 			}
 			for t := range img.Topics() {
-				if !t.Internal && Unbounded(config.EffectiveTopic(k.layers(img, t))) != "" {
+				if !cluster.CoordinatorTopic(t.Name) && Unbounded(config.EffectiveTopic(k.layers(img, t))) != "" {
 					count++
 				}
 			}

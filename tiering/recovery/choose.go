@@ -137,12 +137,12 @@ func (p *planner) choose() {
 		p.plan.known = append(p.plan.known, t.Name)
 		holder, chosen := names[t.Name], false
 		switch {
-		case cluster.InternalTopic(t.Name):
+		case cluster.CoordinatorTopic(t.Name):
 		case t.Name == "":
 			p.lose(nil, "the topic with the id %s is lost: none of its objects can be read", t.ID)
 		case t.existing != nil:
 			names[t.Name] = t
-			chosen = t.existing.Hold == cluster.HoldOffline || t.ahead && (len(p.Names) == 0 || p.named(t))
+			chosen = t.existing.Hold == cluster.HoldOffline || t.ahead && (len(p.Names) == 0 || p.named(t) || t.Name == cluster.SchemasTopic)
 		case !p.wanted(t):
 		case holder == nil:
 			names[t.Name], chosen = t, true
@@ -169,7 +169,12 @@ func (p *planner) choose() {
 // well need that other topic, and must still be able to recover the rest.
 func (p *planner) nameInUse(t *foundTopic) {
 	remedy := fmt.Sprintf("if that one may go, stop its clients and run `strandline topic delete %s`", t.Name)
+	const schemas = "the schemas in the store do not return, because this cluster has registered others under their ids; to get them, recover into an empty cluster"
 	switch {
+	case t.Name == cluster.SchemasTopic && p.inherits && len(p.survey.topics[t.ID]) > 0:
+		p.lose(nil, schemas)
+	case t.Name == cluster.SchemasTopic:
+		p.warn(schemas)
 	case !p.everything || p.plan.TakesOverFrom != "" || !p.img.RestWaits():
 		p.obstruct("the name %s is in use by another topic; %s", t.Name, remedy)
 	case len(p.survey.topics[t.ID]) == 0:
@@ -192,6 +197,8 @@ func (p *planner) wanted(t *foundTopic) bool {
 	switch {
 	case t.deletedMs != 0:
 		return p.named(t) && p.now.Sub(time.UnixMilli(t.deletedMs)) < p.window
+	case t.Name == cluster.SchemasTopic && stored: // any topic may need it, and an empty registry would use its ids again
+		return true
 	case p.named(t):
 		return stored || p.listed(t)
 	case p.inherits && p.owed(t):

@@ -61,6 +61,9 @@ func (p *planner) planConfigs(t *foundTopic) (replication int, diffs []Differenc
 	}
 	own := overlaid(t.own, nil)
 	maps.DeleteFunc(own, func(key, _ string) bool { return neverCarried(key) != "" })
+	if t.Name == cluster.SchemasTopic { // its objects may be all that is left of it
+		maps.Copy(own, config.SchemasTopicConfigs(len(p.survey.topics[t.ID]) > 0))
+	}
 	t.Configs = own
 	if t.clusterID == p.img.ClusterID() {
 		return replication, diffs // the topic was deleted here, and inherits as it did

@@ -130,7 +130,7 @@ func (p *planner) planTopic(t *foundTopic) {
 	if t.existing == nil {
 		out.Replication, out.Differences = p.planConfigs(t)
 	}
-	if t.existing == nil && !t.described && t.manifest == nil {
+	if t.existing == nil && !t.described && t.manifest == nil && t.Name != cluster.SchemasTopic {
 		p.warn("the configs of %s are lost; set them with `strandline topic alter`", t.Name)
 	}
 	var unerased []string

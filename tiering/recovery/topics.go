@@ -10,6 +10,7 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/metadata/config"
 )
 
 // plan is the wanted state of the metadata.
@@ -93,7 +94,9 @@ func (r *Recovery) addFolders(p *plan) {
 func (r *Recovery) guessTopic(name string, id cluster.TopicID) *topic {
 	t := &topic{ID: topicID{id}, Name: name, guessed: true}
 	t.Configs = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
-	if cluster.InternalTopic(name) {
+	if name == cluster.SchemasTopic {
+		t.Configs = config.SchemasTopicConfigs(false)
+	} else if cluster.CoordinatorTopic(name) {
 		t.Configs = map[string]string{
 			"cleanup.policy": "compact", "compression.type": "producer", "flush.messages": "1",
 			"segment.bytes": strconv.Itoa(max(int(r.cfg.Broker.OffsetsTopic.SegmentBytes), 1<<20)),

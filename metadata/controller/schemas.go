@@ -1,0 +1,24 @@
+package controller
+
+import (
+	"strings"
+
+	"strandline/internal/cluster"
+	"strandline/metadata/command"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+)
+
+// holdsSchemas is false for a topic that a client made under that name, in an earlier release.
+func holdsSchemas(t *image.Topic) bool { return t.Internal && t.Name == cluster.SchemasTopic }
+
+// checkSchemasConfigs refuses the changes under which the registry's topic could lose a record.
+func checkSchemasConfigs(t *image.Topic, diff []command.ConfigChange) error {
+	for _, c := range diff {
+		harmless := c.Key == minISRKey || strings.HasSuffix(c.Key, ".replication.throttled.replicas") || c.Key == image.TierKey && c.Value == "true"
+		if holdsSchemas(t) && !harmless {
+			return request.Refuse(request.ErrInvalidConfig, "%s cannot be changed for %s, which holds the schema registry.", c.Key, t.Name)
+		}
+	}
+	return nil
+}
