@@ -63,7 +63,8 @@ run: build ## a broker in the foreground on ./data, with a directory as its tier
 	  --set log.segment.bytes=1048576 --set log.roll.ms=10000 \
 	  --set log.local.retention.bytes=4194304 --set log.remote.storage.compacted.enable=true \
 	  --set log.initial.task.delay.ms=1000 --set log.retention.check.interval.ms=2000 --set remote.log.manager.task.interval.ms=1000 \
-	  --set log.cleaner.backoff.ms=2000 --set group.initial.rebalance.delay.ms=0
+	  --set log.cleaner.backoff.ms=2000 --set group.initial.rebalance.delay.ms=0 \
+	  --set schema.registry.listeners=http://localhost:8081 --set schema.registry.listeners.optional=true
 
 cluster: build ## three brokers in the foreground on ./data/cluster; clients at localhost:9092, 9094 and 9096; SECURE=1 adds TLS, logins and ACLs
 	@exec $(SHELL) cmd/cluster.sh $(BIN)

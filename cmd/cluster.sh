@@ -9,6 +9,7 @@
 #                       with a third port for each broker
 #   CLUSTER_PORT        first of six ports: clients and controller of each broker (9092)
 #   CLUSTER_ADMIN_PORT  first of three admin ports, or 0 for any free ones (9644)
+#   CLUSTER_SCHEMA_PORT first of three ports of the schema registry, or 0 for any free ones (8081)
 set -u
 
 binary=${1:?usage: cluster.sh BINARY}
@@ -19,6 +20,7 @@ case ${SECURE:-0} in
 esac
 port=${CLUSTER_PORT:-9092}
 admin=${CLUSTER_ADMIN_PORT:-9644}
+schemas=${CLUSTER_SCHEMA_PORT:-8081}
 nodes="1 2 3"
 pids=("" "" "" "") # by node id; empty once a broker has ended
 
@@ -27,6 +29,7 @@ client_port() { echo $((port + ports_each * ($1 - 1))); }
 controller_port() { echo $(($(client_port "$1") + 1)); }
 last_port() { echo $(($(client_port "$1") + ports_each - 1)); }
 zone() { echo abc | cut -c "$1"; }
+schema_port() { echo $((schemas == 0 ? 0 : schemas + $1 - 1)); }
 admin_port() { echo $((admin == 0 ? 0 : admin + $1 - 1)); }
 
 # set_command sets the array `command` to what starts a broker.
@@ -45,6 +48,10 @@ check_ports() {
   local id p number='^(0|[1-9][0-9]{0,4})$'
   if ! [[ $port =~ $number && $admin =~ $number ]] || ((port < 1 || port > 65536 - 3 * ports_each || admin > 65533)); then
     say "CLUSTER_PORT=$port CLUSTER_ADMIN_PORT=$admin: want port numbers, as in 19092 and 19644" >&2
+    exit 2
+  fi
+  if ! [[ $schemas =~ $number ]] || ((schemas > 65533)); then
+    say "CLUSTER_SCHEMA_PORT=$schemas: want a port number, as in 18081" >&2
     exit 2
   fi
   for id in $nodes; do
@@ -70,6 +77,8 @@ EOF
   cat <<EOF
 broker.rack=$(zone "$1")
 admin.listeners=http${secure:+s}://localhost:$(admin_port "$1")
+schema.registry.listeners=http${secure:+s}://localhost:$(schema_port "$1")
+schema.registry.listeners.optional=true
 log.dirs=$root/$1/logs
 metadata.log.dir=$root/$1/metadata
 remote.cache.dir=$root/$1/cache
@@ -146,13 +155,15 @@ await_ready() {
 }
 
 summary() {
-  local id setting
+  local id setting registries
   setting="STRANDLINE_BOOTSTRAP=localhost:$(client_port 1),localhost:$(client_port 2),localhost:$(client_port 3)"
   [ -z "$secure" ] || setting=$(printf 'STRANDLINE_COMMAND_CONFIG=%q' "$root/security/admin/client.properties")
   say "" "three brokers are ready, with data and tier in $dir"
   for id in $nodes; do say "  broker $id  localhost:$(client_port "$id")  zone $(zone "$id")  pid ${pids[$id]}"; done
   say "  console   $(sed 's/.*"admin":"\([^"]*\)".*/\1/' "$dir/1/ready.json")"
   [ -z "$secure" ] || say "            log in as admin, with the password in $dir/security/ca/cluster.properties"
+  registries=$(sed -n 's/.*"schemas":"\([^"]*\)".*/\1/p' "$dir"/{1,2,3}/ready.json | paste -sd, -)
+  say "  schemas   ${registries:-no port is free; choose others with CLUSTER_SCHEMA_PORT=18081}"
   cat <<EOF
 
 Try, in another terminal:

@@ -66,6 +66,10 @@ type Config struct {
 	// certificate, unless GuardConsole is set. It bounds its own requests.
 	Console      http.Handler
 	GuardConsole bool
+
+	// Only, if set, gets every request in place of all the above paths. It admits callers and
+	// bounds its requests itself.
+	Only http.Handler
 }
 
 func (c Config) hasCredentials() bool { return c.Token != "" || c.Keys != nil }
@@ -93,8 +97,12 @@ func New(cfg Config) *Server {
 	if cfg.Sockets != nil {
 		open.limit = func() int { return min(socketsMax, cfg.Sockets()) }
 	}
+	handler := cfg.Only
+	if handler == nil {
+		handler = checkHost(cfg, withConsole(cfg, guard(cfg, s.limit(routes(cfg)))))
+	}
 	s.http = &http.Server{
-		Handler:        open.track(checkHost(cfg, withConsole(cfg, guard(cfg, s.limit(routes(cfg)))))),
+		Handler:        open.track(handler),
 		ConnContext:    open.accepted,
 		ConnState:      open.changed,
 		BaseContext:    markLoopback,

@@ -22,7 +22,7 @@ func HostsOf(b *config.Broker) Hosts {
 	for _, l := range slices.Concat(b.Listeners, b.AdvertisedListeners) {
 		hosts = append(hosts, l.Host)
 	}
-	for _, address := range b.AdminListeners {
+	for _, address := range slices.Concat(b.AdminListeners, b.SchemaRegistry.Listeners) {
 		if u, err := url.Parse(address); err == nil {
 			hosts = append(hosts, u.Hostname())
 		}

@@ -87,6 +87,16 @@ func (p *Partition) readTier(ctx context.Context, dst []byte, from, bound cluste
 }
 
 // appendRegions fails with io.ErrUnexpectedEOF if a file was cut short under the read.
+// Take copies the batches into memory, and releases the regions.
+func (r ReadResult) Take() ([]byte, error) {
+	defer func() {
+		for _, region := range r.Regions {
+			region.Release()
+		}
+	}()
+	return appendRegions(nil, r.Regions)
+}
+
 func appendRegions(dst []byte, regions []disk.Region) ([]byte, error) {
 	for _, region := range regions {
 		at := len(dst)

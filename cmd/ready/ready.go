@@ -25,6 +25,8 @@ type Line struct {
 	StartMS   int64    `json:"start_ms"`
 	// Console is the console's URL, or "off" and the reason. Only the banner has it.
 	Console string `json:"-"`
+	// Schemas is the URL of the schema registry, if it listens.
+	Schemas string `json:"schemas,omitempty"`
 }
 
 // TierOff is the ready line's tier if no store is configured and no topic is tiered.
@@ -148,9 +150,13 @@ func banner(out io.Writer, command, version string, b config.Broker, line Line) 
 		fmt.Fprintf(out, "  admin      %s\n  data       %s\n\nTry, in another terminal:\n  %s cluster status%s\n", line.Admin, b.MetadataLogDir, command, flag)
 		return
 	}
+	schemas := ""
+	if line.Schemas != "" {
+		schemas = "\n  schemas    " + line.Schemas
+	}
 	fmt.Fprintf(out, `  clients    %s
   admin      %s
-  console    %[7]s
+  console    %[7]s%[8]s
   data       %[3]s
   tier       %s
 
@@ -158,7 +164,7 @@ Try, in another terminal:
   echo hello | %[5]s produce greetings%[6]s
   %[5]s consume greetings --exit-at-end%[6]s
   %[5]s tier status%[6]s
-`, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag, line.Console)
+`, strings.Join(line.Listeners, ", "), line.Admin, line.Data, line.Tier, command, flag, line.Console, schemas)
 	if member {
 		fmt.Fprintf(out, "  %s cluster status%s\n", command, flag)
 	}

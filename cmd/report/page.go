@@ -18,6 +18,10 @@ const (
 // RecoveryPlanPath follows a run of `tier recover` that only plans. Kafka listeners serve it.
 const RecoveryPlanPath = "/tier/recovery-plan"
 
+// SchemasPath is followed by a request to the schema registry, as JSON. Kafka listeners answer
+// it with a Page that holds the response, or has the status 501 if the broker has no registry.
+const SchemasPath = "/schemas?"
+
 // ClusterIDHeader carries the cluster id in the answers of the status pages. The
 // commands compare it with the id that the bootstrap server reports.
 const ClusterIDHeader = "Strandline-Cluster-Id"

@@ -124,6 +124,7 @@ type Node struct {
 	status     *status.Reporter
 	admin      *admin.Server
 	door       *door.Door
+	schemas    schemaRegistry
 	store      objstore.Store
 	meter      billing.Meter
 	traffic    *traffic.Meter // nil without broker.rack
@@ -241,6 +242,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.startCompactor,
 		n.offerRecovery,
 		n.startBackup,
+		func(context.Context) error { return startSchemas(n) },
 		n.reportBroker,
 		n.openConsole,
 	} {
@@ -286,7 +288,10 @@ func (n *Node) listen(context.Context) error {
 	for _, a := range n.cfg.Broker.AdvertisedListeners {
 		n.line.Listeners = append(n.line.Listeners, a.Name+"://"+net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))))
 	}
-	return n.listenAdmin()
+	if err := n.listenAdmin(); err != nil {
+		return err
+	}
+	return listenSchemas(n)
 }
 
 // failed reports a fatal error to Config.Failed.

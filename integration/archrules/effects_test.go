@@ -32,7 +32,7 @@ var pure = []string{
 	"metadata/moves", "metadata/placement", "metadata/request", "metadata/watch",
 	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share", "broker/group/streams", "broker/queue", "broker/txn", "broker/zone",
 	"broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/recordbatch",
-	"cmd/authority", "cmd/report", "cmd/units",
+	"schema/registry", "cmd/authority", "cmd/report", "cmd/units",
 }
 
 // effects holds the claims of docs/architecture.md and the doc.go files that the import

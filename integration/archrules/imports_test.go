@@ -114,8 +114,11 @@ var table = map[string][]string{
 	"tiering/location":      {"internal/disk", "internal/peer", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request", "tiering/manifest", "tiering/objstore"},
 	"tiering/sweep":         append([]string{"tiering/backup"}, archive...),
 
-	"schema/format": {},
-	"schema/serde":  {"schema/format"},
+	"schema/format":        {},
+	"schema/serde":         {"schema/format"},
+	"schema/registry":      {"schema/format"},
+	"schema/registrycoord": {"schema/registry", "broker/partition", "broker/storage/recordbatch", "internal/peer", "metadata/image", "metadata/request"},
+	"schema/rest":          {"schema/format", "schema/registry", "broker/security/audit", "broker/security/authorizer"},
 
 	"cmd/authority":  {},
 	"cmd/configfile": {},
@@ -124,7 +127,7 @@ var table = map[string][]string{
 	"cmd/units":      {},
 	"cmd/serve": {
 		"broker/forward", "broker/security/initialusers", "broker/security/relay", "cmd/console/door",
-		"broker/quota", "broker/traffic",
+		"broker/quota", "broker/traffic", "schema/registrycoord", "schema/rest",
 		"cmd/configfile", "cmd/ready", "cmd/report", "broker/dynamic", "internal/background", "cmd/status",
 		"metadata/command", "internal/descriptors", "internal/disk", "metadata/image", "metadata/node", "internal/peer", "metadata/quorum",
 		"internal/keystore", "metadata/request", "internal/ratelimit", "metadata/watch",
@@ -141,7 +144,7 @@ var table = map[string][]string{
 	}, family...),
 	"cmd/console/page":  append([]string{"cmd/console/visit"}, family...),
 	"cmd/console/visit": family,
-	"cmd/console/door":  {"cmd/console/visit", "broker/admin", "broker/security/audit", "broker/security/relay", "broker/security/sasl", "internal/keystore", "internal/peer"},
+	"cmd/console/door":  {"schema/registry", "schema/rest", "broker/security/authorizer", "cmd/console/visit", "broker/admin", "broker/security/audit", "broker/security/relay", "broker/security/sasl", "internal/keystore", "internal/peer"},
 
 	"cmd/report": {"broker/security/authorizer", "internal/cluster", "metadata/config", "tiering/billing"},
 	"cmd/status": {
@@ -167,7 +170,7 @@ var table = map[string][]string{
 	"cmd/strandline/output":   {"cmd/report", "cmd/units", "tiering/compaction"},
 	"cmd/strandline/progress": {"cmd/strandline/output"},
 	"cmd/strandline/usage":    {"cmd/strandline/output"},
-	"cmd/strandline/client":   {"cmd/strandline/output", "cmd/strandline/usage", "cmd/configfile", "cmd/report", "broker/api", "broker/security/sasl", "internal/jaas", "internal/keystore", "internal/peer"},
+	"cmd/strandline/client":   {"schema/rest", "cmd/strandline/output", "cmd/strandline/usage", "cmd/configfile", "cmd/report", "broker/api", "broker/security/sasl", "internal/jaas", "internal/keystore", "internal/peer"},
 	"cmd/strandline/security": append([]string{"cmd/authority", "cmd/configfile"}, family...),
 	"cmd/strandline/server":   append([]string{"cmd/console/door", "cmd/serve", "internal/background"}, family...),
 	"cmd/strandline/topic":    append([]string{"cmd/strandline/group", "metadata/placement", "tiering/backup"}, family...),

@@ -2,10 +2,13 @@ package configs
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
 )
 
 var consoleRows = map[string]func(*testing.T){
@@ -19,6 +22,21 @@ var consoleRows = map[string]func(*testing.T){
 		n := with(t, "console.read.only=true")
 		require.Equal(t, http.StatusOK, consoleStatus(n, http.MethodGet, ""))
 		require.Equal(t, http.StatusForbidden, consoleStatus(n, http.MethodPost, ""))
+	},
+	"schema.registry.listeners": func(t *testing.T) {
+		address := kit.FreeAddr(t)
+		with(t, "schema.registry.listeners=http://"+address)
+		resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + address + "/subjects") //nolint:noctx // the registry has a deadline
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		require.Equal(t, http.StatusOK, resp.StatusCode)
+		refused(t, "not of the form http://host:port", "schema.registry.listeners=localhost:8081")
+	},
+	"schema.registry.listeners.optional": func(t *testing.T) {
+		taken := httptest.NewServer(nil)
+		defer taken.Close()
+		n := with(t, "schema.registry.listeners="+taken.URL, "schema.registry.listeners.optional=true")
+		require.Contains(t, n.Log(), "the schema registry does not listen")
 	},
 	"console.hosts": func(t *testing.T) {
 		n := with(t, "console.hosts=console.example")

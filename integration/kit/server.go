@@ -86,6 +86,7 @@ type Ready struct {
 	ClusterID string   `json:"cluster.id"`
 	Listeners []string `json:"listeners"`
 	Admin     string   `json:"admin"`
+	Schemas   string   `json:"schemas"`
 	Tier      string   `json:"tier"`
 	StartMS   float64  `json:"start_ms"`
 }

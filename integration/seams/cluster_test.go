@@ -49,10 +49,12 @@ type cluster struct {
 	ids map[string]kadm.TopicID
 	// accepted holds the records that the share group has accepted, likewise.
 	accepted map[string]bool
+	// schemas holds the schema that each id was given to, likewise.
+	schemas map[int]string
 }
 
 func start(t *testing.T, name string, shape sim.Plain) *cluster {
-	c := &cluster{t: t, name: name, shape: shape, sim: shape.Start(), ids: map[string]kadm.TopicID{}, accepted: map[string]bool{}}
+	c := &cluster{t: t, name: name, shape: shape, sim: shape.Start(), ids: map[string]kadm.TopicID{}, accepted: map[string]bool{}, schemas: map[int]string{}}
 	t.Cleanup(c.sim.Close)
 	c.client = c.connect(c.sim.Address(1))
 	t.Cleanup(c.client.Close)

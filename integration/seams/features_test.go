@@ -40,6 +40,7 @@ func features() []feature {
 		{name: "share groups", change: workOnQueues, portray: portrayQueues, concede: concedeQueues},
 		{name: "Streams groups", change: runApplication},
 		{name: "group configs", change: configureGroup, portray: portrayGroupConfigs},
+		{name: "schemas", configure: enableRegistry, change: changeSchemas, portray: portraySchemas},
 		{name: "added partitions", change: addPartition},
 		{name: "moves", change: moveTopic},
 		{name: "deleted and re-created topics", change: deleteTopic},

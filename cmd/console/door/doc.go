@@ -1,4 +1,5 @@
-// Package door decides which requests reach the pages of the console, and as which user.
+// Package door decides which requests reach the pages of the console or the schema registry,
+// and as which user.
 //
 // Owns: whether the console is on, the checks of host and origin, the security headers,
 // logins and sessions, read-only mode, and the limits on requests.

@@ -195,12 +195,7 @@ func take(w http.ResponseWriter, slots chan struct{}) bool {
 // readBody reads the whole body into memory, so that no page acts on part of a form. It
 // answers the request if it fails.
 func readBody(w http.ResponseWriter, r *http.Request, limit int64) bool {
-	if r.ContentLength == 0 {
-		return true
-	}
-	// net/http lifts the deadline at the end of the body.
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	body, err := bodyOf(w, r, limit)
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
 		http.Error(w, "The form is too large for the console, so nothing was changed.", http.StatusRequestEntityTooLarge)

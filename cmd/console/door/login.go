@@ -110,13 +110,9 @@ func (d *Door) logIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	form := LoginForm{Status: http.StatusUnauthorized, Next: ownPage(r.PostFormValue("next")), User: r.PostFormValue("user")}
-	select {
-	case d.logins <- struct{}{}:
-	case <-time.After(loginWait):
+	if !awaitTurn(r, d.logins, loginWait) {
 		form.Status, form.Problem = http.StatusServiceUnavailable, "There are too many logins at once. Try again."
 		d.ask(w, r, form)
-		return
-	case <-r.Context().Done():
 		return
 	}
 	// Not the request's context: hanging up must not shorten the delay of a failure.

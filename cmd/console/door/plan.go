@@ -25,6 +25,13 @@ type plan struct {
 const notOnLoopback = "this address of admin.listeners is not on loopback; set console.enable=true to serve the console here"
 
 func planOf(b *config.Broker) plan {
+	p := loginsOf(b, config.AdminListener)
+	p.off = p.whyOff(b)
+	return p
+}
+
+// loginsOf finds the logins that an HTTP listener can take. tls is its name in Broker.TLS.
+func loginsOf(b *config.Broker, tls string) plan {
 	p := plan{secured: b.Secured(), hosts: admin.HostsOf(b)}
 	for _, l := range b.AdvertisedListeners {
 		p.listeners = append(p.listeners, l.Name)
@@ -32,7 +39,7 @@ func planOf(b *config.Broker) plan {
 	if i := slices.Index(p.listeners, b.InterBrokerListener); i >= 0 {
 		p.listeners = append(slices.Delete(p.listeners, i, i+1), b.InterBrokerListener)
 	}
-	own, https := b.TLS[config.AdminListener]
+	own, https := b.TLS[tls]
 	seesCertificates := https && own.ClientAuth != keystore.ClientAuthNone
 	for _, name := range p.listeners {
 		switch {
@@ -42,7 +49,6 @@ func planOf(b *config.Broker) plan {
 			p.certificates = append(p.certificates, name)
 		}
 	}
-	p.off = p.whyOff(b)
 	return p
 }
 

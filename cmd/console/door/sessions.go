@@ -40,9 +40,16 @@ type sessions struct {
 	all map[digest]*session
 }
 
-// add starts a session and returns its token. At a limit, it ends the least recently used
-// session of that user, or else of all users.
+// add starts a session and returns its token.
 func (t *sessions) add(login sasl.Login, now time.Time) string {
+	token := rand.Text()
+	t.put(token, login, now)
+	return token
+}
+
+// put starts the session of a token. At a limit, it ends the least recently used session of
+// that user, or else of all users.
+func (t *sessions) put(token string, login sasl.Login, now time.Time) {
 	t.sweep(now)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -51,10 +58,10 @@ func (t *sessions) add(login sasl.Login, now time.Time) string {
 	if t.all == nil {
 		t.all = map[digest]*session{}
 	}
-	token, s := rand.Text(), &session{Login: login, expires: now.Add(sessionMax), used: now}
+	s := &session{Login: login, expires: now.Add(sessionMax), used: now}
 	s.life, s.end = context.WithCancel(context.Background())
+	t.dropLocked(digestOf(token))
 	t.all[digestOf(token)] = s
-	return token
 }
 
 func (t *sessions) makeRoomLocked(limit int, counts func(*session) bool) {

@@ -1,0 +1,21 @@
+// Package registrycoord runs the rules of schema/registry over the one partition of
+// _strandline_schemas. Any broker answers queries from its own replay of that log. The
+// partition's leader decides all changes, one at a time.
+//
+// Owns: the topic's creation, a broker's replay, and the calls schemas.read and schemas.change.
+// May not touch: HTTP and rights.
+//
+// Invariants:
+//
+//   - L1 A query sees every change that was acknowledged before it began. The controller
+//     confirms the leader, and the replay reaches that leader's high watermark. Only
+//     ReadKnown may fall back on an older replay.
+//   - L2 The leader decides on a replay of its whole log, and appends in the same leader epoch.
+//   - L3 A replay starts again if the topic is another, or the log no longer has its last record.
+//   - L4 While the store may hold a lost cluster's schemas, a missing topic is not an empty
+//     registry. Every request is then refused as unavailable.
+//
+// Goroutines: none. Requests drive all work, so an idle registry costs nothing.
+//
+// Errors: *registry.Error. Whatever does not mend itself within a request's time has CodeUnavailable.
+package registrycoord

@@ -1,0 +1,108 @@
+package registrycoord
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"strandline/broker/partition"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/peer"
+	"strandline/schema/registry"
+)
+
+const changeMethod = "schemas.change"
+
+type changeRequest struct {
+	Tenure tenure          `json:"tenure"`
+	Change registry.Change `json:"change"`
+}
+
+// verdict is the leader's answer. With a Failure, the change may be asked for again.
+type verdict struct {
+	Outcome registry.Outcome `json:"outcome"`
+	Refusal *registry.Error  `json:"refusal"`
+	Failure string           `json:"failure"`
+	Unknown bool             `json:"unknown"` // the change may be committed in spite of the Failure
+}
+
+var errUncommitted = errors.New("the replicas have not confirmed the record")
+
+func (r *Registry) askToChange(ctx context.Context, q changeRequest) verdict {
+	if q.Tenure.Leader == r.cfg.Self {
+		return r.changeAsLeader(ctx, q)
+	}
+	v, err := callLeader[verdict](ctx, r, q.Tenure, changeMethod, q)
+	if err != nil {
+		return verdict{Failure: err.Error(), Unknown: !errors.As(err, new(*peer.DialError)) && !errors.As(err, new(*peer.RemoteError))}
+	}
+	return v
+}
+
+func (r *Registry) changeAsLeader(ctx context.Context, q changeRequest) (v verdict) {
+	var err error
+	if v.Outcome, err = r.commit(ctx, q); errors.Is(err, registry.ErrNotStored) {
+		err = fmt.Errorf("%w: %s", err, cmp.Or(r.cfg.Upload(ctx, q.Tenure.partition()), "it is being uploaded"))
+	}
+	if err != nil && !errors.As(err, &v.Refusal) {
+		v.Failure, v.Unknown = err.Error(), errors.Is(err, errUncommitted)
+	}
+	return v
+}
+
+// commit decides a change and appends its records (L2).
+func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Outcome, _ error) {
+	log, err := r.cfg.Replica(q.Tenure.partition())
+	if err != nil {
+		return out, err
+	}
+	leave, err := await(ctx, r.deciding)
+	if err != nil {
+		return out, err
+	}
+	defer leave()
+	for {
+		if err := r.replayTo(ctx, q.Tenure); err != nil {
+			return out, err
+		}
+		var d registry.Decision
+		err := r.view(func(s *registry.State) (err error) {
+			if r.replay.Topic != q.Tenure.Topic || r.replay.Next != log.LogEndOffset() {
+				return errors.New("the replicas have not confirmed an earlier change")
+			}
+			d, err = s.Decide(q.Change, registry.Tier{Used: log.Settings().Tiered, Stored: r.cfg.Stored(q.Tenure.partition()), LocalStart: log.LocalLogStartOffset()})
+			return err
+		})
+		if err == nil && d.Record != nil {
+			err = r.append(ctx, log, q.Tenure, d.Record)
+		}
+		if err != nil || !d.Again {
+			return d.Outcome, err
+		}
+	}
+}
+
+func (r *Registry) append(ctx context.Context, log *partition.Partition, at tenure, rec *registry.Record) error {
+	value, err := json.Marshal(rec)
+	if err != nil {
+		return err
+	}
+	batch := recordbatch.NewBuilder(recordbatch.Options{})
+	batch.Add(r.cfg.Now().UnixMilli(), nil, value)
+	_, ack, err := log.Append(partition.AppendRequest{Records: batch.Build(), CurrentLeaderEpoch: at.Epoch, RequiredAcks: -1})
+	if err != nil || ack == nil {
+		return err
+	}
+	select {
+	case <-ack.Done():
+		err = ack.Err()
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errUncommitted, err)
+	}
+	return nil
+}

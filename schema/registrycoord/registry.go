@@ -1,0 +1,261 @@
+package registrycoord
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"strandline/broker/partition"
+	"strandline/internal/cluster"
+	"strandline/internal/peer"
+	"strandline/metadata/image"
+	"strandline/metadata/request"
+	"strandline/schema/registry"
+)
+
+const (
+	// patience bounds a request. Clients wait about 10 s, and should learn the cause of a failure.
+	patience = 8 * time.Second
+	// knownWait is how long ReadKnown tries to catch up.
+	knownWait = 250 * time.Millisecond
+	retryMin  = 10 * time.Millisecond
+	retryMax  = 250 * time.Millisecond
+)
+
+// Metadata is this broker's copy of the metadata.
+type Metadata interface {
+	Image() *image.Image
+	Subscribe(fn func(*image.Image, *image.Delta)) (cancel func())
+}
+
+// Config configures a Registry.
+type Config struct {
+	Self     cluster.BrokerID
+	Metadata Metadata
+	// CatchUp returns once the image has all that the controller had committed at the call.
+	CatchUp  func(context.Context) error
+	Submit   func(context.Context, request.Request) (request.Result, error)
+	NewTopic func(img *image.Image, tiered bool) request.NewTopic
+	Mesh     *peer.Mesh
+	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	Replica  func(cluster.TopicPartition) (*partition.Partition, error)
+	// HasStore reports whether the cluster uses a store. It fails unless that is known to be its own.
+	HasStore func(context.Context) (bool, error)
+	// Stored returns the end of the uploaded records.
+	Stored func(cluster.TopicPartition) cluster.Offset
+	// Upload begins to upload all records, and returns what has hindered that, or "".
+	Upload func(context.Context, cluster.TopicPartition) string
+	Now    func() time.Time
+}
+
+// Registry is one broker's share of the registry. Its methods may be called concurrently.
+type Registry struct {
+	cfg Config
+	// Each holds a token while a request has that turn. deciding is taken first.
+	deciding, replaying chan struct{}
+
+	mu     sync.RWMutex // changing needs the turn of replaying too
+	state  *registry.State
+	replay position
+}
+
+// New returns a registry that answers other brokers at once.
+func New(cfg Config) *Registry {
+	r := &Registry{cfg: cfg, deciding: make(chan struct{}, 1), replaying: make(chan struct{}, 1), state: registry.New()}
+	peer.Handle(cfg.Mesh, readMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q readRequest) (page, error) {
+		return r.readAsLeader(ctx, q)
+	})
+	peer.Handle(cfg.Mesh, changeMethod, peer.InterBroker, func(ctx context.Context, _ peer.Identity, q changeRequest) (verdict, error) {
+		return r.changeAsLeader(ctx, q), nil
+	})
+	return r
+}
+
+// InUse reports whether the cluster has the registry's topic.
+func (r *Registry) InUse() bool {
+	_, exists := r.cfg.Metadata.Image().Topic(cluster.SchemasTopic)
+	return exists
+}
+
+// Read calls query with the current state (L1), and returns its error. query may not change the state.
+func (r *Registry) Read(ctx context.Context, query func(*registry.State) error) error {
+	if err := retry(ctx, patience, r.catchUp); err != nil {
+		return err
+	}
+	return r.view(query)
+}
+
+// ReadKnown is Read for a query about an id. An id never changes its meaning, so one
+// that this broker knows is served also while the log has no leader.
+func (r *Registry) ReadKnown(ctx context.Context, id int, query func(*registry.State) error) error {
+	r.mu.RLock()
+	known := r.state.Uses(id, true) != nil
+	r.mu.RUnlock()
+	if !known {
+		return r.Read(ctx, query)
+	}
+	_ = retry(ctx, knownWait, r.catchUp)
+	return r.view(query)
+}
+
+func (r *Registry) view(query func(*registry.State) error) error {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return query(r.state)
+}
+
+// Change has the leader decide a change, and returns once it is committed.
+func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.Outcome, _ error) {
+	err := retry(ctx, patience, func(ctx context.Context) error {
+		at, exists, err := r.locate(ctx)
+		if err == nil && !exists {
+			// A change that is refused or has no effect needs no topic.
+			d, err := registry.New().Decide(c, registry.Tier{})
+			if out = d.Outcome; err != nil || d.Record == nil {
+				return err
+			}
+			return r.createTopic(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if !at.Tiered {
+			r.tierTopic(ctx)
+		}
+		v := r.askToChange(ctx, changeRequest{at, c})
+		switch out = v.Outcome; {
+		case v.Refusal != nil:
+			return v.Refusal
+		case v.Unknown && !c.Op.Repeatable():
+			return unavailable("the change may or may not have been made: " + v.Failure)
+		case v.Failure != "":
+			return errors.New(v.Failure)
+		}
+		return nil
+	})
+	return out, err
+}
+
+func unavailable(cause any) *registry.Error {
+	return registry.Errorf(registry.CodeUnavailable, "The schema registry cannot answer now: %v", cause)
+}
+
+// retry repeats an attempt until it succeeds, gives a *registry.Error, or runs out of time.
+func retry(ctx context.Context, limit time.Duration, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var cause error
+	for pause := retryMin; ; pause = min(2*pause, retryMax) {
+		err := attempt(ctx)
+		if err == nil || errors.As(err, new(*registry.Error)) {
+			return err
+		}
+		if cause == nil || ctx.Err() == nil { // the deadline hides the cause
+			cause = err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return unavailable(cause)
+		}
+	}
+}
+
+// tenure is a leader of the partition, in one epoch.
+type tenure struct {
+	Topic  cluster.TopicID     `json:"topic"`
+	Leader cluster.BrokerID    `json:"leader"`
+	Epoch  cluster.LeaderEpoch `json:"epoch"`
+	Tiered bool                `json:"tiered"`
+}
+
+func (t tenure) partition() cluster.TopicPartition { return cluster.TopicPartition{Topic: t.Topic} }
+
+// locate returns the tenure that the controller confirms.
+func (r *Registry) locate(ctx context.Context) (at tenure, exists bool, err error) {
+	if err := r.cfg.CatchUp(ctx); err != nil {
+		return at, false, fmt.Errorf("no controller answers: %w", err)
+	}
+	var notOwn error
+	if !r.InUse() {
+		// A recovery marks the image before it takes the store over, so the image is read last.
+		if _, notOwn = r.cfg.HasStore(ctx); notOwn == nil {
+			notOwn = r.cfg.CatchUp(ctx)
+		}
+	}
+	img := r.cfg.Metadata.Image()
+	t, exists := img.Topic(cluster.SchemasTopic)
+	switch {
+	case !exists && notOwn != nil:
+		return at, false, unavailable(notOwn)
+	case !exists && (img.Recovering() || img.RestWaits()):
+		return at, false, unavailable("the store may have schemas of the lost cluster; finish `strandline tier recover --execute`, or give the rest up with --leave-rest")
+	case !exists:
+		return at, false, nil
+	case !t.Internal:
+		return at, true, unavailable("a client has made the topic " + cluster.SchemasTopic + ", which the registry needs; delete it")
+	case len(t.Partitions) == 0 || t.Partitions[0].Leader == cluster.NoBroker:
+		return at, true, errors.New(cluster.SchemasTopic + " has no leader; see `strandline cluster status`")
+	}
+	return tenure{t.ID, t.Partitions[0].Leader, t.Partitions[0].LeaderEpoch, t.Tiered}, true, nil
+}
+
+// createTopic always returns an error, which is one to retry if the topic now exists.
+func (r *Registry) createTopic(ctx context.Context) error {
+	tiered, err := r.cfg.HasStore(ctx)
+	if err != nil {
+		return err
+	}
+	result, err := r.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{r.cfg.NewTopic(r.cfg.Metadata.Image(), tiered)}})
+	if created, ok := result.(request.CreateTopicsResult); ok && err == nil {
+		err = created.Topics[0].Err
+	}
+	if err != nil {
+		return fmt.Errorf("creating %s: %w", cluster.SchemasTopic, err)
+	}
+	return errors.New(cluster.SchemasTopic + " is being created")
+}
+
+// tierTopic switches the tier on if the cluster has got a store. After a failure, the next change tries again.
+func (r *Registry) tierTopic(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, patience/5)
+	defer cancel()
+	if has, err := r.cfg.HasStore(ctx); has && err == nil {
+		_, _ = r.cfg.Submit(ctx, request.AlterConfigs{Resources: []request.AlterConfig{{
+			Kind: request.TopicResource, Name: cluster.SchemasTopic, Ops: []request.ConfigOp{{Key: image.TierKey, Value: "true"}},
+		}}})
+	}
+}
+
+// callLeader calls another broker. The call ends with the tenure, since a frozen leader never answers.
+func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method string, q any) (reply Reply, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watch := func(img *image.Image, _ *image.Delta) {
+		if _, p, ok := img.Partition(at.partition()); !ok || p.Leader != at.Leader {
+			cancel()
+		}
+	}
+	defer r.cfg.Metadata.Subscribe(watch)()
+	watch(r.cfg.Metadata.Image(), nil)
+	to, _ := r.cfg.Endpoint(at.Leader)
+	reply, err = peer.Call[Reply](ctx, r.cfg.Mesh, to, method, q)
+	if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Unserved {
+		return reply, fmt.Errorf("broker %d leads %s, and is starting or needs an upgrade: %w", at.Leader, cluster.SchemasTopic, err)
+	} else if err != nil {
+		return reply, fmt.Errorf("broker %d, which leads %s: %w", at.Leader, cluster.SchemasTopic, err)
+	}
+	return reply, nil
+}
+
+// await takes a turn.
+func await(ctx context.Context, turn chan struct{}) (leave func(), _ error) {
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, errors.New("earlier requests take too long")
+	}
+}

@@ -1,0 +1,163 @@
+package registrycoord
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"strandline/broker/partition"
+	"strandline/broker/storage/recordbatch"
+	"strandline/internal/cluster"
+	"strandline/schema/registry"
+)
+
+const (
+	readMethod = "schemas.read"
+	pageBytes  = 1 << 20
+)
+
+// position is the end of a replay, with the leader epoch of its last record.
+type position struct {
+	Topic cluster.TopicID     `json:"topic"`
+	Next  cluster.Offset      `json:"next"`
+	Epoch cluster.LeaderEpoch `json:"epoch"`
+}
+
+type readRequest struct {
+	Tenure tenure   `json:"tenure"`
+	From   position `json:"from"`
+}
+
+// page holds committed records.
+type page struct {
+	Reset   bool     `json:"reset"` // they begin at the log's start (L3)
+	Records []record `json:"records"`
+	To      position `json:"to"`
+	Last    bool     `json:"last"` // To is the high watermark
+}
+
+type record struct {
+	Offset cluster.Offset `json:"offset"`
+	Value  []byte         `json:"value"`
+}
+
+func (r *Registry) catchUp(ctx context.Context) error {
+	at, exists, err := r.locate(ctx)
+	if err != nil || !exists {
+		return err
+	}
+	return r.replayTo(ctx, at)
+}
+
+// replayTo brings the state to a leader's high watermark. What it has read stays after an error.
+func (r *Registry) replayTo(ctx context.Context, at tenure) error {
+	leave, err := await(ctx, r.replaying)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	for {
+		var p page
+		if q := (readRequest{at, r.replay}); at.Leader == r.cfg.Self {
+			p, err = r.readAsLeader(ctx, q)
+		} else {
+			p, err = callLeader[page](ctx, r, at, readMethod, q)
+		}
+		if err == nil {
+			err = r.apply(p)
+		}
+		if err != nil || p.Last {
+			return err
+		}
+	}
+}
+
+func (r *Registry) apply(p page) error {
+	if !p.Reset && p.To == r.replay {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p.Reset {
+		r.state = registry.New()
+	}
+	for _, rec := range p.Records {
+		if err := r.state.Apply(rec.Offset, rec.Value); err != nil {
+			r.state, r.replay = registry.New(), position{}
+			return unavailable(err)
+		}
+	}
+	r.replay = p.To
+	return nil
+}
+
+func (r *Registry) readAsLeader(ctx context.Context, q readRequest) (out page, _ error) {
+	log, err := r.cfg.Replica(q.Tenure.partition())
+	if err != nil {
+		return out, err
+	}
+	if err := log.Withheld(); err != nil { // the store may have later schemas
+		return out, err
+	}
+	// This fails until a new leader's high watermark covers all that its predecessor committed.
+	end, err := log.ListOffset(ctx, partition.ListOffsetRequest{Timestamp: partition.LatestTimestamp, Replica: cluster.NoBroker, CurrentLeaderEpoch: q.Tenure.Epoch})
+	if err != nil {
+		return out, err
+	}
+	out.To = q.From
+	if epoch, known := log.EpochAt(q.From.Next - 1); q.From.Topic != q.Tenure.Topic || q.From.Next > end.Offset ||
+		known && q.From.Epoch != cluster.NoLeaderEpoch && epoch != q.From.Epoch {
+		out.Reset, out.To = true, position{q.Tenure.Topic, log.LogStartOffset(), cluster.NoLeaderEpoch}
+	}
+	if out.To.Next < end.Offset {
+		err = out.fill(ctx, log, q.Tenure.Epoch)
+	}
+	out.Last = out.To.Next >= end.Offset
+	return out, err
+}
+
+// fill adds the records from p.To on, from either tier.
+func (p *page) fill(ctx context.Context, log *partition.Partition, epoch cluster.LeaderEpoch) error {
+	req := partition.ReadRequest{
+		Offset: p.To.Next, MaxBytes: pageBytes, MinOneBatch: true, CurrentLeaderEpoch: epoch, LastFetchedEpoch: cluster.NoLeaderEpoch, Replica: cluster.NoBroker,
+	}
+	read, err := log.Read(req)
+	if err == nil && read.Remote {
+		read, err = log.ReadRemote(ctx, req)
+	}
+	if err != nil {
+		return err
+	}
+	rest, err := read.Take()
+	decoder := recordbatch.NewDecoder(recordbatch.DecodedBytesMax)
+	for len(rest) > 0 && err == nil {
+		var batch recordbatch.Batch
+		if batch, rest, err = recordbatch.First(rest); err == nil {
+			err = p.add(batch, decoder)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("reading %s at offset %d: %w", cluster.SchemasTopic, p.To.Next, err)
+	}
+	if next := min(read.NextOffset, read.HighWatermark); next > p.To.Next { // past offsets that a recovery has lost
+		p.To.Next, p.To.Epoch = next, cluster.NoLeaderEpoch
+	}
+	if p.To.Next == req.Offset {
+		return fmt.Errorf("the store has not yet delivered offset %d of %s", req.Offset, cluster.SchemasTopic)
+	}
+	return nil
+}
+
+func (p *page) add(batch recordbatch.Batch, decoder *recordbatch.Decoder) error {
+	if err := batch.Verify(); err != nil || batch.NextOffset() <= p.To.Next {
+		return err
+	}
+	for rec, err := range decoder.Records(batch) {
+		if err != nil {
+			return err
+		}
+		p.Records = append(p.Records, record{rec.Offset, bytes.Clone(rec.Value)})
+	}
+	p.To.Next, p.To.Epoch = batch.NextOffset(), batch.PartitionLeaderEpoch()
+	return nil
+}

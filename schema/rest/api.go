@@ -1,0 +1,228 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"strandline/broker/security/audit"
+	"strandline/broker/security/authorizer"
+	"strandline/internal/textfile"
+	"strandline/metadata/access"
+	"strandline/schema/registry"
+)
+
+// BodyMax bounds the body of a request.
+const BodyMax = 4 << 20
+
+// ContentType is that of all answers.
+const ContentType = "application/vnd.schemaregistry.v1+json"
+
+// Registry is the port to the state; registrycoord.Registry has the contract.
+type Registry interface {
+	Read(ctx context.Context, query func(*registry.State) error) error
+	ReadKnown(ctx context.Context, id int, query func(*registry.State) error) error
+	Change(ctx context.Context, c registry.Change) (registry.Outcome, error)
+}
+
+// Request is an HTTP request without its headers.
+type Request struct {
+	Method string `json:"method"`
+	Target string `json:"target"` // the escaped path, and the query
+	Body   []byte `json:"body,omitempty"`
+}
+
+// Response is the answer to a Request.
+type Response struct {
+	Status int    `json:"status"`
+	Body   []byte `json:"body"`
+}
+
+// Refuse returns the Response for an error.
+func Refuse(err *registry.Error) Response {
+	body, _ := json.Marshal(err) // of a number and a string
+	return Response{err.Status(), body}
+}
+
+// API answers requests.
+type API struct {
+	registry Registry
+	audit    *audit.Log
+	requests *prometheus.CounterVec
+}
+
+// New returns an API, and registers its counter.
+func New(r Registry, log *audit.Log, metrics prometheus.Registerer) *API {
+	a := &API{registry: r, audit: log, requests: prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "strandline_schema_requests_total", Help: "Admitted requests to the schema registry, by the class of their HTTP status: 2xx, 4xx or 5xx.",
+	}, []string{"status"})}
+	for _, class := range []string{"2xx", "4xx", "5xx"} {
+		a.requests.WithLabelValues(class)
+	}
+	metrics.MustRegister(a.requests)
+	return a
+}
+
+// call is a request on its way through a route.
+type call struct {
+	*API
+	rights authorizer.Rights
+	query  url.Values
+	body   []byte
+	// The parts of the path, where the route has them.
+	subject     string
+	version, id int
+}
+
+// text is an answer that is sent as it is.
+type text string
+
+// Serve answers a request in a caller's name.
+func (a *API) Serve(ctx context.Context, rights authorizer.Rights, r Request) Response {
+	rights.API = "SchemaRegistry"
+	value, err := a.route(ctx, &call{API: a, rights: rights, body: r.Body}, r)
+	out := Response{Status: http.StatusOK}
+	if raw, ok := value.(text); ok {
+		out.Body = []byte(raw)
+	} else if err == nil {
+		out.Body, err = json.Marshal(value)
+	}
+	if err != nil {
+		refusal := registry.Errorf(http.StatusInternalServerError, "%v", err)
+		errors.As(err, &refusal)
+		out = Refuse(refusal)
+	}
+	a.requests.WithLabelValues(strconv.Itoa(out.Status/100) + "xx").Inc()
+	return out
+}
+
+func (a *API) route(ctx context.Context, c *call, r Request) (any, error) {
+	path, query, _ := strings.Cut(r.Target, "?")
+	c.query, _ = url.ParseQuery(query) // a parameter that does not parse counts as absent
+	parts := strings.Split(strings.TrimSuffix(strings.TrimPrefix(path, "/"), "/"), "/")
+	switch {
+	case len(r.Body) > BodyMax:
+		return nil, TooLarge()
+	case !c.rights.Ready():
+		return nil, registry.Errorf(registry.CodeUnavailable, "The broker has not loaded the ACLs yet")
+	}
+	status := http.StatusNotFound
+	for _, route := range routes {
+		pattern := strings.Split(route.path[1:], "/")
+		if !slices.EqualFunc(pattern, parts, func(want, part string) bool { return want == part || strings.HasPrefix(want, "{") && part != "" }) {
+			continue
+		}
+		if status = http.StatusMethodNotAllowed; route.method != r.Method {
+			continue
+		}
+		if err := c.takePath(pattern, parts); err != nil {
+			return nil, err
+		}
+		if err := c.authorize(route.needs); err != nil {
+			return nil, err
+		}
+		return route.serve(c, ctx)
+	}
+	return nil, registry.Errorf(status, "HTTP %d %s", status, http.StatusText(status))
+}
+
+// TooLarge is the error for a body of more than BodyMax bytes.
+func TooLarge() *registry.Error {
+	return registry.Errorf(http.StatusRequestEntityTooLarge, "The request has more than %d bytes", BodyMax)
+}
+
+func (c *call) takePath(pattern, parts []string) (err error) {
+	for i, part := range parts {
+		number, notNumber := strconv.ParseInt(part, 10, 32)
+		switch pattern[i] {
+		case "{subject}":
+			if c.subject, err = url.PathUnescape(part); err != nil {
+				return registry.Errorf(http.StatusBadRequest, "The subject is not escaped correctly: %v", err)
+			}
+		case "{id}":
+			if c.id = int(number); notNumber != nil {
+				return registry.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
+			}
+		case "{version}":
+			if c.version = int(number); strings.EqualFold(part, "latest") {
+				c.version = registry.Latest
+			} else if notNumber != nil || number < 1 && number != registry.Latest {
+				return registry.Errorf(registry.CodeInvalidVersion,
+					"The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\"", part)
+			}
+		}
+	}
+	return nil
+}
+
+// authorize checks a route's operation: on the subject, or else for a change on the cluster.
+func (c *call) authorize(op access.Operation) error {
+	switch {
+	case c.subject != "":
+		return c.mayOn(op, c.subject)
+	case op != access.Describe:
+		return c.mayAlterCluster()
+	}
+	return nil
+}
+
+// topicOf returns the name under which ACLs cover a subject.
+func topicOf(subject string) string {
+	topic, found := strings.CutSuffix(subject, "-value")
+	if !found {
+		topic = strings.TrimSuffix(subject, "-key")
+	}
+	return cmp.Or(topic, subject)
+}
+
+func (c *call) mayOn(op access.Operation, subject string) error {
+	if c.rights.May(op, access.Topic, topicOf(subject)) {
+		return nil
+	}
+	return registry.Errorf(registry.CodeForbidden, "%s lacks %s on the topic %s, which covers the subject %s", c.rights.Principal, op, topicOf(subject), subject)
+}
+
+func (c *call) mayAlterCluster() error {
+	if c.rights.May(access.Alter, access.Cluster, access.ClusterName) {
+		return nil
+	}
+	return registry.Errorf(registry.CodeForbidden, "%s lacks Alter on the cluster", c.rights.Principal)
+}
+
+func (c *call) shows(subject string) bool {
+	return c.rights.Shows(access.Describe, access.Topic, topicOf(subject))
+}
+
+func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
+
+// decode reads the body. A file that an editor has saved may be that body.
+func (c *call) decode(into any) error {
+	body, err := textfile.Text(c.body)
+	if err == nil {
+		err = json.Unmarshal([]byte(body), into)
+	}
+	if err != nil {
+		return registry.Errorf(http.StatusBadRequest, "The body is not the JSON that this route takes: %v", err)
+	}
+	return nil
+}
+
+// paged applies the parameters offset and limit. The result is never nil.
+func paged[T any](c *call, all []T) []T {
+	offset, _ := strconv.Atoi(c.query.Get("offset"))
+	limit, err := strconv.Atoi(c.query.Get("limit"))
+	if err != nil || limit < 0 {
+		limit = math.MaxInt
+	}
+	all = all[min(max(offset, 0), len(all)):]
+	return append([]T{}, all[:min(limit, len(all))]...)
+}

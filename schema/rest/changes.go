@@ -1,0 +1,153 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"strandline/metadata/access"
+	"strandline/schema/format"
+	"strandline/schema/registry"
+)
+
+// offered is a schema in the body of a request.
+type offered struct {
+	registry.Schema
+	Version  int32 `json:"version"`
+	ID       int32 `json:"id"`
+	Metadata any   `json:"metadata"`
+	RuleSet  any   `json:"ruleSet"`
+}
+
+// schema reads the body's schema. Refusals quote referenced schemas, so the caller must be allowed to read those.
+func (c *call) schema() (in offered, _ error) {
+	if err := c.decode(&in); err != nil {
+		return in, err
+	}
+	in.Type = format.Type(strings.ToUpper(string(in.Type)))
+	switch {
+	case !slices.Contains([]format.Type{"", format.Avro, format.Protobuf, format.JSON}, in.Type):
+		return in, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema type %s; it is AVRO, PROTOBUF or JSON", in.Type)
+	case strings.TrimSpace(in.Text) == "":
+		return in, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema: Empty schema")
+	case len(in.Text) > format.MaxSchemaBytes:
+		return in, registry.Errorf(registry.CodeTooLarge, "Invalid schema: it is too large, with %d bytes; the limit is %d", len(in.Text), format.MaxSchemaBytes)
+	case len(in.References) > format.MaxImports:
+		return in, registry.Errorf(registry.CodeTooLarge, "Invalid schema: it has more than %d references", format.MaxImports)
+	}
+	for _, ref := range in.References {
+		if err := c.mayOn(access.Describe, ref.Subject); err != nil {
+			return in, err
+		}
+	}
+	return in, nil
+}
+
+// blank reports whether a decoded JSON value says nothing. Clients send such values for features that they do not use.
+func blank(value any) bool {
+	switch v := value.(type) {
+	case map[string]any:
+		for _, field := range v {
+			if !blank(field) {
+				return false
+			}
+		}
+		return true
+	case []any:
+		return len(v) == 0
+	}
+	return value == nil || value == "" || value == false
+}
+
+// change makes a change of the path's subject, and audits it.
+func (c *call) change(ctx context.Context, change registry.Change) (registry.Outcome, error) {
+	change.Subject = c.subject
+	out, err := c.registry.Change(ctx, change)
+	item, result := fmt.Sprintf("%s %q", change.Op, cmp.Or(c.subject, "*")), "NONE"
+	if refusal := (*registry.Error)(nil); errors.As(err, &refusal) {
+		result = strconv.Itoa(refusal.Code)
+	} else if out.Versions != nil {
+		item += fmt.Sprintf(", versions %v", out.Versions)
+	}
+	if change.Permanent {
+		item += ", permanent"
+	}
+	if value := string(change.Settings.Level) + string(change.Settings.Mode); value != "" {
+		item += " to " + value
+	}
+	c.audit.Change(c.rights.Caller, c.rights.API, item, result)
+	return out, err
+}
+
+func (c *call) register(ctx context.Context) (any, error) {
+	in, err := c.schema()
+	if err == nil && in.ID > 0 {
+		err = c.mayAlterCluster()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !blank(in.Metadata) || !blank(in.RuleSet) { // dropping a rule could leave a field unencrypted
+		return nil, registry.Errorf(registry.CodeInvalidSchema, "Invalid schema: this registry stores neither metadata nor a ruleSet")
+	}
+	out, err := c.change(ctx, registry.Change{
+		Op: registry.Register, Schema: in.Schema, ID: max(0, int(in.ID)), Version: max(0, int(in.Version)), Normalize: c.flag("normalize"),
+	})
+	return map[string]int{"id": out.ID}, err
+}
+
+func (c *call) deleteSubject(ctx context.Context) (any, error) {
+	out, err := c.change(ctx, registry.Change{Op: registry.DeleteSubject, Permanent: c.flag("permanent")})
+	return out.Versions, err
+}
+
+func (c *call) deleteVersion(ctx context.Context) (any, error) {
+	out, err := c.change(ctx, registry.Change{Op: registry.DeleteVersion, Version: c.version, Permanent: c.flag("permanent")})
+	if err != nil {
+		return nil, err
+	}
+	return out.Versions[0], nil
+}
+
+func (c *call) setConfig(ctx context.Context) (any, error) {
+	var in registry.Settings
+	var fields map[string]any
+	if err := cmp.Or(c.decode(&in), c.decode(&fields)); err != nil {
+		return nil, err
+	}
+	for name, value := range fields {
+		if name != "compatibility" && name != "normalize" && !blank(value) {
+			return nil, registry.Errorf(http.StatusUnprocessableEntity, "This registry's config has compatibility and normalize, and no %q", name)
+		}
+	}
+	out, err := c.change(ctx, registry.Change{Op: registry.SetConfig, Settings: registry.Settings{Level: in.Level, Normalize: in.Normalize}})
+	return out.Settings, err
+}
+
+func (c *call) clearConfig(ctx context.Context) (any, error) {
+	out, err := c.change(ctx, registry.Change{Op: registry.ClearConfig})
+	return configOf(out.Settings), err
+}
+
+func (c *call) setMode(ctx context.Context) (any, error) {
+	var in registry.Settings
+	err := c.decode(&in)
+	if err == nil && strings.EqualFold(string(in.Mode), string(registry.Import)) {
+		err = c.mayAlterCluster()
+	}
+	if err != nil {
+		return nil, err
+	}
+	out, err := c.change(ctx, registry.Change{Op: registry.SetMode, Settings: registry.Settings{Mode: in.Mode}, Force: c.flag("force")})
+	return out.Settings, err
+}
+
+func (c *call) clearMode(ctx context.Context) (any, error) {
+	out, err := c.change(ctx, registry.Change{Op: registry.ClearMode})
+	return registry.Settings{Mode: out.Settings.Mode}, err
+}
