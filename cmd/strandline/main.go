@@ -28,6 +28,7 @@ import (
 	"strandline/cmd/strandline/group"
 	"strandline/cmd/strandline/produce"
 	"strandline/cmd/strandline/quota"
+	"strandline/cmd/strandline/schema"
 	"strandline/cmd/strandline/security"
 	"strandline/cmd/strandline/server"
 	"strandline/cmd/strandline/tier"
@@ -98,7 +99,7 @@ func newRoot() *cobra.Command {
 		return usage.Errorf("%w%s; `%s --help` lists the flags", usage.FlagError(err), hint, cmd.CommandPath())
 	})
 	c := &client.Flags{Version: version}
-	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c))
+	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c), schema.Command(c))
 	root.AddCommand(server.Command(version, commit, console.Pages), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
 	root.AddCommand(security.Command())
 	usage.UseDecimals(root)

@@ -33,6 +33,7 @@ func SplitVersion(text string) (subject string, version int) {
 
 // Encoder writes values with one version of a subject.
 type Encoder struct {
+	Subject     string
 	ID, Version int
 	Schema      *format.Schema
 	message     string
@@ -52,7 +53,7 @@ func (c *Codec) Encoder(ctx context.Context, subjectVersion, message string) (*E
 	if err != nil {
 		return nil, fmt.Errorf("version %d of subject %q: %w", found.Version, subject, err)
 	}
-	return &Encoder{ID: found.ID, Version: found.Version, Schema: entry.schema, message: message}, nil
+	return &Encoder{Subject: subject, ID: found.ID, Version: found.Version, Schema: entry.schema, message: message}, nil
 }
 
 // Version fetches one version of a subject.

@@ -36,6 +36,9 @@ func NotFound(err error) bool {
 
 // Explain shortens an error of the registry's client for people.
 func Explain(err error) error {
+	if errors.As(err, new(*UnavailableError)) {
+		return err // it is explained already
+	}
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return failed.Err
 	}

@@ -33,6 +33,10 @@ The command fails if the broker does not answer for --timeout.
   %h  headers   %o  offset      %h{%k:%v }       headers in your own layout
   %V  value size                %v{hex}          value in hex; also base64
 
+--decode prints keys and values that have a schema id as JSON, and a null as null.
+What does not decode is printed unchanged, with the reason on standard error.
+With --group or --share, the command stops if the registry cannot answer.
+
 With --group, the command joins a consumer group (classic protocol,
 cooperative-sticky). It starts at the group's committed offsets, or at --offset
 if there are none. It commits records after printing them, so each record is
@@ -65,10 +69,11 @@ type consumeFlags struct {
 	share, exec       string
 
 	keySeparator, nullMarker, format string
-	headers                          bool
+	headers, decode                  bool
 
 	from      client.Position      // parsed from offset
 	formatter *kgo.RecordFormatter // parsed from format
+	decoder   *decoder             // nil without --decode
 }
 
 func Command(c *client.Flags) *cobra.Command {
@@ -82,16 +87,18 @@ func Command(c *client.Flags) *cobra.Command {
 			if err := f.parse(cmd.Flags().Changed); err != nil {
 				return err
 			}
+			ctx := cmd.Context()
 			if f.share != "" {
-				return f.runShare(cmd.Context(), args[0], cmd.Flags().Changed("offset"))
+				return f.finishDecoding(ctx, f.runShare(ctx, args[0], cmd.Flags().Changed("offset")))
 			}
 			if f.group != "" {
-				return f.explainShareGroup(cmd.Context(), f.runGroup(cmd.Context(), args[0]))
+				return f.finishDecoding(ctx, f.explainShareGroup(ctx, f.runGroup(ctx, args[0])))
 			}
-			return f.run(cmd.Context(), args[0])
+			return f.finishDecoding(ctx, f.run(ctx, args[0]))
 		},
 	}
 	c.AddTo(cmd)
+	c.AddRegistryFlag(cmd)
 	fl := cmd.Flags()
 	fl.Int32Var(&f.partition, "partition", -1, "read only this partition (-1: all)")
 	fl.StringVar(&f.offset, "offset", "earliest", "start at "+client.PositionHelp)
@@ -104,6 +111,7 @@ func Command(c *client.Flags) *cobra.Command {
 	fl.StringVar(&f.exec, "exec", "", "with --share, run this shell `COMMAND` for each record instead of printing it")
 	fl.StringVar(&f.keySeparator, "key-separator", "", `print the key and this text before the value ('\t' is a tab)`)
 	fl.StringVar(&f.nullMarker, "null-marker", "", "print this text for a null key or value")
+	fl.BoolVar(&f.decode, "decode", false, "print Avro, Protobuf and JSON Schema records as JSON")
 	fl.BoolVar(&f.headers, "headers", false, "start each line with the headers, as k=v,k=v and a tab")
 	fl.StringVarP(&f.format, "format", "f", "", `print each record in this format, such as '%o %k=%v\n'`)
 	fl.StringVar(&f.isolation, "isolation-level", client.ReadUncommitted, "read_committed skips aborted records and stops at an open transaction")
@@ -135,7 +143,7 @@ func (f *consumeFlags) parse(given func(flag string) bool) (err error) {
 		f.offset, f.exitAtEnd = "earliest", !f.follow
 	}
 	f.from, err = f.ParsePosition("--offset", f.offset)
-	return cmp.Or(err, usage.CheckPartition(f.partition), f.parseFormat())
+	return cmp.Or(err, usage.CheckPartition(f.partition), f.parseFormat(), f.startDecoding())
 }
 
 // span is a range of offsets in a partition. end is exclusive.
@@ -165,7 +173,11 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 	printed := int64(0)
 	err = f.readSpans(ctx, topic, spans, f.exitAtEnd, func(records []*kgo.Record) error {
 		for _, r := range records {
-			if err := f.printRecord(out, r); err != nil {
+			shown, err := f.show(ctx, r)
+			if err != nil {
+				return cmp.Or(out.Flush(), err)
+			}
+			if err := f.printRecord(out, shown); err != nil {
 				return err
 			}
 			if printed++; printed == f.count {

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -179,7 +180,7 @@ func (g *groupReader) read(ctx context.Context) error {
 		if err := g.check(g.group, fetches); err != nil {
 			return err
 		}
-		if err := g.cl.deliver(fetches, func() error { return g.print(fetches) }); err != nil {
+		if err := g.cl.deliver(fetches, func() error { return g.print(ctx, fetches) }); err != nil {
 			return err
 		}
 		committed, err := g.commit(ctx)
@@ -280,7 +281,7 @@ func movedOn(err error) bool {
 
 // print prints the polled records, up to --count and the end offsets, and updates
 // next.
-func (g *groupReader) print(fetches kgo.Fetches) error {
+func (g *groupReader) print(ctx context.Context, fetches kgo.Fetches) error {
 	for it := fetches.RecordIter(); !it.Done() && !g.allPrinted(); {
 		r := it.Next()
 		if end, isOpen := g.open[r.Partition]; g.exitAtEnd && (!isOpen || r.Offset >= end) {
@@ -290,7 +291,11 @@ func (g *groupReader) print(fetches kgo.Fetches) error {
 			continue
 		}
 		if !r.Attrs.IsControl() {
-			if err := g.printRecord(g.out, r); err != nil {
+			shown, err := g.show(ctx, r)
+			if err != nil {
+				return g.stopEarly(ctx, err)
+			}
+			if err := g.printRecord(g.out, shown); err != nil {
 				return fmt.Errorf("writing standard output: %w", err)
 			}
 			g.printed++
@@ -301,6 +306,15 @@ func (g *groupReader) print(fetches kgo.Fetches) error {
 		return fmt.Errorf("writing standard output: %w", err)
 	}
 	return nil
+}
+
+// stopEarly commits the records that were printed before cause, and returns cause.
+func (g *groupReader) stopEarly(ctx context.Context, cause error) error {
+	if err := g.out.Flush(); err != nil {
+		return fmt.Errorf("writing standard output: %w", err)
+	}
+	_, err := g.commit(ctx)
+	return cmp.Or(err, cause)
 }
 
 // commit commits the printed records, even after a signal. It returns false if the

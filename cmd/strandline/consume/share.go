@@ -270,9 +270,11 @@ func (w *worker) handle(ctx context.Context, records []*kgo.Record, verdicts cha
 		v := verdict{status: kgo.AckAccept}
 		if ctx.Err() != nil {
 			return
+		} else if shown, err := w.show(ctx, r); err != nil {
+			v.err = err
 		} else if w.exec != "" {
-			v = w.execute(r)
-		} else if err := cmp.Or(w.printRecord(w.out, r), w.out.Flush()); err != nil {
+			v = w.execute(shown)
+		} else if err := cmp.Or(w.printRecord(w.out, shown), w.out.Flush()); err != nil {
 			v.err = fmt.Errorf("writing standard output: %w", err)
 		}
 		if verdicts <- v; v.err != nil {

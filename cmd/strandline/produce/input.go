@@ -51,6 +51,9 @@ func (u *notedLines) add(number int, line []byte) {
 
 // lines calls send with a record for each line, until the input or ctx ends.
 func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, send func(*kgo.Record)) error {
+	if !p.raw && (!p.whole || p.value.encoder != nil) {
+		in = textfile.NewReader(in)
+	}
 	if p.whole {
 		all, err := io.ReadAll(io.LimitReader(in, client.MaxLineBytes+1))
 		switch {
@@ -59,11 +62,7 @@ func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, se
 		case len(all) > client.MaxLineBytes:
 			return fmt.Errorf("standard input is longer than the limit of %s", output.SizeText(client.MaxLineBytes))
 		}
-		send(p.record(ctx, topic, 1, all))
-		return nil
-	}
-	if !p.raw {
-		in = textfile.NewReader(in)
+		return p.emit(ctx, topic, 1, all, send)
 	}
 	reader := bufio.NewReaderSize(in, 64<<10)
 	for n := 1; ctx.Err() == nil; n++ {
@@ -93,7 +92,9 @@ func (p *produceFlags) lines(ctx context.Context, topic string, in io.Reader, se
 				p.doubtful.add(n, line)
 			}
 		}
-		send(p.record(ctx, topic, n, line))
+		if err := p.emit(ctx, topic, n, line, send); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -103,7 +104,7 @@ func (p *produceFlags) record(ctx context.Context, topic string, number int, lin
 	r := &numbered.record
 	*r = kgo.Record{Topic: topic, Value: line, Partition: p.partition, Headers: p.headers, Context: numbered}
 	if p.keySeparator != "" {
-		if key, value, ok := bytes.Cut(line, []byte(p.keySeparator)); ok {
+		if key, value, ok := p.split(line); ok {
 			r.Key, r.Value = p.unlessNull(key), value
 		} else {
 			p.unsplit.add(number, line)

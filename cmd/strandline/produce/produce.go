@@ -32,7 +32,13 @@ A compacted topic accepts only records with a key. A record with a null value (a
 tombstone) deletes its key:
 
   echo 'user-7=on'   | strandline produce settings --key-separator =
-  echo 'user-7=NULL' | strandline produce settings --key-separator = --null-marker NULL`
+  echo 'user-7=NULL' | strandline produce settings --key-separator = --null-marker NULL
+
+With --schema, each line is JSON, which the command encodes as Avro, Protobuf or
+JSON Schema. It skips blank lines, and null is a tombstone unless --null-marker
+names other text. It stops at the first line that does not fit the schema.
+
+  echo '{"id": 7, "item": "tea"}' | strandline produce orders --schema orders-value`
 
 type produceFlags struct {
 	*client.Flags
@@ -43,6 +49,7 @@ type produceFlags struct {
 	compression  string
 	headerPairs  []string
 	raw, whole   bool
+	key, value   encoding
 
 	headers     []kgo.RecordHeader // parsed from headerPairs
 	unsplit     notedLines         // lines that lack --key-separator
@@ -61,10 +68,16 @@ func Command(c *client.Flags) *cobra.Command {
 		Long:  produceHelp,
 		Args:  usage.ExactArgs(1, "one topic name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, flag := range []string{"schema", "key-schema"} {
+				if given := cmd.Flag(flag); given.Changed && given.Value.String() == "" { // usually an unset variable
+					return usage.Errorf("--%s is empty; want SUBJECT[:VERSION]", flag)
+				}
+			}
 			return p.run(cmd.Context(), args[0], os.Stdin)
 		},
 	}
 	c.AddTo(cmd)
+	c.AddRegistryFlag(cmd)
 	f := cmd.Flags()
 	f.Int32Var(&p.partition, "partition", -1, "write to this partition (-1: choose by key)")
 	f.StringVar(&p.keySeparator, "key-separator", "", `split each line into key and value at the first occurrence of this text ('\t' is a tab)`)
@@ -74,6 +87,11 @@ func Command(c *client.Flags) *cobra.Command {
 	f.StringArrayVarP(&p.headerPairs, "header", "H", nil, "add the header `KEY=VALUE` to every record; repeatable")
 	f.BoolVar(&p.raw, "raw", false, `send the bytes before each \n unchanged`)
 	f.BoolVar(&p.whole, "whole", false, "send all of standard input as one record, unchanged")
+	f.StringVar(&p.value.subject, "schema", "", "encode each value from JSON with this `SUBJECT[:VERSION]`")
+	f.StringVar(&p.key.subject, "key-schema", "", "encode each key from JSON with this `SUBJECT[:VERSION]`")
+	f.StringVar(&p.value.message, "message", "", "the Protobuf message of --schema (default: the first)")
+	f.StringVar(&p.key.message, "key-message", "", "the Protobuf message of --key-schema (default: the first)")
+	usage.OneValue(f, "schema", "key-schema")
 	usage.CompleteWith(cmd, "acks", "all", "1", "0")
 	usage.CompleteWith(cmd, "compression", client.CodecNames...)
 	return cmd
@@ -144,6 +162,9 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	defer fail(nil)
 	opts, err := p.options(fail)
 	if err := cmp.Or(err, p.parseRecordFlags()); err != nil {
+		return err
+	}
+	if err := p.findSchemas(ctx); err != nil {
 		return err
 	}
 	defer func() {

@@ -1,0 +1,120 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"unicode"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+	"strandline/schema/serde"
+)
+
+// warningsMax is how many keys and values get a warning of their own.
+const warningsMax = 100
+
+// decoder holds the state of --decode.
+type decoder struct {
+	codec       *serde.Codec
+	failed      atomic.Int64
+	unavailable atomic.Bool // a schema could not be fetched
+}
+
+// part is what --decode found in a key or a value.
+type part struct {
+	schemaID *int
+	decoded  bool
+	reason   string // why it did not decode
+}
+
+// shownRecord is a record as it is printed. A part that has decoded holds JSON.
+type shownRecord struct {
+	*kgo.Record
+	key, value part
+}
+
+func (f *consumeFlags) startDecoding() error {
+	if !f.decode {
+		return nil
+	}
+	registry, err := f.Registry()
+	f.decoder = &decoder{codec: serde.New(registry)}
+	if f.nullMarker == "" {
+		f.nullMarker = "null"
+	}
+	return err
+}
+
+// show decodes a copy of the record. In a group, a registry that cannot answer is an
+// error, because the group would not get the record again.
+func (f *consumeFlags) show(ctx context.Context, r *kgo.Record) (s shownRecord, err error) {
+	if f.decoder == nil {
+		return shownRecord{Record: r}, nil
+	}
+	s.Record = new(*r)
+	if s.key, err = f.decodePart(ctx, r, "key", &s.Key); err == nil {
+		s.value, err = f.decodePart(ctx, r, "value", &s.Value)
+	}
+	return s, err
+}
+
+func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name string, data *[]byte) (p part, _ error) {
+	if *data == nil {
+		return p, nil
+	}
+	id, text, err := f.decoder.codec.Decode(ctx, *data)
+	if !errors.Is(err, serde.ErrNotFramed) {
+		p.schemaID = &id
+	} else if name == "key" {
+		return p, nil // plain keys are common beside framed values
+	}
+	if err == nil {
+		*data, p.decoded = text, true
+		return p, nil
+	}
+	where := fmt.Sprintf("the %s at partition %d offset %d", name, r.Partition, r.Offset)
+	if p.reason = client.Explain(err); errors.As(err, new(*serde.UnavailableError)) {
+		if ctx.Err() != nil {
+			return p, ctx.Err()
+		}
+		if f.group != "" || f.share != "" {
+			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, p.reason)}
+		}
+		f.decoder.unavailable.Store(true)
+	}
+	if f.decoder.failed.Add(1) <= warningsMax {
+		f.Notef("warning: %s is shown as bytes: %s", where, printable(p.reason))
+	}
+	return p, nil
+}
+
+// printable keeps a reason on one line. It can quote a record or a schema.
+func printable(reason string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, reason)
+}
+
+// finishDecoding combines the error that ended reading with what --decode has met.
+func (f *consumeFlags) finishDecoding(ctx context.Context, err error) error {
+	if f.decoder == nil {
+		return err
+	}
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		err = nil // a signal came during a request to the registry
+	}
+	if n := f.decoder.failed.Load(); n > warningsMax {
+		f.Notef("warning: %d more keys and values are shown as bytes; -o json gives the reason for each", n-warningsMax)
+	}
+	if err == nil && f.decoder.unavailable.Load() {
+		return errors.New("some records are not decoded, because their schemas could not be fetched")
+	}
+	return err
+}

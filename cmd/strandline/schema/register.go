@@ -1,0 +1,175 @@
+package schema
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/internal/textfile"
+	"strandline/schema/format"
+	"strandline/schema/serde"
+)
+
+const fileHelp = `FILE is Avro, Protobuf or JSON Schema, and - is standard input. Its name and its
+content decide the type, unless --type is given. A schema that uses another one
+names it with --reference. NAME is the Avro type's full name, the path in
+Protobuf's import, or the URL in $ref:
+
+  strandline schema register money money.proto
+  strandline schema register orders-value order.proto --reference money.proto=money:1`
+
+// offer holds the flags that describe a schema file.
+type offer struct {
+	kind       string
+	references []string
+}
+
+func (o *offer) addTo(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&o.kind, "type", "", "avro, protobuf or json (default: detected)")
+	cmd.Flags().StringArrayVar(&o.references, "reference", nil, "a schema that this one uses, as `NAME=SUBJECT[:VERSION]`; repeatable")
+	usage.CompleteWith(cmd, "type", "avro", "protobuf", "json")
+	return cmd
+}
+
+func readFile(name string) (string, error) {
+	in := os.Stdin
+	if name != "-" {
+		var err error
+		if in, err = os.Open(name); err != nil {
+			return "", err
+		}
+		defer in.Close()
+	}
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), format.MaxSchemaBytes+1))
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", output.ShellWord(name), err)
+	case len(text) > format.MaxSchemaBytes:
+		return "", fmt.Errorf("%s is too large: a schema has at most %s", output.ShellWord(name), output.SizeText(format.MaxSchemaBytes))
+	}
+	return string(text), nil
+}
+
+// detect returns a schema's type, or "" for JSON that both Avro and JSON Schema could mean.
+func detect(name, text string) format.Type {
+	text = strings.TrimSpace(text)
+	switch extension := strings.ToLower(filepath.Ext(name)); {
+	case extension == ".avsc" || strings.HasPrefix(text, `"`) || strings.HasPrefix(text, "["):
+		return format.Avro
+	case extension == ".proto" || extension != ".json" && !strings.HasPrefix(text, "{"):
+		return format.Protobuf
+	}
+	var members map[string]any
+	if json.Unmarshal([]byte(text), &members) != nil {
+		return format.JSON // both parsers name the fault in the same words
+	}
+	switch members["type"] {
+	case "record", "enum", "fixed", "map", "int", "long", "float", "double", "bytes":
+		return format.Avro
+	case "string", "boolean", "null", "array":
+		if members["$schema"] == nil {
+			return ""
+		}
+	}
+	return format.JSON
+}
+
+func (o *offer) read(ctx context.Context, s session, name string) (schema sr.Schema, err error) {
+	if schema.Schema, err = readFile(name); err != nil {
+		return schema, err
+	}
+	kind := strings.ToUpper(o.kind)
+	if kind == "" {
+		if kind = string(detect(name, schema.Schema)); kind == "" {
+			return schema, usage.Errorf("%s could be Avro or JSON Schema; give --type avro or --type json", output.ShellWord(name))
+		}
+	}
+	if schema.Type.UnmarshalText([]byte(kind)) != nil {
+		return schema, usage.Errorf("--type %s: want avro, protobuf or json", output.ShellWord(o.kind))
+	}
+	for _, text := range o.references {
+		name, target, _ := strings.Cut(text, "=")
+		if name == "" || target == "" {
+			return schema, usage.Errorf("--reference %s: want NAME=SUBJECT[:VERSION]", output.ShellWord(text))
+		}
+		subject, number := serde.SplitVersion(target)
+		found, err := serde.Version(ctx, s.registry, subject, number)
+		if err != nil {
+			return schema, err
+		}
+		schema.References = append(schema.References, sr.SchemaReference{Name: name, Subject: subject, Version: found.Version})
+	}
+	return schema, nil
+}
+
+func newRegister(c *client.Flags) *cobra.Command {
+	var o offer
+	return o.addTo(running(c, &cobra.Command{
+		Use: "register SUBJECT FILE", Short: "Add a schema as a subject's next version", Args: usage.ExactArgs(2, "a subject and a file"),
+		Long: "Add a schema as a subject's next version. A schema that the subject has already\nkeeps its version and its id.\n\n" + fileHelp,
+	}, func(ctx context.Context, s session, args []string) error {
+		subject := args[0]
+		if name, _ := serde.SplitVersion(subject); name != subject {
+			return usage.Errorf("%s: the registry chooses the version; give only the subject", output.ShellWord(subject))
+		}
+		schema, err := o.read(ctx, s, args[1])
+		if err != nil {
+			return err
+		}
+		id, err := s.registry.RegisterSchema(ctx, subject, schema, -1, -1)
+		if err != nil {
+			return err
+		}
+		found, err := s.registry.LookupSchema(ctx, subject, schema)
+		if err != nil {
+			return fmt.Errorf("the schema is registered with id %d, but its version is unknown: %s", id, client.Explain(serde.Explain(err)))
+		}
+		return s.Print(versionOf(found), fmt.Sprintf("registered version %d of %s, with id %d", found.Version, output.Shown(subject), id))
+	}))
+}
+
+// everyVersion asks for the check that a registration would get.
+const everyVersion = -2
+
+func newCheck(c *client.Flags) *cobra.Command {
+	var o offer
+	return o.addTo(running(c, &cobra.Command{
+		Use: "check SUBJECT[:VERSION] FILE", Short: "Check that a schema is compatible with a subject", Args: usage.ExactArgs(2, "a subject and a file"),
+		Long: "Check a schema under the subject's compatibility level, and register nothing. The\ncommand prints each problem, and fails if there is one.\n\n" + fileHelp,
+	}, func(ctx context.Context, s session, args []string) error {
+		subject, number := serde.SplitVersion(args[0])
+		if subject == args[0] {
+			number = everyVersion
+		}
+		schema, err := o.read(ctx, s, args[1])
+		if err != nil {
+			return err
+		}
+		result, err := s.registry.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, number, schema)
+		if err != nil {
+			return err
+		}
+		verdict := "compatible with " + output.Shown(args[0])
+		if !result.Is {
+			verdict = strings.Join(append([]string{"not " + verdict + ":"}, result.Messages...), "\n  ")
+		} else if _, err := s.registry.SubjectVersions(ctx, subject); serde.NotFound(err) {
+			s.Notef("warning: there is no subject %s, so any valid schema is compatible", output.Shown(subject))
+		}
+		err = s.Print(map[string]any{"subject": subject, "compatible": result.Is, "problems": append([]string{}, result.Messages...)}, verdict)
+		if err == nil && !result.Is {
+			return &usage.ExitError{Code: usage.ExitFailed, Err: errors.New("")} // the problems are printed
+		}
+		return err
+	}))
+}

@@ -1,0 +1,228 @@
+package schema
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/schema/serde"
+)
+
+const help = `A subject holds the versions of one schema. The values of topic T use the subject
+T-value, and its keys use T-key. Each record names its schema by an id.
+
+The commands use the cluster's own registry, unless --schema-registry or
+schema.registry.url in --command-config names another.`
+
+const example = `  strandline schema register orders-value order.avsc
+  strandline schema check orders-value order-v2.avsc
+  strandline schema get orders-value:1
+  strandline schema import http://old-registry:8081`
+
+// session is a command's settings with its registry.
+type session struct {
+	*client.Flags
+	registry *sr.Client
+}
+
+// Command returns the family of commands.
+func Command(c *client.Flags) *cobra.Command {
+	cmd := usage.ParentOf(&cobra.Command{Use: "schema", Short: "Register, check and import Avro, Protobuf and JSON schemas", Long: help, Example: example})
+	c.AddTo(cmd)
+	c.AddRegistryFlag(cmd)
+	cmd.AddCommand(newList(c), newGet(c), newRegister(c), newCheck(c), newDelete(c), newImport(c))
+	return cmd
+}
+
+// running makes run the action of cmd.
+func running(c *client.Flags, cmd *cobra.Command, run func(context.Context, session, []string) error) *cobra.Command {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if slices.Contains(args, "") {
+			return usage.Errorf("an argument is empty; want `%s`", cmd.UseLine())
+		}
+		registry, err := c.Registry()
+		if err != nil {
+			return err
+		}
+		return serde.Explain(run(cmd.Context(), session{c, registry}, args))
+	}
+	return cmd
+}
+
+func atMostOne(what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		return usage.ExactArgs(1, what)(cmd, args)
+	}
+}
+
+// version is one version of a subject, as -o json prints it.
+type version struct {
+	Subject    string               `json:"subject,omitempty"`
+	Version    int                  `json:"version,omitempty"`
+	ID         int                  `json:"id"`
+	Type       sr.SchemaType        `json:"schemaType"`
+	Deleted    bool                 `json:"deleted,omitempty"`
+	References []sr.SchemaReference `json:"references,omitempty"`
+	Schema     string               `json:"schema,omitempty"`
+}
+
+func versionOf(s sr.SubjectSchema) version {
+	return version{Subject: s.Subject, Version: s.Version, ID: s.ID, Type: s.Type, References: s.References}
+}
+
+// numbers returns a subject's version numbers in order, and those that are not soft-deleted.
+func numbers(ctx context.Context, registry *sr.Client, subject string, deleted bool) (all, live []int, err error) {
+	live, err = registry.SubjectVersions(ctx, subject)
+	if all = live; deleted && (err == nil || serde.NotFound(err)) {
+		all, err = registry.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
+	}
+	return slices.Sorted(slices.Values(all)), live, err
+}
+
+func newList(c *client.Flags) *cobra.Command {
+	var deleted bool
+	cmd := running(c, &cobra.Command{
+		Use: "list [SUBJECT]", Short: "List the subjects with their latest version, or all versions of one", Args: atMostOne("at most one subject"),
+	}, func(ctx context.Context, s session, args []string) error {
+		rows, err := s.list(ctx, args, deleted)
+		if err != nil {
+			return err
+		}
+		if s.JSON() {
+			return output.PrintJSON(rows)
+		}
+		w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+		fmt.Fprintln(w, "SUBJECT\tVERSION\tID\tTYPE\tREFERENCES")
+		for _, v := range rows {
+			var references []string
+			for _, r := range v.References {
+				references = append(references, fmt.Sprintf("%s:%d", output.Shown(r.Subject), r.Version))
+			}
+			fmt.Fprintf(w, "%s\t%d%s\t%d\t%s\t%s\n", output.Shown(v.Subject), v.Version, map[bool]string{true: " (deleted)"}[v.Deleted], v.ID, v.Type, output.OrDash(strings.Join(references, ",")))
+		}
+		return w.Flush()
+	})
+	cmd.Flags().BoolVar(&deleted, "deleted", false, "include soft-deleted subjects and versions")
+	return cmd
+}
+
+func (s session) list(ctx context.Context, named []string, deleted bool) (rows []version, err error) {
+	subjects, reading := named, ctx
+	if deleted {
+		reading = sr.WithParams(ctx, sr.ShowDeleted)
+	}
+	if len(named) == 0 {
+		if subjects, err = s.registry.Subjects(reading); err != nil {
+			return nil, err
+		}
+		slices.Sort(subjects)
+	}
+	for _, subject := range subjects {
+		all, live, err := numbers(ctx, s.registry, subject, deleted)
+		if len(named) == 0 {
+			all = all[max(0, len(all)-1):]
+		}
+		for i := 0; i < len(all) && err == nil; i++ {
+			var found sr.SubjectSchema
+			if found, err = s.registry.SchemaByVersion(reading, subject, all[i]); err == nil {
+				row := versionOf(found)
+				row.Deleted = !slices.Contains(live, all[i])
+				rows = append(rows, row)
+			}
+		}
+		if err != nil && (len(named) > 0 || !serde.NotFound(err)) { // a listed subject may be deleted meanwhile
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+func newGet(c *client.Flags) *cobra.Command {
+	var id int
+	cmd := &cobra.Command{Use: "get SUBJECT[:VERSION]", Short: "Print a schema, by default the subject's latest", Args: atMostOne("one subject")}
+	cmd.Flags().IntVar(&id, "id", 0, "print the schema with this id instead")
+	return running(c, cmd, func(ctx context.Context, s session, args []string) (err error) {
+		found := sr.SubjectSchema{ID: id}
+		switch {
+		case cmd.Flags().Changed("id") == (len(args) == 1):
+			return usage.Errorf("want either SUBJECT[:VERSION] or --id")
+		case len(args) == 1:
+			subject, number := serde.SplitVersion(args[0])
+			found, err = serde.Version(ctx, s.registry, subject, number)
+		default:
+			found.Schema, err = s.registry.SchemaByID(ctx, id)
+		}
+		if err != nil {
+			return err
+		}
+		v := versionOf(found)
+		v.Schema = found.Schema.Schema
+		var indented bytes.Buffer
+		if json.Indent(&indented, []byte(v.Schema), "", "  ") != nil {
+			return s.Print(v, strings.TrimSpace(v.Schema))
+		}
+		return s.Print(v, indented.String())
+	})
+}
+
+const deleteHelp = `Delete a subject, or one of its versions. The delete is soft: the id stays, so
+old records still decode. --permanent then removes a soft-deleted subject or
+version. Records with its id may no longer decode.`
+
+func newDelete(c *client.Flags) *cobra.Command {
+	var permanent bool
+	cmd := running(c, &cobra.Command{
+		Use: "delete SUBJECT[:VERSION]", Short: "Delete a subject or one version", Long: deleteHelp, Args: usage.ExactArgs(1, "one subject"),
+	}, func(ctx context.Context, s session, args []string) error {
+		subject, number := serde.SplitVersion(args[0])
+		versions, err := s.remove(ctx, subject, number, subject == args[0], sr.DeleteHow(permanent))
+		switch {
+		case hasCode(err, sr.ErrSubjectNotSoftDeleted, sr.ErrSchemaVersionNotSoftDeleted):
+			return fmt.Errorf("%s is not soft-deleted; delete it without --permanent first", output.Shown(args[0]))
+		case hasCode(err, sr.ErrSubjectSoftDeleted, sr.ErrSchemaVersionSoftDeleted):
+			return fmt.Errorf("%s is soft-deleted already; --permanent removes it", output.Shown(args[0]))
+		case hasCode(err, sr.ErrReferenceExists):
+			return fmt.Errorf("other schemas refer to %s; delete them first. `strandline schema list` shows references", output.Shown(args[0]))
+		case err != nil:
+			return err
+		}
+		return s.Print(map[string]any{"subject": subject, "versions": versions, "permanent": permanent},
+			fmt.Sprintf("deleted %s of %s: %s", output.Counted(int64(len(versions)), "version"), output.Shown(subject), strings.Trim(fmt.Sprint(versions), "[]")))
+	})
+	cmd.Flags().BoolVar(&permanent, "permanent", false, "remove what is soft-deleted for good")
+	return cmd
+}
+
+func (s session) remove(ctx context.Context, subject string, number int, whole bool, how sr.DeleteHow) ([]int, error) {
+	if whole {
+		return s.registry.DeleteSubject(ctx, subject, how)
+	}
+	if number == serde.Latest {
+		latest, err := serde.Version(ctx, s.registry, subject, number)
+		if err != nil {
+			return nil, err
+		}
+		number = latest.Version
+	}
+	return []int{number}, s.registry.DeleteSchema(ctx, subject, number, how)
+}
+
+func hasCode(err error, codes ...*sr.Error) bool {
+	answer, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && slices.Contains(codes, answer.SchemaError())
+}
