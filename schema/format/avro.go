@@ -3,6 +3,7 @@ package format
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -27,32 +28,101 @@ func (s *Schema) Avro() *avro.Schema {
 	return nil
 }
 
+var avroNames = avro.WithLaxNames(avro.JavaNaming)
+
+// nestedDefault matches a default that can hold a record.
+var nestedDefault = regexp.MustCompile(`"default":(\{|\[[^\]])`)
+
 func parseAvro(text string, imports []Import) (language, string, error) {
-	names := avro.WithLaxNames(avro.JavaNaming)
-	parse := avro.Parse
-	if len(imports) > 0 {
-		parse = new(avro.SchemaCache).Parse
-	}
-	read := func(text string) (*avroSchema, error) {
-		tree, err := readSchemaJSON(text)
+	var trees []any
+	var texts []string
+	for _, i := range append(imports, Import{Source: Source{Text: text}}) {
+		tree, err := readSchemaJSON(i.Source.Text)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
-		parsed, err := parse(avroLayout{forParser: true}.text(tree), names)
-		return &avroSchema{text: avroLayout{}.text(tree), parsed: parsed}, err
+		trees, texts = append(trees, tree), append(texts, avroLayout{}.text(tree))
 	}
-	for _, i := range imports {
-		if _, err := read(i.Source.Text); err != nil {
-			return nil, "", fmt.Errorf("reference %q: %w", i.Name, err)
+	parseAll := func(layout avroLayout, check func(*avro.Schema) error) (parsed *avro.Schema, err error) {
+		parse := avro.Parse
+		if len(imports) > 0 {
+			parse = new(avro.SchemaCache).Parse
+		}
+		for i, tree := range trees {
+			if parsed, err = parse(layout.text(tree), avroNames); err == nil {
+				err = check(parsed)
+			}
+			if err != nil && i < len(imports) {
+				return nil, fmt.Errorf("reference %q: %w", imports[i].Name, err)
+			}
+		}
+		return parsed, err
+	}
+	// The parser fills the gaps of a record's default from the defaults of its fields, which
+	// can double at each level. So it first gets the defaults under a name that it ignores.
+	if slices.ContainsFunc(texts, nestedDefault.MatchString) {
+		var meter defaultsMeter
+		if _, err := parseAll(avroLayout{hideDefaults: true}, meter.schema); err != nil {
+			return nil, "", err
 		}
 	}
-	a, err := read(text)
+	parsed, err := parseAll(avroLayout{forParser: true}, func(*avro.Schema) error { return nil })
 	if err != nil {
 		return nil, "", err
 	}
-	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(a.parsed.Canonical()), names) })
-	a.root = sync.OnceValue(func() *avro.SchemaNode { return linkAvro(a.parsed.Root()) })
+	a := &avroSchema{text: texts[len(imports)], parsed: parsed}
+	a.plain = sync.OnceValues(func() (*avro.Schema, error) { return avro.Parse(string(parsed.Canonical()), avroNames) })
+	a.root = sync.OnceValue(func() *avro.SchemaNode {
+		root := parsed.Root()
+		linkAvro(root)
+		return root
+	})
 	return a, a.text, nil
+}
+
+const hiddenDefault = "hidden default"
+
+// defaultsMeter counts the values that a schema's defaults expand to.
+type defaultsMeter struct{ budget }
+
+func (m *defaultsMeter) schema(s *avro.Schema) error {
+	for _, named := range linkAvro(s.Root()) {
+		for i := range named.Fields {
+			if m.value(&named.Fields[i].Type, named.Fields[i].Props[hiddenDefault], 1) != nil {
+				return errors.New("the schema's defaults are too large or nested too deeply")
+			}
+		}
+	}
+	return nil
+}
+
+func (m *defaultsMeter) value(n *avro.SchemaNode, value any, depth int) error {
+	text, _ := value.(string)
+	members, isObject := value.(map[string]any)
+	items, _ := value.([]any)
+	err := m.spend(depth, len(text))
+	visit := func(child *avro.SchemaNode, value any) {
+		if err == nil && child != nil {
+			err = m.value(child, value, depth+1)
+		}
+	}
+	for i := range n.Branches {
+		visit(&n.Branches[i], value)
+	}
+	for _, item := range items {
+		visit(n.Items, item)
+	}
+	for _, member := range members {
+		visit(n.Values, member)
+	}
+	for i := 0; isObject && i < len(n.Fields); i++ {
+		member, given := members[n.Fields[i].Name]
+		if !given {
+			member = n.Fields[i].Props[hiddenDefault]
+		}
+		visit(&n.Fields[i].Type, member)
+	}
+	return err
 }
 
 func (a *avroSchema) normalized() string {
@@ -78,8 +148,9 @@ func (a *avroSchema) problems(writer language) []Problem {
 
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
-// linkAvro overwrites each reference with its definition, and gives named types their full name.
-func linkAvro(root *avro.SchemaNode) *avro.SchemaNode {
+// linkAvro overwrites each reference with its definition, and gives named types their
+// full name. It returns the named types.
+func linkAvro(root *avro.SchemaNode) map[string]*avro.SchemaNode {
 	defined := map[string]*avro.SchemaNode{}
 	references := map[*avro.SchemaNode]string{}
 	var visit func(n *avro.SchemaNode, namespace string)
@@ -119,7 +190,7 @@ func linkAvro(root *avro.SchemaNode) *avro.SchemaNode {
 		}
 		*n = *defined[name]
 	}
-	return root
+	return defined
 }
 
 // splitName returns the namespace and the short name of a name that is written within a namespace.
@@ -136,7 +207,8 @@ type avroLayout struct {
 	sorted bool // sort the custom properties
 	// forParser drops "default": null where the type has no null. Confluent's
 	// registry accepts this common mistake, and the parser does not.
-	forParser bool
+	forParser    bool
+	hideDefaults bool // rename each field's default to hiddenDefault
 }
 
 func (l avroLayout) text(tree any) string { return string(appendJSON(nil, l.schema(tree, ""), false)) }
@@ -166,7 +238,11 @@ func (l avroLayout) schema(tree any, enclosing string) any {
 			if len(v.keys) == 1 && slices.Contains(avroPrimitives, kind) {
 				return kind
 			}
-			return l.ordered(v, "type")
+			o := l.ordered(v, "type")
+			if inner, ok := o.values["type"]; ok && kind == "" {
+				o.values["type"] = l.schema(inner, enclosing)
+			}
+			return o
 		}
 	}
 	return tree
@@ -176,7 +252,7 @@ func (l avroLayout) named(v *object, enclosing string) *object {
 	name, ok := v.values["name"].(string)
 	namespace, written := v.values["namespace"].(string)
 	if !ok || !written && v.values["namespace"] != nil {
-		return v
+		panic(abort{fmt.Errorf("a type of the kind %s needs a name, and its name and namespace must be strings", v.values["type"])})
 	}
 	if !written {
 		namespace = enclosing
@@ -189,6 +265,11 @@ func (l avroLayout) named(v *object, enclosing string) *object {
 		delete(v.values, "namespace")
 	}
 	o := l.ordered(v, "type", "name", "namespace", "doc", "fields", "symbols", "size", "default")
+	l.fields(o, namespace)
+	return o
+}
+
+func (l avroLayout) fields(o *object, namespace string) {
 	if fields, ok := o.values["fields"].([]any); ok {
 		fields = slices.Clone(fields)
 		for i := range fields {
@@ -198,15 +279,22 @@ func (l avroLayout) named(v *object, enclosing string) *object {
 		}
 		o.values["fields"] = fields
 	}
-	return o
 }
 
 func (l avroLayout) field(v *object, namespace string) *object {
 	o := l.ordered(v, "name", "type", "doc", "default", "order", "aliases")
-	kind := l.schema(o.values["type"], namespace)
-	o.values["type"] = kind
+	for _, key := range []string{"type", "items", "values"} { // the parser also takes a type's keys on the field itself
+		if inner, ok := o.values[key]; ok {
+			o.values[key] = l.schema(inner, namespace)
+		}
+	}
+	l.fields(o, namespace)
+	kind := o.values["type"]
 	branches, _ := kind.([]any)
-	if l.forParser && o.values["default"] == nil && kind != "null" && !slices.Contains(branches, "null") {
+	if l.hideDefaults {
+		o.set(hiddenDefault, o.values["default"])
+	}
+	if l.hideDefaults || l.forParser && o.values["default"] == nil && kind != "null" && !slices.Contains(branches, "null") {
 		delete(o.values, "default")
 		return l.ordered(o)
 	}

@@ -219,6 +219,9 @@ func latin1(text string) ([]byte, bool) {
 	return raw, true
 }
 
+// commonNaN is the NaN of Java and Python. Go's has one more bit set.
+var commonNaN = math.Float64frombits(0x7ff8 << 48)
+
 func avroNumber(n *avro.SchemaNode, text string) (any, bool) {
 	switch n.Type {
 	case "float":
@@ -227,7 +230,7 @@ func avroNumber(n *avro.SchemaNode, text string) (any, bool) {
 	case "double":
 		v, err := strconv.ParseFloat(text, 64)
 		if math.IsNaN(v) {
-			v = math.Float64frombits(0x7ff8 << 48) // the NaN of Java and Python; Go's has another bit set
+			v = commonNaN
 		}
 		return v, err == nil
 	case "int", "long":

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -242,12 +243,18 @@ func explain(err error) error {
 	if !ok {
 		return err
 	}
+	vague := func(e *jsonschema.ValidationError) int { // a wrong type is often just another branch
+		if _, ok := e.ErrorKind.(*kind.Type); ok {
+			return 1
+		}
+		return 0
+	}
 	var best *jsonschema.ValidationError
 	for queue := []*jsonschema.ValidationError{root}; len(queue) > 0; queue = queue[1:] {
 		e := queue[0]
 		queue = append(queue, e.Causes...)
-		if len(e.Causes) == 0 && (best == nil || len(e.InstanceLocation) > len(best.InstanceLocation) ||
-			len(e.InstanceLocation) == len(best.InstanceLocation) && slices.Compare(e.InstanceLocation, best.InstanceLocation) < 0) {
+		if len(e.Causes) == 0 && (best == nil || cmp.Or(
+			len(best.InstanceLocation)-len(e.InstanceLocation), vague(e)-vague(best), slices.Compare(e.InstanceLocation, best.InstanceLocation)) < 0) {
 			best = e
 		}
 	}

@@ -81,13 +81,18 @@ func (d *jsonDiff) accepts(r, w *subschema) []Problem { return d.coverAll(d.term
 
 // coverAll needs, for each term of the reader, one term of the writer that implies it.
 func (d *jsonDiff) coverAll(readers, writers []term) (problems []Problem) {
+	uncovered := func(r term) bool {
+		return !slices.ContainsFunc(writers, func(w term) bool { return len(d.cover(r, w)) == 0 })
+	}
 	for i, r := range readers {
-		if !slices.ContainsFunc(writers, func(w term) bool { return len(d.cover(r, w)) == 0 }) {
-			if len(writers) != len(readers) {
-				i = max(0, slices.IndexFunc(writers, func(w term) bool { return w.union != "" || w.Types != nil }))
-			}
-			problems = merge(problems, d.cover(r, writers[i])...)
+		// A branch may need several of the writer's terms together.
+		if !uncovered(r) || r.union != "" && slices.ContainsFunc(r.branches(), func(b *subschema) bool { return !slices.ContainsFunc(d.terms(b), uncovered) }) {
+			continue
 		}
+		if len(writers) != len(readers) {
+			i = max(0, slices.IndexFunc(writers, func(w term) bool { return w.union != "" || w.Types != nil }))
+		}
+		problems = merge(problems, d.cover(r, writers[i])...)
 	}
 	return problems
 }
@@ -397,6 +402,12 @@ func (k *keywords) properties() {
 		}
 	}
 	readers, writers := patternsOf(r), patternsOf(w)
+	for p, reader := range r.PatternProperties { // a pattern also governs the named properties that it matches
+		k.step(len(w.Properties))
+		for name, writer := range w.Properties {
+			k.changed("patternProperties", writers[p.String()] == nil && p.MatchString(name) && len(k.accepts(reader, writer)) > 0)
+		}
+	}
 	for _, text := range bothKeys(readers, writers) {
 		k.changed("patternProperties", len(k.accepts(cmp.Or(readers[text], restOf(r)), cmp.Or(writers[text], restOf(w)))) > 0)
 	}

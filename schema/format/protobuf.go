@@ -40,6 +40,9 @@ func parseProtobuf(text string, imports []Import) (language, string, error) {
 		c.sources[i.Name] = i.Source.Text
 	}
 	file, err := c.compile(rootFile, text)
+	if e, ok := errors.AsType[reporter.ErrorWithPos](err); ok && e.GetPosition().Filename == rootFile && e.GetPosition().Line > 0 {
+		err = fmt.Errorf("line %d: %w", e.GetPosition().Line, e.Unwrap())
+	}
 	if err != nil {
 		return nil, "", err
 	}

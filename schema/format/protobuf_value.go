@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -210,7 +211,35 @@ func (p *protoSchema) encode(text []byte, name string) ([]byte, error) {
 	if err := (protojson.UnmarshalOptions{Resolver: p.files.AsResolver()}).Unmarshal(text, message); err != nil {
 		return nil, locate(text, err)
 	}
+	if bytes.Contains(text, []byte(`"NaN"`)) {
+		useCommonNaN(message)
+	}
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(nil, descriptor), message)
+}
+
+func useCommonNaN(m pr.Message) {
+	replace := func(v pr.Value) pr.Value {
+		if inner, ok := v.Interface().(pr.Message); ok {
+			useCommonNaN(inner)
+		} else if number, ok := v.Interface().(float64); ok && math.IsNaN(number) {
+			return pr.ValueOfFloat64(commonNaN)
+		}
+		return v
+	}
+	for f, v := range m.Range {
+		switch {
+		case f.IsMap():
+			for key, item := range v.Map().Range {
+				v.Map().Set(key, replace(item))
+			}
+		case f.IsList():
+			for i, item := range all(v.List()) {
+				v.List().Set(i, replace(item))
+			}
+		default:
+			m.Set(f, replace(v))
+		}
+	}
 }
 
 var protoPosition = regexp.MustCompile(`\(line 1:(\d+)\): (.*)`)

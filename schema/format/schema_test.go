@@ -1,0 +1,133 @@
+package format
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+)
+
+// requireStable checks that each form of a schema parses to the same schema.
+func requireStable(t *testing.T, from Source, s *Schema) {
+	t.Helper()
+	again := func(text string) *Schema {
+		from.Text = text
+		parsed, err := Parse(from)
+		require.NoError(t, err, text)
+		return parsed
+	}
+	require.Equal(t, s.Text(), again(s.Text()).Text())
+	require.Equal(t, s.Text(), again(s.Serialized()).Text())
+	require.Equal(t, s.Normalized(), again(s.Normalized()).Normalized())
+	require.Empty(t, Incompatibilities(s, again(s.Normalized())))
+}
+
+// TestGolden runs testdata. "text TYPE" and "normalized TYPE" print a schema. "compare TYPE"
+// takes a writer and a reader. "import NAME" holds a reference for the next command.
+func TestGolden(t *testing.T) {
+	datadriven.Walk(t, "testdata/golden", func(t *testing.T, path string) {
+		var imports []string
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			if d.Cmd == "import" {
+				imports = append(imports, d.CmdArgs[0].Key, d.Input)
+				return ""
+			}
+			defer func() { imports = nil }()
+			kind := Type(d.CmdArgs[0].Key)
+			if d.Cmd == "compare" {
+				writer, reader, _ := strings.Cut(d.Input, "\n=>\n")
+				out := ""
+				for _, p := range Incompatibilities(parse(t, kind, reader, imports...), parse(t, kind, writer, imports...)) {
+					out += p.String() + "\n"
+				}
+				return out
+			}
+			from := source(kind, d.Input, imports...)
+			s, err := Parse(from)
+			if err != nil {
+				return "error: " + err.Error()
+			}
+			requireStable(t, from, s)
+			return map[string]string{"text": s.Text(), "normalized": s.Normalized()}[d.Cmd]
+		})
+	})
+}
+
+func TestBuiltInFilesCompile(t *testing.T) {
+	for name := range builtInFiles {
+		require.Equal(t, 1, parse(t, Protobuf, fmt.Sprintf("import %q;", name)).Protobuf().Imports().Len())
+	}
+}
+
+func TestReferencesOpenNoFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "x")
+	require.NoError(t, os.WriteFile(path, []byte("{}"), 0o600))
+	for _, s := range []Source{source(JSON, `{"$ref":"file://`+path+`"}`), source(Protobuf, `import "`+path+`";`)} {
+		_, err := Parse(s)
+		require.ErrorContains(t, err, "not among the schema's references")
+	}
+}
+
+func TestSchemasAreBounded(t *testing.T) {
+	nest := func(open, middle, end string) string {
+		return strings.Repeat(open, 20_000) + middle + strings.Repeat(end, 20_000)
+	}
+	wide := source(JSON, `{}`)
+	for i := range MaxImports + 1 {
+		wide.Imports = append(wide.Imports, Import{fmt.Sprint(i), source(JSON, `{}`)})
+	}
+	for _, c := range []struct {
+		source Source
+		want   string
+	}{
+		{source(Avro, `"`+strings.Repeat("a", MaxSchemaBytes)+`"`), "too large"},
+		{source(Avro, nest(`{"type":"array","items":`, `"int"`, `}`)), "levels deep"},
+		{source(JSON, nest(`{"not":`, `{}`, `}`)), "levels deep"},
+		{source(JSON, `{"allOf":[`+nest("", "{}", ",{}")+`]}`), "too large"},
+		{source(JSON, `{"maximum":1e999999}`), "too many digits"},
+		{source(JSON, `{"$ref":"a/x"}`, "a/x", `{"$ref":"a/x"}`), "loop"},
+		{source(Protobuf, nest("message M {", "", "}")), "levels deep"},
+		{source(Protobuf, "option (a)"+nest("", "", ".a")+" = 1;"), "levels deep"},
+		{source(Protobuf, `import "a";`, "a", `import "a";`), "imports itself"},
+		{wide, "too large"},
+	} {
+		_, err := Parse(c.source)
+		require.ErrorContains(t, err, c.want, "%.60s", c.source.Text)
+	}
+}
+
+func TestDiamondsTakeLinearTime(t *testing.T) {
+	var below []Import
+	text := ""
+	for i := range MaxImports / 2 {
+		a, b := fmt.Sprint("a", i), fmt.Sprint("b", i)
+		below = []Import{{a, Source{Protobuf, text + "message " + a + " {}", below}}, {b, Source{Protobuf, text + "message " + b + " {}", below}}}
+		text = fmt.Sprintf("import %q; import %q;", a, b)
+	}
+	_, err := Parse(Source{Protobuf, text, below})
+	require.NoError(t, err)
+	for _, keyword := range []string{"allOf", "anyOf"} {
+		integers, strs := parse(t, JSON, doublingJSON(keyword)), parse(t, JSON, strings.Replace(doublingJSON(keyword), "integer", "string", 1))
+		require.Empty(t, Incompatibilities(integers, integers))
+		require.NotEmpty(t, Incompatibilities(integers, strs))
+	}
+}
+
+// FuzzParse checks that what parses has stable forms.
+func FuzzParse(f *testing.F) {
+	for _, s := range orderSchemas(f) {
+		f.Add(s.Serialized())
+		f.Add(s.Text())
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, kind := range []Type{Avro, Protobuf, JSON} {
+			if s, err := Parse(source(kind, text)); err == nil {
+				requireStable(t, source(kind, text), s)
+			}
+		}
+	})
+}
