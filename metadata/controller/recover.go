@@ -67,7 +67,7 @@ func (c *Controller) recoverTopic(t request.RecoveredTopic, load *load, unified 
 		unified[unify(t.Name)] = t.Name
 		records = slices.Insert(records, 0, command.Record(command.TopicCreated{
 			ID: t.ID, Name: t.Name, Partitions: t.Partitions, Configs: maps.Clone(t.Configs),
-			TieredByDefault: t.TieredByDefault, CreatedMs: c.wall.UnixMilli(),
+			TieredByDefault: t.TieredByDefault, Internal: t.Name == cluster.SchemasTopic, CreatedMs: c.wall.UnixMilli(),
 		}))
 	}
 	if t.Partitions <= have {

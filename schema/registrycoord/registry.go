@@ -195,7 +195,8 @@ func (r *Registry) locate(ctx context.Context) (at tenure, exists bool, err erro
 	case !exists:
 		return at, false, nil
 	case !t.Internal:
-		return at, true, unavailable("a client has made the topic " + cluster.SchemasTopic + ", which the registry needs; delete it")
+		return at, true, unavailable("a client or an earlier release has made the topic " + cluster.SchemasTopic +
+			"; if a recovery made it, recover again with this release, and otherwise delete it")
 	case len(t.Partitions) == 0 || t.Partitions[0].Leader == cluster.NoBroker:
 		return at, true, errors.New(cluster.SchemasTopic + " has no leader; see `strandline cluster status`")
 	}
