@@ -25,7 +25,7 @@ func makeCluster(t *testing.T, secure string) {
 	dir, port := filepath.Join(t.TempDir(), "50% of a folder"), kit.FreePorts(t, 9)
 	script := func() *exec.Cmd {
 		cmd := exec.Command("bash", "../../cmd/cluster.sh", kit.Binary(t))
-		cmd.Env = append(os.Environ(), secure, "CLUSTER_DIR="+dir, fmt.Sprint("CLUSTER_PORT=", port), "CLUSTER_ADMIN_PORT=0")
+		cmd.Env = append(os.Environ(), secure, "CLUSTER_DIR="+dir, fmt.Sprint("CLUSTER_PORT=", port), "CLUSTER_ADMIN_PORT=0", "CLUSTER_SCHEMA_PORT=0")
 		return cmd
 	}
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))

@@ -12,6 +12,8 @@ data:
     controller.listener.names=CONTROLLER
     listeners=PLAINTEXT://:9092,CONTROLLER://:9093
     admin.listeners=http://:9644
+    # The schema registry, at strandline-bootstrap:8081. A secured cluster needs https.
+    #schema.registry.listeners=http://:8081
     log.dirs=/var/lib/strandline/logs
     metadata.log.dir=/var/lib/strandline/metadata
     remote.cache.dir=/var/lib/strandline/cache
@@ -41,6 +43,7 @@ spec:
   selector: {app.kubernetes.io/name: strandline}
   ports:
     - {name: kafka, port: 9092}
+    - {name: schemas, port: 8081}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -11,7 +11,9 @@ module "strandline" {
   broker_count  = var.broker_count
   instance_type = var.instance_type
   load_balancer = var.load_balancer
-  settings      = var.settings
+
+  schema_registry = var.schema_registry
+  settings        = var.settings
 
   binary              = { url = var.binary_url, sha256 = var.binary_sha256 }
   ssh_endpoint        = var.ssh_endpoint

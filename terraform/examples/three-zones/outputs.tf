@@ -32,3 +32,8 @@ output "network" {
   description = "Ids of the VPC and its parts."
   value       = module.strandline.network
 }
+
+output "schema_registry_url" {
+  description = "The clients' schema.registry.url, or null without schema_registry."
+  value       = module.strandline.schema_registry_url
+}

@@ -44,6 +44,13 @@ variable "instance_type" {
   default     = "m7g.large"
 }
 
+variable "schema_registry" {
+  description = "Whether every broker serves the schema registry on port 8081."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
 variable "load_balancer" {
   description = "Whether to add an internal load balancer for bootstrap."
   type        = bool

@@ -15,7 +15,7 @@ locals {
 
   # The listener for nodes and for clients with a certificate, in a secured cluster.
   certificate_port = 9094
-  client_ports     = concat([local.ports.client], local.secure ? [local.certificate_port] : [])
+  client_ports     = concat([local.ports.client], local.secure ? [local.certificate_port] : [], var.schema_registry ? [8081] : [])
 
   broker_tags = { for id in keys(local.brokers) : id => merge(local.tags, { Name = "${var.name}-${id}", "strandline:node" = id }) }
 }
@@ -45,6 +45,8 @@ module "machines" {
   ports       = local.ports
   security    = local.secure ? { url = var.security_url, port = local.certificate_port } : null
   store       = { bucket = aws_s3_bucket.tier.bucket, prefix = local.prefix, region = local.region }
+
+  schema_registry = var.schema_registry
 
   # A client's address gives its zone, so bucket topics need no setting in the clients.
   settings = merge({ "client.zone.networks" = module.layout.zone_networks }, local.settings)

@@ -8,6 +8,11 @@ output "bucket" {
   value       = aws_s3_bucket.tier.bucket
 }
 
+output "schema_registry_url" {
+  description = "The clients' schema.registry.url, or null without schema_registry."
+  value       = module.machines.schema_registry_url
+}
+
 output "admin_urls" {
   description = "The URL of health checks and metrics, by node id."
   value       = module.machines.admin_urls

@@ -134,6 +134,13 @@ variable "admin_cidrs" {
   }
 }
 
+variable "schema_registry" {
+  description = "Whether every broker serves the schema registry on port 8081, to all that may reach the port for clients."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
 variable "load_balancer" {
   description = "Whether to add an internal load balancer as one bootstrap address. Clients still connect to each broker."
   type        = bool

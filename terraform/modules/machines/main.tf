@@ -39,8 +39,10 @@ locals {
   }
   admin_scheme = local.secure ? "https" : "http"
 
+  registry_settings = var.schema_registry ? { "schema.registry.listeners" = "${local.admin_scheme}://0.0.0.0:8081" } : {}
+
   settings = {
-    for id, node in var.nodes : id => merge(local.secure_defaults, var.settings, {
+    for id, node in var.nodes : id => merge(local.secure_defaults, local.registry_settings, var.settings, {
       "node.id"                   = id
       "broker.rack"               = node.rack
       "process.roles"             = "broker,controller"

@@ -32,3 +32,8 @@ output "admin_urls" {
   description = "The URL of health checks and metrics, by node id."
   value       = { for id, node in var.nodes : id => "${local.admin_scheme}://${node.host}:${var.ports.admin}" }
 }
+
+output "schema_registry_url" {
+  description = "The clients' schema.registry.url, or null without schema_registry."
+  value       = var.schema_registry ? join(",", [for id in local.ids : "${local.admin_scheme}://${var.nodes[id].host}:8081"]) : null
+}

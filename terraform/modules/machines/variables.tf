@@ -120,6 +120,13 @@ variable "ports" {
   }
 }
 
+variable "schema_registry" {
+  description = "Whether every broker serves the schema registry on port 8081."
+  type        = bool
+  default     = false
+  nullable    = false
+}
+
 variable "security" {
   description = <<-EOT
     Set it, even to {}, for TLS, logins and ACLs. Each machine needs its folder of

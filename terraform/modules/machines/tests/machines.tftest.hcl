@@ -219,3 +219,18 @@ run "refuses_folder_as_binary" {
   }
   expect_failures = [var.binary]
 }
+
+run "schema_registry" {
+  command = plan
+  variables {
+    schema_registry = true
+  }
+  assert {
+    condition     = contains(split("\n", output.server_properties["2"]), "schema.registry.listeners=http://0.0.0.0:8081")
+    error_message = "The registry should listen."
+  }
+  assert {
+    condition     = output.schema_registry_url == "http://a:8081,http://b:8081,http://c:8081"
+    error_message = "Wrong URL."
+  }
+}
