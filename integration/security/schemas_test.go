@@ -1,0 +1,83 @@
+package security
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/integration/kit"
+)
+
+func TestTheRegistryTakesLoginsAndACLs(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, map[string]string{"schema.registry.listeners": "https://" + kit.FreeAddr(t)})
+	for _, line := range []string{
+		"user set writer", "user set other",
+		"acl grant --principal User:writer --operation Write --topic orders",
+		"acl grant --principal User:other --operation Write --operation Alter --topic clicks",
+		"acl grant --principal User:CN=billing --operation Describe --topic orders",
+	} {
+		s.administer(t, line)
+	}
+	authority, err := os.ReadFile(s.file("ca/ca.pem"))
+	require.NoError(t, err)
+	settings := &tls.Config{RootCAs: x509.NewCertPool()}
+	settings.RootCAs.AppendCertsFromPEM(authority)
+	ask := func(login, line, body string) string {
+		method, path, _ := strings.Cut(line, " ")
+		r, err := http.NewRequestWithContext(t.Context(), method, s.Ready.Schemas+path, strings.NewReader(body))
+		require.NoError(t, err)
+		if user, password, ok := strings.Cut(login, ":"); ok {
+			r.SetBasicAuth(user, password)
+		}
+		resp, err := (&http.Transport{TLSClientConfig: settings, DisableKeepAlives: true}).RoundTrip(r)
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		answer, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		return resp.Status[:4] + string(answer)
+	}
+	const schema, writer, other = `{"schema":"\"int\""}`, "writer:" + sitePassword, "other:" + sitePassword
+	for _, c := range [][4]string{
+		{"", "GET /subjects", "", "^401 .*40101"},
+		{"writer:wrong", "GET /subjects", "", "^401 .*40101"},
+		{writer, "POST /subjects/orders-value/versions", schema, `^200 {"id":1}`},
+		{writer, "GET /schemas/ids/1", "", "^200 "},
+		{writer, "POST /subjects/clicks-key/versions", schema, "^403 .*lacks Write on the topic clicks"},
+		{writer, "DELETE /subjects/orders-value", "", "^403 .*lacks Alter on the topic orders"},
+		{writer, "PUT /config/orders-value", `{"compatibility":"NONE"}`, "^403 "},
+		{other, "GET /subjects", "", `^200 \[\]$`},
+		{other, "GET /schemas", "", `^200 \[\]$`},
+		{other, "GET /schemas/ids/1", "", "^403 .*the subjects that have schema 1"},
+		{other, "POST /subjects/clicks-value/versions", `{"schema":"\"long\"","references":[{"name":"n","subject":"orders-value","version":1}]}`, "^403 .*Describe"},
+		{other, "PUT /config/clicks-value", `{"compatibility":"NONE"}`, "^200 "},
+		{other, "PUT /config", `{"compatibility":"NONE"}`, "^403 .*Alter on the cluster"},
+		{other, "PUT /mode/clicks-value", `{"mode":"IMPORT"}`, "^403 .*Alter on the cluster"},
+		{other, "POST /subjects/clicks-value/versions", `{"schema":"\"long\"","id":9}`, "^403 .*Alter on the cluster"},
+		{other, "POST /subjects/clicks-value/versions", schema, `^200 {"id":1}`},
+		{other, "GET /schemas/ids/1/subjects", "", `^200 \["clicks-value"\]$`},
+	} {
+		require.Regexp(t, c[3], ask(c[0], c[1], c[2]), "%s as %s", c[1], c[0])
+	}
+	require.Regexp(t, `audit=change principal=User:writer .*api=SchemaRegistry item="register \\"orders-value\\", versions \[1\]" result=NONE`, s.Log())
+	require.Regexp(t, `audit=denied principal=User:writer .*api=SchemaRegistry`, s.Log())
+
+	s.administer(t, "user delete writer")
+	require.Regexp(t, "^401 ", ask(writer, "GET /subjects", ""), "the remembered login ends with the password")
+
+	// A command has the rights of its Kafka login, and a certificate is a login over HTTPS.
+	out, code := runAs(t, s.file("billing/client.properties"), "", "schema", "list")
+	require.Zero(t, code, out)
+	require.Contains(t, out, "orders-value")
+	require.NotContains(t, out, "clicks")
+	pair, err := tls.LoadX509KeyPair(s.file("billing/client.pem"), s.file("billing/client.pem"))
+	require.NoError(t, err)
+	settings.Certificates = []tls.Certificate{pair}
+	require.Equal(t, `200 ["orders-value"]`, ask("", "GET /subjects", ""))
+}
