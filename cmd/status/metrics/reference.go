@@ -19,6 +19,7 @@ import (
 	"strandline/broker/server"
 	"strandline/broker/throttles"
 	"strandline/internal/keystore"
+	"strandline/schema/rest"
 	"strandline/tiering/archive"
 	"strandline/tiering/backup"
 	"strandline/tiering/bundlestore"
@@ -63,6 +64,7 @@ func describeMetrics() ([]metricDesc, error) {
 	api.NewRefusals(r)
 	quota.New(quota.Config{Registry: r})
 	audit.New(nil, r)
+	rest.New(nil, nil, r)
 	r.MustRegister(buildInfo("", ""), hungDisks(nil, nil), Cluster(nil), Cost(nil), Zones(nil), Views(nil, nil), Groups(nil), Lag(nil, nil, nil), Transactions(nil), TierCompaction(nil))
 	r.MustRegister(new(queuecoord.Queues))
 	r.MustRegister(slices.Concat(
