@@ -27,7 +27,7 @@ deadcode_version=v0.44.0
 conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 seaweedfs=4.18 garage=2.2.0"
 minio_source_version=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw_version=v1.8.0
-python_clients="confluent-kafka==2.16.1 kafka-python==3.0.12 aiokafka==0.14.0 cramjam==2.14.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.25.0"
+python_clients="confluent-kafka[avro,json,protobuf]==2.16.1 fastavro==1.14.0 jsonschema==4.26.0 protobuf==7.37.1 kafka-python==3.0.12 aiokafka==0.14.0 cramjam==2.14.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.25.0"
 node_clients="kafkajs@2.2.4 kafkajs-snappy@1.1.0 lz4js@0.2.0 zstd-codec@0.1.5"
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/strandline"
 
@@ -96,7 +96,7 @@ once() {
   fi
 }
 
-python_venv() { /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $python_clients; }
+python_venv() { set -f && /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $python_clients; }
 node_modules() { npm install --no-audit --no-fund --loglevel=error --prefix . $node_clients; }
 # maven_jars ARTIFACT VERSION: one of Apache Kafka's, with all that it needs.
 maven_jars() {
