@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-bucket docs clean \
+.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-idle bench-bucket docs clean \
   test-long test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
@@ -200,6 +200,9 @@ bench: ## Go benchmarks of the hot path
 
 bench-tier: ## the tier with a store as far away as S3, beside plain requests; LOAD=OneReader runs one load
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkTier$$/$(LOAD)' -benchtime 1x -timeout 30m $(TESTFLAGS)
+
+bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy ones, beside an earlier build; five minutes
+	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkIdle$$/$(LOAD)' -benchtime 1x -timeout 20m $(TESTFLAGS)
 
 bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store; two minutes
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket$$' -benchtime 1x $(TESTFLAGS)
