@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -20,6 +21,8 @@ type logStore struct {
 	due chan<- struct{}
 	// committing keeps a commit from waiting for the disk on a lock of the database.
 	committing disk.Mutex
+	// end is the last entry that was given to StoreLogs, stored yet or not.
+	end atomic.Pointer[logEnd]
 
 	mu          sync.Mutex
 	first, last uint64 // 0: empty
@@ -31,6 +34,11 @@ type logStore struct {
 	tailBytes int64
 }
 
+type logEnd struct {
+	index  uint64
+	passed chan struct{} // closed by the next StoreLogs
+}
+
 var (
 	_ raft.LogStore    = (*logStore)(nil)
 	_ raft.StableStore = (*logStore)(nil)
@@ -38,6 +46,7 @@ var (
 
 func newLogStore(db *store.DB, limits Limits, due chan<- struct{}) (*logStore, error) {
 	l := &logStore{db: db, limits: limits, due: due}
+	l.end.Store(&logEnd{passed: make(chan struct{})})
 	for e, err := range db.Scan(store.RaftLog()) {
 		if err != nil {
 			return nil, err
@@ -113,6 +122,7 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
+	close(l.end.Swap(&logEnd{logs[len(logs)-1].Index, make(chan struct{})}).passed)
 	sizes := make([]int64, len(logs))
 	err := l.commit(func(b *store.Batch) {
 		var buf []byte

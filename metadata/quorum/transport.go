@@ -19,6 +19,8 @@ const (
 	// reportAfter is how long a server is unreachable before the log says so.
 	reportAfter = 2 * time.Second
 	remindEvery = 5 * time.Minute
+	// quietMax is how long a request waits that tells its server nothing new.
+	quietMax = 400 * time.Millisecond
 )
 
 // Progress is what the leader has learned about another server in its term.
@@ -31,6 +33,7 @@ type Progress struct {
 
 type tracked struct {
 	Progress
+	told     uint64 // the commit index that the server is known to have
 	reportAt time.Time
 	reported bool
 }
@@ -38,12 +41,16 @@ type tracked struct {
 // transport is Raft's network transport, with additions. It records each server's
 // progress. It also keeps a request to an unreachable server until a heartbeat gets
 // through: Raft doubles its pause after every failure, up to 10 s, and a server that
-// returns would have to sit that out. To Raft, a kept request is a slow network.
+// returns would have to sit that out. To Raft, a kept request is a slow network. So is
+// a request that waits for news, see awaitNews.
 type transport struct {
 	*raft.NetworkTransport
 	q *Quorum
 	// started is closed once q.raft is set.
 	started chan struct{}
+	// closed is closed by Close.
+	closed  chan struct{}
+	closing sync.Once
 	// incoming carries requests from receive to Raft.
 	incoming chan raft.RPC
 	// heartbeats is held to read while one is handled, which may write to the log store.
@@ -56,7 +63,7 @@ type transport struct {
 
 func newTransport(q *Quorum) *transport {
 	return &transport{
-		q: q, started: make(chan struct{}), incoming: make(chan raft.RPC), servers: map[raft.ServerID]tracked{},
+		q: q, started: make(chan struct{}), closed: make(chan struct{}), incoming: make(chan raft.RPC), servers: map[raft.ServerID]tracked{},
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: streams{StreamLayer: q.cfg.Streams, id: q.cfg.ID}, Logger: newRaftLogger(q.log, &q.quiet),
 			MaxPool: pooledMax, Timeout: requestMax, MsgpackUseNewTimeFormat: true,
@@ -68,6 +75,7 @@ func newTransport(q *Quorum) *transport {
 // AppendEntries implements raft.Transport, as do the other exported methods.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	last := req.PrevLogEntry + uint64(len(req.Entries)) // 0 in a heartbeat
+	t.awaitNews(id, req)
 	for {
 		err := t.NetworkTransport.AppendEntries(id, to, req, resp)
 		var match uint64
@@ -87,6 +95,30 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req
 		t.awaitReturn(id, req.Term) // Raft then sends its newest snapshot
 	}
 	return err
+}
+
+func (t *transport) Close() error {
+	t.closing.Do(func() { close(t.closed) })
+	return t.NetworkTransport.Close()
+}
+
+// awaitNews holds back a request that only repeats the commit index, until the log grows.
+// Raft sends one every Timers.Commit, which is half of an idle quorum's traffic. The request
+// leaves as the leader begins to store the next entry, so the two overlap. Heartbeats never wait.
+func (t *transport) awaitNews(id raft.ServerID, req *raft.AppendEntriesRequest) {
+	t.mu.Lock()
+	s, term := t.servers[id], t.term
+	t.mu.Unlock()
+	if len(req.Entries) > 0 || req.PrevLogEntry == 0 || req.Term != term || s.Failing || s.told < req.PrevLogEntry {
+		return
+	}
+	if end := t.q.logs.end.Load(); end.index == req.PrevLogEntry {
+		select {
+		case <-end.passed:
+		case <-t.closed:
+		case <-time.After(quietMax):
+		}
+	}
 }
 
 // awaitReturn waits until a server answers again. It returns false once the term's
@@ -122,10 +154,10 @@ func (t *transport) record(id raft.ServerID, req *raft.AppendEntriesRequest, mat
 		}
 		s.Contact, s.Match, s.Failing, s.reported = now, max(s.Match, match), false, false
 		if match > 0 && match >= req.LeaderCommitIndex {
-			s.CaughtUp = now
+			s.CaughtUp, s.told = now, req.LeaderCommitIndex
 		}
 	case !s.Failing:
-		s.Failing, s.reportAt = true, now.Add(reportAfter)
+		s.Failing, s.reportAt, s.told = true, now.Add(reportAfter), 0
 	case now.After(s.reportAt):
 		t.q.log.Warn("a member of the metadata quorum does not answer", "server", id, "err", err)
 		s.reported, s.reportAt = true, now.Add(remindEvery)
