@@ -37,6 +37,7 @@ func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Of
 	if p.settings.Load().Tiered { // P15
 		return locallog.ErrOvertaken
 	}
+	defer p.cfg.OnChange()
 	if err := rw.Prepare(removedBelow); err != nil {
 		return p.rewriteError(err)
 	}

@@ -28,6 +28,11 @@
 // follower's log start offset. It ends by itself
 // when nothing waits, and Close waits for it. No other.
 //
+// # Periodic duties
+//
+// The owner calls Sweep and CheckISR after Config.OnChange, and at the times that they
+// return. So whatever changes their outcome must call OnChange.
+//
 // # Files
 //
 // None of its own; see broker/storage/locallog.

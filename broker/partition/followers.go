@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 )
 
 // Counters counts events of replication. Partitions may share one.
@@ -48,6 +49,7 @@ func (p *Partition) readForFollower(r *role, req ReadRequest) (ReadResult, error
 			result.Bytes, result.NextOffset = 0, req.Offset
 		}
 	}
+	result.Again = p.settings.Load().Bucket || req.Offset < p.log.EndOffset()
 	return result, nil
 }
 
@@ -64,6 +66,7 @@ func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offse
 	electable = f.counts() || slices.Contains(current.ELR, f.id)
 	if err := p.admitFetch(f, req, electable); err != nil {
 		p.mu.Unlock()
+		p.cfg.OnChange() // the follower's position may be unknown now
 		return false, err
 	}
 	f.silence = 0
@@ -78,6 +81,7 @@ func (p *Partition) fetchedBy(r *role, req ReadRequest, tombstones cluster.Offse
 	var proposal *ISRProposal
 	if !f.counts() {
 		proposal = p.proposalLocked(current, nil, time.Now())
+		p.cfg.OnChange()
 	} else if moved {
 		p.advanceLocked(current)
 	}
@@ -107,22 +111,27 @@ func (p *Partition) admitFetch(f *follower, req ReadRequest, electable bool) err
 // CheckISR proposes to remove the followers for which a record has waited longer than
 // lagMax, and repeats failed proposals. Call it several times within lagMax, with the
 // monotonic clock. A follower that has all records stays in sync without fetching,
-// except in a bucket topic.
-func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) {
+// except in a bucket topic. It returns when the next check is due, unless Config.OnChange
+// is called before.
+func (p *Partition) CheckISR(now time.Time, lagMax time.Duration) (next time.Time) {
 	if r := p.role.Load(); !r.leading || len(r.Replicas) == 1 || p.online() != nil {
-		return
+		return due.Never
 	}
 	var proposal *ISRProposal
 	p.mu.Lock()
 	if r := p.role.Load(); r.leading {
-		late := p.mu.sync.lagging(p.leaderLogLocked(r), lagMax, now)
+		log := p.leaderLogLocked(r)
+		late := p.mu.sync.lagging(log, lagMax, now)
 		if p.settings.Load().Bucket {
-			late = p.mu.sync.silent(late, lagMax, now)
+			late, next = p.mu.sync.silent(late, lagMax, now), now.Add(min(lagMax/10, FollowerReadEvery/2))
 		}
-		proposal = p.proposalLocked(r, late, now)
+		if proposal = p.proposalLocked(r, late, now); !p.mu.sync.rest(log) {
+			next = now
+		}
 	}
 	p.mu.Unlock()
 	p.send(proposal)
+	return next
 }
 
 func (p *Partition) leaderLogLocked(r *role) leaderLog {

@@ -15,7 +15,7 @@ const (
 	// lostAfter is how long a member may fetch below the high watermark. One such
 	// fetch may be a late duplicate. If it goes on, the member has lost records.
 	lostAfter = 2 * time.Second
-	// FollowerReadEvery is how often a follower's session must read a partition without news.
+	// FollowerReadEvery is how often a follower's session must repeat a read that has ReadResult.Again.
 	// The session may add one long poll, which is at most a quarter of the lag time.
 	FollowerReadEvery = 2 * time.Second
 )
@@ -62,6 +62,8 @@ type syncState struct {
 	waiting   bool
 	failedAt  time.Time
 	checkedAt time.Time // of the last call of silent
+	// resting is the outcome of the last call of rest.
+	resting bool
 }
 
 // leaderLog holds the leader's offsets.
@@ -137,6 +139,9 @@ func (s *syncState) replicated(own cluster.Offset) cluster.Offset {
 func (s *syncState) lagging(log leaderLog, lagMax time.Duration, now time.Time) (late []cluster.BrokerID) {
 	for i := range s.followers {
 		f := &s.followers[i]
+		if s.resting { // it owed nothing in the time without checks
+			f.owedSince = now
+		}
 		if f.end != f.checkedEnd {
 			f.checkedEnd, f.movedAt = f.end, now
 		} else if now.Sub(f.movedAt) > lagMax {
@@ -151,6 +156,21 @@ func (s *syncState) lagging(log leaderLog, lagMax time.Duration, now time.Time) 
 		}
 	}
 	return late
+}
+
+// rest ends a check. It reports whether time alone changes nothing: no member lacks a record,
+// no other follower could join, and no proposal or copy is under way.
+func (s *syncState) rest(log leaderLog) bool {
+	s.resting = !s.waiting && !slices.ContainsFunc(s.followers, func(f follower) bool {
+		if f.proposed || f.end < f.copyUntil {
+			return true
+		}
+		if f.inSync {
+			return !f.known || f.end < log.end
+		}
+		return f.caughtUp(log)
+	})
+	return s.resting
 }
 
 // silent adds the members that have stopped fetching to late. A bucket topic's clients are

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 )
 
 // remoteEnd returns RemoteEndOffset as last published, or LogStartOffset where
@@ -248,6 +251,7 @@ func (p *Partition) afterRoll(rolled bool, err error) error {
 		return p.storage(err)
 	}
 	if rolled {
+		p.cfg.OnChange()
 		p.FlushSoon()
 	}
 	return nil
@@ -264,28 +268,35 @@ func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, e
 		return 0, 0, err
 	}
 	removed, bytes, err = p.log.DeleteSealedBelow(min(below, p.trimBound()))
+	if removed > 0 {
+		p.cfg.OnChange()
+	}
 	return removed, bytes, p.storage(err)
 }
 
-// Sweep does the log's periodic duties: it removes files whose delay has
-// passed, and forgets idle producers.
-func (p *Partition) Sweep() error {
-	now := p.cfg.Now()
+// Sweep does the log's periodic duties: it removes files whose delay has passed, and
+// forgets idle producers. It returns when it, RollIfDue, FlushDue or TrimBelowFloor may next
+// have work, unless Config.OnChange is called before. Call it ahead of those.
+func (p *Partition) Sweep() (next time.Time, err error) {
+	now, settings := p.cfg.Now(), p.settings.Load()
 	p.writeMu.Lock()
 	if p.online() == nil {
-		p.log.Producers().SetExpiration(p.settings.Load().ProducerIDExpiration)
+		p.log.Producers().SetExpiration(settings.ProducerIDExpiration)
 		p.log.Producers().Expire(now)
-		p.verifications.Expire(now.Add(-verificationKept))
+		next = locallog.NextDue(p.log.log.Load())
+		if p.verifications.Expire(now.Add(-verificationKept)); p.verifications.Len() > 0 {
+			next = due.First(next, now.Add(time.Minute))
+		}
 	}
 	p.writeMu.Unlock()
 	if p.online() != nil {
-		return nil
+		return due.Never, nil
 	}
-	if p.settings.Load().Tiered {
-		p.reachableEnd()
+	if settings.Tiered && max(p.reachableEnd(), p.log.StartOffset()) < p.remoteEnd() {
+		next = now // the end of the lookup reports no change
 	}
-	_, err := p.log.RunDeferred(now)
-	return p.storage(err)
+	removal, err := p.log.RunDeferred(now)
+	return due.First(next, removal), p.storage(err)
 }
 
 // FlushDue says that flush.ms or a sealed segment ask for a sync.

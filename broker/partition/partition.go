@@ -64,6 +64,10 @@ type Config struct {
 	// OnOffer, if set, is called when a sealed segment has been flushed and
 	// Archivable may return it. It must not block.
 	OnOffer func()
+	// OnChange, if set, is called after the log, its offsets, the role, the settings or a
+	// follower's position have changed. Every append calls it, so it must be cheap. It
+	// must not block and must not call back.
+	OnChange func()
 	// Now is the clock; nil: time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger
@@ -167,6 +171,9 @@ func New(cfg Config) *Partition {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.OnChange == nil {
+		cfg.OnChange = func() {}
+	}
 	if cfg.Counters == nil {
 		cfg.Counters = &Counters{}
 	}
@@ -224,11 +231,15 @@ func (p *Partition) FlushedOffset() cluster.Offset { return p.log.FlushedOffset(
 // SetConfig changes the topic's effective configuration while the replica runs.
 func (p *Partition) SetConfig(settings config.Topic) {
 	p.everBucket.CompareAndSwap(false, settings.Bucket)
-	if was := p.settings.Swap(&settings); was.CleanupPolicy.Compact() && !was.Tiered && !settings.CleanupPolicy.Compact() {
+	was := p.settings.Swap(&settings)
+	if was.CleanupPolicy.Compact() && !was.Tiered && !settings.CleanupPolicy.Compact() {
 		p.compactedUntil.Store(int64(p.log.EndOffset()))
 	}
 	p.log.SetSettings(LogSettings(settings))
 	p.advance()
+	if settings.Bucket && !was.Bucket {
+		p.wake() // the followers' sessions learn of ReadResult.Again
+	}
 	p.offerImport()
 }
 

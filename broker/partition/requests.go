@@ -120,6 +120,10 @@ type ReadResult struct {
 	TombstonesBelow cluster.Offset
 	// References replace the regions for a follower that takes them. Bytes is then 0.
 	References []Reference
+	// Again asks a follower's session to repeat the read within FollowerReadEvery. A read that
+	// overlaps a compaction can come back empty, and no waiter announces that it would now
+	// succeed. The reads of a bucket topic show the leader that the follower still fetches.
+	Again bool
 }
 
 // Divergence is the end of the newest epoch that both logs may share.

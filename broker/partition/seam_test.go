@@ -335,7 +335,7 @@ func TestIdleDuties(t *testing.T) {
 		f.append(f.batch(1, idempotent(4, 0, 7)))
 		f.pass(11 * time.Second)
 		require.NoError(t, f.p.RollIfDue())
-		require.NoError(t, f.p.Sweep())
+		sweep(t, f.p)
 		require.True(t, f.p.FlushDue())
 		f.p.FlushSoon()
 		synctest.Wait()
@@ -350,10 +350,16 @@ func TestIdleDuties(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, producers, 1)
 		f.pass(25 * time.Hour)
-		require.NoError(t, f.p.Sweep())
+		sweep(t, f.p)
 		producers, err = f.p.Producers()
 		require.NoError(t, err)
 		require.Empty(t, producers)
 		require.Equal(t, cluster.Offset(1), f.append(f.batch(1, idempotent(4, 0, 8))).BaseOffset)
 	})
+}
+
+func sweep(t *testing.T, p *Partition) {
+	t.Helper()
+	_, err := p.Sweep()
+	require.NoError(t, err)
 }

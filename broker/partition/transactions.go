@@ -58,6 +58,7 @@ func (p *Partition) BeginVerification(w producerstate.TxnWrite) (producerstate.G
 		return producerstate.Guard{}, err
 	}
 	guard, err := p.verifications.Begin(p.log.Producers(), w, p.cfg.Now())
+	p.cfg.OnChange() // Sweep expires it
 	return guard, p.producerError(err)
 }
 

@@ -209,7 +209,7 @@ func TestOpenTransactionOutlivesItsRecordsAndExpiry(t *testing.T) {
 	_, _, err = f.p.TrimLocal(2)
 	require.NoError(t, err)
 	f.pass(1000 * time.Hour)
-	require.NoError(t, f.p.Sweep())
+	sweep(t, f.p)
 	f.append(f.batch(1))
 	require.EqualValues(t, 2, f.p.LastStableOffset())
 	mustMark(t, f.p, Marker{})

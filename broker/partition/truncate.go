@@ -72,6 +72,7 @@ func (p *Partition) Refetch(epoch cluster.LeaderEpoch, from cluster.Offset) erro
 func (p *Partition) restructure(epoch cluster.LeaderEpoch, fn func() error) error {
 	p.startMu.Lock()
 	defer p.startMu.Unlock()
+	defer p.cfg.OnChange()
 	before := p.log.StartOffset()
 	if err := p.asFollower(epoch, fn); err != nil || p.log.StartOffset() == before {
 		return err

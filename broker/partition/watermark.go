@@ -64,6 +64,7 @@ func (p *Partition) advanceLocked(r *role) {
 	if changed {
 		wakeAll(p.mu.waiters)
 	}
+	p.cfg.OnChange()
 }
 
 // raise moves the high watermark and the last stable offset up to an offset that
@@ -112,6 +113,7 @@ func (p *Partition) wakeLocked() {
 	wakeAll(p.mu.waiters)
 	wakeAll(p.mu.followerWaiters)
 	wakeAll(p.mu.roleWaiters)
+	p.cfg.OnChange()
 }
 
 func wakeAll(waiters map[*Waiter]struct{}) {

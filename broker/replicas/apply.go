@@ -71,6 +71,9 @@ func (m *Manager) apply(w work) {
 	todo := m.todo(img, w, all)
 	m.removeReplicas(todo.remove)
 	m.hostReplicas(img, todo.host)
+	if len(todo.remove)+len(todo.host) > 0 {
+		m.Compaction.stale.Store(true)
+	}
 	for tp := range w.remote {
 		if r := m.hosted.lookup(tp); r != nil && r.p != nil {
 			r.p.RemoteAdvanced()
@@ -261,6 +264,7 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 	if w.settings != r.p.Settings() {
 		r.p.SetConfig(w.settings)
 	}
+	m.hosted.changes.Touch(w.tp) // a hold may have begun or ended
 	return m.takeRole(r)
 }
 
@@ -312,6 +316,7 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 			Withheld:       m.cfg.Withheld,
 			OnNoSpace:      func(err error) { home.Load().hadNoSpace(err) },
 			Shortage:       func() partition.Shortage { return home.Load().shortage() },
+			OnChange:       m.hosted.changes.Toucher(tp),
 			OnOffline:      func(err error) { m.inbox.failed(tp, err) }, OnOffer: func() { m.cfg.OnOffer(tp) }, Now: m.cfg.Now, Logger: m.cfg.Logger,
 		})
 	}

@@ -7,37 +7,43 @@ import (
 
 	"strandline/broker/storage/locallog"
 	"strandline/internal/backoff"
+	"strandline/internal/due"
 )
 
-// The pause between two searches for replicas to backfill doubles while copies fail. It
-// also grows with the number of replicas, so that many idle ones cost little.
+// The pause between two rounds of backfills doubles between these bounds while copies fail.
 const (
-	backfillPauseMin        = time.Second
-	backfillPauseMax        = time.Minute
-	backfillPausePerReplica = time.Millisecond
+	backfillPauseMin = time.Second
+	backfillPauseMax = time.Minute
 )
 
 // runBackfill completes the local logs of topics whose tier is off, one at a time.
 func (m *Manager) runBackfill() {
-	for failures := 0; m.cfg.Remote != nil; {
+	if m.cfg.Remote == nil {
+		return
+	}
+	queue := m.hosted.queue()
+	for failures := 0; ; {
 		select {
 		case <-m.ctx.Done():
 			return
-		case <-time.After(max(backoff.Pause(failures, backfillPauseMin, backfillPauseMax), time.Duration(m.count())*backfillPausePerReplica)):
+		case <-time.After(backoff.Pause(failures, backfillPauseMin, backfillPauseMax)):
 		}
-		next := 0
-		for tp, r := range m.hosted.all() {
-			if r.p == nil || !r.p.NeedsBackfill() || m.Moves.copying(tp) {
-				continue
+		now, next := time.Now(), 0
+		m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time {
+			if !r.p.NeedsBackfill() {
+				return due.Never
+			}
+			if m.Moves.copying(r.TopicPartition()) {
+				return now
 			}
 			err := m.backfill(r)
-			if err == nil || m.ctx.Err() != nil || errors.Is(err, locallog.ErrOvertaken) || m.hosted.lookup(tp) != r || r.p.LogState().Offline != nil {
-				continue
+			if err != nil && m.ctx.Err() == nil && !errors.Is(err, locallog.ErrOvertaken) && m.hosted.lookup(r.TopicPartition()) == r && r.p.LogState().Offline == nil {
+				next = failures + 1
+				m.cfg.Logger.Warn("a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
+					"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
 			}
-			next = failures + 1
-			m.cfg.Logger.Warn("a replica cannot copy its oldest records from the tier that was switched off; it reads them there and tries again",
-				"partition", r.Key.String(), "dir", r.dir.Path, "err", err)
-		}
+			return now
+		})
 		failures = next
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +17,7 @@ import (
 	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/due"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/store"
@@ -26,7 +25,7 @@ import (
 
 const (
 	// forgetEvery is how often the key index is looked through for partitions that
-	// are not here any more.
+	// are not here any more, at most.
 	forgetEvery = time.Minute
 	// compactAgain is when a pass that was cut short, or had no room, is tried again.
 	compactAgain = time.Second
@@ -69,13 +68,16 @@ type Compaction struct {
 		// they had: another one is worth a try.
 		stuck map[cluster.TopicPartition]stuck
 		later map[cluster.TopicPartition]time.Time // not before
-		// idle are those that had nothing to do when they were last looked at.
-		idle map[cluster.TopicPartition]idle
 		// seen holds each partition's last measured dirtiness.
 		seen map[cluster.TopicPartition]cleaner.Dirt
 	}
 	passes, failures, records, read, written, reclaimed atomic.Int64
-	maxRatio                                            atomic.Uint64 // bits of a float64
+
+	// These belong to run. ripe holds the measurements that ask for a pass.
+	queue *due.Queue
+	ripe  map[cluster.TopicPartition]cleaner.Dirt
+	// stale says that the key index may hold a partition that does not need it.
+	stale atomic.Bool
 }
 
 func newCompaction(cfg Config, hosted *registry, settings liveSettings, copying func(cluster.TopicPartition) bool) *Compaction {
@@ -83,7 +85,8 @@ func newCompaction(cfg Config, hosted *registry, settings liveSettings, copying 
 		hosted: hosted, settings: settings, copying: copying,
 		index: cfg.Index, catchUp: cfg.CatchUp, onBusy: cfg.OnCompaction, fs: cfg.FS, now: cfg.Now, logger: cfg.Logger,
 	}
-	c.mu.idle = map[cluster.TopicPartition]idle{}
+	c.ripe = map[cluster.TopicPartition]cleaner.Dirt{}
+	c.stale.Store(true)
 	c.mu.busy = map[cluster.TopicPartition]struct{}{}
 	c.mu.stuck = map[cluster.TopicPartition]stuck{}
 	c.mu.seen = map[cluster.TopicPartition]cleaner.Dirt{}
@@ -106,8 +109,8 @@ type CompactionOutlook struct {
 	Running bool
 	// Failed is why a pass failed for good, nil where none has.
 	Failed error
-	// Dirt is the last measurement, taken every log.cleaner.backoff.ms. Seen is
-	// false before the first.
+	// Dirt is the last measurement, taken within log.cleaner.backoff.ms of a change.
+	// Seen is false before the first.
 	Dirt cleaner.Dirt
 	Seen bool
 }
@@ -126,29 +129,20 @@ func (c *Compaction) outlook(tp cluster.TopicPartition) *CompactionOutlook {
 	return o
 }
 
-// idle is a partition without anything to compact.
-type idle struct {
-	at         time.Time
-	activeBase cluster.Offset
-	settings   config.Topic
-}
-
-// Many partitions that were idle and have sealed no segment since are looked at
-// only once in idleRounds rounds.
-const (
-	idleMany   = 256
-	idleRounds = 10
-)
-
 // Stats returns the counters.
 func (c *Compaction) Stats() CompactionStats {
 	c.mu.Lock()
-	running, stuck := len(c.mu.busy), len(c.mu.stuck)
+	running, stuck, highest := len(c.mu.busy), len(c.mu.stuck), 0.0
+	for tp, d := range c.mu.seen {
+		if _, failed := c.mu.stuck[tp]; !failed {
+			highest = max(highest, d.Ratio)
+		}
+	}
 	c.mu.Unlock()
 	return CompactionStats{
 		Passes: c.passes.Load(), Failures: c.failures.Load(), RecordsRemoved: c.records.Load(), BytesRead: c.read.Load(),
 		BytesWritten: c.written.Load(), BytesReclaimed: c.reclaimed.Load(), Running: running, Uncleanable: stuck,
-		MaxDirtyRatio: math.Float64frombits(c.maxRatio.Load()),
+		MaxDirtyRatio: highest,
 	}
 }
 
@@ -164,6 +158,7 @@ func (c *Compaction) run(ctx context.Context) {
 	if !c.enabled() {
 		return
 	}
+	c.queue = c.hosted.queue()
 	timer := time.NewTimer(compactPauseMin)
 	defer timer.Stop()
 	ended := make(chan bool) // whether the pass was urgent
@@ -195,7 +190,8 @@ func (c *Compaction) run(ctx context.Context) {
 			}
 		}
 		looked = c.now()
-		if looked.Sub(forgotten) >= forgetEvery {
+		c.queue.Visit(looked, func(tp cluster.TopicPartition) time.Time { return c.measure(ctx, tp) })
+		if looked.Sub(forgotten) >= forgetEvery && c.stale.Swap(false) {
 			forgotten = looked
 			c.forgetIndexes()
 		}
@@ -205,7 +201,7 @@ func (c *Compaction) run(ctx context.Context) {
 			memoryBytes: cleaner.DedupeBytes / threads, stepBytes: max(int(int64(cleaner.BufferBytes)/threads/2), stepBytesMin), backoff: cleaner.Backoff,
 		}
 		for cleaner.Threads > 0 && workers.Free(int(cleaner.Threads), true) && ctx.Err() == nil {
-			r, dirt := c.dirtiest(ctx, idleRounds*cleaner.Backoff, !workers.Free(int(cleaner.Threads), false))
+			r, dirt := c.dirtiest(!workers.Free(int(cleaner.Threads), false))
 			if r == nil {
 				break
 			}
@@ -226,63 +222,64 @@ func (c *Compaction) run(ctx context.Context) {
 	}
 }
 
-// dirtiest picks the replica that needs compaction most, and marks it busy; nil
-// where none does. The one that is longest overdue goes first.
-func (c *Compaction) dirtiest(ctx context.Context, idleFor time.Duration, onlyOverdue bool) (chosen *replica, most cleaner.Dirt) {
-	highest := 0.0
-	for tp, r := range c.hosted.all() {
-		if ctx.Err() != nil {
-			return nil, most
-		}
-		if !c.compactable(tp, r) || c.stillIdle(tp, r, idleFor) || onlyOverdue && r.p.Settings().MaxCompactionLag == config.Forever {
-			continue
-		}
-		d, err := c.compactor(budget{}, r).Examine(source{ctx, c, r.p}, CompactionLimits(r.p.Settings()))
-		if err != nil {
-			c.failed(ctx, r, err)
-			continue
-		}
-		highest = max(highest, d.Ratio)
-		c.note(tp, r, d)
-		if now := c.now(); d.Due != "" && (!onlyOverdue || d.Overdue(now)) && (chosen == nil || d.Before(most, now)) {
-			chosen, most = r, d
-		}
-	}
-	if !onlyOverdue {
-		c.maxRatio.Store(math.Float64bits(highest))
-	}
-	if chosen != nil {
+// measure notes how dirty a replica's log is, and returns when to measure it again.
+func (c *Compaction) measure(ctx context.Context, tp cluster.TopicPartition) time.Time {
+	delete(c.ripe, tp)
+	r := c.hosted.lookup(tp)
+	if r == nil || r.p == nil || r.dir.offlineErr() != nil || !compacts(r.p.Settings()) {
 		c.mu.Lock()
-		c.mu.busy[chosen.TopicPartition()] = struct{}{}
-		c.mu.Unlock()
+		defer c.mu.Unlock()
+		delete(c.mu.seen, tp)
+		delete(c.mu.later, tp)
+		if r == nil {
+			delete(c.mu.stuck, tp)
+		}
+		return due.Never
 	}
-	return chosen, most
-}
-
-func (c *Compaction) stillIdle(tp cluster.TopicPartition, r *replica, during time.Duration) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	was, ok := c.mu.idle[tp]
-	return ok && len(c.mu.idle) > idleMany && c.now().Sub(was.at) < during && was.activeBase == r.p.ActiveBase() && was.settings == r.p.Settings()
-}
-
-// note records a partition's measured dirtiness.
-func (c *Compaction) note(tp cluster.TopicPartition, r *replica, d cleaner.Dirt) {
+	if ctx.Err() != nil || !c.compactable(tp, r) {
+		return c.now()
+	}
+	d, err := c.compactor(budget{}, r).Examine(source{ctx, c, r.p}, CompactionLimits(r.p.Settings()))
+	if err != nil {
+		c.failed(ctx, r, err)
+		return c.now()
+	}
+	if d.Due != "" {
+		c.ripe[tp] = d
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.seen[tp] = d
-	if d.Due != "" {
-		delete(c.mu.idle, tp)
-		return
-	}
-	c.mu.idle[tp] = idle{c.now(), r.p.ActiveBase(), r.p.Settings()}
+	return d.Next
 }
 
-// compactable says whether a replica may be compacted now.
-func (c *Compaction) compactable(tp cluster.TopicPartition, r *replica) bool {
-	if r.p == nil || r.dir.offlineErr() != nil {
-		return false
+// dirtiest picks the replica that needs compaction most, and marks it busy; nil
+// where none does. The one that is longest overdue goes first.
+func (c *Compaction) dirtiest(onlyOverdue bool) (*replica, cleaner.Dirt) {
+	for now := c.now(); ; {
+		var chosen cluster.TopicPartition
+		var most cleaner.Dirt
+		for tp, d := range c.ripe {
+			if (!onlyOverdue || d.Overdue(now)) && (most.Due == "" || d.Before(most, now)) {
+				chosen, most = tp, d
+			}
+		}
+		if most.Due == "" {
+			return nil, most
+		}
+		delete(c.ripe, chosen)
+		c.queue.Add(chosen) // it stays due for as long as it is not compactable
+		if r := c.hosted.lookup(chosen); r != nil && r.p != nil && c.compactable(chosen, r) {
+			c.mu.Lock()
+			c.mu.busy[chosen] = struct{}{}
+			c.mu.Unlock()
+			return r, most
+		}
 	}
+}
+
+// compactable says whether a replica with an open log may be compacted now.
+func (c *Compaction) compactable(tp cluster.TopicPartition, r *replica) bool {
 	settings := r.p.Settings()
 	if !compacts(settings) || r.p.NeedsBackfill() || r.p.BeingCopied() || c.copying(tp) {
 		return false
@@ -471,24 +468,21 @@ func (c *Compaction) forgetIndexes() {
 	if err != nil {
 		c.logger.Warn("key index cannot be listed", "err", err)
 		c.index.Failed(err)
+		c.stale.Store(true)
 		return
 	}
-	gone := func(tp cluster.TopicPartition) bool { return c.hosted.lookup(tp) == nil }
-	c.mu.Lock()
-	maps.DeleteFunc(c.mu.stuck, func(tp cluster.TopicPartition, _ stuck) bool { return gone(tp) })
-	maps.DeleteFunc(c.mu.seen, func(tp cluster.TopicPartition, _ cleaner.Dirt) bool { return gone(tp) })
-	maps.DeleteFunc(c.mu.later, func(tp cluster.TopicPartition, _ time.Time) bool { return gone(tp) })
-	maps.DeleteFunc(c.mu.idle, func(tp cluster.TopicPartition, _ idle) bool { return gone(tp) })
-	c.mu.Unlock()
 	for _, tp := range all {
 		r := c.hosted.lookup(tp)
 		c.mu.Lock()
 		_, busy := c.mu.busy[tp]
 		c.mu.Unlock()
-		if busy || r != nil && (r.p == nil || c.usesIndex(r)) {
+		if r != nil && (r.p == nil || c.usesIndex(r)) {
 			continue
 		}
-		if err := c.index.Drop(tp); err != nil {
+		if busy {
+			c.stale.Store(true)
+		} else if err := c.index.Drop(tp); err != nil {
+			c.stale.Store(true)
 			c.logger.Warn("key index of a partition that left stays for now", "topic_partition", tp.String(), "err", err)
 		}
 	}

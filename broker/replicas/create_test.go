@@ -56,21 +56,21 @@ func TestCreationWaitsForNoDisk(t *testing.T) {
 	})
 }
 
-// TestEveryReplicaIsSwept holds that of many replicas none waits longer than a
-// round for its flush.ms.
+// TestEveryReplicaIsSwept holds that flush.ms also reaches the replicas that find no free
+// place among the flushes at first.
 func TestEveryReplicaIsSwept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const many = sweepAll + 40
+		const many = 5 * sweepFlushesMax
 		ctl := newController(t)
 		n := startNode(t, disktest.NewCrash(1), ctl, nil, "/a")
 		n.activate()
 		topic := ctl.create("many", many, map[string]string{"flush.ms": "1"})
 		synctest.Wait()
-		time.Sleep(3 * housekeepingEvery) // in the middle of a round
+		time.Sleep(3 * housekeepingEvery) // all are at rest
 		for i := range int32(many) {
 			n.produce(topic, i, 1)
 		}
-		time.Sleep(2 * sweepRounds * housekeepingEvery)
+		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		for i := range int32(many) {
 			require.Equal(t, cluster.Offset(1), n.get(topic, i).FlushedOffset())

@@ -166,6 +166,8 @@ func damageEachFile(t *testing.T, stop func(*node), half uint32) {
 		_, err := n.get(topic, 0).DeleteRecords(t.Context(), start)
 		require.NoError(t, err)
 		synctest.Wait()
+		time.Sleep(housekeepingEvery)
+		synctest.Wait()
 		n.m.checkpoint(recoveryPoints)
 	}
 	run(1)

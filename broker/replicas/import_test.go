@@ -160,6 +160,7 @@ func TestCompactedTieredLogLeavesTheDisk(t *testing.T) {
 		n.m.Space.MakeRoom("/data/cache", reserve/2+p.LocalBytes()/8)
 		requireLocalFrom(2, "a rewrite needs room")
 		remote.floor.Store(4)
+		remote.changed()
 		requireLocalFrom(4, "the floor")
 		time.Sleep(time.Hour)
 		requireLocalFrom(8, "local retention removes what is uploaded")

@@ -160,9 +160,7 @@ type Manager struct {
 	closeErr  error
 	started   bool
 
-	// Of the housekeeping alone: the replicas of this round of sweeps, and those
-	// that it has made flush.
-	sweeping []*replica
+	// flushing holds the replicas that the housekeeping has made flush.
 	flushing []*partition.Partition
 	// copiesRenewed says that this run has rewritten the checkpoints' copies.
 	copiesRenewed bool
@@ -258,7 +256,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	m.workers.Go(m.runRoles)
 	m.unsub = append(m.unsub, m.cfg.Watch.Subscribe(m.inbox.image))
 	if catalog := m.cfg.Watch.Catalog(); catalog != nil {
-		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.catalog))
+		m.unsub = append(m.unsub, catalog.SubscribeCatalog(m.inbox.catalog), catalog.SubscribeCatalog(m.hosted.changes.Touch))
 	}
 	return nil
 }

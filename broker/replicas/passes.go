@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -9,17 +10,18 @@ import (
 	"strandline/broker/storage/cleaner"
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/config"
 )
 
-// housekeepingEvery is how often idle segments are looked at for sealing, files
-// for removal, and flush.ms for being due. Where there are more than sweepAll
-// replicas each is looked at once in sweepRounds, so that many idle ones cost
-// little. Free space is measured each time.
 const (
+	// housekeepingEvery is how often free space is measured, and the replicas that are due
+	// are swept.
 	housekeepingEvery = 100 * time.Millisecond
-	sweepAll          = 256
-	sweepRounds       = 10
+	// A duty that is still due after a sweep waits so long for each hosted replica, up to
+	// sweepAgainMax. An outage of the store may hold up all of them.
+	sweepAgainPerReplica = 250 * time.Microsecond
+	sweepAgainMax        = time.Second
 	// sweepFlushesMax bounds the replicas that a sweep has made flush and that have
 	// not ended: after kill -9 all of them ask for it. The others' turn comes.
 	sweepFlushesMax = 32
@@ -33,7 +35,8 @@ func (m *Manager) runHousekeeping() {
 	recovery := newSchedule(b.RecoveryCheckpointEvery, m.cfg.Now())
 	starts := newSchedule(b.LogStartCheckpointEvery, m.cfg.Now())
 	marks := newSchedule(b.HighWatermarkCheckpointEvery, m.cfg.Now())
-	for round := 0; ; round++ {
+	queue := m.hosted.queue()
+	for {
 		select {
 		case <-m.ctx.Done():
 			return
@@ -42,7 +45,7 @@ func (m *Manager) runHousekeeping() {
 		now := m.cfg.Now()
 		m.renewCopies()
 		m.Space.check(m.ctx, now)
-		m.sweep(round)
+		m.sweep(queue, now)
 		m.removeDue(now)
 		if recovery.due(now) {
 			m.checkpoint(recoveryPoints)
@@ -74,49 +77,43 @@ func (s *schedule) due(now time.Time) bool {
 	return true
 }
 
-// sweep does the logs' periodic duties. A replica that fails goes offline and
-// logs the error itself. Where there are many replicas they are listed once a
-// round of sweepRounds calls, of which each does its part.
-func (m *Manager) sweep(round int) {
+// sweep does the logs' periodic duties, and notes their offsets for the next checkpoints.
+func (m *Manager) sweep(queue *due.Queue, now time.Time) {
 	m.flushing = slices.DeleteFunc(m.flushing, func(p *partition.Partition) bool { return !p.Flushing() })
-	n := round % sweepRounds
-	if m.count() <= sweepAll {
-		m.sweeping = nil
-		for _, r := range m.hosted.all() {
-			m.sweepOne(r)
+	again := now.Add(min(time.Duration(m.count())*sweepAgainPerReplica, sweepAgainMax))
+	m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time {
+		if r.dir.offlineErr() == nil {
+			m.raise(recoveryPoints, r)
+			m.raise(logStarts, r)
+			m.raise(highWatermarks, r)
 		}
-		return
-	}
-	if n == 0 || m.sweeping == nil {
-		m.sweeping = make([]*replica, 0, m.count())
-		for _, r := range m.hosted.all() {
-			m.sweeping = append(m.sweeping, r)
+		next, done := m.sweepOne(r)
+		if !done || !next.IsZero() && !next.After(m.cfg.Now()) {
+			return again
 		}
-	}
-	all := len(m.sweeping)
-	for _, r := range m.sweeping[all*n/sweepRounds : all*(n+1)/sweepRounds] {
-		m.sweepOne(r)
-	}
+		return next
+	})
 }
 
-func (m *Manager) sweepOne(r *replica) {
-	if r.p == nil || m.ctx.Err() != nil {
-		return
-	}
-	err := r.p.RollIfDue()
+// sweepOne returns when the replica is due again, unless a duty has to be repeated. A
+// replica that fails goes offline and logs the error itself, and Space logs a full disk.
+func (m *Manager) sweepOne(r *replica) (next time.Time, done bool) {
+	next, err := r.p.Sweep()
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
-		err = m.trimBelowFloor(r)
+		err = cmp.Or(r.p.RollIfDue(), err)
 	}
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
-		err = r.p.Sweep()
+		err = cmp.Or(m.trimBelowFloor(r), err)
 	}
-	if len(m.flushing) < sweepFlushesMax && r.p.FlushDue() {
+	flush := r.p.FlushDue()
+	if flush && len(m.flushing) < sweepFlushesMax {
 		r.p.FlushSoon()
 		m.flushing = append(m.flushing, r.p)
 	}
-	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) {
+	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) && !errors.Is(err, partition.ErrDiskFull) {
 		m.cfg.Logger.Warn("log housekeeping failed", "partition", r.Key.String(), "err", err)
 	}
+	return next, err == nil && !flush || r.p.LogState().Offline != nil
 }
 
 // trimBelowFloor does not wait for a retention pass, because erasure has a deadline.
@@ -183,11 +180,6 @@ func (m *Manager) raise(c checkpointed, r *replica) {
 
 // checkpoint writes one kind of file in every directory where it changed.
 func (m *Manager) checkpoint(c checkpointed) {
-	for _, r := range m.hosted.all() {
-		if r.p != nil && r.dir.offlineErr() == nil {
-			m.raise(c, r)
-		}
-	}
 	for _, d := range m.dirs {
 		if d.offlineErr() != nil {
 			continue

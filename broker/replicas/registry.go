@@ -1,14 +1,17 @@
 package replicas
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/due"
 )
 
 // replica is one hosted replica.
@@ -24,11 +27,43 @@ type replica struct {
 // registry holds the hosted replicas. Reading it takes no lock.
 type registry struct {
 	byPartition sync.Map // cluster.TopicPartition -> *replica
+	// changes gets every change of a replica, of its topic and of its entry in the catalog.
+	changes due.Board
 }
 
-func (g *registry) put(r *replica) { g.byPartition.Store(r.TopicPartition(), r) }
+func (g *registry) put(r *replica) {
+	g.byPartition.Store(r.TopicPartition(), r)
+	g.changes.Touch(r.TopicPartition())
+}
 
-func (g *registry) remove(tp cluster.TopicPartition) { g.byPartition.Delete(tp) }
+func (g *registry) remove(tp cluster.TopicPartition) {
+	g.byPartition.Delete(tp)
+	g.changes.Touch(tp)
+}
+
+// queue returns a periodic task's queue, in which every hosted replica is due.
+func (g *registry) queue() *due.Queue {
+	q := g.changes.Queue()
+	for tp := range g.all() {
+		q.Add(tp)
+	}
+	return q
+}
+
+// Queue returns a queue for a periodic task of another package. A partition becomes due
+// when its replica is opened, changes or leaves, and when its topic or its entry in the
+// catalog changes. The end of Config.Withheld is no such change.
+func Queue(m *Manager) *due.Queue { return m.hosted.queue() }
+
+// visit is Queue.Visit for the replicas with an open log, until ctx ends.
+func (g *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look func(*replica) time.Time) {
+	q.Visit(now, func(tp cluster.TopicPartition) time.Time {
+		if r := g.lookup(tp); r != nil && r.p != nil && ctx.Err() == nil {
+			return look(r)
+		}
+		return due.Never
+	})
+}
 
 // lookup returns nil for a partition that is not hosted.
 func (g *registry) lookup(tp cluster.TopicPartition) *replica {

@@ -48,13 +48,6 @@ const (
 	isrCheckMax = 250 * time.Millisecond
 )
 
-// isrCheckPause is the time between two checks. With thousands of replicas a check is
-// costly, so the pause grows with their number, up to a tenth of the lag time.
-func isrCheckPause(lagMax time.Duration, replicas int) time.Duration {
-	const perReplica = 250 * time.Microsecond
-	return max(min(max(lagMax/4, isrCheckMin), isrCheckMax), min(time.Duration(replicas)*perReplica, lagMax/10))
-}
-
 // awaitReplicated spares a lone broker the work of replication. It returns false if
 // the manager closes first.
 func (m *Manager) awaitReplicated() bool {
@@ -72,8 +65,9 @@ func (m *Manager) runISRChecks() {
 		return
 	}
 	lagMax := m.cfg.Broker.ReplicaLagMax
-	tick := time.NewTicker(isrCheckPause(lagMax, 0))
+	tick := time.NewTicker(min(max(lagMax/4, isrCheckMin), isrCheckMax))
 	defer tick.Stop()
+	queue := m.hosted.queue()
 	for {
 		select {
 		case <-m.ctx.Done():
@@ -81,10 +75,7 @@ func (m *Manager) runISRChecks() {
 		case <-tick.C:
 		}
 		now := time.Now()
-		for p := range m.All() {
-			p.CheckISR(now, lagMax)
-		}
-		tick.Reset(isrCheckPause(lagMax, m.count()))
+		m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time { return r.p.CheckISR(now, lagMax) })
 	}
 }
 

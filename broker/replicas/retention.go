@@ -26,32 +26,32 @@ type Retention struct {
 	now          func() time.Time
 	logger       *slog.Logger
 
-	passes, segments, bytes, failures, future atomic.Int64
+	segments, bytes, failures, future atomic.Int64
 }
 
 // Stats counts the work of the passes.
 type Stats struct {
-	RetentionPasses   int64
 	SegmentsRemoved   int64
 	BytesRemoved      int64
 	RetentionFailures int64
-	// FutureStamped is the number of segments found, in the last pass over
-	// everything, with a largest timestamp in the future.
+	// FutureStamped is the number of segments with a largest timestamp in the future,
+	// as of the last pass.
 	FutureStamped int64
 }
 
 // Stats returns the counters.
 func (t *Retention) Stats() Stats {
 	return Stats{
-		RetentionPasses: t.passes.Load(), SegmentsRemoved: t.segments.Load(), BytesRemoved: t.bytes.Load(),
+		SegmentsRemoved: t.segments.Load(), BytesRemoved: t.bytes.Load(),
 		RetentionFailures: t.failures.Load(), FutureStamped: t.future.Load(),
 	}
 }
 
-// run makes a pass over every replica at each interval, until ctx ends.
+// run makes a pass over the replicas that are due at each interval, until ctx ends.
 func (t *Retention) run(ctx context.Context) {
 	timer := time.NewTimer(t.delay)
 	defer timer.Stop()
+	queue := t.hosted.queue()
 	for {
 		select {
 		case <-ctx.Done():
@@ -59,48 +59,51 @@ func (t *Retention) run(ctx context.Context) {
 		case <-timer.C:
 		}
 		future := 0
-		for _, r := range t.hosted.all() {
-			if ctx.Err() != nil {
-				return
-			}
-			future += t.retainOne(ctx, r)
-		}
+		t.hosted.visit(ctx, queue, t.now(), func(r *replica) time.Time {
+			next, stamped := t.retainOne(ctx, r)
+			future += stamped
+			return next
+		})
 		t.future.Store(int64(future))
-		t.passes.Add(1)
 		timer.Reset(max(t.every, time.Millisecond))
 	}
 }
 
-// retainOne runs one pass over one replica and logs a failure, unless the replica
-// was deleted or lost its leadership meanwhile.
-func (t *Retention) retainOne(ctx context.Context, r *replica) (future int) {
-	if r.p == nil || r.p.Withheld() != nil {
-		return 0
+// retainOne runs one pass over one replica and logs a failure, unless the replica was
+// deleted or lost its leadership meanwhile. It returns when the next pass is due, and the
+// number of segments with a timestamp in the future.
+func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, future int) {
+	now := t.now()
+	if r.p.Withheld() != nil {
+		return now, 0
 	}
-	future, err := t.retain(ctx, r)
+	plan, err := t.retain(ctx, r)
+	// A removal may have to wait for the store, and each pass counts the future anew.
+	if next = plan.Next; err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
+		next = now
+	}
 	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) {
-		return future
+		return next, plan.FutureStamped
 	}
-	if _, ok := t.image().TopicByID(r.Meta.Topic); !ok {
-		return future
+	if _, ok := t.image().TopicByID(r.Meta.Topic); ok {
+		t.failures.Add(1)
+		t.logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
 	}
-	t.failures.Add(1)
-	t.logger.Warn("retention pass failed; the next one tries again", "partition", r.Key.String(), "err", err)
-	return future
+	return next, plan.FutureStamped
 }
 
 // retain runs one pass over one replica.
-func (t *Retention) retain(ctx context.Context, r *replica) (future int, err error) {
+func (t *Retention) retain(ctx context.Context, r *replica) (plan cleaner.Plan, err error) {
 	if s := r.p.Settings(); s.CleanupPolicy.Delete() || s.Tiered {
 		if err := r.p.CheckTimes(); err != nil {
-			return 0, err
+			return plan, err
 		}
 	}
-	plan, _ := t.plan(r, false)
+	plan, _ = t.plan(r, false)
 	if plan.Roll {
 		// Without room for a new segment the sealed ones must still go.
 		if err := r.p.Roll(); err != nil && !errors.Is(err, partition.ErrDiskFull) {
-			return plan.FutureStamped, err
+			return plan, err
 		}
 	}
 	if plan.LogStart > r.p.LogStartOffset() {
@@ -108,15 +111,15 @@ func (t *Retention) retain(ctx context.Context, r *replica) (future int, err err
 		_, err := r.p.AdvanceLogStart(ctx, plan.LogStart)
 		cancel()
 		if err != nil {
-			return plan.FutureStamped, err
+			return plan, err
 		}
 	}
 	if plan.TrimBelow == cluster.NoOffset {
-		return plan.FutureStamped, nil
+		return plan, nil
 	}
 	removed, bytes, err := r.p.TrimLocal(plan.TrimBelow)
 	t.countRemoved(r, removed, bytes, plan.Removals[0].Reason)
-	return plan.FutureStamped, err
+	return plan, err
 }
 
 func (t *Retention) countRemoved(r *replica, removed int, bytes int64, why cleaner.Reason) {

@@ -160,12 +160,14 @@ type tier struct {
 	mu         sync.Mutex
 	known      bool
 	start, end cluster.Offset
+	changed    func() // stands for the subscription to the catalog
 }
 
 func (r *tier) set(end cluster.Offset) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.known, r.end = true, end
+	r.changed()
 }
 
 func (r *tier) RemoteEndOffset(cluster.TopicPartition) (cluster.Offset, bool) {
@@ -230,6 +232,11 @@ func tieredNode(t *testing.T, fs disk.FS, ctl *controller, remote *tier) *node {
 	require.NoError(t, err)
 	require.NoError(t, n.dirs.Init(clusterID))
 	n.m = New(Config{FS: fs, Dirs: n.dirs, Broker: brokerConfig(t, nil), Watch: ctl, Remote: remote, Keeper: remote})
+	remote.changed = func() {
+		for tp := range n.m.hosted.all() {
+			n.m.hosted.changes.Touch(tp)
+		}
+	}
 	require.NoError(t, n.m.Start(context.Background()))
 	n.activate()
 	return n

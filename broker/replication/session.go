@@ -22,11 +22,6 @@ import (
 // with. Without it, every append would cost two round trips.
 const linger = 5 * time.Millisecond
 
-// sweepEvery is how often unchanged partitions are read too. A read that overlaps a
-// compaction can come back empty, and no waiter announces that it would now succeed.
-// The read also tells the leader of a bucket topic that the follower still fetches.
-const sweepEvery = partition.FollowerReadEvery
-
 // responseBytesMax keeps a response and its last batch within a frame's length.
 const responseBytesMax = 1 << 30
 
@@ -46,9 +41,10 @@ type session struct {
 	correlation int32
 	open        bool // req is unanswered
 	answerBy    time.Time
-	sweptAt     time.Time
+	repeatedAt  time.Time
 	answers     []*served // for the next response
 	reading     []*served
+	again       []*served // to be read once more, although no waiter announces a change
 
 	// mu is taken under a partition's lock, so no partition is called under it.
 	mu      sync.Mutex
@@ -65,6 +61,7 @@ type served struct {
 	asked  bool // the follower is at read and expects an answer (R2)
 	queued bool // in changed; guarded by the session's lock
 	listed bool // in answers
+	again  bool // in the session's list of that name
 
 	replica             Partition // nil: not hosted
 	appends, watermarks *partition.Waiter
@@ -141,12 +138,22 @@ func (s *session) begin(frame []byte) (err error) {
 		return fmt.Errorf("%w: a session of %d partitions", wire.ErrMalformed, len(s.parts))
 	}
 	now, wait := time.Now(), s.m.cfg.waitMax()
-	if now.Sub(s.sweptAt) >= sweepEvery {
-		s.sweptAt = now
-		s.sweepDue.Store(true)
+	if now.Sub(s.repeatedAt) >= partition.FollowerReadEvery {
+		s.repeatedAt = now
+		s.repeat()
 	}
 	s.open, s.answerBy = true, now.Add(min(wait, time.Duration(s.req.MaxWaitMillis)*time.Millisecond))
 	return nil
+}
+
+func (s *session) repeat() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.again {
+		p.again = false
+		s.queueLocked(p)
+	}
+	s.again = nil
 }
 
 func (s *session) ask(topic cluster.TopicID, a *kmsg.FetchRequestTopicPartition) {
@@ -286,7 +293,14 @@ func (s *session) readChanged() (urgent bool) {
 	room := min(max(int(s.req.MaxBytes), 1), responseBytesMax)
 	unserved := s.reading[:0]
 	for _, p := range s.reading {
-		if !p.asked || !s.read(p, room) {
+		if !p.asked {
+			continue
+		}
+		done := s.read(p, room)
+		if (!done || p.result.Again) && !p.again {
+			p.again, s.again = true, append(s.again, p)
+		}
+		if !done {
 			continue
 		}
 		r := &p.result

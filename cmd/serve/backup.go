@@ -5,7 +5,6 @@ import (
 
 	"strandline/broker/groupcoord"
 	"strandline/broker/partition"
-	"strandline/internal/cluster"
 	"strandline/tiering/backup"
 )
 
@@ -15,10 +14,7 @@ func (n *Node) startBackup(context.Context) error {
 	n.backup = backup.NewKeeper(backup.Config{
 		Broker: b, Store: n.store, Ownership: n.ownership, Image: n.meta.Image, Catalog: n.Catalog(),
 		Replicas: replicasAs(n, func(p *partition.Partition) backup.Replica { return p }),
-		Replica: func(tp cluster.TopicPartition) (backup.Replica, bool) {
-			p, err := n.replicas.Get(tp)
-			return p, err == nil
-		},
+		Replica:  replicaAs(n, func(p *partition.Partition) backup.Replica { return p }), Due: n.dueReplicas(),
 		Gate: n.location, Guard: n.guard, Committed: n.groups.Committed, Queues: n.groups.AllQueues, OffsetsTopic: groupcoord.Topic,
 		Urge: n.archiver.Urge, UploadError: n.archiver.LastError, Manifested: n.sweeper.Manifested, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})

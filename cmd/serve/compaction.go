@@ -35,8 +35,8 @@ func (n *Node) startCompactor(context.Context) error {
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Index: n.keyIndex,
 		Scratch: n.scratch.Create, ScratchRoom: n.scratch.Room, UploadDeadline: b.TierUploadDeadline, DeleteDelay: b.TierDeleteDelay,
 		MakeRoom: func(bytes int64) { n.replicas.Space.MakeRoom(b.Cache.Dir, bytes) },
-		Replicas: replicasAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }),
-		Topic:    n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.Pace,
+		Replica:  replicaAs(n, func(p *partition.Partition) tiercompaction.Replica { return p }), Due: n.dueReplicas(),
+		Topic: n.topic, Cleaner: n.replicas.Compaction.Config, Pace: n.replicas.Compaction.Pace,
 		Permit: n.location.MayUpload, CheckCatalog: n.sweeper.CheckCatalog, Urge: n.archiver.Urge,
 		IndexRoom: n.replicas.Compaction.IndexRoom, OnBusy: background.Compacting, Hook: n.cfg.Hook, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})

@@ -10,6 +10,8 @@ import (
 	"strandline/broker/storage/logdir"
 	"strandline/cmd/status/metrics"
 	"strandline/internal/background"
+	"strandline/internal/cluster"
+	"strandline/internal/due"
 )
 
 func (n *Node) startReplicas(ctx context.Context) error {
@@ -46,3 +48,13 @@ func replicasAs[R any](n *Node, as func(*partition.Partition) R) func() iter.Seq
 		}
 	}
 }
+
+// replicaAs finds an open replica as the port that a part declares for it.
+func replicaAs[R any](n *Node, as func(*partition.Partition) R) func(cluster.TopicPartition) (R, bool) {
+	return func(tp cluster.TopicPartition) (R, bool) {
+		p, err := n.replicas.Get(tp)
+		return as(p), err == nil
+	}
+}
+
+func (n *Node) dueReplicas() *due.Queue { return replicas.Queue(n.replicas) }

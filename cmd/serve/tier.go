@@ -19,10 +19,7 @@ func (n *Node) startArchive(context.Context) error {
 	n.archiver = archive.New(archive.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(), Limit: &n.tierLimits.copy,
 		Replicas: replicasAs(n, func(p *partition.Partition) archive.Replica { return p }),
-		Replica: func(tp cluster.TopicPartition) (archive.Replica, bool) {
-			p, err := n.replicas.Get(tp)
-			return p, err == nil
-		},
+		Replica:  replicaAs(n, func(p *partition.Partition) archive.Replica { return p }), Due: n.dueReplicas(),
 		Workers: int(b.TierCopiers), Interval: b.TierTaskEvery,
 		Ahead:          func() bool { return n.meta.Image().UploadsMayOverlap() },
 		ReadFailures:   n.remote.StateFailures,
@@ -35,8 +32,8 @@ func (n *Node) startArchive(context.Context) error {
 	n.onClose("archive", func(context.Context) error { return n.archiver.Close() })
 	n.sweeper = sweep.New(sweep.Config{
 		Store: n.store, Ownership: n.ownership, Submitter: n.meta, Catalog: n.Catalog(),
-		Replicas: replicasAs(n, func(p *partition.Partition) sweep.Replica { return p }),
-		Topic:    n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
+		Replica: replicaAs(n, func(p *partition.Partition) sweep.Replica { return p }), Due: n.dueReplicas,
+		Topic: n.topic, Subscribe: n.meta.Subscribe, ClusterID: n.meta.ClusterID(),
 		Responsible: n.location.SweepsDeletedTopics, Clustered: n.clustered, Confirm: n.location.ConfirmSweep,
 		Interval: b.TierTaskEvery, ManifestInterval: b.TierManifestEvery, DeleteDelay: b.TierDeleteDelay,
 		RecoveryWindow: b.TierRecoveryWindow, Logger: n.cfg.Logger, Now: n.cfg.Now,

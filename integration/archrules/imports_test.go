@@ -27,6 +27,7 @@ var table = map[string][]string{
 	"internal/cluster":      {},
 	"internal/descriptors":  {"internal/disk"},
 	"internal/disk":         {"internal/background"},
+	"internal/due":          {},
 	"internal/jaas":         {},
 	"internal/keystore":     {},
 	"internal/peer":         {},
@@ -55,8 +56,8 @@ var table = map[string][]string{
 	"broker/storage/leaderepoch":   {},
 	"broker/storage/producerstate": {"broker/storage/recordbatch"},
 	"broker/storage/segment":       {"internal/disk", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate"},
-	"broker/storage/locallog":      {"internal/disk", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/leaderepoch"},
-	"broker/partition":             {"broker/bundle", "internal/disk", "metadata/image", "broker/storage/locallog", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/leaderepoch"},
+	"broker/storage/locallog":      {"internal/due", "internal/disk", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/leaderepoch"},
+	"broker/partition":             {"internal/due", "broker/bundle", "internal/disk", "metadata/image", "broker/storage/locallog", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/leaderepoch"},
 	"broker/storage/keyindex":      {"internal/background", "internal/disk", "metadata/store", "broker/storage/recordbatch"},
 	"broker/storage/cleaner":       {"internal/background", "internal/disk", "broker/storage/locallog", "broker/storage/segment", "broker/storage/recordbatch", "broker/storage/producerstate", "broker/storage/keyindex"},
 	"broker/storage/logdir":        {"internal/disk", "broker/storage/segment"},
@@ -64,7 +65,7 @@ var table = map[string][]string{
 	"broker/traffic":               {"metadata/image"},
 	"broker/loglevel":              {},
 	"broker/throttles":             {"metadata/image", "internal/ratelimit"},
-	"broker/replicas":              {"internal/descriptors", "broker/throttles", "broker/storage/logdir", "internal/ratelimit", "internal/background", "internal/disk", "metadata/image", "metadata/watch", "broker/storage/locallog", "broker/storage/segment", "broker/storage/producerstate", "broker/partition", "broker/replication", "broker/storage/cleaner", "broker/storage/keyindex", "metadata/store"},
+	"broker/replicas":              {"internal/due", "internal/descriptors", "broker/throttles", "broker/storage/logdir", "internal/ratelimit", "internal/background", "internal/disk", "metadata/image", "metadata/watch", "broker/storage/locallog", "broker/storage/segment", "broker/storage/producerstate", "broker/partition", "broker/replication", "broker/storage/cleaner", "broker/storage/keyindex", "metadata/store"},
 	"broker/coordinator":           {"internal/disk", "metadata/store", "broker/partition", "broker/storage/producerstate", "broker/storage/recordbatch"},
 	"broker/security/audit":        {},
 	"broker/security/authorizer":   {"broker/security/audit"},
@@ -129,7 +130,7 @@ var table = map[string][]string{
 		"broker/forward", "broker/security/initialusers", "broker/security/relay", "cmd/console/door",
 		"broker/quota", "broker/traffic", "schema/registrycoord", "schema/rest",
 		"cmd/configfile", "cmd/ready", "cmd/report", "broker/dynamic", "internal/background", "cmd/status",
-		"metadata/command", "internal/descriptors", "internal/disk", "metadata/image", "metadata/node", "internal/peer", "metadata/quorum",
+		"metadata/command", "internal/descriptors", "internal/due", "internal/disk", "metadata/image", "metadata/node", "internal/peer", "metadata/quorum",
 		"internal/keystore", "metadata/request", "internal/ratelimit", "metadata/watch",
 		"broker/admin", "broker/api", "broker/security/audit", "broker/security/authorizer", "broker/coordinator", "broker/creation", "broker/groupcoord", "broker/handover",
 		"broker/storage/keyindex", "broker/lifecycle", "broker/storage/logdir", "broker/partition", "broker/storage/recordbatch", "broker/replicas",
@@ -193,7 +194,7 @@ var family = []string{
 }
 
 var archive = []string{
-	"internal/disk", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request",
+	"internal/due", "internal/disk", "metadata/image", "metadata/catalog", "metadata/watch", "metadata/request",
 	"broker/partition", "broker/storage/segment", "broker/storage/locallog", "broker/storage/recordbatch", "broker/storage/leaderepoch", "broker/storage/producerstate",
 	"tiering/objstore", "tiering/segmentobject", "tiering/rangecache", "tiering/manifest", "tiering/location",
 }

@@ -15,6 +15,7 @@ import (
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/due"
 	"strandline/internal/ratelimit"
 	"strandline/metadata/config"
 	"strandline/metadata/watch"
@@ -80,6 +81,8 @@ type Config struct {
 	// Replicas yields the partitions hosted here, Replica finds one.
 	Replicas func() iter.Seq[Replica]
 	Replica  func(tp cluster.TopicPartition) (Replica, bool)
+	// Due holds the partitions whose replica, topic or entry in the catalog has changed.
+	Due *due.Queue
 	// Permit returns why nothing may be uploaded now, or nil. It logs the cause itself.
 	// Nil: uploads are always permitted.
 	Permit func() error
@@ -94,7 +97,7 @@ type Config struct {
 	// Workers bounds the partitions that upload at a time. They share 2 * (Workers - 1)
 	// places for further uploads.
 	Workers int
-	// Interval is how often all partitions are looked at, and how long after
+	// Interval is how often the partitions that are due are looked at, and how long after
 	// Start that begins (remote.log.manager.task.interval.ms).
 	Interval time.Duration
 	// UploadDeadline is when an upload is cancelled; its intent lasts longer.
@@ -276,7 +279,7 @@ func (a *Archiver) recheckSoon(t *task) {
 	t.rechecks++
 }
 
-// Rescan makes every partition be looked at now, pauses after failures
+// Rescan makes every partition with work be looked at now, pauses after failures
 // notwithstanding.
 func (a *Archiver) Rescan() {
 	select {
@@ -297,8 +300,8 @@ func (a *Archiver) enqueueLocked(t *task) {
 	}
 }
 
-// schedule checks all partitions every Interval, to find work that caused no
-// wake-up.
+// schedule checks the partitions that are due every Interval, to find work that caused
+// no wake-up.
 func (a *Archiver) schedule() {
 	ticker := time.NewTicker(a.cfg.Interval)
 	defer ticker.Stop()
@@ -311,7 +314,7 @@ func (a *Archiver) schedule() {
 		case <-a.rescan:
 			eager = true
 		}
-		a.scan(eager)
+		a.cfg.Due.Visit(a.cfg.Now(), func(tp cluster.TopicPartition) time.Time { return a.look(tp, eager) })
 	}
 }
 
@@ -321,29 +324,34 @@ func (a *Archiver) replica(tp cluster.TopicPartition) (Replica, bool) {
 	return r, ok && r.Withheld() == nil
 }
 
-func (a *Archiver) scan(eager bool) {
-	hosted := make(map[cluster.TopicPartition]bool)
-	for r := range a.cfg.Replicas() {
-		if r.Withheld() != nil {
-			continue
+// look wakes a partition that has work. It stays due until its segments are uploaded.
+func (a *Archiver) look(tp cluster.TopicPartition, eager bool) time.Time {
+	r, hosted := a.cfg.Replica(tp)
+	switch {
+	case !hosted:
+		a.forget(tp)
+		return due.Never
+	case r.Withheld() != nil:
+		a.forget(tp)
+	case !a.hasWork(r):
+		return due.Never
+	default:
+		if eager {
+			a.forgetPause(tp)
 		}
-		tp := r.TopicPartition()
-		hosted[tp] = true
-		if a.hasWork(r) {
-			if eager {
-				a.forgetPause(tp)
-			}
-			a.Wake(tp)
-		}
+		a.Wake(tp)
 	}
+	return a.cfg.Now()
+}
+
+// forget drops a task, unless it has a turn. The end of that turn makes it due again.
+func (a *Archiver) forget(tp cluster.TopicPartition) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for tp, t := range a.tasks {
-		if !hosted[tp] && !t.queued && !t.running {
-			t.stopTimers()
-			delete(a.tasks, tp)
-			a.urgent.Delete(tp)
-		}
+	if t := a.tasks[tp]; t != nil && !t.queued && !t.running {
+		t.stopTimers()
+		delete(a.tasks, tp)
+		a.urgent.Delete(tp)
 	}
 }
 
@@ -446,6 +454,7 @@ func (a *Archiver) finish(t *task, more bool, err error) {
 	defer a.mu.Unlock()
 	t.running = false
 	a.turns--
+	a.cfg.Due.Add(t.tp)
 	if a.closed {
 		return
 	}

@@ -113,6 +113,7 @@ func newWorld(t *testing.T, partitions int) *world {
 }
 
 func (w *world) start() {
+	w.cfg.Due = w.catalog.Due()
 	w.a = archive.New(w.cfg)
 	w.a.Start()
 	w.t.Cleanup(func() { require.NoError(w.t, w.a.Close()) })

@@ -10,6 +10,7 @@ import (
 	"strandline/broker/group"
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -37,8 +38,10 @@ type Config struct {
 	Catalog   watch.Catalog
 	Replicas  func() iter.Seq[Replica]
 	Replica   func(cluster.TopicPartition) (Replica, bool)
-	Gate      Gate
-	Guard     Guard
+	// Due holds the partitions whose replica, topic or entry in the catalog has changed.
+	Due   *due.Queue
+	Gate  Gate
+	Guard Guard
 	// Queues reads the queues of share groups in a partition of OffsetsTopic.
 	Queues func(partition int32, fn func(group.StoredQueue)) error
 	// Committed reads the committed offsets in a partition of OffsetsTopic.

@@ -2,11 +2,11 @@ package backup
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"strandline/broker/partition"
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/config"
 )
 
@@ -90,63 +90,58 @@ type tenure struct {
 	began time.Time
 	// inherited is the log end offset at that time.
 	inherited cluster.Offset
-	// Nothing is due before quietUntil, unless the lag changes.
-	lag        time.Duration
-	quietUntil time.Time
-	seen       bool
+	lag       time.Duration
 }
 
 // due returns when exposed records from an offset on must leave (B3).
 func (t *tenure) due(from cluster.Offset, since time.Time) time.Time {
 	grace := t.lag / graceShare
-	due := since.Add(t.lag - grace - sealInterval)
-	if soon := t.began.Add(grace); from < t.inherited && soon.Before(due) {
+	at := since.Add(t.lag - grace - sealInterval)
+	if soon := t.began.Add(grace); from < t.inherited && soon.Before(at) {
 		return soon
 	}
-	return due
+	return at
 }
 
 // sealDue sends the records on their way that are about to exceed their topic's lag.
 func (k *Keeper) sealDue(ctx context.Context) {
-	for r := range k.cfg.Replicas() {
-		epoch, leading := r.Leading()
-		if settings := r.Settings(); leading && r.Withheld() == nil && ctx.Err() == nil && Unbounded(settings) == "" {
-			k.sealIfDue(r, epoch, settings.TierCopyMaxLag)
+	k.cfg.Due.Visit(k.cfg.Now(), func(tp cluster.TopicPartition) time.Time {
+		if r, ok := k.cfg.Replica(tp); ok && ctx.Err() == nil {
+			epoch, leading := r.Leading()
+			if settings := r.Settings(); leading && Unbounded(settings) == "" {
+				return k.sealIfDue(r, epoch, settings.TierCopyMaxLag)
+			}
 		}
-	}
-	maps.DeleteFunc(k.tenures, func(_ cluster.TopicPartition, t *tenure) bool {
-		seen := t.seen
-		t.seen = false
-		return !seen
+		delete(k.tenures, tp)
+		return due.Never
 	})
 }
 
-func (k *Keeper) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) {
+// sealIfDue returns when the partition's exposed records must leave.
+func (k *Keeper) sealIfDue(r Replica, epoch cluster.LeaderEpoch, lag time.Duration) time.Time {
 	tp, now := r.TopicPartition(), k.cfg.Now()
-	t := k.tenures[tp]
+	if r.Withheld() != nil {
+		delete(k.tenures, tp)
+		return now
+	}
+	s, t := r.Status(), k.tenures[tp]
 	if t == nil || t.epoch != epoch {
-		t = &tenure{epoch: epoch, began: now, inherited: r.Status().LogEndOffset}
+		t = &tenure{epoch: epoch, began: now, inherited: s.LogEndOffset}
 		k.tenures[tp] = t
 	}
-	if t.seen = true; t.lag == lag && now.Before(t.quietUntil) {
-		return
-	}
-	t.lag, t.quietUntil = lag, now.Add(lag/graceShare)
-	s := r.Status()
+	t.lag = lag
 	e := k.Exposure(&s)
 	if e.Records == 0 {
-		return
+		return due.Never
 	}
-	due := t.due(savedEnd(&s), e.Since)
-	if due.Before(t.quietUntil) {
-		t.quietUntil = due
-	}
+	at := t.due(savedEnd(&s), e.Since)
 	switch {
-	case now.Before(due):
+	case now.Before(at):
 	case s.PendingSegments == 0:
 		_ = r.Roll() // the partition reports a failed disk, and the next round tries again
 	case s.PendingSegments > s.HeldSegments:
 		// No further segment is sealed, or an outage of the store would leave thousands.
 		k.cfg.Urge(tp, savedEnd(&s)+1)
 	}
+	return at
 }

@@ -12,6 +12,7 @@ import (
 	"strandline/internal/background"
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/internal/planted"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
@@ -19,7 +20,7 @@ import (
 	"strandline/tiering/upload"
 )
 
-// The partitions are scanned every log.cleaner.backoff.ms, but within these bounds.
+// The partitions that are due are scanned every log.cleaner.backoff.ms, but within these bounds.
 // A scan reads only memory.
 const scanMin, scanMax = 10 * time.Millisecond, time.Second
 
@@ -33,6 +34,7 @@ type Compactor struct {
 
 	mu      sync.Mutex
 	tasks   map[cluster.TopicPartition]*task
+	awake   map[cluster.TopicPartition]*task // the tasks that have or want a turn
 	workers background.Workers
 }
 
@@ -82,7 +84,7 @@ type unread struct {
 // New returns a Compactor that does nothing before Start.
 func New(cfg Config) *Compactor {
 	cfg.setDefaults()
-	c := &Compactor{cfg: cfg, tasks: map[cluster.TopicPartition]*task{}}
+	c := &Compactor{cfg: cfg, tasks: map[cluster.TopicPartition]*task{}, awake: map[cluster.TopicPartition]*task{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -111,7 +113,7 @@ func (c *Compactor) schedule() {
 			return
 		case <-ended:
 		case <-timer.C:
-			c.scan()
+			c.cfg.Due.Visit(c.cfg.Now(), c.look)
 			timer.Reset(min(max(c.cfg.Cleaner().Backoff, scanMin), scanMax))
 		}
 		if now := c.dispatch(ended) > 0; now != busy {
@@ -121,28 +123,39 @@ func (c *Compactor) schedule() {
 	}
 }
 
-// scan keeps one task for each compacted, tiered partition that this broker leads.
-func (c *Compactor) scan() {
-	led := map[cluster.TopicPartition]tenure{}
-	for r := range c.cfg.Replicas() {
+// look keeps a task for a compacted, tiered partition that this broker leads. A task that
+// is awake stays due.
+func (c *Compactor) look(tp cluster.TopicPartition) time.Time {
+	var led tenure
+	if r, ok := c.cfg.Replica(tp); ok {
 		if epoch, leading := r.Leading(); leading && r.Settings().TierCompacted {
-			tp := r.TopicPartition()
-			led[tp] = tenure{r, epoch, c.cfg.held(tp), r.Withheld() != nil}
+			led = tenure{r, epoch, c.cfg.held(tp), r.Withheld() != nil}
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for tp, t := range c.tasks {
-		if _, leading := led[tp]; !leading && !planted.On(planted.SwapByDeposedLeader) {
-			t.cancel()
-			delete(c.tasks, tp)
-		}
+	delete(c.awake, tp)
+	t := c.tasks[tp]
+	switch {
+	case led.replica != nil && (t == nil || t.tenure != led):
+		t = c.succeed(t, tp, led)
+		c.tasks[tp] = t
+	case t == nil:
+		return due.Never
+	case led.replica == nil && !planted.On(planted.SwapByDeposedLeader):
+		t.cancel()
+		delete(c.tasks, tp)
+		return due.Never
 	}
-	for tp, now := range led {
-		if old := c.tasks[tp]; old == nil || old.tenure != now {
-			c.tasks[tp] = c.succeed(old, tp, now)
-		}
+	summary, _ := c.cfg.Catalog.Summary(tp)
+	switch now := c.cfg.Now(); {
+	case t.running || t.wants(summary, t.replica.Settings(), now):
+		c.awake[tp] = t
+		return now
+	case t.held:
+		return due.Never
 	}
+	return t.outlook.wake
 }
 
 // succeed ends a task, which may be nil, and returns the next one. c.mu is held.
@@ -164,9 +177,11 @@ func (c *Compactor) succeed(old *task, tp cluster.TopicPartition, now tenure) *t
 
 // due reports whether a task that is not running needs a turn. c.mu is held.
 func (t *task) due(summary catalog.Summary, settings config.Topic, now time.Time) bool {
-	if t.withheld || summary.Importing() || time.Since(t.ended) < t.pause {
-		return false
-	}
+	return !t.withheld && !summary.Importing() && time.Since(t.ended) >= t.pause && t.wants(summary, settings, now)
+}
+
+// wants is due but for the reasons to wait. A withheld task has had no turn, so it wants one.
+func (t *task) wants(summary catalog.Summary, settings config.Topic, now time.Time) bool {
 	woken := !t.held && !t.outlook.wake.IsZero() && !t.outlook.wake.After(now)
 	return t.more || summary != t.summary || settings != t.settings || woken
 }
@@ -182,7 +197,7 @@ func (c *Compactor) dispatch(ended chan<- struct{}) int {
 	if !cleaner.Enabled || threads == 0 {
 		return c.workers.Running()
 	}
-	for _, t := range slices.SortedFunc(maps.Values(c.tasks), func(a, b *task) int { return a.ended.Compare(b.ended) }) {
+	for _, t := range slices.SortedFunc(maps.Values(c.awake), func(a, b *task) int { return a.ended.Compare(b.ended) }) {
 		if t.interrupt == nil && (t.running || !c.workers.Free(threads, true)) {
 			continue
 		}
@@ -273,7 +288,7 @@ func (c *Compactor) finish(turn *turn, err error, backoff time.Duration) {
 	}
 	t.failures = 0
 	for _, u := range t.unread {
-		if t.outlook.wake = earlier(t.outlook.wake, u.retryAt); !turn.worked {
+		if t.outlook.wake = due.First(t.outlook.wake, u.retryAt); !turn.worked {
 			t.pause = min(t.pause, u.retryAt.Sub(turn.s.now))
 		}
 	}

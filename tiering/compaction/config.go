@@ -2,7 +2,6 @@ package compaction
 
 import (
 	"context"
-	"iter"
 	"log/slog"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"strandline/internal/background"
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
+	"strandline/internal/due"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/watch"
@@ -62,8 +62,10 @@ type Config struct {
 	// DeleteDelay is remote.object.delete.delay.ms.
 	DeleteDelay time.Duration
 
-	// Replicas yields the partitions hosted here.
-	Replicas func() iter.Seq[Replica]
+	// Replica finds a partition that is hosted here.
+	Replica func(cluster.TopicPartition) (Replica, bool)
+	// Due holds the partitions whose replica, topic or entry in the catalog has changed.
+	Due *due.Queue
 	// Cleaner returns the current log.cleaner.* settings.
 	Cleaner func() config.Cleaner
 	// Topic finds a topic in the current image.

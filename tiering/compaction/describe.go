@@ -3,6 +3,8 @@ package compaction
 import (
 	"fmt"
 	"time"
+
+	"strandline/internal/due"
 )
 
 // outlook is what the planner says of a partition between two steps.
@@ -15,13 +17,6 @@ type outlook struct {
 }
 
 // earlier returns the earlier of two times, where zero means never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
 // describe counts the partition's bytes, and says which rewrite is due or why none is.
 func (s *situation) describe() outlook {
 	out := outlook{status: Status{Indexed: s.position}}
@@ -30,11 +25,11 @@ func (s *situation) describe() outlook {
 	for i := range s.objects {
 		o := &s.objects[i]
 		if at, ok := s.supersededAt(o); ok && s.hasMaxLag() {
-			out.eraseBy = earlier(out.eraseBy, erasureDeadline(s.settings, at))
+			out.eraseBy = due.First(out.eraseBy, erasureDeadline(s.settings, at))
 		}
 		for _, at := range []time.Time{s.oldAt(o), o.retryAt} {
 			if at.After(s.now) {
-				out.wake = earlier(out.wake, at)
+				out.wake = due.First(out.wake, at)
 			}
 		}
 		if o.End > s.position {
@@ -46,12 +41,12 @@ func (s *situation) describe() outlook {
 		st.Tombstones += o.counts.Tombstones
 		st.UnreadableBatches += o.counts.Object.Unreadable
 		if at, ok := s.eraseAt(o); ok && at.After(s.now) {
-			eraseAt = earlier(eraseAt, at)
+			eraseAt = due.First(eraseAt, at)
 		}
 	}
-	out.wake = earlier(out.wake, eraseAt)
+	out.wake = due.First(out.wake, eraseAt)
 	if at, waiting := s.purgeAt(); waiting {
-		out.wake = earlier(out.wake, at)
+		out.wake = due.First(out.wake, at)
 	}
 	st.Activity, st.Until, st.Detail = s.wait(st, eraseAt)
 	if st.UnreadableBatches > 0 {

@@ -2,8 +2,6 @@ package compaction
 
 import (
 	"context"
-	"iter"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -62,7 +60,9 @@ func TestEveryWaitCountsAsOverdue(t *testing.T) {
 					require.Len(t, w.catalog.Requests(), before)
 				}
 				waits.Store(false)
-				w.replica.Withhold(nil)
+				if w.replica.Withhold(nil); name == "recovery" {
+					w.cfg.Due.Add(w.replica.TP) // the end of a hold changes the topic
+				}
 				w.ends()
 			})
 		})
@@ -116,8 +116,11 @@ func TestErasureDoesNotWaitForAnotherTurnWithALowPriority(t *testing.T) {
 		other := tiertest.NewReplica(w.fs, w.catalog, "other", 1)
 		other.Change(func(s *config.Topic) { *s = settings() })
 		var both atomic.Bool
-		w.cfg.Replicas = func() iter.Seq[Replica] {
-			return slices.Values(map[bool][]Replica{false: {other}, true: {other, w.replica}}[both.Load()])
+		w.cfg.Replica = func(tp cluster.TopicPartition) (Replica, bool) {
+			if tp == other.TP {
+				return other, true
+			}
+			return w.replica, both.Load()
 		}
 		starved := make(chan struct{})
 		defer close(starved)
@@ -126,6 +129,7 @@ func TestErasureDoesNotWaitForAnotherTurnWithALowPriority(t *testing.T) {
 		w.pass(time.Second)
 		w.table()
 		both.Store(true)
+		w.cfg.Due.Add(w.replica.TP)
 		w.pass(8 * time.Second)
 		require.Positive(t, w.c.Stats().Rewrites)
 		require.Equal(t, 1, w.c.Stats().Running)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 )
@@ -91,7 +92,7 @@ func (c *Compactor) pressed(t *task, summary catalog.Summary, settings config.To
 	}
 	deadline := t.outlook.eraseBy
 	if since := c.unindexedSince(t, summary, t.outlook); !since.IsZero() {
-		deadline = earlier(deadline, erasureDeadline(settings, since))
+		deadline = due.First(deadline, erasureDeadline(settings, since))
 	}
 	return !deadline.IsZero() && deadline.Sub(c.cfg.Now()) <= settings.MaxCompactionLag/2
 }
@@ -104,10 +105,10 @@ func (c *Compactor) overdue(t *task, summary catalog.Summary, out outlook) time.
 	if settings.MaxCompactionLag == config.Forever {
 		return 0
 	}
-	sealed := earlier(t.replica.Status().OldestPending, c.unindexedSince(t, summary, out))
+	sealed := due.First(t.replica.Status().OldestPending, c.unindexedSince(t, summary, out))
 	deadline := out.eraseBy
 	if !sealed.IsZero() {
-		deadline = earlier(deadline, slices.MaxFunc(
+		deadline = due.First(deadline, slices.MaxFunc(
 			[]time.Time{erasureDeadline(settings, sealed), t.since.Add(settings.MaxCompactionLag / 2)}, time.Time.Compare))
 	}
 	if deadline.IsZero() {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -114,8 +113,8 @@ func newWorld(t testing.TB) *world {
 		Store: w.store, Ownership: location.NewOwnership(location.OwnershipConfig{Store: w.bucket, ClusterID: "c"}),
 		Submitter: w.catalog, Catalog: w.catalog, Index: w.newIndex(), Scratch: w.scratch, ScratchRoom: w.room.Load,
 		UploadDeadline: time.Minute, DeleteDelay: deleteDelay,
-		Replicas: func() iter.Seq[Replica] { return slices.Values([]Replica{w.replica}) },
-		Topic:    topicWith(1, nil), Permit: func() error { return nil },
+		Replica: func(tp cluster.TopicPartition) (Replica, bool) { return w.replica, tp == w.replica.TP },
+		Topic:   topicWith(1, nil), Permit: func() error { return nil },
 		CheckCatalog: func(context.Context, cluster.TopicPartition, cluster.LeaderEpoch) error { return nil },
 		// So little memory makes a feed merge several times within an object.
 		Cleaner: func() config.Cleaner {
@@ -143,6 +142,7 @@ func (w *world) scratch(int64) (disk.File, error) {
 
 func (w *world) start() {
 	w.stop()
+	w.cfg.Due = w.catalog.Due()
 	w.c = New(w.cfg)
 	w.c.Start()
 }

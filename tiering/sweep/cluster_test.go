@@ -105,6 +105,7 @@ func TestUploadThatLooksUnfinishedInALaggingCatalogStays(t *testing.T) {
 		old.SetEpoch(m.r.TP, 1)
 		_, err := old.Submit(t.Context(), m.catalog.Requests()[0].(request.StartSegment))
 		require.NoError(t, err)
+		m.catalog.SetEpoch(m.r.TP, 1) // reports the change of the old catalog
 		m.pass(time.Minute)
 		require.Len(t, m.keys(manifest.SegmentSuffix), 3)
 		require.True(t, m.caughtUp.Load())
@@ -191,7 +192,7 @@ func TestAnotherBrokerFinishesADeletedTopic(t *testing.T) {
 		var responsible atomic.Bool
 		cfg := m.cfg
 		cfg.Responsible = responsible.Load
-		cfg.Replicas = func() iter.Seq[sweep.Replica] { return func(func(sweep.Replica) bool) {} }
+		cfg.Replica = func(cluster.TopicPartition) (sweep.Replica, bool) { return nil, false }
 		second := sweep.New(cfg)
 		second.Start()
 		defer func() { require.NoError(t, second.Close()) }()

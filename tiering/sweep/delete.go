@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/catalog"
 	"strandline/metadata/request"
 	"strandline/tiering/manifest"
@@ -23,31 +24,36 @@ const (
 	deleteBatches = 20
 )
 
-// due tells whether a segment's object may be deleted now (W2, W3). omitted
+// deletable tells whether a segment's object may be deleted now (W2, W3). omitted
 // tells whether the manifests have omitted a segment for the whole recovery window.
-func (s *Sweeper) due(seg catalog.Segment, omitted func(catalog.Segment) bool) bool {
+func (s *Sweeper) deletable(seg catalog.Segment, omitted func(catalog.Segment) bool) bool {
 	now := s.cfg.Now()
-	if !seg.Removable(now) {
-		return false
-	}
+	return seg.Removable(now) && !now.Before(s.graceEnds(seg)) && (seg.State == catalog.Started || omitted(seg))
+}
+
+func (s *Sweeper) graceEnds(seg catalog.Segment) time.Time {
 	if seg.State == catalog.Started { // no manifest has ever named it
-		return now.Sub(time.UnixMilli(seg.DeadlineMs)) >= s.cfg.DeleteDelay
+		return time.UnixMilli(seg.DeadlineMs).Add(s.cfg.DeleteDelay)
 	}
-	return now.Sub(time.UnixMilli(seg.ChangedMs)) >= s.cfg.grace() && omitted(seg)
+	return time.UnixMilli(seg.ChangedMs).Add(s.cfg.grace())
 }
 
 // deleteDead deletes the expired, replaced and abandoned objects of a partition that this broker leads.
-func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, edge datedManifest) error {
+// It returns when the first grace time of those objects ends.
+func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.LeaderEpoch, edge datedManifest) (next time.Time, _ error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	left := sum.DeadCount + sum.StartedCount
 	if !known || left == 0 {
-		return nil
+		return next, nil
+	}
+	if sum.Importing() { // deleteAbandonedImports has a shorter grace time
+		next = s.cfg.Now()
 	}
 	latest, written := s.latest(tp, epoch)
 	if !written && compacted(r, sum) {
 		s.mark(tp)
-		return nil // W11: the store's manifest may name what is an intent here
+		return s.cfg.Now(), nil // W11: the store's manifest may name what is an intent here
 	}
 	omitted := func(seg catalog.Segment) bool {
 		if !written || !latest.omits(seg) {
@@ -60,12 +66,12 @@ func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.Leade
 		var batch []catalog.Segment
 		for seg, err := range s.cfg.Catalog.Segments(tp, 0) {
 			if err != nil {
-				return err
+				return next, err
 			}
 			if seg.State == catalog.Live {
 				continue
 			}
-			if s.due(seg, omitted) {
+			if next = due.First(next, s.graceEnds(seg)); s.deletable(seg, omitted) {
 				batch = append(batch, seg)
 			}
 			if left--; left <= 0 || len(batch) == deleteBatch {
@@ -74,15 +80,15 @@ func (s *Sweeper) deleteDead(ctx context.Context, r Replica, epoch cluster.Leade
 		}
 		batch, err := s.condemn(ctx, tp, epoch, batch)
 		if err != nil {
-			return err
+			return next, err
 		}
 		if err := s.deleteObjects(ctx, tp, epoch, batch); err != nil || len(batch) < deleteBatch {
-			return err
+			return next, err
 		}
 		sum, _ = s.cfg.Catalog.Summary(tp)
 		left = sum.DeadCount + sum.StartedCount
 	}
-	return nil
+	return next, nil
 }
 
 // deleteObjects deletes objects and then has the catalog forget them.
@@ -250,7 +256,7 @@ func (s *Sweeper) deletePartition(ctx context.Context, layout manifest.Layout, t
 		if err != nil {
 			return true, false, err
 		}
-		if s.due(topic.Effective(seg), omitted) {
+		if s.deletable(topic.Effective(seg), omitted) {
 			batch = append(batch, seg)
 		} else if seg.State == catalog.Started {
 			waiting = true

@@ -124,7 +124,7 @@ func each[R any](w *tier, as func(*tiertest.Replica) R) func() iter.Seq[R] {
 
 func (w *tier) start() {
 	w.archive = archive.New(archive.Config{
-		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, UploadDeadline: 2 * time.Minute, Workers: 1,
+		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, UploadDeadline: 2 * time.Minute, Workers: 1, Due: w.catalog.Due(),
 		Replicas: each(w, func(r *tiertest.Replica) archive.Replica { return r }),
 		Replica: func(tp cluster.TopicPartition) (archive.Replica, bool) {
 			for _, r := range w.replicas() {
@@ -145,7 +145,15 @@ func (w *tier) start() {
 			}
 			return nil, false
 		},
-		Replicas: each(w, func(r *tiertest.Replica) sweep.Replica { return r }),
+		Replica: func(tp cluster.TopicPartition) (sweep.Replica, bool) {
+			for _, r := range w.replicas() {
+				if r.TP == tp {
+					return r, true
+				}
+			}
+			return nil, false
+		},
+		Due:      w.catalog.Due,
 		Interval: time.Second, ManifestInterval: 3 * time.Second, DeleteDelay: 20 * time.Second, ScrubInterval: -1,
 	})
 	cache, err := rangecache.Open(rangecache.Config{FS: w.disk, Dir: tierCache, LimitBytes: 1 << 20})

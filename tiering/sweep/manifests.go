@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/catalog"
 	"strandline/tiering/manifest"
 	"strandline/tiering/objstore"
@@ -36,33 +37,28 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 	if s.cfg.Ownership.MayDelete() != nil {
 		return // the manifests of two brokers must not mix either (W7)
 	}
-	s.mu.Lock()
-	dirty := make(map[cluster.TopicPartition]bool, len(s.dirty))
-	for tp := range s.dirty {
-		dirty[tp] = true
-	}
-	s.mu.Unlock()
-	if len(dirty) == 0 {
-		return
-	}
 	slots, failed := make(chan struct{}, manifestWriters), make(chan struct{}, 1)
 	var writers sync.WaitGroup
+	defer writers.Wait()
 	confirmed := sync.OnceValue(func() error { return s.confirm(ctx) })
-	for r := range s.cfg.Replicas() {
-		tp := r.TopicPartition()
-		epoch, leading := r.Leading()
-		if !leading || !dirty[tp] || r.Withheld() != nil {
-			continue
+	now := s.cfg.Now()
+	s.toManifest.Visit(now, func(tp cluster.TopicPartition) time.Time {
+		r, epoch, leading := s.leader(tp)
+		if !s.outdated(tp) || !leading {
+			return due.Never
+		}
+		if r.Withheld() != nil {
+			return now
 		}
 		if err := confirmed(); err != nil {
 			s.mu.Lock()
+			defer s.mu.Unlock()
 			s.manifestErrs[tp] = err
-			s.mu.Unlock()
-			continue
+			return now
 		}
-		slots <- struct{}{}
-		if ctx.Err() != nil || len(failed) > 0 {
-			break // the store, most likely: the next round goes on
+		if slots <- struct{}{}; ctx.Err() != nil || len(failed) > 0 {
+			<-slots
+			return now // the store, most likely: the next round goes on
 		}
 		writers.Go(func() {
 			defer func() { <-slots }()
@@ -73,9 +69,8 @@ func (s *Sweeper) writeManifests(ctx context.Context) {
 				}
 			}
 		})
-	}
-	writers.Wait()
-	s.forgetOrphans(dirty)
+		return due.Never
+	})
 }
 
 // Manifested reports whether this leader epoch has written a manifest that reaches a log
@@ -87,7 +82,7 @@ func (s *Sweeper) Manifested(tp cluster.TopicPartition, epoch cluster.LeaderEpoc
 		p.latest.Generation >= generation {
 		return true, nil
 	}
-	s.dirty[tp] = true
+	s.markLocked(tp)
 	select {
 	case s.hasten <- struct{}{}:
 	default:
@@ -103,6 +98,7 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	delete(s.dirty, tp) // before the catalog is read, so a later change marks it again
 	s.mu.Unlock()
 	err := s.writeManifest(ctx, r, epoch)
+	s.toSweep.Add(tp)
 	if deposed(err) {
 		s.mark(tp)
 		return true
@@ -124,17 +120,16 @@ func (s *Sweeper) refreshManifest(ctx context.Context, r Replica, epoch cluster.
 	return errors.Is(err, ErrCatalogBehind) || errors.Is(err, objstore.ErrAccess) || errors.Is(err, objstore.ErrArchived)
 }
 
-// forgetOrphans drops marks of partitions that no one will write a manifest of:
-// those of topics that are gone.
-func (s *Sweeper) forgetOrphans(dirty map[cluster.TopicPartition]bool) {
+// outdated reports whether a partition is marked. It drops the mark if the topic is gone,
+// because no one will write that manifest.
+func (s *Sweeper) outdated(tp cluster.TopicPartition) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for tp := range dirty {
-		if _, ok := s.cfg.Topic(tp.Topic); !ok {
-			delete(s.dirty, tp)
-			delete(s.manifests, tp)
-		}
+	if _, ok := s.cfg.Topic(tp.Topic); !ok {
+		delete(s.dirty, tp)
+		delete(s.manifests, tp)
 	}
+	return s.dirty[tp]
 }
 
 func (s *Sweeper) writeManifest(ctx context.Context, r Replica, epoch cluster.LeaderEpoch) error {
@@ -316,7 +311,7 @@ func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epo
 	s.mu.Lock()
 	p := s.manifests[tp]
 	if p != nil && p.epoch != epoch {
-		s.dirty[tp] = true // other leaders may have written since
+		s.markLocked(tp) // other leaders may have written since
 	} else if p != nil {
 		edge = p.history.edge(time.Now().Add(-s.cfg.RecoveryWindow))
 	}
@@ -339,6 +334,25 @@ func (s *Sweeper) windowEdge(ctx context.Context, tp cluster.TopicPartition, epo
 	p.history.learn(m, layout.RunPrefix(tp, m.LiveStart))
 	edge.reach = reachOf(m)
 	return edge, nil
+}
+
+// edgeMoves returns when windowEdge or dropSuperseded next have work, after a pass with this edge.
+func (s *Sweeper) edgeMoves(tp cluster.TopicPartition, epoch cluster.LeaderEpoch, edge datedManifest) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := s.manifests[tp]
+	if p == nil || p.epoch != epoch {
+		return due.Never
+	}
+	if len(p.history.obsolete(edge)) > 0 {
+		return s.cfg.Now()
+	}
+	for _, m := range p.history.manifests {
+		if edge.version.Less(m.version) {
+			return s.cfg.Now().Add(time.Until(m.since.Add(s.cfg.RecoveryWindow)))
+		}
+	}
+	return due.Never
 }
 
 // dropSuperseded deletes the manifests and runs of a partition that precede the edge

@@ -19,6 +19,7 @@ import (
 	"strandline/internal/cluster"
 	"strandline/internal/disk"
 	"strandline/internal/disk/disktest"
+	"strandline/internal/due"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -107,7 +108,7 @@ func (b *broker) register(ctx context.Context, conf config.Broker, dirs *logdir.
 func (b *broker) startTier() {
 	b.archiver = archive.New(archive.Config{
 		Store: b.store, Ownership: b.ownership, Submitter: b.meta, Catalog: b.meta.Catalog(), Interval: 100 * time.Millisecond,
-		UploadDeadline: 2 * time.Second,
+		UploadDeadline: 2 * time.Second, Due: replicas.Queue(b.replicas),
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for p := range b.replicas.All() {
@@ -129,15 +130,11 @@ func (b *broker) startTier() {
 		Topic:     func(id cluster.TopicID) (*image.Topic, bool) { return b.meta.Image().TopicByID(id) },
 		Subscribe: b.meta.Subscribe, Interval: 100 * time.Millisecond, ManifestInterval: 100 * time.Millisecond,
 		DeleteDelay: 300 * time.Millisecond, ScrubInterval: -1,
-		Replicas: func() iter.Seq[sweep.Replica] {
-			return func(yield func(sweep.Replica) bool) {
-				for p := range b.replicas.All() {
-					if !yield(p) {
-						return
-					}
-				}
-			}
+		Replica: func(tp cluster.TopicPartition) (sweep.Replica, bool) {
+			p, err := b.replicas.Get(tp)
+			return p, err == nil
 		},
+		Due: func() *due.Queue { return replicas.Queue(b.replicas) },
 	})
 	b.sweeper.Start()
 	b.onClose(b.sweeper.Close)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/catalog"
 	"strandline/metadata/config"
 )
@@ -23,20 +24,20 @@ type holdings struct {
 
 // expire gives the log start offset that total retention asks for, as far as
 // remote segments are concerned: by time and by size in one pass. It reads no
-// further than the first segment that stays.
+// further than the first segment that stays, and next is when to look at that again.
 //
 // The age of a segment is that of its highest timestamp. A timestamp in the
 // future, or none, says nothing about age: the time of the upload stands for it,
 // so that one wrong record does not keep a topic for ever.
-func expire(h holdings) (start cluster.Offset, futureStamped int, err error) {
+func expire(h holdings) (start cluster.Offset, futureStamped int, next time.Time, err error) {
 	start = h.logStart
 	if !h.settings.CleanupPolicy.Delete() {
-		return start, 0, nil
+		return start, 0, due.Never, nil
 	}
 	left := h.bytes
 	for s, err := range h.live {
 		if err != nil {
-			return start, futureStamped, err
+			return start, futureStamped, h.now, err
 		}
 		stamp := s.Object.MaxTimestamp
 		if stamp > h.now.UnixMilli() {
@@ -49,21 +50,28 @@ func expire(h holdings) (start cluster.Offset, futureStamped int, err error) {
 		old := h.settings.RetentionTime != config.Forever && age > h.settings.RetentionTime
 		large := h.settings.RetentionBytes != config.Unlimited && left-s.Object.SegmentBytes >= h.settings.RetentionBytes
 		if !old && !large {
+			if h.settings.RetentionTime != config.Forever {
+				next = time.UnixMilli(stamp).Add(h.settings.RetentionTime)
+			}
 			break
 		}
 		left -= s.Object.SegmentBytes
 		start = max(start, s.End)
 	}
-	return start, futureStamped, nil
+	if futureStamped > 0 { // each check counts them
+		next = h.now
+	}
+	return start, futureStamped, next, nil
 }
 
 // retain applies total retention to one partition. The broker's own retention
-// handles local-only data, which during an import is all of it.
-func (s *Sweeper) retain(ctx context.Context, r Replica) error {
+// handles local-only data, which during an import is all of it. It returns when the next
+// segment expires.
+func (s *Sweeper) retain(ctx context.Context, r Replica) (time.Time, error) {
 	tp := r.TopicPartition()
 	sum, known := s.cfg.Catalog.Summary(tp)
 	if !known || sum.Readable().LiveCount == 0 {
-		return nil
+		return due.Never, nil
 	}
 	h := holdings{
 		now: s.cfg.Now(), settings: r.Settings(), logStart: sum.LogStart,
@@ -74,15 +82,15 @@ func (s *Sweeper) retain(ctx context.Context, r Replica) error {
 			h.bytes += segment.Bytes
 		}
 	}
-	start, future, err := expire(h)
+	start, future, next, err := expire(h)
 	s.counts.futureStamped.Add(int64(future))
 	if err != nil || start <= sum.LogStart {
-		return err
+		return next, err
 	}
 	if _, err := r.AdvanceLogStart(ctx, start); err != nil {
-		return err
+		return next, err
 	}
 	s.cfg.Logger.Info("retention moved the log start offset", "topic", r.Topic(), "partition", tp.Partition,
 		"from", sum.LogStart, "to", start)
-	return nil
+	return next, nil
 }

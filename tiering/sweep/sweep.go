@@ -3,7 +3,6 @@ package sweep
 import (
 	"context"
 	"errors"
-	"iter"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -13,6 +12,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/internal/backoff"
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
 	"strandline/metadata/request"
@@ -52,8 +52,11 @@ type Config struct {
 	// Subscribe delivers changes of the image (watch.Watch.Subscribe); nil:
 	// changed configs reach manifests with the next change of the catalog.
 	Subscribe func(fn func(img *image.Image, d *image.Delta)) (cancel func())
-	// Replicas yields the partitions hosted here.
-	Replicas func() iter.Seq[Replica]
+	// Replica finds a partition that is hosted here.
+	Replica func(cluster.TopicPartition) (Replica, bool)
+	// Due returns a new queue, with the partitions whose replica, topic or entry in the
+	// catalog has changed.
+	Due func() *due.Queue
 	// Responsible tells whether this broker sees to deleted topics and scrubs:
 	// one of the cluster at a time. It is asked only when there is work.
 	Responsible func() bool
@@ -101,7 +104,7 @@ func (c *Config) setDefaults() {
 // grace is how long an object stays after nothing names it any more.
 func (c *Config) grace() time.Duration { return max(c.DeleteDelay, c.RecoveryWindow) }
 
-// progress tracks one partition's sweeping. It belongs to the goroutine of the
+// progress tracks a partition while its sweeping fails. It belongs to the goroutine of the
 // loop that its field is for; lastErr is guarded by Sweeper.mu.
 type progress struct {
 	failures int
@@ -119,6 +122,8 @@ type Sweeper struct {
 	counts counts
 	parts  partsQueue
 	hasten chan struct{} // begins a round of manifests before its time
+	// The partitions that pass and writeManifests have to look at.
+	toSweep, toManifest *due.Queue
 
 	mu        sync.Mutex
 	progress  map[cluster.TopicPartition]*progress
@@ -139,6 +144,7 @@ func New(cfg Config) *Sweeper {
 		manifests: make(map[cluster.TopicPartition]*published), finals: make(map[cluster.TopicPartition]time.Time),
 		emptied: make(map[cluster.TopicID]bool), manifestErrs: make(map[cluster.TopicPartition]error),
 	}
+	s.toSweep, s.toManifest = cfg.Due(), cfg.Due()
 	s.hasten = make(chan struct{}, 1)
 	s.parts.todo = make(chan deadUploads, deadUploadsMax)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -190,12 +196,22 @@ func (s *Sweeper) every(interval time.Duration, early <-chan struct{}, f func(ct
 // mark says that a partition's manifest is out of date.
 func (s *Sweeper) mark(tp cluster.TopicPartition) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.markLocked(tp)
+}
+
+func (s *Sweeper) markLocked(tp cluster.TopicPartition) {
 	s.dirty[tp] = true
-	s.mu.Unlock()
+	s.toManifest.Add(tp)
 }
 
 func (s *Sweeper) configsChanged(_ *image.Image, d *image.Delta) {
 	for _, t := range d.Topics {
+		if t.New == nil {
+			for i := range t.Old.Partitions {
+				s.toManifest.Add(cluster.TopicPartition{Topic: t.Old.ID, Partition: int32(i)}) // to be forgotten
+			}
+		}
 		if t.New == nil || !t.Configs {
 			continue
 		}
@@ -210,57 +226,73 @@ func (s *Sweeper) configsChanged(_ *image.Image, d *image.Delta) {
 
 // pass is one round of retention and deletion.
 func (s *Sweeper) pass(ctx context.Context) {
-	hosted := make(map[cluster.TopicPartition]bool)
 	alone := s.cfg.Ownership.MayDelete() == nil // W7; why not is said where it is found
 	if s.cfg.Ownership.RenewalFailure() != nil {
 		s.counts.failures.Add(1)
 	}
-	for r := range s.cfg.Replicas() {
-		if ctx.Err() != nil {
-			return
+	now := s.cfg.Now()
+	s.toSweep.Visit(now, func(tp cluster.TopicPartition) time.Time {
+		r, epoch, leading := s.leader(tp)
+		switch t, ok := s.cfg.Topic(tp.Topic); {
+		case !leading || ctx.Err() != nil:
+			s.forget(tp)
+			return due.Never
+		case r.Withheld() != nil:
+			s.forget(tp)
+			return now
+		case ok && t.Hold != cluster.NoHold:
+			return due.Never
 		}
-		tp := r.TopicPartition()
-		if epoch, leading := r.Leading(); leading && r.Withheld() == nil {
-			hosted[tp] = true
-			if t, ok := s.cfg.Topic(tp.Topic); ok && t.Hold != cluster.NoHold {
-				continue
-			}
-			s.attempt(r.Topic(), tp, func() error {
-				if !alone {
-					return s.retain(ctx, r)
-				}
-				// One failing does not keep the others from being done.
-				edge, err := s.windowEdge(ctx, tp, epoch)
-				err = errors.Join(err, s.retain(ctx, r), s.deleteAbandonedImports(ctx, tp, epoch),
-					s.deleteDead(ctx, r, epoch, edge), s.dropSuperseded(ctx, tp, epoch, edge))
-				alone = !errors.Is(err, errUnconfirmed)
+		next := now
+		s.attempt(r.Topic(), tp, func() error {
+			expires, err := s.retain(ctx, r)
+			if !alone {
 				return err
-			})
-		}
-	}
+			}
+			// One failing does not keep the others from being done.
+			edge, errEdge := s.windowEdge(ctx, tp, epoch)
+			errImports := s.deleteAbandonedImports(ctx, tp, epoch)
+			ripens, errDead := s.deleteDead(ctx, r, epoch, edge)
+			err = errors.Join(errEdge, err, errImports, errDead, s.dropSuperseded(ctx, tp, epoch, edge))
+			if alone = !errors.Is(err, errUnconfirmed); err == nil {
+				next = due.First(expires, ripens, s.edgeMoves(tp, epoch, edge))
+			}
+			return err
+		})
+		return next
+	})
 	deleted := s.cfg.Catalog.DeletedTopics()
-	if alone && len(deleted) > 0 && s.cfg.Responsible() {
-		for _, topic := range deleted {
-			tp := cluster.TopicPartition{Topic: topic.Topic, Partition: -1}
-			hosted[tp] = true
-			s.attempt(topic.Name, tp, func() error { return s.deleteTopic(ctx, topic) })
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for tp := range s.progress {
-		if !hosted[tp] {
-			delete(s.progress, tp)
-		}
-	}
-	maps.DeleteFunc(s.manifestErrs, func(tp cluster.TopicPartition, _ error) bool { return !hosted[tp] })
-	// Another broker may have finished a deleted topic.
+	sweeps := alone && len(deleted) > 0 && ctx.Err() == nil && s.cfg.Responsible()
 	waiting := make(map[cluster.TopicID]bool, len(deleted))
 	for _, topic := range deleted {
-		waiting[topic.Topic] = true
+		if waiting[topic.Topic] = true; sweeps {
+			s.attempt(topic.Name, cluster.TopicPartition{Topic: topic.Topic, Partition: -1}, func() error { return s.deleteTopic(ctx, topic) })
+		}
 	}
+	// Another broker may have finished a deleted topic.
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.progress, func(tp cluster.TopicPartition, _ *progress) bool {
+		return tp.Partition < 0 && !(sweeps && waiting[tp.Topic])
+	})
 	maps.DeleteFunc(s.finals, func(tp cluster.TopicPartition, _ time.Time) bool { return !waiting[tp.Topic] })
 	maps.DeleteFunc(s.emptied, func(id cluster.TopicID, _ bool) bool { return !waiting[id] })
+}
+
+// leader returns a replica that leads here, and its epoch.
+func (s *Sweeper) leader(tp cluster.TopicPartition) (r Replica, epoch cluster.LeaderEpoch, leading bool) {
+	if r, leading = s.cfg.Replica(tp); leading {
+		epoch, leading = r.Leading()
+	}
+	return r, epoch, leading
+}
+
+// forget drops the failures of a partition that is not swept here.
+func (s *Sweeper) forget(tp cluster.TopicPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.progress, tp)
+	delete(s.manifestErrs, tp)
 }
 
 // Pauses after failures.
@@ -275,7 +307,6 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 	p := s.progress[tp]
 	if p == nil {
 		p = &progress{}
-		s.progress[tp] = p
 	}
 	s.mu.Unlock()
 	if time.Now().Before(p.notUntil) {
@@ -288,9 +319,10 @@ func (s *Sweeper) attempt(topic string, tp cluster.TopicPartition, f func() erro
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil || deposed(err) {
-		*p = progress{}
+		delete(s.progress, tp)
 		return
 	}
+	s.progress[tp] = p
 	s.counts.failures.Add(1)
 	if p.lastErr == nil || p.lastErr.Error() != err.Error() {
 		s.cfg.Logger.Warn("sweeping failed and is tried again", "topic", topic, "topic_id", tp.Topic, "partition", tp.Partition, "error", err)

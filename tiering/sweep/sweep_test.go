@@ -109,15 +109,13 @@ func newWorld(t *testing.T, partitions int) *world {
 	w.cfg = sweep.Config{
 		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, ClusterID: "c",
 		Topic: func(id cluster.TopicID) (*image.Topic, bool) { return w.topic, id == w.topic.ID && !w.gone.Load() },
-		Replicas: func() iter.Seq[sweep.Replica] {
-			return func(yield func(sweep.Replica) bool) {
-				for _, r := range w.replicas {
-					if !w.gone.Load() && !yield(r) {
-						return
-					}
-				}
+		Replica: func(tp cluster.TopicPartition) (sweep.Replica, bool) {
+			if w.gone.Load() || tp.Topic != w.topic.ID {
+				return nil, false
 			}
+			return w.replicas[tp.Partition], true
 		},
+		Due:      w.catalog.Due,
 		Interval: time.Second, ManifestInterval: 3 * time.Second, DeleteDelay: 20 * time.Second, ScrubInterval: -1,
 	}
 	return w
@@ -127,7 +125,7 @@ func (w *world) start() {
 	w.s = sweep.New(w.cfg)
 	w.s.Start()
 	w.a = archive.New(archive.Config{
-		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, UploadDeadline: w.uploads,
+		Store: w.store, Ownership: w.own, Submitter: w.catalog, Catalog: w.catalog, Interval: time.Second, UploadDeadline: w.uploads, Due: w.catalog.Due(),
 		Replicas: func() iter.Seq[archive.Replica] {
 			return func(yield func(archive.Replica) bool) {
 				for _, r := range w.replicas {

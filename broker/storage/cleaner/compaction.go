@@ -81,6 +81,8 @@ type Dirt struct {
 	// OverdueAt is when a record outlives max.compaction.lag.ms in a segment that is
 	// dirty or has dead records; zero: never.
 	OverdueAt time.Time
+	// Next is when time alone may next change the measurement; zero: never.
+	Next time.Time
 }
 
 // Overdue reports whether max.compaction.lag.ms is exceeded.
@@ -124,6 +126,7 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 	if l.MaxLag < forever && oldest < math.MaxInt64 {
 		d.OverdueAt = time.UnixMilli(oldest).Add(l.MaxLag)
 	}
+	d.Next = s.next(l, d)
 	switch {
 	case d.Ratio > l.DirtyRatio:
 		d.Due = DueDirty
@@ -133,6 +136,26 @@ func Dirtiness(s CompactionState, l CompactionLimits) Dirt {
 		d.Due = DueHorizon
 	}
 	return d
+}
+
+// next returns the first time from now on at which the longest lag, a horizon or the
+// shortest lag of a segment ends.
+func (s CompactionState) next(l CompactionLimits, d Dirt) (next time.Time) {
+	consider := func(at time.Time) {
+		if !at.Before(s.Now.Truncate(time.Millisecond)) && (next.IsZero() || at.Before(next)) {
+			next = at
+		}
+	}
+	consider(d.OverdueAt)
+	for _, seg := range s.Segments {
+		if seg.Known {
+			consider(time.UnixMilli(seg.Counts.Horizon))
+		}
+		if seg.Sealed && seg.Next > d.Bound && l.MinLag > 0 && l.MinLag < forever {
+			consider(time.UnixMilli(seg.MaxTimestamp).Add(l.MinLag))
+		}
+	}
+	return next
 }
 
 // bound is the end of the last segment that may be compacted: sealed, decided,

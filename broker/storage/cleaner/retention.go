@@ -71,6 +71,8 @@ type Plan struct {
 	// FutureStamped counts the segments whose largest timestamp lies in the
 	// future (R6).
 	FutureStamped int
+	// Next is when the oldest segment that stays reaches an age limit; zero: never.
+	Next time.Time
 }
 
 // Pass plans one retention pass.
@@ -88,6 +90,11 @@ func Pass(s State, limits Limits) Plan {
 		}
 		reason, moves := s.reason(plan.LogStart, segment, ages[i], bytes, limits)
 		if reason == "" {
+			for _, limit := range []time.Duration{limits.Age, limits.LocalAge} {
+				if at := s.Now.Add(limit - ages[i]); limit >= max(ages[i], 0) && (plan.Next.IsZero() || at.Before(plan.Next)) {
+					plan.Next = at
+				}
+			}
 			break
 		}
 		plan.Removals = append(plan.Removals, Removal{Segment: segment, Reason: reason})

@@ -295,6 +295,16 @@ func (m *Manager) Expire(now time.Time) int {
 	return count
 }
 
+// NextExpiry returns when Expire next forgets a producer, or zero.
+func (m *Manager) NextExpiry() time.Time {
+	for p := m.idle.oldest; p != nil; p = p.newer {
+		if p.txnFirst == cluster.NoOffset {
+			return p.lastSeen.Add(m.config.Expiration)
+		}
+	}
+	return time.Time{}
+}
+
 // Entries describes the producers, by id.
 func (m *Manager) Entries() []Entry {
 	entries := make([]Entry, 0, len(m.producers))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strandline/internal/cluster"
+	"strandline/internal/due"
 	"strandline/metadata/catalog"
 	"strandline/metadata/catalog/catalogtest"
 	"strandline/metadata/request"
@@ -30,6 +31,7 @@ type Catalog struct {
 	subs    map[int]func(cluster.TopicPartition)
 	nextSub int
 	log     []request.Request
+	changes due.Board
 }
 
 var (
@@ -39,10 +41,23 @@ var (
 
 // NewCatalog returns an empty catalog.
 func NewCatalog() *Catalog {
-	return &Catalog{
+	c := &Catalog{
 		tables: make(map[cluster.TopicPartition]*catalogtest.Table), epochs: make(map[cluster.TopicPartition]cluster.LeaderEpoch),
 		deleted: make(map[cluster.TopicID]catalog.DeletedTopic), subs: make(map[int]func(cluster.TopicPartition)),
 	}
+	c.SubscribeCatalog(c.changes.Touch)
+	return c
+}
+
+// Due returns a queue as broker/replicas does, for the replicas of this catalog.
+func (c *Catalog) Due() *due.Queue {
+	q := c.changes.Queue()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for tp := range c.epochs {
+		q.Add(tp)
+	}
+	return q
 }
 
 // SetEpoch sets the leader epoch of a partition.
@@ -50,6 +65,7 @@ func (c *Catalog) SetEpoch(tp cluster.TopicPartition, e cluster.LeaderEpoch) {
 	c.mu.Lock()
 	c.epochs[tp] = e
 	c.mu.Unlock()
+	c.changes.Touch(tp)
 }
 
 // DeleteTopic marks a topic as deleted.

@@ -99,6 +99,7 @@ func (r *Replica) AddSegment(batches, valueBytes int) *Segment {
 	}
 	r.segments = append(r.segments, s)
 	r.stable = s.Next
+	r.Catalog.changes.Touch(r.TP)
 	return s
 }
 
@@ -176,6 +177,7 @@ func (r *Replica) set(f func()) {
 	r.mu.Lock()
 	f()
 	r.mu.Unlock()
+	r.Catalog.changes.Touch(r.TP)
 }
 
 // Segments returns the segments, local or trimmed.
@@ -232,8 +234,12 @@ func (r *Replica) CompactedTombstonesBelow() cluster.Offset {
 	return r.purged
 }
 
-// Withhold sets the answer of Withheld.
-func (r *Replica) Withhold(why error) { r.set(func() { r.withheld = why }) }
+// Withhold sets the answer of Withheld. As in a broker, that is not reported as a change.
+func (r *Replica) Withhold(why error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.withheld = why
+}
 
 func (r *Replica) Withheld() error {
 	r.mu.Lock()

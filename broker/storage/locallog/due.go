@@ -1,0 +1,22 @@
+package locallog
+
+import (
+	"time"
+
+	"strandline/internal/due"
+)
+
+// NextDue returns when time alone next makes RollIfDue or FlushDue true, or lets a producer
+// expire. Only the log's writer may call it.
+func NextDue(l *Log) time.Time {
+	s, next := l.settings.Load(), l.producers.NextExpiry()
+	if created, written := l.active().Created(); written && s.SegmentAge > 0 {
+		next = due.First(next, created.Add(s.SegmentAge-l.jitter))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.FlushInterval > 0 && !l.mu.unflushedSince.IsZero() && l.FlushedOffset() < l.EndOffset() {
+		next = due.First(next, l.mu.unflushedSince.Add(s.FlushInterval))
+	}
+	return next
+}

@@ -1,0 +1,184 @@
+// Package due tells a periodic task which partitions need it, so that idle partitions
+// cost nothing.
+//
+// Each task has a Queue. A partition is in it once it has changed, or once the time has
+// come that the task named at its last look. So a look must name every time at which its
+// outcome may differ although the partition has not changed. A look that has failed, or
+// waits for something that reports no change, names the present.
+//
+// Goroutines: none.
+package due
+
+import (
+	"container/heap"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"strandline/internal/cluster"
+)
+
+// Board passes each change of a partition on to all queues. The zero value is ready.
+// Report a change after it has become visible.
+type Board struct {
+	mu      sync.Mutex // appends take it, so it is held only briefly
+	changes []change
+
+	spreading sync.Mutex // guards queues; taken before mu
+	queues    []*Queue
+}
+
+type change struct {
+	tp     cluster.TopicPartition
+	listed *atomic.Bool // may be nil
+}
+
+// Touch reports a change. It does not block.
+func (b *Board) Touch(tp cluster.TopicPartition) { b.list(change{tp: tp}) }
+
+// Toucher returns Touch for one partition. Between two visits, all calls but the first
+// cost one atomic load.
+func (b *Board) Toucher(tp cluster.TopicPartition) func() {
+	listed := new(atomic.Bool)
+	return func() {
+		if !listed.Load() && !listed.Swap(true) {
+			b.list(change{tp, listed})
+		}
+	}
+}
+
+func (b *Board) list(c change) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.changes = append(b.changes, c)
+}
+
+// Queue returns an empty queue that gets all changes from now on. It must be visited
+// regularly, or it keeps deleted partitions.
+func (b *Board) Queue() *Queue {
+	q := &Queue{board: b, timerOf: map[cluster.TopicPartition]*timer{}}
+	b.spreading.Lock()
+	defer b.spreading.Unlock()
+	b.queues = append(b.queues, q)
+	return q
+}
+
+func (b *Board) spread() {
+	b.spreading.Lock()
+	defer b.spreading.Unlock()
+	b.mu.Lock()
+	changes := b.changes
+	b.changes = nil
+	b.mu.Unlock()
+	for _, c := range changes {
+		if c.listed != nil {
+			c.listed.Store(false)
+		}
+		for _, q := range b.queues {
+			q.Add(c.tp)
+		}
+	}
+}
+
+// Queue holds the partitions that one task has to look at, now or later.
+type Queue struct {
+	board *Board
+
+	mu    sync.Mutex
+	ready map[cluster.TopicPartition]struct{}
+
+	// These belong to Visit. Times are Unix milliseconds, because records' timestamps are.
+	timers  timers
+	timerOf map[cluster.TopicPartition]*timer
+	visited int64
+}
+
+// Add puts a partition into the next visit. Any goroutine may call it.
+func (q *Queue) Add(tp cluster.TopicPartition) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.ready == nil {
+		q.ready = map[cluster.TopicPartition]struct{}{}
+	}
+	q.ready[tp] = struct{}{}
+}
+
+// Visit calls look once for each partition that is due, in no order. The partition may
+// have been deleted. look returns when it is due again, or Never. A time that has passed
+// means the next visit. Visits come one at a time.
+func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time) {
+	q.board.spread()
+	// A clock that was set back would delay the timers that count from a moment of this process.
+	setBack := now.UnixMilli() < q.visited
+	q.visited = now.UnixMilli()
+	for len(q.timers) > 0 && (setBack || q.timers[0].at <= q.visited) {
+		tp := q.timers[0].tp
+		q.set(tp, Never)
+		q.Add(tp)
+	}
+	q.mu.Lock()
+	ready := q.ready
+	q.ready = nil
+	q.mu.Unlock()
+	for tp := range ready {
+		q.set(tp, look(tp))
+	}
+}
+
+// set replaces a partition's timer.
+func (q *Queue) set(tp cluster.TopicPartition, at time.Time) {
+	switch t := q.timerOf[tp]; {
+	case t == nil && at.IsZero():
+	case t == nil:
+		q.timerOf[tp] = &timer{tp: tp, at: at.UnixMilli()}
+		heap.Push(&q.timers, q.timerOf[tp])
+	case at.IsZero():
+		heap.Remove(&q.timers, t.index)
+		delete(q.timerOf, tp)
+	default:
+		t.at = at.UnixMilli()
+		heap.Fix(&q.timers, t.index)
+	}
+}
+
+// Never is the zero time. It says that only a change makes a partition due.
+var Never time.Time
+
+// First returns the earliest of the times that is not Never.
+func First(times ...time.Time) (first time.Time) {
+	for _, t := range times {
+		if !t.IsZero() && (first.IsZero() || t.Before(first)) {
+			first = t
+		}
+	}
+	return first
+}
+
+type timer struct {
+	tp    cluster.TopicPartition
+	at    int64
+	index int
+}
+
+// timers is a heap with the earliest first.
+type timers []*timer
+
+func (h timers) Len() int           { return len(h) }
+func (h timers) Less(i, j int) bool { return h[i].at < h[j].at }
+
+func (h timers) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *timers) Push(t any) {
+	t.(*timer).index = len(*h)
+	*h = append(*h, t.(*timer))
+}
+
+func (h *timers) Pop() any {
+	last := len(*h) - 1
+	t := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return t
+}

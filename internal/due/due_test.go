@@ -1,0 +1,86 @@
+package due
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/internal/cluster"
+)
+
+var epoch = time.UnixMilli(1_700_000_000_000)
+
+func partition(n int) cluster.TopicPartition { return cluster.TopicPartition{Partition: int32(n)} }
+
+// visit returns the partitions that are due, and makes them due again at next.
+func visit(q *Queue, now, next time.Time) (looked []int32) {
+	q.Visit(now, func(tp cluster.TopicPartition) time.Time {
+		looked = append(looked, tp.Partition)
+		return next
+	})
+	return looked
+}
+
+func TestEveryQueueGetsAChangeOnce(t *testing.T) {
+	var b Board
+	fast, slow, touch := b.Queue(), b.Queue(), b.Toucher(partition(1))
+	for range 3 {
+		touch()
+		touch()
+		require.Equal(t, []int32{1}, visit(fast, epoch, Never))
+		require.Empty(t, visit(fast, epoch, Never))
+	}
+	require.Equal(t, []int32{1}, visit(slow, epoch, Never))
+	require.Empty(t, visit(slow, epoch, Never))
+}
+
+func TestChangeDuringALookIsKept(t *testing.T) {
+	var b Board
+	q, touch := b.Queue(), b.Toucher(partition(1))
+	touch()
+	q.Visit(epoch, func(cluster.TopicPartition) time.Time {
+		touch()
+		return Never
+	})
+	require.Equal(t, []int32{1}, visit(q, epoch, Never))
+}
+
+func TestClockThatIsSetBackMakesEveryTimerDue(t *testing.T) {
+	q := new(Board).Queue()
+	q.Add(partition(1))
+	visit(q, epoch, epoch.Add(time.Minute))
+	require.Equal(t, []int32{1}, visit(q, epoch.Add(-time.Hour), Never))
+}
+
+func TestQueueAgreesWithAScan(t *testing.T) {
+	var b Board
+	q, rng, now := b.Queue(), rand.New(rand.NewPCG(1, 1)), epoch
+	model := map[int32]time.Time{}
+	for range 2000 {
+		now = now.Add(time.Second)
+		touched := rng.IntN(100)
+		b.Touch(partition(touched))
+		model[int32(touched)] = now
+		var want, got []int32
+		for n, at := range model {
+			if !at.IsZero() && !at.After(now) {
+				want = append(want, n)
+			}
+		}
+		q.Visit(now, func(tp cluster.TopicPartition) time.Time {
+			got, model[tp.Partition] = append(got, tp.Partition), Never
+			if rng.IntN(5) > 0 {
+				model[tp.Partition] = now.Add(time.Duration(rng.IntN(100)-10) * time.Second)
+			}
+			return model[tp.Partition]
+		})
+		require.ElementsMatch(t, want, got)
+	}
+}
+
+func TestFirstSkipsNever(t *testing.T) {
+	require.Equal(t, epoch, First(Never, epoch.Add(1), epoch, Never))
+	require.Zero(t, First(Never))
+}
