@@ -48,7 +48,7 @@ func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) requ
 	return sizes
 }
 
-// sizeHints asks the brokers for the sizes that a plan breaks ties with.
+// sizeHints asks the brokers for the sizes of the moves.
 func (r *Reporter) sizeHints(ctx context.Context) request.Sizes {
 	img := r.Meta.Image()
 	answers, _ := replicaSizesShare.gather(ctx, r, Query{img: img})

@@ -12,6 +12,10 @@ import (
 const (
 	// copiesMax bounds the partitions that one broker copies at a time.
 	copiesMax = 4
+	// A partition below smallBytes counts as a fraction of one, 1/smallPerCopy. Its move takes
+	// a few round trips and hardly any bandwidth.
+	smallBytes   = 1 << 20
+	smallPerCopy = 64
 	// movingMax bounds all running moves, those that wait included.
 	movingMax = 256
 	// stepMovesMax bounds the planned moves that one step looks at, and stepBytesMax its
@@ -26,8 +30,8 @@ type step struct {
 	request.Movement
 	c         *Controller
 	leaving   []cluster.BrokerID
-	replacing bool // the automatic mode replaces brokers that are gone
-	copying   map[cluster.BrokerID]int
+	replacing bool                     // the automatic mode replaces brokers that are gone
+	copying   map[cluster.BrokerID]int // in small partitions
 	lazy      *pass
 }
 
@@ -73,9 +77,17 @@ func (s *step) review() {
 func (s *step) countCopies(d *draft) {
 	if d.Leader != cluster.NoBroker {
 		for _, id := range without(d.Adding, d.ISR) {
-			s.copying[id]++
+			s.copying[id] += s.weight(cluster.TopicPartition{Topic: d.topic.ID, Partition: d.number})
 		}
 	}
+}
+
+// weight returns how many small partitions a copy counts as. Without sizes none is small.
+func (s *step) weight(tp cluster.TopicPartition) int {
+	if sizes := s.c.mover.sizes; sizes != nil && sizes[tp] < smallBytes {
+		return 1
+	}
+	return smallPerCopy
 }
 
 // wanted reports whether a move still serves the goal. A new controller does not know for
@@ -121,7 +133,7 @@ func (s *step) begin(planned []placement.Move) []placement.Move {
 func (s *step) try(move placement.Move) bool {
 	busy := func(id cluster.BrokerID) bool {
 		b, _ := s.c.img.Broker(id)
-		return s.copying[id] >= copiesMax || !s.c.img.TakesReplicas(id) || !b.Active() || slices.Contains(s.leaving, id)
+		return s.copying[id] >= copiesMax*smallPerCopy || !s.c.img.TakesReplicas(id) || !b.Active() || slices.Contains(s.leaving, id)
 	}
 	if s.full() || slices.ContainsFunc(move.Added(), busy) {
 		return false

@@ -87,6 +87,23 @@ func grown(t *testing.T) *fleet {
 	return f
 }
 
+func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
+	f := grown(t)
+	f.must(request.Drain{Broker: 1, Sizes: request.Sizes{}})
+	f.wait(2 * time.Second)
+	require.Len(t, f.status().Moving, 24)
+
+	f = grown(t)
+	topic, _ := f.img.Topic("t")
+	sizes := request.Sizes{}
+	for n := range topic.Partitions {
+		sizes[cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}] = smallBytes
+	}
+	f.must(request.Drain{Broker: 1, Sizes: sizes})
+	f.wait(2 * time.Second)
+	require.Len(t, f.status().Moving, copiesMax)
+}
+
 func TestRebalance(t *testing.T) {
 	f := grown(t)
 	f.wait(time.Minute)

@@ -12,7 +12,8 @@ const (
 	NoMoveLimit     int64 = -1
 )
 
-// Sizes holds the bytes that moves would copy. They only break ties, so any may be missing.
+// Sizes holds the bytes that moves would copy. A missing partition counts as empty. They break
+// ties and set how many moves run at once, so they need not be exact. Nil means unknown.
 type Sizes map[cluster.TopicPartition]int64
 
 // Rebalance starts to even out replicas and leaders, or changes the rate of a running
