@@ -16,14 +16,14 @@ import (
 type load struct {
 	img     *image.Image
 	rand    *rand.Rand
-	counts  map[cluster.DirectoryID]int // nil until a broker with several directories is met
+	added   map[cluster.DirectoryID]int // replicas that it has placed in each directory
 	planned *placement.Planner          // nil until a replica is placed
 	limits  func() moves.Limits
 	counted placement.Room // nil until a replica is added
 }
 
 func (c *Controller) newLoad() *load {
-	return &load{img: c.img, rand: c.cfg.Rand, limits: c.replicaLimits}
+	return &load{img: c.img, rand: c.cfg.Rand, limits: c.replicaLimits, added: map[cluster.DirectoryID]int{}}
 }
 
 // replicaLimits returns the limits in this tenure's heartbeats. The registrations stand in
@@ -82,22 +82,12 @@ func (l *load) pickDir(b *image.Broker) cluster.DirectoryID {
 	case 1:
 		return usable[0]
 	}
-	if l.counts == nil {
-		l.counts = map[cluster.DirectoryID]int{}
-		for t := range l.img.Topics() {
-			for _, p := range t.Partitions {
-				for _, d := range p.Dirs {
-					l.counts[d]++
-				}
-			}
-		}
-	}
 	best := usable[0]
 	for _, d := range usable[1:] {
-		if l.counts[d] < l.counts[best] {
+		if l.img.ReplicasIn(d)+l.added[d] < l.img.ReplicasIn(best)+l.added[best] {
 			best = d
 		}
 	}
-	l.counts[best]++
+	l.added[best]++
 	return best
 }

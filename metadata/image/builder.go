@@ -87,6 +87,7 @@ func (b *builder) finish() (*Image, *Delta) {
 		})
 	}
 	sortTopics(d.Topics)
+	to.holdings = to.holdings.after(d.Topics)
 	if b.brokers {
 		d.Brokers = diffBrokers(b.from.brokers, to.brokers)
 	}

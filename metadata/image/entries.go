@@ -311,6 +311,7 @@ func (l *loader) finish() (*Image, error) {
 				return nil, &CorruptError{Key: numberKey(partitionKey, id[:], n), Cause: "the partition is missing"}
 			}
 			t.topic.Partitions = append(t.topic.Partitions, p)
+			i.holdings.add(t.topic, p, 1)
 		}
 		i.parts += len(t.parts)
 		if _, double := name.Insert([]byte(t.topic.Name), t.topic); double {

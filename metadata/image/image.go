@@ -38,6 +38,7 @@ type Image struct {
 	access  access.Tables
 	parts   int
 
+	holdings holdings
 	movement request.Movement
 }
 

@@ -280,6 +280,7 @@ func TestEntries(t *testing.T) {
 		if !reflect.DeepEqual(dump(again), dump(l.img)) || again.PartitionCount() != l.img.PartitionCount() || again.TopicCount() != l.img.TopicCount() {
 			t.Fatalf("the loaded image differs")
 		}
+		require.Equal(t, again.holdings, l.img.holdings, "counted anew, and command by command")
 		// One delta over the whole way does the same.
 		last := dump(from)
 		store(last, Diff(from, l.img))

@@ -11,16 +11,7 @@ import (
 )
 
 // Hosted counts a broker's replicas, with those that are being added or removed.
-func Hosted(img *image.Image, id cluster.BrokerID) (n int32) {
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if slices.Contains(p.Replicas, id) {
-				n++
-			}
-		}
-	}
-	return n
-}
+func Hosted(img *image.Image, id cluster.BrokerID) int32 { return int32(img.Holding(id).Replicas) }
 
 // CheckRoom refuses a drain if the other brokers cannot hold the replicas. Partitions that
 // cannot move yet need their place too.

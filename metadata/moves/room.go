@@ -26,12 +26,8 @@ func Room(img *image.Image, known Limits) placement.Room {
 	room := placement.Room{}
 	for _, b := range img.Brokers() {
 		if limit := known.Of(b); limit > 0 {
-			room[b.ID] = placement.Fill{Limit: limit}
-		}
-	}
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			room.Add(t.Name, 1, p.Replicas...)
+			held := img.Holding(b.ID)
+			room[b.ID] = placement.Fill{Held: held.Replicas - held.Internal, Limit: limit}
 		}
 	}
 	return room
@@ -48,12 +44,17 @@ func Planner(img *image.Image, room placement.Room, ties *rand.Rand) *placement.
 	}
 	planner := placement.New(brokers, ties)
 	planner.Within(room)
-	if len(brokers) > 1 {
-		for t := range img.Topics() {
+	for _, b := range brokers {
+		held := img.Holding(b.ID)
+		planner.CountBroker(b.ID, held.Replicas, held.Preferred)
+	}
+	planner.LookUpTopics(func(name string) (partitions [][]cluster.BrokerID) {
+		if t, ok := img.Topic(name); ok {
 			for _, p := range t.Partitions {
-				planner.Count(t.Name, p.Replicas)
+				partitions = append(partitions, p.Replicas)
 			}
 		}
-	}
+		return partitions
+	})
 	return planner
 }

@@ -34,6 +34,7 @@ type Planner struct {
 	byID    map[cluster.BrokerID]*member
 	topics  map[string][]share
 	room    Room
+	lookUp  func(topic string) [][]cluster.BrokerID
 }
 
 // New returns a planner for empty brokers. Count adds what they already hold.
@@ -53,6 +54,15 @@ func (pl *Planner) Count(topic string, replicas []cluster.BrokerID) {
 	pl.add(shares, share{replicas: 1}, replicas...)
 }
 
+// CountBroker and LookUpTopics together replace Count, for a plan that concerns few of many
+// topics. CountBroker adds a broker's replicas and preferred leaders of all topics.
+func (pl *Planner) CountBroker(id cluster.BrokerID, replicas, leaders int) {
+	pl.byID[id].share = share{replicas, leaders}
+}
+
+// LookUpTopics names a function that returns the replicas of a topic's existing partitions.
+func (pl *Planner) LookUpTopics(lookUp func(topic string) [][]cluster.BrokerID) { pl.lookUp = lookUp }
+
 // Within keeps the planner within the brokers' limits. It adds its choices to room.
 func (pl *Planner) Within(room Room) { pl.room = room }
 
@@ -65,9 +75,23 @@ func (pl *Planner) Close(id cluster.BrokerID) {
 
 func (pl *Planner) shares(topic string) []share {
 	shares, ok := pl.topics[topic]
-	if !ok {
-		shares = make([]share, len(pl.members))
-		pl.topics[topic] = shares
+	if ok {
+		return shares
+	}
+	shares = make([]share, len(pl.members))
+	pl.topics[topic] = shares
+	if pl.lookUp == nil {
+		return shares
+	}
+	for _, replicas := range pl.lookUp(topic) {
+		for at, id := range replicas {
+			if m := pl.byID[id]; m != nil {
+				shares[m.index].replicas++
+				if at == 0 {
+					shares[m.index].leaders++
+				}
+			}
+		}
 	}
 	return shares
 }

@@ -1,0 +1,82 @@
+package image
+
+import (
+	"maps"
+
+	"strandline/internal/cluster"
+)
+
+// Holding counts what a broker holds, with the replicas that are being added or removed.
+type Holding struct {
+	Replicas  int
+	Internal  int // of Replicas, those of internal topics
+	Preferred int // of Replicas, those that are their partition's first
+}
+
+// holdings follows from the visible partitions. Each command updates it, so that a creation or a
+// move costs the same however many partitions exist. It has no entries of zero.
+type holdings struct {
+	brokers map[cluster.BrokerID]Holding
+	dirs    map[cluster.DirectoryID]int
+}
+
+// Holding returns what a broker holds, registered or not.
+func (i *Image) Holding(id cluster.BrokerID) Holding { return i.holdings.brokers[id] }
+
+// ReplicasIn counts the replicas that are placed in a log directory.
+func (i *Image) ReplicasIn(dir cluster.DirectoryID) int { return i.holdings.dirs[dir] }
+
+// add counts a partition n times. n may be negative.
+func (h *holdings) add(t *Topic, p *Partition, n int) {
+	for at, id := range p.Replicas {
+		held := h.brokers[id]
+		held.Replicas += n
+		if cluster.InternalTopic(t.Name) {
+			held.Internal += n
+		}
+		if at == 0 {
+			held.Preferred += n
+		}
+		setCount(&h.brokers, id, held)
+	}
+	for _, dir := range p.Dirs {
+		setCount(&h.dirs, dir, h.dirs[dir]+n)
+	}
+}
+
+func setCount[K, V comparable](m *map[K]V, key K, count V) {
+	var zero V
+	switch {
+	case count != zero && *m == nil:
+		*m = map[K]V{key: count}
+	case count != zero:
+		(*m)[key] = count
+	default:
+		if delete(*m, key); len(*m) == 0 {
+			*m = nil
+		}
+	}
+}
+
+// after returns the holdings after the changes, and leaves h as it is.
+func (h holdings) after(changes []TopicChange) holdings {
+	if len(changes) == 0 {
+		return h
+	}
+	h = holdings{maps.Clone(h.brokers), maps.Clone(h.dirs)}
+	for _, c := range changes {
+		if c.New == nil {
+			for _, p := range c.Old.Partitions {
+				h.add(c.Old, p, -1)
+			}
+			continue
+		}
+		for _, n := range c.Partitions {
+			h.add(c.New, c.New.Partitions[n], 1)
+			if c.Old != nil && int(n) < len(c.Old.Partitions) {
+				h.add(c.Old, c.Old.Partitions[n], -1)
+			}
+		}
+	}
+	return h
+}
