@@ -44,8 +44,8 @@ type Config struct {
 	RecoveryPoint cluster.Offset
 	// Replicated lets such a log open all the same, with its lost tail in Missing.
 	Replicated bool
-	// CleanStop says that the log was closed with Close(true) and that everything
-	// has been synced since.
+	// CleanStop says that the log was closed with all its records durable. Without
+	// Close(true), its indexes and snapshots may be behind (L11).
 	CleanStop bool
 	// Rewrite says that the log is opened again after it failed in this process:
 	// what is past the recovery point is written once more, since a failed sync
@@ -71,8 +71,8 @@ type Config struct {
 	// Writers closes the active segment's file; shared between the logs of one disk.
 	// Where nil the file stays open from an append until the segment is sealed and synced.
 	Writers *Writers
-	// OnSync, if set, is called after Writers has tried to sync the log, which may have
-	// taken it offline. It must not block.
+	// OnSync, if set, is called after Writers has flushed the log, or a sync has taken it
+	// offline. It must not block or append.
 	OnSync func()
 	// Recent tells which regions are in the page cache for sure; shared between
 	// the logs of a machine. Where nil the log has one of its own.

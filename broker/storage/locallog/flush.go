@@ -39,10 +39,7 @@ func (l *Log) Flush(ctx context.Context) error {
 				l.land(own)
 				return err
 			}
-			err = l.sync()
-			if err != nil && !errors.Is(err, ErrNoSpace) && !disk.NoDescriptor(err) {
-				err = l.fail("sync", err)
-			}
+			err = l.syncFailed(l.sync())
 			l.land(own)
 			if err != nil {
 				return err
@@ -125,20 +122,9 @@ func (l *Log) sync() error {
 	if err := l.syncFolder(); err != nil {
 		return err
 	}
-	if err := l.markSync(); err != nil {
-		return l.refused("sync: create "+SyncMarkName, err)
-	}
-	for _, u := range sealed {
-		if err := l.syncSealed(u); err != nil {
-			return err
-		}
-	}
-	bound, err := active.SyncLog()
-	if err != nil && !active.Removed() {
+	bound, err := l.syncSegments(sealed, active)
+	if err != nil {
 		return err
-	}
-	if !l.settings.Load().syncsOften() {
-		l.unmarkSync()
 	}
 	if err := l.syncEpochs(end); err != nil {
 		return l.refused("sync: write leader epochs", err)
@@ -158,6 +144,58 @@ func (l *Log) sync() error {
 		l.mu.unflushedSince = started
 	}
 	return nil
+}
+
+// syncSegments syncs the sealed segments and the active one's records under the mark (L10),
+// and returns the end of those records. The caller holds the flight.
+func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.Offset, error) {
+	bound, done := active.LogSynced()
+	if done && len(sealed) == 0 {
+		return bound, nil
+	}
+	if err := l.markSync(); err != nil {
+		return bound, l.refused("sync: create "+SyncMarkName, err)
+	}
+	for _, u := range sealed {
+		if err := l.syncSealed(u); err != nil {
+			return bound, err
+		}
+	}
+	bound, err := active.SyncLog()
+	if err != nil && !active.Removed() {
+		return bound, err
+	}
+	if !l.settings.Load().syncsOften() {
+		l.unmarkSync()
+	}
+	return bound, nil
+}
+
+// syncFiles syncs what must be synced before the files are closed. It leaves the folder and
+// the leader epochs to Flush, whose further syncs would slow a burst over new logs fivefold.
+func (l *Log) syncFiles() error {
+	own := l.claim()
+	l.mu.Lock()
+	rolled, active := len(l.mu.unsynced) > 0, l.active()
+	l.mu.Unlock()
+	err := l.usable()
+	if err == nil && !rolled && l.FlushNeeded() {
+		_, err = l.syncSegments(nil, active)
+		err = l.syncFailed(err)
+	}
+	l.land(own)
+	if rolled {
+		return l.Flush(context.Background())
+	}
+	return err
+}
+
+// syncFailed takes the log offline, unless the sync can be repeated. The caller holds the flight.
+func (l *Log) syncFailed(err error) error {
+	if err != nil && !errors.Is(err, ErrNoSpace) && !disk.NoDescriptor(err) {
+		return l.fail("sync", err)
+	}
+	return err
 }
 
 // syncFolder runs the folder syncs that Open deferred to the first sync.

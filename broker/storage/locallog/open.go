@@ -39,6 +39,9 @@ func newLog(cfg Config) *Log {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	if cfg.OnSync == nil {
+		cfg.OnSync = func() {}
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

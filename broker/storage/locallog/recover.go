@@ -62,8 +62,9 @@ func (l *Log) load(bases []cluster.Offset) (err error) {
 	}
 	l.publish(row)
 	// The names are durable before anything that the first sync flushes; it makes
-	// sure of those that the stop found half way, too.
-	l.mu.folderBehind = recovered || !l.config.CleanStop
+	// sure of those that the stop found half way, too. Close(true) syncs them before it writes
+	// the last snapshot.
+	l.mu.folderBehind = recovered || !l.config.CleanStop || !l.attested(row[len(row)-1].Next())
 	return nil
 }
 

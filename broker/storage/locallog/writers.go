@@ -20,7 +20,8 @@ const (
 
 // Writers bounds the logs that have their active segment open for writing. It syncs and closes
 // the file of an idle log, and near its limit the files that were opened first. The next append
-// opens the file again (L12).
+// opens the file again (L12). Once no append waits, Writers flushes the logs that it has closed,
+// so that a stop finds little to sync.
 //
 // An append waits for a place only until syncs end, and a sync waits for no place. Give each
 // disk its own Writers, so that one that hangs delays no other.
@@ -28,13 +29,13 @@ type Writers struct {
 	limit func() int
 
 	mu sync.Mutex
-	// busy and idle hold *Log, the oldest first. closing counts the logs that closers have
-	// taken from them.
-	busy, idle       list.List
-	closing, closers int
-	refusals         int         // syncs that a full disk or a lack of descriptors has prevented
-	room             sync.Cond   // a file has closed, or refusals has risen
-	check            *time.Timer // nil while no check for idle logs is planned
+	// The lists hold *Log, the oldest first. Those in busy and idle have a place, and so do
+	// the logs that closers have taken from them, which closing counts.
+	busy, idle, unflushed list.List
+	closing, closers      int
+	refusals              int         // syncs that a full disk or a lack of descriptors has prevented
+	room                  sync.Cond   // a file has closed, or refusals has risen
+	check                 *time.Timer // nil while no check for idle logs is planned
 }
 
 // place is a log's entry in Writers, whose lock guards it.
@@ -99,7 +100,7 @@ func (w *Writers) findIdle() {
 			w.queueLocked(&w.idle, l)
 		}
 	}
-	if w.queuedLocked() == 0 {
+	if w.queuedLocked()+w.unflushed.Len() == 0 {
 		w.check = nil
 		return
 	}
@@ -112,7 +113,7 @@ func (w *Writers) closersWantedLocked() int {
 	if limit, queued := w.limit(), w.queuedLocked(); queued > 0 && queued >= limit-limit/16 {
 		return closersMax
 	}
-	if w.idle.Len() > 0 {
+	if w.idle.Len()+w.unflushed.Len() > 0 {
 		return idleClosersMax
 	}
 	return 0
@@ -130,26 +131,49 @@ func (w *Writers) runCloser() {
 	defer w.mu.Unlock()
 	defer func() { w.closers-- }()
 	for w.closers <= w.closersWantedLocked() {
-		first := w.idle.Front()
-		if first == nil {
-			first = w.busy.Front()
+		from := &w.unflushed
+		if w.idle.Len() > 0 {
+			from = &w.idle
+		} else if w.closersWantedLocked() == closersMax {
+			from = &w.busy
+		}
+		first := from.Front()
+		if first == nil { // the limit has just risen
+			continue
 		}
 		l := first.Value.(*Log)
 		l.place.remove()
-		w.closing++
 		w.startCloserLocked()
-		w.mu.Unlock()
-		closed := l.closeActive()
-		w.mu.Lock()
-		w.closing--
-		if !closed && !l.closed.Load() { // the next append or check tries again
-			w.queueLocked(&w.busy, l)
-			w.refusals++
-			w.room.Broadcast()
-			return
+		if from == &w.unflushed {
+			w.mu.Unlock()
+			_ = l.Flush(context.Background()) // after a refusal, the next append or Close syncs
+			l.config.OnSync()
+			w.mu.Lock()
+		} else if !w.closeLocked(l) {
+			return // the next append or check tries again
 		}
-		w.room.Signal()
 	}
+}
+
+// closeLocked takes a log's place away, or returns false. It releases the lock meanwhile.
+func (w *Writers) closeLocked(l *Log) bool {
+	w.closing++
+	w.mu.Unlock()
+	closed := l.closeActive()
+	w.mu.Lock()
+	w.closing--
+	switch {
+	case l.closed.Load():
+	case !closed:
+		w.queueLocked(&w.busy, l)
+		w.refusals++
+		w.room.Broadcast()
+		return false
+	case l.place.in == nil: // else an append has come since
+		w.queueLocked(&w.unflushed, l)
+	}
+	w.room.Signal()
+	return true
 }
 
 // holdPlace gives the log a place among the Writers, if it has none. The caller holds
@@ -167,20 +191,20 @@ func (l *Log) holdPlace() {
 // closeActive syncs the log and closes the active segment's file. It returns false if the
 // sync was refused and can be repeated. A sync that fails takes the log offline, as any does.
 func (l *Log) closeActive() bool {
-	if l.config.OnSync != nil {
-		defer l.config.OnSync()
-	}
 	// Appends go on during the first sync. The second has work only if there were any.
-	err := l.Flush(context.Background())
+	err := l.syncFiles()
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err == nil {
-		err = l.Flush(context.Background())
+		err = l.syncFiles()
 	}
 	if err != nil && l.usable() == nil {
 		return false
 	}
 	l.active().CloseFile()
 	l.placed = false
+	if err != nil {
+		l.config.OnSync()
+	}
 	return true
 }

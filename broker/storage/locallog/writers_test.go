@@ -188,7 +188,7 @@ func TestASyncBeforeClosingThatFailsTakesTheLogOffline(t *testing.T) {
 		})
 		c.rest()
 		require.ErrorIs(t, appendOne(c.logs[0]), ErrStorage)
-		require.EqualValues(t, 1, c.syncs.Load())
+		require.Positive(t, c.syncs.Load())
 		require.Zero(t, c.logs[0].FlushedOffset())
 		require.Zero(t, c.files.open.Load())
 	})

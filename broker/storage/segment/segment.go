@@ -72,6 +72,8 @@ type Segment struct {
 	sinceEntryBytes                       int64
 	// indexesBehind is set while an index file has unsynced writes.
 	indexesBehind atomic.Bool
+	// syncedBytes is how much of the .log file the last SyncLog covered.
+	syncedBytes atomic.Int64
 
 	mu struct {
 		sync.RWMutex
@@ -480,14 +482,24 @@ func (s *Segment) Seal(next cluster.Offset) error {
 // concurrently with any other method.
 func (s *Segment) SyncLog() (cluster.Offset, error) {
 	s.mu.RLock()
-	next := s.mu.next
+	next, bytes := s.mu.next, s.mu.bytes
 	s.mu.RUnlock()
 	h, err := s.Acquire()
 	if err != nil {
 		return next, err
 	}
 	defer h.Release()
-	return next, h.File().SyncData()
+	if err = h.File().SyncData(); err == nil {
+		s.syncedBytes.Store(bytes)
+	}
+	return next, err
+}
+
+// LogSynced returns the end offset, and whether SyncLog has covered all batches up to it.
+func (s *Segment) LogSynced() (cluster.Offset, bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.mu.next, s.mu.bytes > 0 && s.mu.bytes == s.syncedBytes.Load()
 }
 
 // SyncIndexes makes the written indexes durable, where they are not.
