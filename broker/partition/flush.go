@@ -75,6 +75,14 @@ func (p *Partition) FlushAppended() {
 	}
 }
 
+// Flush syncs p's log on the caller's goroutine. It returns at once if a flusher is running.
+func Flush(p *Partition) {
+	p.mu.Lock()
+	p.dueLocked(false)
+	p.mu.Unlock()
+	p.FlushAppended()
+}
+
 // runFlusher syncs until no append waits. A partition has at most one flusher.
 func (p *Partition) runFlusher() {
 	defer p.flushers.Done()

@@ -1,10 +1,12 @@
 package replicas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -59,16 +61,16 @@ func (m *Manager) apply(w work) {
 	}
 	img := m.latest(w.img)
 	leads := m.mayLead(img)
-	all := w.all || leads != m.leading
+	w.all = w.all || leads != m.leading
 	m.leading, m.last = leads, img
-	all = m.resolveUnknown(img) || all
+	w.all = m.resolveUnknown(img) || w.all
 	if m.settled {
 		m.Moves.resume()
 	}
 	for _, tp := range m.revive() {
 		m.retry[tp] = struct{}{}
 	}
-	todo := m.todo(img, w, all)
+	todo := m.todo(img, w)
 	m.removeReplicas(todo.remove)
 	m.hostReplicas(img, todo.host)
 	if len(todo.remove)+len(todo.host) > 0 {
@@ -83,7 +85,7 @@ func (m *Manager) apply(w work) {
 	if w.img != nil {
 		applied = max(applied, w.img.Index())
 	}
-	if all {
+	if w.all {
 		applied = max(applied, img.Index())
 	}
 	m.applied.Store(applied)
@@ -117,44 +119,43 @@ type todo struct {
 type wanted struct {
 	tp       cluster.TopicPartition
 	topic    *image.Topic
-	settings config.Topic
+	settings *config.Topic
 	p        *image.Partition
 	dir      *dir // where to make it, if it is not hosted yet
 }
 
-func (m *Manager) todo(img *image.Image, w work, all bool) todo {
+func (m *Manager) todo(img *image.Image, w work) todo {
 	var t todo
-	want := func(topic *image.Topic) {
-		settings := m.settings.topic(img, topic)
-		for n, p := range topic.Partitions {
-			if slices.Contains(p.Replicas, m.self) {
-				tp := cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}
-				t.host = append(t.host, wanted{tp: tp, topic: topic, settings: settings, p: p})
+	settings := map[*image.Topic]*config.Topic{}
+	want := func(topic *image.Topic, n int32) {
+		if p := topic.Partitions[n]; slices.Contains(p.Replicas, m.self) {
+			if settings[topic] == nil {
+				settings[topic] = new(m.settings.topic(img, topic))
 			}
+			t.host = append(t.host, wanted{tp: cluster.TopicPartition{Topic: topic.ID, Partition: n}, topic: topic, settings: settings[topic], p: p})
 		}
 	}
-	if all {
+	if w.all {
 		for topic := range img.Topics() {
-			want(topic)
+			for n := range topic.Partitions {
+				want(topic, int32(n))
+			}
 		}
 	} else {
-		for id := range w.topics {
-			if topic, ok := img.TopicByID(id); ok {
-				want(topic)
+		some := maps.Clone(m.retry)
+		maps.Copy(some, w.changed)
+		for tp := range some {
+			if topic, _, ok := img.Partition(tp); ok {
+				want(topic, tp.Partition)
 			}
 		}
-		for tp := range m.retry {
-			topic, p, ok := img.Partition(tp)
-			if _, touched := w.topics[tp.Topic]; ok && !touched && slices.Contains(p.Replicas, m.self) {
-				t.host = append(t.host, wanted{tp: tp, topic: topic, settings: m.settings.topic(img, topic), p: p})
-			}
-		}
+		// A topic's new replicas go to the log directories in turn.
+		slices.SortFunc(t.host, func(a, b wanted) int {
+			return cmp.Or(cmp.Compare(a.topic.Name, b.topic.Name), cmp.Compare(a.tp.Partition, b.tp.Partition))
+		})
 	}
-	for tp, r := range m.hosted.all() {
-		if _, touched := w.topics[tp.Topic]; !touched && !all {
-			continue
-		}
-		if _, p, ok := img.Partition(tp); (!ok || !slices.Contains(p.Replicas, m.self)) && img.Index() >= r.Meta.Index {
+	for _, r := range w.concerned(&m.hosted) {
+		if _, p, ok := img.Partition(r.TopicPartition()); (!ok || !slices.Contains(p.Replicas, m.self)) && img.Index() >= r.Meta.Index {
 			t.remove = append(t.remove, r)
 		}
 	}
@@ -256,13 +257,13 @@ func (m *Manager) host(img *image.Image, w wanted) error {
 			}
 			return fmt.Errorf("make the folder: %w", err)
 		}
-		r = m.openReplica(w.settings, f, openMade)
+		r = m.openReplica(*w.settings, f, openMade)
 	}
 	if r.p == nil {
 		return nil // offline until the next start
 	}
-	if w.settings != r.p.Settings() {
-		r.p.SetConfig(w.settings)
+	if *w.settings != r.p.Settings() {
+		r.p.SetConfig(*w.settings)
 	}
 	m.hosted.changes.Touch(w.tp) // a hold may have begun or ended
 	return m.takeRole(r)

@@ -5,16 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
+	"strandline/broker/partition"
 	"strandline/broker/storage/logdir"
 	"strandline/internal/cluster"
 )
 
+// closeLeastEach is the time that a stop keeps for each replica, to close its log without a
+// sync and to write its checkpoints.
+const closeLeastEach = 40 * time.Microsecond
+
 // Close ends the replicas in order: no image is applied any more, every log is
 // synced and closed, the checkpoints are written, and last a directory whose
 // every step went well gets its clean-shutdown file (M3) and its lock is given
-// back. Where ctx ends first the rest is closed without a sync, and the next
-// start scans. Idempotent.
+// back. Records are synced first. Shortly before ctx ends, the remaining logs close
+// without writing their indexes and producer snapshots, which the next start derives. It scans
+// every log only if records were left unsynced, or ctx was cancelled. Idempotent.
 func (m *Manager) Close(ctx context.Context) error {
 	m.closeOnce.Do(func() { m.closeErr = m.close(ctx) })
 	return m.closeErr
@@ -54,14 +61,26 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	for _, f := range m.unknown { // never opened: as clean as they were
 		clean[f.dir] = clean[f.dir] && f.dir.Clean
 	}
+	abandoned := errors.Is(ctx.Err(), context.Canceled)
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Duration(len(all))*closeLeastEach, time.Until(deadline)/2)))
+		defer cancel()
+	}
+	parallel(len(all), closersMax, func(i int) {
+		if p := all[i].p; p != nil && ctx.Err() == nil && !synced(p) {
+			partition.Flush(p)
+		}
+	})
 	var mu sync.Mutex
 	parallel(len(all), closersMax, func(i int) {
 		r := all[i]
 		ok := false
 		if r.p != nil {
 			orderly := ctx.Err() == nil && r.dir.offlineErr() == nil
+			online := r.p.LogState().Offline == nil
 			err := r.p.Close(orderly)
-			ok = orderly && err == nil
+			ok = err == nil && (orderly || !abandoned && online && synced(r.p))
 			if err != nil {
 				m.cfg.Logger.Warn("log did not close cleanly", "partition", r.Key.String(), "err", err)
 			}
@@ -74,6 +93,8 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	})
 	return clean
 }
+
+func synced(p *partition.Partition) bool { return p.Checkpoints().RecoveryPoint == p.LogEndOffset() }
 
 // attest writes a directory's checkpoints and then its clean-shutdown file.
 func (m *Manager) attest(d *dir) error {

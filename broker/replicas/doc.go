@@ -49,8 +49,8 @@
 //     A folder with records but no topic id is left alone, and its partition is
 //     offline.
 //
-//   - M3 The clean-shutdown file of a directory is written after all its logs
-//     were synced and closed and all its checkpoints are durable, and removed,
+//   - M3 The clean-shutdown file of a directory is written after the records of all its logs
+//     were synced, the logs are closed and all its checkpoints are durable, and removed,
 //     durably, before anything in the directory changes.
 //
 //   - M4 A log directory that was known and is now empty or missing is refused.

@@ -8,14 +8,14 @@ import (
 )
 
 // inbox gathers changes until the applier takes them. Its size is bounded by the
-// number of topics and partitions: changes of one thing merge.
+// number of partitions: changes of one thing merge.
 type inbox struct {
 	kick chan struct{} // cap 1
 
 	mu      sync.Mutex
 	img     *image.Image
 	all     bool // look at everything
-	topics  map[cluster.TopicID]struct{}
+	changed map[cluster.TopicPartition]struct{}
 	remote  map[cluster.TopicPartition]struct{}
 	offline []failure
 }
@@ -26,11 +26,27 @@ type failure struct {
 	err error
 }
 
+// concerned returns the hosted replicas that the changes may concern.
+func (w work) concerned(hosted *registry) (some []*replica) {
+	if w.all {
+		for _, r := range hosted.all() {
+			some = append(some, r)
+		}
+		return some
+	}
+	for tp := range w.changed {
+		if r := hosted.lookup(tp); r != nil {
+			some = append(some, r)
+		}
+	}
+	return some
+}
+
 // work is one batch of changes for the applier.
 type work struct {
 	img     *image.Image // nil: no new one
 	all     bool
-	topics  map[cluster.TopicID]struct{}
+	changed map[cluster.TopicPartition]struct{}
 	remote  map[cluster.TopicPartition]struct{}
 	offline []failure
 }
@@ -49,15 +65,18 @@ func (b *inbox) change(fn func()) {
 func (b *inbox) image(img *image.Image, d *image.Delta) {
 	b.change(func() {
 		b.img = img
-		if b.topics == nil {
-			b.topics = map[cluster.TopicID]struct{}{}
+		if b.changed == nil {
+			b.changed = map[cluster.TopicPartition]struct{}{}
 		}
 		for _, t := range d.Topics {
-			if t.Old != nil {
-				b.topics[t.Old.ID] = struct{}{}
+			topic := t.Topic()
+			for _, n := range t.Partitions {
+				b.changed[cluster.TopicPartition{Topic: topic.ID, Partition: n}] = struct{}{}
 			}
-			if t.New != nil {
-				b.topics[t.New.ID] = struct{}{}
+			if t.New == nil || t.Configs {
+				for n := range topic.Partitions {
+					b.changed[cluster.TopicPartition{Topic: topic.ID, Partition: int32(n)}] = struct{}{}
+				}
 			}
 		}
 		// A change of brokers may fence or unfence this one; one of broker
@@ -87,7 +106,7 @@ func (b *inbox) failed(tp cluster.TopicPartition, err error) {
 func (b *inbox) take() work {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	w := work{img: b.img, all: b.all, topics: b.topics, remote: b.remote, offline: b.offline}
-	b.img, b.all, b.topics, b.remote, b.offline = nil, false, nil, nil, nil
+	w := work{img: b.img, all: b.all, changed: b.changed, remote: b.remote, offline: b.offline}
+	b.img, b.all, b.changed, b.remote, b.offline = nil, false, nil, nil, nil
 	return w
 }

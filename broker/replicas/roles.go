@@ -45,13 +45,7 @@ func (m *Manager) runRoles() {
 			return
 		case <-changes.kick:
 		}
-		w := changes.take()
-		var touched []*replica
-		for tp, r := range m.hosted.all() {
-			if _, ok := w.topics[tp.Topic]; (ok || w.all) && r.p != nil {
-				touched = append(touched, r)
-			}
-		}
+		touched := slices.DeleteFunc(changes.take().concerned(&m.hosted), func(r *replica) bool { return r.p == nil })
 		// The applier sees the same image, and retries and reports a failure.
 		parallel(len(touched), roleChangersMax, func(i int) { _ = m.takeRole(touched[i]) })
 	}
