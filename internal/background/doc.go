@@ -1,4 +1,5 @@
-// Package background runs non-urgent work on low-priority threads.
+// Package background runs non-urgent work on low-priority threads, and returns surplus memory
+// to the system.
 //
 // It owns the priority of those threads, the count of workers, and the spare processors that
 // the Go scheduler has during compaction. May not touch: the priority of any other thread.

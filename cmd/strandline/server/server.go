@@ -66,6 +66,7 @@ func AsExit(err error) error {
 // runServer serves until ctx ends.
 func runServer(ctx context.Context, src configfile.Sources, version, commit string, console *door.Pages) error {
 	background.Enable()
+	go background.TrimMemory(ctx.Done())
 	return serve.Run(src, serve.Process{Command: os.Args[0], Version: version, Commit: commit, Stdout: os.Stdout, Stderr: os.Stderr, Stop: ctx.Done(), Console: console})
 }
 

@@ -1,0 +1,56 @@
+package background
+
+import (
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+const (
+	trimEvery = 10 * time.Second
+	// surplusLeast is the least memory that is worth a collection.
+	surplusLeast = 64 << 20
+)
+
+// heap is the state of Go's heap, in bytes.
+type heap struct {
+	allocated uint64 // since the start
+	live      uint64 // at the last collection
+	held      uint64 // live, garbage, and free memory that the system has not got back
+}
+
+func readHeap() heap {
+	s := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"},
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+	}
+	metrics.Read(s)
+	return heap{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64()}
+}
+
+// worthTrimming reports a large surplus that the process will not need again soon.
+func worthTrimming(before, now heap) bool {
+	surplus := now.held - min(now.held, now.live)
+	return surplus > max(surplusLeast, now.live/8) && now.allocated-before.allocated < surplus/16
+}
+
+// TrimMemory returns surplus memory to the system whenever the process is quiet, until stop is
+// closed. Go alone keeps twice the live heap, which is large with many idle partitions.
+func TrimMemory(stop <-chan struct{}) {
+	tick := time.NewTicker(trimEvery)
+	defer tick.Stop()
+	for before := readHeap(); ; {
+		select {
+		case <-stop:
+			return
+		case <-tick.C:
+		}
+		now := readHeap()
+		if worthTrimming(before, now) {
+			debug.FreeOSMemory()
+		}
+		before = now
+	}
+}
