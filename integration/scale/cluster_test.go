@@ -42,7 +42,7 @@ func TestMorePartitionsThanDescriptors(t *testing.T) {
 }
 
 func limitedCluster(t *testing.T, openFiles int) *kit.Cluster {
-	c := kit.NewCluster(t, 3, nil)
+	c := kit.NewCluster(t, 3, map[string]string{"remote.store.url": "file://" + t.TempDir()})
 	for _, s := range c.Nodes {
 		s.LimitOpenFiles(openFiles)
 	}
@@ -84,7 +84,7 @@ func TestLifeOfALargeCluster(t *testing.T) {
 		})
 	}
 
-	fourth := c.Add(map[string]string{"process.roles": "broker", "listeners": "PLAINTEXT://" + kit.FreeAddr(t)})
+	fourth := c.Add(nil)
 	fourth.LimitOpenFiles(openFiles)
 	fourth.MustStart()
 	l.nodes = append(l.nodes, member{broker: fourth, running: fourth.Running})
