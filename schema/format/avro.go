@@ -48,8 +48,13 @@ func parseAvro(text string, imports []Import) (language, string, error) {
 		if len(imports) > 0 {
 			parse = new(avro.SchemaCache).Parse
 		}
+		total := 0
 		for i, tree := range trees {
 			if parsed, err = parse(layout.text(tree), avroNames); err == nil {
+				// The parser copies a referenced type into each schema that uses it.
+				if total += len(parsed.String()); total > maxTotalBytes {
+					return nil, errReferences
+				}
 				err = check(parsed)
 			}
 			if err != nil && i < len(imports) {

@@ -20,6 +20,8 @@ const (
 	// maxSubschemas bounds the objects and booleans of a JSON Schema with its
 	// references. The compiler's time is quadratic in them.
 	maxSubschemas = 10_000
+	// maxTargets bounds the different values of $ref. For each, the compiler may copy its index of subschemas.
+	maxTargets = 1000
 	// maxSteps bounds a comparison of two schemas, and the check of a small value.
 	maxSteps = 200_000
 	// baseURL is what a relative $ref resolves against. Nothing connects to it.
@@ -49,7 +51,7 @@ func parseJSONSchema(text string, imports []Import) (language, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	loader := &importLoader{imports: imports}
+	loader := &importLoader{imports: imports, targets: map[string]bool{}}
 	document, err := loader.document(tree)
 	if err != nil {
 		return nil, "", err
@@ -57,7 +59,7 @@ func parseJSONSchema(text string, imports []Import) (language, string, error) {
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft7)
 	c.UseLoader(loader)
-	c.UseRegexpEngine(parsePattern)
+	c.UseRegexpEngine(patterns{}.parse)
 	if err := c.AddResource(baseURL, document); err != nil {
 		return nil, "", err
 	}
@@ -79,6 +81,7 @@ func parseJSONSchema(text string, imports []Import) (language, string, error) {
 type importLoader struct {
 	imports           []Import
 	loads, subschemas int
+	targets           map[string]bool
 }
 
 // Load finds the import with a URL as its name. A relative name matches the end of
@@ -110,9 +113,16 @@ func (l *importLoader) Load(url string) (any, error) {
 
 // document converts a schema for the compiler. An unknown $schema means draft 7, as in Confluent's registry.
 func (l *importLoader) document(tree any) (any, error) {
-	document := plainJSON(tree, &l.subschemas)
-	if l.subschemas > maxSubschemas {
-		return nil, fmt.Errorf("the schema is too large: the limit is %d objects and booleans", maxSubschemas)
+	document := plainJSON(tree, func(members map[string]any) {
+		l.subschemas++
+		for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
+			if target, ok := members[keyword].(string); ok {
+				l.targets[target] = true
+			}
+		}
+	})
+	if l.subschemas > maxSubschemas || len(l.targets) > maxTargets {
+		return nil, fmt.Errorf("the schema is too large: the limits are %d objects and booleans, and %d targets of $ref", maxSubschemas, maxTargets)
 	}
 	if members, ok := document.(map[string]any); ok {
 		if draft, ok := members["$schema"].(string); ok && !strings.Contains(draft, "//json-schema.org/draft") {
@@ -122,23 +132,23 @@ func (l *importLoader) document(tree any) (any, error) {
 	return document, nil
 }
 
-// plainJSON turns objects into maps, and counts the objects and booleans.
-func plainJSON(tree any, count *int) any {
+// plainJSON turns objects into maps, and calls visit for each object and, with nil, for each boolean.
+func plainJSON(tree any, visit func(map[string]any)) any {
 	switch v := tree.(type) {
 	case bool:
-		*count++
+		visit(nil)
 	case []any:
 		list := make([]any, len(v))
 		for i := range v {
-			list[i] = plainJSON(v[i], count)
+			list[i] = plainJSON(v[i], visit)
 		}
 		return list
 	case *object:
-		*count++
 		members := make(map[string]any, len(v.keys))
 		for key, value := range v.values {
-			members[key] = plainJSON(value, count)
+			members[key] = plainJSON(value, visit)
 		}
+		visit(members)
 		return members
 	}
 	return tree
@@ -153,16 +163,34 @@ type pattern struct {
 
 var unicodeEscape = regexp.MustCompile(`(^|[^\\])\\u([[:xdigit:]]{4})`)
 
-func parsePattern(text string) (jsonschema.Regexp, error) {
+// patterns holds the patterns of one schema by their text.
+type patterns map[string]*pattern
+
+// A few bytes of a pattern can stand for a large set of characters, which is slow to build.
+const maxPatternBytes, maxCheckedPatterns = 2 << 10, 50
+
+func (known patterns) parse(text string) (jsonschema.Regexp, error) {
+	if p := known[text]; p != nil {
+		return p, nil
+	}
 	// Adjacent escapes overlap in the expression, so it takes two rounds.
 	inGo := unicodeEscape.ReplaceAllString(unicodeEscape.ReplaceAllString(text, `$1\x{$2}`), `$1\x{$2}`)
-	_, err := syntax.Parse(inGo, syntax.Perl)
+	var err error
+	if len(known) < maxCheckedPatterns && len(text) <= maxPatternBytes && !strings.Contains(text, "(?") {
+		_, err = syntax.Parse(inGo, syntax.Perl)
+	}
 	if e, ok := errors.AsType[*syntax.Error](err); ok && slices.Contains([]syntax.ErrorCode{
 		syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrMissingRepeatArgument, syntax.ErrTrailingBackslash,
 	}, e.Code) {
 		return nil, err
 	}
-	return &pattern{text, sync.OnceValues(func() (*regexp.Regexp, error) { return regexp.Compile(inGo) })}, nil
+	known[text] = &pattern{text, sync.OnceValues(func() (*regexp.Regexp, error) {
+		if len(text) > maxPatternBytes {
+			return nil, fmt.Errorf("it has more than %d bytes", maxPatternBytes)
+		}
+		return regexp.Compile(inGo)
+	})}
+	return known[text], nil
 }
 
 func (p *pattern) String() string { return p.text }
@@ -170,7 +198,7 @@ func (p *pattern) String() string { return p.text }
 func (p *pattern) MatchString(s string) bool {
 	compiled, err := p.compiled()
 	if err != nil {
-		panic(abort{fmt.Errorf("cannot check the schema's pattern %q: %w", p.text, err)})
+		panic(abort{fmt.Errorf("cannot check the schema's pattern %.100q: %w", p.text, err)})
 	}
 	return compiled.MatchString(s)
 }
@@ -191,7 +219,7 @@ func (j *jsonSchema) encode(text []byte, _ string) ([]byte, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.steps = maxSteps + 2*len(text)
-	if err := j.root.Validate(plainJSON(tree, new(int))); err != nil {
+	if err := j.root.Validate(plainJSON(tree, func(map[string]any) {})); err != nil {
 		return nil, explain(err)
 	}
 	return appendJSON(nil, tree, false), nil

@@ -124,7 +124,11 @@ func (d *jsonDiff) compare(r, w term) (problems []Problem) {
 	case r.union == "oneOf" && w.union == "anyOf" && len(w.AnyOf) > 1:
 		return []Problem{{Reason: "the reader has oneOf where the writer has anyOf"}}
 	case w.union != "":
+		at := -1
 		for _, branch := range w.branches() {
+			if r.union != "" && d.nextMatch(r.branches(), branch, &at) {
+				continue
+			}
 			problems = merge(problems, d.coverAll([]term{r}, d.terms(branch))...)
 		}
 	case r.union != "":
@@ -137,6 +141,16 @@ func (d *jsonDiff) compare(r, w term) (problems []Problem) {
 		return k.found
 	}
 	return problems
+}
+
+// nextMatch searches from the last match on, so that long lists in the same order take linear time.
+func (d *jsonDiff) nextMatch(readers []*subschema, w *subschema, at *int) bool {
+	for range readers {
+		if *at = (*at + 1) % len(readers); len(d.accepts(readers[*at], w)) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *jsonDiff) someBranch(r, w term) []Problem {

@@ -21,8 +21,9 @@ const (
 )
 
 var (
-	errTooDeep  = fmt.Errorf("nested more than %d levels deep", MaxDepth)
-	errTooLarge = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
+	errTooDeep    = fmt.Errorf("nested more than %d levels deep", MaxDepth)
+	errReferences = fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB", MaxImports, maxTotalBytes>>20)
+	errTooLarge   = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
 )
 
 // Type is a schema language, spelled as the registry's API spells it.
@@ -151,7 +152,7 @@ func flatten(root Source) ([]Import, error) {
 			return err
 		}
 		if total += len(source.Text); total > maxTotalBytes || len(seen) > MaxImports {
-			return fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB", MaxImports, maxTotalBytes>>20)
+			return errReferences
 		}
 		for _, i := range source.Imports {
 			if seen[i.Name] {

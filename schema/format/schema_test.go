@@ -117,6 +117,14 @@ func TestDiamondsTakeLinearTime(t *testing.T) {
 	}
 }
 
+func TestLongUnionsCompare(t *testing.T) {
+	branches := `{"const":-1}`
+	for i := range 2000 {
+		branches += fmt.Sprintf(`,{"const":%d}`, i)
+	}
+	require.Empty(t, Incompatibilities(parse(t, JSON, `{"oneOf":[{"const":"new"},`+branches+`]}`), parse(t, JSON, `{"oneOf":[`+branches+`]}`)))
+}
+
 // FuzzParse checks that what parses has stable forms.
 func FuzzParse(f *testing.F) {
 	for _, s := range orderSchemas(f) {
