@@ -33,20 +33,20 @@ type schemaRegistry struct {
 }
 
 func listenSchemas(n *Node) (err error) {
-	settings := n.cfg.Broker.SchemaRegistry
-	if len(settings.Listeners) == 0 {
+	b := &n.cfg.Broker
+	if len(b.SchemaRegistry.Listeners) == 0 {
 		return nil
 	}
-	n.schemas.door, err = door.NewRegistry(door.Config{Broker: &n.cfg.Broker, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: n.status.Readiness}, n.authorizer)
+	n.schemas.door, err = door.NewRegistry(door.Config{Broker: b, Logins: n.sasl, Keys: n.keys, Audit: n.audit, Ready: n.status.Readiness}, n.authorizer)
 	if err != nil {
 		return &ExitError{Code: ExitConfig, Err: fmt.Errorf("schema.registry.listeners: %w", err)}
 	}
-	server := admin.New(admin.Config{Only: n.schemas.door, Logger: n.cfg.Logger, Sockets: n.descriptors.AdminSockets, Keys: n.keys.Of(settings.TLS)})
+	server := admin.New(admin.Config{Only: n.schemas.door, Logger: n.cfg.Logger, Sockets: n.descriptors.AdminSockets, Keys: n.keys.Of(b.SchemaRegistry.TLS)})
 	n.onClose("schema registry's listener", server.Close)
-	for _, address := range settings.Listeners {
+	for _, address := range b.SchemaRegistry.Listeners {
 		bound, err := server.Listen(address)
 		switch {
-		case settings.Optional && errors.Is(err, syscall.EADDRINUSE):
+		case b.SchemaRegistry.Optional && errors.Is(err, syscall.EADDRINUSE):
 			n.cfg.Logger.Warn("the schema registry does not listen, because its port is in use; the commands and the console still reach it",
 				"address", address, "remedy", "free the port, or set another in schema.registry.listeners")
 		case err != nil:
