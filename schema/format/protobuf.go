@@ -14,7 +14,6 @@ import (
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
@@ -24,14 +23,6 @@ const rootFile = "default"
 type protoSchema struct {
 	file  linker.Result
 	files linker.Files // with all direct and indirect imports
-}
-
-// Protobuf returns the descriptor of a Protobuf schema, and nil for other types.
-func (s *Schema) Protobuf() protoreflect.FileDescriptor {
-	if p, ok := s.language.(*protoSchema); ok {
-		return p.file
-	}
-	return nil
 }
 
 func parseProtobuf(text string, imports []Import) (language, string, error) {
