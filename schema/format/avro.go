@@ -28,7 +28,28 @@ func (s *Schema) Avro() *avro.Schema {
 	return nil
 }
 
-var avroNames = avro.WithLaxNames(avro.JavaNaming)
+// avroNames lets dashes pass. Java's library long accepted them in namespaces, so registries
+// hold such schemas. refuseDashes covers the other names.
+var avroNames = avro.WithLaxNames(func(name string) error { return avro.JavaNaming(strings.ReplaceAll(name, "-", "_")) })
+
+func refuseDashes(s *avro.Schema) error {
+	if !strings.Contains(s.String(), "-") {
+		return nil
+	}
+	for _, named := range linkAvro(s.Root()) {
+		_, short := splitName(named.Name, "")
+		names := append([]string{short}, named.Symbols...)
+		for _, f := range named.Fields {
+			names = append(names, f.Name)
+		}
+		for _, name := range names {
+			if err := avro.JavaNaming(name); err != nil {
+				return fmt.Errorf("invalid name %q in %s: %w", name, named.Name, err)
+			}
+		}
+	}
+	return nil
+}
 
 // nestedDefault matches a default that can hold a record.
 var nestedDefault = regexp.MustCompile(`"default":(\{|\[[^\]])`)
@@ -71,7 +92,7 @@ func parseAvro(text string, imports []Import) (language, string, error) {
 			return nil, "", err
 		}
 	}
-	parsed, err := parseAll(avroLayout{forParser: true}, func(*avro.Schema) error { return nil })
+	parsed, err := parseAll(avroLayout{forParser: true}, refuseDashes)
 	if err != nil {
 		return nil, "", err
 	}
@@ -286,16 +307,23 @@ func (l avroLayout) fields(o *object, namespace string) {
 	}
 }
 
+// avroParts has the key that each complex type needs.
+var avroParts = map[string]string{"array": "items", "map": "values", "record": "fields", "error": "fields", "enum": "symbols", "fixed": "size"}
+
 func (l avroLayout) field(v *object, namespace string) *object {
 	o := l.ordered(v, "name", "type", "doc", "default", "order", "aliases")
-	for _, key := range []string{"type", "items", "values"} { // the parser also takes a type's keys on the field itself
-		if inner, ok := o.values[key]; ok {
-			o.values[key] = l.schema(inner, namespace)
-		}
-	}
-	l.fields(o, namespace)
-	kind := o.values["type"]
+	kind := l.schema(o.values["type"], namespace)
+	o.values["type"] = kind
 	branches, _ := kind.([]any)
+	if name, _ := kind.(string); (l.forParser || l.hideDefaults) && o.values[avroParts[name]] != nil && avroParts[name] != "" {
+		// The parser would take the type's keys from the field itself, and Java's does not.
+		bare := newObject()
+		bare.set("type", name)
+		o.values["type"] = bare
+	}
+	if (l.forParser || l.hideDefaults) && o.values["default"] == "null" && len(branches) > 0 && branches[0] == "null" && !slices.Contains(branches, "string") {
+		o.values["default"] = nil // another common mistake that Confluent's registry accepts
+	}
 	if l.hideDefaults {
 		o.set(hiddenDefault, o.values["default"])
 	}

@@ -139,3 +139,18 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// Confluent's registry gives the same verdicts.
+func TestAvroMistakes(t *testing.T) {
+	parse := func(field string) error {
+		_, err := Parse(Source{Type: Avro, Text: `{"type":"record","name":"r","fields":[` + field + `]}`})
+		return err
+	}
+	require.ErrorContains(t, parse(`{"name":"f","type":"array","items":"string"}`), "items")
+	require.Error(t, parse(`{"name":"f","type":"record","fields":[]}`))
+	require.NoError(t, parse(`{"name":"f","type":["null","int"],"default":"null"}`))
+	require.NoError(t, parse(`{"name":"f","type":"int","default":null}`))
+	require.NoError(t, parse(`{"name":"f","type":{"type":"fixed","name":"x","namespace":"my-db.shop","size":1}}`))
+	require.ErrorContains(t, parse(`{"name":"a-b","type":"int"}`), `"a-b"`)
+	require.ErrorContains(t, parse(`{"name":"f","type":{"type":"enum","name":"e","symbols":["A-B"]}}`), `"A-B"`)
+}
