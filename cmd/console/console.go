@@ -12,6 +12,7 @@ import (
 	"strandline/cmd/console/overview"
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/records"
+	"strandline/cmd/console/schemas"
 	"strandline/cmd/console/tier"
 	"strandline/cmd/console/topics"
 	"strandline/cmd/console/txns"
@@ -33,6 +34,7 @@ func Pages() *door.Pages {
 	txns.Routes(mux)
 	tier.Routes(mux)
 	records.Routes(mux)
+	schemas.Routes(mux)
 	access.Routes(mux)
 	mux.HandleFunc("GET /", notFound)
 	return &door.Pages{Routes: withVisitor(mux), Login: login}

@@ -142,6 +142,7 @@ var table = map[string][]string{
 	"cmd/console": append([]string{
 		"broker/api", "broker/storage/recordbatch", "tiering/billing", "cmd/strandline/cluster", "cmd/strandline/consume", "cmd/strandline/group",
 		"cmd/strandline/produce", "cmd/strandline/tier", "cmd/strandline/topic", "cmd/strandline/txn", "cmd/strandline/acl", "cmd/strandline/quota", "cmd/strandline/user",
+		"schema/format", "schema/serde",
 	}, family...),
 	"cmd/console/page":  append([]string{"cmd/console/visit"}, family...),
 	"cmd/console/visit": family,

@@ -170,26 +170,32 @@ func inlineStores(t *testing.T) {
 	require.Nil(t, n.describe(ofBroker, "1")["listener.name.ssl.ssl.keystore.key"].Value)
 }
 
+// lockedStore writes a store that opens with hunter2 as the value of key. It returns the key of its location too.
+func lockedStore(t *testing.T, key string, own kit.Certificate) (location, store string) {
+	args := []string{"pkcs12", "-export"}
+	location = "ssl.keystore.location"
+	switch key {
+	case "ssl.truststore.password":
+		location = "ssl.truststore.location"
+	case "ssl.key.password":
+		args = []string{"pkcs8", "-topk8"}
+	}
+	store = filepath.Join(t.TempDir(), "store")
+	out, err := exec.Command(kit.Tool(t, "openssl"), append(args, "-in", own.File, "-passout", "pass:hunter2")...).Output()
+	require.NoError(t, err)
+	if key == "ssl.key.password" {
+		out = append(out, own.Certificate...)
+	}
+	require.NoError(t, os.WriteFile(store, out, 0o600))
+	return location, store
+}
+
 // storePassword takes the password from a config provider.
 func storePassword(key string) func(*testing.T) {
 	return func(t *testing.T) {
 		n, set := tlsSettings(t, key+"=${env:STORE_SECRET}", "config.providers=env",
 			"config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider")
-		args := []string{"pkcs12", "-export"}
-		location := "ssl.keystore.location"
-		switch key {
-		case "ssl.truststore.password":
-			location = "ssl.truststore.location"
-		case "ssl.key.password":
-			args = []string{"pkcs8", "-topk8"}
-		}
-		store := filepath.Join(t.TempDir(), "store")
-		out, err := exec.Command(kit.Tool(t, "openssl"), append(args, "-in", n.own.File, "-passout", "pass:hunter2")...).Output()
-		require.NoError(t, err)
-		if key == "ssl.key.password" {
-			out = append(out, n.own.Certificate...)
-		}
-		require.NoError(t, os.WriteFile(store, out, 0o600))
+		location, store := lockedStore(t, key, n.own)
 		set[location] = store
 		s := kit.New(t, t.TempDir(), set)
 		s.Env("STORE_SECRET=hunter3")

@@ -55,7 +55,6 @@ func TestTheCauseComesBeforeTheGraphs(t *testing.T) {
 	b.Open("/")
 	b.Reloading("#attention", "stranded")
 	require.True(t, eval[bool](b, above))
-	b.Shoot("cluster-cause")
 }
 
 func TestConfigsAreFilteredAndKeepTheirEdits(t *testing.T) {

@@ -115,7 +115,7 @@ func TestALoneBrokerByKeyboardUntilItStops(t *testing.T) {
 
 	b.Press(kb.Tab)
 	b.See(":focus-visible", "Skip to the content")
-	b.Press(strings.Repeat(kb.Tab, 6))
+	b.Press(strings.Repeat(kb.Tab, 7))
 	b.Navigating(func() { b.Press(kb.Enter) })
 	b.See("#tier-topics", "No topic is tiered")
 	b.Shoot("tier-empty")

@@ -28,6 +28,7 @@ func newCluster(t testing.TB, more map[string]string) *kit.Cluster {
 		"remote.store.url": "file://" + t.TempDir(), "log.remote.storage.compacted.enable": "true",
 		"log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "500", "remote.log.manager.task.interval.ms": "500",
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3",
+		"schema.registry.listeners": "http://127.0.0.1:0",
 	}
 	maps.Copy(set, more)
 	c := kit.NewCluster(t, 3, set)

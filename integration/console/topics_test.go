@@ -179,7 +179,7 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 	b.Shoot("topic-empty")
 
 	b.Follow(".tabs a", "Configs")
-	b.See(".configs tbody tr:nth-child(3)", "retention.ms", "topic")
+	b.See(".configs tbody tr:nth-child(4)", "retention.ms", "topic")
 	b.See(".configs", "default")
 	b.Shoot("topic-configs")
 	b.Fill(`[name="value.compression.type"]`, markup)
@@ -213,7 +213,7 @@ func TestCreateConfigureAndDeleteATopic(t *testing.T) {
 		require.Contains(t, describedTopic(c, name), "topic "+name)
 	}
 	b.Follow("a", "Back to the configs")
-	b.Reloading(".configs tbody tr:nth-child(3)", "retention.ms", "unlimited")
+	b.Reloading(`[id="row.retention.ms"]`, "retention.ms", "unlimited")
 	b.Fill(`[name="value.retention.ms"]`, "")
 	b.Follow("button", "Review changes")
 	b.See("form", "Retention gets shorter", "--delete-config retention.ms")

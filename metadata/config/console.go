@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"net/url"
+	"strings"
+)
 
 // Values of console.enable.
 const (
@@ -14,6 +17,8 @@ type Console struct {
 	Enable   string
 	ReadOnly bool
 	Hosts    []string
+	// Registry has the keys console.schema.registry.* that are set, without "console.".
+	Registry map[string]string
 }
 
 func consoleKeys() []Key {
@@ -23,6 +28,14 @@ func consoleKeys() []Key {
 		def("console.read.only", Bool, "false", nil, "Whether this node's console refuses every action, whatever the user's rights.").ours(),
 		def("console.hosts", List, "", nil,
 			"Further host names for the console, and for all paths of a loopback admin listener without credentials. IP addresses, localhost, the machine's name and the hosts of its listeners need no entry.").ours(),
+		def("console.schema.registry.url", List, "", nil, "Addresses of a schema registry that the console uses in place of the cluster's own.").ours(),
+		null("console.schema.registry.basic.auth.user.info", Password, nil, "USER:PASSWORD with which the console logs in to that registry.").ours(),
+		null("console.schema.registry.bearer.auth.token", Password, nil, "Bearer token for that registry, in place of a password.").ours(),
+		null("console.schema.registry.ssl.truststore.location", String, nil, "File with the CAs of that registry. Without it, the system's CAs are trusted.").ours(),
+		null("console.schema.registry.ssl.truststore.password", Password, nil, "Password of that trust store.").ours(),
+		null("console.schema.registry.ssl.keystore.location", String, nil, "File with the console's private key and certificates for that registry.").ours(),
+		null("console.schema.registry.ssl.keystore.password", Password, nil, "Password of that key store.").ours(),
+		null("console.schema.registry.ssl.key.password", Password, nil, "Password of the private key in that key store.").ours(),
 	}
 }
 
@@ -32,6 +45,29 @@ func console(b *Broker, v values) error {
 		if strings.ContainsAny(host, ":/* ") {
 			return keyErr("console.hosts", "console.hosts: %q is no host name; write it without a scheme, a port or a wildcard", host)
 		}
+	}
+	return consoleRegistry(&b.Console, v)
+}
+
+func consoleRegistry(c *Console, v values) error {
+	const key = "console.schema.registry.url"
+	for _, address := range v.list(key) {
+		// DescribeConfigs shows this key, and an error reaches the log.
+		if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+			return keyErr(key, "%s: want http://HOST:PORT or https://HOST:PORT; a login belongs in console.schema.registry.basic.auth.user.info", key)
+		}
+	}
+	for _, k := range consoleKeys() {
+		if !strings.HasPrefix(k.Name, "console.schema.registry.") || v[k.Name] == "" {
+			continue
+		}
+		if len(v.list(key)) == 0 {
+			return keyErr(k.Name, "%s needs %s", k.Name, key)
+		}
+		if c.Registry == nil {
+			c.Registry = map[string]string{}
+		}
+		c.Registry[strings.TrimPrefix(k.Name, "console.")] = v[k.Name]
 	}
 	return nil
 }

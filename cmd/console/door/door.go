@@ -61,6 +61,7 @@ type Door struct {
 	life     context.Context         // ends with Close
 	end      context.CancelFunc
 	sessions sessions
+	registry *visit.OtherRegistry
 	// Each holds a token for a request in progress.
 	requests, logins chan struct{}
 }
@@ -68,6 +69,7 @@ type Door struct {
 // New returns a door that says that the broker is starting, until Open.
 func New(cfg Config) *Door {
 	d := &Door{cfg: cfg, plan: planOf(cfg.Broker), requests: make(chan struct{}, requestsMax), logins: make(chan struct{}, loginsMax)}
+	d.registry = visit.NewOtherRegistry(cfg.Broker.Console.Registry)
 	d.life, d.end = context.WithCancel(context.Background())
 	return d
 }
@@ -136,6 +138,7 @@ func (d *Door) pass(w http.ResponseWriter, r *http.Request, c relay.Client, v vi
 	defer unblockWrites(ctx, w)()
 	cluster := *d.cluster.Load()
 	c.Remote, v.Bootstrap = remoteOf(r), cluster.Address(c.Listener)
+	v.OtherRegistry = d.registry
 	v.Dial = func(opening context.Context, address string) (net.Conn, error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()

@@ -7,8 +7,10 @@ import (
 	"net/url"
 	"reflect"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/dustin/go-humanize"
 
@@ -19,6 +21,7 @@ import (
 
 var funcs = template.FuncMap{
 	"shown":       func(v any) string { return output.Shown(fmt.Sprint(v)) },
+	"code":        func(line string) string { return Visible([]byte(line), "\t") },
 	"prose":       prose,
 	"heldUploads": HeldUploads,
 	"command":     command,
@@ -122,6 +125,20 @@ func timeElement(v any) template.HTML {
 		return "-"
 	}
 	return template.HTML(t.UTC().Format(`<time datetime="2006-01-02T15:04:05.000Z">2006-01-02 15:04:05 UTC</time>`))
+}
+
+// Visible replaces control, bidirectional and other invisible characters by their
+// escapes, apart from those in kept.
+func Visible(text []byte, kept string) string {
+	var out strings.Builder
+	for _, r := range string(text) {
+		if unicode.IsGraphic(r) || strings.ContainsRune(kept, r) {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return out.String()
 }
 
 // ParseTime reads what a browser's field for a date and a time sends, as UTC.

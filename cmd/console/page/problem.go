@@ -12,13 +12,26 @@ import (
 	"strandline/cmd/strandline/usage"
 )
 
+// StatusError is an error with a status that no Kafka error stands for.
+type StatusError struct {
+	Status int
+	Err    error
+}
+
+func (e *StatusError) Error() string { return e.Err.Error() }
+
+func (e *StatusError) Unwrap() error { return e.Err }
+
 // StatusOf returns the HTTP status of a page that an error has stopped.
 func StatusOf(err error) int {
 	kafka, _ := errors.AsType[*kerr.Error](err)
 	exit, _ := errors.AsType[*usage.ExitError](err)
+	own, _ := errors.AsType[*StatusError](err)
 	switch {
 	case err == nil:
 		return http.StatusOK
+	case own != nil:
+		return own.Status
 	case client.Denied(err):
 		return http.StatusForbidden
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.GroupIDNotFound), errors.Is(err, kerr.TransactionalIDNotFound):

@@ -1,7 +1,10 @@
 package records
 
 import (
+	"encoding/json"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"strandline/cmd/console/records/scan"
 	"strandline/cmd/console/visit"
@@ -10,20 +13,23 @@ import (
 )
 
 const (
-	inKey    = `(.key // "" | contains($text))`
-	inValue  = `(.value // "" | contains($text))`
+	inKey    = `(.key // "" | tostring | contains($text))`
+	inValue  = `(.value // "" | tostring | contains($text))`
 	inHeader = `any(.headers[]; .key + "=" + .value | contains($text))`
 )
 
 // conditions are the places of scan.Search in the language of jq.
 var conditions = map[string]string{
-	"key": inKey, "value": inValue, "header": inHeader, "exact": ".key == $text",
+	"key": inKey, "value": inValue, "header": inHeader, "exact": ".key != null and (.key | tostring) == $text",
 	"": inKey + " or " + inValue + " or " + inHeader,
 }
 
 // consumeCommand returns the command that prints a list's records.
-func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page) string {
-	args := "consume " + output.ShellWord(q.Topic)
+func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page, decoded bool) string {
+	args, command := "consume "+output.ShellWord(q.Topic), v.Command
+	if decoded {
+		args, command = args+" --decode", v.RegistryCommand
+	}
 	if q.Partition >= 0 {
 		args += fmt.Sprint(" --partition ", q.Partition)
 	}
@@ -32,9 +38,39 @@ func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page) string
 		args += " --isolation-level " + client.ReadCommitted
 	}
 	if q.Text == "" {
-		return v.Command(args)
+		return command(args)
 	}
-	return fmt.Sprintf("%s | jq -c --arg text %s 'select(%s)'", v.Command(args+" -o json"), output.ShellWord(q.Text), conditions[q.Place])
+	text, condition := q.Text, conditions[q.Place]
+	if q.Place == "field" || q.Place == "keyfield" {
+		c, _ := scan.ParseCondition(q.Text) // parseRequest has checked it
+		text, condition = c.Operand, fieldCondition(map[string]string{"field": ".value", "keyfield": ".key"}[q.Place], c)
+	}
+	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellWord(text), output.ShellWord("select("+condition+")"))
+}
+
+// fieldCondition is a scan.Condition in the language of jq. Unlike the console, it finds no
+// name that holds a dot, and it may round long numbers.
+func fieldCondition(part string, c scan.Condition) string {
+	values := part + " | fromjson? // ."
+	for name := range strings.SplitSeq(c.Path, ".") {
+		quoted, _ := json.Marshal(name) // a string cannot fail
+		values += " | [.] | flatten[] | objects | ." + string(quoted)
+	}
+	_, notNumber := strconv.ParseFloat(c.Operand, 64)
+	operator, test := strings.Replace(" "+c.Operator, " =", " ==", 1), ""
+	switch numeric := notNumber == nil && !c.Quoted; {
+	case c.Operator == "":
+		return "any(" + values + "; . != null)"
+	case c.Operator == "~":
+		test = "tostring | contains($text)"
+	case numeric && (c.Operator == "=" || c.Operator == "!="):
+		test = "(. == $text or . == ($text | tonumber)) ==" + map[string]string{"=": " true", "!=": " false"}[c.Operator]
+	case numeric:
+		test = "tonumber?" + operator + " ($text | tonumber)"
+	default:
+		test = "tostring" + operator + " $text"
+	}
+	return "any(" + values + " | [.] | flatten[]; " + test + ")"
 }
 
 // rangeFlags selects the page's records exactly in one partition. The command has no flag

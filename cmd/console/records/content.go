@@ -5,12 +5,11 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
+	"strandline/cmd/console/page"
 	"strandline/cmd/console/records/scan"
 )
 
@@ -89,7 +88,7 @@ func (c content) Line() string {
 		_ = json.Compact(&compact, c.Bytes) // it is valid
 		return content{scan.Field{Bytes: compact.Bytes(), Size: compact.Len()}, "text"}.Line()
 	default:
-		line = visible(wholeRunes(b), "")
+		line = page.Visible(wholeRunes(b), "")
 	}
 	if len(b) < c.Size {
 		line += "…"
@@ -105,23 +104,9 @@ func (c content) Block() string {
 	case "JSON":
 		var indented bytes.Buffer
 		_ = json.Indent(&indented, bytes.TrimSpace(c.Bytes), "", "  ") // it is valid
-		return visible(indented.Bytes(), "\n")
+		return page.Visible(indented.Bytes(), "\n")
 	}
-	return visible(c.Bytes, "\n\t")
-}
-
-// visible replaces control, bidirectional and other invisible characters by their
-// escapes, apart from those in kept.
-func visible(text []byte, kept string) string {
-	var out strings.Builder
-	for _, r := range string(text) {
-		if unicode.IsGraphic(r) || strings.ContainsRune(kept, r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return out.String()
+	return page.Visible(c.Bytes, "\n\t")
 }
 
 // instant formats a record's timestamp.

@@ -1,5 +1,5 @@
-// Package records is the console's pages that browse, search, follow and write the
-// records of a topic.
+// Package records is the console's pages that browse, search, follow, export and write
+// the records of a topic.
 //
 // The server keeps nothing between requests: each link carries its position. A search
 // reads for about a second, and answers with a page that links to its continuation.

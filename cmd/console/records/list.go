@@ -2,6 +2,7 @@ package records
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -66,13 +67,24 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 		page.Fail(w, r, page.Topics, err)
 		return
 	}
-	t, p, err := read(r, q, q.scan())
+	query, d := q.scan(), newDecoder(r)
+	query.Filter, query.Keep.Decode = q.filter(d.decode), d.decode
+	t, p, err := read(r, q, query)
 	if err != nil {
 		page.Fail(w, r, page.Topics, err)
 		return
 	}
 	l := newList(q, t, p)
-	l.ReadOnly, l.Command = visit.Of(r).ReadOnly, consumeCommand(visit.Of(r), q, t, p)
+	l.ReadOnly, l.Command = visit.Of(r).ReadOnly, consumeCommand(visit.Of(r), q, t, p, d.decoded)
+	missed := d.Missed()
+	if missed == nil && q.missed {
+		missed = errors.New("some earlier records were not decoded, so the search may have missed them; search again")
+	}
+	if missed != nil {
+		if l.Problems = append(l.Problems, missed); l.Continuation != "" && q.Text != "" {
+			l.Continuation += "&missed"
+		}
+	}
 	view := page.View{Title: "Records of " + output.Shown(q.Topic), Section: page.Topics, Data: l}
 	if len(p.Failed) > 0 && client.Denied(p.Failed[0].Err) {
 		view.Status = http.StatusForbidden

@@ -2,7 +2,6 @@ package records
 
 import (
 	"fmt"
-	"mime"
 	"net/http"
 
 	"strandline/cmd/console/page"
@@ -19,44 +18,59 @@ const shownBytesMax = 2 << 20
 // single is the data of record.html.
 type single struct {
 	scan.Record
-	Topic   string
-	Log     scan.Log
-	Missing bool // the offset holds no record
-	Command string
+	Topic, TopicID string
+	ReadOnly       bool
+	Log            scan.Log
+	Missing        bool // the offset holds no record
+	Command        string
+}
+
+// readSingle reads the record that the query names.
+func readSingle(r *http.Request, keep scan.Keep) (s single, err error) {
+	q, err := parseRequest(r.URL.Query())
+	if err != nil {
+		return s, err
+	}
+	if q.Partition < 0 || q.From != "offset" {
+		return s, usage.Errorf("the link of a record needs a partition and an offset")
+	}
+	offset := q.position.N
+	t, p, err := read(r, q, scan.Query{Count: 1, Ceiling: offset + 1, Floor: scan.Cursor{offset}, Keep: keep})
+	switch {
+	case err != nil:
+		return s, err
+	case len(p.Failed) > 0:
+		return s, problemsOf(p.Failed)[0]
+	case q.recreated(t):
+		return s, usage.Errorf("topic %s was deleted and created again, so the offset now means another record", q.Topic)
+	}
+	s = single{Record: scan.Record{Partition: q.Partition, Offset: offset}, Topic: q.Topic, TopicID: t.ID, Log: t.Logs[0], Missing: len(p.Records) == 0}
+	if s.ReadOnly = visit.Of(r).ReadOnly; !s.Missing {
+		s.Record = p.Records[0]
+	}
+	return s, nil
 }
 
 func serveRecord(w http.ResponseWriter, r *http.Request) {
-	q, err := parseRequest(r.URL.Query())
-	if err == nil && (q.Partition < 0 || q.From != "offset") {
-		err = usage.Errorf("the link of a record needs a partition and an offset")
-	}
-	if err != nil {
-		page.Fail(w, r, page.Topics, err)
-		return
-	}
-	offset, download := q.position.N, r.URL.Query().Has("download")
-	query := scan.Query{Count: 1, Ceiling: offset + 1, Floor: scan.Cursor{offset}, Keep: scan.Keep{Bytes: shownBytesMax, Headers: 1000}}
+	d, download := newDecoder(r), r.URL.Query().Has("download")
+	keep := scan.Keep{Bytes: shownBytesMax, Headers: whole.Headers, Decode: d.decode}
 	if download {
-		query.Keep = scan.Keep{Bytes: 1<<31 - 1}
+		keep = whole
 	}
-	t, p, err := read(r, q, query)
-	if err == nil && len(p.Failed) > 0 {
-		err = problemsOf(p.Failed)[0]
-	}
+	s, err := readSingle(r, keep)
 	if err != nil {
 		page.Fail(w, r, page.Topics, err)
 		return
 	}
-	s := single{Record: scan.Record{Partition: q.Partition, Offset: offset}, Topic: q.Topic, Log: t.Logs[0], Missing: len(p.Records) == 0}
-	view := page.View{Title: fmt.Sprintf("Offset %d of %s", offset, output.Shown(q.Topic)), Section: page.Topics, Status: http.StatusNotFound, Data: &s}
+	view := page.View{Title: fmt.Sprintf("Offset %d of %s", s.Offset, output.Shown(s.Topic)), Section: page.Topics, Status: http.StatusNotFound, Data: &s}
 	if !s.Missing {
-		s.Record, view.Status = p.Records[0], http.StatusOK
-		s.Command = visit.Of(r).Command(fmt.Sprintf("consume %s --partition %d --offset %d --count 1 -o json", output.ShellWord(q.Topic), q.Partition, offset))
+		args := fmt.Sprintf("consume %s --partition %d --offset %d --count 1 -o json", output.ShellWord(s.Topic), s.Partition, s.Offset)
+		if s.Command, view.Status = visit.Of(r).Command(args), http.StatusOK; d.decoded {
+			s.Command = visit.Of(r).RegistryCommand(args + " --decode")
+		}
 	}
 	if download && !s.Missing && s.Err == nil {
-		w.Header().Set("Content-Type", "application/octet-stream")
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": fmt.Sprintf("%s-%d-%d.bin", q.Topic, q.Partition, offset)}))
+		attach(w, "application/octet-stream", fmt.Sprintf("%s-%d-%d.bin", s.Topic, s.Partition, s.Offset))
 		_, _ = w.Write(s.Value.Bytes)
 		return
 	}

@@ -35,6 +35,7 @@ type request struct {
 	id string
 	// A search that continues has come this far.
 	bytes, passed, found int64
+	missed               bool // an earlier part of it could not decode some records
 
 	form url.Values // the keys that every link keeps
 }
@@ -64,7 +65,7 @@ func parseRequest(query url.Values) (q request, err error) {
 		Committed: query.Get("committed") != "", Follow: query.Get("follow") != "",
 		before: cursor("before"), after: cursor("after"), since: cursor("since"), id: query.Get("id"),
 		bytes: number("bytes", 0, 1<<60), passed: number("passed", 0, 1<<62), found: number("found", 0, pageRecords-1),
-		form: url.Values{},
+		missed: query.Has("missed"), form: url.Values{},
 	}
 	for _, key := range []string{"topic", "partition", "from", "offset", "time", "q", "in", "limit", "committed"} {
 		if query.Get(key) != "" {
@@ -92,14 +93,26 @@ func parseRequest(query url.Values) (q request, err error) {
 	default:
 		err = usage.Errorf("from %s: want end, start, offset or time", q.From)
 	}
-	switch {
-	case q.Topic == "":
+	if _, bad := scan.Search(q.Place, cmp.Or(q.Text, "any"), nil); bad != nil {
+		err = usage.Errorf("%w", bad)
+	}
+	if q.Topic == "" {
 		err = usage.Errorf("the link names no topic")
-	case scan.Search(q.Place, "") == nil:
-		err = usage.Errorf("in %s: want key, exact, value or header", q.Place)
 	}
 	return q, err
 }
+
+// filter returns nil unless the request is a search.
+func (q request) filter(decode scan.Decoder) scan.Filter {
+	if q.Text == "" {
+		return nil
+	}
+	filter, _ := scan.Search(q.Place, q.Text, decode) // parseRequest has checked it
+	return filter
+}
+
+// Export returns the link that downloads all that the list would show.
+func (q request) Export() string { return exportPath + "?" + q.form.Encode() }
 
 // recreated reports whether the link was made for an earlier topic of this name.
 func (q request) recreated(t *scan.Topic) bool { return q.id != "" && q.id != t.ID }
@@ -114,7 +127,7 @@ func (q request) isolation() string {
 // NewestFirst reports the order of the rows. It is the same on all pages of a list.
 func (q request) NewestFirst() bool { return q.From == "end" }
 
-// scan returns the query for the page, apart from a first page's cursor.
+// scan returns the query for the page, apart from its filter and a first page's cursor.
 func (q request) scan() scan.Query {
 	s := scan.Query{
 		From: q.before, Backward: q.before != nil || q.after == nil && q.NewestFirst(), Floor: q.since,
@@ -122,9 +135,6 @@ func (q request) scan() scan.Query {
 	}
 	if !s.Backward {
 		s.From = q.after
-	}
-	if q.Text != "" {
-		s.Filter = scan.Search(q.Place, q.Text)
 	}
 	switch {
 	case q.Follow, q.Text != "" && q.bytes > 0:

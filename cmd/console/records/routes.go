@@ -23,7 +23,10 @@ var views = page.NewViews(files, template.FuncMap{
 func Routes(mux *http.ServeMux) {
 	views.Mount(mux)
 	mux.HandleFunc("GET "+listPath, serveList)
+	mux.HandleFunc("GET "+exportPath, serveExport)
 	mux.HandleFunc("GET /console/record", serveRecord)
+	mux.HandleFunc("GET "+copyPath, serveCopy)
+	mux.HandleFunc("POST "+copyPath, serveCopy)
 	mux.HandleFunc("GET "+writePath, serveWrite)
 	mux.HandleFunc("POST "+writePath, serveWrite)
 	mux.HandleFunc("POST "+writePath+"/command", serveWrite) // a POST keeps the record out of URLs

@@ -22,6 +22,8 @@ type Visit struct {
 
 	Bootstrap string        // this broker's address for the person's clients
 	Dial      client.Dialer // connects to a broker as the person, until the request ends
+
+	OtherRegistry *OtherRegistry // nil: the console uses the cluster's own
 }
 
 type key struct{}

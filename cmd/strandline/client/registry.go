@@ -68,6 +68,11 @@ func (c *Flags) RegistryAt(urls, file string) (*sr.Client, error) {
 	return c.otherRegistry(urls, settings)
 }
 
+// RegistryWith returns a client of the registry that the settings name in schema.registry.url.
+func RegistryWith(settings map[string]string, timeout time.Duration) (*sr.Client, error) {
+	return (&Flags{Timeout: timeout}).otherRegistry(settings[registryPrefix+"url"], settings)
+}
+
 func (c *Flags) otherRegistry(urls string, settings map[string]string) (*sr.Client, error) {
 	var list []string
 	var user *url.Userinfo

@@ -2,8 +2,10 @@ package consume
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"unicode"
@@ -117,4 +119,25 @@ func (f *consumeFlags) finishDecoding(ctx context.Context, err error) error {
 		return errors.New("some records are not decoded, because their schemas could not be fetched")
 	}
 	return err
+}
+
+// Decoded is a key or value with a schema id: its JSON, or else the reason why it has none.
+type Decoded struct {
+	SchemaID int
+	JSON     []byte
+	Reason   string
+}
+
+// WriteJSON writes a record as a line of --decode -o json. A nil key or value keeps the bytes.
+func WriteJSON(w io.Writer, r kgo.Record, key, value *Decoded) error {
+	apply := func(d *Decoded, data *[]byte) part {
+		if d == nil {
+			return part{}
+		}
+		if d.JSON != nil {
+			*data = d.JSON
+		}
+		return part{&d.SchemaID, d.JSON != nil, d.Reason}
+	}
+	return json.NewEncoder(w).Encode(newJSONRecord(shownRecord{&r, apply(key, &r.Key), apply(value, &r.Value)}))
 }

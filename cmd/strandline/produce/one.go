@@ -21,6 +21,8 @@ type Single struct {
 	Partition  int32    // -1: choose by key
 	Key, Value []byte   // nil is null
 	Headers    []string // KEY=VALUE
+
+	RawHeaders []kgo.RecordHeader // follow Headers; Arguments cannot express them
 }
 
 // Write stores the record as the command does, and returns it with its partition and offset.
@@ -47,7 +49,7 @@ func (s Single) Write(ctx context.Context, c *client.Flags) (*kgo.Record, error)
 	late := client.KafkaErrorf(kerr.RequestTimedOut, "no acknowledgement came within %s, so the record may or may not be stored; see `strandline cluster status`", c.Timeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, late)
 	defer cancel()
-	r := &kgo.Record{Topic: s.Topic, Partition: s.Partition, Key: s.Key, Value: s.Value, Headers: p.headers}
+	r := &kgo.Record{Topic: s.Topic, Partition: s.Partition, Key: s.Key, Value: s.Value, Headers: append(p.headers, s.RawHeaders...)}
 	// ProduceSync would outlast ctx while a request is in flight.
 	answer := make(chan error, 1)
 	conn.Produce(ctx, r, func(_ *kgo.Record, err error) { answer <- err })

@@ -2,6 +2,8 @@ package scan
 
 import (
 	"bytes"
+	"encoding/json"
+	"fmt"
 
 	"strandline/broker/storage/recordbatch"
 )
@@ -10,12 +12,24 @@ import (
 type Field struct {
 	Bytes []byte // nil for null
 	Size  int    // of the whole field
+
+	Decoded *Decoded // nil unless a key or value starts with a schema id
 }
+
+// Decoded is a key or a value read by its schema.
+type Decoded struct {
+	SchemaID int
+	JSON     Field
+	Err      error // why there is no JSON
+}
+
+// Decoder decodes a whole key or value. It returns nil for one without a schema id.
+type Decoder func([]byte) *Decoded
 
 func (f Field) Cut() bool { return len(f.Bytes) < f.Size }
 
 func fieldOf(b []byte, bytesMax int) Field {
-	return Field{bytes.Clone(b[:min(len(b), bytesMax)]), len(b)}
+	return Field{Bytes: bytes.Clone(b[:min(len(b), bytesMax)]), Size: len(b)}
 }
 
 type Header struct{ Name, Value Field }
@@ -39,12 +53,23 @@ type Record struct {
 type Keep struct {
 	Bytes   int // of the key, of the value, and of all headers together
 	Headers int
+	Decode  Decoder // optional
+}
+
+func (k Keep) keyOrValue(b []byte) Field {
+	f := fieldOf(b, k.Bytes)
+	if k.Decode != nil {
+		if f.Decoded = k.Decode(b); f.Decoded != nil {
+			f.Decoded.JSON = fieldOf(f.Decoded.JSON.Bytes, k.Bytes)
+		}
+	}
+	return f
 }
 
 func (k Keep) copyOf(v recordbatch.View) Record {
 	r := Record{
 		Offset: int64(v.Offset), Last: int64(v.Offset), Timestamp: v.Timestamp,
-		Key: fieldOf(v.Key, k.Bytes), Value: fieldOf(v.Value, k.Bytes), HeaderCount: v.HeaderCount,
+		Key: k.keyOrValue(v.Key), Value: k.keyOrValue(v.Value), HeaderCount: v.HeaderCount,
 	}
 	room := k.Bytes
 	for name, value := range v.Headers() {
@@ -63,24 +88,56 @@ func (k Keep) copyOf(v recordbatch.View) Record {
 type Filter func(recordbatch.View) bool
 
 // Search returns the filter for a text in a place: "key", "value", "header", "exact" for
-// the whole key, or "" for anywhere. It returns nil for another place. NAME=TEXT also
-// finds the text in the value of the header with that name.
-func Search(place, text string) Filter {
+// the whole key, or "" for anywhere. NAME=TEXT also finds the text in the value of the header
+// with that name. For "field" and "keyfield", the text is a Condition on the value or the key.
+//
+// A key or value that decodes is searched as its JSON, and also as its bytes.
+func Search(place, text string, decode Decoder) (Filter, error) {
 	needle := []byte(text)
 	wantedName, wantedValue, paired := bytes.Cut(needle, []byte("="))
-	key := func(v recordbatch.View) bool { return bytes.Contains(v.Key, needle) }
-	value := func(v recordbatch.View) bool { return bytes.Contains(v.Value, needle) }
+	either := func(b []byte, fits func([]byte) bool) bool {
+		if fits(b) {
+			return true
+		}
+		d := decode(b)
+		return d != nil && d.Err == nil && fits(d.JSON.Bytes)
+	}
+	contains := func(b []byte) bool { return bytes.Contains(b, needle) }
+	key := func(v recordbatch.View) bool { return either(v.Key, contains) }
+	value := func(v recordbatch.View) bool { return either(v.Value, contains) }
 	header := func(v recordbatch.View) bool {
 		for name, value := range v.Headers() {
-			if bytes.Contains(name, needle) || bytes.Contains(value, needle) || paired && bytes.Equal(name, wantedName) && bytes.Contains(value, wantedValue) {
+			if contains(name) || contains(value) || paired && bytes.Equal(name, wantedName) && bytes.Contains(value, wantedValue) {
 				return true
 			}
 		}
 		return false
 	}
-	return map[string]Filter{
-		"key": key, "value": value, "header": header,
-		"exact": func(v recordbatch.View) bool { return bytes.Equal(v.Key, needle) },
-		"":      func(v recordbatch.View) bool { return key(v) || value(v) || header(v) },
-	}[place]
+	condition, invalid := ParseCondition(text)
+	switch place {
+	case "":
+		return func(v recordbatch.View) bool { return header(v) || key(v) || value(v) }, nil
+	case "key":
+		return key, nil
+	case "value":
+		return value, nil
+	case "header":
+		return header, nil
+	case "exact":
+		return func(v recordbatch.View) bool { return isKey(v.Key, text, decode) }, nil
+	case "field":
+		return func(v recordbatch.View) bool { return either(v.Value, condition.Holds) }, invalid
+	case "keyfield":
+		return func(v recordbatch.View) bool { return either(v.Key, condition.Holds) }, invalid
+	}
+	return nil, fmt.Errorf("in %s: want key, exact, value, header, field or keyfield", place)
+}
+
+// isKey also finds a key that decodes to a string by that string, without its quotes.
+func isKey(key []byte, text string, decode Decoder) bool {
+	if string(key) == text {
+		return true
+	}
+	d, unquoted := decode(key), ""
+	return d != nil && d.Err == nil && (string(d.JSON.Bytes) == text || json.Unmarshal(d.JSON.Bytes, &unquoted) == nil && unquoted == text)
 }

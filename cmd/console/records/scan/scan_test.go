@@ -108,7 +108,7 @@ func TestPagesShowEachRecordOnce(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		q := Query{Backward: seed%2 == 0, Count: 1 + random.IntN(30), Bytes: []int64{1, 300 << 10, 1 << 40}[seed%3]}
 		if seed%5 < 2 {
-			q.Filter = Search("exact", "a")
+			q.Filter = search(t, "exact", "a")
 		}
 		logs, want, got := make([]fakeLog, 1+random.IntN(4)), map[int32][]int64{}, map[int32][]int64{}
 		for p := range logs {
@@ -183,7 +183,7 @@ func TestDecompressionIsBoundedAndCounted(t *testing.T) {
 	require.Equal(t, OutOfBytes, p.Ending)
 	require.Equal(t, Cursor{5}, p.To)
 	require.Equal(t, Record{Last: 1, Err: errTooLarge}, p.Records[0])
-	require.Equal(t, Field{make([]byte, 8), 1 << 20}, p.Records[1].Value)
+	require.Equal(t, Field{Bytes: make([]byte, 8), Size: 1 << 20}, p.Records[1].Value)
 }
 
 func TestScanEndsWithItsTimeOrItsContext(t *testing.T) {
@@ -199,7 +199,7 @@ func TestScanEndsWithItsTimeOrItsContext(t *testing.T) {
 			time.Sleep(400 * time.Millisecond)
 			return fetch(ctx, parts)
 		}
-		q := Query{Count: 50, Filter: Search("", "absent"), Bytes: 1 << 30, Time: time.Second}
+		q := Query{Count: 50, Filter: search(t, "", "absent"), Bytes: 1 << 30, Time: time.Second}
 		p, _ := topic.Scan(t.Context(), q)
 		require.Equal(t, OutOfTime, p.Ending)
 		require.Equal(t, Cursor{3}, p.To, "the last Fetch is not wasted")
@@ -236,14 +236,21 @@ func TestSearchAndKeep(t *testing.T) {
 	b := recordbatch.NewBuilder(recordbatch.Options{})
 	b.Add(1, []byte("user-7"), []byte("paid"), recordbatch.Header{Key: "null"}, recordbatch.Header{Key: "trace", Value: []byte("abc")})
 	topic := topicOf(fakeLog{batches: []recordbatch.Batch{b.Build()}})
-	for search, want := range map[string]bool{
+	for query, want := range map[string]bool{
 		"key user": true, "key paid": false, "exact user": false, "exact user-7": true, "value ai": true, "value abc": false,
 		"header tra": true, "header trace=b": true, "header null=b": false, "header user": false, " abc": true, " PAID": false,
 	} {
-		place, text, _ := bytes.Cut([]byte(search), []byte(" "))
-		p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: Search(string(place), string(text))})
-		require.Equal(t, want, len(p.Records) == 1, search)
+		place, text, _ := bytes.Cut([]byte(query), []byte(" "))
+		p, _ := topic.Scan(t.Context(), Query{Count: 1, Filter: search(t, string(place), string(text))})
+		require.Equal(t, want, len(p.Records) == 1, query)
 	}
 	p, _ := topic.Scan(t.Context(), Query{Count: 1, Keep: Keep{Bytes: 10, Headers: 5}})
-	require.Equal(t, []Header{{Name: Field{[]byte("null"), 4}}, {Field{[]byte("trace"), 5}, Field{[]byte("a"), 3}}}, p.Records[0].Headers)
+	require.Equal(t, []Header{{Name: Field{Bytes: []byte("null"), Size: 4}}, {Field{Bytes: []byte("trace"), Size: 5}, Field{Bytes: []byte("a"), Size: 3}}}, p.Records[0].Headers)
+}
+
+// search returns a filter for records without schemas.
+func search(t *testing.T, place, text string) Filter {
+	filter, err := Search(place, text, func([]byte) *Decoded { return nil })
+	require.NoError(t, err)
+	return filter
 }

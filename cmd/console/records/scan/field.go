@@ -1,0 +1,100 @@
+package scan
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"math/big"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Condition tests one field of a JSON document.
+type Condition struct {
+	Path     string // names joined by dots
+	Operator string // =, !=, <, <=, >, >= or ~; empty if the field only has to exist
+	Operand  string
+	Quoted   bool // the operand is a string, whatever it looks like
+}
+
+var conditionSyntax = regexp.MustCompile(`^(?s)\s*(?:\$?\.)?([^=!<>~]*[^=!<>~\s])\s*(?:(==?|!=|<=?|>=?|~)\s*(.*?)\s*)?$`)
+
+// ParseCondition reads PATH, or PATH OPERATOR OPERAND. The operand may be a JSON string.
+func ParseCondition(text string) (Condition, error) {
+	m := conditionSyntax.FindStringSubmatch(text)
+	if m == nil {
+		return Condition{}, errors.New("want a field and a value, as in customer.country=DE or total>100")
+	}
+	c := Condition{Path: m[1], Operator: strings.Replace(m[2], "==", "=", 1), Operand: m[3]}
+	c.Quoted = strings.HasPrefix(c.Operand, `"`) && json.Unmarshal([]byte(m[3]), &c.Operand) == nil
+	return c, nil
+}
+
+// Holds reports whether a document has the field with a fitting value. Any element of an
+// array may supply it. Bytes that are not JSON have no fields.
+func (c Condition) Holds(document []byte) bool {
+	document = bytes.TrimPrefix(document, []byte("\ufeff"))
+	decoder := json.NewDecoder(bytes.NewReader(document))
+	decoder.UseNumber()
+	var root any
+	return decoder.Decode(&root) == nil && c.holdsAt(root, c.Path)
+}
+
+func (c Condition) holdsAt(node any, path string) bool {
+	if path == "" && c.Operator == "" {
+		return node != nil
+	}
+	switch node := node.(type) {
+	case []any:
+		return slices.ContainsFunc(node, func(element any) bool { return c.holdsAt(element, path) })
+	case map[string]any:
+		for name, member := range node { // a name may hold dots itself
+			if rest, ok := strings.CutPrefix(path, name); path != "" && ok && (rest == "" || rest[0] == '.') && c.holdsAt(member, strings.TrimPrefix(rest, ".")) {
+				return true
+			}
+		}
+		return path == "" && c.Operator == "!="
+	}
+	return path == "" && c.fits(node)
+}
+
+// fits compares a string, a number, a boolean or null. A string of digits is ordered as a
+// number, because Protobuf's JSON quotes 64-bit integers.
+func (c Condition) fits(value any) bool {
+	text, isString := value.(string)
+	if !isString {
+		literal, _ := json.Marshal(value) // it has just been decoded
+		text = string(literal)
+	}
+	order, alike := strings.Compare(text, c.Operand), isString || !c.Quoted
+	ordered := isString
+	if equality := c.Operator == "=" || c.Operator == "!="; !c.Quoted && !(isString && equality) {
+		if operand := numberOf(c.Operand); operand != nil {
+			n := numberOf(text)
+			if ordered = n != nil; ordered {
+				order = n.Cmp(operand)
+			}
+		}
+	}
+	switch c.Operator {
+	case "~":
+		return strings.Contains(text, c.Operand)
+	case "=":
+		return alike && order == 0
+	case "!=":
+		return !alike || order != 0
+	}
+	return ordered && (order < 0 && c.Operator[0] == '<' || order > 0 && c.Operator[0] == '>' || order == 0 && len(c.Operator) == 2)
+}
+
+var numberSyntax = regexp.MustCompile(`^-?\d{1,100}(\.\d{1,100})?([eE][-+]?\d{1,3})?$`)
+
+// numberOf returns the exact value of a number of a bounded size, or nil.
+func numberOf(text string) *big.Rat {
+	if !numberSyntax.MatchString(text) {
+		return nil
+	}
+	n, _ := new(big.Rat).SetString(text)
+	return n
+}

@@ -1,0 +1,33 @@
+package scan
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestConditions(t *testing.T) {
+	const document = `{"id":9007199254740993,"total":19.90,"zip":"01067","big":"120","paid":true,"note":null,"at":"2026-01-31T08:00:00Z",
+		"customer":{"name":"Zo\u00eb = Z","tags":["new","eu"]},"items":[{"sku":"tea","count":2},{"sku":"cup","count":10}],"a.b":{"c":1}}`
+	for want, conditions := range map[bool][]string{
+		true: {
+			"id=9007199254740993", "total=19.9", "total >= 19.9", "total<100", "zip=01067", `zip="01067"`, "big>99", "paid=true", "note=null", "note!=x",
+			"at>2026-01-30", "customer.name=Zoë = Z", "customer.name~oë", ".customer.tags==eu", "items.sku=cup", "items.count>9", "a.b.c=1", "customer", "$.items",
+		},
+		false: {
+			"id=9007199254740992", "total>19.9", `total="19.90"`, "zip=1067", "big<99", "paid>0", "note", "note<5", "at>5", "name=Zoë = Z", "customer=x",
+			"customer.name.x", "customer.na", "items.sku=te", "missing!=1", "paid!=true", "total=1e999999999",
+		},
+	} {
+		for _, text := range conditions {
+			c, err := ParseCondition(text)
+			require.NoError(t, err, text)
+			require.Equal(t, want, c.Holds([]byte(document)), text)
+			require.False(t, c.Holds([]byte("id=1, not JSON")), text)
+		}
+	}
+	for _, text := range []string{"", " ", "=1", "a!1"} {
+		_, err := ParseCondition(text)
+		require.Error(t, err, text)
+	}
+}
