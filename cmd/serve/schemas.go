@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
@@ -65,7 +66,7 @@ func startSchemas(n *Node) error {
 		NewTopic: func(img *image.Image, tiered bool) request.NewTopic { return api.SchemasTopicFor(img, b, tiered) },
 		Mesh:     n.mesh, Endpoint: n.brokerEndpoint, Replica: n.replicas.Get, Now: n.cfg.Now,
 		HasStore: func(ctx context.Context) (has bool, err error) {
-			if has = b.Store.URL != "" && !n.location.TierIsOff(); has && n.ownership.MayWrite() != nil {
+			if has = n.backup.Wanted(); has && n.ownership.MayWrite() != nil {
 				_, err = n.ownership.Check(ctx)
 			}
 			return has, err
@@ -78,6 +79,16 @@ func startSchemas(n *Node) error {
 			return n.backup.Advance(ctx, []backup.Item{{Partition: tp}})[0].Why
 		},
 	})
+	if b.Static["remote.store.url"] != "" {
+		ctx, cancel := context.WithCancel(context.Background())
+		var tiering sync.WaitGroup
+		tiering.Go(func() { n.schemas.log.TierTopic(ctx) })
+		n.onClose("schema registry's tier", func(context.Context) error {
+			cancel()
+			tiering.Wait()
+			return nil
+		})
+	}
 	routes := rest.New(n.schemas.log, n.audit, n.registry)
 	n.schemas.api.Store(routes)
 	if d := n.schemas.door; d != nil {

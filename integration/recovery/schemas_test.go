@@ -72,3 +72,22 @@ func TestSchemasOutliveTwoLossesAndNoIDReturns(t *testing.T) {
 }
 
 func copyStore(t *testing.T, from, to string) { require.NoError(t, os.CopyFS(to, os.DirFS(from))) }
+
+func TestSchemasFromBeforeTheStoreReachIt(t *testing.T) {
+	t.Parallel()
+	const key = "remote.store.url"
+	_, set := folderStore(t)
+	set["schema.registry.listeners"] = "http://127.0.0.1:0"
+	s := startSite(t, 1, map[string]string{key: "-", "schema.registry.listeners": "http://127.0.0.1:0"})
+	id := s.register("a")
+	require.Empty(t, s.tier("_strandline_schemas").Partitions)
+	s.Node(1).Set(key, set[key])
+	s.Node(1).Restart(false)
+	kit.Eventually(t, kit.ClusterPatience, "the topic is tiered", func() bool { return len(s.tier("_strandline_schemas").Partitions) > 0 })
+	s.flush("_strandline_schemas")
+	s.Node(1).Stop()
+
+	s = startSite(t, 1, set)
+	s.recover("--execute")
+	require.Contains(t, s.run("schema", "get", "--id", fmt.Sprint(id)), `"doc"`)
+}

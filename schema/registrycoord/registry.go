@@ -122,7 +122,7 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 			return err
 		}
 		if !at.Tiered {
-			r.tierTopic(ctx)
+			r.tryToTier(ctx)
 		}
 		v := r.askToChange(ctx, changeRequest{at, c})
 		switch out = v.Outcome; {
@@ -219,8 +219,23 @@ func (r *Registry) createTopic(ctx context.Context) error {
 	return errors.New(cluster.SchemasTopic + " is being created")
 }
 
-// tierTopic switches the tier on if the cluster has got a store. After a failure, the next change tries again.
-func (r *Registry) tierTopic(ctx context.Context) {
+// TierTopic returns once the topic is tiered or absent. It is for the start of a broker with
+// a store: the topic may be older than that setting, and no further change may come.
+func (r *Registry) TierTopic(ctx context.Context) {
+	for pause := retryMax; ctx.Err() == nil; pause = min(2*pause, time.Minute) {
+		if t, exists := r.cfg.Metadata.Image().Topic(cluster.SchemasTopic); !exists || t.Tiered || !t.Internal {
+			return
+		}
+		r.tryToTier(ctx)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// tryToTier switches the tier on if the cluster has got a store. After a failure, the next change tries again.
+func (r *Registry) tryToTier(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, patience/5)
 	defer cancel()
 	if has, err := r.cfg.HasStore(ctx); has && err == nil {

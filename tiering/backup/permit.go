@@ -18,8 +18,8 @@ type Guard interface {
 	Ahead() error
 }
 
-// wanted reports whether the cluster uses its store. If not, only a flush writes there.
-func (k *Keeper) wanted() bool {
+// Wanted reports whether the cluster uses its store. If not, only a flush writes there.
+func (k *Keeper) Wanted() bool {
 	return k.cfg.Gate.InUse() || k.cfg.Broker.Static["remote.store.url"] != "" && !k.cfg.Gate.TierIsOff()
 }
 

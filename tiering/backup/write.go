@@ -135,7 +135,7 @@ func (k *Keeper) read(id Series, s *series) (content, error) {
 
 // saveAll brings the series that this broker writes up to date.
 func (k *Keeper) saveAll(ctx context.Context) {
-	if !k.wanted() {
+	if !k.Wanted() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		for _, s := range k.series {
