@@ -79,7 +79,7 @@ func candidates(k config.Key) []string {
 }
 
 // base holds the settings that other keys need in order to have an effect.
-var base = map[string]string{"remote.store.access.key.id": "a", "remote.store.secret.access.key": "b"}
+var base = map[string]string{"remote.store.access.key.id": "a", "remote.store.secret.access.key": "b", "console.schema.registry.url": "http://localhost:2"}
 
 // fieldsOf lists the typed values that a key decides about: names of fields of
 // config.Broker, with Store., Cache. and Groups. in front of those of its parts,
