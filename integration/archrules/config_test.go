@@ -171,7 +171,7 @@ func readFields(t *testing.T) (broker, topic map[string]bool) {
 				broker["Cache."+s.Sel.Name] = true
 			case "Cleaner", "cleaner":
 				broker["Cleaner."+s.Sel.Name] = true
-			case "OffsetsTopic", "Transactions", "Nodes", "Console":
+			case "OffsetsTopic", "Transactions", "Nodes", "Console", "SchemaRegistry":
 				broker[of+"."+s.Sel.Name] = true
 			case "Groups", "c":
 				broker["Groups."+s.Sel.Name] = true
