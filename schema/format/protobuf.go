@@ -4,11 +4,11 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
-	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
@@ -159,12 +159,12 @@ func markMapEntries(messages []*descriptorpb.DescriptorProto) {
 }
 
 func readProto(name, text string, validate bool) (parser.Result, error) {
+	if err := checkProtoDepth(text); err != nil {
+		return nil, err
+	}
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(name, strings.NewReader(text), handler)
 	if err != nil {
-		return nil, err
-	}
-	if err := checkProtoDepth(tree); err != nil {
 		return nil, err
 	}
 	parsed, err := parser.ResultFromAST(tree, validate, handler)
@@ -178,16 +178,21 @@ func readProto(name, text string, validate bool) (parser.Result, error) {
 	return parsed, nil
 }
 
-// checkProtoDepth runs before any recursion over the tree. Each dot of an option's name is a level too.
-func checkProtoDepth(tree *ast.FileNode) error {
+// protoToken matches what checkProtoDepth counts, and the strings and comments that it skips.
+var protoToken = regexp.MustCompile(`(?s)"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|//[^\n]*|/\*.*?(?:\*/|$)|[][{}<>.;,:]`)
+
+// checkProtoDepth runs before the parser, which takes kilobytes for each level. Each dot of
+// an option's name is a level too.
+func checkProtoDepth(text string) error {
 	depth, dots := 0, 0
-	tokens := tree.Tokens()
-	for token, ok := tokens.First(); ok; token, ok = tokens.Next(token) {
-		switch tree.TokenInfo(token).RawText() {
+	for at := protoToken.FindStringIndex(text); at != nil; at = protoToken.FindStringIndex(text) {
+		token := text[at[0]:at[1]]
+		text = text[at[1]:]
+		switch token {
 		case "{", "[", "<":
 			depth++
 		case "}", "]", ">":
-			depth--
+			depth = max(0, depth-1)
 		case ".":
 			dots++
 		case ";", ",", ":":

@@ -91,6 +91,7 @@ func TestSchemasAreBounded(t *testing.T) {
 		{source(JSON, `{"maximum":1e999999}`), "too many digits"},
 		{source(JSON, `{"$ref":"a/x"}`, "a/x", `{"$ref":"a/x"}`), "loop"},
 		{source(Protobuf, nest("message M {", "", "}")), "levels deep"},
+		{source(Protobuf, "option (a)={a:"+strings.Repeat("<a:", 250_000)), "levels deep"},
 		{source(Protobuf, "option (a)"+nest("", "", ".a")+" = 1;"), "levels deep"},
 		{source(Protobuf, `import "a";`, "a", `import "a";`), "imports itself"},
 		{wide, "too large"},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -57,6 +58,8 @@ func readFile(name string) (string, error) {
 		return "", fmt.Errorf("%s: %w", output.ShellWord(name), err)
 	case len(text) > format.MaxSchemaBytes:
 		return "", fmt.Errorf("%s is too large: a schema has at most %s", output.ShellWord(name), output.SizeText(format.MaxSchemaBytes))
+	case !utf8.Valid(text):
+		return "", fmt.Errorf("%s is neither UTF-8 nor UTF-16; save it as UTF-8", output.ShellWord(name))
 	}
 	return string(text), nil
 }
