@@ -58,7 +58,7 @@ func Follow(ctx context.Context, cfg Config) (stop func()) {
 	// A host lookup may block, which a subscriber must not, so a goroutine does the work.
 	changed := make(chan struct{}, 1)
 	unsubscribe := d.Watch.Subscribe(func(_ *image.Image, delta *image.Delta) {
-		if len(delta.Configs) > 0 {
+		if delta.BrokerConfigsChanged() {
 			select {
 			case changed <- struct{}{}:
 			default:

@@ -86,7 +86,6 @@ func (p *Partition) readTier(ctx context.Context, dst []byte, from, bound cluste
 	return dst, slice.NextOffset, err
 }
 
-// appendRegions fails with io.ErrUnexpectedEOF if a file was cut short under the read.
 // Take copies the batches into memory, and releases the regions.
 func (r ReadResult) Take() ([]byte, error) {
 	defer func() {
@@ -97,6 +96,7 @@ func (r ReadResult) Take() ([]byte, error) {
 	return appendRegions(nil, r.Regions)
 }
 
+// appendRegions fails with io.ErrUnexpectedEOF if a file was cut short under the read.
 func appendRegions(dst []byte, regions []disk.Region) ([]byte, error) {
 	for _, region := range regions {
 		at := len(dst)

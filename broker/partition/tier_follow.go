@@ -11,10 +11,11 @@ import (
 // PrefersTier reports whether this follower has no records and the tier has some. It
 // should then try RestartFromTier before it fetches. If that fails, the leader may
 // still have the records locally. Once the tier is off, the leader's log comes first:
-// the objects may hold keys that compaction has since deleted.
+// the objects may hold keys that compaction has since deleted. It also does for the
+// schema registry, which must answer while the store is down.
 func (p *Partition) PrefersTier() bool {
 	end := p.log.EndOffset()
-	return p.settings.Load().Tiered && end == p.log.LocalStartOffset() && p.remoteEnd() > max(end, p.catalogStart())
+	return p.settings.Load().Tiered && p.cfg.Topic != cluster.SchemasTopic && end == p.log.LocalStartOffset() && p.remoteEnd() > max(end, p.catalogStart())
 }
 
 // RestartFromTier empties a follower's log and starts it at RemoteEndOffset, with the

@@ -146,7 +146,7 @@ func (q *Queues) follow(img *image.Image, d *image.Delta) {
 			q.streams.Drop(b.Old.ID)
 		}
 	}
-	if len(d.Topics)+len(d.Groups)+len(d.Configs) == 0 {
+	if len(d.Topics)+len(d.Groups) == 0 && !d.BrokerConfigsChanged() {
 		return
 	}
 	close(*q.changed.Swap(new(make(chan struct{}))))

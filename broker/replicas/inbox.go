@@ -81,7 +81,7 @@ func (b *inbox) image(img *image.Image, d *image.Delta) {
 		}
 		// A change of brokers may fence or unfence this one; one of broker
 		// configs changes every topic's settings.
-		if len(d.Brokers) > 0 || len(d.Configs) > 0 {
+		if len(d.Brokers) > 0 || d.BrokerConfigsChanged() {
 			b.all = true
 		}
 	})

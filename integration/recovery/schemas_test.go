@@ -3,6 +3,7 @@ package recovery
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -45,12 +46,12 @@ func TestSchemasOutliveTwoLossesAndNoIDReturns(t *testing.T) {
 		s.flush("orders", "_strandline_schemas")
 		saved := t.TempDir()
 		s.Node(1).Freeze()
-		copyStore(t, dir, saved)
+		copyFolder(t, dir, saved)
 		s.Node(1).Signal(syscall.SIGCONT)
 		unsaved := s.register(fmt.Sprint("unsaved-", loss))
 		s.KillAll()
 		require.NoError(t, os.RemoveAll(dir))
-		copyStore(t, saved, dir)
+		copyFolder(t, saved, dir)
 
 		s = startSite(t, 1, set)
 		_, err := s.registry().SchemaByID(t.Context(), 1)
@@ -71,7 +72,7 @@ func TestSchemasOutliveTwoLossesAndNoIDReturns(t *testing.T) {
 	}
 }
 
-func copyStore(t *testing.T, from, to string) { require.NoError(t, os.CopyFS(to, os.DirFS(from))) }
+func copyFolder(t *testing.T, from, to string) { require.NoError(t, os.CopyFS(to, os.DirFS(from))) }
 
 func TestSchemasFromBeforeTheStoreReachIt(t *testing.T) {
 	t.Parallel()
@@ -90,4 +91,21 @@ func TestSchemasFromBeforeTheStoreReachIt(t *testing.T) {
 	s = startSite(t, 1, set)
 	s.recover("--execute")
 	require.Contains(t, s.run("schema", "get", "--id", fmt.Sprint(id)), `"doc"`)
+}
+
+func TestAnOlderLogDirectoryFreesNoSchemaID(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 1, map[string]string{"remote.store.url": "-", "schema.registry.listeners": "http://127.0.0.1:0"})
+	node, saved := s.Node(1), t.TempDir()
+	logs := filepath.Join(node.Dir, "logs")
+	s.register("a")
+	node.Stop()
+	copyFolder(t, logs, saved)
+	node.MustStart()
+	lost := s.register("b")
+	node.Kill()
+	require.NoError(t, os.RemoveAll(logs))
+	copyFolder(t, saved, logs)
+	node.MustStart()
+	require.Greater(t, s.register("c"), lost)
 }

@@ -264,6 +264,8 @@ func (c *Controller) Handle(req request.Request, now time.Time) Output {
 		return c.answer(nil, c.markRecovery(r))
 	case request.NoteDeletedGroup:
 		return c.answer(nil, c.propose(c.img.Note(image.GroupMark(r.Group))))
+	case request.NoteSchemaID:
+		return c.answer(nil, c.propose(c.img.NoteSchemaID(r.ID)))
 	case request.RaiseCounters:
 		return c.answer(nil, c.raiseCounters(r))
 	case request.RestoreSegments:

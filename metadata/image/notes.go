@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"strandline/internal/cluster"
@@ -16,15 +17,18 @@ import (
 	"strandline/metadata/request"
 )
 
-// Notes are facts that only a later recovery reads. They are stored as the configs of ids
+// Notes are facts that matter only after a loss. They are stored as the configs of ids
 // that no broker can have. Every release keeps those and none shows them, so notes need no level.
 const (
 	// restNotes has restKey and a key for each Mark, while RestWaits.
 	restNotes cluster.BrokerID = -10
 	// deletedNotes has a DeletedTopic in JSON under each topic id.
 	deletedNotes cluster.BrokerID = -11
+	// schemaNotes has the highest schema id under schemaIDKey.
+	schemaNotes cluster.BrokerID = -12
 
-	restKey = "rest"
+	restKey     = "rest"
+	schemaIDKey = "id"
 	// deletedNotesMax bounds the map that each deletion writes again.
 	deletedNotesMax = 5000
 	noteBytesMax    = 4 << 10
@@ -202,6 +206,25 @@ func (i *Image) NoteDeletions(topics []*Topic, nowMs, windowMs int64) []command.
 		}
 	}
 	return noteRecords(deletedNotes, command.ChangesBetween(i.configs[deletedNotes], notes))
+}
+
+// LastSchemaID returns the highest id that the schema registry may have used, or 0.
+func (i *Image) LastSchemaID() int {
+	id, _ := strconv.Atoi(i.configs[schemaNotes][schemaIDKey])
+	return id
+}
+
+// NoteSchemaID returns the records that raise LastSchemaID.
+func (i *Image) NoteSchemaID(id int) []command.Record {
+	if id <= i.LastSchemaID() {
+		return nil
+	}
+	return noteRecords(schemaNotes, []command.ConfigChange{{Key: schemaIDKey, Value: strconv.Itoa(id)}})
+}
+
+// BrokerConfigsChanged reports whether Configs lists more than notes.
+func (d *Delta) BrokerConfigsChanged() bool {
+	return slices.ContainsFunc(d.Configs, func(id cluster.BrokerID) bool { return id >= cluster.NoBroker })
 }
 
 func noteRecords(id cluster.BrokerID, changes []command.ConfigChange) (records []command.Record) {

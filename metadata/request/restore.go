@@ -53,6 +53,9 @@ type MarkRecovery struct {
 // NoteDeletedGroup keeps a group out of the recovery of the rest, if one waits.
 type NoteDeletedGroup struct{ Group string }
 
+// NoteSchemaID keeps a schema id from being used again if the registry's log loses its tail.
+type NoteSchemaID struct{ ID int }
+
 // RaiseCounters raises leader epochs and the next producer id to at least these values.
 type RaiseCounters struct {
 	LeaderEpochs   map[cluster.TopicPartition]cluster.LeaderEpoch
@@ -86,5 +89,6 @@ func (RecoverTopics) isRequest()    {}
 func (EaseHolds) isRequest()        {}
 func (MarkRecovery) isRequest()     {}
 func (NoteDeletedGroup) isRequest() {}
+func (NoteSchemaID) isRequest()     {}
 func (RaiseCounters) isRequest()    {}
 func (RestoreSegments) isRequest()  {}

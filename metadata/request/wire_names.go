@@ -26,6 +26,7 @@ var requestTypes = byName(
 	Heartbeat{},
 	MarkRecovery{},
 	NoteDeletedGroup{},
+	NoteSchemaID{},
 	PublishSegment{},
 	PublishSegments{},
 	RaiseCounters{},

@@ -58,7 +58,7 @@ type Decision struct {
 }
 
 // Decide applies the rules to a change. Its errors are *Error and ErrNotStored.
-func (s *State) Decide(c Change, t Tier) (Decision, error) {
+func (s *State) Decide(c Change, t Outside) (Decision, error) {
 	if err := checkSubject(c.Subject); err != nil {
 		return Decision{}, err
 	}
@@ -93,7 +93,7 @@ func checkSubject(name string) error {
 	return nil
 }
 
-func (s *State) register(c Change, t Tier) (Decision, error) {
+func (s *State) register(c Change, t Outside) (Decision, error) {
 	settings := s.Effective(c.Subject)
 	imports := settings.Mode == Import
 	in, err := s.prepare(c.Subject, c.Schema, c.Normalize, imports)
@@ -159,7 +159,7 @@ func (s *State) numberFor(c Change, imports bool) (int, error) {
 }
 
 // idFor returns the id of a schema. want is that of an import, or 0.
-func (s *State) idFor(want int, schema Schema, t Tier) (id int, first *Record, err error) {
+func (s *State) idFor(want int, schema Schema, t Outside) (id int, first *Record, err error) {
 	known := s.byDigest[schema.digest()]
 	switch {
 	case want == 0 && known != nil:

@@ -14,9 +14,12 @@ const idsAhead = 1000
 // ErrNotStored means that a registration must wait until the store has the log's last reservation.
 var ErrNotStored = errors.New("the object store does not have the reservation of schema ids yet")
 
-// Tier says what the leader knows of the log's copy in the store. The zero value is a log without one.
-type Tier struct {
-	Used bool
+// Outside is what the leader knows of ids beside its log. The log may have lost its tail.
+type Outside struct {
+	// LastID is the highest id in the metadata's note. It outlives an unclean election and
+	// an older log directory, but not the loss of the cluster.
+	LastID int
+	Tiered bool
 	// Stored is the end of the uploaded records.
 	Stored cluster.Offset
 	// LocalStart is the first offset on the leader's disk. Local records never expire, so
@@ -55,19 +58,19 @@ func (i *ids) limit(below cluster.Offset) (limit int) {
 
 // take returns an id for a new schema: want, or else the next one. It returns a record
 // instead if that must be in the log first.
-func (i *ids) take(want int, t Tier) (id int, first *Record, err error) {
+func (i *ids) take(want int, t Outside) (id int, first *Record, err error) {
 	reserved := i.limit(math.MaxInt64)
 	if t.LocalStart > i.skippedAt {
 		next := max(i.next, reserved)
 		return 0, &Record{Kind: kindReserve, First: next, Limit: next + 2*idsAhead}, nil
 	}
 	if id = want; id == 0 {
-		id = i.next
+		id = max(i.next, t.LastID+1)
 	}
 	switch {
 	case id > math.MaxInt32:
 		return 0, nil, Errorf(CodeNotPermitted, "No schema id is left: an import has used the highest one")
-	case !t.Used:
+	case !t.Tiered:
 	case id+idsAhead >= reserved:
 		return 0, &Record{Kind: kindReserve, Limit: id + 2*idsAhead}, nil
 	case id >= i.limit(t.Stored):

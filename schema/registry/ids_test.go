@@ -17,10 +17,10 @@ type world struct {
 	t     testing.TB
 	log   [][]byte
 	state *State
-	tier  Tier
+	tier  Outside
 }
 
-func newWorld(t testing.TB) *world { return &world{t: t, state: New(), tier: Tier{Used: true}} }
+func newWorld(t testing.TB) *world { return &world{t: t, state: New(), tier: Outside{Tiered: true}} }
 
 func (w *world) change(c Change) (Outcome, error) {
 	for {
@@ -28,7 +28,7 @@ func (w *world) change(c Change) (Outcome, error) {
 		if err == nil && d.Record != nil {
 			value, _ := json.Marshal(d.Record)
 			require.NoError(w.t, w.state.Apply(cluster.Offset(len(w.log)), value))
-			w.log = append(w.log, value)
+			w.log, w.tier.LastID = append(w.log, value), max(w.tier.LastID, d.Record.ID)
 		}
 		if err != nil || !d.Again {
 			return d.Outcome, err
@@ -47,7 +47,7 @@ func (w *world) replay() {
 
 // lose keeps only what the store has.
 func (w *world) lose() {
-	w.log, w.tier.LocalStart = w.log[:w.tier.Stored], w.tier.Stored
+	w.log, w.tier.LocalStart, w.tier.LastID = w.log[:w.tier.Stored], w.tier.Stored, 0
 	w.replay()
 }
 
@@ -65,7 +65,8 @@ func TestAnIDNeverGetsASecondMeaning(t *testing.T) {
 				w.upload()
 			case 2:
 				w.lose()
-			case 3:
+			case 3: // an unclean election
+				w.log = w.log[:max(int(w.tier.Stored), len(w.log)-rng.IntN(4))]
 				w.replay()
 			case 4:
 				_, _ = w.change(Change{Op: DeleteSubject, Subject: c.Subject})
@@ -147,7 +148,7 @@ func TestStoredRecordsReplay(t *testing.T) {
 
 func BenchmarkReplayOf10000Schemas(b *testing.B) {
 	w := newWorld(b)
-	w.tier.Used = false
+	w.tier.Tiered = false
 	for n := range 10_000 {
 		c := numbered(n)
 		c.Schema.Text = fmt.Sprintf(`{"type":"fixed","name":"f","size":%d,"doc":"%01000d"}`, n+1, 0)

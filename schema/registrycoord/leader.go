@@ -10,6 +10,7 @@ import (
 	"strandline/broker/partition"
 	"strandline/broker/storage/recordbatch"
 	"strandline/internal/peer"
+	"strandline/metadata/request"
 	"strandline/schema/registry"
 )
 
@@ -68,13 +69,21 @@ func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Ou
 			return out, err
 		}
 		var d registry.Decision
+		lastID := r.cfg.Metadata.Image().LastSchemaID()
 		err := r.view(func(s *registry.State) (err error) {
 			if r.replay.Topic != q.Tenure.Topic || r.replay.Next != log.LogEndOffset() {
 				return errors.New("the replicas have not confirmed an earlier change")
 			}
-			d, err = s.Decide(q.Change, registry.Tier{Used: log.Settings().Tiered, Stored: r.cfg.Stored(q.Tenure.partition()), LocalStart: log.LocalLogStartOffset()})
+			d, err = s.Decide(q.Change, registry.Outside{
+				LastID: lastID, Tiered: log.Settings().Tiered, Stored: r.cfg.Stored(q.Tenure.partition()), LocalStart: log.LocalLogStartOffset(),
+			})
 			return err
 		})
+		if err == nil && d.Record != nil && d.Record.ID > lastID {
+			if _, err := r.cfg.Submit(ctx, request.NoteSchemaID{ID: d.Record.ID}); err != nil {
+				return out, fmt.Errorf("the controller has not noted the id: %w", err)
+			}
+		}
 		if err == nil && d.Record != nil {
 			err = r.append(ctx, log, q.Tenure, d.Record)
 		}

@@ -112,7 +112,7 @@ func (r *Registry) Change(ctx context.Context, c registry.Change) (out registry.
 		at, exists, err := r.locate(ctx)
 		if err == nil && !exists {
 			// A change that is refused or has no effect needs no topic.
-			d, err := registry.New().Decide(c, registry.Tier{})
+			d, err := registry.New().Decide(c, registry.Outside{})
 			if out = d.Outcome; err != nil || d.Record == nil {
 				return err
 			}

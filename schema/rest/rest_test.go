@@ -34,7 +34,7 @@ func (m *memory) ReadKnown(ctx context.Context, _ int, query func(*registry.Stat
 }
 
 func (m *memory) Change(_ context.Context, c registry.Change) (registry.Outcome, error) {
-	d, err := m.state.Decide(c, registry.Tier{})
+	d, err := m.state.Decide(c, registry.Outside{})
 	if err == nil && d.Record != nil {
 		value, _ := json.Marshal(d.Record)
 		err = m.state.Apply(m.next, value)
