@@ -22,6 +22,9 @@
 //   - Moves copies replicas between log directories. It takes the manager's lock
 //     (applying) to begin a move, and to put the copy into the registry.
 //
+// No periodic duty scans the registry. Each has a queue of the replicas that are due
+// (internal/due), and Queue makes one for a duty of the tier.
+//
 // # Goroutines
 //
 // One each: applies image changes; runs retention; schedules compaction; copies

@@ -83,6 +83,40 @@ func TestIdleTopicExpires(t *testing.T) {
 	})
 }
 
+// Every look at a replica reads the clock, so the readings count the looks.
+func TestIdleReplicasAreNotLookedAt(t *testing.T) {
+	readings := func(partitions int) (count int64) {
+		synctest.Test(t, func(t *testing.T) {
+			fs, ctl := disktest.NewCrash(1), newController(t)
+			require.NoError(t, disk.EnsureDir(fs, metadataDir))
+			dirs, err := logdir.Open(logdir.Config{FS: fs, Dirs: []string{oneDir}, MetadataDir: metadataDir, NodeID: self})
+			require.NoError(t, err)
+			require.NoError(t, dirs.Init(clusterID))
+			var read atomic.Int64
+			n := &node{t: t, fs: fs, ctl: ctl, m: New(Config{FS: fs, Dirs: dirs, Broker: brokerConfig(t, nil), Watch: ctl, Now: func() time.Time {
+				read.Add(1)
+				return time.Now()
+			}})}
+			require.NoError(t, n.m.Start(t.Context()))
+			defer n.stop()
+			n.activate()
+			topic := ctl.create("t", partitions, nil)
+			synctest.Wait()
+			for i := range int32(partitions) {
+				n.produce(topic, i, 1)
+			}
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			read.Store(0)
+			time.Sleep(2 * time.Minute)
+			synctest.Wait()
+			count = read.Load()
+		})
+		return count
+	}
+	require.Equal(t, readings(1), readings(20))
+}
+
 // TestRetentionOfWhatIsDeleted: a pass that meets a replica which was deleted
 // since the pass began has not failed.
 func TestRetentionOfWhatIsDeleted(t *testing.T) {

@@ -31,10 +31,32 @@ func TestAnAppendCostsOneRoundAndNothingForIdlePartitions(t *testing.T) {
 		require.Equal(w, rounds+100, w.two.counted("fetches"))
 		pass(2 * linger)
 		w.same(leader, follower)
-		require.Equal(w, calls, idleLeader.calls.Load()+idleFollower.calls.Load())
 		pass(time.Minute)
+		require.Equal(w, calls, idleLeader.calls.Load()+idleFollower.calls.Load())
 		require.Equal(w, rounds+101+120, w.two.counted("fetches"))
 		require.Zero(w, w.two.counted("errors"))
+	})
+}
+
+func TestAReadThatMissesRecordsIsRepeated(t *testing.T) {
+	simulate(t, nil, func(w *world) {
+		var overlaps atomic.Bool // with a compaction
+		leader, follower := w.pair(0, func(leader, _ *replica) {
+			leader.onRead = func(r *partition.ReadResult) error {
+				if overlaps.Load() {
+					r.Release()
+					r.Bytes = 0
+				}
+				return nil
+			}
+		})
+		overlaps.Store(true)
+		leader.write(100)
+		pass(time.Minute)
+		require.False(w, leader.committed())
+		overlaps.Store(false)
+		pass(2 * partition.FollowerReadEvery)
+		w.same(leader, follower)
 	})
 }
 
