@@ -160,8 +160,6 @@ type Manager struct {
 	closeErr  error
 	started   bool
 
-	// flushing holds the replicas that the housekeeping has made flush.
-	flushing []*partition.Partition
 	// copiesRenewed says that this run has rewritten the checkpoints' copies.
 	copiesRenewed bool
 

@@ -18,10 +18,10 @@ const (
 	// housekeepingEvery is how often free space is measured, and the replicas that are due
 	// are swept.
 	housekeepingEvery = 100 * time.Millisecond
-	// A duty that is still due after a sweep waits so long for each hosted replica, up to
-	// sweepAgainMax. An outage of the store may hold up all of them.
-	sweepAgainPerReplica = 250 * time.Microsecond
-	sweepAgainMax        = time.Second
+	// The next sweep waits so long for each replica that the last one has looked at, up to
+	// sweepPauseMax. Thousands may be busy, or be held up by an outage of the store.
+	sweepPausePerReplica = 250 * time.Microsecond
+	sweepPauseMax        = 900 * time.Millisecond
 	// sweepFlushesMax bounds the replicas that a sweep has made flush and that have
 	// not ended: after kill -9 all of them ask for it. The others' turn comes.
 	sweepFlushesMax = 32
@@ -35,8 +35,8 @@ func (m *Manager) runHousekeeping() {
 	recovery := newSchedule(b.RecoveryCheckpointEvery, m.cfg.Now())
 	starts := newSchedule(b.LogStartCheckpointEvery, m.cfg.Now())
 	marks := newSchedule(b.HighWatermarkCheckpointEvery, m.cfg.Now())
-	queue := m.hosted.queue()
-	for {
+	queue, flushes := m.hosted.queue(), flushes{waiting: map[*partition.Partition]struct{}{}}
+	for sweepAt := time.Now(); ; {
 		select {
 		case <-m.ctx.Done():
 			return
@@ -45,7 +45,10 @@ func (m *Manager) runHousekeeping() {
 		now := m.cfg.Now()
 		m.renewCopies()
 		m.Space.check(m.ctx, now)
-		m.sweep(queue, now)
+		if began := time.Now(); !began.Before(sweepAt) {
+			sweepAt = began.Add(min(time.Duration(m.sweep(queue, &flushes))*sweepPausePerReplica, sweepPauseMax))
+		}
+		flushes.start()
 		m.removeDue(now)
 		if recovery.due(now) {
 			m.checkpoint(recoveryPoints)
@@ -77,27 +80,47 @@ func (s *schedule) due(now time.Time) bool {
 	return true
 }
 
-// sweep does the logs' periodic duties, and notes their offsets for the next checkpoints.
-func (m *Manager) sweep(queue *due.Queue, now time.Time) {
-	m.flushing = slices.DeleteFunc(m.flushing, func(p *partition.Partition) bool { return !p.Flushing() })
-	again := now.Add(min(time.Duration(m.count())*sweepAgainPerReplica, sweepAgainMax))
-	m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time {
+// flushes holds the replicas in which a sweep has found a sync due.
+type flushes struct {
+	waiting map[*partition.Partition]struct{}
+	running []*partition.Partition
+}
+
+// start fills the free places. The end of a sync makes its replica due again.
+func (f *flushes) start() {
+	f.running = slices.DeleteFunc(f.running, func(p *partition.Partition) bool { return !p.Flushing() })
+	for p := range f.waiting {
+		if len(f.running) == sweepFlushesMax {
+			return
+		}
+		if delete(f.waiting, p); p.FlushDue() {
+			p.FlushSoon()
+			f.running = append(f.running, p)
+		}
+	}
+}
+
+// sweep does the periodic duties of the logs that are due, and notes their offsets for the
+// next checkpoints. It returns how many those were.
+func (m *Manager) sweep(queue *due.Queue, f *flushes) (looked int) {
+	m.hosted.visit(m.ctx, queue, m.cfg.Now(), func(r *replica) time.Time {
+		looked++
 		if r.dir.offlineErr() == nil {
 			m.raise(recoveryPoints, r)
 			m.raise(logStarts, r)
 			m.raise(highWatermarks, r)
 		}
-		next, done := m.sweepOne(r)
-		if !done || !next.IsZero() && !next.After(m.cfg.Now()) {
-			return again
+		if r.p.FlushDue() {
+			f.waiting[r.p] = struct{}{}
 		}
-		return next
+		return m.sweepOne(r)
 	})
+	return looked
 }
 
-// sweepOne returns when the replica is due again, unless a duty has to be repeated. A
-// replica that fails goes offline and logs the error itself, and Space logs a full disk.
-func (m *Manager) sweepOne(r *replica) (next time.Time, done bool) {
+// sweepOne returns when the replica is due again. A replica that fails goes offline and
+// logs the error itself, and Space logs a full disk.
+func (m *Manager) sweepOne(r *replica) time.Time {
 	next, err := r.p.Sweep()
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = cmp.Or(r.p.RollIfDue(), err)
@@ -105,15 +128,13 @@ func (m *Manager) sweepOne(r *replica) (next time.Time, done bool) {
 	if err == nil || errors.Is(err, partition.ErrDiskFull) {
 		err = cmp.Or(m.trimBelowFloor(r), err)
 	}
-	flush := r.p.FlushDue()
-	if flush && len(m.flushing) < sweepFlushesMax {
-		r.p.FlushSoon()
-		m.flushing = append(m.flushing, r.p)
+	if err == nil || r.p.LogState().Offline != nil {
+		return next
 	}
-	if err != nil && !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrClosed) && !errors.Is(err, partition.ErrDiskFull) {
+	if !errors.Is(err, partition.ErrStorage) && !errors.Is(err, partition.ErrDiskFull) {
 		m.cfg.Logger.Warn("log housekeeping failed", "partition", r.Key.String(), "err", err)
 	}
-	return next, err == nil && !flush || r.p.LogState().Offline != nil
+	return m.cfg.Now()
 }
 
 // trimBelowFloor does not wait for a retention pass, because erasure has a deadline.
