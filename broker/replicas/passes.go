@@ -18,6 +18,8 @@ const (
 	// housekeepingEvery is how often free space is measured, and the replicas that are due
 	// are swept.
 	housekeepingEvery = 100 * time.Millisecond
+	// restMax replaces it while no replica is due and no directory is short of space.
+	restMax = 500 * time.Millisecond
 	// The next sweep waits so long for each replica that the last one has looked at, up to
 	// sweepPauseMax. Thousands may be busy, or be held up by an outage of the store.
 	sweepPausePerReplica = 250 * time.Microsecond
@@ -58,6 +60,9 @@ func (m *Manager) runHousekeeping() {
 		}
 		if marks.due(now) {
 			m.checkpoint(highWatermarks)
+		}
+		if len(flushes.waiting) == 0 && !slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.room.pressed }) {
+			queue.Rest(m.ctx, m.cfg.Now(), restMax)
 		}
 	}
 }

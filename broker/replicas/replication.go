@@ -76,6 +76,7 @@ func (m *Manager) runISRChecks() {
 		}
 		now := time.Now()
 		m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time { return r.p.CheckISR(now, lagMax) })
+		queue.Rest(m.ctx, time.Now(), time.Minute)
 	}
 }
 

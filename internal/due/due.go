@@ -11,6 +11,7 @@ package due
 
 import (
 	"container/heap"
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +25,8 @@ type Board struct {
 	mu      sync.Mutex // appends take it, so it is held only briefly
 	changes []change
 
-	spreading sync.Mutex // guards queues; taken before mu
-	queues    []*Queue
+	spreading sync.Mutex // taken before mu
+	queues    []*Queue   // written under both locks
 }
 
 type change struct {
@@ -50,15 +51,21 @@ func (b *Board) Toucher(tp cluster.TopicPartition) func() {
 func (b *Board) list(c change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.changes = append(b.changes, c)
+	if b.changes = append(b.changes, c); len(b.changes) == 1 {
+		for _, q := range b.queues {
+			q.signal()
+		}
+	}
 }
 
 // Queue returns an empty queue that gets all changes from now on. It must be visited
 // regularly, or it keeps deleted partitions.
 func (b *Board) Queue() *Queue {
-	q := &Queue{board: b, timerOf: map[cluster.TopicPartition]*timer{}}
+	q := &Queue{board: b, changed: make(chan struct{}, 1), timerOf: map[cluster.TopicPartition]*timer{}}
 	b.spreading.Lock()
 	defer b.spreading.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	b.queues = append(b.queues, q)
 	return q
 }
@@ -82,7 +89,8 @@ func (b *Board) spread() {
 
 // Queue holds the partitions that one task has to look at, now or later.
 type Queue struct {
-	board *Board
+	board   *Board
+	changed chan struct{} // the board has had a change since the last visit began
 
 	mu    sync.Mutex
 	ready map[cluster.TopicPartition]struct{}
@@ -107,6 +115,10 @@ func (q *Queue) Add(tp cluster.TopicPartition) {
 // have been deleted. look returns when it is due again, or Never. A time that has passed
 // means the next visit. Visits come one at a time.
 func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time) {
+	select {
+	case <-q.changed:
+	default:
+	}
 	q.board.spread()
 	// A clock that was set back would delay the timers that count from a moment of this process.
 	setBack := now.UnixMilli() < q.visited
@@ -122,6 +134,33 @@ func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time
 	q.mu.Unlock()
 	for tp := range ready {
 		q.set(tp, look(tp))
+	}
+}
+
+// Rest waits until a partition changes or its time comes, or most has passed. A task with a
+// short interval calls it between visits, because waking is most of what an idle process costs.
+func (q *Queue) Rest(ctx context.Context, now time.Time, most time.Duration) {
+	q.mu.Lock()
+	ready := len(q.ready)
+	q.mu.Unlock()
+	if len(q.timers) > 0 {
+		most = min(most, time.UnixMilli(q.timers[0].at).Sub(now))
+	}
+	if ready > 0 || most <= 0 {
+		return
+	}
+	select {
+	case <-q.changed:
+		q.signal() // only a visit takes it
+	case <-time.After(most):
+	case <-ctx.Done():
+	}
+}
+
+func (q *Queue) signal() {
+	select {
+	case q.changed <- struct{}{}:
+	default:
 	}
 }
 

@@ -3,6 +3,7 @@ package due
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -78,6 +79,27 @@ func TestQueueAgreesWithAScan(t *testing.T) {
 		})
 		require.ElementsMatch(t, want, got)
 	}
+}
+
+func TestRestEndsWithAChangeOrATimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Board
+		q, other := b.Queue(), b.Queue()
+		rest := func() time.Duration {
+			began := time.Now()
+			q.Rest(t.Context(), began, time.Hour)
+			return time.Since(began)
+		}
+		require.Equal(t, time.Hour, rest())
+		time.AfterFunc(time.Second, func() { b.Touch(partition(1)) })
+		require.Equal(t, time.Second, rest())
+		visit(q, time.Now(), time.Now().Add(time.Minute))
+		require.Equal(t, time.Minute, rest())
+		visit(q, time.Now(), Never)
+		b.Touch(partition(1))
+		visit(other, time.Now(), Never)
+		require.Zero(t, rest())
+	})
 }
 
 func TestFirstSkipsNever(t *testing.T) {

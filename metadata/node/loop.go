@@ -133,6 +133,10 @@ func (l *loop) run() {
 		if l.inFlight >= inFlightMax {
 			requests = nil
 		}
+		ticks := ticker.C
+		if !l.tenure.Leader && !l.ctrl.Active() && !l.missesHeartbeats.Load() { // tick has nothing to do
+			ticks = nil
+		}
 		select {
 		case c := <-requests:
 			l.handle(c)
@@ -142,7 +146,7 @@ func (l *loop) run() {
 			l.start(b)
 		case p := <-l.planned:
 			l.ctrl.Planned(p)
-		case <-ticker.C:
+		case <-ticks:
 			l.tick()
 		case <-died:
 			died = l.live.deaths.next()
