@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,6 +17,7 @@ type patience struct {
 	sync.Mutex // also orders the changes of Raft's configuration
 	term       uint64
 	doublings  int
+	leads      bool
 }
 
 // stands notes that this server asks for votes in a term.
@@ -38,9 +40,33 @@ func (q *Quorum) settled() {
 	}
 }
 
+// setLeading halves the rate of heartbeats while this server leads. They are most of what an
+// idle cluster costs. Raft takes their pause from the leader's own heartbeat timeout, so
+// the followers notice a lost leader no later.
+func (q *Quorum) setLeading(leads bool) {
+	q.patience.Lock()
+	defer q.patience.Unlock()
+	q.patience.leads = leads
+	_ = q.raft.ReloadConfig(q.timedLocked()) // valid, since no timeout is below the lease
+}
+
 func (q *Quorum) waitLongerLocked(doublings int) {
 	q.patience.doublings = doublings
 	c := q.raft.ReloadableConfig()
-	c.ElectionTimeout = (q.cfg.Timers.Election + loneExtra) << doublings
+	c.ElectionTimeout = max(q.electionLocked(), c.HeartbeatTimeout)
 	_ = q.raft.ReloadConfig(c) // valid, since it is no less than at the start
+}
+
+func (q *Quorum) electionLocked() time.Duration {
+	return (q.cfg.Timers.Election + loneExtra) << q.patience.doublings
+}
+
+// timedLocked returns Raft's options with the present timeouts. The heartbeat's is without loneExtra.
+func (q *Quorum) timedLocked() raft.ReloadableConfig {
+	c := q.raft.ReloadableConfig()
+	if c.HeartbeatTimeout = q.cfg.Timers.Heartbeat; q.patience.leads {
+		c.HeartbeatTimeout *= 2
+	}
+	c.ElectionTimeout = max(q.electionLocked(), c.HeartbeatTimeout)
+	return c
 }

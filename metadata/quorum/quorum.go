@@ -45,7 +45,7 @@ type Limits struct {
 var (
 	DefaultTimers = Timers{
 		Heartbeat: 250 * time.Millisecond, Election: 250 * time.Millisecond,
-		Lease: 200 * time.Millisecond, Commit: 25 * time.Millisecond,
+		Lease: 250 * time.Millisecond, Commit: 25 * time.Millisecond,
 	}
 	DefaultLimits = Limits{
 		SnapshotBytes: 8 << 20, SnapshotEntries: 8192,
@@ -260,8 +260,8 @@ func (q *Quorum) Start() error {
 func (q *Quorum) reload(trailing uint64) error {
 	q.patience.Lock()
 	defer q.patience.Unlock()
-	c := q.raft.ReloadableConfig()
-	c.HeartbeatTimeout, c.TrailingLogs = q.cfg.Timers.Heartbeat, trailing
+	c := q.timedLocked()
+	c.TrailingLogs = trailing
 	return q.raft.ReloadConfig(c)
 }
 
@@ -273,6 +273,7 @@ func (q *Quorum) follow() {
 	for {
 		select {
 		case leader := <-q.notify:
+			q.setLeading(leader)
 			q.setTenure(leader)
 		case <-q.due:
 			select {
