@@ -62,11 +62,18 @@ func TestTheRegistryTakesLoginsAndACLs(t *testing.T) {
 		{other, "POST /subjects/clicks-value/versions", `{"schema":"\"long\"","id":9}`, "^403 .*Alter on the cluster"},
 		{other, "POST /subjects/clicks-value/versions", schema, `^200 {"id":1}`},
 		{other, "GET /schemas/ids/1/subjects", "", `^200 \["clicks-value"\]$`},
+		{other, "POST /subjects/clicks-key/versions", `{"schema":"\"long\""}`, "^200 "},
+		{writer, "GET /subjects/clicks-key/versions/1", "", "^403 "},
 	} {
 		require.Regexp(t, c[3], ask(c[0], c[1], c[2]), "%s as %s", c[1], c[0])
 	}
 	require.Regexp(t, `audit=change principal=User:writer .*api=SchemaRegistry item="register \\"orders-value\\", versions \[1\]" result=NONE`, s.Log())
 	require.Regexp(t, `audit=denied principal=User:writer .*api=SchemaRegistry`, s.Log())
+
+	outer := clientFile(t, `["null","string"]`)
+	s.administer(t, "schema register orders-key "+outer+" --type avro --reference n=clicks-key:1")
+	require.Regexp(t, "^200 ", ask(writer, "GET /subjects/clicks-key/versions/1", ""), "a reader of orders needs it")
+	require.Regexp(t, "^403 ", ask(writer, "GET /subjects/clicks-key/versions/latest", ""))
 
 	s.administer(t, "user delete writer")
 	require.Regexp(t, "^401 ", ask(writer, "GET /subjects", ""), "the remembered login ends with the password")
@@ -75,9 +82,9 @@ func TestTheRegistryTakesLoginsAndACLs(t *testing.T) {
 	out, code := runAs(t, s.file("billing/client.properties"), "", "schema", "list")
 	require.Zero(t, code, out)
 	require.Contains(t, out, "orders-value")
-	require.NotContains(t, out, "clicks")
+	require.NotContains(t, out, "clicks-value")
 	pair, err := tls.LoadX509KeyPair(s.file("billing/client.pem"), s.file("billing/client.pem"))
 	require.NoError(t, err)
 	settings.Certificates = []tls.Certificate{pair}
-	require.Equal(t, `200 ["orders-value"]`, ask("", "GET /subjects", ""))
+	require.Equal(t, `200 ["orders-key","orders-value"]`, ask("", "GET /subjects", ""))
 }

@@ -127,7 +127,7 @@ func (a *API) route(ctx context.Context, c *call, r Request) (any, error) {
 		if err := c.takePath(pattern, parts); err != nil {
 			return nil, err
 		}
-		if err := c.authorize(route.needs); err != nil {
+		if err := c.authorize(ctx, route.method, route.needs); err != nil {
 			return nil, err
 		}
 		return route.serve(c, ctx)
@@ -165,14 +165,36 @@ func (c *call) takePath(pattern, parts []string) (err error) {
 }
 
 // authorize checks a route's operation: on the subject, or else for a change on the cluster.
-func (c *call) authorize(op access.Operation) error {
+func (c *call) authorize(ctx context.Context, method string, op access.Operation) error {
 	switch {
+	case method == http.MethodGet && c.version > 0 && !c.shows(c.subject):
+		return c.mayAsReference(ctx)
 	case c.subject != "":
 		return c.mayOn(op, c.subject)
 	case op != access.Describe:
 		return c.mayAlterCluster()
 	}
 	return nil
+}
+
+// mayAsReference admits the reader of a schema to the versions that it refers to, at any
+// depth. Its records do not decode without them.
+func (c *call) mayAsReference(ctx context.Context) error {
+	return c.registry.Read(ctx, func(s *registry.State) error {
+		v, err := s.Version(c.subject, c.version, true)
+		seen := map[registry.Version]bool{}
+		for queue := []registry.Version{v}; err == nil && len(queue) > 0; queue = queue[1:] {
+			for _, by := range s.Referrers(queue[0], true) {
+				if c.shows(by.Subject) {
+					return nil
+				}
+				if !seen[by] {
+					seen[by], queue = true, append(queue, by)
+				}
+			}
+		}
+		return c.mayOn(access.Describe, c.subject)
+	})
 }
 
 // topicOf returns the name under which ACLs cover a subject.
