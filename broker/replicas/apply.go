@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"math"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -221,6 +222,7 @@ func parallel(n, atOnce int, fn func(int)) {
 		wg.Go(func() {
 			for i := taken.Add(1) - 1; i < int64(n); i = taken.Add(1) - 1 {
 				fn(int(i))
+				runtime.Gosched() // a full time slice for each worker would delay Raft's heartbeats
 			}
 		})
 	}
@@ -325,7 +327,9 @@ func (m *Manager) openReplica(settings config.Topic, f folder, o opening) *repli
 		f.dir.replicas.Add(1)
 	}
 	m.hosted.put(r)
-	m.misplaced.Store(true)
+	if _, p, ok := m.cfg.Watch.Image().Partition(tp); !ok || p.Dir(m.self) != r.reportedDir(p) {
+		m.misplaced.Store(true)
+	}
 	if r.p != nil && m.cfg.Hosting != nil {
 		m.cfg.Hosting.Hosted(r.p)
 	}
