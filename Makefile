@@ -159,7 +159,7 @@ test-long-terraform: tools ## the AWS examples with the real provider against mo
 	./integration/deploy/tools.sh terraform aws-provider moto
 	$(LONG) -timeout 60m -parallel=3 -tags deploy,moto -run TestAWS ./integration/deploy
 
-test-long-scale: ## 5,000 partitions, 100,000 groups and 100,000 remote segments, beside Apache Kafka; half an hour
+test-long-scale: ## 5,000 partitions on one broker and on three, 100,000 groups and 100,000 remote segments, beside Apache Kafka; half an hour
 	$(LONG) -timeout 60m ./integration/scale
 
 test-long-release: tools-deploy ## make release for all four targets

@@ -181,9 +181,8 @@ func New(cfg Config) *Partition {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.mu.waiters = map[*Waiter]struct{}{}
 	p.mu.followerWaiters = map[*Waiter]struct{}{}
-	settings := cfg.Settings
-	p.settings.Store(&settings)
-	p.everBucket.Store(settings.Bucket)
+	p.settings.Store(&p.cfg.Settings)
+	p.everBucket.Store(cfg.Settings.Bucket)
 	p.role.Store(&role{Leadership: Leadership{Leader: cluster.NoBroker, LeaderEpoch: cluster.NoLeaderEpoch}})
 	if cfg.Remote != nil {
 		// Without a catalog entry, the partition has no remote data.

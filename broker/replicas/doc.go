@@ -33,7 +33,8 @@
 // replica directories to the controller. Compaction adds one per log, up to
 // log.cleaner.threads. Each replica move adds one, though only a few copy at a
 // time. Once a partition has a second replica, one more changes roles and one checks
-// the ISRs. A new leader that must read the store adds one. Recovery at start
+// the ISRs. A new leader that must read the store adds one. Each log directory has a few while it
+// closes files (locallog.Writers). Recovery at start
 // uses a bounded, temporary pool. Close stops them all.
 //
 // # Files

@@ -28,15 +28,16 @@ func (k Key) String() string { return fmt.Sprintf("%s-%d", k.Topic, k.Partition)
 // encodeOffsets writes Kafka's checkpoint format: a version, a count, and a line
 // a partition.
 func encodeOffsets(offsets map[Key]cluster.Offset) []byte {
-	keys := slices.SortedFunc(maps.Keys(offsets), func(a, b Key) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	keys := slices.AppendSeq(make([]Key, 0, len(offsets)), maps.Keys(offsets))
+	slices.SortFunc(keys, func(a, b Key) int {
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	var b bytes.Buffer
-	fmt.Fprintf(&b, "0\n%d\n", len(keys))
-	for _, k := range keys {
-		fmt.Fprintf(&b, "%s %d %d\n", k.Topic, k.Partition, offsets[k])
+	b := fmt.Appendf(make([]byte, 0, 32*len(keys)), "0\n%d\n", len(keys))
+	for _, k := range keys { // fmt would allocate for each
+		b = strconv.AppendInt(append(append(b, k.Topic...), ' '), int64(k.Partition), 10)
+		b = append(strconv.AppendInt(append(b, ' '), int64(offsets[k]), 10), '\n')
 	}
-	return b.Bytes()
+	return b
 }
 
 // errBadCheckpoint is matched by errors about a checkpoint's text.
