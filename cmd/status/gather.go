@@ -16,8 +16,10 @@ import (
 
 // How long a page waits for another node, and for a fenced one.
 const (
-	answerMax       = 2 * time.Second
-	fencedAnswerMax = 500 * time.Millisecond
+	answerMax = 2 * time.Second
+	// replicasPerSecond extends answerMax, because an answer may have a row for each replica.
+	replicasPerSecond = 5000
+	fencedAnswerMax   = 500 * time.Millisecond
 )
 
 // share is one broker's part of a status page. A zero topic id means all topics.
@@ -111,7 +113,7 @@ func askNode[T any](ctx context.Context, r *Reporter, img *image.Image, id clust
 	if to.Address == "" {
 		return reply, errors.New("it has registered no address")
 	}
-	limit := answerMax
+	limit := answerMax + time.Duration(img.Holding(id).Replicas/replicasPerSecond)*time.Second
 	if b, ok := img.Broker(id); ok && b.Fenced {
 		limit = fencedAnswerMax
 	}

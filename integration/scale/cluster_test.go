@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
@@ -80,13 +81,14 @@ func TestLifeOfALargeCluster(t *testing.T) {
 	for _, page := range []string{"/metrics", "/", "/console/topics", "/console/topic?name=" + l.topic(0), "/console/tier"} {
 		l.step("`"+page+"`", func() {
 			code, text := first.Get(page)
-			require.Equal(t, http.StatusOK, code, text)
+			assert.Equal(t, http.StatusOK, code, text)
 		})
 	}
 
 	fourth := c.Add(nil)
 	fourth.LimitOpenFiles(openFiles)
-	fourth.MustStart()
+	fourth.Spawn()
+	require.NoError(t, fourth.AwaitReady(patience))
 	l.nodes = append(l.nodes, member{broker: fourth, running: fourth.Running})
 	l.step("drain of a broker", func() { command("cluster drain 3") })
 	l.read(l.all())

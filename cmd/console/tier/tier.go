@@ -126,6 +126,7 @@ type view struct {
 func show(w http.ResponseWriter, r *http.Request) {
 	var v view
 	c := visit.Client(r)
+	c.Timeout *= 6 // every broker describes each of its replicas
 	if err := c.GetPage(r.Context(), report.TierPath, &v.Tier); err != nil {
 		page.Fail(w, r, page.Tier, err)
 		return
