@@ -39,7 +39,7 @@ func (l *Log) Flush(ctx context.Context) error {
 				l.land(own)
 				return err
 			}
-			err = l.syncFailed(l.sync())
+			err = syncFailed(l, l.sync())
 			l.land(own)
 			if err != nil {
 				return err
@@ -122,7 +122,7 @@ func (l *Log) sync() error {
 	if err := l.syncFolder(); err != nil {
 		return err
 	}
-	bound, err := l.syncSegments(sealed, active)
+	bound, err := syncSegments(l, sealed, active)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (l *Log) sync() error {
 
 // syncSegments syncs the sealed segments and the active one's records under the mark (L10),
 // and returns the end of those records. The caller holds the flight.
-func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.Offset, error) {
+func syncSegments(l *Log, sealed []unsynced, active *segment.Segment) (cluster.Offset, error) {
 	bound, done := active.LogSynced()
 	if done && len(sealed) == 0 {
 		return bound, nil
@@ -173,15 +173,15 @@ func (l *Log) syncSegments(sealed []unsynced, active *segment.Segment) (cluster.
 
 // syncFiles syncs what must be synced before the files are closed. It leaves the folder and
 // the leader epochs to Flush, whose further syncs would slow a burst over new logs fivefold.
-func (l *Log) syncFiles() error {
+func syncFiles(l *Log) error {
 	own := l.claim()
 	l.mu.Lock()
 	rolled, active := len(l.mu.unsynced) > 0, l.active()
 	l.mu.Unlock()
 	err := l.usable()
 	if err == nil && !rolled && l.FlushNeeded() {
-		_, err = l.syncSegments(nil, active)
-		err = l.syncFailed(err)
+		_, err = syncSegments(l, nil, active)
+		err = syncFailed(l, err)
 	}
 	l.land(own)
 	if rolled {
@@ -191,7 +191,7 @@ func (l *Log) syncFiles() error {
 }
 
 // syncFailed takes the log offline, unless the sync can be repeated. The caller holds the flight.
-func (l *Log) syncFailed(err error) error {
+func syncFailed(l *Log, err error) error {
 	if err != nil && !errors.Is(err, ErrNoSpace) && !disk.NoDescriptor(err) {
 		return l.fail("sync", err)
 	}

@@ -159,7 +159,7 @@ func (w *Writers) runCloser() {
 func (w *Writers) closeLocked(l *Log) bool {
 	w.closing++
 	w.mu.Unlock()
-	closed := l.closeActive()
+	closed := closeActive(l)
 	w.mu.Lock()
 	w.closing--
 	switch {
@@ -178,7 +178,7 @@ func (w *Writers) closeLocked(l *Log) bool {
 
 // holdPlace gives the log a place among the Writers, if it has none. The caller holds
 // l.writing.
-func (l *Log) holdPlace() {
+func holdPlace(l *Log) {
 	if !l.written.Load() {
 		l.written.Store(true)
 	}
@@ -190,13 +190,13 @@ func (l *Log) holdPlace() {
 
 // closeActive syncs the log and closes the active segment's file. It returns false if the
 // sync was refused and can be repeated. A sync that fails takes the log offline, as any does.
-func (l *Log) closeActive() bool {
+func closeActive(l *Log) bool {
 	// Appends go on during the first sync. The second has work only if there were any.
-	err := l.syncFiles()
+	err := syncFiles(l)
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if err == nil {
-		err = l.syncFiles()
+		err = syncFiles(l)
 	}
 	if err != nil && l.usable() == nil {
 		return false
