@@ -42,10 +42,10 @@ func (p permits) keeper(img *image.Image, url string) *Keeper {
 }
 
 func TestABackupIsWantedInAStoreThatIsUsedOrNamed(t *testing.T) {
-	require.False(t, permits{}.keeper(nil, "").wanted())
-	require.True(t, permits{inUse: true}.keeper(nil, "").wanted())
-	require.True(t, permits{}.keeper(nil, "s3://b").wanted())
-	require.False(t, permits{off: true}.keeper(nil, "s3://b").wanted())
+	require.False(t, permits{}.keeper(nil, "").Wanted())
+	require.True(t, permits{inUse: true}.keeper(nil, "").Wanted())
+	require.True(t, permits{}.keeper(nil, "s3://b").Wanted())
+	require.False(t, permits{off: true}.keeper(nil, "s3://b").Wanted())
 }
 
 func TestOnlyAClustersBrokerAsksTheGate(t *testing.T) {
