@@ -82,7 +82,7 @@ func TestFollowingATopicThatIsCreatedAgain(t *testing.T) {
 	b.Open("/console/records?follow=1&topic=" + topic)
 	b.Reloading("#rows", "old-1")
 	cli(t, c, "topic", "delete", topic)
-	b.See("#problems", "there is no topic")
+	b.See("#problems", "waits until it is created again")
 	c.CreateTopic(topic, 2, 3)
 	c.Write(topic, 0, "new-0", "new-1", "new-2")
 	c.Write(topic, 1, "new-3")

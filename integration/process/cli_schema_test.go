@@ -53,7 +53,8 @@ func TestSchemaCommands(t *testing.T) {
 	require.Equal(t, "deleted 1 version of a/b-value: 2\n", s.does("", "schema", "delete", "a/b-value:latest"))
 	require.Contains(t, s.does("", "schema", "list", "a/b-value", "--deleted"), "2 (deleted)")
 	s.does("", "schema", "delete", "a/b-value")
-	s.does("", "schema", "delete", "a/b-value", "--permanent")
+	require.Regexp(t, "^permanently deleted .* may no longer decode", s.does("", "schema", "delete", "a/b-value", "--permanent"))
+	s.fails(1, `syntax = "proto3"; import "money.proto";`, []string{"schema", "register", "x", "-"}, `"money.proto"`, "--reference")
 	require.Empty(t, s.does("", "schema", "list", "--deleted", "-o", "json"))
 }
 
@@ -73,7 +74,11 @@ func TestRecordsByTheirSchema(t *testing.T) {
 	}
 	require.Equal(t, raw("t"), raw("copy"))
 	require.Contains(t, raw("t"), " 2d\n", "null is a tombstone")
-	s.fails(1, "{\"id\":1}\n{\"id\":\"x\"}\n", []string{"produce", "u", "--schema", "t-value"}, "line 2", "field id", "produced 1 record")
+	s.fails(1, "{\"id\":1}\n{\"id\":\"x\"}\n{\"id\":3}\n", []string{"produce", "u", "--schema", "t-value"}, "line 2", "field id", "the others were not sent", "produced 1 record")
+	s.does(`syntax = "proto3"; package shop; message A {} message B { int32 n = 1; }`, "schema", "register", "p", "-")
+	s.fails(1, `{"n":1}`, []string{"produce", "p", "--schema", "p"}, "message shop.A", "--message")
+	s.does(`{"n":1}`, "produce", "p", "--schema", "p", "--message", "B")
+	require.Contains(t, s.does("", "consume", "p", "--exit-at-end", "--decode", "-o", "json"), `"valueMessage":"shop.B"`)
 	s.fails(1, "{}", []string{"produce", "u", "--schema", "nope"}, `no subject "nope"`)
 
 	s.does("\x00\x00\x00\x00\x63\xff\nplain\n", "produce", "t", "--raw")

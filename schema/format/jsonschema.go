@@ -99,7 +99,7 @@ func (l *importLoader) Load(url string) (any, error) {
 		}
 	}
 	if best == nil {
-		return nil, fmt.Errorf("%q is not among the schema's references", strings.TrimPrefix(url, baseURL))
+		return nil, fmt.Errorf("%q is %w", strings.TrimPrefix(url, baseURL), ErrNoReference)
 	}
 	if l.loads++; l.loads > 2*MaxImports {
 		return nil, errors.New("the references form a loop")

@@ -74,7 +74,7 @@ func (c *protoCompiler) load(name string) (file linker.File, err error) {
 	} else if body, ok := builtInFiles[name]; ok {
 		file, err = c.compile(name, builtInText(name, body))
 	} else {
-		err = fmt.Errorf("the import %q is not among the schema's references", name)
+		err = fmt.Errorf("the import %q is %w", name, ErrNoReference)
 	}
 	if err == nil {
 		c.done[name], c.files = file, append(c.files, file)

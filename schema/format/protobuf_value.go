@@ -76,6 +76,16 @@ func (s *Schema) Message(name string) (pr.MessageDescriptor, error) {
 	return p.message(name)
 }
 
+// MessageOf returns the full name of a Protobuf payload's message, and "" for any other payload.
+func (s *Schema) MessageOf(payload []byte) string {
+	if p, ok := s.language.(*protoSchema); ok {
+		if message, _, err := p.readIndexes(payload); err == nil {
+			return string(message.FullName())
+		}
+	}
+	return ""
+}
+
 func (p *protoSchema) message(name string) (pr.MessageDescriptor, error) {
 	if p.file.Messages().Len() == 0 {
 		return nil, errors.New("the schema has no message")

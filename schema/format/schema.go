@@ -26,6 +26,9 @@ var (
 	errTooLarge   = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
 )
 
+// ErrNoReference is Parse's error for an import or a $ref that [Source.Imports] lacks.
+var ErrNoReference = errors.New("not among the schema's references")
+
 // Type is a schema language, spelled as the registry's API spells it.
 type Type string
 

@@ -1,8 +1,10 @@
 package serde
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -73,10 +75,23 @@ func Version(ctx context.Context, registry *sr.Client, subject string, version i
 	return found, nil
 }
 
+// lacksQuotes reports whether bare text would fit the schema as a string.
+func (e *Encoder) lacksQuotes(text []byte) bool {
+	if text = bytes.TrimSpace(text); bytes.IndexAny(text, `{["`) == 0 {
+		return false
+	}
+	quoted, _ := json.Marshal(string(text)) // a string cannot fail
+	_, err := e.Schema.Encode(quoted, e.message)
+	return err == nil
+}
+
 // Encode converts JSON to framed data. An error about one field is a [*format.FieldError].
 func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	payload, err := e.Schema.Encode(text, e.message)
 	if err != nil {
+		if e.lacksQuotes(text) {
+			err = fmt.Errorf("%w; a string needs double quotes", err)
+		}
 		return nil, err
 	}
 	return append(binary.BigEndian.AppendUint32(make([]byte, 1, headerBytes+len(payload)), uint32(e.ID)), payload...), nil

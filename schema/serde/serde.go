@@ -75,6 +75,22 @@ func (c *Codec) Decode(ctx context.Context, data []byte) (id int, text []byte, e
 	return id, text, nil
 }
 
+// Message returns the full name of the Protobuf message in data that has decoded, or "".
+func (c *Codec) Message(ctx context.Context, data []byte) string {
+	id, payload, _ := Split(data)
+	schema, err := c.Schema(ctx, id)
+	if err != nil {
+		return ""
+	}
+	return schema.MessageOf(payload)
+}
+
+// Check returns why a schema does not parse with its references, or nil.
+func (c *Codec) Check(ctx context.Context, schema sr.Schema) error {
+	_, err := c.parse(ctx, schema)
+	return err
+}
+
 // Schema returns the schema with an id.
 func (c *Codec) Schema(ctx context.Context, id int) (*format.Schema, error) {
 	if schema, err := c.recall(id); schema != nil || err != nil {

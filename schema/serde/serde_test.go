@@ -58,6 +58,11 @@ func TestEncodeAndDecode(t *testing.T) {
 	data, err := e.Encode([]byte(`"A"`))
 	require.NoError(t, err)
 	require.Equal(t, []byte{0, 0, 0, 0, 1, 2, 0}, data)
+	for text, hint := range map[string]bool{"A": true, "B": false, `"B"`: false, `{"E"`: false} {
+		_, err := e.Encode([]byte(text))
+		require.Error(t, err)
+		require.Equal(t, hint, strings.Contains(err.Error(), "double quotes"), text)
+	}
 	for _, f.status = range []int{0, http.StatusBadGateway} { // a known id needs no registry
 		id, text, err := c.Decode(t.Context(), data)
 		require.NoError(t, err)

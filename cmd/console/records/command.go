@@ -3,7 +3,7 @@ package records
 import (
 	"encoding/json"
 	"fmt"
-	"strconv"
+	"regexp"
 	"strings"
 
 	"strandline/cmd/console/records/scan"
@@ -48,27 +48,36 @@ func consumeCommand(v visit.Visit, q request, t *scan.Topic, p scan.Page, decode
 	return fmt.Sprintf("%s | jq -c --arg text %s %s", command(args+" -o json"), output.ShellWord(text), output.ShellWord("select("+condition+")"))
 }
 
-// fieldCondition is a scan.Condition in the language of jq. Unlike the console, it finds no
-// name that holds a dot, and it may round long numbers.
+// pathStep is a name or an index of a field's path.
+var pathStep = regexp.MustCompile(`\[\d+\]|[^.][^.[]*`)
+
+// fieldCondition is a scan.Condition in the language of jq. docs/console.md lists the differences.
 func fieldCondition(part string, c scan.Condition) string {
 	values := part + " | fromjson? // ."
-	for name := range strings.SplitSeq(c.Path, ".") {
-		quoted, _ := json.Marshal(name) // a string cannot fail
-		values += " | [.] | flatten[] | objects | ." + string(quoted)
+	for _, step := range pathStep.FindAllString(c.Path, -1) {
+		if i, _ := scan.CutIndex(step); i >= 0 {
+			values += fmt.Sprintf(` | (arrays[%d:%d][], (objects | select(has("%[1]d"))["%[1]d"]))`, i, i+1)
+			continue
+		}
+		quoted, _ := json.Marshal(step) // a string cannot fail
+		values += fmt.Sprintf(" | [.] | flatten[] | objects | select(has(%s))[%[1]s]", quoted)
 	}
-	_, notNumber := strconv.ParseFloat(c.Operand, 64)
 	operator, test := strings.Replace(" "+c.Operator, " =", " ==", 1), ""
-	switch numeric := notNumber == nil && !c.Quoted; {
+	switch equality := c.Operator == "=" || c.Operator == "!="; {
 	case c.Operator == "":
 		return "any(" + values + "; . != null)"
 	case c.Operator == "~":
-		test = "tostring | contains($text)"
-	case numeric && (c.Operator == "=" || c.Operator == "!="):
-		test = "(. == $text or . == ($text | tonumber)) ==" + map[string]string{"=": " true", "!=": " false"}[c.Operator]
-	case numeric:
+		test = "scalars | tostring | contains($text)"
+	case equality && c.Numeric():
+		test = "(. == $text or . == ($text | tonumber))" + operator + " true"
+	case c.Numeric():
 		test = "tonumber?" + operator + " ($text | tonumber)"
-	default:
+	case equality && c.Quoted:
+		test = "." + operator + " $text"
+	case equality:
 		test = "tostring" + operator + " $text"
+	default:
+		test = "strings" + operator + " $text"
 	}
 	return "any(" + values + " | [.] | flatten[]; " + test + ")"
 }

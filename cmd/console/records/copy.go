@@ -61,7 +61,9 @@ func originOf(r scan.Record) (o origin) {
 // serveCopy shows the form, and for a POST writes the record to another topic. The record's
 // bytes never pass through the browser.
 func serveCopy(w http.ResponseWriter, r *http.Request) {
-	s, err := readSingle(r, whole)
+	keep := whole
+	keep.Decode = newDecoder(r).decode
+	s, err := readSingle(r, keep)
 	if err == nil && s.Missing {
 		serveRecord(w, r) // it says why
 		return

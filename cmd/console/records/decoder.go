@@ -66,8 +66,11 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 	if id == 0 && err != nil {
 		return nil // every small number of eight bytes looks like this
 	}
-	d.decoded = d.decoded || err == nil
-	return &scan.Decoded{SchemaID: id, JSON: scan.Field{Bytes: text, Size: len(text)}, Err: err}
+	if err != nil {
+		return &scan.Decoded{SchemaID: id, Err: err}
+	}
+	d.decoded = true
+	return &scan.Decoded{SchemaID: id, Message: d.codec.Message(d.r.Context(), b), JSON: scan.Field{Bytes: text, Size: len(text)}}
 }
 
 func (d *decoder) text(id int, b []byte) ([]byte, error) {

@@ -129,6 +129,6 @@ func decodedForExport(d *decoder, f scan.Field) *consume.Decoded {
 	case decoded.Err != nil:
 		return &consume.Decoded{SchemaID: decoded.SchemaID, Reason: client.Describe(decoded.Err)}
 	default:
-		return &consume.Decoded{SchemaID: decoded.SchemaID, JSON: decoded.JSON.Bytes}
+		return &consume.Decoded{SchemaID: decoded.SchemaID, JSON: decoded.JSON.Bytes, Message: decoded.Message}
 	}
 }

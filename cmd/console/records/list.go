@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/records/scan"
 	"strandline/cmd/console/visit"
@@ -70,6 +72,13 @@ func serveList(w http.ResponseWriter, r *http.Request) {
 	query, d := q.scan(), newDecoder(r)
 	query.Filter, query.Keep.Decode = q.filter(d.decode), d.decode
 	t, p, err := read(r, q, query)
+	if q.Follow && q.id != "" && errors.Is(err, kerr.UnknownTopicOrPartition) { // the script asks again
+		what := "topic " + output.Shown(q.Topic)
+		if q.Partition >= 0 {
+			what = fmt.Sprintf("partition %d of %s", q.Partition, what)
+		}
+		err = &page.StatusError{Status: http.StatusNotFound, Err: fmt.Errorf("%s has been deleted; this page waits until it is created again", what)}
+	}
 	if err != nil {
 		page.Fail(w, r, page.Topics, err)
 		return

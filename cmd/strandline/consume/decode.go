@@ -31,6 +31,7 @@ type part struct {
 	schemaID *int
 	decoded  bool
 	reason   string // why it did not decode
+	message  string // the Protobuf type
 }
 
 // shownRecord is a record as it is printed. A part that has decoded holds JSON.
@@ -75,6 +76,7 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 		return p, nil // plain keys are common beside framed values
 	}
 	if err == nil {
+		p.message = f.decoder.codec.Message(ctx, *data)
 		*data, p.decoded = text, true
 		return p, nil
 	}
@@ -126,6 +128,7 @@ type Decoded struct {
 	SchemaID int
 	JSON     []byte
 	Reason   string
+	Message  string // the Protobuf type
 }
 
 // WriteJSON writes a record as a line of --decode -o json. A nil key or value keeps the bytes.
@@ -137,7 +140,7 @@ func WriteJSON(w io.Writer, r kgo.Record, key, value *Decoded) error {
 		if d.JSON != nil {
 			*data = d.JSON
 		}
-		return part{&d.SchemaID, d.JSON != nil, d.Reason}
+		return part{&d.SchemaID, d.JSON != nil, d.Reason, d.Message}
 	}
 	return json.NewEncoder(w).Encode(newJSONRecord(shownRecord{&r, apply(key, &r.Key), apply(value, &r.Value)}))
 }

@@ -99,6 +99,8 @@ type jsonRecord struct {
 	// Only --decode sets the fields below.
 	KeySchemaID   *int   `json:"keySchemaId,omitempty"`
 	ValueSchemaID *int   `json:"valueSchemaId,omitempty"`
+	KeyMessage    string `json:"keyMessage,omitempty"`
+	ValueMessage  string `json:"valueMessage,omitempty"`
 	KeyError      string `json:"keyError,omitempty"`
 	ValueError    string `json:"valueError,omitempty"`
 }
@@ -132,6 +134,7 @@ func newJSONRecord(r shownRecord) jsonRecord {
 	j.Key, j.KeyBase64 = r.key.json(r.Key)
 	j.Value, j.ValueBase64 = r.value.json(r.Value)
 	j.KeySchemaID, j.KeyError, j.ValueSchemaID, j.ValueError = r.key.schemaID, r.key.reason, r.value.schemaID, r.value.reason
+	j.KeyMessage, j.ValueMessage = r.key.message, r.value.message
 	for _, h := range r.Headers {
 		v, isBase64 := text(h.Value)
 		j.Headers = append(j.Headers, jsonHeader{Key: h.Key, Value: v, ValueBase64: isBase64})

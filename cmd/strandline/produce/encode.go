@@ -19,6 +19,15 @@ type encoding struct {
 	encoder          *serde.Encoder // nil: the bytes go unchanged
 }
 
+// tried names the schema for an error, and the Protobuf message if flag has a choice.
+func (e encoding) tried(flag string) string {
+	text := fmt.Sprintf("version %d of %s", e.encoder.Version, e.encoder.Subject)
+	if m, err := e.encoder.Schema.Message(e.message); err == nil && m.ParentFile().Messages().Len() > 1 {
+		return fmt.Sprintf("message %s in %s (%s names another)", m.FullName(), text, flag)
+	}
+	return text
+}
+
 // findSchemas looks up --schema and --key-schema.
 func (p *produceFlags) findSchemas(ctx context.Context) error {
 	switch {
@@ -60,10 +69,10 @@ func (p *produceFlags) emit(ctx context.Context, topic string, number int, line 
 	}
 	r := p.record(ctx, topic, number, line)
 	if r.Key, err = p.encode(p.key, r.Key); err != nil {
-		return fmt.Errorf("line %d: the key does not fit version %d of %s: %w", number, p.key.encoder.Version, p.key.encoder.Subject, err)
+		return fmt.Errorf("line %d: the key does not fit %s: %w", number, p.key.tried("--key-message"), err)
 	}
 	if r.Value, err = p.encode(p.value, r.Value); err != nil {
-		return fmt.Errorf("line %d: the value does not fit version %d of %s: %w", number, p.value.encoder.Version, p.value.encoder.Subject, err)
+		return fmt.Errorf("line %d: the value does not fit %s: %w", number, p.value.tried("--message"), err)
 	}
 	send(r)
 	return nil

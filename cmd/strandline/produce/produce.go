@@ -167,9 +167,10 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	if err := p.findSchemas(ctx); err != nil {
 		return err
 	}
+	inputEnded := false
 	defer func() {
 		if err != nil && p.sent.Load() > 0 {
-			p.Notef("%s", p.resumePoint())
+			p.Notef("%s", p.resumePoint(inputEnded))
 		}
 		p.summarize()
 	}()
@@ -219,6 +220,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	}()
 	select {
 	case err = <-finished:
+		inputEnded = true
 	case <-ctx.Done():
 	}
 	if errors.Is(context.Cause(ctx), kgo.ErrRecordTimeout) {
@@ -265,12 +267,14 @@ func (p *produceFlags) noteFullDisk(ctx context.Context, conn *client.Connection
 }
 
 // resumePoint says how much of the input a failed run has stored.
-func (p *produceFlags) resumePoint() string {
+func (p *produceFlags) resumePoint(inputEnded bool) string {
 	switch n := p.ledger.firstMissing(); {
 	case n == 1:
 		return "line 1 was not acknowledged; later lines may be stored"
 	case p.acks == "0":
 		return fmt.Sprintf("all lines before line %d were sent; with --acks 0, none is sure to be stored", n)
+	case inputEnded && p.sent.Load() == p.acked.Load() && cmp.Or(p.key.encoder, p.value.encoder) != nil:
+		return fmt.Sprintf("all lines before line %d are stored; the others were not sent", n)
 	default:
 		return fmt.Sprintf("all lines before line %d are stored; later ones may be too", n)
 	}

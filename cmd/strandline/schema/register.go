@@ -116,6 +116,17 @@ func (o *offer) read(ctx context.Context, s session, name string) (schema sr.Sch
 	return schema, nil
 }
 
+// withRemedy names --reference if the registry has refused a schema that lacks an import.
+// The registry's code is the same for every invalid schema, so the schema is parsed here too.
+func (s session) withRemedy(ctx context.Context, schema sr.Schema, err error) error {
+	if hasCode(err, sr.ErrInvalidSchema) {
+		if cause := serde.New(s.registry).Check(ctx, schema); errors.Is(cause, format.ErrNoReference) {
+			return fmt.Errorf("%w; register that file, and name it with --reference NAME=SUBJECT[:VERSION]", cause)
+		}
+	}
+	return err
+}
+
 func newRegister(c *client.Flags) *cobra.Command {
 	var o offer
 	return o.addTo(running(c, &cobra.Command{
@@ -132,7 +143,7 @@ func newRegister(c *client.Flags) *cobra.Command {
 		}
 		id, err := s.registry.RegisterSchema(ctx, subject, schema, -1, -1)
 		if err != nil {
-			return err
+			return s.withRemedy(ctx, schema, err)
 		}
 		found, err := s.registry.LookupSchema(ctx, subject, schema)
 		if err != nil {
@@ -161,7 +172,7 @@ func newCheck(c *client.Flags) *cobra.Command {
 		}
 		result, err := s.registry.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), subject, number, schema)
 		if err != nil {
-			return err
+			return s.withRemedy(ctx, schema, err)
 		}
 		verdict := "compatible with " + output.Shown(args[0])
 		if !result.Is {

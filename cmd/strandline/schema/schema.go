@@ -201,8 +201,11 @@ func newDelete(c *client.Flags) *cobra.Command {
 		case err != nil:
 			return err
 		}
-		return s.Print(map[string]any{"subject": subject, "versions": versions, "permanent": permanent},
-			fmt.Sprintf("deleted %s of %s: %s", output.Counted(int64(len(versions)), "version"), output.Shown(subject), strings.Trim(fmt.Sprint(versions), "[]")))
+		text := fmt.Sprintf("deleted %s of %s: %s", output.Counted(int64(len(versions)), "version"), output.Shown(subject), strings.Trim(fmt.Sprint(versions), "[]"))
+		if permanent {
+			text = "permanently " + text + "; records with the ids of these versions may no longer decode"
+		}
+		return s.Print(map[string]any{"subject": subject, "versions": versions, "permanent": permanent}, text)
 	})
 	cmd.Flags().BoolVar(&permanent, "permanent", false, "remove what is soft-deleted for good")
 	return cmd

@@ -7,12 +7,13 @@ import (
 	"math/big"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
 // Condition tests one field of a JSON document.
 type Condition struct {
-	Path     string // names joined by dots
+	Path     string // names joined by dots; each may end in indexes such as [0]
 	Operator string // =, !=, <, <=, >, >= or ~; empty if the field only has to exist
 	Operand  string
 	Quoted   bool // the operand is a string, whatever it looks like
@@ -45,12 +46,20 @@ func (c Condition) holdsAt(node any, path string) bool {
 	if path == "" && c.Operator == "" {
 		return node != nil
 	}
+	index, afterIndex := CutIndex(path)
 	switch node := node.(type) {
 	case []any:
+		if index >= 0 {
+			return index < len(node) && c.holdsAt(node[index], afterIndex)
+		}
 		return slices.ContainsFunc(node, func(element any) bool { return c.holdsAt(element, path) })
 	case map[string]any:
+		if index >= 0 { // the errors of produce write a map's numeric key as an index
+			member, ok := node[strconv.Itoa(index)]
+			return ok && c.holdsAt(member, afterIndex)
+		}
 		for name, member := range node { // a name may hold dots itself
-			if rest, ok := strings.CutPrefix(path, name); path != "" && ok && (rest == "" || rest[0] == '.') && c.holdsAt(member, strings.TrimPrefix(rest, ".")) {
+			if rest, ok := strings.CutPrefix(path, name); path != "" && ok && (rest == "" || rest[0] == '.' || rest[0] == '[') && c.holdsAt(member, strings.TrimPrefix(rest, ".")) {
 				return true
 			}
 		}
@@ -58,6 +67,19 @@ func (c Condition) holdsAt(node any, path string) bool {
 	}
 	return path == "" && c.fits(node)
 }
+
+// CutIndex removes an index such as [0] from the start of a path. It returns -1 if there is none.
+func CutIndex(path string) (index int, rest string) {
+	if digits, rest, closed := strings.Cut(path, "]"); closed && strings.HasPrefix(digits, "[") {
+		if n, err := strconv.ParseUint(digits[1:], 10, 31); err == nil {
+			return int(n), strings.TrimPrefix(rest, ".")
+		}
+	}
+	return -1, path
+}
+
+// Numeric reports whether the operand is a number.
+func (c Condition) Numeric() bool { return !c.Quoted && numberOf(c.Operand) != nil }
 
 // fits compares a string, a number, a boolean or null. A string of digits is ordered as a
 // number, because Protobuf's JSON quotes 64-bit integers.

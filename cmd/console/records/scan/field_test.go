@@ -13,10 +13,12 @@ func TestConditions(t *testing.T) {
 		true: {
 			"id=9007199254740993", "total=19.9", "total >= 19.9", "total<100", "zip=01067", `zip="01067"`, "big>99", "paid=true", "note=null", "note!=x",
 			"at>2026-01-30", "customer.name=Zoë = Z", "customer.name~oë", ".customer.tags==eu", "items.sku=cup", "items.count>9", "a.b.c=1", "customer", "$.items",
+			"items[0].sku=tea", "customer.tags[1]=eu", "items[1]",
 		},
 		false: {
 			"id=9007199254740992", "total>19.9", `total="19.90"`, "zip=1067", "big<99", "paid>0", "note", "note<5", "at>5", "name=Zoë = Z", "customer=x",
 			"customer.name.x", "customer.na", "items.sku=te", "missing!=1", "paid!=true", "total=1e999999999",
+			"items[1].sku=tea", "items[2]", "items[-1]", "zip[0]",
 		},
 	} {
 		for _, text := range conditions {

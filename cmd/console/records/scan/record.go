@@ -19,6 +19,7 @@ type Field struct {
 // Decoded is a key or a value read by its schema.
 type Decoded struct {
 	SchemaID int
+	Message  string // the Protobuf type
 	JSON     Field
 	Err      error // why there is no JSON
 }
