@@ -62,7 +62,7 @@ func listenSchemas(n *Node) (err error) {
 func startSchemas(n *Node) error {
 	b := n.cfg.Broker
 	n.schemas.log = registrycoord.New(registrycoord.Config{
-		Self: cluster.BrokerID(b.NodeID), Metadata: n.meta, CatchUp: n.catchUpCatalog, Submit: tierLimited{n}.Submit,
+		Self: cluster.BrokerID(b.NodeID), Image: n.meta.Image, CatchUp: n.catchUpCatalog, Submit: tierLimited{n}.Submit,
 		NewTopic: func(img *image.Image, tiered bool) request.NewTopic { return api.SchemasTopicFor(img, b, tiered) },
 		Mesh:     n.mesh, Endpoint: n.brokerEndpoint, Replica: n.replicas.Get, Now: n.cfg.Now,
 		HasStore: func(ctx context.Context) (has bool, err error) {

@@ -58,20 +58,9 @@ func (d *Delta) Empty() bool {
 }
 
 // Diff compares two images, of which to is the later one or any other. It costs
-// a pointer comparison for each topic.
+// a pointer comparison for each topic, unless no topic has changed.
 func Diff(from, to *Image) *Delta {
-	d := &Delta{From: from, To: to, Brokers: diffBrokers(from.brokers, to.brokers)}
-	for t := range to.Topics() {
-		if old, _ := from.TopicByID(t.ID); old != t {
-			d.Topics = append(d.Topics, diffTopic(old, t))
-		}
-	}
-	for t := range from.Topics() {
-		if _, ok := to.TopicByID(t.ID); !ok {
-			d.Topics = append(d.Topics, TopicChange{Old: t})
-		}
-	}
-	sortTopics(d.Topics)
+	d := &Delta{From: from, To: to, Topics: diffTopics(from, to), Brokers: diffBrokers(from.brokers, to.brokers)}
 	for id, m := range to.configs {
 		if !maps.Equal(m, from.configs[id]) {
 			d.Configs = append(d.Configs, id)
@@ -99,6 +88,24 @@ func Diff(from, to *Image) *Delta {
 		}
 	}
 	return d
+}
+
+func diffTopics(from, to *Image) (changes []TopicChange) {
+	if from.byID == to.byID {
+		return nil
+	}
+	for t := range to.Topics() {
+		if old, _ := from.TopicByID(t.ID); old != t {
+			changes = append(changes, diffTopic(old, t))
+		}
+	}
+	for t := range from.Topics() {
+		if _, ok := to.TopicByID(t.ID); !ok {
+			changes = append(changes, TopicChange{Old: t})
+		}
+	}
+	sortTopics(changes)
+	return changes
 }
 
 func diffGroups(from, to *Image) []string {

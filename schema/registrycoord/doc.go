@@ -15,7 +15,7 @@
 //   - L4 While the store may hold a lost cluster's schemas, a missing topic is not an empty
 //     registry. Every request is then refused as unavailable.
 //
-// Goroutines: none. Requests drive all work, so an idle registry costs nothing.
+// Goroutines: one during each call to another broker. Requests drive all work, so an idle registry costs nothing.
 //
 // Errors: *registry.Error. Whatever does not mend itself within a request's time has CodeUnavailable.
 package registrycoord

@@ -69,7 +69,7 @@ func (r *Registry) commit(ctx context.Context, q changeRequest) (out registry.Ou
 			return out, err
 		}
 		var d registry.Decision
-		lastID := r.cfg.Metadata.Image().LastSchemaID()
+		lastID := r.cfg.Image().LastSchemaID()
 		err := r.view(func(s *registry.State) (err error) {
 			if r.replay.Topic != q.Tenure.Topic || r.replay.Next != log.LogEndOffset() {
 				return errors.New("the replicas have not confirmed an earlier change")

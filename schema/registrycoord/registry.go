@@ -24,16 +24,10 @@ const (
 	retryMax  = 250 * time.Millisecond
 )
 
-// Metadata is this broker's copy of the metadata.
-type Metadata interface {
-	Image() *image.Image
-	Subscribe(fn func(*image.Image, *image.Delta)) (cancel func())
-}
-
 // Config configures a Registry.
 type Config struct {
-	Self     cluster.BrokerID
-	Metadata Metadata
+	Self  cluster.BrokerID
+	Image func() *image.Image
 	// CatchUp returns once the image has all that the controller had committed at the call.
 	CatchUp  func(context.Context) error
 	Submit   func(context.Context, request.Request) (request.Result, error)
@@ -75,7 +69,7 @@ func New(cfg Config) *Registry {
 
 // InUse reports whether the cluster has the registry's topic.
 func (r *Registry) InUse() bool {
-	_, exists := r.cfg.Metadata.Image().Topic(cluster.SchemasTopic)
+	_, exists := r.cfg.Image().Topic(cluster.SchemasTopic)
 	return exists
 }
 
@@ -185,7 +179,7 @@ func (r *Registry) locate(ctx context.Context) (at tenure, exists bool, err erro
 			notOwn = r.cfg.CatchUp(ctx)
 		}
 	}
-	img := r.cfg.Metadata.Image()
+	img := r.cfg.Image()
 	t, exists := img.Topic(cluster.SchemasTopic)
 	switch {
 	case !exists && notOwn != nil:
@@ -209,7 +203,7 @@ func (r *Registry) createTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	result, err := r.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{r.cfg.NewTopic(r.cfg.Metadata.Image(), tiered)}})
+	result, err := r.cfg.Submit(ctx, request.CreateTopics{Topics: []request.NewTopic{r.cfg.NewTopic(r.cfg.Image(), tiered)}})
 	if created, ok := result.(request.CreateTopicsResult); ok && err == nil {
 		err = created.Topics[0].Err
 	}
@@ -223,7 +217,7 @@ func (r *Registry) createTopic(ctx context.Context) error {
 // a store: the topic may be older than that setting, and no further change may come.
 func (r *Registry) TierTopic(ctx context.Context) {
 	for pause := retryMax; ctx.Err() == nil; pause = min(2*pause, time.Minute) {
-		if t, exists := r.cfg.Metadata.Image().Topic(cluster.SchemasTopic); !exists || t.Tiered || !t.Internal {
+		if t, exists := r.cfg.Image().Topic(cluster.SchemasTopic); !exists || t.Tiered || !t.Internal {
 			return
 		}
 		r.tryToTier(ctx)
@@ -249,13 +243,18 @@ func (r *Registry) tryToTier(ctx context.Context) {
 func callLeader[Reply any](ctx context.Context, r *Registry, at tenure, method string, q any) (reply Reply, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	watch := func(img *image.Image, _ *image.Delta) {
-		if _, p, ok := img.Partition(at.partition()); !ok || p.Leader != at.Leader {
-			cancel()
+	go func() { // a subscription's first delta would list every partition
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(retryMax):
+			}
+			if _, p, ok := r.cfg.Image().Partition(at.partition()); !ok || p.Leader != at.Leader {
+				cancel()
+			}
 		}
-	}
-	defer r.cfg.Metadata.Subscribe(watch)()
-	watch(r.cfg.Metadata.Image(), nil)
+	}()
 	to, _ := r.cfg.Endpoint(at.Leader)
 	reply, err = peer.Call[Reply](ctx, r.cfg.Mesh, to, method, q)
 	if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Unserved {
