@@ -181,6 +181,9 @@ type resolver struct {
 
 func (r *resolver) source(ctx context.Context, stored sr.Schema) (format.Source, error) {
 	source := format.Source{Type: format.Type(stored.Type.String()), Text: stored.Schema}
+	if stored.Schema == "" { // as from a gateway that answers for the registry
+		return source, unavailable(errors.New("its answer has no schema"))
+	}
 	r.bytes += len(stored.Schema)
 	for _, ref := range stored.References {
 		if r.seen[ref.Name] || len(r.seen) > format.MaxImports || r.bytes > cacheBytes { // Parse refuses what is too large
