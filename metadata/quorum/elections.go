@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// doublingsMax bounds the growth of the election timeout: 250 ms become 8 s.
+// doublingsMax bounds the growth of the election timeout: 300 ms become 10 s.
 const doublingsMax = 5
 
 // patience doubles the election timeout with each term in which this server stands,
@@ -40,7 +40,7 @@ func (q *Quorum) settled() {
 	}
 }
 
-// setLeading halves the rate of heartbeats while this server leads. They are most of what an
+// setLeading lowers the rate of heartbeats while this server leads. They are most of what an
 // idle cluster costs. Raft takes their pause from the leader's own heartbeat timeout, so
 // the followers notice a lost leader no later.
 func (q *Quorum) setLeading(leads bool) {
@@ -65,7 +65,7 @@ func (q *Quorum) electionLocked() time.Duration {
 func (q *Quorum) timedLocked() raft.ReloadableConfig {
 	c := q.raft.ReloadableConfig()
 	if c.HeartbeatTimeout = q.cfg.Timers.Heartbeat; q.patience.leads {
-		c.HeartbeatTimeout *= 2
+		c.HeartbeatTimeout += 2 * c.HeartbeatTimeout / 3
 	}
 	c.ElectionTimeout = max(q.electionLocked(), c.HeartbeatTimeout)
 	return c

@@ -44,7 +44,7 @@ type Limits struct {
 // Defaults.
 var (
 	DefaultTimers = Timers{
-		Heartbeat: 250 * time.Millisecond, Election: 250 * time.Millisecond,
+		Heartbeat: 300 * time.Millisecond, Election: 300 * time.Millisecond,
 		Lease: 250 * time.Millisecond, Commit: 25 * time.Millisecond,
 	}
 	DefaultLimits = Limits{
