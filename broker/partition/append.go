@@ -192,6 +192,7 @@ func (p *Partition) writeLocked(req AppendRequest, settings *config.Topic) (Appe
 	result.LastOffset = next - 1
 	info, err := p.log.Append(req.Records)
 	if err != nil {
+		p.cfg.OnChange() // the log may have rolled first
 		return AppendResult{}, false, p.storage(err)
 	}
 	p.endVerifications(&req)

@@ -83,6 +83,9 @@ func Flush(p *Partition) {
 	p.FlushAppended()
 }
 
+// Synced reports whether p's records and its sealed segments are durable.
+func Synced(p *Partition) bool { return !p.log.log.Load().FlushNeeded() }
+
 // runFlusher syncs until no append waits. A partition has at most one flusher.
 func (p *Partition) runFlusher() {
 	defer p.flushers.Done()

@@ -68,7 +68,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 		defer cancel()
 	}
 	parallel(len(all), closersMax, func(i int) {
-		if p := all[i].p; p != nil && ctx.Err() == nil && !synced(p) {
+		if p := all[i].p; p != nil && ctx.Err() == nil && !partition.Synced(p) {
 			partition.Flush(p)
 		}
 	})
@@ -80,7 +80,7 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 			orderly := ctx.Err() == nil && r.dir.offlineErr() == nil
 			online := r.p.LogState().Offline == nil
 			err := r.p.Close(orderly)
-			ok = err == nil && (orderly || !abandoned && online && synced(r.p))
+			ok = err == nil && (orderly || !abandoned && online && partition.Synced(r.p))
 			if err != nil {
 				m.cfg.Logger.Warn("log did not close cleanly", "partition", r.Key.String(), "err", err)
 			}
@@ -93,8 +93,6 @@ func (m *Manager) closeLogs(ctx context.Context) map[*dir]bool {
 	})
 	return clean
 }
-
-func synced(p *partition.Partition) bool { return p.Checkpoints().RecoveryPoint == p.LogEndOffset() }
 
 // attest writes a directory's checkpoints and then its clean-shutdown file.
 func (m *Manager) attest(d *dir) error {

@@ -133,7 +133,11 @@ func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time
 	q.ready = nil
 	q.mu.Unlock()
 	for tp := range ready {
-		q.set(tp, look(tp))
+		at := look(tp)
+		if !at.IsZero() {
+			at = now.Add(at.Sub(now)) // a time of this process keeps the wall clock's reading from before a step
+		}
+		q.set(tp, at)
 	}
 }
 

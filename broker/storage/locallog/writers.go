@@ -34,6 +34,7 @@ type Writers struct {
 	busy, idle, unflushed list.List
 	closing, closers      int
 	refusals              int         // syncs that a full disk or a lack of descriptors has prevented
+	refused               bool        // closers rest after a refusal, until the next append or check
 	room                  sync.Cond   // a file has closed, or refusals has risen
 	check                 *time.Timer // nil while no check for idle logs is planned
 }
@@ -56,6 +57,7 @@ func NewWriters(limit func() int) *Writers {
 func (w *Writers) enter(l *Log) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.refused = false
 	for refusals := w.refusals; w.queuedLocked()+w.closing >= w.limit() && refusals == w.refusals; {
 		w.startCloserLocked()
 		w.room.Wait()
@@ -94,6 +96,7 @@ func (w *Writers) queueLocked(in *list.List, l *Log) {
 func (w *Writers) findIdle() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.refused = false
 	for e := w.busy.Front(); e != nil; {
 		l := e.Value.(*Log)
 		if e = e.Next(); !l.written.Swap(false) {
@@ -110,6 +113,9 @@ func (w *Writers) findIdle() {
 
 // closersWantedLocked keeps a sixteenth of the places free, so that appends seldom wait.
 func (w *Writers) closersWantedLocked() int {
+	if w.refused {
+		return 0
+	}
 	if limit, queued := w.limit(), w.queuedLocked(); queued > 0 && queued >= limit-limit/16 {
 		return closersMax
 	}
@@ -166,7 +172,7 @@ func (w *Writers) closeLocked(l *Log) bool {
 	case l.closed.Load():
 	case !closed:
 		w.queueLocked(&w.busy, l)
-		w.refusals++
+		w.refusals, w.refused = w.refusals+1, true
 		w.room.Broadcast()
 		return false
 	case l.place.in == nil: // else an append has come since
