@@ -2,12 +2,9 @@ package serve
 
 import (
 	"context"
-	"log/slog"
 
 	"strandline/cmd/status/metrics"
 	"strandline/internal/cluster"
-	"strandline/internal/disk"
-	"strandline/metadata/config"
 	"strandline/tiering/backup"
 	"strandline/tiering/location"
 	"strandline/tiering/objstore"
@@ -26,7 +23,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		guard := objstore.DefaultGuard()
 		guard.Metrics, guard.Logger = objstore.NewMetrics(n.registry), n.cfg.Logger
 		guard.Concurrency[objstore.VerbGet] = int(b.TierReaders)
-		driver := DriverConfig(s, n.cfg.FS, n.cfg.Logger)
+		driver := drivers.ConfigOf(s, n.cfg.FS, n.cfg.Logger)
 		driver.Answered = n.meter.Count
 		store, err := drivers.OpenGuarded(ctx, driver, guard)
 		if err != nil {
@@ -84,13 +81,4 @@ func (n *Node) catchUpCatalog(ctx context.Context) error {
 		return nil
 	}
 	return n.meta.CatchUp(ctx)
-}
-
-// DriverConfig translates the remote.store keys for the drivers. fs and logger may be nil.
-func DriverConfig(s config.Store, fs disk.FS, logger *slog.Logger) drivers.Config {
-	return drivers.Config{
-		URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
-		SecretAccessKey: s.SecretAccessKey, Checksum: s.Checksum, StorageClass: s.StorageClass, PartBytes: s.PartBytes,
-		RequestTimeout: s.RequestTimeout, FS: fs, Logger: logger,
-	}
 }

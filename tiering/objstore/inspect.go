@@ -16,6 +16,8 @@ type Inspector interface {
 type Traits struct {
 	// Checksum is the one that uploads carry; empty if the store has no choice.
 	Checksum string
+	// Unconditional says that the store ignores or refuses conditional writes.
+	Unconditional bool
 	// Warnings each name a shortcoming, its consequence and the remedy.
 	Warnings []string
 }

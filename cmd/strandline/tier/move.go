@@ -75,7 +75,7 @@ func openMoveStore(ctx context.Context, src configfile.Sources, mustExist bool) 
 			return nil, fmt.Errorf("the source cannot be read: %w; name it with FROM-URL or --config", err)
 		}
 	}
-	return drivers.OpenGuarded(ctx, serve.DriverConfig(b.Store, nil, nil), objstore.DefaultGuard())
+	return drivers.OpenGuarded(ctx, drivers.ConfigOf(b.Store, nil, nil), objstore.DefaultGuard())
 }
 
 func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configfile.Sources, toURL string) error {

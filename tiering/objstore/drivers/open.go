@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"strandline/internal/disk"
+	"strandline/metadata/config"
 	"strandline/tiering/objstore"
 	"strandline/tiering/objstore/file"
 	"strandline/tiering/objstore/mem"
@@ -36,6 +37,15 @@ type Config struct {
 	// FS is the file system of a file store; nil: disk.OS().
 	FS     disk.FS
 	Logger *slog.Logger
+}
+
+// ConfigOf translates the remote.store keys for the  fs and logger may be nil.
+func ConfigOf(s config.Store, fs disk.FS, logger *slog.Logger) Config {
+	return Config{
+		URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
+		SecretAccessKey: s.SecretAccessKey, Checksum: s.Checksum, StorageClass: s.StorageClass, PartBytes: s.PartBytes,
+		RequestTimeout: s.RequestTimeout, FS: fs, Logger: logger,
+	}
 }
 
 // Open opens the bare driver. Nothing is sent to a remote store yet; see

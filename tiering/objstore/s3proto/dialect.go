@@ -95,7 +95,7 @@ func deleteForms(configured Checksum) []Checksum {
 
 // traits puts the dialect into words for the operator.
 func (d dialect) traits(c Config) objstore.Traits {
-	t := objstore.Traits{Checksum: string(d.checksum)}
+	t := objstore.Traits{Checksum: string(d.checksum), Unconditional: d.conditions != conditionsWork}
 	warn := func(applies bool, text string) {
 		if applies {
 			t.Warnings = append(t.Warnings, text)
