@@ -120,12 +120,18 @@ func (a *avroSchema) measure(payload []byte) error {
 	return nil
 }
 
-func (a *avroSchema) decode(payload []byte) ([]byte, error) {
+// body returns a payload as the library reads it, once it is known to be within the bounds.
+func (a *avroSchema) body(payload []byte) ([]byte, error) {
 	if a.root().Type == "bytes" {
 		// Confluent's serializers write such a value without its length.
 		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 	}
-	if err := a.measure(payload); err != nil {
+	return payload, a.measure(payload)
+}
+
+func (a *avroSchema) decode(payload []byte) ([]byte, error) {
+	payload, err := a.body(payload)
+	if err != nil {
 		return nil, err
 	}
 	plain, err := a.plain()

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // The bounds of schemas and values.
@@ -220,6 +222,19 @@ func (s *Schema) Decode(payload []byte) (_ []byte, err error) {
 		return nil, errTooLarge
 	}
 	return text, err
+}
+
+// Body prepares a payload for a caller that decodes it with the language's library. For Protobuf
+// it reads the message indexes, and returns the message that they name.
+func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []byte, err error) {
+	defer contain(&err)
+	switch language := s.language.(type) {
+	case *protoSchema:
+		return language.readIndexes(payload)
+	case *avroSchema:
+		payload, err = language.body(payload)
+	}
+	return nil, payload, err
 }
 
 // Encode converts JSON to a payload. For Protobuf, message names the type, and ""
