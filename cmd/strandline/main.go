@@ -16,7 +16,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"strandline/cmd/console"
 	"strandline/cmd/crash"
@@ -91,17 +90,11 @@ func newRoot() *cobra.Command {
 		SilenceErrors: true,
 	})
 	root.SetVersionTemplate("strandline {{.Version}}\n")
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		hint := ""
-		if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
-			hint = usage.UnknownFlag(cmd, unknown.GetSpecifiedName())
-		}
-		return usage.Errorf("%w%s; `%s --help` lists the flags", usage.FlagError(err), hint, cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(usage.ExplainFlag)
 	c := &client.Flags{Version: version}
 	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c), schema.Command(c))
 	root.AddCommand(server.Command(version, commit, console.Pages), newVersion(), topic.Command(c), produce.Command(c), consume.Command(c), group.Command(c), txn.Command(c), tier.Command(c), cluster.Command(c), newHealth(), newSegment(), newDocs())
-	root.AddCommand(security.Command())
+	root.AddCommand(newTable(), security.Command())
 	usage.UseDecimals(root)
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil {

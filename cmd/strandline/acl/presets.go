@@ -3,15 +3,18 @@ package acl
 import (
 	"slices"
 
+	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/usage"
 	"strandline/metadata/access"
 )
 
 // clientPreset gives the ACLs of --producer and --consumer in Kafka's kafka-acls, and
-// those of --transactions.
+// those of --transactions and --table.
 func (r *rights) clientPreset() (acls []access.ACL, _ error) {
 	switch {
-	case (r.producer || r.consumer) != (r.topics != nil):
+	case r.table && r.topics == nil:
+		return nil, usage.Errorf("--table needs --topic")
+	case !r.table && (r.producer || r.consumer) != (r.topics != nil):
 		return nil, usage.Errorf("--topic goes with --producer or --consumer, and both need it")
 	case r.consumer && r.groups == nil:
 		return nil, usage.Errorf("--consumer needs --group")
@@ -28,8 +31,25 @@ func (r *rights) clientPreset() (acls []access.ACL, _ error) {
 	if r.consumer {
 		acls = append(acls, on(access.Topic, r.pattern(), r.topics, access.Read, access.Describe)...)
 	}
+	if r.table {
+		acls = append(acls, r.tablePreset()...)
+	}
 	return slices.Concat(acls, on(access.Group, r.pattern(), r.groups, access.Read),
 		on(access.TransactionalID, r.pattern(), r.txnIDs, access.Write, access.Describe)), nil
+}
+
+// tablePreset lets a table's writer read the topics and their schemas, see whether they are
+// compacted, and show its position in their groups.
+func (r *rights) tablePreset() []access.ACL {
+	acls := on(access.Topic, r.pattern(), r.topics, access.Read, access.Describe, access.DescribeConfigs)
+	for _, topic := range r.topics {
+		pattern := r.pattern()
+		if topic == access.Wildcard {
+			topic, pattern = "", access.Prefixed
+		}
+		acls = append(acls, on(access.Group, pattern, []string{client.TableGroup(topic)}, access.Read)...)
+	}
+	return acls
 }
 
 // streamsPreset covers the internal topics and the transactional ids by prefix. The prefix

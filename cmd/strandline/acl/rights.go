@@ -51,6 +51,7 @@ type rights struct {
 	hosts, operations                    []string
 	deny, prefixed                       bool
 	producer, consumer, transactions     bool
+	table                                bool
 	streams, connect                     string
 	inputs, outputs, storage, connectors []string
 }
@@ -65,6 +66,7 @@ func (r *rights) addTo(cmd *cobra.Command) {
 	fl.BoolVar(&r.producer, "producer", false, "preset: create and write --topic, and use --transactional-id if given")
 	fl.BoolVar(&r.consumer, "consumer", false, "preset: read --topic as a member of --group")
 	fl.BoolVar(&r.transactions, "transactions", false, "preset: use --transactional-id, and commit the offsets of --group if given")
+	fl.BoolVar(&r.table, "table", false, "preset: copy --topic into a table with table run")
 	fl.StringVar(&r.streams, "streams", "", "preset: run the Kafka Streams application with this application.`id`")
 	fl.StringVar(&r.connect, "connect", "", "preset: run the Kafka Connect workers with this group.`id`")
 	fl.StringArrayVar(&r.inputs, "input", nil, "a `topic` that --streams or --connect reads; may be repeated")
@@ -131,7 +133,7 @@ func (r *rights) pattern() access.PatternType {
 
 // patterns returns the resources and operations, from a preset or from --operation.
 func (r *rights) patterns() (acls []access.ACL, _ error) {
-	application, plainClient := r.streams != "" || r.connect != "", r.producer || r.consumer || r.transactions
+	application, plainClient := r.streams != "" || r.connect != "", r.producer || r.consumer || r.transactions || r.table
 	switch {
 	case r.connect == "" && len(r.storage)+len(r.connectors) > 0:
 		return nil, usage.Errorf("--storage-topic and --connector need --connect")

@@ -87,3 +87,6 @@ func lateAnswer(ctx context.Context, adm *kadm.Client, group string, err error) 
 	}
 	return err
 }
+
+// TableGroup is the group that shows the position of a topic's table.
+func TableGroup(topic string) string { return "strandline-table-" + topic }

@@ -87,6 +87,15 @@ var kafkaFlags = map[string]string{
 	"duration-filter": "older-than", "max-transaction-timeout": "older-than", "transactional-id-pattern": "pattern", "json": "output json",
 }
 
+// ExplainFlag is the FlagErrorFunc of a root command.
+func ExplainFlag(cmd *cobra.Command, err error) error {
+	hint := ""
+	if unknown := (*pflag.NotExistError)(nil); errors.As(err, &unknown) {
+		hint = UnknownFlag(cmd, unknown.GetSpecifiedName())
+	}
+	return Errorf("%w%s; `%s --help` lists the flags", FlagError(err), hint, cmd.CommandPath())
+}
+
 // UnknownFlag returns a hint with the closest flag, or "" if none is close.
 func UnknownFlag(cmd *cobra.Command, name string) string {
 	if flag, _, _ := strings.Cut(kafkaFlags[name], " "); cmd.Flag(flag) != nil {
