@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 # Tests and the linter compile as `build` does, so all three share the build cache.
 STATIC = CGO_ENABLED=0 GOFLAGS='$(shell $(GO) env GOFLAGS) -trimpath'
 
-.PHONY: help build install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-idle bench-bucket docs clean \
+.PHONY: help build build-table test-table test-long-table bench-table install release run cluster test test-rest test-all test-deploy tools tools-deploy lint deadcode bench bench-tier bench-idle bench-bucket docs clean \
   test-long test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds test-long-scale test-long-release test-long-terraform fuzz
 
 help: ## this list
@@ -20,12 +20,18 @@ help: ## this list
 build: ## bin/strandline, one static binary
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/strandline
 
+build-table: ## bin/strandline-table, which `strandline table` runs; a Go module of its own
+	CGO_ENABLED=0 $(GO) build -C table -trimpath -ldflags '$(LDFLAGS)' -o '$(abspath $(BIN))-table' .
+
 # An existing binary is not rebuilt, so `make build && sudo make install` needs no Go as root.
+# Without Go, it then installs the server alone.
 install: ROOT = $(DESTDIR)$(PREFIX:~/%=$(HOME)/%)
-install: ## copy what make build made to $(DESTDIR)$(PREFIX), with man pages and completions; PREFIX is /usr/local
+install: ## copy what make build and make build-table made to $(DESTDIR)$(PREFIX), with man pages and completions; PREFIX is /usr/local
 	@test -x $(BIN) || $(MAKE) build
+	@test -x $(BIN)-table || ! command -v $(GO) >/dev/null || $(MAKE) build-table
 	mkdir -p "$(ROOT)/bin"
 	install -m 755 $(BIN) "$(ROOT)/bin/strandline"
+	@if test -x $(BIN)-table; then install -m 755 $(BIN)-table "$(ROOT)/bin/strandline-table"; else echo "installed without strandline-table; make build-table builds it"; fi
 	@$(call share,$(ROOT)/share) || echo "installed without man pages and completions"
 
 # share writes the man pages and shell completions to a folder.
@@ -78,6 +84,12 @@ test-rest: tools ## the tests that make test leaves out; a missing tool is a fai
 test-all: tools ## make test and make test-rest in one run, with the race detector
 	STRANDLINE_REQUIRE_TOOLS=1 $(STATIC) $(GO) run ./integration/testrun all -race $(TESTFLAGS)
 
+# The tests of table/ run the two binaries as make builds them.
+TABLE = TEST_STRANDLINE_BINARY='$(abspath $(BIN))' $(STATIC) $(GO) test -C table -count=1 -ldflags=-w
+
+test-table: tools build build-table ## the tests of the table writer; pyiceberg and DuckDB read its tables
+	STRANDLINE_REQUIRE_TOOLS=1 $(TABLE) $(TESTFLAGS) ./...
+
 tools: ## install what a Debian machine lacks: kcat, clients of Python and Node, strace, Chromium, S3 servers, Apache Kafka's tools, Prometheus, golangci-lint, deadcode
 	./integration/tools.sh
 
@@ -92,13 +104,17 @@ LONG = STRANDLINE_LONG=1 $(STATIC) $(GO) test -count=1 -parallel=2 -v
 SOAK := TestFaultyStore|TestReadersWhileRetentionRuns|TestReadersBehindTheSeam
 FUZZTIME ?= 30s
 
-test-long: test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
+test-long: test-long-table test-long-cluster test-long-bucket-seeds test-long-queue-seeds test-long-transactions test-long-kill test-long-power test-long-tier test-long-metamorphic test-long-soak test-long-groups test-long-clients test-long-compaction test-long-security test-long-recovery test-long-operating test-long-bucket test-long-seeds fuzz ## the full forms of what make test-all runs short; each part is a target
 
 test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 clusters of processes (ten need root), every client through kills
 	$(LONG) -timeout 60m -tags planted -skip 'TestBuckets|TestQueues' ./integration/simulation
 	$(LONG) -tags planted ./tiering/compaction -seeds 300
 	$(LONG) -timeout 60m -parallel=4 -skip TestChaosWhileResizing ./integration/cluster ./integration/samples
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
+
+test-long-table: build build-table ## tables through 100 kills on a directory and on MinIO, 1,000 commits, and Iceberg's own REST server
+	./integration/tools.sh iceberg-rest
+	STRANDLINE_LONG=1 $(TABLE) -timeout 60m -v -run 'ExactlyOnce|InOrder|RESTServer' ./integration
 
 test-long-bucket-seeds: ## 200 simulated clusters with bucket topics
 	$(LONG) -timeout 60m -run TestBuckets ./integration/simulation
@@ -190,6 +206,7 @@ deadcode: ## fail for a function that the binary cannot reach
 
 lint: deadcode ## deadcode, and golangci-lint on all code, also that behind build tags or for other systems
 	$(LINT) ./...
+	cd table && $(LINT) ./...
 	$(LINT) --build-tags steps ./cmd/...
 	$(LINT) --build-tags planted ./internal/planted ./tiering/compaction ./integration/simulation
 	$(LINT) --build-tags deploy,moto ./integration/deploy
@@ -206,6 +223,9 @@ bench-idle: ## CPU, memory and store requests of 6,000 idle partitions, and busy
 
 bench-bucket: ## a bucket topic beside an ordinary one, in three zones with a distant store; two minutes
 	$(STATIC) $(GO) test ./integration/cost -run '^$$' -bench '^BenchmarkBucket$$' -benchtime 1x $(TESTFLAGS)
+
+bench-table: build build-table ## MB of JSON per CPU-second from a topic to its table, and the peak memory
+	$(TABLE) -run '^$$' -bench . -benchtime 1x -timeout 30m $(TESTFLAGS) ./integration
 
 docs: build ## write the generated reference pages
 	./$(BIN) docs apis > docs/apis.md

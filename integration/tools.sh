@@ -12,6 +12,8 @@
 #   Kafka Connect with file connectors Maven, into ~/.cache/strandline
 #   archives of Java classes           class-archives.sh, into ~/.cache/strandline
 #   Kafka clients of Python and Node   pip and npm, into ~/.cache/strandline
+#   pyiceberg and DuckDB               pip, into ~/.cache/strandline
+#   Iceberg's REST server              Maven, only with the argument iceberg-rest
 #   Prometheus and promtool            from Debian's package, unpacked there and
 #                                      not installed: it would start a service
 # Clients of Go are pinned by go.mod. What cannot be fetched is said and left
@@ -28,6 +30,9 @@ conda_packages="golangci-lint=$lint_version minio-server=2025.01.20.14.49.07 sea
 minio_source_version=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw_version=v1.8.0
 python_clients="confluent-kafka[avro,json,protobuf]==2.16.1 fastavro==1.14.0 jsonschema==4.26.0 protobuf==7.37.1 kafka-python==3.0.12 aiokafka==0.14.0 cramjam==2.14.0 python-snappy==0.7.3 lz4==4.4.5 zstandard==0.25.0"
+table_readers="pyiceberg[pyarrow,pyiceberg-core]==0.12.0 duckdb==1.5.5 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5 duckdb-extension-httpfs==1.5.5"
+iceberg_jars="org.apache.iceberg:iceberg-open-api:1.10.0:test-fixtures org.apache.iceberg:iceberg-core:1.10.0 org.apache.iceberg:iceberg-core:1.10.0:tests \
+org.eclipse.jetty:jetty-servlet:11.0.26 org.xerial:sqlite-jdbc:3.50.3.0 org.apache.hadoop:hadoop-client-api:3.4.1 org.apache.hadoop:hadoop-client-runtime:3.4.1"
 node_clients="kafkajs@2.2.4 kafkajs-snappy@1.1.0 lz4js@0.2.0 zstd-codec@0.1.5"
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/strandline"
 
@@ -97,7 +102,19 @@ once() {
 }
 
 python_venv() { set -f && /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $python_clients; }
+readers_venv() { set -f && /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $table_readers; }
 node_modules() { npm install --no-audit --no-fund --loglevel=error --prefix . $node_clients; }
+# The REST fixture of Apache Iceberg's Java library. Its pom does not list what the server needs.
+iceberg_rest() {
+  local dependencies= artifact group name version classifier
+  for artifact in $iceberg_jars; do
+    IFS=: read -r group name version classifier <<<"$artifact"
+    dependencies+="<dependency><groupId>$group</groupId><artifactId>$name</artifactId><version>$version</version><classifier>$classifier</classifier></dependency>"
+  done
+  echo "<project><modelVersion>4.0.0</modelVersion><groupId>strandline</groupId><artifactId>rest</artifactId><version>1</version>" \
+    "<packaging>pom</packaging><dependencies>$dependencies</dependencies></project>" >pom.xml
+  mvn -B -q dependency:copy-dependencies -DoutputDirectory=.
+}
 # maven_jars ARTIFACT VERSION: one of Apache Kafka's, with all that it needs.
 maven_jars() {
   cat >pom.xml <<XML
@@ -120,6 +137,8 @@ kafka_2() { maven_jars kafka_2.13 "$kafka_2_version"; }
 prometheus() { apt-get download -q prometheus && dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb && usr/bin/promtool --version; }
 
 once python-clients "$python_clients" python_venv
+once table-readers "$table_readers" readers_venv
+[ "${1:-}" != iceberg-rest ] || once iceberg-rest "$iceberg_jars" iceberg_rest
 once node-clients "$node_clients" node_modules
 once kafka-streams "$kafka_version" kafka_streams
 once kafka-connect "$connect_version with MirrorMaker" kafka_connect

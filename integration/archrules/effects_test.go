@@ -32,7 +32,7 @@ var pure = []string{
 	"metadata/moves", "metadata/placement", "metadata/request", "metadata/watch",
 	"broker/group", "broker/group/classic", "broker/group/consumer", "broker/group/roster", "broker/group/share", "broker/group/streams", "broker/queue", "broker/txn", "broker/zone",
 	"broker/storage/leaderepoch", "broker/storage/producerstate", "broker/storage/recordbatch",
-	"schema/registry", "cmd/authority", "cmd/report", "cmd/units",
+	"schema/registry", "cmd/authority", "cmd/report", "cmd/units", "table/rules", "table/columns",
 }
 
 // effects holds the claims of docs/architecture.md and the doc.go files that the import
@@ -60,7 +60,7 @@ var effects = []struct {
 			// These run in the command line or in tests.
 			"cmd/strandline", "cmd/strandline/acl", "cmd/strandline/client", "cmd/strandline/group",
 			"cmd/strandline/schema", "cmd/strandline/security", "cmd/strandline/tier", "cmd/strandline/user",
-			"tiering/move", "tiering/objstore/objstoretest",
+			"tiering/move", "tiering/objstore/objstoretest", "table",
 		},
 	},
 	{
@@ -72,12 +72,12 @@ var effects = []struct {
 		only: []string{
 			"internal/peer", "broker/admin", "broker/server", "broker/security/sasl",
 			"tiering/objstore/minio", "tiering/objstore/objstoretest", "tiering/objstore/s3", "tiering/objstore/s3proto",
-			"cmd/strandline/client",
+			"cmd/strandline/client", "table",
 		},
 	},
 	{
 		does: "names Kafka's error codes", uses: `.*/kerr\.\w+`, exempt: "cmd/",
-		only: []string{"broker/api", "broker/replication", "broker/server"},
+		only: []string{"broker/api", "broker/replication", "broker/server", "table/copier", "table/source"},
 	},
 	{
 		does: "names a driver of the object store", uses: `.*/tiering/objstore/(s3|minio|file|mem)\.\w+`,

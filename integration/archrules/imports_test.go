@@ -186,6 +186,14 @@ var table = map[string][]string{
 	"cmd/strandline/produce":  append([]string{"schema/serde"}, family...),
 	"cmd/strandline/consume":  append([]string{"schema/serde"}, family...),
 	"cmd/strandline/schema":   append([]string{"schema/format", "schema/serde"}, family...),
+
+	// table is a Go module of its own. No other package imports it.
+	"table":           append([]string{"schema/format", "schema/serde", "tiering/location", "tiering/objstore"}, family...),
+	"table/rules":     {},
+	"table/columns":   {"schema/format"},
+	"table/source":    {"table/rules", "cmd/strandline/client"},
+	"table/warehouse": {"table/rules", "table/columns", "tiering/objstore"},
+	"table/copier":    {"table/rules", "table/columns", "table/source", "table/warehouse", "schema/serde", "tiering/objstore", "cmd/strandline/client"},
 }
 
 // family is what every family of commands may import.
@@ -210,6 +218,7 @@ var engines = map[string]string{
 	"github.com/bufbuild/":          "schema/format",
 	"github.com/santhosh-tekuri/":   "schema/format",
 	"google.golang.org/protobuf":    "schema/format",
+	"github.com/apache/":            "table",
 }
 
 // sourceFile is one parsed file of ours.
@@ -296,7 +305,7 @@ func TestImportsFollowTheTable(t *testing.T) {
 }
 
 func TestPlanesImportOneWay(t *testing.T) {
-	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "schema": 4, "cmd": 5, "integration": 6}
+	rank := map[string]int{"internal": 0, "metadata": 1, "broker": 2, "tiering": 3, "schema": 4, "cmd": 5, "table": 6, "integration": 7}
 	for _, f := range sources(t) {
 		from, _, _ := strings.Cut(f.pkg, "/")
 		if strings.HasSuffix(f.name, "_test.go") {
@@ -322,6 +331,9 @@ func TestEnginesStayBehindTheirPort(t *testing.T) {
 		}
 		for _, i := range f.imports {
 			for module, owner := range engines {
+				if owner == "schema/format" && f.pkg == "table/columns" {
+					continue // it walks the parsed forms of schemas
+				}
 				if strings.HasPrefix(i, module) && f.pkg != owner && !strings.HasPrefix(f.pkg, owner+"/") {
 					t.Errorf("%s/%s imports %s: only %s may", f.pkg, f.name, i, owner)
 				}

@@ -30,6 +30,7 @@ var libraryMethods = map[string]string{
 var libraryTypes = map[string][]string{
 	"metadata/quorum": {"fsm", "fsmSnapshot", "logStore", "raftLogger", "transport"},                                 // Raft
 	"metadata/store":  {"adapter", "bulkFile", "dir", "file", "fileInfo", "grant", "logFile", "logger", "scheduler"}, // Pebble
+	"table/warehouse": {"reader", "ranges", "openFile", "buffer"},                                                    // Iceberg and Parquet
 }
 
 // TestExportedMethodsAreUsed finds what deadcode cannot: templates call methods by
@@ -66,7 +67,7 @@ func TestExportedMethodsAreUsed(t *testing.T) {
 	}
 }
 
-// product returns the files of the packages that the binary imports, for all systems and tags.
+// product returns the files of the packages that the binaries import, for all systems and tags.
 func product(t *testing.T) map[string][]sourceFile {
 	all := map[string][]sourceFile{}
 	for _, f := range sources(t) {
@@ -87,6 +88,7 @@ func product(t *testing.T) map[string][]sourceFile {
 		}
 	}
 	visit("cmd/strandline")
+	visit("table")
 	require.Contains(t, reached, "broker/partition")
 	return reached
 }

@@ -152,3 +152,9 @@ func OAuthJars(t testing.TB) (jars []string) {
 	}
 	return jars
 }
+
+// IcebergREST is the folder with the jars of Apache Iceberg's REST server.
+func IcebergREST(t testing.TB) string {
+	t.Helper()
+	return installed(t, "iceberg-rest", "")
+}

@@ -41,3 +41,9 @@ func NodeClients(t testing.TB) string {
 	t.Helper()
 	return filepath.Join(installed(t, "node-clients", ""), "node_modules")
 }
+
+// TableReaders is the interpreter of an environment with pyiceberg and DuckDB.
+func TableReaders(t testing.TB) string {
+	t.Helper()
+	return filepath.Join(installed(t, "table-readers", ""), "bin", "python")
+}

@@ -1,0 +1,210 @@
+package columns
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/big"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/google/uuid"
+	"github.com/twmb/avro"
+)
+
+// ofAvro returns the shape of an Avro schema.
+func ofAvro(schema *avro.Schema) *Shape {
+	root := avroNames{}.node(schema.Root(), "")
+	return &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
+		var decoded any
+		if _, err := schema.Decode(payload, &decoded, avro.TaggedUnions()); err != nil {
+			return value{}, err
+		}
+		return d.avro(root, decoded)
+	}}
+}
+
+var avroKinds = map[string]kind{
+	"boolean": kindBool, "int": kindInt, "long": kindLong, "float": kindFloat, "double": kindDouble,
+	"string": kindString, "enum": kindString, "null": kindString, "bytes": kindBinary, "fixed": kindBinary,
+	"record": kindStruct, "error": kindStruct, "array": kindList, "map": kindMap, "union": kindUnion,
+}
+
+var avroLogicalKinds = map[string]kind{
+	"date": kindDate, "time-millis": kindTime, "time-micros": kindTime, "uuid": kindString, "decimal": kindDecimal, "big-decimal": kindString,
+	"timestamp-millis": kindTimestampTz, "timestamp-micros": kindTimestampTz, "timestamp-nanos": kindTimestampTz,
+	"local-timestamp-millis": kindTimestamp, "local-timestamp-micros": kindTimestamp, "local-timestamp-nanos": kindTimestamp,
+}
+
+// avroNames holds the named types by their full names.
+type avroNames map[string]*node
+
+func fullName(namespace, name string) string {
+	if namespace == "" || strings.Contains(name, ".") {
+		return strings.TrimPrefix(name, ".")
+	}
+	return namespace + "." + name
+}
+
+func (names avroNames) node(s *avro.SchemaNode, namespace string) *node {
+	k, defined := avroKinds[s.Type]
+	if !defined {
+		if t := names[fullName(namespace, s.Type)]; t != nil {
+			return t
+		}
+		if t := names[s.Type]; t != nil {
+			return t
+		}
+		return leaf(kindString) // its values fail as a conflict
+	}
+	t := &node{kind: k, name: s.Type, precision: s.Precision, scale: s.Scale}
+	if logical, known := avroLogicalKinds[s.LogicalType]; known && s.OkLogicalType() {
+		t.kind = logical
+	}
+	if t.kind == kindDecimal && t.precision > decimal128.MaxPrecision {
+		t.kind = kindString
+	}
+	if k == kindStruct || s.Type == "enum" || s.Type == "fixed" {
+		t.name = fullName(s.Namespace, s.Name)
+		names[t.name] = t
+		namespace = t.name[:max(0, strings.LastIndexByte(t.name, '.'))]
+	}
+	switch k {
+	case kindStruct:
+		for i := range s.Fields {
+			t.fields = append(t.fields, field{s.Fields[i].Name, names.node(&s.Fields[i].Type, namespace)})
+		}
+	case kindList:
+		t.fields = []field{{node: names.node(s.Items, namespace)}}
+	case kindMap:
+		t.fields = []field{{node: leaf(kindString)}, {node: names.node(s.Values, namespace)}}
+	case kindUnion:
+		t.index = map[string]int{}
+		for i := range s.Branches {
+			if s.Branches[i].Type != "null" {
+				branch := names.node(&s.Branches[i], namespace)
+				t.index[branch.name] = len(t.fields)
+				t.fields = append(t.fields, field{branch.name, branch})
+			}
+		}
+		if len(t.fields) == 1 {
+			t.optional = t.fields[0].node
+		}
+	default:
+	}
+	return t
+}
+
+// avro converts what the library has decoded.
+func (d *decoding) avro(t *node, decoded any) (value, error) {
+	switch x := decoded.(type) {
+	case nil:
+		return value{}, nil
+	case map[string]any:
+		return d.avroMap(t, x)
+	case []any:
+		v, err := d.nested(len(x))
+		for i := 0; err == nil && i < len(x); i++ {
+			v.kids[i], err = d.avro(t.fields[0].node, x[i])
+		}
+		return v, err
+	}
+	return scalar(t, decoded)
+}
+
+func (d *decoding) avroMap(t *node, x map[string]any) (v value, err error) {
+	switch t.kind {
+	case kindStruct:
+		v, err = d.nested(len(t.fields))
+		for i := 0; err == nil && i < len(t.fields); i++ {
+			f := t.fields[i]
+			v.kids[i], err = d.avro(f.node, x[f.name])
+			err = inField(f.name, err)
+		}
+		return v, err
+	case kindMap:
+		v, err = d.nested(2 * len(x))
+		for i, key := range slices.Sorted(maps.Keys(x)) {
+			if err == nil {
+				v.kids[2*i], err = checkedText(key)
+			}
+			if err == nil {
+				v.kids[2*i+1], err = d.avro(t.fields[1].node, x[key])
+			}
+		}
+		return v, err
+	default:
+		for name, inner := range x {
+			if i, known := t.index[name]; known {
+				if v, err = d.avro(t.fields[i].node, inner); err != nil || t.optional != nil {
+					return v, err
+				}
+				return d.branch(i, v)
+			}
+		}
+		return value{}, errors.New("the value fits no branch of its union")
+	}
+}
+
+// branch wraps the value of a union's branch.
+func (d *decoding) branch(i int, inner value) (value, error) {
+	v, err := d.nested(1)
+	if err == nil {
+		v.n, v.kids[0] = int64(i), inner
+	}
+	return v, err
+}
+
+// scalar converts a Go value, as the libraries for Avro and Protobuf return it.
+func scalar(t *node, decoded any) (value, error) {
+	switch x := decoded.(type) {
+	case bool:
+		return boolean(x), nil
+	case int32:
+		return integer(int64(x)), nil
+	case int64:
+		return integer(x), nil
+	case float32:
+		return value{set: true, f: float64(x)}, nil
+	case float64:
+		return value{set: true, f: x}, nil
+	case string:
+		return checkedText(x)
+	case []byte:
+		return value{set: true, bytes: x}, nil
+	case [16]byte:
+		return text(uuid.UUID(x).String()), nil
+	case avro.Duration:
+		bytes := x.Bytes()
+		return blob(bytes[:]), nil
+	case time.Time:
+		if t.kind == kindDate {
+			return integer(x.Unix() / daySeconds), nil
+		}
+		return instant(x)
+	case time.Duration:
+		if x < 0 || x >= 24*time.Hour {
+			return value{}, errors.New("the time of day is outside a day")
+		}
+		return integer(x.Microseconds()), nil
+	case *big.Rat:
+		return avroDecimal(t, x)
+	}
+	return value{}, fmt.Errorf("no column holds a %T", decoded)
+}
+
+func avroDecimal(t *node, x *big.Rat) (value, error) {
+	if t.kind == kindString {
+		digits, _ := x.FloatPrec()
+		return text(x.FloatString(digits)), nil
+	}
+	unscaled := new(big.Int).Mul(x.Num(), decimal128.GetScaleMultiplier(t.scale).BigInt())
+	if unscaled.Quo(unscaled, x.Denom()).BitLen() < 128 {
+		if n := decimal128.FromBigInt(unscaled); n.FitsInPrecision(int32(t.precision)) {
+			return value{set: true, n: int64(n.LowBits()), high: n.HighBits()}, nil
+		}
+	}
+	return value{}, fmt.Errorf("the decimal has more than %d digits", t.precision)
+}

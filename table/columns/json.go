@@ -1,0 +1,315 @@
+package columns
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// ofJSON returns the shape of a JSON Schema. Its compact text gives the order of the properties.
+// The decoder checks types and additionalProperties, and no other constraint.
+func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
+	root := (&jsonNodes{text: compactText, nodes: map[*jsonschema.Schema]*node{}}).node(schema)
+	return &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
+		d.json.in = *bytes.NewBuffer(payload)
+		d.json.Reset(&d.json.in, jsontext.AllowDuplicateNames(true))
+		d.json.payload = payload
+		v, err := d.jsonValue(root)
+		if err == nil && len(bytes.TrimLeft(payload[d.json.InputOffset():], " \t\r\n")) > 0 {
+			err = errors.New("more follows the JSON value")
+		}
+		if errors.Is(err, io.EOF) {
+			err = errors.New("the value is empty")
+		}
+		return v, err
+	}}
+}
+
+type jsonNodes struct {
+	text  string
+	nodes map[*jsonschema.Schema]*node
+}
+
+// parts returns the schemas that all apply to a value: s, and those of its $ref and allOf.
+func parts(s *jsonschema.Schema) []*jsonschema.Schema {
+	all := []*jsonschema.Schema{s}
+	for i := 0; i < len(all); i++ {
+		next := append([]*jsonschema.Schema{all[i].Ref, all[i].RecursiveRef}, all[i].AllOf...)
+		if dynamic := all[i].DynamicRef; dynamic != nil {
+			next = append(next, dynamic.Ref)
+		}
+		if only := alternatives(all[i]); len(only) == 1 {
+			next = append(next, only[0])
+		}
+		for _, part := range next {
+			if part != nil && !slices.Contains(all, part) {
+				all = append(all, part)
+			}
+		}
+	}
+	return all
+}
+
+// alternatives returns the schemas of anyOf and oneOf, without that of null.
+func alternatives(s *jsonschema.Schema) []*jsonschema.Schema {
+	return slices.DeleteFunc(slices.Concat(s.AnyOf, s.OneOf), func(a *jsonschema.Schema) bool {
+		return a.Types != nil && slices.Equal(a.Types.ToStrings(), []string{"null"})
+	})
+}
+
+// typesOf returns the types beside null that a schema declares or implies.
+func typesOf(s *jsonschema.Schema) []string {
+	notText := func(v any) bool { _, ok := v.(string); return !ok && v != nil }
+	switch {
+	case s.Types != nil:
+		types := s.Types.ToStrings()
+		number := slices.Contains(types, "number")
+		return slices.DeleteFunc(types, func(t string) bool { return t == "null" || t == "integer" && number })
+	case len(s.Properties) > 0:
+		return []string{"object"}
+	case s.Enum != nil && !slices.ContainsFunc(s.Enum.Values, notText), s.Const != nil && !notText(*s.Const):
+		return []string{"string"}
+	}
+	return nil
+}
+
+func (j *jsonNodes) node(s *jsonschema.Schema) *node {
+	all := slices.DeleteFunc(parts(s), func(p *jsonschema.Schema) bool { return typesOf(p) == nil && len(alternatives(p)) < 2 })
+	if len(all) == 0 {
+		return leaf(kindJSON)
+	}
+	if len(all) == 1 {
+		s = all[0] // all references to a type share its node, which shows recursion at once
+	}
+	if t := j.nodes[s]; t != nil {
+		return t
+	}
+	t := leaf(kindUnion)
+	j.nodes[s] = t
+	var types []string
+	if i := slices.IndexFunc(all, func(p *jsonschema.Schema) bool { return len(typesOf(p)) > 0 }); i >= 0 {
+		types = typesOf(all[i])
+	}
+	if len(types) == 1 {
+		return j.fill(t, types[0], all)
+	}
+	var branches []*node
+	for _, name := range types {
+		branches = append(branches, j.fill(new(node), name, all))
+	}
+	if len(types) == 0 {
+		for _, a := range alternatives(all[0]) {
+			branches = append(branches, j.node(a))
+		}
+	}
+	return jsonUnion(t, branches)
+}
+
+// jsonUnion makes t a union if a value's first character tells the branches apart, and else text.
+func jsonUnion(t *node, branches []*node) *node {
+	seen := map[jsontext.Kind]bool{0: true}
+	for _, b := range branches {
+		if seen[jsonKinds[b.kind]] {
+			t.fields = nil
+			break
+		}
+		seen[jsonKinds[b.kind]] = true
+		t.fields = append(t.fields, field{b.name, b})
+	}
+	if t.fields == nil {
+		t.kind = kindJSON
+	}
+	return t
+}
+
+var (
+	jsonTypes = map[string]kind{"boolean": kindBool, "integer": kindLong, "number": kindDouble, "string": kindString, "array": kindList, "object": kindStruct}
+	jsonKinds = [kindMap + 1]jsontext.Kind{kindBool: 't', kindLong: '0', kindDouble: '0', kindString: '"', kindList: '[', kindStruct: '{', kindMap: '{'}
+)
+
+func (j *jsonNodes) fill(t *node, name string, all []*jsonschema.Schema) *node {
+	t.kind, t.name = jsonTypes[name], name
+	properties := map[string]*jsonschema.Schema{}
+	var items, additional *jsonschema.Schema
+	for _, p := range slices.Backward(all) {
+		maps.Copy(properties, p.Properties)
+		if s, _ := p.Items.(*jsonschema.Schema); len(p.PrefixItems) == 0 {
+			items = cmp.Or(s, p.Items2020, items)
+		}
+		if s, _ := p.AdditionalProperties.(*jsonschema.Schema); len(p.PatternProperties) == 0 {
+			additional = cmp.Or(s, additional)
+			t.closed = t.closed || p.AdditionalProperties == false
+		}
+	}
+	switch {
+	case t.kind == kindList:
+		t.fields = []field{{node: j.node(cmp.Or(items, new(jsonschema.Schema)))}}
+	case t.kind != kindStruct:
+	case len(properties) > 0:
+		place := map[string]int{}
+		for name := range properties {
+			place[name] = strings.Index(j.text, string(quote(nil, name))+":{")
+		}
+		t.index = map[string]int{}
+		for i, name := range slices.SortedFunc(maps.Keys(place), func(a, b string) int { return cmp.Or(cmp.Compare(place[a], place[b]), cmp.Compare(a, b)) }) {
+			t.index[name] = i
+			t.fields = append(t.fields, field{name, j.node(properties[name])})
+		}
+	case additional != nil:
+		t.kind = kindMap
+		t.fields = []field{{node: leaf(kindString)}, {node: j.node(additional)}}
+	default:
+		t.kind = kindJSON
+	}
+	return t
+}
+
+type jsonReader struct {
+	jsontext.Decoder
+	in      bytes.Buffer
+	payload []byte
+}
+
+// raw returns the next value as a part of the payload, so it outlasts the next read.
+func (r *jsonReader) raw() ([]byte, error) {
+	v, err := r.ReadValue()
+	if err != nil {
+		return nil, err
+	}
+	end := int(r.InputOffset())
+	return r.payload[end-len(v) : end], nil
+}
+
+func (r *jsonReader) text() ([]byte, error) {
+	quoted, err := r.raw()
+	switch {
+	case err != nil:
+		return nil, err
+	case bytes.IndexByte(quoted, '\\') < 0:
+		return quoted[1 : len(quoted)-1], nil
+	}
+	return jsontext.AppendUnquote(nil, quoted)
+}
+
+func (d *decoding) jsonValue(t *node) (value, error) {
+	next := d.json.PeekKind()
+	if next == 'f' {
+		next = 't'
+	}
+	if t.kind == kindUnion {
+		if i := slices.IndexFunc(t.fields, func(f field) bool { return jsonKinds[f.kind] == next }); i >= 0 {
+			v, err := d.jsonValue(t.fields[i].node)
+			if err != nil {
+				return v, err
+			}
+			return d.branch(i, v)
+		}
+	}
+	if next == jsonKinds[t.kind] {
+		switch next {
+		case '"':
+			s, err := d.json.text()
+			return value{set: true, bytes: s}, err
+		case '{', '[':
+			return d.jsonNested(t)
+		default:
+		}
+	}
+	raw, err := d.json.raw()
+	switch {
+	case err != nil, next == 'n':
+		return value{}, err
+	case t.kind == kindJSON:
+		return blob(raw), nil
+	case next != jsonKinds[t.kind]:
+		return value{}, fmt.Errorf("the schema has the type %s, but the value is %.40s", t.name, raw)
+	case t.kind == kindBool:
+		return boolean(raw[0] == 't'), nil
+	}
+	return jsonNumber(t, raw)
+}
+
+func jsonNumber(t *node, raw []byte) (value, error) {
+	if t.kind == kindLong {
+		if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
+			return integer(n), nil
+		}
+	}
+	f, err := strconv.ParseFloat(string(raw), 64)
+	if err != nil || t.kind == kindLong && (f != math.Trunc(f) || math.Abs(f) >= 1<<53) {
+		return value{}, fmt.Errorf("%.40s does not fit a %s", raw, t.kind)
+	}
+	return value{set: true, n: int64(f), f: f}, nil
+}
+
+func (d *decoding) jsonNested(t *node) (v value, err error) {
+	if _, err = d.json.ReadToken(); err != nil {
+		return v, err
+	}
+	if v.set = true; t.kind == kindStruct {
+		v, err = d.nested(len(t.fields))
+	}
+	for err == nil {
+		if next := d.json.PeekKind(); next == '}' || next == ']' {
+			if t.kind == kindMap {
+				v.kids = lastOfEachKey(v.kids)
+			}
+			_, err = d.json.ReadToken()
+			break
+		}
+		err = d.jsonMember(t, &v)
+	}
+	return v, err
+}
+
+// jsonMember reads one element or property into v.
+func (d *decoding) jsonMember(t *node, v *value) (err error) {
+	var name []byte
+	if t.kind != kindList {
+		if name, err = d.json.text(); err != nil {
+			return err
+		}
+	}
+	if t.kind == kindMap {
+		v.kids = append(v.kids, value{set: true, bytes: name})
+	}
+	if t.kind != kindStruct {
+		kid, err := d.jsonValue(t.fields[len(t.fields)-1].node)
+		v.kids = append(v.kids, kid)
+		return cmp.Or(err, d.spend(len(t.fields)))
+	}
+	switch i, known := t.index[string(name)]; {
+	case known:
+		v.kids[i], err = d.jsonValue(t.fields[i].node)
+		return inField(t.fields[i].name, err)
+	case t.closed:
+		return fmt.Errorf("the schema allows no property %.100q", name)
+	}
+	d.partial = true
+	return d.json.SkipValue()
+}
+
+// lastOfEachKey removes repeated keys from the pairs of a map. Engines refuse to read them.
+func lastOfEachKey(pairs []value) []value {
+	at := make(map[string]int, len(pairs)/2)
+	kept := pairs[:0]
+	for i := 0; i < len(pairs); i += 2 {
+		if j, repeated := at[string(pairs[i].bytes)]; repeated {
+			kept[j+1] = pairs[i+1]
+			continue
+		}
+		at[string(pairs[i].bytes)] = len(kept)
+		kept = append(kept, pairs[i], pairs[i+1])
+	}
+	return kept
+}

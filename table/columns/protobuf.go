@@ -1,0 +1,153 @@
+package columns
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+// protoDepthMax is the limit of Protobuf's libraries for Java and C++.
+const protoDepthMax = 100
+
+// ofProtobuf returns the shape of a Protobuf message.
+func ofProtobuf(message protoreflect.MessageDescriptor) *Shape {
+	root := protoNames{}.message(message)
+	return &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
+		m := dynamicpb.NewMessage(message)
+		if err := (proto.UnmarshalOptions{RecursionLimit: protoDepthMax}).Unmarshal(payload, m); err != nil {
+			return value{}, err
+		}
+		return d.protoMessage(root, m)
+	}}
+}
+
+var protoKinds = map[protoreflect.Kind]kind{
+	protoreflect.BoolKind: kindBool, protoreflect.FloatKind: kindFloat, protoreflect.DoubleKind: kindDouble,
+	protoreflect.Int32Kind: kindInt, protoreflect.Sint32Kind: kindInt, protoreflect.Sfixed32Kind: kindInt,
+	protoreflect.Int64Kind: kindLong, protoreflect.Sint64Kind: kindLong, protoreflect.Sfixed64Kind: kindLong,
+	protoreflect.Uint32Kind: kindLong, protoreflect.Fixed32Kind: kindLong,
+	protoreflect.Uint64Kind: kindDecimal, protoreflect.Fixed64Kind: kindDecimal,
+	protoreflect.StringKind: kindString, protoreflect.EnumKind: kindString, protoreflect.BytesKind: kindBinary,
+}
+
+type protoNames map[protoreflect.FullName]*node
+
+func (names protoNames) message(m protoreflect.MessageDescriptor) *node {
+	if t := names[m.FullName()]; t != nil {
+		return t
+	}
+	fields := m.Fields()
+	is := func(i int, k protoreflect.Kind) bool { return fields.Get(i).Kind() == k && !fields.Get(i).IsList() }
+	switch name, wellKnown := strings.CutPrefix(string(m.FullName()), "google.protobuf."); {
+	case !wellKnown:
+	case name == "Timestamp" && fields.Len() == 2 && is(0, protoreflect.Int64Kind) && is(1, protoreflect.Int32Kind):
+		return leaf(kindTimestampTz)
+	case m.ParentFile().Path() == "google/protobuf/struct.proto":
+		return leaf(kindJSON)
+	case strings.HasSuffix(name, "Value") && fields.Len() == 1 && fields.Get(0).Message() == nil && !fields.Get(0).IsList():
+		return names.single(fields.Get(0))
+	}
+	t := leaf(kindStruct)
+	names[m.FullName()] = t
+	for i := range fields.Len() {
+		f := fields.Get(i)
+		var of *node
+		switch {
+		case f.IsMap():
+			of = &node{kind: kindMap, fields: []field{{node: names.single(f.MapKey())}, {node: names.single(f.MapValue())}}}
+		case f.IsList():
+			of = &node{kind: kindList, fields: []field{{node: names.single(f)}}}
+		default:
+			of = names.single(f)
+		}
+		t.fields = append(t.fields, field{string(f.Name()), of})
+	}
+	return t
+}
+
+func (names protoNames) single(f protoreflect.FieldDescriptor) *node {
+	if m := f.Message(); m != nil {
+		return names.message(m)
+	}
+	t := leaf(protoKinds[f.Kind()])
+	t.precision = 20 // the digits of a uint64
+	return t
+}
+
+func (d *decoding) protoMessage(t *node, m protoreflect.Message) (value, error) {
+	fields := m.Descriptor().Fields()
+	d.partial = d.partial || len(m.GetUnknown()) > 0
+	switch t.kind {
+	case kindStruct:
+		v, err := d.nested(len(t.fields))
+		for i := 0; err == nil && i < len(t.fields); i++ {
+			if f := fields.Get(i); !f.HasPresence() || m.Has(f) {
+				v.kids[i], err = d.protoField(t.fields[i].node, f, m.Get(f))
+				err = inField(t.fields[i].name, err)
+			}
+		}
+		return v, err
+	case kindTimestampTz:
+		return instant(time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int()))
+	case kindJSON:
+		encoded, err := protojson.Marshal(m.Interface())
+		if err == nil {
+			err = (*jsontext.Value)(&encoded).Compact()
+		}
+		return blob(encoded), err
+	default: // a wrapper, such as Int64Value
+		return d.protoSingle(t, fields.Get(0), m.Get(fields.Get(0)))
+	}
+}
+
+func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protoreflect.Value) (value, error) {
+	switch {
+	case f.IsList():
+		list := x.List()
+		v, err := d.nested(list.Len())
+		for i := 0; err == nil && i < list.Len(); i++ {
+			v.kids[i], err = d.protoSingle(t.fields[0].node, f, list.Get(i))
+		}
+		return v, err
+	case f.IsMap():
+		var keys []protoreflect.MapKey
+		for key := range x.Map().Range {
+			keys = append(keys, key)
+		}
+		slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
+		v, err := d.nested(2 * len(keys))
+		for i := 0; err == nil && i < len(keys); i++ {
+			if v.kids[2*i], err = d.protoSingle(t.fields[0].node, f.MapKey(), keys[i].Value()); err == nil {
+				v.kids[2*i+1], err = d.protoSingle(t.fields[1].node, f.MapValue(), x.Map().Get(keys[i]))
+			}
+		}
+		return v, err
+	}
+	return d.protoSingle(t, f, x)
+}
+
+func (d *decoding) protoSingle(t *node, f protoreflect.FieldDescriptor, x protoreflect.Value) (value, error) {
+	switch x := x.Interface().(type) {
+	case protoreflect.Message:
+		return d.protoMessage(t, x)
+	case protoreflect.EnumNumber:
+		if symbol := f.Enum().Values().ByNumber(x); symbol != nil {
+			return text(string(symbol.Name())), nil
+		}
+		return text(strconv.Itoa(int(x))), nil
+	case uint32:
+		return integer(int64(x)), nil
+	case uint64:
+		return integer(int64(x)), nil // the low half of a decimal
+	default:
+		return scalar(t, x)
+	}
+}

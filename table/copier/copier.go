@@ -1,0 +1,191 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"strandline/cmd/strandline/client"
+	"strandline/internal/backoff"
+	"strandline/schema/serde"
+	"strandline/table/columns"
+	"strandline/table/rules"
+	"strandline/table/source"
+	"strandline/table/warehouse"
+	"strandline/tiering/objstore"
+)
+
+// Config is what the tables of a process share.
+type Config struct {
+	Flags     *client.Flags
+	Warehouse *warehouse.Warehouse
+	Codec     *serde.Codec
+	// Plain is the shape of values without a frame, or nil.
+	Plain *columns.Shape
+
+	Interval                          time.Duration
+	AcceptGap, KeepHistory, ExitAtEnd bool
+	// Tables is how many tables share the process's memory.
+	Tables int
+
+	Logger  *slog.Logger
+	Metrics *Metrics
+}
+
+// Copier copies one topic.
+type Copier struct {
+	Config
+	Stats *Stats
+
+	topic source.Topic
+	log   *slog.Logger
+	// signal ends when the process should stop.
+	signal context.Context
+	// started says that the topic and the table have answered once.
+	started bool
+	// goal holds the ends that an overtaken session was to reach.
+	goal  *rules.Log
+	waits map[step]*wait
+}
+
+func New(cfg Config, topic string) *Copier {
+	return &Copier{Config: cfg, Stats: cfg.Metrics.of(topic), topic: source.Topic{Name: topic}, log: cfg.Logger.With("topic", topic), waits: map[step]*wait{}}
+}
+
+// stopGrace is how long the last commit may take after a signal.
+const stopGrace = 10 * time.Second
+
+var (
+	errOvertaken   = errors.New("another process has moved the table")
+	errAgain       = errors.New("a new session begins")
+	errInterrupted = errors.New("interrupted before the end; the next run continues at the last commit")
+)
+
+// Run copies until ctx ends, the table stops, or ExitAtEnd has reached the end.
+func (c *Copier) Run(ctx context.Context) (err error) {
+	c.signal = ctx
+	defer c.Stats.Remaining.Store(0)
+	work, conn, err := c.Flags.Connect(context.WithoutCancel(ctx))
+	if err != nil {
+		return err
+	}
+	defer conn.Shutdown()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, func() { conn.Abort(errInterrupted) }) })()
+	c.topic.Conn = conn
+	for err = errAgain; errors.Is(err, errAgain) || errors.Is(err, errOvertaken) || errors.Is(err, warehouse.ErrReplaced); {
+		if !errors.Is(err, errAgain) {
+			c.log.Info("reading on from the table's position", "because", err)
+		}
+		err = c.runSession(work)
+	}
+	if errors.Is(err, errInterrupted) && !c.ExitAtEnd {
+		return nil
+	}
+	c.Stats.stopped.Store(err != nil)
+	return err
+}
+
+// step is a kind of work that can wait. Its text completes "waiting to".
+type step string
+
+const (
+	reading    step = "read the topic"
+	resolving  step = "get a schema"
+	writing    step = "write the table"
+	tidying    step = "maintain the table"
+	showingLag step = "copy the position to the group"
+)
+
+type wait struct {
+	since, logged time.Time
+	failures      int
+}
+
+// quietConflicts is how often a commit follows a conflict at once, before that counts as waiting.
+const quietConflicts = 5
+
+// patiently repeats do until it succeeds or the table must stop.
+func (c *Copier) patiently(s step, do func() error) error {
+	for attempt := 0; ; attempt++ {
+		began, err := time.Now(), do()
+		if errors.Is(err, warehouse.ErrConflict) && attempt < quietConflicts {
+			continue
+		}
+		if fatal := c.note(s, began, err); err == nil || fatal != nil {
+			return fatal
+		}
+		c.pause(s)
+	}
+}
+
+func (c *Copier) pause(s step) {
+	client.Pause(c.signal, backoff.Pause(c.waits[s].failures-1, 100*time.Millisecond, 3*time.Second))
+}
+
+// note records the result of an attempt. It returns an error if waiting is no longer the answer.
+func (c *Copier) note(s step, began time.Time, err error) error {
+	switch failure := c.topic.Conn.Failure(); {
+	case err == nil:
+	case errors.As(err, new(*rules.StopError)), errors.Is(err, errOvertaken), errors.Is(err, warehouse.ErrReplaced):
+		return err
+	case c.signal.Err() != nil:
+		return errInterrupted
+	case failure != nil && c.started:
+		return fmt.Errorf("%w. If the cluster was recovered, start the command again: it then compares the table with the log", failure)
+	case failure != nil:
+		return failure
+	case !c.started && isMistake(err):
+		return err
+	}
+	if w := c.track(s, began, err); w != nil && c.ExitAtEnd && time.Since(w.since) >= c.Flags.Timeout {
+		return fmt.Errorf("could not %s within %s (--timeout): %s", s, c.Flags.Timeout, client.Explain(err))
+	}
+	return nil
+}
+
+// track keeps the log and the metric of waiting. It returns nil after a success.
+func (c *Copier) track(s step, began time.Time, err error) *wait {
+	w := c.waits[s]
+	switch {
+	case err == nil && w == nil:
+		return nil
+	case err == nil:
+		if !w.logged.IsZero() {
+			c.log.Info("able to "+string(s)+" again", "waited", time.Since(w.since).Round(time.Second))
+		}
+		delete(c.waits, s)
+	case w == nil:
+		w = &wait{since: began}
+		c.waits[s] = w
+	}
+	var oldest int64
+	for s, w := range c.waits {
+		if since := w.since.UnixMilli(); s != showingLag && (oldest == 0 || since < oldest) {
+			oldest = since
+		}
+	}
+	c.Stats.waitingSince.Store(oldest)
+	if err == nil {
+		return nil
+	}
+	// A change of leader passes within moments, and is not worth a line.
+	if w.failures++; time.Since(w.logged) > time.Minute && (s != reading || time.Since(w.since) > 2*time.Second) {
+		c.log.Warn("waiting to "+string(s), "error", client.Explain(err))
+		w.logged = time.Now()
+	}
+	return w
+}
+
+// isMistake reports an error that points at the command line or at missing rights.
+func isMistake(err error) bool {
+	for _, class := range []error{kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, objstore.ErrAccess, objstore.ErrNoBucket, objstore.ErrInvalidKey} {
+		if errors.Is(err, class) {
+			return true
+		}
+	}
+	return client.Denied(err) || warehouse.LoginRefused(err)
+}

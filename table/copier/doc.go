@@ -1,0 +1,10 @@
+// Package copier copies one topic into its table. It is the shell around package rules, which has
+// the invariants.
+//
+// A session opens the table and reads from its position. Records wait in memory, sorted by day,
+// then go into Parquet files, and the files into a commit. A step that fails is repeated until it
+// succeeds, and nothing is read meanwhile (T6). If another process has moved the table, the session
+// drops its work and a new one begins (T3).
+//
+// Goroutines: only those of the session's source.Reader.
+package copier

@@ -1,0 +1,243 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/cmd/strandline/client"
+	"strandline/schema/serde"
+	"strandline/table/columns"
+	"strandline/table/rules"
+	"strandline/table/source"
+	"strandline/table/warehouse"
+)
+
+// These bound the memory. The tables of a process share heldBytes and openBytes.
+const (
+	heldBytes   = 32 << 20  // records that are not in a file yet
+	openBytes   = 128 << 20 // files that are not uploaded yet
+	batchBytes  = 2 << 20   // one Arrow batch
+	recordBytes = 300       // a record's structures
+	headerBytes = 48
+	heldDays    = 5000
+	openFiles   = 4
+	shapesMax   = 1000
+
+	// So many bytes of records, or so many files, are committed before the interval ends.
+	commitBytes = 512 << 20
+	commitFiles = 2000
+)
+
+// pending is the work between two commits. A record is held, then in an open file, then uploaded.
+type pending struct {
+	from, to rules.Position
+	gaps     rules.Gaps
+
+	held      map[rules.Day][]heldRecord
+	heldBytes int
+	open      []*warehouse.DataFile // the least recently written first
+	openFor   *iceberg.Schema
+	uploaded  []iceberg.DataFile
+	since     int64 // the Unix time of the first upload; a monotonic clock would miss a suspended machine
+
+	rows, bad, bytes int64
+}
+
+type heldRecord struct {
+	*kgo.Record
+	reading columns.Reading
+}
+
+func newPending(from rules.Position) pending {
+	return pending{from: from, to: from.Grown(0), held: map[rules.Day][]heldRecord{}}
+}
+
+func (p *pending) full() bool { return p.bytes >= commitBytes || len(p.uploaded) >= commitFiles }
+
+// share returns one table's part of a bound.
+func (s *session) share(bytes int) int { return bytes / min(s.Tables, 16) }
+
+func (s *session) add(ctx context.Context, chunk *source.Chunk) error {
+	p, i := &s.pending, chunk.Partition
+	if int(i) >= len(p.to.Offsets) {
+		p.to = p.to.Grown(int(i) + 1)
+	}
+	s.Stats.Offsets.Add(chunk.Next - p.to.Offsets[i])
+	var bytes int
+	for _, record := range chunk.Records {
+		reading, err := s.resolve(ctx, record.Value)
+		if err != nil {
+			// The records before this one need not wait for the registry.
+			if err = s.commit(ctx); err == nil {
+				err = s.patiently(resolving, func() (err error) { reading, err = s.resolve(s.signal, record.Value); return err })
+			}
+			if err != nil {
+				return err
+			}
+		}
+		day := rules.DayOf(columns.Millis(record))
+		p.held[day] = append(p.held[day], heldRecord{record, reading})
+		p.to.Offsets[i], p.to.Epochs[i] = record.Offset+1, record.LeaderEpoch
+		p.rows, p.heldBytes = p.rows+1, p.heldBytes+recordBytes+headerBytes*len(record.Headers)
+		bytes += len(record.Key) + len(record.Value)
+		if len(p.held) >= heldDays {
+			if err := s.commit(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	p.to.Offsets[i], p.to.Epochs[i] = chunk.Next, chunk.Epoch
+	p.bytes += int64(bytes)
+	s.Stats.Records.Add(int64(len(chunk.Records)))
+	s.Stats.Bytes.Add(int64(bytes))
+	if p.heldBytes += chunk.Bytes; p.heldBytes >= s.share(heldBytes) {
+		return s.flush(ctx)
+	}
+	return nil
+}
+
+// resolve fails only if the registry cannot answer now. A bad record is a Reading with Err.
+func (s *session) resolve(ctx context.Context, value []byte) (columns.Reading, error) {
+	id, payload, framed := serde.Split(value)
+	if value == nil {
+		return columns.Reading{}, nil
+	}
+	// No registry gives the id 0, but most small numbers of 8 bytes look as if they had it.
+	if !framed || id == 0 {
+		return columns.Reading{Shape: s.Plain, Payload: value}, nil
+	}
+	schema, err := s.Codec.Schema(ctx, id)
+	switch {
+	case err == nil:
+		return s.shapes.Read(int32(id), schema, payload), nil
+	case !errors.As(err, new(*serde.UnavailableError)):
+		return columns.Reading{SchemaID: int32(id), Err: err}, nil
+	case !errors.Is(err, client.ErrNoRegistry) || len(s.shapes) > 0 || s.usesRegistry:
+		// A table that has used a registry waits for it, since only its brokers may be down.
+		return columns.Reading{}, err
+	case !s.warnedOfFrames:
+		s.log.Warn("values begin like those with a schema id, but the cluster has no schema registry, so they get no columns; --schema-registry names another")
+		s.warnedOfFrames = true
+	}
+	return columns.Reading{Shape: s.Plain, Payload: value}, nil
+}
+
+// extend gives the table the columns of the shapes, in a commit of its own.
+func (s *session) extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool) error {
+	stale := false
+	return s.patiently(writing, func() error {
+		const commitsMax = 10
+		for range commitsMax {
+			if stale {
+				if err := s.table.Load(ctx); err != nil {
+					return err
+				}
+			}
+			stale = true
+			if had, err := s.table.Extend(ctx, shapes, fromRegistry); had || err != nil {
+				return err
+			}
+		}
+		return rules.Stopf("the catalog accepts new columns, but does not return them as they were sent; it must keep their names and comments")
+	})
+}
+
+// flush writes the held records to files, one day after the other.
+func (s *session) flush(ctx context.Context) error {
+	p := &s.pending
+	if p.heldBytes = 0; len(p.held) == 0 {
+		return nil
+	}
+	// In the order of their ids, so that the columns do not depend on the order of the records.
+	ids := map[*columns.Shape]int32{}
+	for _, records := range p.held {
+		for i, r := range records {
+			if shape := r.reading.Shape; shape != nil && (i == 0 || shape != records[i-1].reading.Shape) {
+				ids[shape] = r.reading.SchemaID
+			}
+		}
+	}
+	shapes := slices.SortedFunc(maps.Keys(ids), func(a, b *columns.Shape) int { return int(ids[a]) - int(ids[b]) })
+	if err := s.extend(ctx, shapes, len(s.shapes) > 0); err != nil {
+		return err
+	}
+	s.usesRegistry = s.table.UsesRegistry()
+	if schema := s.table.Schema(); p.openFor == nil || !schema.Equals(p.openFor) {
+		if err := s.closeFiles(ctx, 0, 0); err != nil {
+			return err
+		}
+		p.openFor = schema
+	}
+	rows, err := columns.NewRows(p.openFor)
+	if err != nil {
+		return err
+	}
+	for _, day := range slices.Sorted(maps.Keys(p.held)) {
+		if err := s.writeDay(ctx, rows, day); err != nil {
+			return err
+		}
+		delete(p.held, day)
+	}
+	if len(s.shapes) > shapesMax {
+		clear(s.shapes)
+	}
+	return nil
+}
+
+var errNoFrame = errors.New("the value does not start with a schema id, as the others of this table do")
+
+func (s *session) writeDay(ctx context.Context, rows *columns.Rows, day rules.Day) error {
+	p := &s.pending
+	for n, r := range p.held[day] {
+		if s.usesRegistry && r.Value != nil && r.reading.Shape == nil && r.reading.Err == nil {
+			r.reading.Err = errNoFrame
+		}
+		if rows.Add(r.Record, r.reading) {
+			p.bad++
+		}
+		if rows.Bytes < batchBytes && n+1 < len(p.held[day]) {
+			continue
+		}
+		var file *warehouse.DataFile
+		if i := slices.IndexFunc(p.open, func(f *warehouse.DataFile) bool { return f.Day == day }); i >= 0 {
+			file = p.open[i]
+			p.open = slices.Delete(p.open, i, i+1)
+		} else {
+			file = s.table.NewFile(day, p.openFor)
+		}
+		p.open = append(p.open, file)
+		if err := file.Write(rows.Take()); err != nil {
+			return err
+		}
+		if err := s.closeFiles(ctx, openFiles, int64(s.share(openBytes))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// closeFiles uploads open files until the rest are within the bounds.
+func (s *session) closeFiles(ctx context.Context, files int, bytes int64) error {
+	p := &s.pending
+	for _, f := range p.open {
+		bytes -= f.Bytes()
+	}
+	for len(p.open) > files || bytes < 0 && len(p.open) > 0 {
+		if p.uploaded == nil {
+			p.since = time.Now().Unix()
+		}
+		bytes += p.open[0].Bytes()
+		var uploaded iceberg.DataFile
+		if err := s.patiently(writing, func() (err error) { uploaded, err = s.table.Upload(ctx, p.open[0]); return err }); err != nil {
+			return err
+		}
+		p.uploaded, p.open = append(p.uploaded, uploaded), slices.Delete(p.open, 0, 1)
+	}
+	return nil
+}

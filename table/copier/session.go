@@ -1,0 +1,261 @@
+package copier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"strandline/table/columns"
+	"strandline/table/rules"
+	"strandline/table/source"
+	"strandline/table/warehouse"
+)
+
+// session is the work on a table from one position on.
+type session struct {
+	*Copier
+	table  *warehouse.Table
+	reader *source.Reader
+	// first is the topic as the session found it. Its ends are the goal of the first copy.
+	first    rules.Log
+	caughtUp bool
+	pending  pending
+	shapes   columns.Shapes
+
+	committed      time.Time
+	stalled        time.Duration // spent asking in vain for records that the topic has
+	shown          rules.Position
+	usesRegistry   bool
+	warnedOfFrames bool
+}
+
+func (c *Copier) runSession(ctx context.Context) (err error) {
+	s := &session{Copier: c, table: c.Warehouse.Table(c.topic.Name), shapes: columns.Shapes{}}
+	defer s.table.Close()
+	if err := s.open(ctx); err != nil {
+		return err
+	}
+	// Beside a faster writer, this one might never be the first to commit.
+	if goal, stored := c.goal, s.pending.from; c.ExitAtEnd && goal != nil && goal.TopicID == stored.TopicID && stored.Lag(goal.Ends) == 0 {
+		return nil
+	}
+	defer func() {
+		if c.goal = cmp.Or(c.goal, &s.first); !errors.Is(err, errOvertaken) {
+			c.goal = nil
+		}
+	}()
+	s.reader = c.topic.Read(s.pending.from)
+	defer s.reader.Close()
+	for c.signal.Err() == nil {
+		err := s.read(ctx)
+		if gaps, found := errors.AsType[rules.Gaps](err); found {
+			return s.pass(ctx, gaps)
+		}
+		if err != nil {
+			return err
+		}
+		lag := s.pending.to.Lag(s.first.Ends)
+		arrived := !s.caughtUp && lag == 0 && s.reader.Checked()
+		if s.caughtUp = s.caughtUp || arrived; arrived || s.pending.full() || time.Since(s.committed) >= c.Interval {
+			if err := s.commit(ctx); err != nil {
+				return err
+			}
+			s.maintain(ctx)
+		}
+		c.Stats.Remaining.Store(lag)
+		if arrived && c.ExitAtEnd {
+			return nil
+		}
+	}
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	return errInterrupted
+}
+
+func (s *session) open(ctx context.Context) error {
+	err := s.patiently(reading, func() (err error) {
+		if s.first, err = s.topic.Log(s.signal); err == nil {
+			err = s.refuseCompacted(s.signal)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	err = s.patiently(writing, func() error {
+		err := s.table.Load(ctx)
+		if errors.Is(err, warehouse.ErrNoTable) {
+			if err = s.table.Create(ctx, rules.Start(s.first.TopicID, s.first.Starts)); err == nil {
+				err = s.table.Load(ctx)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if !s.started {
+		s.log.Info("copying the topic", "table", s.table.Location(), "lag", s.table.Position().Lag(s.first.Ends))
+	}
+	s.started, s.committed = true, time.Now()
+	s.pending, s.usesRegistry = newPending(s.table.Position()), s.table.UsesRegistry()
+	s.Stats.Location.Store(new(s.table.Location()))
+	s.Stats.lag.Store(s.pending.from.Lag(s.first.Ends))
+	if s.Plain != nil {
+		return s.extend(ctx, []*columns.Shape{s.Plain}, false)
+	}
+	return nil
+}
+
+func (s *session) refuseCompacted(ctx context.Context) error {
+	if s.KeepHistory {
+		return nil
+	}
+	compacted, err := s.topic.Compacted(ctx)
+	if compacted {
+		return rules.Stopf("the topic is compacted, but its table would keep every value, also those that a tombstone erases; give --keep-history to accept that")
+	}
+	return err
+}
+
+// read takes one chunk, if there is one.
+func (s *session) read(ctx context.Context) error {
+	began := time.Now()
+	chunk, err := s.reader.Next(s.signal)
+	if errors.As(err, new(rules.Gaps)) {
+		return err
+	}
+	ends := s.reader.Ends()
+	if s.reader.Checked() {
+		s.Stats.lag.Store(s.pending.from.Lag(ends))
+	}
+	trouble := cmp.Or(err, s.reader.Trouble())
+	switch s.stalled += time.Since(began); {
+	case chunk != nil:
+		if err := s.add(ctx, chunk); err != nil {
+			return err
+		}
+		s.stalled = 0
+		s.track(reading, began, trouble) // the other partitions move, so --timeout does not apply
+		return nil
+	case s.caughtUp && s.pending.to.Lag(ends) == 0:
+		s.stalled = 0
+	case trouble != nil:
+		s.stalled = 0
+	case s.stalled > s.Flags.Timeout:
+		began, trouble = time.Now().Add(-s.stalled), errors.New("the brokers send no records, though the topic has more; `strandline tier status` shows whether they can read the tier")
+	}
+	if fatal := s.note(reading, began, trouble); fatal != nil && !errors.Is(fatal, errInterrupted) {
+		return cmp.Or(s.commit(ctx), fatal)
+	}
+	if err != nil && s.waits[reading] != nil {
+		s.pause(reading)
+	}
+	return nil
+}
+
+// pass stops the table at gaps, or records them (T7). The commit before that keeps what was read.
+// It also shows whether another process is past the gaps, having read those records in time.
+func (s *session) pass(ctx context.Context, gaps rules.Gaps) error {
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	if !s.AcceptGap {
+		return gaps
+	}
+	var log rules.Log
+	if err := s.patiently(reading, func() (err error) { log, err = s.topic.Log(ctx); return err }); err != nil {
+		return err
+	}
+	s.pending.to, s.pending.gaps = s.pending.to.Past(gaps, log), gaps
+	if err := s.commit(ctx); err != nil {
+		return err
+	}
+	for _, gap := range gaps {
+		s.log.Warn("accepted a gap, and recorded it in the table", "gap", gap.String())
+	}
+	return errAgain
+}
+
+// sideTimeout bounds a request to the cluster that a commit can do without.
+const sideTimeout = 5 * time.Second
+
+// commit brings all that was read into the table. With nothing read, it only loads the table.
+func (s *session) commit(ctx context.Context) error {
+	p := &s.pending
+	if p.rows > 0 && s.waits[reading] == nil {
+		side, cancel := context.WithTimeout(ctx, sideTimeout)
+		defer cancel()
+		if err := s.refuseCompacted(side); errors.As(err, new(*rules.StopError)) {
+			return err
+		}
+	}
+	if err := s.flush(ctx); err != nil {
+		return err
+	}
+	if err := s.closeFiles(ctx, 0, 0); err != nil {
+		return err
+	}
+	err := s.patiently(writing, func() error {
+		for {
+			if err := s.table.Load(ctx); err != nil {
+				return err
+			}
+			switch verdict := rules.Judge(s.table.Position(), p.from, p.to); {
+			case verdict == rules.Committed:
+				return nil
+			case verdict == rules.Overtaken, len(p.uploaded) > 0 && time.Now().Unix()-p.since > int64(rules.PendingAge.Seconds()):
+				return errOvertaken
+			}
+			if err := s.table.Append(ctx, p.uploaded, p.to, p.gaps); err != nil {
+				return err
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if s.committed = time.Now(); !p.to.Equal(p.from) {
+		s.Stats.committed(p.rows, p.bad)
+		if p.bad > 0 {
+			s.log.Warn("some records do not fit the columns; their rows have _raw and _error", "records", p.bad)
+		}
+		s.log.Debug("committed", "rows", p.rows, "files", len(p.uploaded))
+	}
+	s.pending = newPending(p.to)
+	s.showPosition(ctx)
+	return nil
+}
+
+func (s *session) showPosition(ctx context.Context) {
+	if position := s.pending.from; !s.shown.Equal(position) && s.waits[reading] == nil && s.reader.Checked() {
+		ctx, cancel := context.WithTimeout(ctx, sideTimeout)
+		defer cancel()
+		if s.track(showingLag, time.Now(), s.topic.ShowPosition(ctx, position)) == nil {
+			s.shown = position
+		}
+	}
+}
+
+// maintain runs for about an interval at most, and to its end before the process exits at the
+// end. A failure never holds records back: the next commit tries again.
+func (s *session) maintain(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.signal, cancel)()
+	began := time.Now()
+	for conflicts := 0; conflicts < 3 && (s.caughtUp && s.ExitAtEnd || time.Since(began) < max(s.Interval, time.Second)); {
+		tidy, err := s.table.Maintain(ctx)
+		if errors.Is(err, warehouse.ErrConflict) {
+			conflicts, err = conflicts+1, nil
+		}
+		if !tidy {
+			err = cmp.Or(err, s.table.Load(ctx))
+		}
+		if ctx.Err() != nil || s.track(tidying, began, err) != nil || tidy {
+			break
+		}
+	}
+}

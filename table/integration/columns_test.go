@@ -1,0 +1,138 @@
+package integration
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/integration/kit"
+)
+
+func (s *site) register(subject, language, text string) {
+	s.t.Helper()
+	s.cli("", "schema", "register", subject, writeFile(s.t, text), "--type", language)
+}
+
+func TestPlainJSON(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "orders")
+	records := []*kgo.Record{
+		{Key: []byte("k"), Timestamp: time.UnixMilli(1700000000123), Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}, {Key: "h"}}, Value: []byte(
+			`{"id": 1, "ID": "x", "_offset": 1.5, "a.b": true, "ship to": {"city": "Zürich"}, "tags": ["a", null], "sums": {"x": 1, "x": 2}, "any": [1, {}]}`)},
+		{Value: []byte(`{"id": "one"}`), Timestamp: time.UnixMilli(1)},
+		{Value: []byte("\xff")},
+		{Value: []byte(`{"id": 2, "new": 1}`)},
+		{Key: []byte("k")},
+	}
+	for _, r := range records {
+		r.Topic = "orders"
+	}
+	s.produce(records...)
+	schema := writeFile(t, "\ufeff"+strings.ReplaceAll(`{"type": "object", "properties": {
+		"id": {"type": "integer"}, "ID": {"type": "string"}, "_offset": {"type": "number"}, "a.b": {"type": "boolean"},
+		"ship to": {"type": "object", "properties": {"city": {"type": ["string", "null"]}}}, "tags": {"type": "array", "items": {"type": "string"}},
+		"sums": {"type": "object", "additionalProperties": {"type": "integer"}}, "any": {}}}`, "\n", "\r\n"))
+	require.Contains(t, s.copyAll("orders", "--schema", schema), "added 5 rows, 2 of them bad")
+	rows := s.read(s.location("orders"))
+	requireRow(t, `{"_partition": 0, "_offset": 0, "_timestamp": "2023-11-14 22:13:20.123000+00:00", "_key": "k", "_schema_id": null, "_tombstone": false,
+		"_headers": [{"key": "h", "value": "1"}, {"key": "h", "value": null}], "_error": null, "_raw": null, "_value": null,
+		"id": 1, "ID_": "x", "_offset_": 1.5, "a_b": true, "ship to": {"city": "Zürich"}, "tags": ["a", null], "sums": [["x", 2]], "any": "[1, {}]"}`, rows[0])
+	requireRow(t, `{"id": null, "_raw": "{\"id\": \"one\"}", "_error": "field \"id\": the schema has the type integer, but the value is \"one\""}`, rows[1])
+	requireRow(t, `{"_raw": "ÿ"}`, rows[2])
+	requireRow(t, `{"id": 2, "_error": null, "_raw": "{\"id\": 2, \"new\": 1}"}`, rows[3])
+	requireRow(t, `{"_tombstone": true, "_error": null, "id": null}`, rows[4])
+
+	got := s.status("orders")
+	require.Equal(t, []int{5, 2, 3}, []int{got.Rows, got.Bad, got.Files})
+	var answer []row
+	s.engines(&answer, "query", got.Query)
+	require.Len(t, answer, 5)
+}
+
+// Each language adds and widens fields (AutoMQ 3006), and a merge then rewrites the old files.
+// Protobuf has a recursive and an empty message (apache/iceberg 14697).
+func TestColumnsFollowTheRegistry(t *testing.T) {
+	t.Parallel()
+	address := kit.FreeAddr(t)
+	s := newSite(t, map[string]string{"schema.registry.listeners": "http://" + address})
+	var down atomic.Bool
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if down.Load() {
+			http.Error(w, "down", http.StatusBadGateway)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer registry.Close()
+	versions := []struct{ language, schema, value, want string }{
+		{
+			"avro", `{"type": "record", "name": "A", "fields": [{"name": "n", "type": "int"}, {"name": "f", "type": "float"},
+				{"name": "in", "type": {"type": "array", "items": {"type": "record", "name": "I", "fields": [{"name": "x", "type": "int"}]}}},
+				{"name": "d", "type": {"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 2}}]}`,
+			`{"n": 1, "f": 0.5, "in": [{"x": 1}], "d": "12.34"}`, `{"n": 1, "f": 0.5, "in": [{"x": 1, "y": null}], "d": "12.34", "at": null}`,
+		},
+		{
+			"avro", `{"type": "record", "name": "A", "fields": [{"name": "n", "type": "long"}, {"name": "f", "type": "double"},
+				{"name": "in", "type": {"type": "array", "items": {"type": "record", "name": "I", "fields": [{"name": "x", "type": "long"}, {"name": "y", "type": "string"}]}}},
+				{"name": "d", "type": {"type": "bytes", "logicalType": "decimal", "precision": 20, "scale": 2}},
+				{"name": "at", "type": ["null", {"type": "long", "logicalType": "timestamp-millis"}]}]}`,
+			`{"n": 5000000000, "f": 0.1, "in": [{"x": 2, "y": "b"}], "d": "123456.78", "at": "2024-01-02T03:04:05Z"}`,
+			`{"n": 5000000000, "f": 0.1, "in": [{"x": 2, "y": "b"}], "d": "123456.78", "at": "2024-01-02 03:04:05+00:00"}`,
+		},
+		{
+			"protobuf", `syntax = "proto3"; message P { int32 n = 1; uint64 big = 2; P next = 3; E none = 4; map<int32, string> m = 5; } message E {}`,
+			`{"n": 3, "big": "18446744073709551615", "next": {"n": 4}, "none": {}, "m": {"7": "a"}}`,
+			`{"n": 3, "big": "18446744073709551615", "next": "{\"n\":4,\"big\":0,\"next\":null,\"none\":null,\"m\":{}}", "none": "{}", "m": [[7, "a"]]}`,
+		},
+		{"json", `{"type": "object", "properties": {"n": {"type": "integer"}, "s": {"type": "string"}}}`, `{"n": 4, "s": "j"}`, `{"n": 4, "s": "j", "_error": null}`},
+		{
+			"json", `{"type": "object", "properties": {"n": {"type": "string"}}}`, `{"n": "x"}`,
+			`{"n": null, "_error": "field \"n\": its column has the type long, which cannot hold this string"}`,
+		},
+	}
+	s.cli("", "topic", "create", "orders")
+	w := s.start("orders", "--interval", "100ms", "--schema-registry", registry.URL)
+	for i, v := range versions {
+		subject := "version-" + string(rune('a'+i))
+		s.register(subject, v.language, v.schema)
+		down.Store(i == 1)
+		s.cli(strings.ReplaceAll(v.value, "\n", ""), "produce", "orders", "--schema", subject)
+		if i == 1 {
+			w.await(t, "waiting to get a schema")
+			require.Equal(t, 1, s.status("orders").Rows)
+			down.Store(false)
+		}
+		s.awaitRows("orders", i+1)
+	}
+	require.Zero(t, w.end(syscall.SIGTERM))
+	check := func() []row {
+		// The two differ in other columns: pyiceberg reads a null list of structs as empty.
+		var seen struct{ Pyiceberg, Duckdb []row }
+		s.engines(&seen, "read", s.location("orders"))
+		for i, v := range versions {
+			requireRow(t, v.want, seen.Pyiceberg[i])
+			requireRow(t, v.want, seen.Duckdb[i])
+		}
+		return seen.Duckdb
+	}
+	check()
+	for _, value := range []string{"\x00\x00\x00\x10\x00", "\x00\x00\x00\x00\x01\x02", "text", ""} {
+		s.produce(&kgo.Record{Topic: "orders", Value: []byte(value)})
+		s.copyAll("orders") // with the cluster's own registry
+	}
+	got := s.status("orders")
+	require.Less(t, got.Files, 9)
+	require.Equal(t, 5, got.Bad)
+	requireRow(t, `{"_schema_id": 4096, "_error": "the registry has no schema 4096"}`, check()[5])
+}

@@ -1,0 +1,87 @@
+// Command strandline-table copies topics into Apache Iceberg tables. `strandline table` runs it.
+//
+// It is a module of its own, so that the broker does not link Iceberg and Arrow. This package has
+// the command line and wires the parts. Package rules has the invariants.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/tiering/objstore"
+)
+
+// The linker sets these.
+var version, commit string
+
+func main() {
+	// A second signal ends the process at once.
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	root := newRoot()
+	root.SetArgs(append([]string{"table"}, os.Args[1:]...))
+	if len(os.Args) > 1 && (os.Args[1] == "table" || os.Args[1] == cobra.ShellCompRequestCmd) {
+		root.SetArgs(os.Args[1:])
+	}
+	err := root.ExecuteContext(ctx)
+	if err == nil {
+		return
+	}
+	if err.Error() != "" {
+		fmt.Fprintln(os.Stderr, "strandline:", client.Explain(err))
+	}
+	if e, ok := errors.AsType[*usage.ExitError](err); ok {
+		os.Exit(e.Code)
+	}
+	os.Exit(usage.ExitFailed)
+}
+
+// newRoot puts the commands below `strandline table`, which is how people call them.
+func newRoot() *cobra.Command {
+	table := usage.ParentOf(&cobra.Command{
+		Use:     "table",
+		Short:   "Copy topics into Apache Iceberg tables, which DuckDB, Spark or Trino query",
+		Version: fmt.Sprintf("%s (commit %s)", cmp.Or(version, "dev"), cmp.Or(commit, "unknown")),
+		Example: `  strandline table run orders clicks --warehouse s3://lake/tables
+  strandline table status orders --warehouse s3://lake/tables`,
+	})
+	table.SetVersionTemplate("strandline-table {{.Version}}\n")
+	c, where := &client.Flags{Version: version}, new(place)
+	c.AddTo(table)
+	where.addTo(table)
+	table.AddCommand(newRun(c, where), newStatus(c, where))
+	root := &cobra.Command{Use: "strandline", SilenceUsage: true, SilenceErrors: true}
+	root.SetFlagErrorFunc(usage.ExplainFlag)
+	root.AddCommand(table)
+	return root
+}
+
+// topicArgs wants at least one topic, and none twice.
+func topicArgs(cmd *cobra.Command, topics []string) error {
+	if len(topics) == 0 {
+		return usage.Errorf("`%s` needs the name of a topic", cmd.CommandPath())
+	}
+	for i, topic := range topics {
+		if !topicName.MatchString(topic) || topic == "." || topic == ".." {
+			return usage.Errorf("%s cannot have a table; want a topic's name of at most %d characters, and a blank between two names", output.Shown(topic), objstore.MaxComponentBytes)
+		}
+		if slices.Contains(topics[:i], topic) {
+			return usage.Errorf("the topic %s is given twice", topic)
+		}
+	}
+	return nil
+}
+
+var topicName = regexp.MustCompile(fmt.Sprintf(`^[a-zA-Z0-9._-]{1,%d}$`, objstore.MaxComponentBytes))

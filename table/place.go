@@ -1,0 +1,178 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/configfile"
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/usage"
+	"strandline/metadata/config"
+	"strandline/table/warehouse"
+	"strandline/tiering/location"
+	"strandline/tiering/objstore"
+	"strandline/tiering/objstore/drivers"
+)
+
+// place holds the flags that say where tables are.
+type place struct {
+	url, catalog  string
+	configs, sets []string
+	// store is set by open. Its URL is the tier's, if the settings are a server's.
+	store config.Store
+}
+
+func (p *place) addTo(cmd *cobra.Command) {
+	f := cmd.PersistentFlags()
+	f.StringVar(&p.url, "warehouse", "", "`URL` of the tables: s3://BUCKET/PREFIX, file:///DIR or a directory; never inside the tier")
+	f.StringVar(&p.catalog, "catalog", "", "properties `FILE` of a REST catalog, with uri, and token or credential")
+	f.StringArrayVar(&p.configs, "config", nil, "`FILE` with the server's remote.store.* keys for reaching the bucket; repeatable")
+	f.StringArrayVar(&p.sets, "set", nil, "a remote.store.* `key=value`, such as remote.store.endpoint=http://localhost:9000; repeatable")
+	usage.OneValue(f, "warehouse", "catalog")
+}
+
+// catalogStoreKeys are Iceberg's names for settings of the store.
+var catalogStoreKeys = map[string]string{
+	"s3.endpoint": "remote.store.endpoint", "s3.region": "remote.store.region", "s3.path-style-access": "remote.store.path.style",
+	"s3.access-key-id": "remote.store.access.key.id", "s3.secret-access-key": "remote.store.secret.access.key",
+}
+
+// open makes no request. Close the warehouse's store, if it has one.
+func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*warehouse.Warehouse, error) {
+	if p.url == "" && p.catalog == "" {
+		return nil, usage.Errorf("give --warehouse, as in --warehouse s3://lake/tables or --warehouse ./tables")
+	}
+	w := &warehouse.Warehouse{Timeout: c.Timeout, ReadOnly: readOnly}
+	var sets []string
+	if p.catalog != "" {
+		var err error
+		if w.Catalog, err = readCatalog(p.catalog); err != nil {
+			return nil, usage.Errorf("--catalog %s: %w", output.ShellWord(p.catalog), err)
+		}
+		for theirs, ours := range catalogStoreKeys {
+			if value := w.Catalog[theirs]; value != "" {
+				sets = append(sets, ours+"="+value)
+			}
+		}
+	}
+	for _, set := range p.sets {
+		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(strings.ToLower(strings.TrimSpace(key)), "remote.store.") {
+			return nil, usage.Errorf("--set %s: only the remote.store.* keys apply to tables", output.Shown(key))
+		}
+	}
+	settings, warnings, _, err := configfile.Parse(configfile.Sources{Files: p.configs, Environ: os.Environ(), Sets: slices.Concat(sets, p.sets)})
+	if err != nil {
+		return nil, usage.Errorf("%w", err)
+	}
+	for _, warning := range warnings {
+		if strings.HasPrefix(warning.Key, "remote.store.") {
+			c.Notef("warning: %s", warning.Text)
+		}
+	}
+	p.store = settings.Store
+	w.OpenStore = func(ctx context.Context, url string) (objstore.Store, error) { return p.openStore(ctx, url, c.Timeout) }
+	if p.url == "" {
+		return w, nil
+	}
+	if !strings.Contains(p.url, ":") {
+		dir, err := filepath.Abs(p.url)
+		if err != nil {
+			return nil, err
+		}
+		p.url = "file://" + warehouse.EscapeDirectory(dir)
+	}
+	where, err := objstore.ParseURL(p.url)
+	if err != nil || where.Scheme == objstore.SchemeMem {
+		return nil, usage.Errorf("--warehouse: %w", cmp.Or(err, errors.New("mem: ends with its process; name a directory or a bucket")))
+	}
+	if where.Scheme == objstore.SchemeFile && strings.ContainsAny(where.Bucket, "#?") {
+		return nil, usage.Errorf("--warehouse: engines cannot read a table in a directory with # or ? in its path; name another, or a link to it")
+	}
+	if info, err := os.Stat(where.Bucket); where.Scheme == objstore.SchemeFile && (err != nil && readOnly || err == nil && !info.IsDir()) {
+		return nil, fmt.Errorf("--warehouse: there is no directory %s", output.ShellWord(where.Bucket))
+	}
+	if !readOnly {
+		if tier := p.tierAround(ctx, where); tier != "" {
+			return nil, usage.Errorf("--warehouse %s is inside the tier at %s, which belongs to the brokers; name a place beside it", where, tier)
+		}
+	}
+	w.Store, err = p.openStore(ctx, p.url, c.Timeout)
+	return w, err
+}
+
+func (p *place) openStore(ctx context.Context, url string, timeout time.Duration) (objstore.Store, error) {
+	driver, guard := drivers.ConfigOf(p.store, nil, nil), objstore.DefaultGuard()
+	// The copier repeats a step itself, and says that it waits.
+	driver.URL, driver.RequestTimeout, guard.Attempts = url, min(driver.RequestTimeout, timeout), 2
+	store, err := drivers.OpenGuarded(ctx, driver, guard)
+	if err != nil {
+		return nil, err
+	}
+	return store, nil
+}
+
+// tierAround returns the tier that holds a location, or "". It knows the tier from the settings,
+// or by the object that names a tier's owner. It skips a place that it cannot list.
+func (p *place) tierAround(ctx context.Context, where objstore.Location) string {
+	const timeout = 3 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	tier, _ := objstore.ParseURL(p.store.URL)
+	owned := func(l objstore.Location) bool {
+		names, _ := filepath.Glob(filepath.Join(l.Bucket, location.OwnerPrefix(l), "0000*"))
+		return len(names) > 0
+	}
+	if where.Scheme == objstore.SchemeS3 {
+		store, err := p.openStore(ctx, p.url, timeout)
+		if err != nil {
+			return ""
+		}
+		defer store.Close()
+		owned = func(l objstore.Location) bool {
+			for _, err := range store.List(ctx, location.OwnerPrefix(l)+"0000", "") {
+				return err == nil
+			}
+			return false
+		}
+	}
+	for where != tier && !owned(where) {
+		switch {
+		case where.Scheme == objstore.SchemeFile && where.Bucket != "/":
+			where.Bucket = path.Dir(where.Bucket)
+		case where.Prefix != "":
+			where.Prefix = where.Prefix[:max(0, strings.LastIndexByte(where.Prefix, '/'))]
+		default:
+			return ""
+		}
+	}
+	return where.String()
+}
+
+func readCatalog(name string) (map[string]string, error) {
+	properties, _, err := configfile.ReadClient(name)
+	if err == nil {
+		err = configfile.Expand(properties, os.Environ())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if u, err := url.Parse(properties["uri"]); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, errors.New("want a line uri=https://HOST/PATH")
+	}
+	if kind := properties["type"]; kind != "" && !strings.EqualFold(kind, "rest") {
+		return nil, fmt.Errorf("type=%s: only REST catalogs are supported", output.Shown(kind))
+	}
+	return properties, nil
+}

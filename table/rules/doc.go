@@ -1,0 +1,24 @@
+// Package rules decides what a table's writer does: where it reads on, what follows a commit
+// with an unknown result, whether records are missing, and which files and snapshots go.
+// The rules are pure, and are given the time.
+//
+// Invariants of the whole module:
+//
+//   - T1 The table holds the position: the topic id, and each partition's next offset and leader
+//     epoch. Files and position are one commit. Only committed records are read.
+//   - T2 The position is in each of the writer's snapshots and in a table property. It comes from
+//     the current snapshot or its nearest ancestor. The property counts when those have expired.
+//   - T3 A commit names its parent snapshot. The table is loaded before each attempt, and Judge
+//     compares its position. Two processes on one table are thus safe without a coordinator.
+//   - T4 No library repeats a commit. It would add the files again on the new parent.
+//   - T5 Without a REST catalog, a commit creates the next version if that is absent. The highest
+//     version is the truth, and the hint only helps readers.
+//   - T6 A failing registry, store, catalog or cluster makes the table wait, in bounded memory.
+//     It never makes a bad record. Other tables go on.
+//   - T7 A Gap stops the table, unless the operator accepts it. The table then records it.
+//   - T8 A table never holds retention back. Its position is copied to a group, and never read there.
+//   - T9 The writer merges small files and manifests, and expires snapshots. It deletes a file
+//     only if no snapshot has it and it is older than OrphanAge.
+//
+// Goroutines: none.
+package rules

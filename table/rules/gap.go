@@ -1,0 +1,101 @@
+package rules
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Cause says why a topic does not continue at a table's position.
+type Cause string
+
+const (
+	Expired   Cause = "expired"   // the log start has passed the position
+	Cut       Cause = "cut"       // the log has lost records that the table has
+	Recreated Cause = "recreated" // another topic has the name now
+)
+
+// Gap is a break between a table and its topic (T7). Offset is the table's position, and Resume
+// is where the log continues. Recreated concerns all partitions, and has the topic ids instead.
+type Gap struct {
+	Cause     Cause  `json:"cause"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Resume    int64  `json:"resume"`
+	OldID     string `json:"old_topic_id,omitempty"`
+	NewID     string `json:"new_topic_id,omitempty"`
+}
+
+func (g Gap) String() string {
+	switch g.Cause {
+	case Expired:
+		return fmt.Sprintf("retention or a trim has deleted offsets %d to %d of partition %d before the table had them; the log starts at %d",
+			g.Offset, g.Resume-1, g.Partition, g.Resume)
+	case Cut:
+		return fmt.Sprintf("the log of partition %d was cut at offset %d, as by a recovery, but the table has read up to %d; the offsets between get new records",
+			g.Partition, g.Resume, g.Offset)
+	default:
+		return fmt.Sprintf("the topic was deleted and created again: the table has topic id %s, and the cluster has %s; offsets begin again", g.OldID, g.NewID)
+	}
+}
+
+// Gaps is the error that stops a table.
+type Gaps []Gap
+
+func (gaps Gaps) Error() string {
+	const shown = 5
+	var lines []string
+	for _, g := range gaps[:min(len(gaps), shown)] {
+		lines = append(lines, g.String())
+	}
+	if len(gaps) > shown {
+		lines = append(lines, fmt.Sprintf("%d more partitions have a gap", len(gaps)-shown))
+	}
+	return strings.Join(lines, "; ") + ". Run once with --accept-gap to go on and record the gap in the table, or start a new table in another --warehouse"
+}
+
+// Log is the state of a topic. Its slices are indexed by partition.
+type Log struct {
+	TopicID string
+	Starts  []int64
+	Ends    []int64 // the last stable offsets
+	Epochs  []int32 // of the current leaders
+}
+
+// Gaps returns the gaps that the ends of the log show. Only a leader can tell of a cut in a log
+// that has grown past the position again.
+func (p Position) Gaps(log Log) (gaps Gaps) {
+	if p.TopicID != log.TopicID {
+		return Gaps{{Cause: Recreated, OldID: p.TopicID, NewID: log.TopicID}}
+	}
+	p = p.Grown(len(log.Starts))
+	for i, start := range log.Starts {
+		switch offset, end := p.Offsets[i], log.Ends[i]; {
+		case offset < start:
+			gaps = append(gaps, Gap{Cause: Expired, Partition: int32(i), Offset: offset, Resume: start})
+		case offset > end || p.Epochs[i] > log.Epochs[i]:
+			gaps = append(gaps, Gap{Cause: Cut, Partition: int32(i), Offset: offset, Resume: min(offset, end)})
+		}
+	}
+	return gaps
+}
+
+// Past returns the position from which a table goes on after gaps.
+func (p Position) Past(gaps Gaps, log Log) Position {
+	p = p.Grown(len(log.Starts))
+	for _, g := range gaps {
+		if g.Cause == Recreated {
+			return Start(log.TopicID, log.Starts)
+		}
+		p.Offsets[g.Partition], p.Epochs[g.Partition] = g.Resume, NoEpoch
+	}
+	return p
+}
+
+// StopError is a failure that waiting does not mend. Its text names the remedy.
+type StopError struct{ Err error }
+
+func (e *StopError) Error() string { return e.Err.Error() }
+func (e *StopError) Unwrap() error { return e.Err }
+
+// Stopf returns a StopError.
+func Stopf(format string, args ...any) error { return &StopError{fmt.Errorf(format, args...)} }

@@ -1,0 +1,112 @@
+package rules
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// FileBytes is the size that data files are merged towards.
+	FileBytes = 128 << 20
+	// OrphanAge is how old a file must be before it is deleted for want of a snapshot.
+	OrphanAge = 3 * 24 * time.Hour
+	// PendingAge is how long files may wait for their commit. It is far below OrphanAge.
+	PendingAge = 24 * time.Hour
+	// Versions is how many metadata files a table keeps.
+	Versions = 50
+
+	manifestBytes = 2 << 20
+	smallMax      = 8   // files of a day, or manifests, below half their target size
+	finishedMax   = 4   // files of a finished day, as far as merging them is cheap
+	mergedMax     = 500 // inputs of one merge
+
+	snapshotsKept    = 100
+	snapshotsMin     = 10
+	snapshotAgeKept  = time.Hour
+	snapshotAgeMax   = 5 * 24 * time.Hour
+	snapshotBytesMax = 512 << 10
+
+	dayMillis = 24 * 60 * 60 * 1000
+)
+
+// Day counts the days since 1970 in UTC.
+type Day int32
+
+func DayOf(unixMillis int64) Day {
+	if unixMillis < 0 {
+		unixMillis -= dayMillis - 1
+	}
+	return Day(unixMillis / dayMillis)
+}
+
+func (d Day) Start() time.Time { return time.UnixMilli(int64(d) * dayMillis).UTC() }
+
+func (d Day) String() string { return d.Start().Format(time.DateOnly) }
+
+// Expired reports whether all of the day is older than the retention. 0 keeps every day.
+func (d Day) Expired(now time.Time, retention time.Duration) bool {
+	return retention > 0 && !(d + 1).Start().After(now.Add(-retention))
+}
+
+// File is a data file or a manifest.
+type File struct {
+	Path  string
+	Bytes int64
+}
+
+// MergeDay chooses the files of one day that become one file now.
+func MergeDay(files []File, day Day, now time.Time) []File {
+	return merge(files, FileBytes, day < DayOf(now.UnixMilli()) && len(files) > finishedMax)
+}
+
+// MergeManifests chooses the manifests that the next commit includes in its own.
+func MergeManifests(manifests []File) []File { return merge(manifests, manifestBytes, false) }
+
+// merge takes the smallest files, while each is at most twice as large as those before it
+// together. A row is thus rewritten only a few times, however many commits follow it.
+func merge(files []File, target int64, eager bool) []File {
+	small := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Bytes >= target/2 })
+	crowded := len(small) > smallMax
+	if len(small) < 2 || !crowded && !eager {
+		return nil
+	}
+	slices.SortFunc(small, func(a, b File) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Path, b.Path)) })
+	n, sum := 1, small[0].Bytes
+	for ; n < min(len(small), mergedMax) && sum+small[n].Bytes <= target; n++ {
+		if small[n].Bytes > 2*sum && (n > 1 || !crowded) {
+			break
+		}
+		sum += small[n].Bytes
+	}
+	if n < 2 {
+		return nil
+	}
+	return small[:n]
+}
+
+// Snapshot is what expiry needs to know of one.
+type Snapshot struct {
+	ID     int64
+	Time   time.Time
+	Bytes  int  // in the table's metadata
+	Pinned bool // it is current, or belongs to a tag or another branch
+}
+
+// Expire chooses among snapshots, which are sorted newest first. It keeps 100 and those of the
+// last hour, as far as they fit 512 KiB. A snapshot that was replaced five days ago goes in any
+// case, so that an idle table frees its files too.
+func Expire(snapshots []Snapshot, now time.Time) (ids []int64) {
+	bytes, replaced := 0, now
+	for i, s := range snapshots {
+		bytes += s.Bytes
+		age := now.Sub(replaced)
+		wanted := i < snapshotsKept || age < snapshotAgeKept
+		fits := i < snapshotsMin || bytes <= snapshotBytesMax
+		if !s.Pinned && (!wanted || !fits || age > snapshotAgeMax) {
+			ids = append(ids, s.ID)
+		}
+		replaced = s.Time
+	}
+	return ids
+}

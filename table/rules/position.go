@@ -1,0 +1,81 @@
+package rules
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// NoEpoch is the leader epoch of a position before which nothing was read.
+const NoEpoch = -1
+
+// Position says how far a table has copied its topic. Its slices are indexed by partition.
+type Position struct {
+	TopicID string  `json:"topic_id"`
+	Offsets []int64 `json:"offsets"` // the next offset to read
+	Epochs  []int32 `json:"epochs"`  // the leader epoch of the batch before that offset
+}
+
+// Start is the position of a table that has read nothing of a topic.
+func Start(topicID string, logStarts []int64) Position {
+	return Position{TopicID: topicID, Offsets: slices.Clone(logStarts), Epochs: slices.Repeat([]int32{NoEpoch}, len(logStarts))}
+}
+
+// ParsePosition reads the text of String.
+func ParsePosition(text string) (p Position, err error) {
+	if err = json.Unmarshal([]byte(text), &p); err == nil && (p.TopicID == "" || len(p.Offsets) != len(p.Epochs)) {
+		err = errors.New("it is incomplete")
+	}
+	if err != nil {
+		return Position{}, fmt.Errorf("the position in the table cannot be read: %w", err)
+	}
+	return p, nil
+}
+
+func (p Position) String() string {
+	text, _ := json.Marshal(p) //nolint:errchkjson // only strings and numbers
+	return string(text)
+}
+
+func (p Position) Equal(q Position) bool {
+	return p.TopicID == q.TopicID && slices.Equal(p.Offsets, q.Offsets) && slices.Equal(p.Epochs, q.Epochs)
+}
+
+// Grown returns a copy with at least so many partitions. An added partition begins at offset 0,
+// not at its log start, so that retention there is a Gap too.
+func (p Position) Grown(partitions int) Position {
+	added := Start("", make([]int64, max(0, partitions-len(p.Offsets))))
+	return Position{p.TopicID, slices.Concat(p.Offsets, added.Offsets), slices.Concat(p.Epochs, added.Epochs)}
+}
+
+// Lag counts the offsets between the position and the ends of the partitions.
+func (p Position) Lag(ends []int64) (lag int64) {
+	for i, end := range ends {
+		if i < len(p.Offsets) {
+			end -= p.Offsets[i]
+		}
+		lag += max(end, 0)
+	}
+	return lag
+}
+
+// Verdict says what becomes of files that wait for their commit.
+type Verdict int
+
+const (
+	Commit    Verdict = iota // the table is where the files begin
+	Committed                // the table has their records, from this process or another
+	Overtaken                // drop the files, and read on from the table's position
+)
+
+// Judge decides about files that hold the records between two positions (T3).
+func Judge(stored, from, to Position) Verdict {
+	switch {
+	case stored.Equal(to):
+		return Committed
+	case stored.Equal(from):
+		return Commit
+	}
+	return Overtaken
+}

@@ -1,0 +1,103 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func at(offsets ...int64) Position { return Start("id", offsets) }
+
+func TestPosition(t *testing.T) {
+	p := Position{"id", []int64{5, 9}, []int32{1, 2}}
+	parsed, err := ParsePosition(p.String())
+	require.NoError(t, err)
+	require.Equal(t, p, parsed)
+	for _, text := range []string{"", "{}", `{"topic_id":"id","offsets":[1]}`} {
+		_, err := ParsePosition(text)
+		require.Error(t, err, text)
+	}
+	require.Equal(t, Position{"id", []int64{5, 9, 0}, []int32{1, 2, NoEpoch}}, p.Grown(3))
+	require.Equal(t, int64(2+4), p.Lag([]int64{7, 3, 4}), "a partition that is ahead hides no other's lag")
+}
+
+func TestJudge(t *testing.T) {
+	from, to := at(1, 1), at(4, 1)
+	require.Equal(t, Commit, Judge(from, from, to))
+	require.Equal(t, Committed, Judge(to, from, to))
+	require.Equal(t, Committed, Judge(from, from, from))
+	for _, other := range []Position{at(2, 1), at(4, 2), at(0, 0), at(1, 1, 0), Start("other", from.Offsets), {"id", to.Offsets, []int32{3, 3}}} {
+		require.Equal(t, Overtaken, Judge(other, from, to), other)
+	}
+}
+
+func TestGaps(t *testing.T) {
+	p := Position{"id", []int64{5, 5, 5, 5}, []int32{1, 1, 1, 7}}
+	log := Log{TopicID: "id", Starts: []int64{5, 6, 0, 0, 2}, Ends: []int64{5, 9, 3, 9, 9}, Epochs: []int32{1, 1, 1, 1, 1}}
+	gaps := p.Gaps(log)
+	require.Equal(t, Gaps{
+		{Cause: Expired, Partition: 1, Offset: 5, Resume: 6},
+		{Cause: Cut, Partition: 2, Offset: 5, Resume: 3},
+		{Cause: Cut, Partition: 3, Offset: 5, Resume: 5},
+		{Cause: Expired, Partition: 4, Offset: 0, Resume: 2},
+	}, gaps)
+	require.Empty(t, p.Past(gaps, log).Gaps(log))
+	require.Equal(t, []int64{5, 5, 5, 5}, p.Offsets)
+
+	log.TopicID = "new"
+	require.Equal(t, Start("new", log.Starts), p.Past(p.Gaps(log), log))
+}
+
+func TestDays(t *testing.T) {
+	require.Equal(t, "1969-12-31", DayOf(-1).String())
+	require.Equal(t, "1970-01-01", DayOf(dayMillis-1).String())
+	end := Day(11).Start()
+	require.False(t, Day(10).Expired(end.Add(time.Hour-1), time.Hour))
+	require.True(t, Day(10).Expired(end.Add(time.Hour), time.Hour))
+	require.False(t, Day(0).Expired(end, 0))
+}
+
+func TestMergingKeepsFewFilesAndRewritesLittle(t *testing.T) {
+	for _, day := range []Day{9, 10} {
+		for _, bytes := range []int64{3 << 10, 1 << 20, 40 << 20} {
+			var files []File
+			var rewritten int64
+			const commits = 1000
+			for n := range commits {
+				files = append(files, File{fmt.Sprint(n), bytes})
+				for chosen := MergeDay(files, day, Day(10).Start()); chosen != nil; chosen = MergeDay(files, day, Day(10).Start()) {
+					merged := File{Path: chosen[0].Path}
+					for _, f := range chosen {
+						merged.Bytes += f.Bytes
+					}
+					require.LessOrEqual(t, merged.Bytes, int64(FileBytes))
+					rewritten += merged.Bytes
+					files = append(slices.DeleteFunc(files, func(f File) bool { return slices.Contains(chosen, f) }), merged)
+				}
+				small := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Bytes >= FileBytes/2 })
+				require.LessOrEqual(t, len(small), smallMax)
+			}
+			require.Less(t, rewritten, 8*commits*bytes, "day %d, files of %d bytes", day, bytes)
+		}
+	}
+}
+
+func TestExpire(t *testing.T) {
+	now := Day(100).Start()
+	kept := func(count, bytes int, apart, idle time.Duration) int {
+		var all []Snapshot
+		for i := range count {
+			all = append(all, Snapshot{ID: int64(i), Time: now.Add(-idle - time.Duration(i)*apart), Bytes: bytes, Pinned: i == 0 || i == count-1})
+		}
+		return count - len(Expire(all, now)) - 1 // without the oldest, which has a tag
+	}
+	require.Equal(t, 100, kept(1000, 1000, 5*time.Minute, 0))
+	require.Equal(t, 361, kept(1000, 1000, 10*time.Second, 0), "an hour")
+	require.Equal(t, 512, kept(4000, 1024, time.Second, 0), "as many as fit")
+	require.Equal(t, 10, kept(50, 1<<20, time.Second, 0))
+	require.Equal(t, 1, kept(50, 1000, time.Second, 6*24*time.Hour), "an idle table")
+	require.Equal(t, 2, kept(50, 1000, 30*24*time.Hour, 0), "queries may still read the one that was just replaced")
+}

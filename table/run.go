@@ -1,0 +1,203 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
+	"strandline/cmd/strandline/usage"
+	"strandline/internal/textfile"
+	"strandline/schema/format"
+	"strandline/schema/serde"
+	"strandline/table/columns"
+	"strandline/table/copier"
+)
+
+// heapBytes is the soft limit of the heap, unless GOMEMLIMIT sets another. Each further table adds tableBytes.
+const heapBytes, tableBytes = 384 << 20, 24 << 20
+
+type runFlags struct {
+	copier.Config
+	schema, metrics string
+	retention       usage.AgeFlag
+	noMaintenance   bool
+}
+
+func newRun(c *client.Flags, where *place) *cobra.Command {
+	r := &runFlags{Config: copier.Config{Flags: c}}
+	cmd := &cobra.Command{
+		Use:   "run TOPIC...",
+		Short: "Copy each committed record into a row of its topic's table, exactly once",
+		Long: `Copy each committed record into a row of its topic's table, exactly once.
+
+A new table starts at the beginning of the topic. The table holds the position, so a later
+run continues there. The command waits through outages; with --exit-at-end, for --timeout.`,
+		Example: `  strandline table run orders --warehouse ./tables --schema orders.schema.json --exit-at-end
+  strandline table run orders clicks --warehouse s3://lake/tables --interval 1m`,
+		Args: topicArgs,
+		RunE: func(cmd *cobra.Command, topics []string) error { return r.run(cmd.Context(), where, topics) },
+	}
+	f := cmd.Flags()
+	f.DurationVar(&r.Interval, "interval", 5*time.Minute, "longest time between commits; 512 MiB of records also commits")
+	f.StringVar(&r.schema, "schema", "", "`FILE` with a JSON Schema that gives columns to plain JSON")
+	f.BoolVar(&r.ExitAtEnd, "exit-at-end", false, "exit once the table has the records that the topic had at the start")
+	f.Var(&r.retention, "retention", "drop whole days that are older than this, such as 90d (default: keep every day)")
+	f.BoolVar(&r.KeepHistory, "keep-history", false, "copy a compacted topic, though the table keeps values that the topic erases")
+	f.BoolVar(&r.AcceptGap, "accept-gap", false, "go on where the topic does not continue the table, and record the gap in the table")
+	f.BoolVar(&r.noMaintenance, "no-maintenance", false, "leave merging, expiry and the deletion of files to the catalog or another engine")
+	f.StringVar(&r.metrics, "metrics", "", "serve Prometheus metrics at this `HOST:PORT`, under /metrics")
+	usage.OneValue(f, "schema")
+	c.AddRegistryFlag(cmd)
+	return cmd
+}
+
+func (r *runFlags) prepare(ctx context.Context, where *place) (err error) {
+	switch {
+	case r.Interval <= 0:
+		return usage.Errorf("--interval %s: want a time above zero, as in 1m", r.Interval)
+	case r.retention < 0:
+		return usage.Errorf("--retention: want a time above zero, as in 90d")
+	case r.retention > 0 && r.noMaintenance:
+		return usage.Errorf("--retention is a part of maintenance; leave out one of --retention and --no-maintenance")
+	}
+	if r.schema != "" {
+		if r.Plain, err = readSchema(r.schema); err != nil {
+			return usage.Errorf("--schema %s: %w", output.ShellWord(r.schema), err)
+		}
+	}
+	registry, err := r.Flags.Registry()
+	if err != nil {
+		return err
+	}
+	r.Codec = serde.New(registry)
+	if r.Warehouse, err = where.open(ctx, r.Flags, false); err == nil {
+		r.Warehouse.NoMaintenance, r.Warehouse.Retention = r.noMaintenance, time.Duration(r.retention)
+	}
+	return err
+}
+
+func readSchema(name string) (*columns.Shape, error) {
+	text, err := textfile.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	schema, err := format.Parse(format.Source{Type: format.JSON, Text: text})
+	if err != nil {
+		return nil, fmt.Errorf("want a JSON Schema: %w", err)
+	}
+	shape := columns.Of(schema, nil)
+	if !shape.HasColumns() {
+		return nil, errors.New(`the file describes no columns; want a JSON Schema, such as {"type": "object", "properties": {"id": {"type": "integer"}}}`)
+	}
+	return shape, nil
+}
+
+func (r *runFlags) run(ctx context.Context, where *place, topics []string) error {
+	if err := r.prepare(ctx, where); err != nil {
+		return err
+	}
+	if store := r.Warehouse.Store; store != nil {
+		defer store.Close()
+	}
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(heapBytes + tableBytes*int64(len(topics)-1))
+	}
+	registry := prometheus.NewRegistry()
+	if r.metrics != "" {
+		stop, err := serveMetrics(ctx, r.metrics, registry)
+		if err != nil {
+			return fmt.Errorf("--metrics: %w", err)
+		}
+		defer stop()
+	}
+	bar := progress.Start(os.Stderr, "record", 0)
+	defer bar.Stop()
+	level := slog.LevelInfo
+	if r.ExitAtEnd {
+		level = slog.LevelWarn
+	}
+	r.Logger = slog.New(slog.NewTextHandler(bar, &slog.HandlerOptions{Level: level}))
+	r.Tables, r.Metrics = len(topics), &copier.Metrics{Registerer: registry}
+
+	var running sync.WaitGroup
+	stats, failures := make([]*copier.Stats, len(topics)), make([]error, len(topics))
+	for i, topic := range topics {
+		one := copier.New(r.Config, topic)
+		stats[i] = one.Stats
+		running.Go(func() {
+			if failures[i] = one.Run(ctx); failures[i] != nil {
+				fmt.Fprintf(bar, "strandline: the table of %s has stopped: %s\n", topic, client.Explain(failures[i]))
+			}
+		})
+	}
+	drawing, stopDrawing := context.WithCancel(ctx)
+	go showProgress(drawing, bar, stats)
+	running.Wait()
+	stopDrawing()
+	bar.Stop()
+	return r.report(topics, stats, failures)
+}
+
+// report prints a line for each table that has not failed.
+func (r *runFlags) report(topics []string, stats []*copier.Stats, failures []error) (err error) {
+	for i, s := range stats {
+		location := s.Location.Load()
+		if failures[i] != nil {
+			err = &usage.ExitError{Code: usage.ExitFailed, Err: errors.New("")} // the reason is printed already
+		} else if location != nil {
+			rows, bad := s.Rows.Load(), s.Bad.Load()
+			line := fmt.Sprintf("%s: added %s, %d of them bad, to %s", topics[i], output.Counted(rows, "row"), bad, *location)
+			err = cmp.Or(err, r.Flags.Print(map[string]any{"topic": topics[i], "location": *location, "rows_added": rows, "bad_records_added": bad}, line))
+		}
+	}
+	return err
+}
+
+// showProgress draws the first copy. It estimates the bytes that are left from the offsets.
+func showProgress(ctx context.Context, bar *progress.Bar, stats []*copier.Stats) {
+	for client.Pause(ctx, 100*time.Millisecond) {
+		var records, bytes, offsets, remaining int64
+		done := true
+		for _, s := range stats {
+			left := s.Remaining.Load()
+			records, bytes, offsets, remaining = records+s.Records.Load(), bytes+s.Bytes.Load(), offsets+s.Offsets.Load(), remaining+max(left, 0)
+			done = done && left == 0
+		}
+		if done {
+			bar.Stop()
+			return
+		}
+		bar.Items.Store(records)
+		bar.Bytes.Store(bytes)
+		bar.Total.Store(int64(float64(bytes) * float64(offsets+remaining) / float64(max(offsets, 1))))
+	}
+}
+
+func serveMetrics(ctx context.Context, address string, registry *prometheus.Registry) (stop func() error, _ error) {
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	routes := http.NewServeMux()
+	routes.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	server := &http.Server{Handler: routes, ReadHeaderTimeout: 10 * time.Second}
+	go func() { _ = server.Serve(listener) }()
+	return server.Close, nil
+}

@@ -1,0 +1,321 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/table/rules"
+)
+
+const (
+	readCommitted = 1
+	fetchWait     = 250 * time.Millisecond
+	// layoutAge is how long an added partition may go unnoticed.
+	layoutAge = 2 * time.Second
+	// troublePause is the rest of a partition after an error.
+	troublePause = 500 * time.Millisecond
+
+	// These bound the memory of an answer and of a chunk. One batch may exceed them.
+	fetchBytes        = 4 << 20
+	partitionBytes    = 2 << 20
+	decompressedBytes = 16 << 20
+	chunkRecords      = 50_000
+)
+
+// Chunk is the next part of one partition. It may have no records.
+type Chunk struct {
+	Partition int32
+	Records   []*kgo.Record
+	// Next and Epoch are the partition's position after the chunk.
+	Next  int64
+	Epoch int32
+	// Bytes is the memory that the records keep.
+	Bytes int
+}
+
+// Reader reads a topic. It is for one goroutine.
+type Reader struct {
+	topic    Topic
+	position rules.Position // after the chunks that were returned
+	parts    []part
+	layout   layout
+	laidOut  time.Time
+
+	busy    map[int32]bool // by broker
+	answers chan answer
+	unread  []*kmsg.FetchResponseTopicPartition
+	turn    int
+
+	life     context.Context
+	end      context.CancelFunc
+	requests sync.WaitGroup
+}
+
+type part struct {
+	asked   bool  // it is in a request, or in an answer that is unread
+	checked bool  // the leader has accepted its position
+	end     int64 // the last stable offset of its latest answer
+	trouble error
+	since   time.Time // of the trouble
+}
+
+type answer struct {
+	broker     int32
+	partitions []int32
+	resp       *kmsg.FetchResponse
+	err        error
+}
+
+// Read begins at a position. Close the reader after use.
+func (t Topic) Read(from rules.Position) *Reader {
+	r := &Reader{topic: t, position: from.Grown(0), parts: make([]part, len(from.Offsets)), busy: map[int32]bool{}, answers: make(chan answer)}
+	r.life, r.end = context.WithCancel(t.Conn.Life)
+	return r
+}
+
+func (r *Reader) Close() {
+	r.end()
+	r.requests.Wait()
+}
+
+// Ends returns the last stable offsets, as far as brokers have told them.
+func (r *Reader) Ends() (ends []int64) {
+	for _, p := range r.parts {
+		ends = append(ends, p.end)
+	}
+	return ends
+}
+
+// Checked reports whether the log of every partition continues at the position.
+func (r *Reader) Checked() bool {
+	return !slices.ContainsFunc(r.parts, func(p part) bool { return !p.checked })
+}
+
+// Trouble returns the error of a partition whose latest request failed. The others go on.
+func (r *Reader) Trouble() error {
+	for i, p := range r.parts {
+		if p.trouble != nil {
+			return fmt.Errorf("partition %d: %w", i, p.trouble)
+		}
+	}
+	return nil
+}
+
+// Next returns a chunk, or nil if none arrives within a moment.
+func (r *Reader) Next(ctx context.Context) (*Chunk, error) {
+	if len(r.unread) == 0 {
+		if err := r.receive(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for len(r.unread) > 0 {
+		next := r.unread[0]
+		r.unread[0], r.unread = nil, r.unread[1:]
+		r.parts[next.Partition].asked = false
+		if chunk, err := r.take(ctx, next); chunk != nil || err != nil {
+			if len(r.unread) == 0 && err == nil {
+				r.ask() // the brokers work while the caller does
+			}
+			return chunk, err
+		}
+	}
+	return nil, nil //nolint:nilnil // see the comment
+}
+
+func (r *Reader) receive(ctx context.Context) error {
+	if time.Since(r.laidOut) > layoutAge {
+		l, err := r.topic.layout(ctx)
+		if err != nil {
+			return err
+		}
+		if l.topicID() != r.position.TopicID {
+			return r.position.Gaps(rules.Log{TopicID: l.topicID()})
+		}
+		r.layout, r.laidOut, r.position = l, time.Now(), r.position.Grown(len(l.leaders))
+		r.parts = append(r.parts, make([]part, len(r.position.Offsets)-len(r.parts))...)
+	}
+	r.ask()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(fetchWait):
+	case a := <-r.answers:
+		r.accept(a)
+	}
+	return nil
+}
+
+// ask sends a request to each leader that has none. The first partition takes turns, because an
+// answer may have room for only a few.
+func (r *Reader) ask() {
+	byLeader := map[int32][]int32{}
+	r.turn++
+	for n := range r.layout.leaders {
+		i := int32((n + r.turn) % len(r.layout.leaders))
+		switch p, leader := &r.parts[i], r.layout.leaders[i]; {
+		case p.asked, r.busy[leader], p.trouble != nil && time.Since(p.since) < troublePause:
+		case leader < 0:
+			r.troubled(i, kerr.LeaderNotAvailable)
+		default:
+			p.asked, byLeader[leader] = true, append(byLeader[leader], i)
+		}
+	}
+	for leader, partitions := range byLeader {
+		topic := kmsg.FetchRequestTopic{Topic: r.topic.Name, TopicID: r.layout.id}
+		for _, i := range partitions {
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.Partition, p.PartitionMaxBytes, p.CurrentLeaderEpoch = i, partitionBytes, r.layout.epochs[i]
+			p.FetchOffset, p.LastFetchedEpoch = r.position.Offsets[i], r.position.Epochs[i]
+			topic.Partitions = append(topic.Partitions, p)
+		}
+		req := kmsg.NewPtrFetchRequest()
+		req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
+		req.IsolationLevel, req.SessionEpoch, req.Topics = readCommitted, -1, []kmsg.FetchRequestTopic{topic}
+		if !r.parts[partitions[0]].checked {
+			req.MaxWaitMillis = 0
+		}
+		r.busy[leader] = true
+		r.requests.Go(func() {
+			a := answer{broker: leader, partitions: partitions}
+			a.resp, a.err = req.RequestWith(r.life, r.topic.Conn.Broker(int(leader)))
+			select {
+			case r.answers <- a:
+			case <-r.life.Done():
+			}
+		})
+	}
+}
+
+func (r *Reader) troubled(partition int32, err error) {
+	r.parts[partition].trouble, r.parts[partition].since = err, time.Now()
+	r.laidOut = time.Time{}
+}
+
+func (r *Reader) accept(a answer) {
+	r.busy[a.broker] = false
+	if a.err == nil {
+		a.err = kerr.ErrorForCode(a.resp.ErrorCode)
+	}
+	answered := map[int32]*kmsg.FetchResponseTopicPartition{}
+	if a.err == nil {
+		for _, topic := range a.resp.Topics {
+			for i, p := range topic.Partitions {
+				answered[p.Partition] = &topic.Partitions[i]
+			}
+		}
+	}
+	for _, i := range a.partitions {
+		if p := answered[i]; p != nil {
+			r.unread = append(r.unread, p)
+		} else {
+			r.parts[i].asked = false
+			r.troubled(i, cmp.Or(a.err, errors.New("the leader's answer lacks the partition")))
+		}
+	}
+}
+
+// take reads one partition's answer. It returns no chunk if the position stays.
+func (r *Reader) take(ctx context.Context, u *kmsg.FetchResponseTopicPartition) (*Chunk, error) {
+	i := u.Partition
+	offset, err := r.position.Offsets[i], kerr.ErrorForCode(u.ErrorCode)
+	diverges := err == nil && u.DivergingEpoch.EndOffset >= 0
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return nil, r.outOfRange(ctx, i)
+	case err != nil:
+		r.troubled(i, err)
+		return nil, nil //nolint:nilnil // see the comment
+	case diverges && u.DivergingEpoch.EndOffset < offset:
+		return nil, rules.Gaps{{Cause: rules.Cut, Partition: i, Offset: offset, Resume: u.DivergingEpoch.EndOffset}}
+	case diverges:
+		// Compaction has removed all records of the epoch. Kafka's consumer goes on too.
+		r.position.Epochs[i] = u.DivergingEpoch.Epoch
+		return nil, nil //nolint:nilnil // see the comment
+	}
+	r.parts[i].checked, r.parts[i].trouble, r.parts[i].end = true, nil, max(r.parts[i].end, u.LastStableOffset)
+	fetched := len(u.RecordBatches)
+	var batches []batch
+	batches, u.RecordBatches = firstBatches(u.RecordBatches)
+	var unpacker unpacker
+	read, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{
+		Offset: offset, IsolationLevel: kgo.ReadCommitted(), Topic: r.topic.Name, Partition: i,
+	}, u, &unpacker, nil)
+	if read.Err != nil && !errors.Is(read.Err, errEnough) {
+		// The library may have stepped over a damaged batch, so nothing of the answer counts.
+		r.troubled(i, fmt.Errorf("the records from offset %d on cannot be read: %w", offset, read.Err))
+		next = offset
+	}
+	if next <= offset {
+		return nil, nil //nolint:nilnil // see the comment
+	}
+	for _, b := range batches {
+		if b.base < next {
+			r.position.Epochs[i] = b.epoch
+		}
+	}
+	r.position.Offsets[i] = next
+	return &Chunk{Partition: i, Records: read.Records, Next: next, Epoch: r.position.Epochs[i], Bytes: fetched + unpacker.bytes}, nil
+}
+
+// outOfRange returns the gaps of all partitions, so that the operator sees them at once.
+func (r *Reader) outOfRange(ctx context.Context, partition int32) error {
+	r.troubled(partition, kerr.OffsetOutOfRange)
+	log, err := r.topic.Log(ctx)
+	if err != nil {
+		return err
+	}
+	// Only the leader's refusal proves a cut. The end that a new leader lists may lag.
+	gaps := slices.DeleteFunc(r.position.Gaps(log), func(g rules.Gap) bool { return g.Cause == rules.Cut && g.Partition != partition })
+	if len(gaps) == 0 {
+		return nil
+	}
+	return gaps
+}
+
+type batch struct {
+	base  int64
+	epoch int32
+}
+
+// firstBatches cuts an answer after chunkRecords, and returns the headers of what is left.
+func firstBatches(in []byte) (batches []batch, _ []byte) {
+	const lengthAt, epochAt, magicAt, countAt, headerBytes = 8, 12, 16, 57, 61
+	at, records := 0, 0
+	for len(in)-at >= headerBytes && in[at+magicAt] == 2 {
+		if records >= chunkRecords {
+			return batches, in[:at]
+		}
+		header := in[at:]
+		batches = append(batches, batch{int64(binary.BigEndian.Uint64(header)), int32(binary.BigEndian.Uint32(header[epochAt:]))})
+		records += int(binary.BigEndian.Uint32(header[countAt:]))
+		at += epochAt + int(binary.BigEndian.Uint32(header[lengthAt:]))
+	}
+	return batches, in
+}
+
+var (
+	errEnough    = errors.New("the chunk is full")
+	decompressor = kgo.DefaultDecompressor()
+)
+
+// unpacker ends a chunk after decompressedBytes. The next request gets the rest again.
+type unpacker struct{ bytes int }
+
+func (u *unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if u.bytes >= decompressedBytes {
+		return nil, errEnough
+	}
+	out, err := decompressor.Decompress(src, codec)
+	u.bytes += cap(out)
+	return out, err
+}

@@ -1,0 +1,136 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"strandline/cmd/strandline/client"
+	"strandline/table/rules"
+)
+
+// Topic is a topic on a connection.
+type Topic struct {
+	Conn *client.Connection
+	Name string
+}
+
+// layout is a topic's metadata. Its slices are indexed by partition.
+type layout struct {
+	id              [16]byte
+	leaders, epochs []int32
+}
+
+func (l layout) topicID() string { return base64.RawURLEncoding.EncodeToString(l.id[:]) }
+
+func (t Topic) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, t.Conn.Flags.Timeout)
+}
+
+func (t Topic) layout(ctx context.Context) (layout, error) {
+	ctx, cancel := t.bounded(ctx)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &t.Name}}
+	resp, err := req.RequestWith(ctx, t.Conn)
+	if err == nil && len(resp.Topics) != 1 {
+		err = kerr.UnknownTopicOrPartition
+	}
+	if err != nil {
+		return layout{}, err
+	}
+	topic := resp.Topics[0]
+	if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
+		return layout{}, client.TopicError(t.Name, err)
+	}
+	if topic.TopicID == [16]byte{} {
+		return layout{}, rules.Stopf("the broker reports no topic id; a table needs Strandline, or Kafka 3.1 or later")
+	}
+	l := layout{id: topic.TopicID, leaders: make([]int32, len(topic.Partitions)), epochs: make([]int32, len(topic.Partitions))}
+	for _, p := range topic.Partitions {
+		if p.Partition < 0 || int(p.Partition) >= len(l.leaders) {
+			return layout{}, fmt.Errorf("the broker's list of partitions has a hole below %d", p.Partition)
+		}
+		l.leaders[p.Partition], l.epochs[p.Partition] = p.Leader, p.LeaderEpoch
+	}
+	return l, nil
+}
+
+// Log returns the topic's id and the range of each partition.
+func (t Topic) Log(ctx context.Context) (rules.Log, error) {
+	l, err := t.layout(ctx)
+	if err != nil {
+		return rules.Log{}, err
+	}
+	log := rules.Log{TopicID: l.topicID(), Epochs: l.epochs}
+	const earliest, latest = -2, -1
+	if log.Starts, err = t.offsets(ctx, l, earliest); err == nil {
+		log.Ends, err = t.offsets(ctx, l, latest)
+	}
+	return log, err
+}
+
+func (t Topic) offsets(ctx context.Context, l layout, timestamp int64) ([]int64, error) {
+	ctx, cancel := t.bounded(ctx)
+	defer cancel()
+	asked := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
+	for i, epoch := range l.epochs {
+		asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: int32(i), CurrentLeaderEpoch: epoch, Timestamp: timestamp})
+	}
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel, req.Topics = readCommitted, []kmsg.ListOffsetsRequestTopic{asked}
+	resp, err := req.RequestWith(ctx, t.Conn)
+	if err != nil {
+		return nil, err
+	}
+	offsets, answered := make([]int64, len(l.epochs)), 0
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return nil, fmt.Errorf("partition %d: %w", p.Partition, err)
+			}
+			if p.Partition >= 0 && int(p.Partition) < len(offsets) && p.Offset >= 0 {
+				offsets[p.Partition], answered = p.Offset, answered+1
+			}
+		}
+	}
+	if answered != len(offsets) {
+		return nil, kerr.OffsetNotAvailable
+	}
+	return offsets, nil
+}
+
+// Compacted reports whether the topic erases old values.
+func (t Topic) Compacted(ctx context.Context) (bool, error) {
+	ctx, cancel := t.bounded(ctx)
+	defer cancel()
+	described, err := t.Conn.Admin().DescribeTopicConfigs(ctx, t.Name)
+	if err != nil {
+		return false, err
+	}
+	topic, err := described.On(t.Name, nil)
+	if err = cmp.Or(err, topic.Err); err != nil {
+		return false, client.TopicError(t.Name, err)
+	}
+	for _, c := range topic.Configs {
+		if c.Key == "cleanup.policy" {
+			return strings.Contains(c.MaybeValue(), "compact"), nil
+		}
+	}
+	return false, nil
+}
+
+// ShowPosition copies a table's position to its group, where tools that watch lag find it (T8).
+func (t Topic) ShowPosition(ctx context.Context, p rules.Position) error {
+	offsets := kadm.Offsets{}
+	for i, offset := range p.Offsets {
+		offsets.AddOffset(t.Name, int32(i), offset, p.Epochs[i])
+	}
+	return t.Conn.Admin().CommitAllOffsets(ctx, client.TableGroup(t.Name), offsets)
+}

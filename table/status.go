@@ -1,0 +1,149 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
+	"strandline/table/rules"
+	"strandline/table/source"
+	"strandline/table/warehouse"
+)
+
+// status is one line of `table status -o json`.
+type status struct {
+	Topic      string       `json:"topic"`
+	Location   string       `json:"location"`
+	Metadata   string       `json:"metadata"`
+	Rows       int64        `json:"rows"`
+	BadRecords int64        `json:"bad_records"`
+	Lag        output.Known `json:"lag"`
+	Files      int64        `json:"files"`
+	Bytes      int64        `json:"bytes"`
+	Snapshots  int          `json:"snapshots"`
+	LastCommit time.Time    `json:"last_commit,omitzero"`
+	Offsets    []int64      `json:"next_offsets"`
+	// Stopped says why a writer cannot go on, as far as the ends of the log show it.
+	Stopped string      `json:"stopped,omitempty"`
+	Gaps    []rules.Gap `json:"accepted_gaps,omitempty"`
+	Secret  string      `json:"secret,omitempty"`
+	Query   string      `json:"query"`
+}
+
+func newStatus(c *client.Flags, where *place) *cobra.Command {
+	return &cobra.Command{
+		Use:     "status TOPIC...",
+		Short:   "Show a table's rows, lag, bad records and files, and a query for DuckDB",
+		Example: "  strandline table status orders --warehouse s3://lake/tables",
+		Args:    topicArgs,
+		RunE: func(cmd *cobra.Command, topics []string) error {
+			w, err := where.open(cmd.Context(), c, true)
+			if err != nil {
+				return err
+			}
+			if w.Store != nil {
+				defer w.Store.Close()
+			}
+			for i, topic := range topics {
+				s, position, err := where.status(cmd.Context(), w, topic)
+				if err != nil {
+					return err
+				}
+				if err := s.compare(cmd.Context(), c, position); err != nil {
+					c.Notef("warning: the lag of %s is unknown: %s", topic, client.Explain(err))
+				}
+				if err := c.Print(s, strings.Repeat("\n", min(i, 1))+s.String()); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+}
+
+func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string) (*status, rules.Position, error) {
+	table := w.Table(topic)
+	defer table.Close()
+	err := table.Load(ctx)
+	if errors.Is(err, warehouse.ErrNoTable) {
+		err = fmt.Errorf("%s has no table of the topic %s; `strandline table run %[2]s` creates it", cmp.Or(p.catalog, p.url), topic)
+	}
+	if err != nil {
+		return nil, rules.Position{}, err
+	}
+	summary, err := table.Summarize(ctx)
+	s := &status{
+		Topic: topic, Location: table.Location(), Metadata: summary.MetadataURL, Rows: summary.Rows, BadRecords: summary.Bad, Files: summary.Files,
+		Bytes: summary.Bytes, Snapshots: summary.Snapshots, LastCommit: summary.Committed, Offsets: table.Position().Offsets, Gaps: table.Gaps(),
+	}
+	// A catalog's table has no hint, so the query names its current metadata.
+	scanned := s.Location
+	if w.Catalog != nil {
+		scanned = s.Metadata
+	}
+	s.Query = "SELECT * FROM iceberg_scan(" + sqlText(strings.TrimPrefix(scanned, "file://")) + ") LIMIT 10;"
+	if strings.HasPrefix(s.Location, "s3") {
+		s.Secret = p.secret()
+	}
+	return s, table.Position(), err
+}
+
+// secret lets DuckDB reach the bucket with the credentials of its own environment.
+func (p *place) secret() string {
+	options := "TYPE s3, PROVIDER credential_chain"
+	if p.store.Region != "" {
+		options += ", REGION " + sqlText(p.store.Region)
+	}
+	if endpoint, err := url.Parse(p.store.Endpoint); err == nil && endpoint.Host != "" {
+		options += fmt.Sprintf(", ENDPOINT %s, URL_STYLE 'path', USE_SSL %t", sqlText(endpoint.Host), endpoint.Scheme == "https")
+	}
+	return "CREATE OR REPLACE SECRET (" + options + ");"
+}
+
+func sqlText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+
+// compare sets the lag.
+func (s *status) compare(ctx context.Context, c *client.Flags, position rules.Position) error {
+	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
+		log, err := source.Topic{Conn: conn, Name: s.Topic}.Log(ctx)
+		if err != nil {
+			return err
+		}
+		if gaps := position.Gaps(log); gaps != nil {
+			s.Stopped = gaps.Error()
+		}
+		if log.TopicID == position.TopicID {
+			s.Lag = output.KnownTo(position.Lag(log.Ends))
+		}
+		return nil
+	})
+}
+
+func (s *status) String() string {
+	var b strings.Builder
+	line := func(name string, value any) { fmt.Fprintf(&b, "%-13s%v\n", name, value) }
+	line("topic", s.Topic)
+	line("table", s.Location)
+	line("rows", s.Rows)
+	line("bad records", s.BadRecords)
+	line("lag", s.Lag)
+	line("files", fmt.Sprintf("%d (%s)", s.Files, output.SizeText(s.Bytes)))
+	if !s.LastCommit.IsZero() {
+		line("last commit", s.LastCommit.UTC().Format(time.RFC3339))
+	}
+	for _, gap := range s.Gaps {
+		line("accepted gap", gap)
+	}
+	if s.Stopped != "" {
+		line("stopped", s.Stopped)
+	}
+	return b.String() + "\n" + strings.TrimSpace("In DuckDB:\n"+strings.TrimSpace(s.Secret+"\n"+s.Query))
+}

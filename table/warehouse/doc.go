@@ -1,0 +1,10 @@
+// Package warehouse keeps Iceberg tables in an object store: their catalog, their Parquet files,
+// their commits and their maintenance. Package rules has the invariants.
+//
+// The Iceberg library supplies the formats, the REST client and the reader of data files. This
+// package builds each snapshot itself and sends it to the catalog once (T4).
+//
+// A Table is for one goroutine. Goroutines: none that outlive a call.
+//
+// Errors: ErrNoTable, ErrReplaced, ErrConflict, and *rules.StopError. Any other error may pass.
+package warehouse

@@ -1,0 +1,135 @@
+package warehouse
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"strings"
+
+	iceio "github.com/apache/iceberg-go/io"
+
+	"strandline/tiering/objstore"
+)
+
+// files translates between the URLs in a table and the keys of a store.
+type files struct{ objstore.Store }
+
+// url does not escape the key, because engines read a table's URLs as they are.
+func (f files) url(key string) string {
+	where := f.Location()
+	return where.Scheme + "://" + where.Bucket + "/" + key
+}
+
+// key also takes the spellings of other engines: file:/DIR, /DIR and s3a://.
+func (f files) key(url string) (string, error) {
+	scheme, rest := splitURL(url)
+	where := f.Location()
+	if key, inside := strings.CutPrefix(rest, where.Bucket+"/"); inside && scheme == where.Scheme {
+		return key, nil
+	}
+	return "", fmt.Errorf("the table names the file %s, which is outside %s", url, where)
+}
+
+func splitURL(url string) (scheme, rest string) {
+	if scheme, rest, _ = strings.Cut(url, ":"); strings.HasPrefix(url, "/") {
+		return objstore.SchemeFile, url
+	}
+	if scheme == "s3a" || scheme == "s3n" {
+		scheme = objstore.SchemeS3
+	}
+	return scheme, strings.TrimPrefix(rest, "//")
+}
+
+func (f files) put(ctx context.Context, url string, body objstore.Body) error {
+	key, err := f.key(url)
+	if err == nil {
+		_, err = f.Put(ctx, key, body, objstore.PutOptions{})
+	}
+	return err
+}
+
+// reader is the library's interface to the store. The library only reads.
+func (f files) reader(ctx context.Context) (iceio.IO, error) { return reader{ctx, f}, nil }
+
+type reader struct {
+	ctx   context.Context
+	files files
+}
+
+// wholeBytes is the size up to which one request reads a data file.
+const wholeBytes = 4 << 20
+
+func (r reader) Open(url string) (iceio.File, error) {
+	key, err := r.files.key(url)
+	if err != nil {
+		return nil, err
+	}
+	if strings.HasSuffix(key, ".parquet") {
+		info, err := r.files.Head(r.ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		if info.Bytes > wholeBytes {
+			return openFile{io.NewSectionReader(ranges{r, key}, 0, info.Bytes)}, nil
+		}
+	}
+	whole, err := objstore.ReadAll(r.ctx, r.files, key, math.MaxInt32)
+	return openFile{io.NewSectionReader(bytes.NewReader(whole), 0, int64(len(whole)))}, err
+}
+
+func (reader) Remove(string) error { return errors.ErrUnsupported }
+
+type ranges struct {
+	reader
+	key string
+}
+
+func (r ranges) ReadAt(p []byte, off int64) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	part, err := objstore.ReadRange(r.ctx, r.files, r.key, off, int64(len(p)))
+	return copy(p, part), err
+}
+
+type openFile struct{ *io.SectionReader }
+
+func (openFile) Close() error               { return nil }
+func (openFile) Stat() (fs.FileInfo, error) { return nil, errors.ErrUnsupported }
+
+// buffer is a file in memory. It grows in blocks, so a large file is never copied.
+type buffer struct {
+	blocks [][]byte
+	size   int64
+}
+
+const blockBytes = 1 << 20
+
+func (b *buffer) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		if b.size%blockBytes == 0 {
+			b.blocks = append(b.blocks, make([]byte, 0, min(b.size, blockBytes)))
+		}
+		last := &b.blocks[len(b.blocks)-1]
+		n := min(len(rest), blockBytes-len(*last))
+		*last, rest, b.size = append(*last, rest[:n]...), rest[n:], b.size+int64(n)
+	}
+	return len(p), nil
+}
+
+func (b *buffer) Size() int64 { return b.size }
+
+func (b *buffer) ReadAt(p []byte, off int64) (n int, _ error) {
+	for n < len(p) {
+		at := off + int64(n)
+		if at >= b.size {
+			return n, io.EOF
+		}
+		n += copy(p[n:], b.blocks[at/blockBytes][at%blockBytes:])
+	}
+	return n, nil
+}

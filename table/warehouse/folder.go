@@ -1,0 +1,172 @@
+package warehouse
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+	"github.com/google/uuid"
+
+	"strandline/table/rules"
+	"strandline/tiering/objstore"
+)
+
+// folder is the catalog of one table that needs only the store (T5). It has the layout of
+// Iceberg's Hadoop tables.
+type folder struct {
+	files files
+	root  string // the key of the table's folder
+	// writes says that load may repair the hint, and prunes that it deletes old versions.
+	writes, prunes bool
+	probed         bool
+
+	newest version
+	meta   table.Metadata // of newest
+}
+
+type version struct {
+	objstore.Info
+	number int64
+}
+
+var versionName = regexp.MustCompile(`/v(\d{1,18})(\.gz)?\.metadata\.json$`)
+
+func (f *folder) versions(ctx context.Context) (all []version, _ error) {
+	for info, err := range f.files.List(ctx, f.root+"/metadata/v", "") {
+		if err != nil {
+			return nil, err
+		}
+		if match := versionName.FindStringSubmatch(info.Key); match != nil {
+			number, _ := strconv.ParseInt(match[1], 10, 64)
+			all = append(all, version{info, number})
+		}
+	}
+	if len(all) == 0 {
+		return nil, ErrNoTable
+	}
+	slices.SortFunc(all, func(a, b version) int { return cmp.Compare(a.number, b.number) })
+	return all, nil
+}
+
+// published lists the versions until the hint names the newest. A writer that was paused may
+// have put an old hint, and one that was killed none.
+func (f *folder) published(ctx context.Context) ([]version, error) {
+	key := f.root + "/metadata/version-hint.text"
+	for wrote := ""; ; {
+		all, err := f.versions(ctx)
+		if err != nil || !f.writes {
+			return all, err
+		}
+		want := strconv.FormatInt(all[len(all)-1].number, 10)
+		if want == wrote {
+			return all, nil
+		}
+		hint, err := objstore.ReadAll(ctx, f.files, key, 1024)
+		if strings.TrimSpace(string(hint)) == want {
+			return all, nil
+		}
+		if err == nil || errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) {
+			_, err = f.files.Put(ctx, key, objstore.NewBytesBody([]byte(want)), objstore.PutOptions{ContentType: "text/plain", DefaultClass: true})
+		}
+		if wrote = want; err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (f *folder) load(ctx context.Context) (table.Metadata, string, error) {
+	if err := f.probe(ctx); err != nil {
+		return nil, "", err
+	}
+	all, err := f.published(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	newest := all[len(all)-1]
+	url := f.files.url(newest.Key)
+	if known := f.newest; known.Key != newest.Key || known.Bytes != newest.Bytes || !known.Modified.IsZero() && !known.Modified.Equal(newest.Modified) {
+		loaded, err := table.NewFromLocation(ctx, nil, url, f.files.reader, nil)
+		if err != nil {
+			return nil, "", fmt.Errorf("read %s: %w", url, err)
+		}
+		f.meta = loaded.Metadata()
+	}
+	f.newest = newest
+	if key, _ := f.files.key(f.meta.Location()); strings.TrimSuffix(key, "/") != f.root {
+		return nil, "", rules.Stopf("the table at %s was written at %s, and names its files by that URL; move it back and spell --warehouse as it was then", f.files.url(f.root), f.meta.Location())
+	}
+	// A few versions more save a request at most commits.
+	if f.prunes && len(all) > rules.Versions+rules.Versions/5 {
+		var old []string
+		for _, v := range all[:len(all)-rules.Versions] {
+			old = append(old, v.Key)
+		}
+		_ = f.files.Delete(ctx, old...) // the next load tries again
+	}
+	return f.meta, url, nil
+}
+
+// probe lets the driver find out whether the store honours conditional writes.
+func (f *folder) probe(ctx context.Context) error {
+	guard, guarded := f.files.Store.(*objstore.Guard)
+	if !guarded || !f.writes || guard.Location().Scheme != objstore.SchemeS3 {
+		return nil
+	}
+	if !f.probed {
+		key := f.root + "/metadata/probe-" + uuid.NewString() + ".json"
+		if _, err := guard.Put(ctx, key, objstore.NewBytesBody([]byte("{}")), objstore.PutOptions{DefaultClass: true}); err != nil {
+			return err
+		}
+		err := guard.InspectWith(ctx, key)
+		_ = guard.Delete(ctx, key) // else maintenance deletes it
+		if f.probed = err == nil; err != nil {
+			return err
+		}
+	}
+	if guard.Traits().Unconditional {
+		return rules.Stopf("the store %s lacks conditional writes (If-None-Match), so two writers could overwrite each other's commits; use a store that has them, or a REST catalog with --catalog", guard.Location())
+	}
+	return nil
+}
+
+func (f *folder) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
+	meta, err := table.NewMetadata(schema, spec, table.UnsortedSortOrder, f.files.url(f.root), properties)
+	if err != nil {
+		return err
+	}
+	return f.put(ctx, 1, meta)
+}
+
+// commit needs no requirements: the next version is absent only if the table is as it was loaded.
+// The exception is a version that was already pruned. The next load shows that it does not count.
+func (f *folder) commit(ctx context.Context, _ []table.Requirement, updates []table.Update) error {
+	meta, err := table.UpdateTableMetadata(f.meta, updates, f.files.url(f.newest.Key))
+	if err != nil {
+		return err
+	}
+	return f.put(ctx, f.newest.number+1, meta)
+}
+
+func (f *folder) put(ctx context.Context, number int64, meta table.Metadata) error {
+	text, err := json.Marshal(meta)
+	if err != nil {
+		return err
+	}
+	key := fmt.Sprintf("%s/metadata/v%d.metadata.json", f.root, number)
+	_, err = f.files.Put(ctx, key, objstore.NewBytesBody(text), objstore.PutOptions{IfAbsent: true, ContentType: "application/json", DefaultClass: true})
+	if errors.Is(err, objstore.ErrExists) {
+		return ErrConflict
+	}
+	if err == nil {
+		f.newest, f.meta = version{objstore.Info{Key: key, Bytes: int64(len(text))}, number}, meta
+	}
+	return err
+}

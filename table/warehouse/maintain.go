@@ -1,0 +1,288 @@
+package warehouse
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+	"golang.org/x/sync/semaphore"
+
+	"strandline/table/columns"
+	"strandline/table/rules"
+)
+
+const (
+	sweepInterval = 6 * time.Hour
+	// One commit merges about so many files or bytes, so that new records do not wait long.
+	stepFiles = 1000
+	stepBytes = 2 * rules.FileBytes
+)
+
+// merging lets one table of the process merge at a time, because the new file is in memory.
+var merging = semaphore.NewWeighted(1)
+
+// Maintain does one step of T9 on the table as it was loaded. It reports whether nothing was left to do.
+func (t *Table) Maintain(ctx context.Context) (tidy bool, _ error) {
+	if t.warehouse.NoMaintenance {
+		return true, nil
+	}
+	entries, err := t.inventory(ctx)
+	if err != nil {
+		return false, err
+	}
+	now := time.Now()
+	c := change{operation: table.OpDelete, removed: map[string]entry{}, position: t.position, properties: iceberg.Properties{}}
+	days := map[rules.Day][]entry{}
+	for _, e := range entries {
+		switch {
+		case !e.byDay:
+		case e.day.Expired(now, t.warehouse.Retention):
+			c.removed[e.Path] = e
+		default:
+			days[e.day] = append(days[e.day], e)
+		}
+	}
+	if len(c.removed) == 0 {
+		c.operation = table.OpReplace
+		chooseMerges(days, now, c.removed)
+		if c.added, err = t.merge(ctx, c.removed); err != nil {
+			return false, fmt.Errorf("merge small files: %w", err)
+		}
+	}
+	if len(c.removed) > 0 {
+		return false, t.commitSnapshot(ctx, c)
+	}
+	// Commits expire snapshots too. This one is for an idle table.
+	if expiry := t.expiry(); expiry != nil && now.Sub(time.UnixMilli(t.meta.LastUpdatedMillis())) > time.Hour {
+		return false, t.commit(ctx, expiry)
+	}
+	if now.Sub(t.swept) > sweepInterval && t.collects() {
+		if err := t.sweep(ctx, now); err != nil {
+			return false, fmt.Errorf("delete unreferenced files: %w", err)
+		}
+		t.swept = now
+	}
+	return true, nil
+}
+
+// collects reports whether the writer may expire snapshots and delete files.
+func (t *Table) collects() bool {
+	return !t.warehouse.NoMaintenance && t.meta.Properties().GetBool(table.GCEnabledKey, true)
+}
+
+func chooseMerges(days map[rules.Day][]entry, now time.Time, chosen map[string]entry) {
+	var bytes int64
+	for _, day := range slices.Backward(slices.Sorted(maps.Keys(days))) {
+		var files []rules.File
+		byPath := map[string]entry{}
+		for _, e := range days[day] {
+			files, byPath[e.Path] = append(files, e.File), e
+		}
+		for _, f := range rules.MergeDay(files, day, now) {
+			chosen[f.Path], bytes = byPath[f.Path], bytes+f.Bytes
+		}
+		if len(chosen) >= stepFiles || bytes >= stepBytes {
+			return
+		}
+	}
+}
+
+// merge writes one file for each day of the inputs. The library's scan widens old columns, and
+// applies the delete files of other engines.
+func (t *Table) merge(ctx context.Context, inputs map[string]entry) (outputs []iceberg.DataFile, _ error) {
+	if len(inputs) == 0 {
+		return nil, nil
+	}
+	if err := merging.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer merging.Release(1)
+	var days []rules.Day
+	for _, e := range inputs {
+		days = append(days, e.day)
+	}
+	column := iceberg.Reference(columns.Timestamp)
+	within := iceberg.NewAnd(
+		iceberg.GreaterThanEqual(column, iceberg.Timestamp(slices.Min(days).Start().UnixMicro())),
+		iceberg.LessThan(column, iceberg.Timestamp((slices.Max(days)+1).Start().UnixMicro())))
+	readable := table.New(nil, t.meta, t.metaURL, t.files.reader, nil)
+	planned, err := readable.Scan(table.WithRowFilter(within)).PlanFiles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tasks, found := map[rules.Day][]table.FileScanTask{}, map[string]bool{}
+	for _, task := range planned {
+		if e, wanted := inputs[task.File.FilePath()]; wanted && !found[e.Path] {
+			task.Residual, task.Start, task.Length = nil, 0, e.Bytes // the whole file, even if the scan has split it
+			tasks[e.day], found[e.Path] = append(tasks[e.day], task), true
+		}
+	}
+	if len(found) != len(inputs) {
+		return nil, fmt.Errorf("the scan finds %d of %d files", len(found), len(inputs))
+	}
+	for day, tasks := range tasks {
+		output, err := t.mergeDay(ctx, readable, day, tasks)
+		if err != nil {
+			return nil, err
+		}
+		outputs = append(outputs, output...)
+	}
+	return outputs, nil
+}
+
+// mergeDay returns no file if all rows were deleted.
+func (t *Table) mergeDay(ctx context.Context, readable *table.Table, day rules.Day, tasks []table.FileScanTask) ([]iceberg.DataFile, error) {
+	slices.SortStableFunc(tasks, func(a, b table.FileScanTask) int {
+		return cmp.Compare(orZero(a.DataSequenceNumber), orZero(b.DataSequenceNumber))
+	})
+	schema := t.Schema()
+	file := t.NewFile(day, schema)
+	var want, rows int64
+	deletes := false
+	// One call for each file keeps the library from reading ahead.
+	for _, task := range tasks {
+		want, deletes = want+task.File.Count(), deletes || len(task.DeleteFiles)+len(task.EqualityDeleteFiles) > 0
+		_, batches, err := readable.Scan(table.WithMaxConcurrency(1), table.WithArrowBatchSize(batchRows(task.File))).ReadTasks(ctx, []table.FileScanTask{task})
+		if err != nil {
+			return nil, err
+		}
+		for batch, err := range batches {
+			if err != nil {
+				return nil, fmt.Errorf("read %s: %w", task.File.FilePath(), err)
+			}
+			withIDs, err := table.ToRequestedSchema(ctx, schema, schema, batch, table.SchemaOptions{IncludeFieldIDs: true})
+			batch.Release()
+			if err == nil {
+				rows += withIDs.NumRows()
+				err = file.Write(withIDs)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err // the scan may have ended early without an error
+	}
+	if !deletes && rows != want {
+		return nil, fmt.Errorf("the files of %s have %d rows, but their manifests count %d", day, rows, want)
+	}
+	if rows == 0 {
+		return nil, nil
+	}
+	output, err := t.Upload(ctx, file)
+	return []iceberg.DataFile{output}, err
+}
+
+// batchRows bounds the memory of reading a file. A row may have megabytes, however well it
+// compresses, but a row group has about groupBytes at most.
+func batchRows(f iceberg.DataFile) int {
+	const most, batchesInGroup = 1024, 16
+	if groups := int64(len(f.SplitOffsets())); groups > 1 {
+		return int(min(max(f.Count()/groups/batchesInGroup, 1), most))
+	}
+	return most
+}
+
+// expiry returns the update that removes old snapshots, if any. Their files stay until a sweep.
+func (t *Table) expiry() []table.Update {
+	if !t.collects() {
+		return nil
+	}
+	pinned := map[int64]bool{}
+	for name, ref := range t.meta.Refs() {
+		pinned[ref.SnapshotID] = true
+		if name != table.MainBranch && ref.SnapshotRefType == table.BranchRef {
+			for _, s := range table.AncestorsOf(ref.SnapshotID, t.meta.SnapshotByID) {
+				pinned[s.SnapshotID] = true
+			}
+		}
+	}
+	all := t.meta.Snapshots()
+	slices.SortFunc(all, func(a, b table.Snapshot) int { return cmp.Compare(b.SequenceNumber, a.SequenceNumber) })
+	var snapshots []rules.Snapshot
+	for _, s := range all {
+		bytes := 300 + len(s.ManifestList) // its other fields, and its entry in the snapshot log
+		for key, value := range orZero(s.Summary).Properties {
+			bytes += len(key) + len(value) + 8
+		}
+		snapshots = append(snapshots, rules.Snapshot{ID: s.SnapshotID, Time: time.UnixMilli(s.TimestampMs), Bytes: bytes, Pinned: pinned[s.SnapshotID]})
+	}
+	if ids := rules.Expire(snapshots, time.Now()); ids != nil {
+		return []table.Update{table.NewRemoveSnapshotsUpdate(ids, false)}
+	}
+	return nil
+}
+
+// sweep deletes old files that no snapshot has. In a REST catalog it takes only this writer's
+// files, because a renamed table may share the folder.
+func (t *Table) sweep(ctx context.Context, now time.Time) error {
+	root, err := t.files.key(t.Location() + "/")
+	if err != nil {
+		return err
+	}
+	old := map[string]bool{}
+	for info, err := range t.files.List(ctx, root, "") {
+		if err != nil {
+			return err
+		}
+		name := path.Base(info.Key)
+		known := strings.HasPrefix(info.Key, root+"data/") && path.Ext(name) == ".parquet" ||
+			strings.HasPrefix(info.Key, root+"metadata/") && (path.Ext(name) == ".avro" || strings.HasPrefix(name, "probe-"))
+		if known && now.Sub(info.Modified) > rules.OrphanAge && (t.warehouse.Catalog == nil || strings.HasPrefix(name, t.namePrefix())) {
+			old[info.Key] = true
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	// The state must be newer than the listing.
+	if err := t.Load(ctx); err != nil {
+		return err
+	}
+	err = t.eachFile(ctx, func(url string) error {
+		key, err := t.files.key(url)
+		delete(old, path.Clean(key))
+		return err
+	})
+	if err != nil || len(old) == 0 {
+		return err
+	}
+	return t.files.Delete(ctx, slices.Collect(maps.Keys(old))...)
+}
+
+// eachFile visits the manifest lists, manifests and live files of all snapshots.
+func (t *Table) eachFile(ctx context.Context, visit func(url string) error) error {
+	r := reader{ctx, t.files}
+	manifests := map[string]iceberg.ManifestFile{}
+	for _, s := range t.meta.Snapshots() {
+		listed, err := s.Manifests(r)
+		if err = cmp.Or(err, visit(s.ManifestList)); err != nil {
+			return err
+		}
+		for _, m := range listed {
+			manifests[m.FilePath()] = m
+		}
+	}
+	for url, m := range manifests {
+		if err := visit(url); err != nil {
+			return err
+		}
+		for e, err := range m.Entries(r, true) {
+			if err == nil {
+				err = visit(e.DataFile().FilePath())
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

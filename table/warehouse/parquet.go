@@ -1,0 +1,79 @@
+package warehouse
+
+import (
+	"context"
+	"errors"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/util"
+	"github.com/apache/arrow-go/v18/parquet"
+	"github.com/apache/arrow-go/v18/parquet/compress"
+	"github.com/apache/arrow-go/v18/parquet/pqarrow"
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+
+	"strandline/table/rules"
+)
+
+// groupBytes bounds the Arrow data of a row group, and so the memory of its writer and its readers.
+const groupBytes = 32 << 20
+
+// DataFile is a Parquet file with the rows of one day. It is in memory until Upload.
+type DataFile struct {
+	Day    rules.Day
+	schema *iceberg.Schema
+	url    string
+	out    buffer
+	writer *pqarrow.FileWriter // nil before the first batch
+	group  int64               // the Arrow bytes in the current row group
+}
+
+// NewFile begins a file for batches that have a schema of this table.
+func (t *Table) NewFile(day rules.Day, schema *iceberg.Schema) *DataFile {
+	return &DataFile{Day: day, schema: schema, url: t.Location() + "/data/" + day.String() + "/" + t.newName(".parquet")}
+}
+
+// Bytes is an upper estimate of the file's memory.
+func (f *DataFile) Bytes() int64 { return f.out.Size() + f.group }
+
+// Write adds a batch and releases it.
+func (f *DataFile) Write(batch arrow.RecordBatch) (err error) {
+	defer batch.Release()
+	if f.writer == nil {
+		properties := []parquet.WriterProperty{parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryPageSizeLimit(128 << 10)}
+		for _, distinct := range []string{"_offset", "_raw", "_value"} {
+			properties = append(properties, parquet.WithDictionaryFor(distinct, false))
+		}
+		f.writer, err = pqarrow.NewFileWriter(batch.Schema(), &f.out, parquet.NewWriterProperties(properties...), pqarrow.DefaultWriterProps())
+	} else if f.group >= groupBytes {
+		f.group, err = 0, f.writer.NewBufferedRowGroupChecked()
+	}
+	if err != nil {
+		return err
+	}
+	f.group += util.TotalRecordSize(batch)
+	return f.writer.WriteBuffered(batch)
+}
+
+// Upload ends a file and puts it into the store. It may be repeated after an error.
+func (t *Table) Upload(ctx context.Context, f *DataFile) (iceberg.DataFile, error) {
+	if f.writer == nil {
+		return nil, errors.New("the data file has no rows")
+	}
+	if err := f.writer.Close(); err != nil {
+		return nil, &rules.StopError{Err: err}
+	}
+	footer, err := f.writer.FileMetadata()
+	if err != nil {
+		return nil, err
+	}
+	described, err := table.DataFileFromMetadata(table.DataFileArgs{
+		Schema: f.schema, Spec: t.spec, Format: iceberg.ParquetFile, Metadata: footer, FilePath: f.url, FileSize: f.out.Size(),
+		Content: iceberg.EntryContentData, PartitionValues: map[int]any{t.spec.Field(0).FieldID: iceberg.Date(f.Day)},
+		Properties: t.meta.Properties(), FormatVersion: 2,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return described, t.files.put(ctx, f.url, &f.out)
+}

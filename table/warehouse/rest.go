@@ -1,0 +1,95 @@
+package warehouse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	icecatalog "github.com/apache/iceberg-go/catalog"
+	"github.com/apache/iceberg-go/catalog/rest"
+	"github.com/apache/iceberg-go/table"
+)
+
+// restCatalog is one table of a REST catalog.
+type restCatalog struct {
+	properties iceberg.Properties
+	name       table.Identifier
+	location   string // of a new table; empty leaves it to the catalog
+	timeout    time.Duration
+	client     *rest.Catalog // nil until the catalog has answered
+}
+
+// call bounds a request, and connects first if need be.
+func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	if r.client == nil {
+		properties := maps.Clone(r.properties)
+		properties["type"], properties["snapshot-loading-mode"] = "rest", "all"
+		var loaded icecatalog.Catalog
+		if loaded, err = icecatalog.Load(ctx, Namespace, properties); err == nil {
+			r.client = loaded.(*rest.Catalog)
+		}
+	}
+	if err == nil {
+		err = do(ctx)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, icecatalog.ErrNoSuchTable):
+		return ErrNoTable
+	case errors.Is(err, table.ErrCommitFailed), errors.Is(err, icecatalog.ErrTableAlreadyExists):
+		return ErrConflict
+	case LoginRefused(err), errors.Is(err, rest.ErrAuthorizationExpired), errors.Is(err, rest.ErrOAuthError):
+		r.close() // the next call asks for a new token
+		return fmt.Errorf("the login at the catalog failed: %w; check token or credential in the --catalog file, and the rights that they give", err)
+	}
+	return fmt.Errorf("catalog: %w", err)
+}
+
+// LoginRefused reports whether a catalog has refused the token. The library's errors do not tell a
+// wrong credential from a token server that is down, so neither counts.
+func LoginRefused(err error) bool {
+	return errors.Is(err, rest.ErrUnauthorized) || errors.Is(err, rest.ErrForbidden)
+}
+
+func (r *restCatalog) close() {
+	if r.client != nil {
+		_ = r.client.Close()
+		r.client = nil
+	}
+}
+
+func (r *restCatalog) load(ctx context.Context) (meta table.Metadata, url string, _ error) {
+	err := r.call(ctx, func(ctx context.Context) error {
+		loaded, err := r.client.LoadTable(ctx, r.name)
+		if err == nil {
+			meta, url = loaded.Metadata(), loaded.MetadataLocation()
+		}
+		return err
+	})
+	return meta, url, err
+}
+
+func (r *restCatalog) create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error {
+	return r.call(ctx, func(ctx context.Context) error {
+		// The login may lack the right to create a namespace that exists.
+		namespaceErr := r.client.CreateNamespace(ctx, r.name[:1], iceberg.Properties{})
+		_, err := r.client.CreateTable(ctx, r.name, schema, icecatalog.WithPartitionSpec(spec), icecatalog.WithLocation(r.location), icecatalog.WithProperties(properties))
+		if errors.Is(err, icecatalog.ErrNoSuchNamespace) {
+			return errors.Join(err, namespaceErr)
+		}
+		return err
+	})
+}
+
+func (r *restCatalog) commit(ctx context.Context, requirements []table.Requirement, updates []table.Update) error {
+	return r.call(ctx, func(ctx context.Context) error {
+		_, _, err := r.client.CommitTable(ctx, r.name, requirements, updates)
+		return err
+	})
+}

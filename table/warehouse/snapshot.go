@@ -1,0 +1,238 @@
+package warehouse
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+	"github.com/google/uuid"
+
+	"strandline/table/columns"
+	"strandline/table/rules"
+)
+
+// entry is what maintenance remembers of a data file.
+type entry struct {
+	rules.File
+	rows, bad int64
+	day       rules.Day
+	byDay     bool // false if another engine has partitioned the file in its own way
+}
+
+// currentManifests leaves out those without a live file.
+func (t *Table) currentManifests(ctx context.Context) ([]iceberg.ManifestFile, error) {
+	current := t.meta.CurrentSnapshot()
+	if current == nil {
+		return nil, nil
+	}
+	manifests, err := current.Manifests(reader{ctx, t.files})
+	return slices.DeleteFunc(manifests, func(m iceberg.ManifestFile) bool { return !m.HasAddedFiles() && !m.HasExistingFiles() }), err
+}
+
+// inventory returns the live data files. It reads each manifest only once.
+func (t *Table) inventory(ctx context.Context) (all []entry, _ error) {
+	manifests, err := t.currentManifests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	known := map[string][]entry{}
+	for _, m := range manifests {
+		entries, read := t.manifests[m.FilePath()]
+		if !read && m.ManifestContent() == iceberg.ManifestContentData {
+			if entries, err = t.readManifest(ctx, m); err != nil {
+				return nil, err
+			}
+		}
+		known[m.FilePath()], all = entries, append(all, entries...)
+	}
+	t.manifests = known
+	return all, nil
+}
+
+func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entries []entry, _ error) {
+	reason, _ := t.Schema().FindFieldByName(columns.Error)
+	for listed, err := range m.Entries(reader{ctx, t.files}, true) {
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", m.FilePath(), err)
+		}
+		f := listed.DataFile()
+		e := entry{File: rules.File{Path: f.FilePath(), Bytes: f.FileSizeBytes()}, rows: f.Count()}
+		if nulls, counted := f.NullValueCounts()[reason.ID]; counted {
+			e.bad = e.rows - nulls
+		}
+		switch day := f.Partition()[t.spec.Field(0).FieldID].(type) {
+		case iceberg.Date:
+			e.day, e.byDay = rules.Day(day), true
+		case int32:
+			e.day, e.byDay = rules.Day(day), true
+		}
+		e.byDay = e.byDay && int(m.PartitionSpecID()) == t.spec.ID()
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// change is the difference between a snapshot and its parent.
+type change struct {
+	operation  table.Operation
+	added      []iceberg.DataFile
+	removed    map[string]entry // by path, from the latest inventory
+	position   rules.Position
+	properties iceberg.Properties // of the table
+}
+
+// newName returns a file name that no other commit has. It begins with the table's id.
+func (t *Table) newName(suffix string) string { return t.namePrefix() + uuid.NewString() + suffix }
+
+func (t *Table) namePrefix() string { return t.meta.TableUUID().String()[:8] + "-" }
+
+// commitSnapshot writes one manifest and a manifest list, and commits them. A failure deletes
+// nothing, because the commit may have taken effect.
+func (t *Table) commitSnapshot(ctx context.Context, c change) error {
+	snapshot := &table.Snapshot{
+		SnapshotID: 1 + rand.Int64N(math.MaxInt64), SequenceNumber: t.meta.LastSequenceNumber() + 1, SchemaID: new(t.Schema().ID),
+		TimestampMs:  max(time.Now().UnixMilli(), t.meta.LastUpdatedMillis()),
+		ManifestList: t.Location() + "/metadata/" + t.newName("-list.avro"),
+		Summary:      c.summary(t.meta.CurrentSnapshot()),
+	}
+	var ref table.SnapshotRef
+	if parent := t.meta.CurrentSnapshot(); parent != nil {
+		snapshot.ParentSnapshotID, ref = &parent.SnapshotID, t.meta.Ref()
+	}
+	manifests, err := t.writeManifest(ctx, snapshot.SnapshotID, c)
+	if err != nil {
+		return err
+	}
+	var list buffer
+	if err := iceberg.WriteManifestList(2, &list, snapshot.SnapshotID, snapshot.ParentSnapshotID, &snapshot.SequenceNumber, 0, manifests); err != nil {
+		return err
+	}
+	if err := t.files.put(ctx, snapshot.ManifestList, &list); err != nil {
+		return err
+	}
+	c.properties[positionKey] = c.position.String()
+	return t.commit(ctx, append([]table.Update{
+		table.NewAddSnapshotUpdate(snapshot),
+		table.NewSetSnapshotRefUpdate(table.MainBranch, snapshot.SnapshotID, table.BranchRef, orZero(ref.MaxRefAgeMs), orZero(ref.MaxSnapshotAgeMs), orZero(ref.MinSnapshotsToKeep)),
+		table.NewSetPropertiesUpdate(c.properties),
+	}, t.expiry()...))
+}
+
+func orZero[T any](p *T) (v T) {
+	if p != nil {
+		v = *p
+	}
+	return v
+}
+
+// writeManifest returns the manifests of the new snapshot. Its own manifest has the added files,
+// and replaces small manifests and those with a removed file.
+func (t *Table) writeManifest(ctx context.Context, snapshotID int64, c change) ([]iceberg.ManifestFile, error) {
+	manifests, err := t.currentManifests(ctx)
+	if err != nil || len(c.added)+len(c.removed) == 0 {
+		return manifests, err
+	}
+	replaced := t.replacedManifests(manifests, c)
+	var out buffer
+	w, err := iceberg.NewManifestWriter(2, &out, t.spec, t.Schema(), snapshotID)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range c.added {
+		if err := w.Add(iceberg.NewManifestEntry(iceberg.EntryStatusADDED, &snapshotID, nil, nil, f)); err != nil {
+			return nil, err
+		}
+	}
+	var kept []iceberg.ManifestFile
+	for _, m := range manifests {
+		if !replaced[m.FilePath()] {
+			kept = append(kept, m)
+		} else if err := copyEntries(reader{ctx, t.files}, m, w, c.removed); err != nil {
+			return nil, fmt.Errorf("copy %s: %w", m.FilePath(), err)
+		}
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	url := t.Location() + "/metadata/" + t.newName("-m0.avro")
+	own, err := w.ToManifestFile(url, out.Size())
+	if err != nil {
+		return nil, err
+	}
+	return append([]iceberg.ManifestFile{own}, kept...), t.files.put(ctx, url, &out)
+}
+
+func (t *Table) replacedManifests(manifests []iceberg.ManifestFile, c change) map[string]bool {
+	replaced := map[string]bool{}
+	var others []rules.File
+	for _, m := range manifests {
+		switch {
+		case m.ManifestContent() != iceberg.ManifestContentData || int(m.PartitionSpecID()) != t.spec.ID():
+		case len(c.removed) > 0 && slices.ContainsFunc(t.manifests[m.FilePath()], func(e entry) bool { return c.removed[e.Path].byDay }):
+			replaced[m.FilePath()] = true
+		case !t.warehouse.NoMaintenance:
+			others = append(others, rules.File{Path: m.FilePath(), Bytes: m.Length()})
+		}
+	}
+	for _, m := range rules.MergeManifests(others) {
+		replaced[m.Path] = true
+	}
+	return replaced
+}
+
+func copyEntries(r reader, from iceberg.ManifestFile, to *iceberg.ManifestWriter, removed map[string]entry) error {
+	for e, err := range from.Entries(r, true) {
+		if err != nil {
+			return err
+		}
+		write := to.Existing
+		if _, gone := removed[e.DataFile().FilePath()]; gone {
+			write = to.Delete
+		}
+		if err := write(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// summary has the counts that Iceberg's specification names. It omits a total that the parent lacks.
+func (c change) summary(parent *table.Snapshot) *table.Summary {
+	var added, removed [3]int64 // files, rows, bytes
+	for _, f := range c.added {
+		added = [3]int64{added[0] + 1, added[1] + f.Count(), added[2] + f.FileSizeBytes()}
+	}
+	for _, e := range c.removed {
+		removed = [3]int64{removed[0] + 1, removed[1] + e.rows, removed[2] + e.Bytes}
+	}
+	properties := iceberg.Properties{positionKey: c.position.String()}
+	total := func(key string, difference int64) {
+		if parent == nil {
+			properties[key] = strconv.FormatInt(difference, 10)
+		} else if before, err := strconv.ParseInt(orZero(parent.Summary).Properties[key], 10, 64); err == nil {
+			properties[key] = strconv.FormatInt(before+difference, 10)
+		}
+	}
+	for i, keys := range [][3]string{
+		{"added-data-files", "deleted-data-files", "total-data-files"},
+		{"added-records", "deleted-records", "total-records"},
+		{"added-files-size", "removed-files-size", "total-files-size"},
+	} {
+		for j, n := range []int64{added[i], removed[i]} {
+			if n > 0 {
+				properties[keys[j]] = strconv.FormatInt(n, 10)
+			}
+		}
+		total(keys[2], added[i]-removed[i])
+	}
+	for _, key := range []string{"total-delete-files", "total-position-deletes", "total-equality-deletes"} {
+		total(key, 0)
+	}
+	return &table.Summary{Operation: c.operation, Properties: properties}
+}

@@ -1,0 +1,265 @@
+package warehouse
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+
+	"strandline/table/columns"
+	"strandline/table/rules"
+	"strandline/tiering/objstore"
+)
+
+// Namespace holds the tables, in the warehouse and in a catalog.
+const Namespace = "strandline"
+
+// The keys of table properties. positionKey is in snapshot summaries too.
+const (
+	positionKey = "strandline.position"
+	gapsKey     = "strandline.gaps"
+	registryKey = "strandline.registry"
+	gapsKept    = 200
+)
+
+var (
+	ErrNoTable = errors.New("the table does not exist")
+	// ErrReplaced says that a table is no longer the one that was loaded. Open it again.
+	ErrReplaced = errors.New("the table was dropped or replaced")
+	// ErrConflict says that another commit came first. Load the table and decide again.
+	ErrConflict = errors.New("another commit came first")
+)
+
+// Warehouse says where tables are, and how they are kept.
+type Warehouse struct {
+	// Store is nil if the catalog chooses the locations.
+	Store objstore.Store
+	// Catalog holds the properties of a REST catalog, or is nil.
+	Catalog map[string]string
+	// OpenStore opens a location that the catalog names and that is outside Store.
+	OpenStore func(ctx context.Context, url string) (objstore.Store, error)
+	// Timeout bounds a request to the catalog.
+	Timeout time.Duration
+
+	ReadOnly      bool
+	NoMaintenance bool
+	Retention     time.Duration // 0 keeps every day
+}
+
+type catalog interface {
+	load(ctx context.Context) (meta table.Metadata, url string, _ error)
+	create(ctx context.Context, schema *iceberg.Schema, spec *iceberg.PartitionSpec, properties iceberg.Properties) error
+	commit(ctx context.Context, requirements []table.Requirement, updates []table.Update) error
+}
+
+// Table is the table of one topic, as of the last Load. Each method that commits builds on that
+// state and leaves it as it is. Its error may hide a commit that took effect, so Load comes next.
+type Table struct {
+	warehouse *Warehouse
+	catalog   catalog
+	files     files
+
+	meta      table.Metadata
+	metaURL   string
+	spec      iceberg.PartitionSpec // by day
+	position  rules.Position
+	manifests map[string][]entry // the live files of the manifests that were read
+	swept     time.Time
+}
+
+// Table makes no request.
+func (w *Warehouse) Table(topic string) *Table {
+	t := &Table{warehouse: w, files: files{w.Store}}
+	var root, url string
+	if w.Store != nil {
+		root = w.Store.Location().Key(Namespace, topic)
+		url = t.files.url(root)
+	}
+	if w.Catalog != nil {
+		t.catalog = &restCatalog{properties: w.Catalog, name: table.Identifier{Namespace, topic}, location: url, timeout: w.Timeout}
+	} else {
+		t.catalog = &folder{files: t.files, root: root, writes: !w.ReadOnly, prunes: !w.ReadOnly && !w.NoMaintenance}
+	}
+	return t
+}
+
+func (t *Table) Close() {
+	if r, ok := t.catalog.(*restCatalog); ok {
+		r.close()
+	}
+	if t.files.Store != t.warehouse.Store {
+		_ = t.files.Close()
+	}
+}
+
+// Create makes the table with its own columns. The position makes retention before the first
+// commit a gap too.
+func (t *Table) Create(ctx context.Context, start rules.Position) error {
+	schema := columns.Extend(iceberg.NewSchema(0), 0, nil)
+	timestamp, _ := schema.FindFieldByName(columns.Timestamp)
+	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{
+		SourceIDs: []int{timestamp.ID}, FieldID: iceberg.PartitionDataIDStart, Name: columns.Day, Transform: iceberg.DayTransform{},
+	})
+	properties := iceberg.Properties{
+		table.PropertyFormatVersion: "2", table.ParquetCompressionKey: "zstd", positionKey: start.String(),
+		table.MetadataPreviousVersionsMaxKey: strconv.Itoa(rules.Versions - 1),
+		table.WriteTargetFileSizeBytesKey:    strconv.Itoa(rules.FileBytes),
+	}
+	if !t.warehouse.NoMaintenance {
+		properties[table.MetadataDeleteAfterCommitEnabledKey] = "true"
+	}
+	return t.catalog.create(ctx, schema, &spec, properties)
+}
+
+// Load reads the table's current state.
+func (t *Table) Load(ctx context.Context) error {
+	meta, url, err := t.catalog.load(ctx)
+	switch {
+	case t.meta != nil && (errors.Is(err, ErrNoTable) || err == nil && meta.TableUUID() != t.meta.TableUUID()):
+		return ErrReplaced
+	case err != nil:
+		return err
+	case meta.Version() != 2:
+		return rules.Stopf("the table has Iceberg's format version %d, and this writer knows only version 2; start a new table", meta.Version())
+	}
+	position, err := positionOf(meta)
+	if err != nil {
+		return rules.Stopf("%w; rename or drop the table at %s, or use another --warehouse", err, meta.Location())
+	}
+	timestamp, _ := meta.CurrentSchema().FindFieldByName(columns.Timestamp)
+	specs := meta.PartitionSpecs()
+	byDay := slices.IndexFunc(specs, func(s iceberg.PartitionSpec) bool {
+		return s.NumFields() == 1 && s.Field(0).SourceID() == timestamp.ID && s.Field(0).Transform == iceberg.DayTransform{}
+	})
+	if byDay < 0 {
+		return rules.Stopf("the table is no longer partitioned by the day of %s; restore that column and that partitioning", columns.Timestamp)
+	}
+	if err := t.reach(ctx, meta.Location()); err != nil {
+		return err
+	}
+	t.meta, t.metaURL, t.position, t.spec = meta, url, position, specs[byDay]
+	return nil
+}
+
+// reach opens the store of a location that the catalog has chosen.
+func (t *Table) reach(ctx context.Context, location string) error {
+	if t.files.Store != nil {
+		if _, err := t.files.key(location + "/"); err == nil {
+			return nil
+		}
+	}
+	scheme, rest := splitURL(location)
+	if scheme == objstore.SchemeFile {
+		rest = EscapeDirectory(rest)
+	}
+	store, err := t.warehouse.OpenStore(ctx, scheme+"://"+rest)
+	if err != nil {
+		return rules.Stopf("the catalog keeps the table at %s: %w", location, err)
+	}
+	t.files = files{store}
+	return nil
+}
+
+// EscapeDirectory writes a directory as the path of a store's URL.
+var EscapeDirectory = strings.NewReplacer("%", "%25", "?", "%3F", "#", "%23").Replace
+
+// positionOf follows T2. The snapshots come first, so that a rollback takes the position back too.
+func positionOf(meta table.Metadata) (rules.Position, error) {
+	if current := meta.CurrentSnapshot(); current != nil {
+		for _, s := range table.AncestorsOf(current.SnapshotID, meta.SnapshotByID) {
+			if s.Summary != nil && s.Summary.Properties[positionKey] != "" {
+				return rules.ParsePosition(s.Summary.Properties[positionKey])
+			}
+		}
+	}
+	if text := meta.Properties()[positionKey]; text != "" {
+		return rules.ParsePosition(text)
+	}
+	return rules.Position{}, fmt.Errorf("the table has no property %s, so another program made it", positionKey)
+}
+
+func (t *Table) Position() rules.Position { return t.position }
+func (t *Table) Schema() *iceberg.Schema  { return t.meta.CurrentSchema() }
+func (t *Table) Location() string         { return strings.TrimSuffix(t.meta.Location(), "/") }
+
+// UsesRegistry reports whether a registry's schema has ever given the table columns.
+func (t *Table) UsesRegistry() bool { return t.meta.Properties()[registryKey] == "true" }
+
+// Gaps returns the latest gaps that were accepted.
+func (t *Table) Gaps() (gaps []rules.Gap) {
+	_ = json.Unmarshal([]byte(t.meta.Properties()[gapsKey]), &gaps) // most tables lack the property
+	return gaps
+}
+
+// Extend commits the columns that the shapes need. It reports whether the table had them already.
+func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool) (had bool, _ error) {
+	current := t.Schema()
+	schema := columns.Extend(current, t.meta.LastColumnID(), nil)
+	for _, shape := range shapes {
+		schema = columns.Extend(schema, max(t.meta.LastColumnID(), schema.HighestFieldID()), shape)
+	}
+	var updates []table.Update
+	if !schema.Equals(current) {
+		for _, s := range t.meta.Schemas() {
+			schema.ID = max(schema.ID, s.ID+1)
+		}
+		updates = append(updates, table.NewAddSchemaUpdate(schema), table.NewSetCurrentSchemaUpdate(-1))
+	}
+	if fromRegistry && !t.UsesRegistry() {
+		updates = append(updates, table.NewSetPropertiesUpdate(iceberg.Properties{registryKey: "true"}))
+	}
+	if updates == nil {
+		return true, nil
+	}
+	return false, t.commit(ctx, updates, table.AssertCurrentSchemaID(current.ID), table.AssertLastAssignedFieldID(t.meta.LastColumnID()))
+}
+
+// Append commits files with the position after their records, and records gaps before that position.
+func (t *Table) Append(ctx context.Context, added []iceberg.DataFile, to rules.Position, gaps rules.Gaps) error {
+	properties := iceberg.Properties{}
+	if len(gaps) > 0 {
+		all := append(t.Gaps(), gaps...)
+		text, err := json.Marshal(all[max(0, len(all)-max(gapsKept, len(gaps))):])
+		if err != nil {
+			return err
+		}
+		properties[gapsKey] = string(text)
+	}
+	return t.commitSnapshot(ctx, change{operation: table.OpAppend, added: added, position: to, properties: properties})
+}
+
+func (t *Table) commit(ctx context.Context, updates []table.Update, requirements ...table.Requirement) error {
+	var parent *int64
+	if current := t.meta.CurrentSnapshot(); current != nil {
+		parent = &current.SnapshotID
+	}
+	return t.catalog.commit(ctx, append(requirements, table.AssertTableUUID(t.meta.TableUUID()), table.AssertRefSnapshotID(table.MainBranch, parent)), updates)
+}
+
+// Summary describes the current snapshot. Its counts ignore rows that other engines have deleted
+// with delete files.
+type Summary struct {
+	Rows, Bad, Files, Bytes int64
+	Snapshots               int
+	Committed               time.Time // zero without a snapshot
+	MetadataURL             string
+}
+
+func (t *Table) Summarize(ctx context.Context) (Summary, error) {
+	s := Summary{Snapshots: len(t.meta.Snapshots()), MetadataURL: t.metaURL}
+	if current := t.meta.CurrentSnapshot(); current != nil {
+		s.Committed = time.UnixMilli(current.TimestampMs)
+	}
+	entries, err := t.inventory(ctx)
+	for _, e := range entries {
+		s.Rows, s.Bad, s.Files, s.Bytes = s.Rows+e.rows, s.Bad+e.bad, s.Files+1, s.Bytes+e.Bytes
+	}
+	return s, err
+}
