@@ -32,10 +32,32 @@ builds:
     id: darwin_arm64
     targets: [darwin_arm64]
     skip: '{{ not (contains .Env.TARGETS "darwin_arm64") }}'
+  - &table
+    <<: *build
+    id: table_linux_amd64
+    targets: [linux_amd64]
+    skip: '{{ not (contains .Env.TARGETS "linux_amd64") }}'
+    dir: table
+    main: .
+    binary: strandline-table
+    hooks:
+      post: 'cp "{{ .Path }}" dist/strandline-table_{{ .Os }}_{{ .Arch }}'
+  - <<: *table
+    id: table_linux_arm64
+    targets: [linux_arm64]
+    skip: '{{ not (contains .Env.TARGETS "linux_arm64") }}'
+  - <<: *table
+    id: table_darwin_amd64
+    targets: [darwin_amd64]
+    skip: '{{ not (contains .Env.TARGETS "darwin_amd64") }}'
+  - <<: *table
+    id: table_darwin_arm64
+    targets: [darwin_arm64]
+    skip: '{{ not (contains .Env.TARGETS "darwin_arm64") }}'
 
 archives:
   - formats: [binary]
-    name_template: "strandline_{{ .Os }}_{{ .Arch }}"
+    name_template: "{{ .Binary }}_{{ .Os }}_{{ .Arch }}"
 
 checksum:
   name_template: checksums.txt
@@ -70,6 +92,13 @@ nfpms:
         file_info: {mode: 0640, group: strandline}
       - src: terraform/packages/strandline.service
         dst: /lib/systemd/system/strandline.service
+        file_info: {mode: 0644}
+      - src: terraform/packages/table.env
+        dst: /etc/strandline/table.env
+        type: config|noreplace
+        file_info: {mode: 0640, group: strandline}
+      - src: terraform/packages/strandline-table.service
+        dst: /lib/systemd/system/strandline-table.service
         file_info: {mode: 0644}
       - src: LICENSE
         dst: /usr/share/doc/strandline/copyright

@@ -73,7 +73,7 @@ func composeUp(t *testing.T, secure bool) {
 			"$1" security init --node-dir /run/secrets/strandline --node 1=broker1 --node 2=broker2 --node 3=broker3
 			chmod -R a+rX security/node-*`, image.Root+image.Entrypoint[0], repoPath(t, "terraform/container"))
 	}
-	text := boxShell(t, dir, `"$1" $2 config --format json`, compose, files)
+	text := boxShell(t, dir, `TABLE_TOPICS=both "$1" $2 --profile table config --format json`, compose, files)
 	require.NoError(t, json.Unmarshal([]byte(strings.ReplaceAll(text, "$$", "$")), &file), text)
 	network, volumes := newBoxNetwork(t, "test"), map[string]bool{}
 	create := func(name string, image imageConfig) *box {
@@ -89,7 +89,7 @@ func composeUp(t *testing.T, secure bool) {
 		if s.Command != nil {
 			b.Cmd = s.Command
 		}
-		require.NotEmpty(t, s.Volumes)
+		require.True(t, len(s.Volumes) > 0 || name == "table", "%s keeps data", name)
 		for _, v := range s.Volumes {
 			if v.Type == "bind" {
 				boxShell(t, "", `umask 022; mkdir -p "${2%/*}"; cp -a "$1" "$2"`, v.Source, b.Root+v.Target)
@@ -111,6 +111,9 @@ func composeUp(t *testing.T, secure bool) {
 	delete(file.Services, "minio")
 	brokers := map[*box]*boxProcess{}
 	for name, s := range file.Services {
+		if name == "table" {
+			continue
+		}
 		require.Equal(t, []string{filepath.Join(dir, "../.."), "terraform/container/Dockerfile"}, []string{s.Build.Context, s.Build.Dockerfile})
 		b := create(name, image)
 		brokers[b] = b.serve()
@@ -140,6 +143,12 @@ func composeUp(t *testing.T, secure bool) {
 	for b := range brokers {
 		require.Subset(t, strings.Split(b.cli("", "consume both --exit-at-end"), "\n"), []string{"0", "1", "2"})
 	}
+	writer := create("table", image)
+	writer.serve()
+	kit.Eventually(t, boxPatience, "the table has the records", func() bool {
+		out, _ := writer.run("", image.Entrypoint[0], "table", "status", "both", "--warehouse", "s3://strandline/tables", "-o", "json")
+		return strings.Contains(out, `"rows":3,`)
+	})
 	for _, server := range brokers {
 		require.NotRegexp(t, "level=ERROR|has no effect", server.output())
 	}

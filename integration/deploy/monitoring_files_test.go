@@ -142,6 +142,9 @@ func TestMonitoringUsesMetricsThatExist(t *testing.T) {
 	}
 	reference, err := os.ReadFile(repoPath(t, "docs/metrics.md")) // generated from the code
 	require.NoError(t, err)
+	ofTables, err := os.ReadFile(repoPath(t, "docs/tables.md")) // the writer's tests compare it with the code
+	require.NoError(t, err)
+	reference = append(reference, ofTables...)
 	for _, m := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (.*?) \\|").FindAllStringSubmatch(string(reference), -1) {
 		labelsOf[m[1]] = strings.Split(m[2], ", ")
 	}

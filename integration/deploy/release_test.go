@@ -42,7 +42,7 @@ func TestRelease(t *testing.T) {
 		sh(`make release TARGETS="$1"; cd dist; sha256sum --strict -c checksums.txt
 			for f in deb rpm; do grep -q "_$2.$f" checksums.txt; cp *_"$2".$f "$3.$f"; done`, targets, host, filepath.Join(packages, name))
 		for target := range strings.FieldsSeq(targets) {
-			sh(`grep -q "  strandline_$1$" dist/checksums.txt`, target)
+			sh(`grep -q "  strandline_$1$" dist/checksums.txt; grep -q "  strandline-table_$1$" dist/checksums.txt; test -x "dist/strandline-table_$1"`, target)
 			info, err := buildinfo.ReadFile(filepath.Join(clone, "dist", "strandline_"+target))
 			require.NoError(t, err)
 			system, processor, _ := strings.Cut(target, "_")
@@ -53,6 +53,7 @@ func TestRelease(t *testing.T) {
 		prefix := t.TempDir()
 		sh(`make install PREFIX="$1"; GOBIN="$1" go install -ldflags=-w ./cmd/strandline`, prefix)
 		require.FileExists(t, prefix+"/share/man/man1/strandline-topic-create.1")
+		require.Contains(t, sh(`"$1/bin/strandline" table run --help`, prefix), "--warehouse")
 		version := sh(`"$1/bin/strandline" version`, prefix)
 		require.Equal(t, version, sh(`"$1/strandline" version`, prefix), "make install and go install")
 		return version
@@ -72,6 +73,9 @@ func TestRelease(t *testing.T) {
 		m.lifecycle("dpkg -i /packages/old.deb", "dpkg -i --force-confdef /packages/new.deb", "dpkg -r strandline")
 		m.sh(`grep -q num.partitions=2 /etc/strandline/server.properties; dpkg -P strandline; test ! -e /etc/strandline/server.properties`)
 		require.Contains(t, m.sh("dpkg -i /packages/new.deb; systemctl start strandline; "+pkgRead), "kept", "even a purge keeps the data")
+		m.sh(`echo 'TABLE_ARGS=greetings --warehouse /var/lib/strandline-table' >>/etc/strandline/table.env; systemctl start strandline-table`)
+		m.await(`strandline table status greetings --warehouse /var/lib/strandline-table | grep -q '^rows *1$'`)
+		m.sh("systemctl stop strandline-table")
 		m.hardening()
 		m.failures()
 	})

@@ -40,3 +40,10 @@ services:
     volumes:
       - ./security/node-3:/run/secrets/strandline:ro
       - ./client.properties:/etc/strandline/client.properties:ro
+
+  # For a trial, the writer logs in as node 1. docs/tables.md gives it a user of its own.
+  table:
+    environment: *settings
+    volumes:
+      - ./security/node-1:/run/secrets/strandline:ro
+      - ./client.properties:/etc/strandline/client.properties:ro

@@ -84,6 +84,18 @@ services:
     ports: ["127.0.0.1:9096:9092", "127.0.0.1:9646:9644"]
     volumes: ["broker3:/var/lib/strandline"]
 
+  # Copies topics into Iceberg tables in the bucket. It starts only when it is named:
+  #   TABLE_TOPICS="orders clicks" docker compose -f terraform/container/compose.yaml up --detach table
+  table:
+    <<: *broker
+    profiles: [table]
+    depends_on:
+      broker1: {condition: service_healthy}
+    command: table run ${TABLE_TOPICS:-orders} --warehouse s3://strandline/tables --interval 10s --metrics :9650
+    environment: *settings
+    healthcheck: {disable: true}
+    ports: ["127.0.0.1:9650:9650"]
+
 volumes:
   minio:
   broker1:

@@ -338,3 +338,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses the changed key or trust store of listener {{ $labels.listener }} and keeps the old one."
           remedy: "The server log names the cause. Correct the file before the node restarts."
+
+  - name: strandline-tables
+    rules:
+      - alert: StrandlineTableStopped
+        expr: strandline_table_stopped == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The table of {{ $labels.topic }} has stopped."
+          remedy: "The writer's log and `strandline table status` name the cause and the remedy."
+
+      - alert: StrandlineTableWaiting
+        expr: strandline_table_waiting_seconds > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The table of {{ $labels.topic }} has waited for more than ten minutes."
+          remedy: "The writer's log names the cluster, registry, store or catalog that fails. Mend it before retention deletes records that the table lacks."

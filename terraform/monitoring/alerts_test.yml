@@ -610,3 +610,33 @@ tests:
               summary: "a refuses the changed key or trust store of listener SSL and keeps the old one."
               remedy: "The server log names the cause. Correct the file before the node restarts."
       - {alertname: StrandlineCertificateRefused, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_table_stopped{job="strandline-table", topic="orders"}', values: 0+0x60 1+0x59 0+0x79}
+      - {series: 'strandline_table_stopped{job="strandline-table", topic="clicks"}', values: 0+0x200}
+    alert_rule_test:
+      - {alertname: StrandlineTableStopped, eval_time: 60m, exp_alerts: []}
+      - alertname: StrandlineTableStopped
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: strandline-table, topic: orders}
+            exp_annotations:
+              summary: "The table of orders has stopped."
+              remedy: "The writer's log and `strandline table status` name the cause and the remedy."
+      - {alertname: StrandlineTableStopped, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'strandline_table_waiting_seconds{job="strandline-table", topic="orders"}', values: 0+0x60 60+60x59 0+0x79}
+      - {series: 'strandline_table_waiting_seconds{job="strandline-table", topic="clicks"}', values: 300+0x200}
+    alert_rule_test:
+      - {alertname: StrandlineTableWaiting, eval_time: 60m, exp_alerts: []}
+      - alertname: StrandlineTableWaiting
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: strandline-table, topic: orders}
+            exp_annotations:
+              summary: "The table of orders has waited for more than ten minutes."
+              remedy: "The writer's log names the cluster, registry, store or catalog that fails. Mend it before retention deletes records that the table lacks."
+      - {alertname: StrandlineTableWaiting, eval_time: 160m, exp_alerts: []}

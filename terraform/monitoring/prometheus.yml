@@ -15,6 +15,11 @@ scrape_configs:
     # scheme: https
     # tls_config: {ca_file: prometheus/ca.pem, cert_file: prometheus/client.pem, key_file: prometheus/client.pem}
 
+  # For `strandline table run --metrics`. The job's name makes StrandlineNodeDown cover it.
+  # - job_name: strandline-table
+  #   static_configs:
+  #     - targets: ["localhost:9650"]
+
 # To be notified, name your Alertmanager:
 # alerting:
 #   alertmanagers:

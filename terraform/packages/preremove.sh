@@ -3,7 +3,7 @@
 set -e
 case "$1" in
 remove | 0)
-  [ ! -d /run/systemd/system ] || systemctl stop strandline.service
-  systemctl --no-reload disable strandline.service >/dev/null 2>&1 || true
+  [ ! -d /run/systemd/system ] || systemctl stop strandline-table.service strandline.service
+  systemctl --no-reload disable strandline-table.service strandline.service >/dev/null 2>&1 || true
   ;;
 esac
