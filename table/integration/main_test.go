@@ -122,21 +122,39 @@ func (s *site) awaitRows(topic string, rows int) {
 type writer struct {
 	*exec.Cmd
 	logFile string
+	exited  chan struct{}
 }
 
 func (s *site) start(args ...string) *writer {
-	w := &writer{exec.Command(kit.Binary(s.t), s.args(append([]string{"run", "-b", s.broker.Addr}, args...))...), filepath.Join(s.t.TempDir(), "log")}
+	w := &writer{exec.Command(kit.Binary(s.t), s.args(append([]string{"run", "-b", s.broker.Addr}, args...))...), filepath.Join(s.t.TempDir(), "log"), make(chan struct{})}
 	log, err := os.Create(w.logFile)
 	require.NoError(s.t, err)
 	defer log.Close()
 	w.Stderr = log
 	require.NoError(s.t, kit.StartChild(w.Cmd))
+	go func() {
+		_ = w.Wait()
+		close(w.exited)
+	}()
 	s.t.Cleanup(func() {
-		if w.end(syscall.SIGKILL); s.t.Failed() {
-			s.t.Log("a writer's log:\n", w.log())
+		if s.t.Failed() {
+			// SIGQUIT puts the stacks into the log. A paused writer gets it after SIGCONT.
+			_ = w.Process.Signal(syscall.SIGQUIT)
+			w.end(syscall.SIGCONT)
+			s.t.Logf("a writer's log (%s):\n%s", w.ProcessState, w.log())
 		}
+		w.end(syscall.SIGKILL)
 	})
 	return w
+}
+
+func (w *writer) requireRunning(t testing.TB) {
+	t.Helper()
+	select {
+	case <-w.exited:
+		t.Fatalf("the writer has ended: %s", w.ProcessState)
+	default:
+	}
 }
 
 func (w *writer) log() string {
@@ -151,7 +169,7 @@ func (w *writer) await(t testing.TB, line string) {
 
 func (w *writer) end(signal syscall.Signal) int {
 	_ = w.Process.Signal(signal)
-	_ = w.Wait()
+	<-w.exited
 	return w.ProcessState.ExitCode()
 }
 

@@ -91,6 +91,7 @@ func TestExactlyOnceThroughKillsAndPauses(t *testing.T) {
 			moment := func() { client.Pause(t.Context(), time.Duration(random.IntN(150))*time.Millisecond) }
 			other := s.start("events", "--interval", "70ms")
 			other.await(t, "copying the topic")
+			logged, loggedAt := "", 0
 			for kill := range size(4, 100) {
 				if kill%2 == 0 {
 					require.NoError(t, other.Process.Signal(syscall.SIGSTOP))
@@ -102,10 +103,17 @@ func TestExactlyOnceThroughKillsAndPauses(t *testing.T) {
 				require.NoError(t, other.Process.Signal(syscall.SIGCONT))
 				moment()
 				require.Equal(t, -1, w.end(syscall.SIGKILL), w.log())
+				// The other writers overtake the paused one, which logs that.
+				other.requireRunning(t)
+				if text := other.log(); text != logged {
+					logged, loggedAt = text, kill
+				}
+				require.Less(t, kill-loggedAt, 12, "the paused writer no longer logs")
 			}
 			committed := stop()
 			s.awaitRows("events", len(committed))
 			require.Zero(t, other.end(syscall.SIGTERM), other.log())
+			require.NotContains(t, other.log(), "a step did not return")
 			s.copyAll("events")
 			s.requireExactly(s.location("events"), committed)
 			require.True(t, store != "MinIO" || lost.Load() > 0)
