@@ -50,6 +50,8 @@ type Copier struct {
 	// goal holds the ends that an overtaken session was to reach.
 	goal  *rules.Log
 	waits map[step]*wait
+	// abandoned counts the steps that never returned.
+	abandoned int
 }
 
 func New(cfg Config, topic string) *Copier {
@@ -61,6 +63,7 @@ const stopGrace = 10 * time.Second
 
 var (
 	errOvertaken   = errors.New("another process has moved the table")
+	errStuck       = errors.New("a step did not return")
 	errAgain       = errors.New("a new session begins")
 	errInterrupted = errors.New("interrupted before the end; the next run continues at the last commit")
 )
@@ -76,7 +79,7 @@ func (c *Copier) Run(ctx context.Context) (err error) {
 	defer conn.Shutdown()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, func() { conn.Abort(errInterrupted) }) })()
 	c.topic.Conn = conn
-	for err = errAgain; errors.Is(err, errAgain) || errors.Is(err, errOvertaken) || errors.Is(err, warehouse.ErrReplaced); {
+	for err = errAgain; errors.Is(err, errAgain) || endsSession(err); {
 		if !errors.Is(err, errAgain) {
 			c.log.Info("reading on from the table's position", "because", err)
 		}
@@ -87,6 +90,11 @@ func (c *Copier) Run(ctx context.Context) (err error) {
 	}
 	c.Stats.stopped.Store(err != nil)
 	return err
+}
+
+// endsSession reports an error after which a new session reads on from the table's position.
+func endsSession(err error) bool {
+	return errors.Is(err, errOvertaken) || errors.Is(err, errStuck) || errors.Is(err, warehouse.ErrReplaced)
 }
 
 // step is a kind of work that can wait. Its text completes "waiting to".
@@ -111,7 +119,7 @@ const quietConflicts = 5
 // patiently repeats do until it succeeds or the table must stop.
 func (c *Copier) patiently(s step, do func() error) error {
 	for attempt := 0; ; attempt++ {
-		began, err := time.Now(), do()
+		began, err := time.Now(), c.bounded(s, do)
 		if errors.Is(err, warehouse.ErrConflict) && attempt < quietConflicts {
 			continue
 		}
@@ -122,6 +130,36 @@ func (c *Copier) patiently(s step, do func() error) error {
 	}
 }
 
+// stuckMinutes is how long the first step that is abandoned may take. Each one doubles the limit,
+// so that work that is only slow ends at last.
+const stuckMinutes = 5
+
+// bounded runs one attempt, which counts as waiting after a minute. It also covers calls that ignore
+// their context. After errStuck, do may still run, so the caller must end the session at once.
+// A late commit is safe: it is like one of a second process (T3).
+func (c *Copier) bounded(s step, do func() error) error {
+	began, done := time.Now(), make(chan error, 1)
+	go func() { done <- do() }()
+	// A pause of the whole process counts as one minute at most.
+	for range stuckMinutes << c.abandoned {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(time.Minute):
+			c.track(s, began, fmt.Errorf("no result after %s", time.Since(began).Round(time.Second)))
+		case <-c.topic.Conn.Life.Done():
+			select {
+			case err := <-done:
+				return err
+			case <-time.After(time.Second):
+				return errStuck
+			}
+		}
+	}
+	c.abandoned++
+	return errStuck
+}
+
 func (c *Copier) pause(s step) {
 	client.Pause(c.signal, backoff.Pause(c.waits[s].failures-1, 100*time.Millisecond, 3*time.Second))
 }
@@ -130,7 +168,7 @@ func (c *Copier) pause(s step) {
 func (c *Copier) note(s step, began time.Time, err error) error {
 	switch failure := c.topic.Conn.Failure(); {
 	case err == nil:
-	case errors.As(err, new(*rules.StopError)), errors.Is(err, errOvertaken), errors.Is(err, warehouse.ErrReplaced):
+	case errors.As(err, new(*rules.StopError)), endsSession(err):
 		return err
 	case c.signal.Err() != nil:
 		return errInterrupted
@@ -173,7 +211,7 @@ func (c *Copier) track(s step, began time.Time, err error) *wait {
 		return nil
 	}
 	// A change of leader passes within moments, and is not worth a line.
-	if w.failures++; time.Since(w.logged) > time.Minute && (s != reading || time.Since(w.since) > 2*time.Second) {
+	if w.failures++; time.Since(w.logged) >= time.Minute && (s != reading || time.Since(w.since) > 2*time.Second) {
 		c.log.Warn("waiting to "+string(s), "error", client.Explain(err))
 		w.logged = time.Now()
 	}

@@ -6,5 +6,6 @@
 // succeeds, and nothing is read meanwhile (T6). If another process has moved the table, the session
 // drops its work and a new one begins (T3).
 //
-// Goroutines: only those of the session's source.Reader.
+// Goroutines: those of the session's source.Reader, and one for the current attempt of a step. An
+// attempt that does not return is abandoned with its session.
 package copier

@@ -33,6 +33,8 @@ type session struct {
 func (c *Copier) runSession(ctx context.Context) (err error) {
 	s := &session{Copier: c, table: c.Warehouse.Table(c.topic.Name), shapes: columns.Shapes{}}
 	defer s.table.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if err := s.open(ctx); err != nil {
 		return err
 	}
@@ -61,7 +63,9 @@ func (c *Copier) runSession(ctx context.Context) (err error) {
 			if err := s.commit(ctx); err != nil {
 				return err
 			}
-			s.maintain(ctx)
+			if err := s.maintain(ctx); err != nil {
+				return err
+			}
 		}
 		c.Stats.Remaining.Store(lag)
 		if arrived && c.ExitAtEnd {
@@ -123,8 +127,9 @@ func (s *session) refuseCompacted(ctx context.Context) error {
 // read takes one chunk, if there is one.
 func (s *session) read(ctx context.Context) error {
 	began := time.Now()
-	chunk, err := s.reader.Next(s.signal)
-	if errors.As(err, new(rules.Gaps)) {
+	var chunk *source.Chunk
+	err := s.bounded(reading, func() (err error) { chunk, err = s.reader.Next(s.signal); return err })
+	if errors.As(err, new(rules.Gaps)) || errors.Is(err, errStuck) {
 		return err
 	}
 	ends := s.reader.Ends()
@@ -188,7 +193,7 @@ func (s *session) commit(ctx context.Context) error {
 	if p.rows > 0 && s.waits[reading] == nil {
 		side, cancel := context.WithTimeout(ctx, sideTimeout)
 		defer cancel()
-		if err := s.refuseCompacted(side); errors.As(err, new(*rules.StopError)) {
+		if err := s.bounded(reading, func() error { return s.refuseCompacted(side) }); errors.As(err, new(*rules.StopError)) || errors.Is(err, errStuck) {
 			return err
 		}
 	}
@@ -225,37 +230,49 @@ func (s *session) commit(ctx context.Context) error {
 		s.log.Debug("committed", "rows", p.rows, "files", len(p.uploaded))
 	}
 	s.pending = newPending(p.to)
-	s.showPosition(ctx)
-	return nil
+	return s.showPosition(ctx)
 }
 
-func (s *session) showPosition(ctx context.Context) {
+// showPosition returns only errStuck. After another failure, the next commit tries again.
+func (s *session) showPosition(ctx context.Context) error {
 	if position := s.pending.from; !s.shown.Equal(position) && s.waits[reading] == nil && s.reader.Checked() {
 		ctx, cancel := context.WithTimeout(ctx, sideTimeout)
 		defer cancel()
-		if s.track(showingLag, time.Now(), s.topic.ShowPosition(ctx, position)) == nil {
+		began, err := time.Now(), s.bounded(showingLag, func() error { return s.topic.ShowPosition(ctx, position) })
+		if errors.Is(err, errStuck) {
+			return err
+		}
+		if s.track(showingLag, began, err) == nil {
 			s.shown = position
 		}
 	}
+	return nil
 }
 
 // maintain runs for about an interval at most, and to its end before the process exits at the
-// end. A failure never holds records back: the next commit tries again.
-func (s *session) maintain(ctx context.Context) {
+// end. A failure never holds records back: the next commit tries again. It returns only errStuck.
+func (s *session) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.signal, cancel)()
 	began := time.Now()
 	for conflicts := 0; conflicts < 3 && (s.caughtUp && s.ExitAtEnd || time.Since(began) < max(s.Interval, time.Second)); {
-		tidy, err := s.table.Maintain(ctx)
-		if errors.Is(err, warehouse.ErrConflict) {
-			conflicts, err = conflicts+1, nil
-		}
-		if !tidy {
-			err = cmp.Or(err, s.table.Load(ctx))
+		var tidy bool
+		err := s.bounded(tidying, func() (err error) {
+			if tidy, err = s.table.Maintain(ctx); errors.Is(err, warehouse.ErrConflict) {
+				conflicts, err = conflicts+1, nil
+			}
+			if !tidy {
+				err = cmp.Or(err, s.table.Load(ctx))
+			}
+			return err
+		})
+		if errors.Is(err, errStuck) {
+			return err
 		}
 		if ctx.Err() != nil || s.track(tidying, began, err) != nil || tidy {
 			break
 		}
 	}
+	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,9 +55,8 @@ type Reader struct {
 	unread  []*kmsg.FetchResponseTopicPartition
 	turn    int
 
-	life     context.Context
-	end      context.CancelFunc
-	requests sync.WaitGroup
+	life context.Context
+	end  context.CancelFunc
 }
 
 type part struct {
@@ -83,10 +81,8 @@ func (t Topic) Read(from rules.Position) *Reader {
 	return r
 }
 
-func (r *Reader) Close() {
-	r.end()
-	r.requests.Wait()
-}
+// Close cancels the requests in flight. It does not wait for them.
+func (r *Reader) Close() { r.end() }
 
 // Ends returns the last stable offsets, as far as brokers have told them.
 func (r *Reader) Ends() (ends []int64) {
@@ -185,14 +181,22 @@ func (r *Reader) ask() {
 			req.MaxWaitMillis = 0
 		}
 		r.busy[leader] = true
-		r.requests.Go(func() {
-			a := answer{broker: leader, partitions: partitions}
-			a.resp, a.err = req.RequestWith(r.life, r.topic.Conn.Broker(int(leader)))
-			select {
-			case r.answers <- a:
-			case <-r.life.Done():
-			}
-		})
+		go r.fetch(req, leader, partitions)
+	}
+}
+
+// fetch delivers one answer, even if the client library misses its own deadlines.
+func (r *Reader) fetch(req *kmsg.FetchRequest, leader int32, partitions []int32) {
+	deliver := func(resp *kmsg.FetchResponse, err error) {
+		select {
+		case r.answers <- answer{leader, partitions, resp, err}:
+		case <-r.life.Done():
+		}
+	}
+	limit := 2*r.topic.Conn.Flags.Timeout + time.Minute
+	late := time.AfterFunc(limit, func() { deliver(nil, fmt.Errorf("no answer within %s", limit)) })
+	if resp, err := req.RequestWith(r.life, r.topic.Conn.Broker(int(leader))); late.Stop() {
+		deliver(resp, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/apache/iceberg-go"
@@ -103,7 +104,10 @@ func (t *Table) merge(ctx context.Context, inputs map[string]entry) (outputs []i
 	if err := merging.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer merging.Release(1)
+	// A merge that was abandoned must not hold up the later ones.
+	release := sync.OnceFunc(func() { merging.Release(1) })
+	defer release()
+	defer context.AfterFunc(ctx, release)()
 	var days []rules.Day
 	for _, e := range inputs {
 		days = append(days, e.day)

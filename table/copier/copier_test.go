@@ -1,0 +1,41 @@
+package copier
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"strandline/cmd/strandline/client"
+)
+
+func TestAStepThatIgnoresItsContextIsLoggedAndAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		c := New(Config{Logger: slog.New(slog.NewTextHandler(&log, nil)), Metrics: &Metrics{prometheus.NewRegistry()}}, "events")
+		life, abort := context.WithCancel(t.Context())
+		defer abort()
+		c.signal, c.topic.Conn = t.Context(), &client.Connection{Life: life}
+		block := func() error { <-t.Context().Done(); return nil }
+
+		began := time.Now()
+		require.True(t, endsSession(c.patiently(writing, block)))
+		require.Equal(t, 5*time.Minute, time.Since(began))
+		require.Contains(t, log.String(), `msg="waiting to write the table" topic=events error="no result after 1m0s"`)
+		require.Equal(t, began.UnixMilli(), c.Stats.waitingSince.Load())
+
+		slow := func() error { client.Pause(t.Context(), 9*time.Minute); return nil }
+		require.NoError(t, c.patiently(writing, slow), "the limit has doubled")
+		require.Zero(t, c.Stats.waitingSince.Load())
+
+		abort()
+		began = time.Now()
+		require.ErrorIs(t, c.bounded(writing, block), errStuck)
+		require.Equal(t, time.Second, time.Since(began), "a stuck step does not hold up the exit")
+	})
+}
