@@ -162,7 +162,7 @@ var table = map[string][]string{
 	"cmd/status/metrics": {
 		"broker/group",
 		"broker/forward", "broker/quota", "schema/rest",
-		"internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit", "broker/coordinator", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication", "broker/throttles",
+		"internal/due", "internal/keystore", "broker/security/sasl", "broker/api", "broker/security/audit", "broker/coordinator", "broker/groupcoord", "broker/storage/keyindex", "broker/partition", "broker/replication", "broker/throttles",
 		"broker/queuecoord", "broker/server", "broker/txncoord", "cmd/report", "cmd/status", "internal/cluster", "metadata/image", "internal/ratelimit",
 		"metadata/watch", "tiering/archive", "tiering/backup", "tiering/billing", "tiering/compaction", "tiering/objstore", "tiering/rangecache",
 		"tiering/bundlestore", "tiering/remotelog", "tiering/sweep",

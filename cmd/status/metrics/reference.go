@@ -18,6 +18,7 @@ import (
 	"strandline/broker/security/sasl"
 	"strandline/broker/server"
 	"strandline/broker/throttles"
+	"strandline/internal/due"
 	"strandline/internal/keystore"
 	"strandline/schema/rest"
 	"strandline/tiering/archive"
@@ -69,7 +70,8 @@ func describeMetrics() ([]metricDesc, error) {
 	r.MustRegister(new(queuecoord.Queues))
 	r.MustRegister(slices.Concat(
 		Replicas(nil, nil), FetchSessions(nil), TierLimits(nil, nil), new(rangecache.Cache).Collectors(), new(backup.Keeper).Collectors(),
-		remotelog.New(remotelog.Config{}).Collectors(), archive.New(archive.Config{}).Collectors(), sweep.New(sweep.Config{}).Collectors(),
+		remotelog.New(remotelog.Config{}).Collectors(), archive.New(archive.Config{}).Collectors(),
+		sweep.New(sweep.Config{Due: new(due.Board).Queue}).Collectors(),
 	)...)
 	var list []metricDesc
 	for _, c := range r.collectors {
