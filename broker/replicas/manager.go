@@ -287,15 +287,6 @@ func (m *Manager) All() iter.Seq[*partition.Partition] {
 	}
 }
 
-// count is the number of replicas hosted.
-func (m *Manager) count() int {
-	n := 0
-	for _, d := range m.dirs {
-		n += int(d.replicas.Load())
-	}
-	return n
-}
-
 // AppliedIndex is the index of the image whose changes are all applied here.
 func (m *Manager) AppliedIndex() uint64 { return m.applied.Load() }
 
