@@ -14,7 +14,7 @@ groups:
 
       - alert: StrandlineNodeDown
         expr: |
-          up{job=~".*strandline.*"} == 0
+          up{job=~".*strandline.*", job!="strandline-table"} == 0
           or (up == 0 and on (job, instance) last_over_time(strandline_build_info[1d]))
         for: 3m
         labels: {severity: warning}
@@ -348,6 +348,17 @@ groups:
         annotations:
           summary: "The table of {{ $labels.topic }} has stopped."
           remedy: "The writer's log and `strandline table status` name the cause and the remedy."
+
+      # The average also finds a writer that its unit starts again and again.
+      - alert: StrandlineTableWriterDown
+        expr: |
+          avg_over_time(up{job="strandline-table"}[3m]) < 0.5
+          or (avg_over_time(up[3m]) < 0.5 and on (job, instance) last_over_time(strandline_table_stopped[1d]))
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The table writer at {{ $labels.instance }} is down, so its tables get no rows."
+          remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` and `strandline table status` name the cause and the remedy."
 
       - alert: StrandlineTableWaiting
         expr: strandline_table_waiting_seconds > 600

@@ -628,6 +628,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'up{job="strandline-table", instance="a"}', values: 1+0x60 0+0x57 1 0 1+0x79}
+      - {series: 'up{job="other", instance="a"}', values: 0+0x200}
+    alert_rule_test:
+      - {alertname: StrandlineTableWriterDown, eval_time: 60m, exp_alerts: []}
+      - {alertname: StrandlineNodeDown, eval_time: 100m, exp_alerts: []}
+      - alertname: StrandlineTableWriterDown
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: strandline-table, instance: a}
+            exp_annotations:
+              summary: "The table writer at a is down, so its tables get no rows."
+              remedy: "The writer exits once its last table has stopped. `journalctl -u strandline-table` and `strandline table status` name the cause and the remedy."
+      - {alertname: StrandlineTableWriterDown, eval_time: 160m, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
       - {series: 'strandline_table_waiting_seconds{job="strandline-table", topic="orders"}', values: 0+0x60 60+60x59 0+0x79}
       - {series: 'strandline_table_waiting_seconds{job="strandline-table", topic="clicks"}', values: 300+0x200}
     alert_rule_test:

@@ -15,7 +15,7 @@ scrape_configs:
     # scheme: https
     # tls_config: {ca_file: prometheus/ca.pem, cert_file: prometheus/client.pem, key_file: prometheus/client.pem}
 
-  # For `strandline table run --metrics`. The job's name makes StrandlineNodeDown cover it.
+  # For `strandline table run --metrics`. Keep the job's name, which StrandlineTableWriterDown uses.
   # - job_name: strandline-table
   #   static_configs:
   #     - targets: ["localhost:9650"]
