@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -40,12 +41,20 @@ func main() {
 		return
 	}
 	if err.Error() != "" {
-		fmt.Fprintln(os.Stderr, "strandline:", client.Explain(err))
+		fmt.Fprintln(os.Stderr, "strandline:", explain(err))
 	}
 	if e, ok := errors.AsType[*usage.ExitError](err); ok {
 		os.Exit(e.Code)
 	}
 	os.Exit(usage.ExitFailed)
+}
+
+// explain names --warehouse where a store's remedy names the server's key.
+func explain(err error) string {
+	if errors.As(err, new(*objstore.Error)) {
+		return strings.ReplaceAll(client.Explain(err), "remote.store.url", "--warehouse")
+	}
+	return client.Explain(err)
 }
 
 // newRoot puts the commands below `strandline table`, which is how people call them.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"path"
@@ -49,6 +50,10 @@ var catalogStoreKeys = map[string]string{
 	"s3.access-key-id": "remote.store.access.key.id", "s3.secret-access-key": "remote.store.secret.access.key",
 }
 
+// catalogKeys are the other keys that the catalog's client reads, beside those that begin with "header.".
+var catalogKeys = strings.Fields(`uri type warehouse prefix token credential oauth2-server-uri scope audience resource
+	rest.authorization-url rest.sigv4-enabled rest.signing-region rest.signing-name rest.tls.skip-verify`)
+
 // open makes no request. Close the warehouse's store, if it has one.
 func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*warehouse.Warehouse, error) {
 	if p.url == "" && p.catalog == "" {
@@ -61,11 +66,7 @@ func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*ware
 		if w.Catalog, err = readCatalog(p.catalog); err != nil {
 			return nil, usage.Errorf("--catalog %s: %w", output.ShellWord(p.catalog), err)
 		}
-		for theirs, ours := range catalogStoreKeys {
-			if value := w.Catalog[theirs]; value != "" {
-				sets = append(sets, ours+"="+value)
-			}
-		}
+		sets = storeSets(c, w.Catalog)
 	}
 	for _, set := range p.sets {
 		if key, _, _ := strings.Cut(set, "="); !strings.HasPrefix(strings.ToLower(strings.TrimSpace(key)), "remote.store.") {
@@ -160,7 +161,23 @@ func (p *place) tierAround(ctx context.Context, where objstore.Location) string 
 	return where.String()
 }
 
+// storeSets returns the store settings among a catalog's properties, and warns of unknown keys.
+func storeSets(c *client.Flags, catalog map[string]string) (sets []string) {
+	for _, key := range slices.Sorted(maps.Keys(catalog)) {
+		switch ours := catalogStoreKeys[key]; {
+		case ours != "" && catalog[key] != "":
+			sets = append(sets, ours+"="+catalog[key])
+		case ours == "" && !slices.Contains(catalogKeys, key) && !strings.HasPrefix(key, "header."):
+			c.Notef("warning: the --catalog file has the unknown key %s", output.Shown(key))
+		}
+	}
+	return sets
+}
+
 func readCatalog(name string) (map[string]string, error) {
+	if strings.Contains(name, "://") {
+		return nil, errors.New("want a properties file, not a URL; write the URL into a file as a line uri=URL")
+	}
 	properties, _, err := configfile.ReadClient(name)
 	if err == nil {
 		err = configfile.Expand(properties, os.Environ())

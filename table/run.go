@@ -23,9 +23,7 @@ import (
 	"strandline/cmd/strandline/progress"
 	"strandline/cmd/strandline/usage"
 	"strandline/internal/textfile"
-	"strandline/schema/format"
 	"strandline/schema/serde"
-	"strandline/table/columns"
 	"strandline/table/copier"
 )
 
@@ -55,7 +53,7 @@ run continues there. The command waits through outages; with --exit-at-end, for 
 	}
 	f := cmd.Flags()
 	f.DurationVar(&r.Interval, "interval", 5*time.Minute, "longest time between commits; 512 MiB of records also commits")
-	f.StringVar(&r.schema, "schema", "", "`FILE` with a JSON Schema that gives columns to plain JSON")
+	f.StringVar(&r.schema, "schema", "", "`FILE` with a JSON Schema that gives columns to plain JSON; the table remembers it")
 	f.BoolVar(&r.ExitAtEnd, "exit-at-end", false, "exit once the table has the records that the topic had at the start")
 	f.Var(&r.retention, "retention", "drop whole days that are older than this, such as 90d (default: keep every day)")
 	f.BoolVar(&r.KeepHistory, "keep-history", false, "copy a compacted topic, though the table keeps values that the topic erases")
@@ -92,20 +90,15 @@ func (r *runFlags) prepare(ctx context.Context, where *place) (err error) {
 	return err
 }
 
-func readSchema(name string) (*columns.Shape, error) {
+func readSchema(name string) (copier.Plain, error) {
 	text, err := textfile.Read(name)
+	if errors.Is(err, os.ErrNotExist) {
+		err = fmt.Errorf("%w; want a file with a JSON Schema, not a subject. Records with a registered schema need no --schema", err)
+	}
 	if err != nil {
-		return nil, err
+		return copier.Plain{}, err
 	}
-	schema, err := format.Parse(format.Source{Type: format.JSON, Text: text})
-	if err != nil {
-		return nil, fmt.Errorf("want a JSON Schema: %w", err)
-	}
-	shape := columns.Of(schema, nil)
-	if !shape.HasColumns() {
-		return nil, errors.New(`the file describes no columns; want a JSON Schema, such as {"type": "object", "properties": {"id": {"type": "integer"}}}`)
-	}
-	return shape, nil
+	return copier.ParsePlain(text)
 }
 
 func (r *runFlags) run(ctx context.Context, where *place, topics []string) error {
@@ -142,7 +135,7 @@ func (r *runFlags) run(ctx context.Context, where *place, topics []string) error
 		stats[i] = one.Stats
 		running.Go(func() {
 			if failures[i] = one.Run(ctx); failures[i] != nil {
-				fmt.Fprintf(bar, "strandline: the table of %s has stopped: %s\n", topic, client.Explain(failures[i]))
+				fmt.Fprintf(bar, "strandline: the table of %s has stopped: %s\n", topic, explain(failures[i]))
 			}
 		})
 	}

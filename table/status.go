@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -33,9 +34,12 @@ type status struct {
 	Offsets    []int64      `json:"next_offsets"`
 	// Stopped says why a writer cannot go on, as far as the ends of the log show it.
 	Stopped string      `json:"stopped,omitempty"`
+	Warning string      `json:"warning,omitempty"`
 	Gaps    []rules.Gap `json:"accepted_gaps,omitempty"`
 	Secret  string      `json:"secret,omitempty"`
 	Query   string      `json:"query"`
+	// keys is an SQL comment that says where Secret takes its keys from.
+	keys string
 }
 
 func newStatus(c *client.Flags, where *place) *cobra.Command {
@@ -91,29 +95,36 @@ func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string
 	}
 	s.Query = "SELECT * FROM iceberg_scan(" + sqlText(strings.TrimPrefix(scanned, "file://")) + ") LIMIT 10;"
 	if strings.HasPrefix(s.Location, "s3") {
-		s.Secret = p.secret()
+		s.keys, s.Secret = p.secret()
 	}
 	return s, table.Position(), err
 }
 
 // secret lets DuckDB reach the bucket with the credentials of its own environment.
-func (p *place) secret() string {
-	options := "TYPE s3, PROVIDER credential_chain"
+// Without a provider, httpfs reads the keys from variables and needs no aws extension.
+func (p *place) secret() (comment, statement string) {
+	options := "TYPE s3"
+	comment = "-- DuckDB takes its keys from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Set them before it starts."
+	if p.store.AccessKeyID == "" && os.Getenv("AWS_ACCESS_KEY_ID") == "" {
+		options += ", PROVIDER credential_chain"
+		comment = "-- DuckDB needs its aws extension, and takes its keys from the AWS variables, profile or role."
+	}
 	if p.store.Region != "" {
 		options += ", REGION " + sqlText(p.store.Region)
 	}
 	if endpoint, err := url.Parse(p.store.Endpoint); err == nil && endpoint.Host != "" {
 		options += fmt.Sprintf(", ENDPOINT %s, URL_STYLE 'path', USE_SSL %t", sqlText(endpoint.Host), endpoint.Scheme == "https")
 	}
-	return "CREATE OR REPLACE SECRET (" + options + ");"
+	return comment, "CREATE OR REPLACE SECRET (" + options + ");"
 }
 
 func sqlText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// compare sets the lag.
+// compare sets the lag, and what stops a writer.
 func (s *status) compare(ctx context.Context, c *client.Flags, position rules.Position) error {
 	return c.WithConn(ctx, func(ctx context.Context, conn *client.Connection) error {
-		log, err := source.Topic{Conn: conn, Name: s.Topic}.Log(ctx)
+		topic := source.Topic{Conn: conn, Name: s.Topic}
+		log, err := topic.Log(ctx)
 		if err != nil {
 			return err
 		}
@@ -122,6 +133,10 @@ func (s *status) compare(ctx context.Context, c *client.Flags, position rules.Po
 		}
 		if log.TopicID == position.TopicID {
 			s.Lag = output.KnownTo(position.Lag(log.Ends))
+		}
+		// A login that may not read the topic's settings still gets the lag.
+		if compacted, _ := topic.Compacted(ctx); compacted {
+			s.Warning = "the topic is compacted, so a writer without --keep-history stops"
 		}
 		return nil
 	})
@@ -145,5 +160,8 @@ func (s *status) String() string {
 	if s.Stopped != "" {
 		line("stopped", s.Stopped)
 	}
-	return b.String() + "\n" + strings.TrimSpace("In DuckDB:\n"+strings.TrimSpace(s.Secret+"\n"+s.Query))
+	if s.Warning != "" {
+		line("warning", s.Warning)
+	}
+	return b.String() + "\n" + strings.TrimSpace("In DuckDB:\n"+strings.TrimSpace(s.keys+"\n"+s.Secret+"\n"+s.Query))
 }

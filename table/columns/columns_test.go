@@ -116,6 +116,7 @@ func TestTypesAndTheirChanges(t *testing.T) {
 		{`1000`, []written{jsonField(`{"type": "integer"}`, `1e3`)}},
 		{bad, []written{jsonField(`{"type": "integer"}`, `9223372036854775808`)}},
 		{bad, []written{jsonField(`{"type": "number"}`, `1e999`)}},
+		{bad, []written{{jsonField(`{}`, ``).source, "!null"}}},
 		{bad, []written{jsonField(`{"type": "string"}`, `"\ud800"`)}},
 		{bad, []written{jsonField(`{"type": "string"}`, `"a"} {`)}},
 		{bad, []written{jsonField(`{"properties": {"a": {}}, "additionalProperties": false}`, `{"b": 1}`)}},

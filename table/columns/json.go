@@ -31,6 +31,12 @@ func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
 		if errors.Is(err, io.EOF) {
 			err = errors.New("the value is empty")
 		}
+		if err == nil && !v.set && root.kind == kindStruct {
+			d.partial = true // null columns alone would look like {}
+			if schema.Types != nil && !slices.Contains(schema.Types.ToStrings(), "null") {
+				err = errors.New("the schema has the type object, but the value is null")
+			}
+		}
 		return v, err
 	}}
 }

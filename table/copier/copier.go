@@ -12,7 +12,6 @@ import (
 	"strandline/cmd/strandline/client"
 	"strandline/internal/backoff"
 	"strandline/schema/serde"
-	"strandline/table/columns"
 	"strandline/table/rules"
 	"strandline/table/source"
 	"strandline/table/warehouse"
@@ -24,8 +23,8 @@ type Config struct {
 	Flags     *client.Flags
 	Warehouse *warehouse.Warehouse
 	Codec     *serde.Codec
-	// Plain is the shape of values without a frame, or nil.
-	Plain *columns.Shape
+	// Plain, if set, replaces the schema that a table remembers.
+	Plain Plain
 
 	Interval                          time.Duration
 	AcceptGap, KeepHistory, ExitAtEnd bool

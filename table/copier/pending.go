@@ -110,7 +110,7 @@ func (s *session) resolve(ctx context.Context, value []byte) (columns.Reading, e
 	}
 	// No registry gives the id 0, but most small numbers of 8 bytes look as if they had it.
 	if !framed || id == 0 {
-		return columns.Reading{Shape: s.Plain, Payload: value}, nil
+		return columns.Reading{Shape: s.plain.shape, Payload: value}, nil
 	}
 	schema, err := s.Codec.Schema(ctx, id)
 	switch {
@@ -125,7 +125,7 @@ func (s *session) resolve(ctx context.Context, value []byte) (columns.Reading, e
 		s.log.Warn("values begin like those with a schema id, but the cluster has no schema registry, so they get no columns; --schema-registry names another")
 		s.warnedOfFrames = true
 	}
-	return columns.Reading{Shape: s.Plain, Payload: value}, nil
+	return columns.Reading{Shape: s.plain.shape, Payload: value}, nil
 }
 
 // extend gives the table the columns of the shapes, in a commit of its own.

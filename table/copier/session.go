@@ -22,6 +22,7 @@ type session struct {
 	caughtUp bool
 	pending  pending
 	shapes   columns.Shapes
+	plain    Plain
 
 	committed      time.Time
 	stalled        time.Duration // spent asking in vain for records that the topic has
@@ -107,10 +108,7 @@ func (s *session) open(ctx context.Context) error {
 	s.pending, s.usesRegistry = newPending(s.table.Position()), s.table.UsesRegistry()
 	s.Stats.Location.Store(new(s.table.Location()))
 	s.Stats.lag.Store(s.pending.from.Lag(s.first.Ends))
-	if s.Plain != nil {
-		return s.extend(ctx, []*columns.Shape{s.Plain}, false)
-	}
-	return nil
+	return s.choosePlain(ctx)
 }
 
 func (s *session) refuseCompacted(ctx context.Context) error {
@@ -212,6 +210,8 @@ func (s *session) commit(ctx context.Context) error {
 			case verdict == rules.Committed:
 				return nil
 			case verdict == rules.Overtaken, len(p.uploaded) > 0 && time.Now().Unix()-p.since > int64(rules.PendingAge.Seconds()):
+				return errOvertaken
+			case s.Plain.shape == nil && s.table.PlainSchema() != s.plain.stored: // another writer has a new --schema
 				return errOvertaken
 			}
 			if err := s.table.Append(ctx, p.uploaded, p.to, p.gaps); err != nil {

@@ -59,6 +59,25 @@ func TestPlainJSON(t *testing.T) {
 	require.Len(t, answer, 5)
 }
 
+func TestTheTableRemembersItsSchema(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "orders")
+	schema := func(typ, title string) string {
+		return writeFile(t, `{"title": "`+title+`", "type": "object", "properties": {"id": {"type": "`+typ+`"}}}`)
+	}
+	// Only a schema with the type integer makes this record bad.
+	add := func(args ...string) string {
+		s.produce(&kgo.Record{Topic: "orders", Value: []byte(`{"id": "a"}`)})
+		return s.copyAll("orders", args...)
+	}
+	require.Contains(t, add("--schema", schema("string", "")), "0 of them bad")
+	require.Contains(t, add("--schema", schema("integer", "")), "1 of them bad")
+	require.Contains(t, add(), "1 of them bad")
+	require.Contains(t, add("--schema", schema("string", strings.Repeat("x", 64<<10))), "0 of them bad")
+	require.Contains(t, s.fails(1, "run", "orders", "--exit-at-end"), "give --schema again")
+}
+
 // Each language adds and widens fields (AutoMQ 3006), and a merge then rewrites the old files.
 // Protobuf has a recursive and an empty message (apache/iceberg 14697).
 func TestColumnsFollowTheRegistry(t *testing.T) {

@@ -103,6 +103,7 @@ type status struct {
 	Bad                      int `json:"bad_records"`
 	Lag                      *int
 	Metadata, Query, Stopped string
+	Warning                  string
 	Gaps                     []map[string]any `json:"accepted_gaps"`
 }
 

@@ -64,6 +64,16 @@ func TestARecoveryThatCutsTheLogStopsTheTable(t *testing.T) {
 	require.Contains(t, s.copyAll("events", "--accept-gap"), "added 10 rows")
 }
 
+func TestStatusWarnsOfATopicThatBecameCompacted(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "users")
+	s.copyAll("users")
+	require.Empty(t, s.status("users").Warning)
+	s.cli("", "topic", "alter", "users", "--config", "cleanup.policy=compact")
+	require.Regexp(t, "warning +the topic is compacted.*--keep-history", s.cli("", s.args([]string{"status", "users"})...))
+}
+
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, nil)

@@ -26,6 +26,7 @@ const (
 	positionKey = "strandline.position"
 	gapsKey     = "strandline.gaps"
 	registryKey = "strandline.registry"
+	schemaKey   = "strandline.json-schema"
 	gapsKept    = 200
 )
 
@@ -191,6 +192,20 @@ func (t *Table) Location() string         { return strings.TrimSuffix(t.meta.Loc
 
 // UsesRegistry reports whether a registry's schema has ever given the table columns.
 func (t *Table) UsesRegistry() bool { return t.meta.Properties()[registryKey] == "true" }
+
+// PlainSchema returns the text of the last SetPlainSchema, or "".
+func (t *Table) PlainSchema() string { return t.meta.Properties()[schemaKey] }
+
+// SetPlainSchema commits a text for later runs. It loads the table before and after.
+func (t *Table) SetPlainSchema(ctx context.Context, text string) error {
+	if err := t.Load(ctx); err != nil || t.PlainSchema() == text {
+		return err
+	}
+	if err := t.commit(ctx, []table.Update{table.NewSetPropertiesUpdate(iceberg.Properties{schemaKey: text})}); err != nil {
+		return err
+	}
+	return t.Load(ctx)
+}
 
 // Gaps returns the latest gaps that were accepted.
 func (t *Table) Gaps() (gaps []rules.Gap) {

@@ -1,0 +1,57 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"strandline/schema/format"
+	"strandline/table/columns"
+	"strandline/table/rules"
+)
+
+// Each metadata file repeats the table's schema, so the table holds tooLarge in place of a long one.
+const plainBytesMax, tooLarge = 64 << 10, "too large"
+
+// Plain is a JSON Schema for values without a frame. The zero value is none.
+type Plain struct {
+	shape *columns.Shape
+	// stored is the text that a table remembers.
+	stored string
+}
+
+// ParsePlain refuses a schema that gives no columns.
+func ParsePlain(text string) (Plain, error) {
+	schema, err := format.Parse(format.Source{Type: format.JSON, Text: text})
+	if err != nil {
+		return Plain{}, fmt.Errorf("want a JSON Schema: %w", err)
+	}
+	p := Plain{columns.Of(schema, nil), schema.Text()}
+	if !p.shape.HasColumns() {
+		return Plain{}, errors.New(`the file describes no columns; want a JSON Schema, such as {"type": "object", "properties": {"id": {"type": "integer"}}}`)
+	}
+	if len(p.stored) > plainBytesMax {
+		p.stored = tooLarge
+	}
+	return p, nil
+}
+
+// choosePlain stores the command's schema in the table, or else takes the table's.
+func (s *session) choosePlain(ctx context.Context) (err error) {
+	s.plain = s.Plain
+	switch stored := s.table.PlainSchema(); {
+	case stored == tooLarge && s.plain.shape == nil:
+		return rules.Stopf("the table was written with a --schema of more than %d KiB, which is too large to remember; give --schema again", plainBytesMax>>10)
+	case stored == s.plain.stored:
+	case s.plain.shape != nil:
+		err = s.patiently(writing, func() error { return s.table.SetPlainSchema(ctx, s.plain.stored) })
+	default:
+		if s.plain, err = ParsePlain(stored); err != nil {
+			return rules.Stopf("the schema that the table remembers cannot be used: %w; give --schema", err)
+		}
+	}
+	if err != nil || s.plain.shape == nil {
+		return err
+	}
+	return s.extend(ctx, []*columns.Shape{s.plain.shape}, false)
+}
