@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/url"
 	"os"
@@ -132,8 +133,11 @@ func (p *place) tierAround(ctx context.Context, where objstore.Location) string 
 	defer cancel()
 	tier, _ := objstore.ParseURL(p.store.URL)
 	owned := func(l objstore.Location) bool {
-		names, _ := filepath.Glob(filepath.Join(l.Bucket, location.OwnerPrefix(l), "0000*"))
+		names, _ := fs.Glob(os.DirFS(filepath.Join(l.Bucket, location.OwnerPrefix(l))), "0000*")
 		return len(names) > 0
+	}
+	if target, err := filepath.EvalSymlinks(where.Bucket); err == nil && where.Scheme == objstore.SchemeFile && where != tier {
+		where.Bucket = target
 	}
 	if where.Scheme == objstore.SchemeS3 {
 		store, err := p.openStore(ctx, p.url, timeout)

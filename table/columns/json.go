@@ -252,10 +252,19 @@ func jsonNumber(t *node, raw []byte) (value, error) {
 		}
 	}
 	f, err := strconv.ParseFloat(string(raw), 64)
-	if err != nil || t.kind == kindLong && (f != math.Trunc(f) || math.Abs(f) >= 1<<53) {
+	if err != nil || t.kind == kindLong && (math.Abs(f) >= 1<<53 || !isWhole(raw)) {
 		return value{}, fmt.Errorf("%.40s does not fit a %s", raw, t.kind)
 	}
 	return value{set: true, n: int64(f), f: f}, nil
+}
+
+// isWhole reports whether a JSON number has no fraction. A float64 may have rounded one away.
+func isWhole(number []byte) bool {
+	mantissa, power, _ := strings.Cut(strings.ToLower(string(number)), "e")
+	whole, fraction, _ := strings.Cut(mantissa, ".")
+	digits := strings.TrimRight(whole+fraction, "0")
+	exponent, _ := strconv.ParseInt(cmp.Or(power, "0"), 10, 32)
+	return strings.Trim(digits, "-") == "" || int64(len(digits)-len(whole)) <= exponent
 }
 
 func (d *decoding) jsonNested(t *node) (v value, err error) {
