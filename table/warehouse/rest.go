@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"time"
 
 	"github.com/apache/iceberg-go"
@@ -47,6 +48,9 @@ func (r *restCatalog) call(ctx context.Context, do func(context.Context) error) 
 	case LoginRefused(err), errors.Is(err, rest.ErrAuthorizationExpired), errors.Is(err, rest.ErrOAuthError):
 		r.close() // the next call asks for a new token
 		return fmt.Errorf("the login at the catalog failed: %w; check token or credential in the --catalog file, and the rights that they give", err)
+	}
+	if errors.As(err, new(*net.OpError)) {
+		return fmt.Errorf("the catalog does not answer: %v", err) //nolint:errorlint // a wrapped dial error is explained as a broker's
 	}
 	return fmt.Errorf("catalog: %w", err)
 }
