@@ -274,7 +274,7 @@ func (p *Partition) TrimLocal(below cluster.Offset) (removed int, bytes int64, e
 	return removed, bytes, p.storage(err)
 }
 
-// Sweep does the log's periodic duties: it removes files whose delay has passed, and
+// Sweep does the log's periodic duties: it removes files after their delay, and
 // forgets idle producers. It returns when it, RollIfDue, FlushDue or TrimBelowFloor may next
 // have work, unless Config.OnChange is called before. Call it ahead of those.
 func (p *Partition) Sweep() (next time.Time, err error) {

@@ -97,7 +97,7 @@ func (r *Reader) Checked() bool {
 	return !slices.ContainsFunc(r.parts, func(p part) bool { return !p.checked })
 }
 
-// Trouble returns the error of a partition whose latest request failed. The others go on.
+// Trouble returns the error of a partition's latest request, if any failed. The other partitions go on.
 func (r *Reader) Trouble() error {
 	for i, p := range r.parts {
 		if p.trouble != nil {

@@ -81,7 +81,7 @@ type Config struct {
 	// Replicas yields the partitions hosted here, Replica finds one.
 	Replicas func() iter.Seq[Replica]
 	Replica  func(tp cluster.TopicPartition) (Replica, bool)
-	// Due holds the partitions whose replica, topic or entry in the catalog has changed.
+	// Due holds a partition after a change of its replica, its topic or its entry in the catalog.
 	Due *due.Queue
 	// Permit returns why nothing may be uploaded now, or nil. It logs the cause itself.
 	// Nil: uploads are always permitted.

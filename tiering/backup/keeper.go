@@ -38,7 +38,7 @@ type Config struct {
 	Catalog   watch.Catalog
 	Replicas  func() iter.Seq[Replica]
 	Replica   func(cluster.TopicPartition) (Replica, bool)
-	// Due holds the partitions whose replica, topic or entry in the catalog has changed.
+	// Due holds a partition after a change of its replica, its topic or its entry in the catalog.
 	Due   *due.Queue
 	Gate  Gate
 	Guard Guard

@@ -64,7 +64,7 @@ type Config struct {
 
 	// Replica finds a partition that is hosted here.
 	Replica func(cluster.TopicPartition) (Replica, bool)
-	// Due holds the partitions whose replica, topic or entry in the catalog has changed.
+	// Due holds a partition after a change of its replica, its topic or its entry in the catalog.
 	Due *due.Queue
 	// Cleaner returns the current log.cleaner.* settings.
 	Cleaner func() config.Cleaner

@@ -54,8 +54,8 @@ type Config struct {
 	Subscribe func(fn func(img *image.Image, d *image.Delta)) (cancel func())
 	// Replica finds a partition that is hosted here.
 	Replica func(cluster.TopicPartition) (Replica, bool)
-	// Due returns a new queue, with the partitions whose replica, topic or entry in the
-	// catalog has changed.
+	// Due returns a new queue. It gets a partition after a change of its replica, its topic
+	// or its entry in the catalog.
 	Due func() *due.Queue
 	// Responsible tells whether this broker sees to deleted topics and scrubs:
 	// one of the cluster at a time. It is asked only when there is work.

@@ -172,7 +172,7 @@ func syncSegments(l *Log, sealed []unsynced, active *segment.Segment) (cluster.O
 }
 
 // syncFiles syncs what must be synced before the files are closed. It leaves the folder and
-// the leader epochs to Flush, whose further syncs would slow a burst over new logs fivefold.
+// the leader epochs to Flush. Syncing those here would slow a burst over new logs fivefold.
 func syncFiles(l *Log) error {
 	own := l.claim()
 	l.mu.Lock()

@@ -39,7 +39,7 @@ type Writers struct {
 	check                 *time.Timer // nil while no check for idle logs is planned
 }
 
-// place is a log's entry in Writers, whose lock guards it.
+// place is a log's entry in Writers. Writers.mu guards it.
 type place struct {
 	in *list.List // nil: the log has no entry, or a closer has taken it
 	at *list.Element
