@@ -426,7 +426,7 @@ func logStarts(t *testing.T) {
 			n.eventually("the file is written", written)
 			continue
 		}
-		n.passed()
+		n.archived() // retention without a tier would write the whole file
 		require.False(t, written())
 	}
 }

@@ -57,7 +57,10 @@ func TestSystemCalls(t *testing.T) {
 					text += fmt.Sprintf(" (and %.2f in vain)", empty)
 				}
 				said = append(said, text)
-				if !slices.Contains(waiting, kind) {
+				if kind == "clock_gettime" {
+					// Background work reads the clock at each yield, in bursts of hundreds.
+					require.Less(t, each, 1.0, kind)
+				} else if !slices.Contains(waiting, kind) {
 					require.LessOrEqual(t, each, l.calls[kind]+spare, kind)
 					// A socket that has nothing, or no room, says so before it is waited for.
 					require.LessOrEqual(t, empty, l.calls[kind]+spare, "%s in vain", kind)
