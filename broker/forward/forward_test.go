@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -57,9 +58,15 @@ func TestSlowPutsAndDownloadsKeepTheOrder(t *testing.T) {
 		w.write(l, "b", 1)
 		pass(linger)
 		w.store.Unwritable.Store(true)
-		w.write(l, "direct", 1)
-		require.NoError(w, outcome(w.write(w.lane(1), "reconnected", 1)).Err)
-		w.expect(1, "a@2", "b@2", "direct@2", "reconnected@2")
+		last := w.write(l, "direct", 1)
+		other := w.write(w.lane(1), "other", 1)
+		pass(time.Second)
+		require.NotContains(w, w.log(1), "other@2", "a download is still running")
+		// Once the download has ended, only the writes of one connection keep their order.
+		require.NoError(w, outcome(last).Err)
+		require.NoError(w, outcome(other).Err)
+		require.Contains(w, w.log(1), "other@2")
+		require.Equal(w, []string{"a@2", "b@2", "direct@2"}, slices.DeleteFunc(w.log(1), func(name string) bool { return name == "other@2" }))
 	})
 }
 
@@ -139,7 +146,7 @@ func TestAFailureTakesTheUnsentBatchesBehindIt(t *testing.T) {
 		retry := w.write(l, "retry", 1)
 		require.ErrorIs(w, outcome(b).Err, ErrNoLeader)
 		require.NoError(w, errors.Join(b.Result(1).Err, outcome(other).Err, outcome(retry).Err))
-		w.expect(1, "other@2", "retry@2")
+		require.ElementsMatch(w, []string{"other@2", "retry@2"}, w.log(1))
 		w.empty()
 	})
 }

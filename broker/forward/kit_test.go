@@ -173,12 +173,16 @@ func (w *world) write(l *Lane, name string, partitions ...int32) *Pending {
 	return p
 }
 
-func (w *world) expect(n int32, log ...string) {
-	w.Helper()
+func (w *world) log(n int32) []string {
 	synctest.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	require.Equal(w, log, slices.Clone(w.logs[n]))
+	return slices.Clone(w.logs[n])
+}
+
+func (w *world) expect(n int32, log ...string) {
+	w.Helper()
+	require.Equal(w, log, w.log(n))
 }
 
 func (w *world) direct(broker cluster.BrokerID, cause string) int {
