@@ -193,7 +193,7 @@ var table = map[string][]string{
 	"table/columns":   {"schema/format"},
 	"table/source":    {"table/rules", "cmd/strandline/client"},
 	"table/warehouse": {"table/rules", "table/columns", "tiering/objstore"},
-	"table/copier":    {"table/rules", "table/columns", "table/source", "table/warehouse", "schema/serde", "tiering/objstore", "cmd/strandline/client"},
+	"table/copier":    {"table/rules", "table/columns", "table/source", "table/warehouse", "schema/format", "schema/serde", "tiering/objstore", "cmd/strandline/client"},
 }
 
 // family is what every family of commands may import.

@@ -22,7 +22,7 @@ const methodsMax = 90
 var largeTypes = map[string]int{
 	"broker/api.Handler":             157,
 	"broker/partition.Partition":     193,
-	"broker/replicas.Manager":        95,
+	"broker/replicas.Manager":        94,
 	"broker/storage/locallog.Log":    154,
 	"metadata/controller.Controller": 122,
 	"metadata/node.Node":             111,
