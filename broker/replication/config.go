@@ -69,6 +69,8 @@ type Config struct {
 	Logger   *slog.Logger
 	Registry prometheus.Registerer
 	LimitHit func(limit string)
+
+	positionsMax int // tests lower defaultPositionsMax
 }
 
 // waitMax is the duration of a long poll. Several fit into the lag time.

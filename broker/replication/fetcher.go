@@ -1,15 +1,18 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"strandline/broker/wire"
 	"strandline/internal/cluster"
 )
 
@@ -53,7 +56,7 @@ func (m *Manager) startFetcher(source Source) *fetcher {
 		formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(fmt.Sprintf("strandline-replica-%d", m.cfg.Self))),
 	}
 	f.req.Version, f.req.ReplicaState.ID = fetchVersion, int32(m.cfg.Self)
-	f.req.MinBytes, f.req.MaxBytes, f.req.MaxWaitMillis = 1, m.cfg.ResponseBytes, int32(m.cfg.waitMax().Milliseconds())
+	f.req.MinBytes, f.req.MaxBytes = 1, m.cfg.ResponseBytes
 	f.ctx, f.cancel = context.WithCancel(m.ctx)
 	f.relief.busy = make(chan struct{}, 1)
 	m.wg.Go(f.run)
@@ -207,21 +210,29 @@ func (f *fetcher) takeInbox() {
 	}
 }
 
+// defaultPositionsMax bounds the partitions of one request. Each has up to two tagged fields,
+// and a leader refuses a request with more than wire.MaxTags.
+const defaultPositionsMax = wire.MaxTags / 4
+
 func (f *fetcher) send() error {
 	epoch := f.m.cfg.BrokerEpoch()
 	if epoch == cluster.NoBrokerEpoch {
 		return errors.New("this broker is not registered")
 	}
 	f.req.ReplicaState.Epoch, f.req.Topics = int64(epoch), f.req.Topics[:0]
-	for _, p := range f.due {
+	sent := min(len(f.due), cmp.Or(f.m.cfg.positionsMax, defaultPositionsMax))
+	f.req.MaxWaitMillis = int32(f.m.cfg.waitMax().Milliseconds())
+	if sent < len(f.due) {
+		f.req.MaxWaitMillis = 0 // the rest must not wait for a long poll
+	}
+	for _, p := range f.due[:sent] {
 		if f.parts[p.tp] == p {
 			p.state = asked
 			addPosition(&f.req, p.tp, p.positionToSend(), int32(p.maxBytes), p.takesReferences())
 		}
 	}
 	f.frame = f.formatter.AppendRequest(f.frame[:0], &f.req, f.req.SessionEpoch)
-	clear(f.due)
-	f.due, f.req.ForgottenTopics = f.due[:0], nil
+	f.due, f.req.ForgottenTopics = slices.Delete(f.due, 0, sent), nil
 	_, err := f.link.conn.Write(f.frame)
 	return err
 }

@@ -177,6 +177,39 @@ func TestPartitionsTakeTurnsUnderTheByteLimits(t *testing.T) {
 	})
 }
 
+func TestAFollowerHasMorePartitionsThanOneRequestHolds(t *testing.T) {
+	simulate(t, func(c *Config) { c.positionsMax = 2 }, func(w *world) {
+		var pairs [][2]*replica
+		for i := range int32(9) {
+			leader, follower := w.pair(i, nil)
+			pairs = append(pairs, [2]*replica{leader, follower})
+		}
+		w.net.Cut("one", "two") // the next session starts with every position
+		pass(time.Minute)
+		w.net.MendAll()
+		pass(time.Minute)
+		for range 3 {
+			for _, p := range pairs {
+				p[0].write(10)
+			}
+			pass(10 * linger)
+			for _, p := range pairs {
+				w.same(p[0], p[1])
+			}
+		}
+	})
+}
+
+func TestALeaderTakesTheLargestRequestOfAFollower(t *testing.T) {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.ReplicaState.ID = fetchVersion, 2
+	for i := range int32(defaultPositionsMax) {
+		addPosition(req, cluster.TopicPartition{Partition: i}, partition.FetchPosition{}, 1, true)
+	}
+	_, err := decodeRequest(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)[sizeBytes:], new(kmsg.FetchRequest))
+	require.NoError(t, err)
+}
+
 func TestTheCompactionBoundReachesTheFollower(t *testing.T) {
 	simulate(t, nil, func(w *world) {
 		var got atomic.Int64
