@@ -109,7 +109,7 @@ func (w *watched) everyQueryHasData() {
 	}
 	// A healthy cluster lacks these. The test reads them after it has killed a broker.
 	// Only a cluster with TLS has metrics about it. Those of tables come from another program.
-	exprs = slices.DeleteFunc(exprs, regexp.MustCompile(`ALERTS|strandline_tls_|strandline_table_|state!="in_sync"}$`).MatchString)
+	exprs = slices.DeleteFunc(exprs, regexp.MustCompile(`ALERTS|strandline_tls_|strandline[_-]table|state!="in_sync"}$`).MatchString)
 	w.eventually(func(c *assert.CollectT) {
 		exprs = slices.DeleteFunc(exprs, func(expr string) bool {
 			return slices.ContainsFunc(w.values(c, expr), func(v float64) bool { return !math.IsNaN(v) })
