@@ -9,8 +9,9 @@
 //
 // A follower opens a peer stream to the leader's inter-broker listener and sends Kafka's
 // Fetch requests, one at a time. The connection is the fetch session: a request names
-// only new positions, and a response only partitions with news. An empty frame from the
-// follower ends a long poll. docs/decisions/0015-replication-stream.md gives the reasons.
+// only new positions, and a response only partitions with news. Many positions are
+// spread over several requests. An empty frame from the follower ends a long poll.
+// docs/decisions/0015-replication-stream.md gives the reasons.
 //
 // The follower of a bucket topic permits references with a tagged field. A leader may then
 // answer with the headers of batches and their places in bundles (B7 in broker/forward).
