@@ -74,6 +74,7 @@ func TestRelease(t *testing.T) {
 		m.sh(`grep -q num.partitions=2 /etc/strandline/server.properties; dpkg -P strandline; test ! -e /etc/strandline/server.properties`)
 		require.Contains(t, m.sh("dpkg -i /packages/new.deb; systemctl start strandline; "+pkgRead), "kept", "even a purge keeps the data")
 		m.sh(`echo 'TABLE_ARGS=greetings --warehouse /var/lib/strandline-table' >>/etc/strandline/table.env; systemctl start strandline-table`)
+		m.await(`journalctl -u strandline-table | grep "copying the topic"`)
 		m.await(`strandline table status greetings --warehouse /var/lib/strandline-table | grep '^rows *1$'`)
 		m.sh("systemctl stop strandline-table")
 		m.hardening()
