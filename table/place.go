@@ -84,7 +84,9 @@ func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*ware
 		}
 	}
 	p.store = settings.Store
-	w.OpenStore = func(ctx context.Context, url string) (objstore.Store, error) { return p.openStore(ctx, url, c.Timeout) }
+	w.OpenStore = func(ctx context.Context, url string) (objstore.Store, error) {
+		return p.openStore(ctx, url, c.Timeout, readOnly)
+	}
 	if p.url == "" {
 		return w, nil
 	}
@@ -110,14 +112,15 @@ func (p *place) open(ctx context.Context, c *client.Flags, readOnly bool) (*ware
 			return nil, usage.Errorf("--warehouse %s is inside the tier at %s, which belongs to the brokers; name a place beside it", where, tier)
 		}
 	}
-	w.Store, err = p.openStore(ctx, p.url, c.Timeout)
+	w.Store, err = p.openStore(ctx, p.url, c.Timeout, readOnly)
 	return w, err
 }
 
-func (p *place) openStore(ctx context.Context, url string, timeout time.Duration) (objstore.Store, error) {
+func (p *place) openStore(ctx context.Context, url string, timeout time.Duration, readOnly bool) (objstore.Store, error) {
 	driver, guard := drivers.ConfigOf(p.store, nil, nil), objstore.DefaultGuard()
 	// The copier repeats a step itself, and says that it waits.
 	driver.URL, driver.RequestTimeout, guard.Attempts = url, min(driver.RequestTimeout, timeout), 2
+	driver.ReadOnly = readOnly
 	store, err := drivers.OpenGuarded(ctx, driver, guard)
 	if err != nil {
 		return nil, err
@@ -140,7 +143,7 @@ func (p *place) tierAround(ctx context.Context, where objstore.Location) string 
 		where.Bucket = target
 	}
 	if where.Scheme == objstore.SchemeS3 {
-		store, err := p.openStore(ctx, p.url, timeout)
+		store, err := p.openStore(ctx, p.url, timeout, true)
 		if err != nil {
 			return ""
 		}

@@ -34,12 +34,14 @@ type Config struct {
 	RequestTimeout  time.Duration // remote.store.request.timeout.ms; for OpenGuarded
 	// Answered, if set, is called for each HTTP request that a bucket answers.
 	Answered func(*http.Request, *http.Response)
+	// ReadOnly keeps a file store from changing its directory.
+	ReadOnly bool
 	// FS is the file system of a file store; nil: disk.OS().
 	FS     disk.FS
 	Logger *slog.Logger
 }
 
-// ConfigOf translates the remote.store keys for the  fs and logger may be nil.
+// ConfigOf translates the remote.store keys. fs and logger may be nil.
 func ConfigOf(s config.Store, fs disk.FS, logger *slog.Logger) Config {
 	return Config{
 		URL: s.URL, Driver: s.Driver, Endpoint: s.Endpoint, Region: s.Region, PathStyle: s.PathStyle, AccessKeyID: s.AccessKeyID,
@@ -63,7 +65,7 @@ func Open(ctx context.Context, cfg Config) (objstore.Store, error) {
 		if fs == nil {
 			fs = disk.OS()
 		}
-		return file.Open(file.Config{FS: fs, Dir: loc.Bucket}), nil
+		return file.Open(file.Config{FS: fs, Dir: loc.Bucket, ReadOnly: cfg.ReadOnly}), nil
 	}
 	bucket := s3proto.Config{
 		Bucket: loc.Bucket, Prefix: loc.Prefix, Endpoint: cfg.Endpoint, Region: cfg.Region, PathStyle: cfg.PathStyle,

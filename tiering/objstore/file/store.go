@@ -22,12 +22,16 @@ type Config struct {
 	FS disk.FS
 	// Dir is the root, an absolute path; it is made if missing.
 	Dir string
+	// ReadOnly refuses writes, and creates and removes nothing. A reader may run as another
+	// user, and its folders would lock the writer out.
+	ReadOnly bool
 }
 
 // Store is an objstore.Store in a folder.
 type Store struct {
-	fs   disk.FS
-	root string
+	fs       disk.FS
+	root     string
+	readOnly bool
 
 	starting sync.Mutex
 	tmp      atomic.Pointer[instance] // nil until the folder could be used; set under starting
@@ -42,14 +46,17 @@ type Store struct {
 // leftovers of dead instances. A folder that cannot be used is an error of each
 // call until it can.
 func Open(cfg Config) *Store {
-	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir)}
+	s := &Store{fs: cfg.FS, root: path.Clean(cfg.Dir), readOnly: cfg.ReadOnly}
 	_ = s.start(objstore.VerbList)
 	return s
 }
 
 // start makes the folder ready once; it is cheap from then on.
 func (s *Store) start(op objstore.Verb) error {
-	if s.tmp.Load() != nil {
+	if s.readOnly && (op == objstore.VerbPut || op == objstore.VerbDelete) {
+		return s.classed(op, "", objstore.ErrAccess, errors.New("the store was opened for reading"))
+	}
+	if s.readOnly || s.tmp.Load() != nil {
 		return nil
 	}
 	s.starting.Lock()

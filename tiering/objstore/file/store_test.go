@@ -29,6 +29,21 @@ func TestSuiteOnCrashDisk(t *testing.T) {
 	objstoretest.Run(t, objstoretest.Options{}, func(t *testing.T) objstore.Store { return open(t, disktest.NewCrash(1), "/var/tier") })
 }
 
+func TestReadOnlyStoreChangesNothing(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "a"), []byte("one"), 0o600))
+	s := file.Open(file.Config{FS: disk.OS(), Dir: dir, ReadOnly: true})
+	info, err := s.Head(t.Context(), "a")
+	require.NoError(t, err)
+	require.EqualValues(t, 3, info.Bytes)
+	require.ErrorIs(t, putOne(s, "b"), objstore.ErrAccess)
+	require.ErrorIs(t, s.Delete(t.Context(), "a"), objstore.ErrAccess)
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Len(t, entries, 1)
+	require.NoError(t, s.Close())
+}
+
 // A folder that cannot be used is said by every call, until it can.
 func TestFolderThatCannotBeUsedYet(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "tier")
