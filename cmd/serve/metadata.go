@@ -12,6 +12,7 @@ import (
 	"strandline/internal/disk"
 	"strandline/metadata/config"
 	"strandline/metadata/node"
+	"strandline/metadata/request"
 	"strandline/tiering/rangecache"
 	"strandline/tiering/recovery"
 )
@@ -28,6 +29,7 @@ func (n *Node) openDirectories(context.Context) (err error) {
 		FS: n.ballast, Dir: b.MetadataLogDir, Limits: n.cfg.RaftLimits, Broker: b, LogDirs: b.LogDirs, Logger: n.cfg.Logger.With("part", "metadata"),
 		Logs: logs, Bound: func() config.Broker { return n.cfg.Broker },
 		Mesh: n.mesh, Now: n.cfg.Now, Fatal: n.cfg.Failed, CheckJoin: n.checkJoinersStore, Disks: n.disks.Condition,
+		MoveSizes: func(ctx context.Context) request.Sizes { return n.status.MoveSizes(ctx) }, // the reporter is made later
 	})
 	if err != nil {
 		var dir *node.DirError

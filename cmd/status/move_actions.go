@@ -21,7 +21,7 @@ func (r *Reporter) Rebalance(ctx context.Context, query url.Values) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	return r.submit(ctx, request.Rebalance{Rate: rate, Sizes: r.sizeHints(ctx)})
+	return r.submit(ctx, request.Rebalance{Rate: rate, Sizes: r.MoveSizes(ctx)})
 }
 
 // CancelRebalance is the action at report.CancelRebalancePath.
@@ -36,7 +36,7 @@ func (r *Reporter) Drain(ctx context.Context, query url.Values) (any, error) {
 	if err = errors.Join(idErr, err); err != nil {
 		return nil, err
 	}
-	return r.submit(ctx, request.Drain{Broker: id, Rate: rate, Sizes: r.sizeHints(ctx)})
+	return r.submit(ctx, request.Drain{Broker: id, Rate: rate, Sizes: r.MoveSizes(ctx)})
 }
 
 // CancelDrain is the action at report.CancelDrainPath.

@@ -48,11 +48,23 @@ func copySizes(img *image.Image, answers map[cluster.BrokerID]replicaSizes) requ
 	return sizes
 }
 
-// sizeHints asks the brokers for the sizes of the moves.
-func (r *Reporter) sizeHints(ctx context.Context) request.Sizes {
-	img := r.Meta.Image()
-	answers, _ := replicaSizesShare.gather(ctx, r, Query{img: img})
-	return copySizes(img, answers)
+// askSizes returns copySizes, and the brokers that may lead and have not answered.
+func (r *Reporter) askSizes(ctx context.Context, img *image.Image) (request.Sizes, []report.Unanswered) {
+	answers, unanswered := replicaSizesShare.gather(ctx, r, Query{img: img})
+	return copySizes(img, answers), slices.DeleteFunc(unanswered, func(u report.Unanswered) bool {
+		b, _ := img.Broker(u.Broker)
+		return b.Fenced
+	})
+}
+
+// MoveSizes asks the brokers what moves would copy. It returns nil if a leader does not
+// answer, because its partitions would count as empty.
+func (r *Reporter) MoveSizes(ctx context.Context) request.Sizes {
+	sizes, unanswered := r.askSizes(ctx, r.Meta.Image())
+	if len(unanswered) > 0 {
+		return nil
+	}
+	return sizes
 }
 
 var reasons = map[placement.Reason]report.Reason{
@@ -66,12 +78,8 @@ func (r *Reporter) rebalancePlan(ctx context.Context, q Query) (report.Rebalance
 	if q.Stale {
 		return report.RebalancePlan{}, errNoController
 	}
-	answers, unanswered := replicaSizesShare.gather(ctx, r, Query{img: q.img})
-	unanswered = slices.DeleteFunc(unanswered, func(u report.Unanswered) bool {
-		b, _ := q.img.Broker(u.Broker)
-		return b.Fenced // it leads nothing
-	})
-	planned := moves.Rebalance(q.img, copySizes(q.img, answers), r.ownLimit())
+	sizes, unanswered := r.askSizes(ctx, q.img)
+	planned := moves.Rebalance(q.img, sizes, r.ownLimit())
 	plan := report.RebalancePlan{Moves: []report.Move{}, Stuck: len(planned.Stuck), Unanswered: unanswered}
 	var before, change tally
 	for _, p := range moves.Partitions(q.img, q.img.Movement().Drained, nil) {

@@ -65,8 +65,8 @@ type Output struct {
 	// are none. It is nil if no request caused the output.
 	Reply func(img *image.Image) (request.Result, error)
 	// Plan, if set, plans moves. That can take seconds, so the node calls it on another
-	// goroutine and gives the result to Planned.
-	Plan func() *Plan
+	// goroutine and gives the result to Planned. askSizes may return nil.
+	Plan func(askSizes func() request.Sizes) *Plan
 }
 
 // Controller holds one node's controller. See the package comment.

@@ -24,6 +24,7 @@ type fleet struct {
 	machines map[cluster.BrokerID]*request.RegisterBroker
 	stored   map[string][]byte // the image's entries, as the deltas have left them
 	serial   int
+	sizes    request.Sizes // what the brokers answer when a plan asks
 }
 
 // newFleet starts brokers 1 to n. More than one raise the level.

@@ -6,6 +6,7 @@ import (
 
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
+	"strandline/metadata/image"
 	"strandline/metadata/moves"
 	"strandline/metadata/placement"
 	"strandline/metadata/request"
@@ -17,6 +18,8 @@ const (
 	brokerPatience = 30 * time.Second
 	// replanEvery is the pause between plans that find nothing to move.
 	replanEvery = time.Second
+	// askAgain is how long a plan serves that was made without the partitions' sizes.
+	askAgain = 10 * time.Second
 )
 
 // mover is this tenure's knowledge about rebalances and drains. The goal is in the image.
@@ -47,6 +50,7 @@ type Plan struct {
 	moves []placement.Move
 	stuck []placement.Stuck
 	room  placement.Room // before the moves
+	sizes request.Sizes
 	// empty says that the plan has never had a move.
 	empty bool
 	// early says that replicas were still catching up when it was made.
@@ -57,10 +61,7 @@ type Plan struct {
 
 // restart drops the plan after a change of the goal.
 func (v *mover) restart(sizes request.Sizes) {
-	v.plan, v.ordered = nil, nil
-	if sizes != nil {
-		v.sizes = sizes
-	}
+	v.plan, v.ordered, v.sizes = nil, nil, sizes
 	for id, o := range v.down {
 		v.down[id] = outage{since: o.since, accepted: true}
 	}
@@ -69,7 +70,7 @@ func (v *mover) restart(sizes request.Sizes) {
 // Planned receives the result of Output.Plan. The next tick acts on it.
 func (c *Controller) Planned(p *Plan) {
 	if v := &c.mover; c.active && v.ordered == p {
-		v.plan, v.ordered = p, nil
+		v.plan, v.ordered, v.sizes = p, nil, p.sizes
 	}
 }
 
@@ -162,7 +163,7 @@ func (c *Controller) openBrokers() (ids []cluster.BrokerID) {
 	return ids
 }
 
-// replan orders a plan if the brokers have changed, or if the last one is used up.
+// replan orders a plan if the brokers have changed, or if the last one is used up or lacks sizes.
 func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	v, members := &c.mover, moves.Members(c.img, leaving)
 	if p := v.plan; p != nil && (p.rebalancing != m.Rebalancing || !slices.Equal(p.members, members)) {
@@ -173,25 +174,36 @@ func (c *Controller) replan(m request.Movement, leaving []cluster.BrokerID) {
 	}
 	if p := v.plan; p != nil {
 		ended := len(m.Moving) == 0 && (!p.empty || !p.quiet)
-		if len(p.moves) > 0 || !ended && c.now.Sub(p.made) < replanEvery {
+		age := c.now.Sub(p.made)
+		if len(p.moves) > 0 && (p.sizes != nil || age < askAgain) || len(p.moves) == 0 && !ended && age < replanEvery {
 			return
 		}
 	}
-	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, quiet: len(c.img.Movement().Moving) == 0}
-	img, sizes, limits := c.img, v.sizes, c.replicaLimits()
+	p := &Plan{members: members, rebalancing: m.Rebalancing, made: c.now, quiet: len(c.img.Movement().Moving) == 0, sizes: v.sizes}
+	img, limits := c.img, c.replicaLimits()
 	v.ordered = p
-	c.out.Plan = func() *Plan {
-		var made placement.Plan
+	c.out.Plan = func(askSizes func() request.Sizes) *Plan {
 		p.room = moves.Room(img, limits)
-		switch {
-		case p.rebalancing:
-			made, p.early = placement.Rebalance(members, moves.Partitions(img, leaving, sizes), p.room), moves.CatchingUp(img)
-		case slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.Hosted(img, id) > 0 }):
-			made = placement.Drain(members, moves.Partitions(img, leaving, sizes), p.room)
-		default:
-			p.idle = true
-		}
-		p.moves, p.stuck, p.empty = made.Moves, made.Stuck, len(made.Moves) == 0
+		p.fill(img, leaving, askSizes)
 		return p
 	}
+}
+
+// fill plans the moves. No operator has sent sizes to a new controller or in the automatic
+// mode, so it asks for them.
+func (p *Plan) fill(img *image.Image, leaving []cluster.BrokerID, askSizes func() request.Sizes) {
+	if !p.rebalancing && !slices.ContainsFunc(leaving, func(id cluster.BrokerID) bool { return moves.Hosted(img, id) > 0 }) {
+		p.idle, p.empty = true, true
+		return
+	}
+	if p.sizes == nil {
+		p.sizes = askSizes()
+	}
+	var made placement.Plan
+	if partitions := moves.Partitions(img, leaving, p.sizes); p.rebalancing {
+		made, p.early = placement.Rebalance(p.members, partitions, p.room), moves.CatchingUp(img)
+	} else {
+		made = placement.Drain(p.members, partitions, p.room)
+	}
+	p.moves, p.stuck, p.empty = made.Moves, made.Stuck, len(made.Moves) == 0
 }

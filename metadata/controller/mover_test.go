@@ -26,7 +26,7 @@ func (f *fleet) tick() {
 	out := f.c.Tick(f.now)
 	f.play(out)
 	if out.Plan != nil {
-		f.c.Planned(out.Plan())
+		f.c.Planned(out.Plan(func() request.Sizes { return f.sizes }))
 	}
 }
 
@@ -102,6 +102,18 @@ func TestSmallPartitionsMoveManyAtATime(t *testing.T) {
 	f.must(request.Drain{Broker: 1, Sizes: sizes})
 	f.wait(2 * time.Second)
 	require.Len(t, f.status().Moving, copiesMax)
+}
+
+func TestNewControllerAsksForSizesUntilItHasThem(t *testing.T) {
+	f := grown(t)
+	f.must(request.Drain{Broker: 1, Sizes: request.Sizes{}})
+	f.newController()
+	f.wait(2 * time.Second)
+	require.Len(t, f.status().Moving, copiesMax)
+
+	f.sizes = request.Sizes{}
+	f.wait(askAgain)
+	require.Len(t, f.status().Moving, 24)
 }
 
 func TestRebalance(t *testing.T) {

@@ -239,7 +239,7 @@ func (l *loop) emit(out controller.Output, c *call) {
 	if out.Plan != nil {
 		l.wg.Go(func() {
 			select {
-			case l.planned <- out.Plan():
+			case l.planned <- out.Plan(l.askSizes):
 			case <-l.stopped:
 			}
 		})
@@ -271,6 +271,24 @@ func (l *loop) emit(out controller.Output, c *call) {
 	default:
 		l.push(last) // D3
 	}
+}
+
+// askSizes runs beside the loop, and gives up when the loop stops.
+func (l *loop) askSizes() request.Sizes {
+	ask := l.live.n.cfg.MoveSizes
+	if ask == nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		select {
+		case <-l.stopped:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ask(ctx)
 }
 
 func (l *loop) push(it *item) {

@@ -43,6 +43,8 @@ type Config struct {
 	Limits quorum.Limits
 	// Disks returns the condition of this node's disks. Nil: always fit.
 	Disks func() cluster.Condition
+	// MoveSizes asks the brokers what moves would copy. It may be nil, and may return nil.
+	MoveSizes func(context.Context) request.Sizes
 
 	// CheckJoin is called on the active controller before a join changes anything.
 	// Its error ends the start of the joining node, unless it wraps ErrNotYet. It may
