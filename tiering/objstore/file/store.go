@@ -279,7 +279,7 @@ func (s *Store) walk(ctx context.Context, folder, prefix, after string, yield fu
 
 // entries are the children of a folder that match, or may hold matches.
 func (s *Store) entries(folder, prefix, after string) ([]entry, error) {
-	names, err := s.fs.List(path.Join(s.root, folder))
+	names, err := s.candidates(folder, prefix)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}
@@ -311,6 +311,17 @@ func (s *Store) entries(folder, prefix, after string) ([]entry, error) {
 	}
 	slices.SortFunc(entries, func(a, b entry) int { return strings.Compare(a.key, b.key) })
 	return entries, nil
+}
+
+// candidates returns the names in a folder that may match. A folder on the way to the prefix
+// is not read, because it may have an entry for every topic.
+func (s *Store) candidates(folder, prefix string) ([]string, error) {
+	if rest, ok := strings.CutPrefix(prefix, folder); ok {
+		if name, _, whole := strings.Cut(rest, "/"); whole && objstore.ValidateKey(folder+name) == nil {
+			return []string{name}, nil
+		}
+	}
+	return s.fs.List(path.Join(s.root, folder))
 }
 
 // Location implements objstore.Store.

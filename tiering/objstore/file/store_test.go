@@ -44,6 +44,27 @@ func TestReadOnlyStoreChangesNothing(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
+func TestListReadsNoFolderAboveItsPrefix(t *testing.T) {
+	fault := disktest.NewFault(disktest.NewCrash(1), nil)
+	s := open(t, fault, "/var/tier")
+	require.NoError(t, putOne(s, "topics/a/0/one"))
+	require.NoError(t, putOne(s, "topics/b/0/two"))
+	fault.SetInjector(func(op disktest.Op) error {
+		if op.Kind == disktest.OpList && op.Name == "/var/tier/topics" {
+			return disktest.ErrInjected
+		}
+		return nil
+	})
+	for prefix, want := range map[string][]string{"topics/a/": {"topics/a/0/one"}, "topics/b/0/t": {"topics/b/0/two"}, "topics/c/": nil, "topics/a/../b/": nil} {
+		var keys []string
+		for info, err := range s.List(t.Context(), prefix, "") {
+			require.NoError(t, err, prefix)
+			keys = append(keys, info.Key)
+		}
+		require.Equal(t, want, keys, prefix)
+	}
+}
+
 // A folder that cannot be used is said by every call, until it can.
 func TestFolderThatCannotBeUsedYet(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "tier")
