@@ -35,6 +35,10 @@ type Change struct {
 	Partitions []cluster.TopicPartition
 }
 
+// cacheBytes leaves 16 MiB for blocks. With the default, the memtables of a large catalog
+// take all of the cache, and every read decompresses its blocks again.
+const cacheBytes = 16<<20 + 2*store.DefaultMemTableBytes
+
 // Config configures a State.
 type Config struct {
 	FS     disk.FS
@@ -129,7 +133,7 @@ type loaded struct {
 }
 
 func (s *State) load(n uint64) (l loaded, err error) {
-	db, err := store.Open(store.Config{FS: s.cfg.FS, Dir: s.folders.path(n), Logger: s.log, Fatal: s.cfg.Fatal})
+	db, err := store.Open(store.Config{FS: s.cfg.FS, Dir: s.folders.path(n), Logger: s.log, Fatal: s.cfg.Fatal, CacheBytes: cacheBytes})
 	if err != nil {
 		return l, err
 	}

@@ -75,7 +75,8 @@ type Config struct {
 	// then also refuses damage that Pebble would take for a torn write.
 	Rebuildable bool
 	// CacheBytes and MemTableBytes bound the memory of blocks and of writes
-	// not yet in tables; 0 means the default.
+	// not yet in tables; 0 means the default. Pebble subtracts its memtables, usually
+	// two, from the cache.
 	CacheBytes    int64
 	MemTableBytes int64
 	// Background runs the engine's flushes and compactions at low priority and
