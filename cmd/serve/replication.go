@@ -39,7 +39,8 @@ func (n *Node) startReplication(context.Context) error {
 	})
 	n.onClose("replication", func(ctx context.Context) error {
 		unsubscribe()
-		return n.replication.Close(ctx)
+		_ = n.replication.Close(ctx) // the logs have closed, and may have used up the time
+		return nil
 	})
 	return nil
 }
