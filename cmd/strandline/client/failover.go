@@ -209,6 +209,12 @@ func withPort(address string) string {
 	return address
 }
 
+// PollPause returns the pause after a poll that was sent at asked. Polls of a large cluster are
+// slow, and without a longer pause they take the CPU from the work that they wait for.
+func PollPause(asked time.Time, least time.Duration) time.Duration {
+	return max(least, min(4*time.Since(asked), 5*time.Second))
+}
+
 // Pause waits for d, and returns false if ctx ends first.
 func Pause(ctx context.Context, d time.Duration) bool {
 	select {
