@@ -72,7 +72,7 @@ func (m *Manager) apply(w work) {
 		m.retry[tp] = struct{}{}
 	}
 	todo := m.todo(img, w)
-	m.removeReplicas(todo.remove)
+	m.removeReplicas(img, todo.remove)
 	m.hostReplicas(img, todo.host)
 	if len(todo.remove)+len(todo.host) > 0 {
 		m.Compaction.stale.Store(true)

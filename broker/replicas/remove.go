@@ -22,8 +22,9 @@ type removal struct {
 // removeReplicas ends replicas that the image has here no more: their topic was
 // deleted, or they were moved. Their folders are renamed, durably, and every
 // checkpoint forgets them, durably, before anything may be made under the same
-// name again (M2).
-func (m *Manager) removeReplicas(gone []*replica) {
+// name again (M2). A drain ends thousands in small groups, so the entries of moved
+// replicas leave the files with the next write, or before the next folder is made.
+func (m *Manager) removeReplicas(img *image.Image, gone []*replica) {
 	dirs := map[*dir]struct{}{}
 	for _, r := range gone {
 		m.Moves.stop(r.TopicPartition())
@@ -42,10 +43,17 @@ func (m *Manager) removeReplicas(gone []*replica) {
 		}
 		m.tellRemoved(r.TopicPartition())
 		m.discard(r.folder, delay)
-		dirs[r.dir] = struct{}{}
+		for _, file := range r.dir.Checkpoints() {
+			file.Drop(r.Key)
+		}
+		if _, exists := img.TopicByID(r.TopicPartition().Topic); !exists {
+			dirs[r.dir] = struct{}{}
+		}
 	}
 	for d := range dirs {
-		m.forget(d)
+		if err := d.WriteDropped(); err != nil {
+			m.dirTrouble(d, err)
+		}
 	}
 }
 

@@ -164,6 +164,26 @@ func TestReplicaMovedAwayWhileDownLeavesNoFolder(t *testing.T) {
 	})
 }
 
+func TestReplicaThatMovesAwayAndBackInheritsNoCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := disktest.NewCrash(1)
+		n, tp := withPeer(t, fs)
+		n.stop()
+		n = n.next(fs)
+		n.rejoin()
+		stored := func() string {
+			data, err := disk.ReadFile(fs, oneDir+"/recovery-point-offset-checkpoint")
+			require.NoError(t, err)
+			return string(data)
+		}
+		n.ctl.place(tp, peer, peer)
+		require.Contains(t, stored(), "t 0 30", "a move alone writes no checkpoint")
+		n.ctl.place(tp, peer, peer, self)
+		require.Zero(t, n.get(tp.Topic, 0).LogEndOffset())
+		require.NotContains(t, stored(), "t 0 30")
+	})
+}
+
 // hangingTier has records of one topic and never delivers their state.
 type hangingTier struct {
 	partition.RemoteLog

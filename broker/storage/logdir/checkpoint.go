@@ -137,7 +137,7 @@ func (f *Checkpoint) All() map[Key]cluster.Offset {
 // Raise records a hosted replica's offset, unless it is lower than the current
 // one. It returns the change number that a write must cover. It returns false for
 // a deleted replica, whose entry a later partition of the same name would
-// inherit. Deletion removes a replica from the hosted set before it calls Keep.
+// inherit. Deletion removes a replica from the hosted set before it calls Drop or Keep.
 // The offset is read under the lock, so a value from before a truncation cannot undo Lower.
 func (f *Checkpoint) Raise(k Key, read func() (o cluster.Offset, hosted bool)) (change uint64, ok bool) {
 	f.mu.Lock()
@@ -172,15 +172,28 @@ func (f *Checkpoint) Set(k Key, o cluster.Offset) {
 	f.changes++
 }
 
+// Drop removes a replica's entry. Dir.WriteDropped makes that durable.
+func (f *Checkpoint) Drop(k Key) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.dropLocked(k)
+}
+
+func (f *Checkpoint) dropLocked(k Key) {
+	if _, ok := f.offsets[k]; ok {
+		delete(f.offsets, k)
+		f.changes++
+		f.dropped = f.changes
+	}
+}
+
 // Keep removes every entry that fn does not keep.
 func (f *Checkpoint) Keep(fn func(Key) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for k := range f.offsets {
 		if !fn(k) {
-			delete(f.offsets, k)
-			f.changes++
-			f.dropped = f.changes
+			f.dropLocked(k)
 		}
 	}
 }
@@ -207,7 +220,7 @@ func (f *Checkpoint) Write(change uint64) error {
 	return nil
 }
 
-// writeDropped makes the removals durable that could not be when they were made.
+// writeDropped makes the removals and lowerings durable.
 func (f *Checkpoint) writeDropped() error {
 	f.mu.Lock()
 	change := f.dropped
