@@ -46,6 +46,10 @@ func (m *Manager) ReplicationStats() ReplicationStats {
 const (
 	isrCheckMin = 25 * time.Millisecond
 	isrCheckMax = 250 * time.Millisecond
+	// isrCheckEach lengthens the pause after a check of thousands of replicas. After a
+	// failover, the checks would otherwise take the CPU from the followers that they wait for.
+	isrCheckEach = 100 * time.Microsecond
+	isrPauseMax  = time.Second
 )
 
 // awaitReplicated spares a lone broker the work of replication. It returns false if
@@ -65,7 +69,8 @@ func (m *Manager) runISRChecks() {
 		return
 	}
 	lagMax := m.cfg.Broker.ReplicaLagMax
-	tick := time.NewTicker(min(max(lagMax/4, isrCheckMin), isrCheckMax))
+	every := min(max(lagMax/4, isrCheckMin), isrCheckMax)
+	tick := time.NewTicker(every)
 	defer tick.Stop()
 	queue := m.hosted.queue()
 	for {
@@ -74,8 +79,17 @@ func (m *Manager) runISRChecks() {
 			return
 		case <-tick.C:
 		}
-		now := time.Now()
-		m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time { return r.p.CheckISR(now, lagMax) })
+		now, pause := time.Now(), time.Duration(0)
+		m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time {
+			pause += isrCheckEach
+			return r.p.CheckISR(now, lagMax)
+		})
+		if pause = min(pause, lagMax/10, isrPauseMax); pause > every {
+			select {
+			case <-m.ctx.Done():
+			case <-time.After(pause):
+			}
+		}
 		queue.Rest(m.ctx, time.Now(), time.Minute)
 	}
 }
