@@ -26,19 +26,47 @@ type replica struct {
 
 // registry holds the hosted replicas. Reading it takes no lock.
 type registry struct {
-	byPartition sync.Map // cluster.TopicPartition -> *replica
+	shelves sync.Map   // the result of placeOf -> *shelf
+	writing sync.Mutex // orders the changes of shelves
 	// changes gets every change of a replica, of its topic and of its entry in the catalog.
 	changes due.Board
 }
 
-func (g *registry) put(r *replica) {
-	g.byPartition.Store(r.TopicPartition(), r)
-	g.changes.Touch(r.TopicPartition())
+// shelf holds consecutive partitions of a topic. They were opened together and so lie close in
+// memory. A pass over thousands of replicas in hash order would mostly wait for cache misses.
+type shelf [shelfSlots]atomic.Pointer[replica]
+
+const shelfSlots = 32
+
+// placeOf returns the first partition of tp's shelf, and its slot there.
+func placeOf(tp cluster.TopicPartition) (first cluster.TopicPartition, slot int32) {
+	slot = tp.Partition & (shelfSlots - 1)
+	return cluster.TopicPartition{Topic: tp.Topic, Partition: tp.Partition - slot}, slot
 }
 
-func (g *registry) remove(tp cluster.TopicPartition) {
-	g.byPartition.Delete(tp)
-	g.changes.Touch(tp)
+func (s *shelf) empty() bool {
+	for i := range s {
+		if s[i].Load() != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (g *registry) put(r *replica) { g.set(r.TopicPartition(), r) }
+
+func (g *registry) remove(tp cluster.TopicPartition) { g.set(tp, nil) }
+
+func (g *registry) set(tp cluster.TopicPartition, r *replica) {
+	defer g.changes.Touch(tp)
+	g.writing.Lock()
+	defer g.writing.Unlock()
+	first, slot := placeOf(tp)
+	v, _ := g.shelves.LoadOrStore(first, new(shelf))
+	s := v.(*shelf)
+	if s[slot].Store(r); s.empty() {
+		g.shelves.Delete(first)
+	}
 }
 
 // queue returns a periodic task's queue, in which every hosted replica is due.
@@ -67,9 +95,11 @@ func (g *registry) visit(ctx context.Context, q *due.Queue, now time.Time, look 
 
 // lookup returns nil for a partition that is not hosted.
 func (g *registry) lookup(tp cluster.TopicPartition) *replica {
-	v, _ := g.byPartition.Load(tp)
-	r, _ := v.(*replica)
-	return r
+	first, slot := placeOf(tp)
+	if v, ok := g.shelves.Load(first); ok {
+		return v.(*shelf)[slot].Load()
+	}
+	return nil
 }
 
 // open returns the partition's online replica, or ErrUnknownPartition or ErrOffline.
@@ -94,7 +124,14 @@ func (g *registry) noteSync(tp cluster.TopicPartition) {
 // all iterates over everything hosted.
 func (g *registry) all() iter.Seq2[cluster.TopicPartition, *replica] {
 	return func(yield func(cluster.TopicPartition, *replica) bool) {
-		g.byPartition.Range(func(k, v any) bool { return yield(k.(cluster.TopicPartition), v.(*replica)) })
+		for _, v := range g.shelves.Range {
+			s := v.(*shelf)
+			for i := range s {
+				if r := s[i].Load(); r != nil && !yield(r.TopicPartition(), r) {
+					return
+				}
+			}
+		}
 	}
 }
 

@@ -10,8 +10,13 @@
 package due
 
 import (
+	"bytes"
+	"cmp"
 	"container/heap"
 	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -132,13 +137,27 @@ func (q *Queue) Visit(now time.Time, look func(cluster.TopicPartition) time.Time
 	ready := q.ready
 	q.ready = nil
 	q.mu.Unlock()
-	for tp := range ready {
+	for _, tp := range grouped(ready) {
 		at := look(tp)
 		if !at.IsZero() {
 			at = now.Add(at.Sub(now)) // a time of this process keeps the wall clock's reading from before a step
 		}
 		q.set(tp, at)
 	}
+}
+
+// grouped returns the partitions topic by topic, because neighbours share cache lines and
+// pages. It begins at a random place, so that a task that stops early starves none of them.
+func grouped(set map[cluster.TopicPartition]struct{}) []cluster.TopicPartition {
+	all := slices.AppendSeq(make([]cluster.TopicPartition, 0, len(set)), maps.Keys(set))
+	if len(all) < 2 {
+		return all
+	}
+	slices.SortFunc(all, func(a, b cluster.TopicPartition) int {
+		return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
+	})
+	start := rand.IntN(len(all))
+	return slices.Concat(all[start:], all[:start])
 }
 
 // Rest waits until a partition changes or its time comes, or most has passed. A task with a

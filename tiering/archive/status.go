@@ -55,6 +55,9 @@ func (a *Archiver) Store() StoreStatus {
 func (a *Archiver) Status() []PartitionStatus {
 	var out []PartitionStatus
 	for r := range a.cfg.Replicas() {
+		if _, leading := r.Leading(); !leading {
+			continue
+		}
 		st := r.Status()
 		if !st.Tiered || !st.Leading || r.Withheld() != nil {
 			continue
