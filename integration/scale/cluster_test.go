@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
+	"strandline/internal/disk"
 )
 
 // TestMorePartitionsThanDescriptors is the short form of TestLifeOfALargeCluster.
@@ -68,14 +69,20 @@ func TestLifeOfALargeCluster(t *testing.T) {
 		t.Log("profiles are at", s.Admin+"/debug/pprof/")
 		l.nodes = append(l.nodes, member{s, s.Running, func() { s.Signal(syscall.SIGTERM); <-s.Exited() }})
 	}
-	l.live()
-	for _, s := range c.Nodes {
-		require.NoError(t, s.AwaitReady(patience))
-	}
 	first := c.Node(1)
 	command := func(args string) {
 		_, said, code := first.CLI("", strings.Fields(args)...)
 		require.Zero(t, code, said)
+	}
+	l.fill()
+	// Otherwise new leaders upload the records a minute after their election, in the midst
+	// of a later step.
+	if setting(t, "SCALE_FLUSH", 1) == 1 {
+		l.step("`tier flush`: an upload of every partition", func() { command("tier flush") })
+	}
+	l.restart()
+	for _, s := range c.Nodes {
+		require.NoError(t, s.AwaitReady(patience))
 	}
 	l.step("`cluster status`", func() { command("cluster status") })
 	for _, page := range []string{"/metrics", "/", "/console/topics", "/console/topic?name=" + l.topic(0), "/console/tier"} {
@@ -106,7 +113,8 @@ func TestLifeOfALargeKafkaCluster(t *testing.T) {
 	}
 	l := newLife(t, "Apache Kafka "+kit.KafkaVersion, addrs)
 	l.nodes = nodes
-	l.live()
+	l.fill()
+	l.restart()
 }
 
 // member is a broker of a cluster.
@@ -131,12 +139,17 @@ func newLife(t *testing.T, name string, addrs []string) *life {
 	return l
 }
 
-func (l *life) live() {
+// busy returns 1,000 partitions, evenly spread.
+func (l *life) busy() (busy []partitionID) {
 	all := l.all()
-	var busy []partitionID
 	for some := range slices.Chunk(all, max(len(all)/1000, 1)) {
 		busy = append(busy, some[0])
 	}
+	return busy
+}
+
+func (l *life) fill() {
+	all, busy := l.all(), l.busy()
 	l.step("creation, a topic at a time", func() { l.create(); l.awaitInSync(3) })
 	l.step("1,000 partitions written and read, 20 times", func() {
 		for range 20 {
@@ -145,10 +158,14 @@ func (l *life) live() {
 		}
 	})
 	l.step("a write to every partition", func() { l.write(all, 1000) })
+	l.step("the work that follows it", l.settle)
 	l.step("a read of every partition", func() { l.read(all) })
 	l.put("KAFKA_STORAGE_ERROR answers", "%d", l.storageErrors)
-	l.rest("idle")
+}
 
+func (l *life) restart() {
+	all, busy := l.all(), l.busy()
+	l.rest("idle")
 	l.step("`kill -9` of a broker, until all have leaders", func() { l.nodes[2].Kill(); l.awaitInSync(2) })
 	l.write(busy, 1000)
 	l.step("its return, until all are in sync", func() { l.nodes[2].Spawn(); l.awaitInSync(3) })
@@ -200,10 +217,19 @@ func (l *life) measure(work func()) (c cost) {
 
 func (l *life) step(name string, work func()) { l.put(name, "%v", l.measure(work)) }
 
-// rest lets idle files close. It then enters the brokers' mean CPU load, and the most
-// memory and descriptors of any.
+// settle waits until idle files have closed, and the brokers have used less than a third of
+// a core together for five seconds.
+func (l *life) settle() {
+	<-time.After(2 * disk.IdleAfter)
+	kit.Eventually(l.t, patience, "the brokers are quiet", func() bool {
+		c := l.measure(func() { <-time.After(5 * time.Second) })
+		return c.cpu < c.wall/3
+	})
+}
+
+// rest enters the mean CPU load of the settled brokers, and the most memory and descriptors of any.
 func (l *life) rest(when string) {
-	<-time.After(time.Duration(setting(l.t.(*testing.T), "SCALE_SETTLE_SECONDS", 40)) * time.Second)
+	l.settle()
 	c := l.measure(func() { <-time.After(idle) })
 	var most kit.Process
 	for _, p := range l.processes() {

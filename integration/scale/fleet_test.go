@@ -77,10 +77,10 @@ func (f *fleet) call(addr string, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// findLeaders asks the first broker. It returns how many partitions have a leader and so
-// many replicas in sync.
-func (f *fleet) findLeaders(inSync int) (found int) {
-	m, ok := f.call(f.addrs[0], &kmsg.MetadataRequest{Version: 12}).(*kmsg.MetadataResponse)
+// findLeaders asks the first broker about the topics, or about all. It returns how many
+// partitions have a leader and so many replicas in sync.
+func (f *fleet) findLeaders(inSync int, topics ...kmsg.MetadataRequestTopic) (found int) {
+	m, ok := f.call(f.addrs[0], &kmsg.MetadataRequest{Version: 12, Topics: topics}).(*kmsg.MetadataResponse)
 	if !ok {
 		return 0
 	}
@@ -102,6 +102,11 @@ func (f *fleet) findLeaders(inSync int) (found int) {
 
 // awaitInSync waits until every partition has so many replicas in sync, and its leader answers.
 func (f *fleet) awaitInSync(replicas int) {
+	// Polls for all topics would be a load that grows with the square of their number.
+	for n := range f.topics {
+		topic := kmsg.MetadataRequestTopic{Topic: new(f.topic(n))}
+		kit.Eventually(f.t, patience, "a topic's replicas are in sync", func() bool { return f.findLeaders(replicas, topic) == f.perTopic })
+	}
 	kit.Eventually(f.t, patience, "the replicas are in sync", func() bool { return f.findLeaders(replicas) == f.topics*f.perTopic })
 	f.untilDone(f.all(), 10_000, func(addr string, parts []partitionID, done func(partitionID, int16)) {
 		req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
