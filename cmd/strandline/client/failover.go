@@ -209,10 +209,10 @@ func withPort(address string) string {
 	return address
 }
 
-// PollPause returns the pause after a poll that was sent at asked. Polls of a large cluster are
-// slow, and without a longer pause they take the CPU from the work that they wait for.
-func PollPause(asked time.Time, least time.Duration) time.Duration {
-	return max(least, min(4*time.Since(asked), 5*time.Second))
+// PollPause returns the pause between polls for work on that many partitions. A poll visits
+// each of them, and so takes CPU time from the work that it waits for.
+func PollPause(partitions int, least time.Duration) time.Duration {
+	return max(least, min(time.Duration(partitions)*100*time.Microsecond, 5*time.Second))
 }
 
 // Pause waits for d, and returns false if ctx ends first.

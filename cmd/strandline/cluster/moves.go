@@ -102,7 +102,6 @@ func (m *mover) await(ctx context.Context, what string, bytes int64, done func(r
 	w := watched{advanced: began}
 	for {
 		var now report.Moves
-		asked := time.Now()
 		err := m.page(ctx, report.MovesPath, &now)
 		switch {
 		case err == nil && done(now):
@@ -122,7 +121,7 @@ func (m *mover) await(ctx context.Context, what string, bytes int64, done func(r
 			w.noted = true
 			m.Notef("%s waits: %s", what, w.obstacle)
 		}
-		if !client.Pause(ctx, client.PollPause(asked, min(max(time.Since(began)/20, 20*time.Millisecond), time.Second))) {
+		if !client.Pause(ctx, client.PollPause(w.mostLeft, min(max(time.Since(began)/20, 20*time.Millisecond), time.Second))) {
 			return now, w.incomplete(what, client.Explain(ctx.Err()))
 		}
 	}

@@ -55,7 +55,6 @@ func followFlush(ctx context.Context, c *client.Flags, topic []string) (last bac
 	defer bar.Stop()
 	for moved := time.Now(); ; {
 		var now backup.Flushed
-		asked := time.Now()
 		if err := actOnSeed(ctx, c, path, &now); err != nil || now.Done {
 			return now, err
 		}
@@ -68,7 +67,7 @@ func followFlush(ctx context.Context, c *client.Flags, topic []string) (last bac
 		bar.Items.Store(now.Partitions)
 		bar.Bytes.Store(now.Bytes)
 		bar.Total.Store(now.TotalBytes)
-		if !client.Pause(ctx, client.PollPause(asked, flushPause)) {
+		if !client.Pause(ctx, client.PollPause(now.Left, flushPause)) {
 			return now, ctx.Err()
 		}
 	}
