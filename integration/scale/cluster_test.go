@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
-	"strandline/internal/disk"
 )
 
 // TestMorePartitionsThanDescriptors is the short form of TestLifeOfALargeCluster.
@@ -78,7 +77,7 @@ func TestLifeOfALargeCluster(t *testing.T) {
 	// Otherwise new leaders upload the records a minute after their election, in the midst
 	// of a later step.
 	if setting(t, "SCALE_FLUSH", 1) == 1 {
-		l.step("`tier flush`: an upload of every partition", func() { command("tier flush") })
+		l.event("`tier flush`: an upload of every partition", func() { command("tier flush") })
 	}
 	l.restart()
 	for _, s := range c.Nodes {
@@ -97,7 +96,7 @@ func TestLifeOfALargeCluster(t *testing.T) {
 	fourth.Spawn()
 	require.NoError(t, fourth.AwaitReady(patience))
 	l.nodes = append(l.nodes, member{broker: fourth, running: fourth.Running})
-	l.step("drain of a broker", func() { command("cluster drain 3") })
+	l.event("drain of a broker", func() { command("cluster drain 3") })
 	l.read(l.all())
 }
 
@@ -157,8 +156,7 @@ func (l *life) fill() {
 			l.read(busy)
 		}
 	})
-	l.step("a write to every partition", func() { l.write(all, 1000) })
-	l.step("the work that follows it", l.settle)
+	l.event("a write to every partition", func() { l.write(all, 1000) })
 	l.step("a read of every partition", func() { l.read(all) })
 	l.put("KAFKA_STORAGE_ERROR answers", "%d", l.storageErrors)
 }
@@ -166,9 +164,9 @@ func (l *life) fill() {
 func (l *life) restart() {
 	all, busy := l.all(), l.busy()
 	l.rest("idle")
-	l.step("`kill -9` of a broker, until all have leaders", func() { l.nodes[2].Kill(); l.awaitInSync(2) })
+	l.event("`kill -9` of a broker, until all have leaders", func() { l.nodes[2].Kill(); l.awaitInSync(2) })
 	l.write(busy, 1000)
-	l.step("its return, until all are in sync", func() { l.nodes[2].Spawn(); l.awaitInSync(3) })
+	l.event("its return, until all are in sync", func() { l.nodes[2].Spawn(); l.awaitInSync(3) })
 
 	began := time.Now()
 	stopping := kit.NewWorkers(l.t)
@@ -177,7 +175,7 @@ func (l *life) restart() {
 	}
 	stopping.Wait()
 	l.put("SIGTERM to all three", "%.1f s", time.Since(began).Seconds())
-	l.step("their start, until all are in sync and read", func() {
+	l.event("their start, until all are in sync and read", func() {
 		for _, n := range l.nodes {
 			n.Spawn()
 		}
@@ -217,10 +215,18 @@ func (l *life) measure(work func()) (c cost) {
 
 func (l *life) step(name string, work func()) { l.put(name, "%v", l.measure(work)) }
 
-// settle waits until idle files have closed, and the brokers have used less than a third of
-// a core together for five seconds.
+// event is a step that leaves work for periodic tasks. That work falls into a long step and
+// after a short one, so only the sum shows how the cost grows.
+func (l *life) event(name string, work func()) {
+	sum := l.measure(func() { l.step(name, work); l.settle() })
+	l.put(name+", with the work that follows", "%.1f CPU-s", sum.cpu.Seconds())
+}
+
+// settle waits for the next round of every task of the tier, which is longer than files stay
+// open. It then waits until the brokers have used less than a third of a core together for
+// five seconds.
 func (l *life) settle() {
-	<-time.After(2 * disk.IdleAfter)
+	<-time.After(30 * time.Second)
 	kit.Eventually(l.t, patience, "the brokers are quiet", func() bool {
 		c := l.measure(func() { <-time.After(5 * time.Second) })
 		return c.cpu < c.wall/3
@@ -229,7 +235,6 @@ func (l *life) settle() {
 
 // rest enters the mean CPU load of the settled brokers, and the most memory and descriptors of any.
 func (l *life) rest(when string) {
-	l.settle()
 	c := l.measure(func() { <-time.After(idle) })
 	var most kit.Process
 	for _, p := range l.processes() {
