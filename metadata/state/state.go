@@ -35,9 +35,8 @@ type Change struct {
 	Partitions []cluster.TopicPartition
 }
 
-// cacheBytes leaves 16 MiB for blocks. With the default, the memtables of a large catalog
-// take all of the cache, and every read decompresses its blocks again.
-const cacheBytes = 16<<20 + 2*store.DefaultMemTableBytes
+// cacheBytes is twice the default, for the catalog of a large cluster.
+const cacheBytes = 16 << 20
 
 // Config configures a State.
 type Config struct {

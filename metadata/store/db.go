@@ -75,8 +75,7 @@ type Config struct {
 	// then also refuses damage that Pebble would take for a torn write.
 	Rebuildable bool
 	// CacheBytes and MemTableBytes bound the memory of blocks and of writes
-	// not yet in tables; 0 means the default. Pebble subtracts its memtables, usually
-	// two, from the cache.
+	// not yet in tables; 0 means the default.
 	CacheBytes    int64
 	MemTableBytes int64
 	// Background runs the engine's flushes and compactions at low priority and
@@ -130,7 +129,9 @@ func Open(cfg Config) (*DB, error) {
 	if err := cfg.FS.RemoveAll(path.Join(cfg.Dir, bulkFolder)); err != nil {
 		return nil, fmt.Errorf("metadata store folder: %w", err)
 	}
-	cache := pebble.NewCache(cfg.CacheBytes)
+	// Pebble subtracts its memtables, usually two, from the cache. Without room for them,
+	// every read would decompress its blocks again.
+	cache := pebble.NewCache(cfg.CacheBytes + 2*cfg.MemTableBytes)
 	defer cache.Unref() // the DB holds its own reference
 	engineLog := &logger{log: log, fatal: cfg.Fatal}
 	phase := new(atomic.Int32)

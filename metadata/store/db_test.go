@@ -359,3 +359,22 @@ func TestCorruptTable(t *testing.T) {
 	}
 	require.NoError(t, db.Close())
 }
+
+func TestFullMemTablesLeaveRoomForBlocks(t *testing.T) {
+	db, err := store.Open(store.Config{FS: disktest.NewCrash(1), Dir: "/db", CacheBytes: 1 << 20, MemTableBytes: 2 << 20})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, db.Close()) }()
+	key := func(n int) []byte { return fmt.Appendf(nil, "%05d", n) }
+	for n := range 16_000 {
+		b := db.NewBatch()
+		b.Set(key(n), make([]byte, 1000))
+		require.NoError(t, b.Commit(store.Sync))
+		require.NoError(t, b.Close())
+	}
+	require.NoError(t, db.Flush())
+	for n := range 1000 {
+		_, _, err := db.Get(key(n))
+		require.NoError(t, err)
+	}
+	require.Greater(t, db.Stats().CacheBytes, int64(256<<10))
+}
