@@ -62,7 +62,11 @@ func (g *registry) set(tp cluster.TopicPartition, r *replica) {
 	g.writing.Lock()
 	defer g.writing.Unlock()
 	first, slot := placeOf(tp)
-	v, _ := g.shelves.LoadOrStore(first, new(shelf))
+	v, ok := g.shelves.Load(first)
+	if !ok {
+		v = new(shelf)
+		g.shelves.Store(first, v)
+	}
 	s := v.(*shelf)
 	if s[slot].Store(r); s.empty() {
 		g.shelves.Delete(first)

@@ -52,6 +52,12 @@ const (
 	isrPauseMax  = time.Second
 )
 
+// isrPause returns the least pause after a check of that many replicas. It delays the
+// removal of a lagging follower by at most a tenth of lagMax.
+func isrPause(checked int, lagMax time.Duration) time.Duration {
+	return min(time.Duration(checked)*isrCheckEach, lagMax/10, isrPauseMax)
+}
+
 // awaitReplicated spares a lone broker the work of replication. It returns false if
 // the manager closes first.
 func (m *Manager) awaitReplicated() bool {
@@ -79,12 +85,12 @@ func (m *Manager) runISRChecks() {
 			return
 		case <-tick.C:
 		}
-		now, pause := time.Now(), time.Duration(0)
+		now, checked := time.Now(), 0
 		m.hosted.visit(m.ctx, queue, now, func(r *replica) time.Time {
-			pause += isrCheckEach
+			checked++
 			return r.p.CheckISR(now, lagMax)
 		})
-		if pause = min(pause, lagMax/10, isrPauseMax); pause > every {
+		if pause := isrPause(checked, lagMax); pause > every {
 			select {
 			case <-m.ctx.Done():
 			case <-time.After(pause):

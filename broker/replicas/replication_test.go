@@ -251,3 +251,10 @@ func TestAwaitLeadershipWakesOnceTheReplicaLeads(t *testing.T) {
 		require.Zero(t, time.Since(began))
 	})
 }
+
+func TestPauseAfterAnISRCheckIsShortBesideTheAllowedLag(t *testing.T) {
+	require.Less(t, isrPause(200, 30*time.Second), isrCheckMin, "a small cluster keeps its pace")
+	require.Greater(t, isrPause(5000, 30*time.Second), isrCheckMax)
+	require.Equal(t, time.Second, isrPause(1_000_000, 30*time.Second))
+	require.Equal(t, 200*time.Millisecond, isrPause(1_000_000, 2*time.Second))
+}
