@@ -106,3 +106,26 @@ func TestFirstSkipsNever(t *testing.T) {
 	require.Equal(t, epoch, First(Never, epoch.Add(1), epoch, Never))
 	require.Zero(t, First(Never))
 }
+
+func TestVisitKeepsATopicTogetherAndStartsAnywhere(t *testing.T) {
+	const topics, each = 5, 20
+	var b Board
+	q, starts := b.Queue(), map[cluster.TopicPartition]bool{}
+	for range 20 {
+		for n := range topics * each {
+			q.Add(cluster.TopicPartition{Topic: cluster.TopicID{byte(n % topics)}, Partition: int32(n / topics)})
+		}
+		var places []int
+		q.Visit(epoch, func(tp cluster.TopicPartition) time.Time {
+			if places = append(places, int(tp.Topic[0])*each+int(tp.Partition)); len(places) == 1 {
+				starts[tp] = true
+			}
+			return Never
+		})
+		require.Len(t, places, topics*each)
+		for i, place := range places {
+			require.Equal(t, (places[0]+i)%len(places), place)
+		}
+	}
+	require.Greater(t, len(starts), 1, "a visit that is cut short would starve the last partitions")
+}

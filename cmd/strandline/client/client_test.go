@@ -3,6 +3,7 @@ package client
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -32,4 +33,10 @@ func TestATimeInSecondsGetsAWarning(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Contains(t, stderr.String(), "give @1900000000000")
+}
+
+func TestPollsSlowDownWithThePartitionsUpToALimit(t *testing.T) {
+	require.Equal(t, RetryPause, PollPause(100, RetryPause))
+	require.Equal(t, time.Second, PollPause(10_000, RetryPause))
+	require.Equal(t, 5*time.Second, PollPause(1_000_000, RetryPause))
 }
