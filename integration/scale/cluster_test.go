@@ -76,9 +76,7 @@ func TestLifeOfALargeCluster(t *testing.T) {
 	l.fill()
 	// Otherwise new leaders upload the records a minute after their election, in the midst
 	// of a later step.
-	if setting(t, "SCALE_FLUSH", 1) == 1 {
-		l.event("`tier flush`: an upload of every partition", func() { command("tier flush") })
-	}
+	l.event("`tier flush`: an upload of every partition", func() { command("tier flush") })
 	l.restart()
 	for _, s := range c.Nodes {
 		require.NoError(t, s.AwaitReady(patience))
@@ -111,7 +109,7 @@ func TestLifeOfALargeKafkaCluster(t *testing.T) {
 		addrs, nodes = append(addrs, k.Addr), append(nodes, member{k, running, k.Stop})
 	}
 	l := newLife(t, "Apache Kafka "+kit.KafkaVersion, addrs)
-	l.nodes = nodes
+	l.nodes, l.neverQuiet = nodes, true
 	l.fill()
 	l.restart()
 }
@@ -129,6 +127,8 @@ type life struct {
 	name  string
 	nodes []member
 	rows  *table
+	// neverQuiet says that idle brokers use too much CPU for settle to wait for.
+	neverQuiet bool
 }
 
 func newLife(t *testing.T, name string, addrs []string) *life {
@@ -224,15 +224,13 @@ func (l *life) event(name string, work func()) {
 
 // settle waits for the next round of every task of the tier, which is longer than files stay
 // open. It then waits until the brokers have used less than a third of a core together for
-// five seconds, which Apache Kafka's may never do.
+// five seconds.
 func (l *life) settle() {
 	<-time.After(30 * time.Second)
-	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); {
-		if c := l.measure(func() { <-time.After(5 * time.Second) }); c.cpu < c.wall/3 {
-			return
-		}
-	}
-	l.t.Log("the brokers have not become quiet")
+	kit.Eventually(l.t, patience, "the brokers are quiet", func() bool {
+		c := l.measure(func() { <-time.After(5 * time.Second) })
+		return c.cpu < c.wall/3 || l.neverQuiet
+	})
 }
 
 // rest enters the mean CPU load of the settled brokers, and the most memory and descriptors of any.
