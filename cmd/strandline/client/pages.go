@@ -18,7 +18,7 @@ import (
 	"strandline/metadata/config"
 )
 
-// hedgeDelay is how long one broker has for a page before the next is asked too.
+// hedgeDelay is how long one broker may be silent before the next is asked too.
 const hedgeDelay = 300 * time.Millisecond
 
 var ErrNoPage = errors.New("the broker does not offer this page on its Kafka listener")
@@ -67,27 +67,39 @@ func (c *Flags) getPage(ctx context.Context, path string, into any, ask func(*Co
 // from a broker that is cut off from the controller counts only if no better one
 // follows.
 func (conn *Connection) FirstPage(ctx context.Context, path string) (*report.Page, error) {
+	var seeds []kmsg.Requestor
+	for _, seed := range conn.SeedBrokers() {
+		seeds = append(seeds, seed)
+	}
+	return firstPage(ctx, seeds, path)
+}
+
+func firstPage(ctx context.Context, seeds []kmsg.Requestor, path string) (*report.Page, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
 		page *report.Page
 		err  error
 	}
-	seeds := conn.SeedBrokers()
 	results := make(chan result, len(seeds))
 	var stale *report.Page
 	var failed error
 	for asked, answered := 0, 0; answered < len(seeds); {
+		var slow <-chan struct{}
 		if asked < len(seeds) {
-			go func(broker kmsg.Requestor) {
-				page, err := askPage(ctx, broker, path)
+			broker, hedge := seeds[asked], make(chan struct{}, 1)
+			if asked++; asked == len(seeds) {
+				hedge = nil
+			}
+			slow = hedge
+			go func() {
+				page, err := askPageOrHedge(ctx, broker, path, hedge)
 				results <- result{page, err}
-			}(seeds[asked])
-			asked++
+			}()
 		}
 		select {
 		case r := <-results:
-			// During an upgrade only some brokers offer the traffic, and measuring outlasts hedgeDelay.
+			// During an upgrade only some brokers offer the traffic.
 			lacks := errors.Is(r.err, ErrNoPage)
 			if lacks && path != report.TrafficPath || r.err == nil && !r.page.Stale {
 				return r.page, r.err
@@ -96,7 +108,7 @@ func (conn *Connection) FirstPage(ctx context.Context, path string) (*report.Pag
 				failed = r.err
 			}
 			answered, stale, failed = answered+1, cmp.Or(stale, r.page), cmp.Or(failed, r.err)
-		case <-time.After(hedgeDelay):
+		case <-slow:
 		case <-ctx.Done():
 			answered, failed = len(seeds), ctx.Err()
 		}
@@ -105,6 +117,24 @@ func (conn *Connection) FirstPage(ctx context.Context, path string) (*report.Pag
 		return stale, nil
 	}
 	return nil, failed
+}
+
+// askPageOrHedge signals hedge, unless it is nil, when the next broker should be asked too.
+// A broker that answers an empty request gets a third of the remaining time. Every broker works
+// for each page, so further requests would only slow a large one down.
+func askPageOrHedge(ctx context.Context, broker kmsg.Requestor, path string, hedge chan<- struct{}) (*report.Page, error) {
+	if hedge == nil {
+		return askPage(ctx, broker, path)
+	}
+	timer := time.AfterFunc(hedgeDelay, func() { hedge <- struct{}{} })
+	defer timer.Stop()
+	if _, err := kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, broker); err != nil && (ConnectionLost(err) || ctx.Err() != nil) {
+		return nil, err
+	}
+	if deadline, ok := ctx.Deadline(); ok && timer.Stop() {
+		timer.Reset(max(hedgeDelay, time.Until(deadline)/3))
+	}
+	return askPage(ctx, broker, path)
 }
 
 // PageOf reads a page that one broker must answer.
