@@ -58,9 +58,22 @@ func (d *Delta) Empty() bool {
 }
 
 // Diff compares two images, of which to is the later one or any other. It costs
-// a pointer comparison for each topic, unless no topic has changed.
+// two lookups for each topic, unless no topic has changed.
 func Diff(from, to *Image) *Delta {
-	d := &Delta{From: from, To: to, Topics: diffTopics(from, to), Brokers: diffBrokers(from.brokers, to.brokers)}
+	ids := map[cluster.TopicID]bool{}
+	if from.byID != to.byID {
+		for _, img := range []*Image{from, to} {
+			for t := range img.Topics() {
+				ids[t.ID] = true
+			}
+		}
+	}
+	return DiffOfTopics(from, to, ids)
+}
+
+// DiffOfTopics is Diff for a caller that knows that no topic outside ids has changed.
+func DiffOfTopics(from, to *Image, ids map[cluster.TopicID]bool) *Delta {
+	d := &Delta{From: from, To: to, Topics: diffTopics(from, to, ids), Brokers: diffBrokers(from.brokers, to.brokers)}
 	for id, m := range to.configs {
 		if !maps.Equal(m, from.configs[id]) {
 			d.Configs = append(d.Configs, id)
@@ -90,18 +103,13 @@ func Diff(from, to *Image) *Delta {
 	return d
 }
 
-func diffTopics(from, to *Image) (changes []TopicChange) {
-	if from.byID == to.byID {
-		return nil
-	}
-	for t := range to.Topics() {
-		if old, _ := from.TopicByID(t.ID); old != t {
-			changes = append(changes, diffTopic(old, t))
-		}
-	}
-	for t := range from.Topics() {
-		if _, ok := to.TopicByID(t.ID); !ok {
-			changes = append(changes, TopicChange{Old: t})
+func diffTopics(from, to *Image, ids map[cluster.TopicID]bool) (changes []TopicChange) {
+	for id := range ids {
+		old, _ := from.TopicByID(id)
+		if now, ok := to.TopicByID(id); ok && now != old {
+			changes = append(changes, diffTopic(old, now))
+		} else if !ok && old != nil {
+			changes = append(changes, TopicChange{Old: old})
 		}
 	}
 	sortTopics(changes)

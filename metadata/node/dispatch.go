@@ -20,7 +20,8 @@ type dispatcher struct {
 
 	mu         sync.Mutex
 	image      *image.Image
-	delta      *image.Delta // leads to image from the one before, nil: unknown
+	delta      *image.Delta             // leads to image from the one before
+	topics     map[cluster.TopicID]bool // changed since the last delivery
 	partitions map[cluster.TopicPartition]bool
 	images     []*imageSubscriber
 	catalogs   []*catalogSubscriber
@@ -61,7 +62,7 @@ func (s *subscription) cancel() {
 func startDispatcher(img *image.Image) *dispatcher {
 	d := &dispatcher{
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-		image: img, partitions: map[cluster.TopicPartition]bool{},
+		image: img, topics: map[cluster.TopicID]bool{}, partitions: map[cluster.TopicPartition]bool{},
 	}
 	go d.run()
 	return d
@@ -71,6 +72,9 @@ func startDispatcher(img *image.Image) *dispatcher {
 func (d *dispatcher) changed(c state.Change) {
 	d.mu.Lock()
 	d.image, d.delta = c.Image, c.Delta
+	for _, t := range c.Delta.Topics {
+		d.topics[t.Topic().ID] = true
+	}
 	for _, tp := range c.Partitions {
 		d.partitions[tp] = true
 	}
@@ -101,8 +105,8 @@ func (d *dispatcher) deliver() {
 	d.mu.Lock()
 	img, delta := d.image, d.delta
 	images, catalogs := slices.Clone(d.images), slices.Clone(d.catalogs)
-	partitions := d.partitions
-	d.partitions = map[cluster.TopicPartition]bool{}
+	topics, partitions := d.topics, d.partitions
+	d.topics, d.partitions = map[cluster.TopicID]bool{}, map[cluster.TopicPartition]bool{}
 	d.mu.Unlock()
 
 	diffs := map[*image.Image]*image.Delta{} // by From
@@ -118,8 +122,10 @@ func (d *dispatcher) deliver() {
 			continue
 		}
 		c := diffs[s.last]
-		if c == nil {
+		if c == nil && first {
 			c = image.Diff(s.last, img)
+		} else if c == nil {
+			c = image.DiffOfTopics(s.last, img, topics)
 			diffs[s.last] = c
 		}
 		if c.Empty() && !first {

@@ -160,6 +160,34 @@ func TestSubscribe(t *testing.T) {
 	require.NoError(t, n.Close())
 }
 
+func TestBusySubscriberGetsTheChangesOfAllTopicsInOneDelta(t *testing.T) {
+	noLeak(t)
+	n := mustStart(t, disktest.NewCrash(1))
+	register(t, n)
+	for _, name := range []string{"again", "gone", "kept"} {
+		create(t, n, name)
+	}
+	deltas, resume := make(chan *image.Delta, 2), make(chan struct{})
+	cancel := n.Subscribe(func(_ *image.Image, d *image.Delta) {
+		deltas <- d
+		<-resume
+	})
+	<-deltas
+	create(t, n, "brief")
+	submit[request.Outcomes](t, n, request.DeleteTopics{Topics: []request.TopicRef{{Name: "again"}, {Name: "brief"}, {Name: "gone"}}})
+	create(t, n, "again")
+	create(t, n, "new")
+	close(resume)
+	d := <-deltas
+	cancel()
+	var changes []string
+	for _, c := range d.Topics {
+		changes = append(changes, fmt.Sprint(c.Topic().Name, " ", c.New != nil))
+	}
+	require.ElementsMatch(t, []string{"again false", "again true", "gone false", "new true"}, changes)
+	require.NoError(t, n.Close())
+}
+
 // A restart replays what came after the last snapshot's flush, and no more.
 func TestRestartReplaysTheRest(t *testing.T) {
 	noLeak(t)
