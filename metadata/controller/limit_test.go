@@ -103,7 +103,7 @@ func TestLimitHoldsRightAfterAFailover(t *testing.T) {
 	f := limited(t, 4, 10, 10)
 	f.fence(1)
 	f.newController()
-	f.lacksRoom(creation("t", 5, 3), "broker 1 holds 0 and its limit is 4")
+	f.lacksRoom(creation("t", 5, 3), "adds 15 replica(s). The replicas do not fit: broker 1 holds 0 and its limit is 4")
 	f.lacksRoom(creation("t", 21, 1), "broker 3 holds 0 and its limit is 10")
 }
 

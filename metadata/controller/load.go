@@ -50,13 +50,13 @@ func (l *load) take(topic string, brokers []cluster.BrokerID) error {
 		return nil
 	}
 	if short := l.room().Take(topic, brokers); short != nil {
-		return l.noRoom(short)
+		return l.noRoom(len(brokers), short)
 	}
 	return nil
 }
 
-func (l *load) noRoom(short []cluster.BrokerID) error {
-	return request.Refuse(request.ErrPolicyViolation, "%s", l.room().Explain(short))
+func (l *load) noRoom(wanted int, short []cluster.BrokerID) error {
+	return request.Refuse(request.ErrPolicyViolation, "The request adds %d replica(s). %s", wanted, l.room().Explain(short))
 }
 
 // planner counts the image's partitions at its first call.

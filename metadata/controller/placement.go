@@ -109,7 +109,7 @@ func (c *Controller) placed(topic string, partitions, replication int, load *loa
 	}
 	lists := load.planner().Place(topic, partitions, replication)
 	if lists == nil {
-		return nil, load.noRoom(load.planner().Lacking(topic, partitions))
+		return nil, load.noRoom(partitions*replication, load.planner().Lacking(topic, partitions))
 	}
 	parts := make([]command.NewPartition, partitions)
 	for n, replicas := range lists {
