@@ -40,6 +40,7 @@ func TestReplicaLimitHoldsAcrossAFailover(t *testing.T) {
 	var status report.Cluster
 	require.NoError(t, json.Unmarshal([]byte(accepted(t, c.Node(3), "cluster status -o json")), &status))
 	require.Equal(t, []int{4, 4}, []int{status.Nodes[0].ReplicasCounted, status.Nodes[0].ReplicaLimit})
+	require.InDelta(t, 4, c.Node(1).Metric("strandline_replica_limit"), 0)
 
 	controller := c.Controller()
 	c.Node(controller).Kill()

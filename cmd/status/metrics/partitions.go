@@ -15,6 +15,7 @@ import (
 
 var (
 	replicaCount  = desc("strandline_replicas", "Open replicas on this broker, by role: leader or follower.", "role")
+	replicaLimit  = desc("strandline_replica_limit", "Replicas that this broker takes. Those of internal topics do not count against it.")
 	highWatermark = desc("strandline_partition_high_watermark",
 		"End of the committed records of a partition led by this broker. At most metrics.partition.series.max series, the highest first.", "topic", "partition")
 	topicPartitions = desc("strandline_cluster_topic_partitions",
@@ -27,9 +28,10 @@ var (
 // partitions reports figures in which a partition counts once, however many
 // replicas it has.
 func partitions(r *status.Reporter) prometheus.Collector {
-	return collector{[]*prometheus.Desc{replicaCount, highWatermark, topicPartitions, topicRemote}, func(out samples) {
+	return collector{[]*prometheus.Desc{replicaCount, replicaLimit, highWatermark, topicPartitions, topicRemote}, func(out samples) {
 		if r.Serving() {
 			img, limit := r.Meta.Image(), int(r.Broker.PartitionSeriesMax)
+			out.gauge(replicaLimit, float64(r.ReplicaLimit))
 			collectLeaders(out, r, img, limit)
 			collectTopics(out, r, img, limit)
 		}
