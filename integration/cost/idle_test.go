@@ -26,8 +26,10 @@ var (
 
 const (
 	idlePartitionsPerTopic = 100
-	// idleSettles lets the first passes of retention and of the tier end.
+	// idleSettles is longer than the pause between two passes of retention or of the tier.
 	idleSettles = 35 * time.Second
+	// idleRequestsMax is four times what the claims of three brokers need in that time.
+	idleRequestsMax = 100
 	busyRounds  = 4
 )
 
@@ -119,7 +121,6 @@ func rest(b *testing.B, all []*contender, store bool, window time.Duration) {
 	for _, c := range all {
 		c.populate(b, store)
 	}
-	<-time.After(idleSettles)
 	each := func(figure func(*kit.Server) float64) (sums []float64) {
 		for i, c := range all {
 			sums = append(sums, 0)
@@ -131,6 +132,16 @@ func rest(b *testing.B, all []*contender, store bool, window time.Duration) {
 	}
 	requests := func(n *kit.Server) float64 { return n.Metric("strandline_remote_requests_total") }
 	cpu := func(n *kit.Server) float64 { return kit.ProcessOf(b, n.Pid()).CPU.Seconds() }
+	// Segments are sealed, uploaded and backed up in separate passes.
+	for round, quiet := 0, false; !quiet; round++ {
+		require.Less(b, round, 8, "the brokers keep sending requests to the store")
+		before := each(requests)
+		<-time.After(idleSettles)
+		quiet = round > 0 || !store
+		for i, after := range each(requests) {
+			quiet = quiet && after-before[i] <= idleRequestsMax
+		}
+	}
 	// A scrape reads every partition, so the scrapes lie outside the time of the CPU figures.
 	scraped, requestsBefore := time.Now(), each(requests)
 	began, cpuBefore := time.Now(), each(cpu)
