@@ -30,7 +30,7 @@ const (
 	idleSettles = 35 * time.Second
 	// idleRequestsMax is four times what the claims of three brokers need in that time.
 	idleRequestsMax = 100
-	busyRounds  = 4
+	busyRounds      = 4
 )
 
 // contender is a cluster of one build.
