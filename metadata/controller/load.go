@@ -56,7 +56,7 @@ func (l *load) take(topic string, brokers []cluster.BrokerID) error {
 }
 
 func (l *load) noRoom(wanted int, short []cluster.BrokerID) error {
-	return request.Refuse(request.ErrPolicyViolation, "The request adds %d replica(s). %s", wanted, l.room().Explain(short))
+	return request.Refuse(request.ErrPolicyViolation, "The change adds %d replica(s). %s", wanted, l.room().Explain(short))
 }
 
 // planner counts the image's partitions at its first call.
