@@ -58,7 +58,7 @@ type Groups struct {
 	offsets group.OffsetConfig
 	classic classic.Config
 	runtime Runtime
-	topics  atomic.Pointer[topics]
+	topics  *latestTopics
 	counts  counts
 	cancel  func()
 
@@ -87,7 +87,7 @@ func New(cfg Config) *Groups {
 		MinSessionTimeout:     cfg.Groups.MinSessionTimeout, MaxSessionTimeout: cfg.Groups.MaxSessionTimeout,
 		MaxSize: int(cfg.Groups.MaxSize), Offsets: g.offsets,
 	}
-	g.topics.Store(newTopics(cfg.Watch.Image()))
+	g.topics = &latestTopics{watch: cfg.Watch, last: newTopics(cfg.Watch.Image())}
 	return g
 }
 
@@ -115,7 +115,7 @@ func (g *Groups) Close() error {
 
 // env returns the settings and topic metadata for a KIP-848 group.
 func (g *Groups) env(groupID string) consumer.Env {
-	topics := g.topics.Load()
+	topics := g.topics.get()
 	return consumer.Env{Config: g.consumerConfig(topics.img, groupID), Topics: topics}
 }
 
@@ -143,7 +143,7 @@ func (g *Groups) partition(groupID string) (int32, error) {
 
 // changed learns of a new image.
 func (g *Groups) changed(img *image.Image, d *image.Delta) {
-	g.topics.Store(g.topics.Load().next(img, d))
+	g.topics.follow(img, d)
 	var names []string
 	for _, c := range d.Topics {
 		if c.New == nil {

@@ -82,7 +82,7 @@ func (g *Groups) shareConfig(img *image.Image, groupID string) config.ShareGroup
 }
 
 func (g *Groups) shareEnv(groupID string) share.Env {
-	topics := g.topics.Load()
+	topics := g.topics.get()
 	c := g.shareConfig(topics.img, groupID)
 	return share.Env{Topics: topics, Config: share.Config{
 		MaxSize:        int(g.cfg.Groups.Share.MaxSize),
@@ -175,7 +175,7 @@ func (s *shard) shareHeartbeat(now time.Time, tx *coordinator.Tx, id string, req
 	}
 	if fx.Replies[0].Err == nil {
 		// The image is no older than that of env, so it has every assigned partition.
-		more, fx.Replies[0].Err = s.createQueues(now, s.g.topics.Load().img, c, c.Subscription(req.MemberID), &fx)
+		more, fx.Replies[0].Err = s.createQueues(now, s.g.topics.get().img, c, c.Subscription(req.MemberID), &fx)
 	}
 	s.apply(tx, e, fx)
 	return more
@@ -197,7 +197,7 @@ func (g *Groups) DescribeShare(ctx context.Context, groupID string) (share.Descr
 	_, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {
 		e, c, err := s.findShare(now, groupID, false)
 		if err == nil {
-			d = c.Describe(g.topics.Load())
+			d = c.Describe(g.topics.get())
 		}
 		s.keepOrEvict(e)
 		s.reply(tx, group.Reply{Token: token, Err: err})

@@ -85,7 +85,7 @@ func (s *streamsGroup) Expire(now time.Time) (group.Effects, bool) {
 
 // streamsEnv returns the settings and topic metadata for a Streams group.
 func (g *Groups) streamsEnv(id string) streams.Env {
-	topics, broker := g.topics.Load(), g.cfg.Groups.Streams
+	topics, broker := g.topics.get(), g.cfg.Groups.Streams
 	img := topics.img
 	own := broker.Effective(img.GroupConfig(id), config.Layers{Broker: img.BrokerConfig(g.cfg.Node), Cluster: img.BrokerConfig(cluster.NoBroker)})
 	return streams.Env{Topics: topics, Config: streams.Config{
@@ -172,7 +172,7 @@ func (g *Groups) DescribeStreams(ctx context.Context, groupID string) (streams.D
 		case !ok:
 			err = notOfKind(groupID, group.Streams)
 		default:
-			d = live.Describe(g.topics.Load())
+			d = live.Describe(g.topics.get())
 		}
 		s.keepOrEvict(e)
 		s.reply(tx, group.Reply{Token: token, Err: err})

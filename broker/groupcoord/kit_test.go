@@ -36,6 +36,7 @@ const self = cluster.BrokerID(1)
 type world struct {
 	mu       sync.Mutex
 	img      *image.Image
+	latest   atomic.Pointer[image.Image] // img, readable while subscribers run
 	sequence uint64
 	subs     []func(*image.Image, *image.Delta)
 }
@@ -57,6 +58,7 @@ func (w *world) apply(records ...command.Record) {
 	}
 	w.sequence++
 	w.img = img
+	w.latest.Store(img)
 	for _, fn := range w.subs {
 		fn(img, d)
 	}
@@ -77,10 +79,25 @@ func alone(n int32) []command.NewPartition {
 	return out
 }
 
-func (w *world) Image() *image.Image {
+func (w *world) Image() *image.Image { return w.latest.Load() }
+
+// lag holds back the calls of subscribers, and returns a function that makes them.
+func (w *world) lag() (deliver func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.img
+	var held []*image.Delta
+	subs := w.subs
+	w.subs = []func(*image.Image, *image.Delta){func(_ *image.Image, d *image.Delta) { held = append(held, d) }}
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.subs = subs
+		for _, d := range held {
+			for _, fn := range subs {
+				fn(d.To, d)
+			}
+		}
+	}
 }
 
 func (w *world) Subscribe(fn func(*image.Image, *image.Delta)) func() {

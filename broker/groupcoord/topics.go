@@ -3,11 +3,44 @@ package groupcoord
 import (
 	"iter"
 	"slices"
+	"sync"
 
 	"strandline/broker/group/consumer"
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
+
+// latestTopics keeps the topics of the newest image. Subscribers hear of an
+// image after Watch.Image returns it, and so after the client that made the
+// change has its answer. That client's next heartbeat must see the change.
+type latestTopics struct {
+	watch Watch
+	mu    sync.Mutex
+	last  *topics
+}
+
+// get returns the topics of the image that Watch.Image returns now.
+func (l *latestTopics) get() *topics {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if img := l.watch.Image(); img != l.last.img {
+		l.last = l.last.next(img, image.Diff(l.last.img, img))
+	}
+	return l.last
+}
+
+// follow takes a subscription's delta, which saves get a comparison of all topics.
+func (l *latestTopics) follow(img *image.Image, d *image.Delta) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if img.Index() <= l.last.img.Index() {
+		return
+	}
+	if d.From != l.last.img {
+		d = image.Diff(l.last.img, img)
+	}
+	l.last = l.last.next(img, d)
+}
 
 // topics is the image as KIP-848 groups see it.
 type topics struct {
