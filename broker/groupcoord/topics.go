@@ -10,9 +10,9 @@ import (
 	"strandline/metadata/image"
 )
 
-// latestTopics keeps the topics of the newest image. Subscribers hear of an
-// image after Watch.Image returns it, and so after the client that made the
-// change has its answer. That client's next heartbeat must see the change.
+// latestTopics keeps the topics of the newest image. Subscribers are called
+// after Watch.Image returns that image, so a client can have the response to
+// its change before they run. Its next heartbeat must see the change.
 type latestTopics struct {
 	watch Watch
 	mu    sync.Mutex

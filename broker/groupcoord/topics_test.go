@@ -9,7 +9,7 @@ import (
 	"strandline/metadata/command"
 )
 
-func TestAHeartbeatSeesSettingsBeforeSubscribersHearOfThem(t *testing.T) {
+func TestAHeartbeatSeesSettingsBeforeSubscribersAreCalled(t *testing.T) {
 	bubble(t, func(t *testing.T, k *kit) {
 		k.w.topic("orders", 1)
 		defer k.w.lag()()
