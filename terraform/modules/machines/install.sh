@@ -49,6 +49,7 @@ fetch_security() {
   local name
   for name in "${security_files[@]}"; do
     if [[ -n $security_url ]]; then
+      command -v aws >/dev/null || fail "install aws, which downloads the files of security.url"
       retry 600 10 aws s3 cp --only-show-errors --region "$region" "$security_url/$name" "$work/$name" ||
         fail "cannot download $security_url/$name: upload this node's folder of strandline security init"
     else
