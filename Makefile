@@ -172,7 +172,7 @@ test-long-seeds: ## the seeded unit tests with all their seeds under the race de
 	$(LONG) -timeout 60m -run 'TestEveryCallMayFail|TestDiskErrors' ./tiering/sweep ./integration/crashes
 
 test-long-terraform: tools ## the AWS examples with the real provider against moto, from apply to destroy; needs root
-	./integration/deploy/tools.sh terraform aws-provider moto
+	./integration/deploy/tools.sh terraform aws-cli aws-provider moto
 	$(LONG) -timeout 60m -parallel=3 -tags deploy,moto -run TestAWS ./integration/deploy
 
 test-long-scale: ## 5,000 partitions on one broker and on three, 100,000 groups and 100,000 remote segments, beside Apache Kafka; half an hour

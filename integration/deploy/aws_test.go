@@ -102,7 +102,7 @@ func (r motoRoot) bootInstances(bucket string) {
 	var m *machine
 	for id, broker := range r.brokers() {
 		m = rack.machine(id, user)
-		m.sh(`rm -r /etc/strandline; ln -sf "$1" /usr/bin/aws`, deployTool(t, "aws"))
+		m.sh(`rm -r /etc/strandline; ln -sf "$1" /usr/bin/aws`, machineAWS(t))
 		m.env = append(m.env, "AWS_ENDPOINT_URL="+job.endpoint, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+policySecret)
 		script := r.userData(broker)
 		t.Logf("user data of broker %s: %d bytes", id, len(script))

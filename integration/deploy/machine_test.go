@@ -37,9 +37,20 @@ for d in /usr /etc /bin /sbin /lib /lib64 "$2"; do
 done
 cp -a /dev/null /dev/zero /dev/urandom dev
 mount -t proc -o ro none proc
-rm -rf etc/strandline etc/systemd/system/* etc/fstab etc/hosts etc/resolv.conf usr/bin/strandline
+rm -rf etc/strandline etc/systemd/system/* etc/fstab etc/hosts etc/resolv.conf usr/bin/strandline usr/bin/aws
 echo ready
 exec sleep infinity`
+
+// machineAWS returns the AWS CLI of tools.sh, or skips. One from the PATH may need files
+// that a private root lacks.
+func machineAWS(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(toolsDir(t), "aws-cli", "bin", "aws")
+	if _, err := os.Stat(path); err != nil {
+		kit.MissingFrom(t, "aws", "tools-deploy")
+	}
+	return path
+}
 
 // machine is a private root in which an install script runs unchanged. systemd does
 // not run there: systemctl only edits files, and start does what the unit says.

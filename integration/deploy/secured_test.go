@@ -19,7 +19,7 @@ import (
 func TestUserDataSecured(t *testing.T) {
 	t.Parallel()
 	machineTools(t)
-	aws := deployTool(t, "aws")
+	aws := machineAWS(t)
 	if !kit.Isolated(t) {
 		return
 	}
@@ -52,6 +52,9 @@ func TestUserDataSecured(t *testing.T) {
 	out, err := tfCapture(first.command(scripts["1"], "bash"))
 	require.Error(t, err)
 	require.Contains(t, out, "copy this node's folder")
+	out, err = tfCapture(first.command(downloading, "timeout", "120", "bash"))
+	require.Error(t, err)
+	require.Contains(t, out, "install aws")
 	first.sh(`ln -sf "$1" /usr/bin/aws`, aws)
 	first.run(downloading, "env", "AWS_ENDPOINT_URL="+endpoint, "AWS_ACCESS_KEY_ID="+user, "AWS_SECRET_ACCESS_KEY="+policySecret, "bash")
 	first.start()

@@ -35,11 +35,12 @@ conda() {
 
 # Terraform
 once terraform "opentofu=1.11.5 tflint=0.62.1 shellcheck=0.11.0 minio-client=2025.08.13.08.35.41" conda
-# These are large, so only make test-long-terraform asks for them.
 venv() { /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check --no-compile "$@"; }
+once aws-cli awscli==1.46.2 venv
+# These are large, so only make test-long-terraform asks for them.
 if [ $# -gt 0 ]; then
   once aws-provider terraform-provider-aws=6.46.0 conda
-  once moto "moto[server]==5.2.5 awscli==1.46.2" venv
+  once moto "moto[server]==5.2.5" venv
 fi
 
 # Packages, container and Kubernetes
