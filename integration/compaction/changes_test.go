@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"syscall"
 	"testing"
@@ -164,11 +162,7 @@ func TestChangesWhileCompacting(t *testing.T) {
 	if kit.Long() {
 		steps, rounds = 150, 3
 	}
-	seed := uint64(time.Now().UnixNano())
-	if s, err := strconv.ParseUint(os.Getenv("STRANDLINE_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("seed %d (STRANDLINE_SEED)", seed)
+	seed := kit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 4))
 	dir := t.TempDir()
 	dirs := []string{filepath.Join(dir, "a"), filepath.Join(dir, "b")}

@@ -165,7 +165,7 @@ func TestDamagedFilesAreMadeAgain(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers")
 	}
-	r := rand.New(rand.NewPCG(seedOf(t), 8))
+	r := rand.New(rand.NewPCG(kit.Seed(t), 8))
 	k := &kept{t: t, r: r, addr: kit.FreeAddr(t), values: map[string]string{}, offsets: map[offsetKey]int64{}}
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + k.addr, "remote.log.storage.system.enable": "false",

@@ -78,7 +78,7 @@ func TestDiskErrors(t *testing.T) {
 	if kit.Long() {
 		rounds = 120
 	}
-	r := rand.New(rand.NewPCG(seedOf(t), 7))
+	r := rand.New(rand.NewPCG(kit.Seed(t), 7))
 	codes, fatal, injected := map[string]int{}, 0, 0
 	for round := range rounds {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {

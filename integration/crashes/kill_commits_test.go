@@ -230,7 +230,7 @@ func TestCommitsSurviveKills(t *testing.T) {
 	if kit.Long() {
 		rounds = 50
 	}
-	r := rand.New(rand.NewPCG(seedOf(t), 5))
+	r := rand.New(rand.NewPCG(kit.Seed(t), 5))
 	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + addr, "remote.log.storage.system.enable": "false",

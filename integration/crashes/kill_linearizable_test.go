@@ -245,7 +245,7 @@ func TestOffsetsAreLinearizable(t *testing.T) {
 	if kit.Long() {
 		restarts = 40
 	}
-	r := rand.New(rand.NewPCG(seedOf(t), 13))
+	r := rand.New(rand.NewPCG(kit.Seed(t), 13))
 	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + addr, "offsets.topic.num.partitions": "2", "offsets.topic.segment.bytes": "30000",

@@ -258,7 +258,7 @@ func TestCrowdThroughKillsAndPauses(t *testing.T) {
 	if kit.Long() {
 		steps = 120
 	}
-	r := rand.New(rand.NewPCG(seedOf(t), 6))
+	r := rand.New(rand.NewPCG(kit.Seed(t), 6))
 	addr := kit.FreeAddr(t)
 	s := kit.New(t, t.TempDir(), map[string]string{
 		"listeners": "PLAINTEXT://" + addr, "remote.log.storage.system.enable": "false", "offsets.topic.num.partitions": "3",

@@ -148,7 +148,7 @@ func TestKill(t *testing.T) {
 	if kit.Long() {
 		rounds = 60
 	}
-	seed := seedOf(t)
+	seed := kit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	addr := kit.FreeAddr(t)
 	tier := filepath.Join(t.TempDir(), "tier")

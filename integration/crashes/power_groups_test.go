@@ -276,7 +276,7 @@ func TestCommitsSurvivePowerLoss(t *testing.T) {
 	if kit.Long() {
 		clones = 500
 	}
-	r := rand.New(rand.NewPCG(seedOf(t), 11))
+	r := rand.New(rand.NewPCG(kit.Seed(t), 11))
 	total := map[string]int{}
 	// On a busy machine it takes more runs until every kind of change has happened.
 	for done := 0; done < clones || done < 4*clones && slices.Contains(slices.Collect(maps.Values(total)), 0); {

@@ -65,7 +65,7 @@ func TestPowerLossMidway(t *testing.T) {
 	if kit.Long() {
 		rounds, odds = 8, 8
 	}
-	r := rand.New(rand.NewPCG(seedOf(t), 5))
+	r := rand.New(rand.NewPCG(kit.Seed(t), 5))
 	checked := 0
 	for range rounds {
 		m := newMidwayDisk(disktest.NewCrash(r.Uint64()), rand.New(rand.NewPCG(r.Uint64(), 6)), odds)

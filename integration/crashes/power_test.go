@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"sync"
 	"testing"
@@ -85,17 +84,6 @@ func addrOf(n *serve.Node) string {
 
 func numberedValue(n int64) []byte { return []byte(fmt.Sprintf("%08d %0300d", n, n)) }
 
-// seedOf is the seed of a run, which the environment may repeat.
-func seedOf(t *testing.T) uint64 {
-	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s, err := strconv.ParseUint(os.Getenv("STRANDLINE_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("seed %d (STRANDLINE_SEED)", seed)
-	return seed
-}
-
 // TestPowerLoss clones the disk at random moments of a busy broker, as it would
 // be found after a power loss, starts a broker on each clone, and looks for
 // everything that had been acknowledged when the clone was made.
@@ -104,7 +92,7 @@ func TestPowerLoss(t *testing.T) {
 	if kit.Long() {
 		clones = 500
 	}
-	seed := seedOf(t)
+	seed := kit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 9))
 	for done := 0; done < clones; {
 		n := min(12, clones-done)

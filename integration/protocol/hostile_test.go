@@ -3,9 +3,7 @@ package protocol
 import (
 	"encoding/binary"
 	"math/rand/v2"
-	"os"
 	"reflect"
-	"strconv"
 	"testing"
 	"time"
 
@@ -29,11 +27,7 @@ func TestHostileGroupRequests(t *testing.T) {
 	if kit.Long() {
 		requests = 50_000
 	}
-	seed := uint64(time.Now().UnixNano())
-	if s, err := strconv.ParseUint(os.Getenv("STRANDLINE_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("seed %d (STRANDLINE_SEED)", seed)
+	seed := kit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 2))
 	set := map[string]string{"group.min.session.timeout.ms": "1", "group.max.session.timeout.ms": "2147483647", "offsets.topic.num.partitions": "3"}
 	for k, v := range walked {

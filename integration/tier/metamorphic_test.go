@@ -119,6 +119,9 @@ func play(t *testing.T, m *kit.MinIO, v variant, ops []operation) ([2]seen, erro
 		if err != nil {
 			return all, err
 		}
+		if err := fetchAtBatchEnds(c, "m", p, batches); err != nil {
+			return all, err
+		}
 		all[p].batches = got
 		if v.plant != "" {
 			continue // lookups have nothing to be wrong about
@@ -183,6 +186,18 @@ func fetchAll(t *testing.T, c *kit.Raw, topic string, partition int32, offset in
 	}
 }
 
+// fetchAtBatchEnds checks that a fetch at a batch's last offset begins with that batch.
+// A read that starts one offset late is wrong only there.
+func fetchAtBatchEnds(c *kit.Raw, topic string, partition int32, batches []recordbatch.Batch) error {
+	for _, batch := range batches {
+		resp := c.Call(kit.Fetch(12, topic, partition, int64(batch.LastOffset()), 1)).(*kmsg.FetchResponse)
+		if p := resp.Topics[0].Partitions[0]; !bytes.HasPrefix(p.RecordBatches, batch) {
+			return fmt.Errorf("fetch at %d does not begin with batch %d (code %d, %d bytes)", batch.LastOffset(), batch.BaseOffset(), p.ErrorCode, len(p.RecordBatches))
+		}
+	}
+	return nil
+}
+
 // wholeBatches cuts a trailing part of a batch off and checks the rest.
 func wholeBatches(b []byte, offset int64, batches *[]recordbatch.Batch) (next int64, whole []byte, err error) {
 	next = offset
@@ -215,11 +230,10 @@ func wholeBatches(b []byte, offset int64, batches *[]recordbatch.Batch) (next in
 func TestTierOnEqualsTierOff(t *testing.T) {
 	t.Parallel()
 	m := kit.StartMinIO(t, "strandline")
-	seed, count := uint64(time.Now().UnixNano()), 300
+	seed, count := kit.Seed(t), 300
 	if kit.Long() {
 		count = 3000
 	}
-	t.Logf("seed %d", seed)
 	ops := workload(seed, count)
 	want, err := play(t, m, variant{name: "off", segmentBytes: 1 << 20}, ops)
 	require.NoError(t, err)
