@@ -25,7 +25,6 @@ const (
 var (
 	errTooDeep    = fmt.Errorf("nested more than %d levels deep", MaxDepth)
 	errReferences = fmt.Errorf("the references are too large: the limits are %d schemas and %d MiB", MaxImports, maxTotalBytes>>20)
-	errTooLarge   = fmt.Errorf("the value is too large: the limits are %d MiB and %d fields and elements", MaxValueBytes>>20, MaxValueItems)
 )
 
 // ErrNoReference is Parse's error for an import or a $ref that [Source.Imports] lacks.
@@ -215,11 +214,11 @@ func (s *Schema) Serialized() string {
 func (s *Schema) Decode(payload []byte) (_ []byte, err error) {
 	defer contain(&err)
 	if len(payload) > MaxValueBytes {
-		return nil, errTooLarge
+		return nil, ErrTooLarge
 	}
 	text, err := s.language.decode(payload)
 	if len(text) > MaxValueBytes {
-		return nil, errTooLarge
+		return nil, ErrTooLarge
 	}
 	return text, err
 }
@@ -242,7 +241,7 @@ func (s *Schema) Body(payload []byte) (_ protoreflect.MessageDescriptor, body []
 func (s *Schema) Encode(text []byte, message string) (_ []byte, err error) {
 	defer contain(&err)
 	if len(text) > MaxValueBytes {
-		return nil, errTooLarge
+		return nil, ErrTooLarge
 	}
 	return s.language.encode(text, message)
 }
@@ -286,7 +285,7 @@ func (b *budget) spend(depth, bytes int) error {
 	case depth > MaxDepth:
 		return errTooDeep
 	case b.items > MaxValueItems || b.bytes > MaxValueBytes:
-		return errTooLarge
+		return ErrTooLarge
 	}
 	return nil
 }

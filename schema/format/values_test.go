@@ -192,13 +192,13 @@ func TestValuesAreBounded(t *testing.T) {
 		payload []byte
 		want    error
 	}{
-		"nulls":         {parse(t, Avro, `{"type":"array","items":"null"}`), binary.AppendVarint(nil, 1<<60), errTooLarge},
-		"empty records": {parse(t, Avro, strings.ReplaceAll(doubling, `"default":{},`, "")), nil, errTooLarge},
+		"nulls":         {parse(t, Avro, `{"type":"array","items":"null"}`), binary.AppendVarint(nil, 1<<60), ErrTooLarge},
+		"empty records": {parse(t, Avro, strings.ReplaceAll(doubling, `"default":{},`, "")), nil, ErrTooLarge},
 		"a linked list": {parse(t, Avro, avroField(`["null","R"]`)), bytes.Repeat([]byte{2}, 1<<20), errTooDeep},
 		"a long string": {parse(t, Avro, `"string"`), binary.AppendVarint(nil, 1<<40), errCutShort},
 		"messages":      {parse(t, Protobuf, orderProto), append([]byte{2, 4}, boxes...), errTooDeep},
 		"Any in Any":    {parse(t, Protobuf, orderProto), append([]byte{2, 4}, anys...), errTooDeep},
-		"many messages": {parse(t, Protobuf, orderProto), append([]byte{0}, bytes.Repeat([]byte{0x22, 0}, MaxValueItems)...), errTooLarge},
+		"many messages": {parse(t, Protobuf, orderProto), append([]byte{0}, bytes.Repeat([]byte{0x22, 0}, MaxValueItems)...), ErrTooLarge},
 		"arrays":        {parse(t, JSON, `{}`), bytes.Repeat([]byte("["), 1<<20), errTooDeep},
 	} {
 		_, err := c.schema.Decode(c.payload)
