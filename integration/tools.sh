@@ -14,6 +14,7 @@
 #   Kafka clients of Python and Node   pip and npm, into ~/.cache/strandline
 #   pyiceberg and DuckDB               pip, into ~/.cache/strandline
 #   Iceberg's REST server              Maven, only with the argument iceberg-rest
+#   Spark with Iceberg's Java runtime  pip and Maven, only with the argument spark
 #   Prometheus and promtool            from Debian's package, unpacked there and
 #                                      not installed: it would start a service
 # Clients of Go are pinned by go.mod. What cannot be fetched is said and left
@@ -33,6 +34,8 @@ python_clients="confluent-kafka[avro,json,protobuf]==2.16.1 fastavro==1.14.0 jso
 table_readers="pyiceberg[pyarrow,pyiceberg-core]==0.12.0 duckdb==1.5.5 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5 duckdb-extension-httpfs==1.5.5"
 iceberg_jars="org.apache.iceberg:iceberg-open-api:1.10.0:test-fixtures org.apache.iceberg:iceberg-core:1.10.0 org.apache.iceberg:iceberg-core:1.10.0:tests \
 org.eclipse.jetty:jetty-servlet:11.0.26 org.xerial:sqlite-jdbc:3.50.3.0 org.apache.hadoop:hadoop-client-api:3.4.1 org.apache.hadoop:hadoop-client-runtime:3.4.1"
+spark_package=pyspark==4.0.1
+spark_iceberg=org.apache.iceberg:iceberg-spark-runtime-4.0_2.13:1.10.0
 node_clients="kafkajs@2.2.4 kafkajs-snappy@1.1.0 lz4js@0.2.0 zstd-codec@0.1.5"
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/strandline"
 
@@ -103,6 +106,10 @@ once() {
 
 python_venv() { set -f && /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $python_clients; }
 readers_venv() { set -f && /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check $table_readers; }
+spark() {
+  /usr/bin/python3 -m venv . && bin/pip install -q --disable-pip-version-check --no-cache-dir "$spark_package" &&
+    mvn -B -q dependency:copy "-Dartifact=$spark_iceberg" "-DoutputDirectory=$(echo "$PWD"/lib/python*/site-packages/pyspark/jars)"
+}
 node_modules() { npm install --no-audit --no-fund --loglevel=error --prefix . $node_clients; }
 # The REST fixture of Apache Iceberg's Java library. Its pom does not list what the server needs.
 iceberg_rest() {
@@ -138,7 +145,8 @@ prometheus() { apt-get download -q prometheus && dpkg-deb -x prometheus_*.deb . 
 
 once python-clients "$python_clients" python_venv
 once table-readers "$table_readers" readers_venv
-[ "${1:-}" != iceberg-rest ] || once iceberg-rest "$iceberg_jars" iceberg_rest
+[[ " $* " != *" iceberg-rest "* ]] || once iceberg-rest "$iceberg_jars" iceberg_rest
+[[ " $* " != *" spark "* ]] || once spark "$spark_package $spark_iceberg" spark
 once node-clients "$node_clients" node_modules
 once kafka-streams "$kafka_version" kafka_streams
 once kafka-connect "$connect_version with MirrorMaker" kafka_connect
