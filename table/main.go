@@ -41,7 +41,7 @@ func main() {
 		return
 	}
 	if err.Error() != "" {
-		fmt.Fprintln(os.Stderr, "strandline:", explain(err))
+		fmt.Fprintln(output.Stderr, "strandline:", explain(err))
 	}
 	if e, ok := errors.AsType[*usage.ExitError](err); ok {
 		os.Exit(e.Code)
@@ -72,6 +72,7 @@ func newRoot() *cobra.Command {
 	where.addTo(table)
 	table.AddCommand(newRun(c, where), newStatus(c, where))
 	root := &cobra.Command{Use: "strandline", SilenceUsage: true, SilenceErrors: true}
+	root.SetErr(output.Stderr)
 	root.SetFlagErrorFunc(usage.ExplainFlag)
 	root.AddCommand(table)
 	return root

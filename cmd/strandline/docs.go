@@ -7,6 +7,7 @@ import (
 
 	"strandline/broker/api"
 	"strandline/cmd/status/metrics"
+	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
 	"strandline/metadata/config"
 )
@@ -33,7 +34,7 @@ func newDocs() *cobra.Command {
 		cmd.AddCommand(&cobra.Command{Use: p.name, Short: p.file, Args: usage.ExactArgs(0, "no argument"), RunE: func(*cobra.Command, []string) error {
 			text, err := p.text()
 			if err == nil {
-				_, err = fmt.Print(text)
+				_, err = fmt.Fprint(output.Stdout, text)
 			}
 			return err
 		}})

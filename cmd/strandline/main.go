@@ -25,6 +25,7 @@ import (
 	"strandline/cmd/strandline/cluster"
 	"strandline/cmd/strandline/consume"
 	"strandline/cmd/strandline/group"
+	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/produce"
 	"strandline/cmd/strandline/quota"
 	"strandline/cmd/strandline/schema"
@@ -54,7 +55,7 @@ func main() {
 		code = e.Code
 	}
 	if err.Error() != "" {
-		fmt.Fprintln(os.Stderr, "strandline:", client.Explain(err))
+		fmt.Fprintln(output.Stderr, "strandline:", client.Explain(err))
 	}
 	os.Exit(code)
 }
@@ -90,6 +91,8 @@ func newRoot() *cobra.Command {
 		SilenceErrors: true,
 	})
 	root.SetVersionTemplate("strandline {{.Version}}\n")
+	root.SetOut(output.Stdout)
+	root.SetErr(output.Stderr)
 	root.SetFlagErrorFunc(usage.ExplainFlag)
 	c := &client.Flags{Version: version}
 	root.AddCommand(user.Command(c), acl.Command(c), acl.Whoami(c), quota.Command(c), schema.Command(c))

@@ -6,13 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"strandline/broker/storage/segment"
+	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
 	"strandline/internal/disk"
 	"strandline/tiering/manifest"
@@ -22,7 +22,7 @@ import (
 func newSegment() *cobra.Command {
 	cmd := usage.ParentOf(&cobra.Command{Use: "segment", Short: "Inspect the files of a log directory, and objects of the tier"})
 	var deep bool
-	var output string
+	var form string
 	dump := &cobra.Command{
 		Use:   "dump FILE...",
 		Short: "Print log, index, snapshot and checkpoint files of Strandline or Apache Kafka, and .seg objects",
@@ -33,30 +33,30 @@ func newSegment() *cobra.Command {
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if output != "text" && output != "json" {
-				return usage.Errorf("-o %s: want text or json", output)
+			if form != "text" && form != "json" {
+				return usage.Errorf("-o %s: want text or json", form)
 			}
 			var errs []error
 			for _, name := range args {
-				if len(args) > 1 && output == "text" {
-					fmt.Printf("Dumping %s\n", name)
+				if len(args) > 1 && form == "text" {
+					fmt.Fprintf(output.Stdout, "Dumping %s\n", name)
 				}
-				errs = append(errs, dumpFile(cmd.Context(), name, deep, output == "json"))
+				errs = append(errs, dumpFile(cmd.Context(), name, deep, form == "json"))
 			}
 			return errors.Join(errs...)
 		},
 	}
 	dump.Flags().BoolVar(&deep, "deep", false, "print records too, and compare indexes with their log")
-	dump.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	dump.Flags().StringVarP(&form, "output", "o", "text", "text or json")
 	cmd.AddCommand(dump)
 	return cmd
 }
 
 func dumpFile(ctx context.Context, name string, deep, asJSON bool) error {
-	out := json.NewEncoder(os.Stdout)
+	out := json.NewEncoder(output.Stdout)
 	emit := func(i segment.Item) error {
 		if !asJSON {
-			_, err := fmt.Println(i)
+			_, err := fmt.Fprintln(output.Stdout, i)
 			return err
 		}
 		fields := map[string]any{}

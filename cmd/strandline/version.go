@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strandline/cmd/serve"
+	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
 )
 
@@ -50,24 +50,24 @@ func versionText() string {
 }
 
 func newVersion() *cobra.Command {
-	var output string
+	var form string
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version and the formats that this binary reads and writes",
 		Args:  usage.ExactArgs(0, "no argument"),
 		RunE: func(*cobra.Command, []string) error {
-			switch output {
+			switch form {
 			case "text":
-				_, err := fmt.Println("strandline", versionText())
+				_, err := fmt.Fprintln(output.Stdout, "strandline", versionText())
 				return err
 			case "json":
-				return json.NewEncoder(os.Stdout).Encode(map[string]any{
+				return json.NewEncoder(output.Stdout).Encode(map[string]any{
 					"version": version, "commit": commit, "go": runtime.Version(), "formats": serve.Formats(),
 				})
 			}
-			return usage.Errorf("-o %s: want text or json", output)
+			return usage.Errorf("-o %s: want text or json", form)
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
+	cmd.Flags().StringVarP(&form, "output", "o", "text", "text or json")
 	return cmd
 }

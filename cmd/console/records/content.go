@@ -11,6 +11,7 @@ import (
 
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/records/scan"
+	"strandline/cmd/strandline/output"
 )
 
 // lineBytes is how much of a field a table's cell gets.
@@ -34,7 +35,7 @@ func contentOf(f scan.Field) content {
 		return content{f, "empty"}
 	case !utf8.Valid(text) || bytes.ContainsFunc(text, func(r rune) bool { return r < ' ' && !strings.ContainsRune("\t\n\r\x1b", r) }):
 		return content{f, "hex"}
-	case !f.Cut() && isDocument(text):
+	case !f.Cut() && output.IsDocument(text):
 		return content{f, "JSON"}
 	}
 	return content{scan.Field{Bytes: text, Size: f.Size}, "text"}
@@ -48,32 +49,6 @@ func wholeRunes(b []byte) []byte {
 		}
 	}
 	return b
-}
-
-// isDocument reports whether b is a JSON object or array that can be indented. Deep
-// nesting makes the indentation grow with the square of the size.
-func isDocument(b []byte) bool {
-	if b = bytes.TrimSpace(b); len(b) == 0 || b[0] != '{' && b[0] != '[' || !json.Valid(b) {
-		return false
-	}
-	depth, spaces, quoted := 0, 0, false
-	for i := 0; i < len(b); i++ {
-		switch c := b[i]; {
-		case c == '\\':
-			i++
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '{' || c == '[':
-			depth++
-			spaces += 4 * depth // also of the closing line
-		case c == '}' || c == ']':
-			depth--
-		case c == ',':
-			spaces += 2 * depth
-		}
-	}
-	return spaces <= 8*len(b)+4096
 }
 
 // Line returns the beginning, on one line.

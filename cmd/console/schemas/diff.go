@@ -1,10 +1,10 @@
 package schemas
 
 import (
-	"bytes"
-	"encoding/json"
 	"slices"
 	"strings"
+
+	"strandline/cmd/strandline/output"
 )
 
 // comparisonsMax bounds the work of a diff. Beyond it, all lines between the first and the
@@ -16,28 +16,7 @@ type line struct{ Sign, Text string }
 
 // linesOf indents a schema that is JSON, unless deep nesting would blow it up.
 func linesOf(schema string) []string {
-	var indented bytes.Buffer
-	if depthOf(schema) <= 100 && json.Indent(&indented, []byte(schema), "", "  ") == nil {
-		schema = indented.String()
-	}
-	return strings.Split(strings.TrimSpace(strings.ReplaceAll(schema, "\r\n", "\n")), "\n")
-}
-
-// depthOf returns the deepest nesting of a JSON text.
-func depthOf(text string) (deepest int) {
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	for depth := 0; ; {
-		switch token, err := decoder.Token(); {
-		case err != nil:
-			return deepest
-		case token == json.Delim('{'), token == json.Delim('['):
-			depth++
-			deepest = max(deepest, depth)
-		case token == json.Delim('}'), token == json.Delim(']'):
-			depth--
-		}
-	}
+	return strings.Split(strings.TrimSpace(strings.ReplaceAll(output.Indented(schema), "\r\n", "\n")), "\n")
 }
 
 // diff keeps a longest common subsequence of the lines. A comma at the end of a line is no

@@ -3,7 +3,6 @@ package acl
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -97,9 +96,9 @@ func printACLs(c *client.Flags, verb string, acls []access.ACL) error {
 		return output.PrintJSON(rows)
 	}
 	if verb != "" {
-		fmt.Printf("%s %s\n", verb, output.Counted(int64(len(rows)), "ACL"))
+		fmt.Fprintf(output.Stdout, "%s %s\n", verb, output.Counted(int64(len(rows)), "ACL"))
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "principal\tpermission\toperation\tresource\tname\tpattern\thost")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",

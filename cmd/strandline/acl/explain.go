@@ -98,14 +98,14 @@ func printExplanation(c *client.Flags, q authorizer.Question, e report.Explanati
 			Command string `json:"command,omitempty"`
 		}{{e, rowOf(e.ACL), remedy}})
 	}
-	fmt.Printf("%s: %s to %s %s %s\nreason: %s\n", verdict, output.Shown(q.Principal), q.Operation, q.Resource, output.Shown(q.Name), output.Shown(e.Reason))
+	fmt.Fprintf(output.Stdout, "%s: %s to %s %s %s\nreason: %s\n", verdict, output.Shown(q.Principal), q.Operation, q.Resource, output.Shown(q.Name), output.Shown(e.Reason))
 	switch {
 	case e.Allowed:
 		return nil
 	case e.ACL != nil:
-		fmt.Printf("A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n", remedy, commandFor(c, "grant", allowing(q)))
+		fmt.Fprintf(output.Stdout, "A Deny beats every Allow, so remove it first:\n  %s\nThen, unless another ACL allows it:\n  %s\n", remedy, commandFor(c, "grant", allowing(q)))
 	default:
-		fmt.Printf("To grant it:\n  %s\n", remedy)
+		fmt.Fprintf(output.Stdout, "To grant it:\n  %s\n", remedy)
 	}
 	if e.ACLs == report.ReportOnly {
 		c.Notef("note: authorizer.report.only is set, so the broker serves the request all the same")

@@ -91,9 +91,9 @@ func printSuggestions(c *client.Flags, list []suggestion) error {
 	}
 	for _, s := range list {
 		if s.DeniedBy != "" {
-			fmt.Printf("# %s  # no use while this ACL exists: %s\n", s.Command, output.Shown(s.DeniedBy))
+			fmt.Fprintf(output.Stdout, "# %s  # no use while this ACL exists: %s\n", s.Command, output.Shown(s.DeniedBy))
 		} else {
-			fmt.Printf("%s  # %s\n", s.Command, output.Counted(s.Denials, "denial"))
+			fmt.Fprintf(output.Stdout, "%s  # %s\n", s.Command, output.Counted(s.Denials, "denial"))
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package acl
 
 import (
 	"fmt"
-	"os"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -26,7 +25,7 @@ func Whoami(c *client.Flags) *cobra.Command {
 			if c.JSON() {
 				return output.PrintJSON([]report.Whoami{me})
 			}
-			w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+			w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 			fmt.Fprintf(w, "principal\t%s\nhost\t%s\nlistener\t%s\nsuper user\t%t\nACLs\t%s\n", output.Shown(me.Principal), me.Host, me.Listener, me.SuperUser, me.ACLs)
 			return w.Flush()
 		},

@@ -164,13 +164,13 @@ func (c *Flags) JSON() bool { return c.Output == "json" }
 
 // Notef prints one line on standard error.
 func (c *Flags) Notef(format string, args ...any) {
-	fmt.Fprintf(c.Stderr, "strandline: "+format+"\n", args...)
+	fmt.Fprintln(c.Stderr, "strandline:", output.Line(fmt.Sprintf(format, args...)))
 }
 
 func (c *Flags) Print(v any, line string) error {
 	if c.JSON() {
-		return json.NewEncoder(os.Stdout).Encode(v)
+		return json.NewEncoder(output.Stdout).Encode(v)
 	}
-	_, err := fmt.Println(line)
+	_, err := fmt.Fprintln(output.Stdout, line)
 	return err
 }

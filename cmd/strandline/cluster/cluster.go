@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,7 +32,7 @@ func newClusterStatus(c *client.Flags) *cobra.Command {
 			case c.JSON():
 				err = output.PrintJSON([]*report.Cluster{status})
 			default:
-				err = printCluster(c, os.Stdout, status)
+				err = printCluster(c, output.Stdout, status)
 			}
 			if err != nil || !check {
 				return err

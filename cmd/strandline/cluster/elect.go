@@ -204,7 +204,7 @@ func (f *electFlags) print(elections []election) error {
 		verb, lost = "would elect", "would be lost"
 	}
 	for _, e := range elections {
-		_, err := fmt.Printf("%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s\n",
+		_, err := fmt.Fprintf(output.Stdout, "%s-%d: %s broker %d (last epoch %s, end offset %d); any records from offset %d on %s\n",
 			e.Topic, e.Partition, verb, e.Leader, output.UnlessNegative(int64(e.LastEpoch)), e.EndOffset, e.LostFrom, lost)
 		if err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"text/tabwriter"
 
@@ -56,7 +55,7 @@ func (m *mover) rebalance(ctx context.Context, execute bool) error {
 	}
 	r := rebalanced{RebalancePlan: plan, Executed: execute}
 	if !m.JSON() {
-		if err := printPlan(os.Stdout, &r.RebalancePlan); err != nil {
+		if err := printPlan(output.Stdout, &r.RebalancePlan); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/progress"
 	"strandline/cmd/strandline/usage"
 )
 
@@ -169,7 +169,7 @@ func (f *consumeFlags) run(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(os.Stdout, 64<<10)
+	out := bufio.NewWriterSize(progress.DataOut(), 64<<10)
 	printed := int64(0)
 	err = f.readSpans(ctx, topic, spans, f.exitAtEnd, func(records []*kgo.Record) error {
 		for _, r := range records {

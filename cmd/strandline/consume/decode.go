@@ -6,13 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync/atomic"
-	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
 	"strandline/schema/serde"
 )
 
@@ -86,24 +85,14 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 			return p, ctx.Err()
 		}
 		if f.group != "" || f.share != "" {
-			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, p.reason)}
+			return p, &client.ExplainedError{Err: fmt.Errorf("cannot decode %s, which stays in the group: %s", where, output.Line(p.reason))}
 		}
 		f.decoder.unavailable.Store(true)
 	}
 	if f.decoder.failed.Add(1) <= warningsMax {
-		f.Notef("warning: %s is shown as bytes: %s", where, printable(p.reason))
+		f.Notef("warning: %s is shown as bytes: %s", where, p.reason)
 	}
 	return p, nil
-}
-
-// printable keeps a reason on one line. It can quote a record or a schema.
-func printable(reason string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, reason)
 }
 
 // finishDecoding combines the error that ended reading with what --decode has met.

@@ -22,6 +22,7 @@ import (
 
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
 )
 
 // groupPollInterval is how often --exit-at-end asks what the other members of
@@ -64,7 +65,7 @@ func (f *consumeFlags) runGroup(ctx context.Context, topic string) error {
 	}
 	begin := f.from.ClientOffset()
 	g := &groupReader{
-		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(os.Stdout, 64<<10), open: open, from: from,
+		consumeFlags: f, topic: topic, out: bufio.NewWriterSize(progress.DataOut(), 64<<10), open: open, from: from,
 		next: map[int32]kgo.EpochOffset{}, owned: map[int32]bool{}, since: time.Now(),
 	}
 	var joined atomic.Bool
@@ -264,7 +265,7 @@ func (f *consumeFlags) check(group string, fetches kgo.Fetches) error {
 		case errors.Is(e.Err, context.DeadlineExceeded) && !isKafka: // nothing to read for now
 		case f.FailingOver(e.Err):
 		case errors.As(e.Err, new(*kgo.ErrDataLoss)):
-			fmt.Fprintf(os.Stderr, "strandline: %s partition %d: %v\n", e.Topic, e.Partition, e.Err)
+			fmt.Fprintf(output.Stderr, "strandline: %s partition %d: %v\n", e.Topic, e.Partition, e.Err)
 		case !errors.As(e.Err, &session):
 			return fmt.Errorf("reading %s partition %d: %w", e.Topic, e.Partition, e.Err)
 		case isKafka && !k.Retriable && !movedOn(k):
@@ -347,7 +348,7 @@ func (g *groupReader) commit(ctx context.Context) (bool, error) {
 	case g.allPrinted():
 		return false, fmt.Errorf("the last printed records are not committed, since group %s has dropped this member: %w", output.Shown(g.group), failed)
 	}
-	fmt.Fprintf(os.Stderr, "strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n", output.Shown(g.group))
+	fmt.Fprintf(output.Stderr, "strandline: group %s has dropped this member, which was busy for too long; its last records may be printed again\n", output.Shown(g.group))
 	return false, nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
 	"strandline/cmd/strandline/usage"
 )
 
@@ -75,7 +75,7 @@ func (f *consumeFlags) runShare(ctx context.Context, topic string, chosen bool) 
 	if err != nil {
 		return err
 	}
-	w, records := &worker{consumeFlags: f, topic: topic, out: bufio.NewWriter(os.Stdout)}, min(cmp.Or(f.count, shareRecordsMax), shareRecordsMax)
+	w, records := &worker{consumeFlags: f, topic: topic, out: bufio.NewWriter(progress.DataOut())}, min(cmp.Or(f.count, shareRecordsMax), shareRecordsMax)
 	if f.exec != "" {
 		records = 1
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -49,7 +48,7 @@ func newGroupConfigs(c *client.Flags) *cobra.Command {
 			if err != nil || c.JSON() {
 				return cmp.Or(err, output.PrintJSON(all))
 			}
-			w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+			w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 			fmt.Fprintln(w, "key\tvalue\tsource")
 			for _, s := range all {
 				fmt.Fprintf(w, "%s\t%s\t%s\n", s.Key, textOf(s.Value), map[bool]string{true: "group", false: "default"}[s.Own])

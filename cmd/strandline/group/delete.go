@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -66,7 +65,7 @@ func deleteGroups(ctx context.Context, c *client.Flags, names []string) error {
 		return errors.Join(output.PrintJSON(deleted), failed)
 	}
 	for _, d := range deleted {
-		if _, err := fmt.Println("deleted group " + output.Shown(d.Group)); err != nil {
+		if _, err := fmt.Fprintln(output.Stdout, "deleted group "+output.Shown(d.Group)); err != nil {
 			return err
 		}
 	}
@@ -161,7 +160,7 @@ func printDeleted(deleted []deletedOffset) error {
 	if len(deleted) == 0 {
 		return nil
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\tdeleted offset")
 	for _, d := range deleted {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", d.Topic, d.Partition, d.Old)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -327,7 +326,7 @@ func assignment(set kadm.TopicsSet) []Assignment {
 }
 
 func (f *groupDescribeFlags) printText(groups []Group) error {
-	out := bufio.NewWriter(os.Stdout)
+	out := bufio.NewWriter(output.Stdout)
 	for i, g := range groups {
 		if i > 0 {
 			fmt.Fprintln(out)

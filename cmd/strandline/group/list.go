@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -91,7 +90,7 @@ func (f *groupListFlags) run(ctx context.Context) error {
 }
 
 func (f *groupListFlags) print(rows []listedGroup) error {
-	out := bufio.NewWriter(os.Stdout)
+	out := bufio.NewWriter(output.Stdout)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "group\ttype\tprotocol\tstate\tcoordinator\tlag")
 	var unknown, partial []listedGroup

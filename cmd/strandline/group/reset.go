@@ -480,13 +480,13 @@ func (f *Reset) print(group string, executed bool, result ResetResult) error {
 	}
 	switch {
 	case executed:
-		fmt.Printf("group %s is reset:\n\n", output.Shown(group))
+		fmt.Fprintf(output.Stdout, "group %s is reset:\n\n", output.Shown(group))
 	case result.IsNew:
-		fmt.Printf("there is no group %s yet; --execute creates it with these offsets:\n\n", output.Shown(group))
+		fmt.Fprintf(output.Stdout, "there is no group %s yet; --execute creates it with these offsets:\n\n", output.Shown(group))
 	default:
-		fmt.Printf("group %s; nothing is changed until --execute is given:\n\n", output.Shown(group))
+		fmt.Fprintf(output.Stdout, "group %s; nothing is changed until --execute is given:\n\n", output.Shown(group))
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\told offset\tnew offset")
 	var notes output.Footnotes
 	for _, r := range resets {

@@ -1,9 +1,9 @@
 package output
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"strconv"
 )
 
@@ -32,11 +32,46 @@ func (k Known) MarshalJSON() ([]byte, error) {
 
 // PrintJSON writes one JSON object a line.
 func PrintJSON[T any](values []T) error {
-	out := json.NewEncoder(os.Stdout)
+	out := json.NewEncoder(Stdout)
 	for _, v := range values {
 		if err := out.Encode(v); err != nil {
 			return fmt.Errorf("writing standard output: %w", err)
 		}
 	}
 	return nil
+}
+
+// IsDocument reports whether b is a JSON object or array that can be indented. Deep
+// nesting makes the indentation grow with the square of the size.
+func IsDocument(b []byte) bool {
+	if b = bytes.TrimSpace(b); len(b) == 0 || b[0] != '{' && b[0] != '[' || !json.Valid(b) {
+		return false
+	}
+	depth, spaces, quoted := 0, 0, false
+	for i := 0; i < len(b); i++ {
+		switch c := b[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{' || c == '[':
+			depth++
+			spaces += 4 * depth // also of the closing line
+		case c == '}' || c == ']':
+			depth--
+		case c == ',':
+			spaces += 2 * depth
+		}
+	}
+	return spaces <= 8*len(b)+4096
+}
+
+// Indented indents a text that passes IsDocument, and returns any other unchanged.
+func Indented(text string) string {
+	var indented bytes.Buffer
+	if !IsDocument([]byte(text)) || json.Indent(&indented, []byte(text), "", "  ") != nil {
+		return text
+	}
+	return indented.String()
 }

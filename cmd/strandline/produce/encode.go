@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
 	"strandline/schema/serde"
 )
@@ -47,7 +48,7 @@ func (p *produceFlags) findSchemas(ctx context.Context) error {
 			e.encoder, err = serde.New(registry).Encoder(ctx, e.subject, e.message)
 		}
 	}
-	return err
+	return output.LineError(err)
 }
 
 // split cuts a line at the key separator. It does not cut inside a key that is JSON.
@@ -85,5 +86,6 @@ func (p *produceFlags) encode(e encoding, text []byte) ([]byte, error) {
 	case string(bytes.TrimSpace(text)) == p.nullMarker:
 		return nil, nil
 	}
-	return e.encoder.Encode(text)
+	data, err := e.encoder.Encode(text)
+	return data, output.LineError(err)
 }

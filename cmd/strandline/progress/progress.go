@@ -61,6 +61,15 @@ func TerminalColumns(f *os.File) int {
 	return int(size.Col)
 }
 
+// DataOut returns standard output for records and schemas. A terminal gets them escaped, and a
+// pipe or a file gets their exact bytes.
+func DataOut() io.Writer {
+	if TerminalColumns(os.Stdout) > 0 {
+		return output.Stdout
+	}
+	return os.Stdout
+}
+
 // New starts a bar of the given width. With 0 columns it never draws.
 func New(out io.Writer, columns int, unit string, totalBytes int64) *Bar {
 	p := &Bar{out: out, unit: unit, Stop: func() {}}
@@ -106,7 +115,7 @@ func (p *Bar) Write(lines []byte) (int, error) {
 		fmt.Fprint(p.out, eraseLine)
 		p.drawn = false
 	}
-	return p.out.Write(lines)
+	return output.Escaping(p.out).Write(lines)
 }
 
 func (p *Bar) line(elapsed time.Duration) string {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -203,7 +202,7 @@ func list(ctx context.Context, c *client.Flags, entity kadm.ClientQuotaEntity, _
 		c.Notef("no quotas")
 		return nil
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ENTITY\tQUOTA\tVALUE")
 	for _, l := range linesOf(rows) {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", l.Entity, l.Key, l.Value)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -54,7 +53,7 @@ func top(ctx context.Context, c *client.Flags, by string, limit int) error {
 	if c.JSON() {
 		return output.PrintJSON(clients)
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "USER\tCLIENT ID\tPRODUCED\tFETCHED\tREQUESTS\tTIME\tTHROTTLED\tCONNECTIONS")
 	for _, u := range clients {
 		perSecond := func(n int64) float64 { return float64(n) * 1000 / float64(max(u.PeriodMs, 1)) }

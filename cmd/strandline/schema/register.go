@@ -176,7 +176,10 @@ func newCheck(c *client.Flags) *cobra.Command {
 		}
 		verdict := "compatible with " + output.Shown(args[0])
 		if !result.Is {
-			verdict = strings.Join(append([]string{"not " + verdict + ":"}, result.Messages...), "\n  ")
+			verdict = "not " + verdict + ":"
+			for _, problem := range result.Messages {
+				verdict += "\n  " + output.Line(problem)
+			}
 		} else if _, err := s.registry.SubjectVersions(ctx, subject); serde.NotFound(err) {
 			s.Notef("warning: there is no subject %s, so any valid schema is compatible", output.Shown(subject))
 		}

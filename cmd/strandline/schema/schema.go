@@ -1,12 +1,9 @@
 package schema
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -16,6 +13,7 @@ import (
 
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
+	"strandline/cmd/strandline/progress"
 	"strandline/cmd/strandline/usage"
 	"strandline/schema/serde"
 )
@@ -56,7 +54,7 @@ func running(c *client.Flags, cmd *cobra.Command, run func(context.Context, sess
 		if err != nil {
 			return err
 		}
-		return serde.Explain(run(cmd.Context(), session{c, registry}, args))
+		return output.LineError(serde.Explain(run(cmd.Context(), session{c, registry}, args)))
 	}
 	return cmd
 }
@@ -106,7 +104,7 @@ func newList(c *client.Flags) *cobra.Command {
 		if s.JSON() {
 			return output.PrintJSON(rows)
 		}
-		w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+		w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 		fmt.Fprintln(w, "SUBJECT\tVERSION\tID\tTYPE\tREFERENCES")
 		for _, v := range rows {
 			var references []string
@@ -172,11 +170,11 @@ func newGet(c *client.Flags) *cobra.Command {
 		}
 		v := versionOf(found)
 		v.Schema = found.Schema.Schema
-		var indented bytes.Buffer
-		if json.Indent(&indented, []byte(v.Schema), "", "  ") != nil {
-			return s.Print(v, strings.TrimSpace(v.Schema))
+		if s.JSON() {
+			return s.Print(v, "")
 		}
-		return s.Print(v, indented.String())
+		_, err = fmt.Fprintln(progress.DataOut(), strings.TrimSpace(output.Indented(v.Schema)))
+		return err
 	})
 }
 

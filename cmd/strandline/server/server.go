@@ -15,6 +15,7 @@ import (
 	"strandline/cmd/console/door"
 	"strandline/cmd/serve"
 	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
 	"strandline/internal/background"
 )
@@ -76,17 +77,17 @@ func printConfig(src configfile.Sources) error {
 		return &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}
 	for _, warning := range warnings {
-		fmt.Fprintln(os.Stderr, "strandline: warning:", warning.Text)
+		fmt.Fprintln(output.Stderr, "strandline: warning:", warning.Text)
 	}
 	broker, _, _, _ := configfile.Parse(src) // Effective has parsed it
 	// Settings are also checked before their files are installed, or by another user.
 	if err := serve.CheckSecurity(broker); errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
-		fmt.Fprintln(os.Stderr, "strandline: warning: a start would fail now:", err)
+		fmt.Fprintln(output.Stderr, "strandline: warning: a start would fail now:", err)
 	} else if err != nil {
 		return &serve.ExitError{Code: serve.ExitConfig, Err: err}
 	}
 	sort.Slice(effective, func(i, j int) bool { return effective[i].Key < effective[j].Key })
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	for _, e := range effective {
 		fmt.Fprintf(w, "%s\t= %s\t(%s)\n", e.Key, e.Value, e.Source)
 	}

@@ -100,21 +100,21 @@ func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configf
 		return fmt.Errorf("the copy is incomplete; run the command again to continue: %w", err)
 	}
 	for _, key := range report.Missing {
-		fmt.Fprintf(os.Stderr, "warning: a manifest lists %s as live, but neither store has it; restore it from a backup and run this command again\n", key)
+		fmt.Fprintf(output.Stderr, "warning: a manifest lists %s as live, but neither store has it; restore it from a backup and run this command again\n", key)
 	}
 	if c.Output == "json" {
-		return json.NewEncoder(os.Stdout).Encode(struct {
+		return json.NewEncoder(output.Stdout).Encode(struct {
 			move.Report
 			SourceInUse bool `json:"sourceInUse"`
 		}{report, plan.InUse})
 	}
-	fmt.Printf("Copied and verified %s (%s) from %s to %s; %d already there.\n",
+	fmt.Fprintf(output.Stdout, "Copied and verified %s (%s) from %s to %s; %d already there.\n",
 		output.Counted(report.Copied, "object"), output.SizeText(report.CopiedBytes), from.Location(), to.Location(), report.Present)
 	if plan.InUse {
-		fmt.Println("The broker is running or did not stop cleanly. If it is running, stop it and run this command again.")
-		fmt.Printf("Keep the source. Only after a run with the broker stopped, start it with remote.store.url=%s and the target's other remote.store settings.\n", toURL)
+		fmt.Fprintln(output.Stdout, "The broker is running or did not stop cleanly. If it is running, stop it and run this command again.")
+		fmt.Fprintf(output.Stdout, "Keep the source. Only after a run with the broker stopped, start it with remote.store.url=%s and the target's other remote.store settings.\n", toURL)
 		return nil
 	}
-	fmt.Printf("Next, start the broker with remote.store.url=%s and the target's other remote.store settings.\nThe source is unchanged. Delete it only after the broker is ready on the new store.\n", toURL)
+	fmt.Fprintf(output.Stdout, "Next, start the broker with remote.store.url=%s and the target's other remote.store settings.\nThe source is unchanged. Delete it only after the broker is ready on the new store.\n", toURL)
 	return nil
 }

@@ -85,18 +85,18 @@ func tierRecover(ctx context.Context, c *client.Flags, r recovery.Request) error
 	switch {
 	case run.Plan == nil:
 	case c.JSON():
-		err = json.NewEncoder(os.Stdout).Encode(struct {
+		err = json.NewEncoder(output.Stdout).Encode(struct {
 			*recovery.Plan
 			Executed bool `json:"executed"`
 		}{run.Plan, r.Execute && run.State == recovery.Done})
 	default:
-		err = printPlan(os.Stdout, run.Plan)
+		err = printPlan(output.Stdout, run.Plan)
 	}
 	if run.State == recovery.Failed {
 		return errors.New(run.Error)
 	}
 	if err == nil && !c.JSON() {
-		fmt.Println(afterPlan(c, r, run.Plan))
+		fmt.Fprintln(output.Stdout, afterPlan(c, r, run.Plan))
 	}
 	return err
 }

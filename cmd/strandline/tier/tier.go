@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
 	"strings"
 	"text/tabwriter"
 
@@ -84,7 +83,7 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 		}
 	}
 	if c.JSON() {
-		_, err := fmt.Println(string(raw))
+		_, err := fmt.Fprintln(output.Stdout, string(raw))
 		return err
 	}
 	state := "ok"
@@ -94,8 +93,8 @@ func tierStatus(ctx context.Context, c *client.Flags, args []string, prices conf
 	for _, warning := range status.Store.Warnings {
 		state += "\nwarning: " + warning
 	}
-	fmt.Printf("store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	fmt.Fprintf(output.Stdout, "store %s: %s\ncache: %s of %s\n\n", status.Store.URL, state, output.SizeText(status.Cache.Bytes), output.SizeText(status.Cache.LimitBytes))
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	if len(status.Partitions) == 0 && len(status.Store.Warnings) > 0 {
 		fmt.Fprintln(w, "no tiered partitions; see the warnings above before you turn tiering on")
 	} else {
@@ -151,7 +150,7 @@ func tierList(ctx context.Context, c *client.Flags, args []string) error {
 	}
 	defer c.WarnOfGaps(nil)
 	if c.JSON() {
-		out := json.NewEncoder(os.Stdout)
+		out := json.NewEncoder(output.Stdout)
 		for _, s := range segments {
 			if err := out.Encode(s); err != nil {
 				return err
@@ -159,7 +158,7 @@ func tierList(ctx context.Context, c *client.Flags, args []string) error {
 		}
 		return nil
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\tfirst\tlast\tbytes\tstate\tkey")
 	for _, s := range segments {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", s.Topic, s.Partition, s.BaseOffset, s.LastOffset, s.Bytes, s.State, s.Key)

@@ -57,9 +57,9 @@ func tierVerify(ctx context.Context, c *client.Flags, query url.Values) error {
 	}
 	slices.SortFunc(r.Bad, func(a, b verify.Finding) int { return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Key, b.Key)) })
 	if c.JSON() {
-		err = json.NewEncoder(os.Stdout).Encode(r)
+		err = json.NewEncoder(output.Stdout).Encode(r)
 	} else {
-		printVerification(os.Stdout, r)
+		printVerification(output.Stdout, r)
 	}
 	switch {
 	case r.Error != "":

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
 	"slices"
 	"sort"
 	"strings"
@@ -27,7 +26,7 @@ func (f *topicFlags) describe(ctx context.Context, name string) error {
 	}
 	defer f.WarnOfGaps(status.Unanswered)
 	if f.JSON() {
-		return json.NewEncoder(os.Stdout).Encode(status)
+		return json.NewEncoder(output.Stdout).Encode(status)
 	}
 	return printTopic(status)
 }
@@ -56,7 +55,7 @@ func (f *topicFlags) status(ctx context.Context, name string) (s report.Topic, e
 }
 
 func printTopic(s report.Topic) error {
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "topic\t%s\nid\t%s\ntiered\t%t\n", s.Topic, s.ID, s.Tiered)
 	others := slices.DeleteFunc(s.Overrides, func(o report.ConfigSource) bool { return slices.Contains(s.Retention, o) })
 	for _, r := range slices.Concat(s.Retention, others) {

@@ -219,7 +219,7 @@ func (f *topicFlags) printList(rows []Listed) error {
 		}
 		return "\t" + in + "/s\t" + out + "/s"
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	if !f.namesOnly && len(rows) > 0 {
 		fmt.Fprintln(w, "topic\tpartitions\tlocal size\tremote size"+rates("in", "out"))
 	}

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -304,18 +302,18 @@ func (p TrimPlan) print(c *client.Flags, executed bool) error {
 	if len(p.Cuts) == 0 {
 		return nil
 	}
-	if len(p.Warnings) > 0 {
-		defer c.Notef("warning: %s", strings.Join(p.Warnings, "\nstrandline: warning: "))
+	for _, warning := range slices.Backward(p.Warnings) {
+		defer c.Notef("warning: %s", warning)
 	}
 	if c.JSON() {
 		return output.PrintJSON(p.Cuts)
 	}
 	if offsets := output.Counted(p.Offsets(), "offset"); executed {
-		fmt.Printf("deleted %s of topic %s:\n\n", offsets, p.Topic)
+		fmt.Fprintf(output.Stdout, "deleted %s of topic %s:\n\n", offsets, p.Topic)
 	} else {
-		fmt.Printf("this would delete %s of topic %s; nothing is changed until --execute is given:\n\n", offsets, p.Topic)
+		fmt.Fprintf(output.Stdout, "this would delete %s of topic %s; nothing is changed until --execute is given:\n\n", offsets, p.Topic)
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "partition\told start\tnew start\tend\toffsets")
 	var notes output.Footnotes
 	for _, cut := range p.Cuts {

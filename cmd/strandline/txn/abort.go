@@ -187,7 +187,7 @@ func (a *txnAbort) print() error {
 	if r.Hanging {
 		what = fmt.Sprintf("the hanging transaction of producer %d on topic %s partition %d", r.ProducerID, a.topic, a.partition)
 	}
-	_, err := fmt.Println(map[string]string{
+	_, err := fmt.Fprintln(output.Stdout, map[string]string{
 		"planned": "would abort " + what,
 		"aborted": "aborted " + what,
 		"ended":   what + " is no longer open; it was aborted unless its producer committed it first",

@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -210,10 +209,10 @@ func (f *txnHangingFlags) print(rows []Hanging) error {
 		return output.PrintJSON(rows)
 	}
 	if len(rows) == 0 {
-		_, err := fmt.Println("no hanging transactions")
+		_, err := fmt.Fprintln(output.Stdout, "no hanging transactions")
 		return err
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "topic\tpartition\tstart offset\tproducer id\tproducer epoch\tlast record\ttransactional id")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s ago\t%s\n", r.Topic, r.Partition, r.StartOffset, r.ProducerID, r.ProducerEpoch,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -144,7 +143,7 @@ func (f *txnListFlags) run(ctx context.Context) error {
 	if f.JSON() {
 		return cmp.Or(output.PrintJSON(rows), err)
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "transactional id\tstate\topen for\tpartitions\tproducer id\tcoordinator")
 	for _, r := range rows {
 		id := []rune(output.Shown(r.ID))
@@ -176,7 +175,7 @@ func printTxn(c *client.Flags, d kadm.DescribedTransaction) error {
 	if c.JSON() {
 		return output.PrintJSON([]Row{r})
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintf(w, "transactional id\t%s\nstate\t%s\ncoordinator\t%d\nproducer id\t%d\nproducer epoch\t%d\ntimeout\t%s\nopen for\t%s\n",
 		output.Shown(r.ID), r.State, r.Coordinator, r.ProducerID, r.ProducerEpoch, units.Millis(int64(r.TimeoutMs)), r.openFor())
 	if len(r.Partitions) > 0 {

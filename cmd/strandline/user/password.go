@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/term"
 
+	"strandline/cmd/strandline/output"
 	"strandline/internal/textfile"
 )
 
@@ -45,7 +46,7 @@ func readPassword(ctx context.Context, file string) (string, error) {
 	select {
 	case err := <-done:
 		if password != strings.TrimSpace(password) {
-			fmt.Fprintln(os.Stderr, "warning: the password begins or ends with a blank, which counts as part of it")
+			fmt.Fprintln(output.Stderr, "warning: the password begins or ends with a blank, which counts as part of it")
 		}
 		return password, err
 	case <-ctx.Done():
@@ -56,9 +57,9 @@ func readPassword(ctx context.Context, file string) (string, error) {
 func prompt() (string, error) {
 	var typed [2]string
 	for i, question := range []string{"Password: ", "Again: "} {
-		fmt.Fprint(os.Stderr, question)
+		fmt.Fprint(output.Stderr, question)
 		b, err := term.ReadPassword(int(os.Stdin.Fd()))
-		fmt.Fprintln(os.Stderr)
+		fmt.Fprintln(output.Stderr)
 		if err != nil {
 			return "", fmt.Errorf("reading the password: %w", err)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -192,7 +191,7 @@ func printUsers(c *client.Flags, rows []Row) error {
 	if c.JSON() {
 		return output.PrintJSON(rows)
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
+	w := tabwriter.NewWriter(output.Stdout, 0, 4, 2, ' ', 0)
 	fmt.Fprintln(w, "user\tmechanism\titerations")
 	for _, r := range rows {
 		for _, credential := range r.Credentials {

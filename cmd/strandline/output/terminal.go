@@ -1,0 +1,72 @@
+package output
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Stdout and Stderr carry all that the commands print. They escape what a terminal would obey,
+// apart from line ends and tabs. Text that must stay on its line also needs Shown or Line.
+var Stdout, Stderr = Escaping(os.Stdout), Escaping(os.Stderr)
+
+// Escaping returns a writer like Stdout. It is safe for concurrent use.
+func Escaping(w io.Writer) io.Writer { return &escaper{w: w} }
+
+type escaper struct {
+	mu   sync.Mutex
+	w    io.Writer
+	rest string // the start of a character that the next write completes
+}
+
+func (e *escaper) Write(p []byte) (int, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	text := e.rest + string(p)
+	end := max(0, len(text)-utf8.UTFMax)
+	for utf8.FullRuneInString(text[end:]) {
+		end++
+	}
+	e.rest = text[end:]
+	if _, err := e.w.Write(escape(text[:end], "\n\t")); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// escape uses JSON's notation for characters, so JSON keeps its meaning.
+func escape(text, kept string) []byte {
+	out := make([]byte, 0, len(text))
+	for i, r := range text {
+		switch {
+		case r == utf8.RuneError && !strings.HasPrefix(text[i:], string(utf8.RuneError)):
+			out = fmt.Appendf(out, `\x%02x`, text[i])
+		case unicode.IsControl(r) && !strings.ContainsRune(kept, r), r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp):
+			out = fmt.Appendf(out, `\u%04x`, r)
+		default:
+			out = utf8.AppendRune(out, r)
+		}
+	}
+	return out
+}
+
+// Line escapes a sentence that may quote other people's text, so that it stays one line.
+func Line(text string) string { return string(escape(text, "")) }
+
+// LineError wraps an error so that its text is a Line. It returns nil for nil.
+func LineError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return lineError{err}
+}
+
+type lineError struct{ error }
+
+func (e lineError) Error() string { return Line(e.error.Error()) }
+
+func (e lineError) Unwrap() error { return e.error }
