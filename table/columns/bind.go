@@ -210,6 +210,10 @@ func bindScalar(t *node, column iceberg.Type) sink {
 	}
 	err := conflict(t, column)
 	convert := func(v *value) (value, bool) {
+		if k == kindString && t.kind == kindTime {
+			s, _ := scalarText(t, v)
+			return text(s), true
+		}
 		if k == kindString {
 			return *v, t.kind == kindBinary && utf8.Valid(v.bytes)
 		}

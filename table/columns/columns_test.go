@@ -87,6 +87,7 @@ func TestTypesAndTheirChanges(t *testing.T) {
 		{`{"int":null,"A":{"a":1}}`, []written{avroField(`["null", "int", `+record+`]`, `{"n.A": {"a": 1}}`)}},
 		{`"{\"x\":null}"`, []written{avroField(`["null", "R"]`, `{"x": null}`)}},
 		{`"2024-02-29"`, []written{avroField(`{"type": "int", "logicalType": "date"}`, `"2024-02-29"`)}},
+		{`"09:30:00"`, []written{avroField(`{"type": "int", "logicalType": "time-millis"}`, `"09:30:00"`)}},
 		{`"1.5"`, []written{avroField(`{"type": "bytes", "logicalType": "decimal", "precision": 50, "scale": 2}`, `"1.50"`)}},
 		{`[{"key":"k","value":1}]`, []written{avroField(`{"type": "map", "values": "long"}`, `{"k": 1}`)}},
 		{bad, []written{avroField(`"string"`, "!\x02\xff")}},

@@ -12,6 +12,7 @@ import (
 
 // The columns that other packages read.
 const (
+	Partition = "_kafka_partition"
 	Timestamp = "_timestamp"
 	Error     = "_error"
 	// Day is the name of the partition field.
@@ -20,7 +21,7 @@ const (
 
 // own lists the columns of every table, in the order in which Rows.Add fills them.
 var own = &node{kind: kindStruct, fields: []field{
-	{"_partition", leaf(kindInt)},
+	{Partition, leaf(kindInt)},
 	{"_offset", leaf(kindLong)},
 	{Timestamp, leaf(kindTimestampTz)},
 	{"_key", leaf(kindBinary)},
@@ -31,6 +32,12 @@ var own = &node{kind: kindStruct, fields: []field{
 	{"_raw", leaf(kindBinary)},
 	{"_value", leaf(kindString)},
 }}
+
+// reserved has the names of Iceberg's metadata columns. Spark refuses a table's column with one.
+var reserved = []string{
+	"_file", "_pos", "_deleted", "_spec_id", "_partition", "_row_id", "_last_updated_sequence_number",
+	"_change_type", "_change_ordinal", "_commit_snapshot_id",
+}
 
 func isOwn(name string) bool {
 	return name == Day || slices.ContainsFunc(own.fields, func(f field) bool { return f.name == name })
@@ -80,6 +87,10 @@ func byComment(columns []iceberg.NestedField, t *node, top bool) map[string]int 
 	index := map[string]int{}
 	for i, c := range columns {
 		switch {
+		case c.ID == 1: // the partition, under any name
+			if t == own {
+				index[comment(own, Partition)] = i
+			}
 		case t != own && (strings.HasPrefix(c.Doc, fieldComment) || strings.HasPrefix(c.Doc, branchComment)):
 			index[c.Doc] = i
 		case !top || !isOwn(c.Name):
@@ -103,6 +114,9 @@ func (e *extension) fields(columns []iceberg.NestedField, t *node, top bool) []i
 	columns = slices.Clone(columns)
 	index := byComment(columns, t, top)
 	taken := map[string]bool{Day: top}
+	for _, name := range reserved {
+		taken[name] = top
+	}
 	for _, c := range columns {
 		taken[strings.ToLower(c.Name)] = true
 	}
@@ -157,6 +171,8 @@ func (e *extension) create(t *node) iceberg.Type {
 	switch t = t.plain(); {
 	case t.kind == kindDecimal:
 		return iceberg.DecimalTypeOf(t.precision, t.scale)
+	case t.kind == kindTime: // Spark refuses a table with Iceberg's type
+		return iceberg.PrimitiveTypes.String
 	case primitives[t.kind] != nil:
 		return primitives[t.kind]
 	case len(t.fields) == 0, slices.Contains(e.path, t), len(e.path) >= depthMax, e.lastID >= columnsMax:

@@ -44,7 +44,7 @@ func TestPlainJSON(t *testing.T) {
 		"sums": {"type": "object", "additionalProperties": {"type": "integer"}}, "any": {}}}`, "\n", "\r\n"))
 	require.Contains(t, s.copyAll("orders", "--schema", schema), "added 5 rows, 2 of them bad")
 	rows := s.read(s.location("orders"))
-	requireRow(t, `{"_partition": 0, "_offset": 0, "_timestamp": "2023-11-14 22:13:20.123000+00:00", "_key": "k", "_schema_id": null, "_tombstone": false,
+	requireRow(t, `{"_kafka_partition": 0, "_offset": 0, "_timestamp": "2023-11-14 22:13:20.123000+00:00", "_key": "k", "_schema_id": null, "_tombstone": false,
 		"_headers": [{"key": "h", "value": "1"}, {"key": "h", "value": null}], "_error": null, "_raw": null, "_value": null,
 		"id": 1, "ID_": "x", "_offset_": 1.5, "a_b": true, "ship to": {"city": "Zürich"}, "tags": ["a", null], "sums": [["x", 2]], "any": "[1, {}]"}`, rows[0])
 	requireRow(t, `{"id": null, "_raw": "{\"id\": \"one\"}", "_error": "field \"id\": the schema has the type integer, but the value is \"one\""}`, rows[1])

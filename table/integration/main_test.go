@@ -222,8 +222,8 @@ func (s *site) requireExactly(location string, records []*kgo.Record) {
 		want[fmt.Sprint(r.Partition, " ", r.Offset, " ", string(r.Value))]++
 	}
 	got := map[string]int{}
-	for _, r := range s.read(location, "_partition", "_offset", "_value") {
-		got[fmt.Sprint(r["_partition"], " ", r["_offset"], " ", r["_value"])]++
+	for _, r := range s.read(location, "_kafka_partition", "_offset", "_value") {
+		got[fmt.Sprint(r["_kafka_partition"], " ", r["_offset"], " ", r["_value"])]++
 	}
 	require.NotEmpty(s.t, want)
 	require.Equal(s.t, want, got)

@@ -161,7 +161,7 @@ func throughCatalog(t *testing.T, catalog http.Handler) {
 	require.Zero(t, second.end(syscall.SIGTERM))
 	got := s.status("events")
 	require.LessOrEqual(t, got.Files, 30)
-	rows := s.read(got.Metadata, "_partition", "_offset")
+	rows := s.read(got.Metadata, "_kafka_partition", "_offset")
 	require.Len(t, rows, len(committed))
 	for i := 1; i < len(rows); i++ {
 		require.NotEqual(t, rows[i-1], rows[i])

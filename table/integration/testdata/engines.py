@@ -65,7 +65,7 @@ def show(value):
 command, location, columns = sys.argv[1], sys.argv[2], sys.argv[3:] or ["*"]
 if command == "read":
     def ordered(rows):
-        return sorted(rows, key=lambda row: (row["_partition"], row["_offset"]))
+        return sorted(rows, key=lambda row: (row["_kafka_partition"], row["_offset"]))
     show({"pyiceberg": ordered(load(location).scan(selected_fields=tuple(columns)).to_arrow().to_pylist()),
           "duckdb": ordered(query(f"SELECT {', '.join(columns)} FROM iceberg_scan(?)", location.removeprefix("file://")))})
 elif command == "query":
