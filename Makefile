@@ -113,6 +113,7 @@ test-long-cluster: tools ## 500 simulated clusters, the planted bugs, 50 cluster
 	$(LONG) -timeout 30m -run 'EachBrokerIsKilled|NoCommitted' ./integration/clients ./metadata/controller
 
 test-long-table: build build-table ## tables through 100 kills on a directory and on MinIO, 1,000 commits, and Iceberg's own REST server
+	STRANDLINE_LONG=1 $(TABLE) -timeout 30m ./columns
 	./integration/tools.sh iceberg-rest
 	STRANDLINE_LONG=1 $(TABLE) -timeout 60m -v -run 'ExactlyOnce|InOrder|RESTServer' ./integration
 

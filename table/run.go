@@ -24,6 +24,7 @@ import (
 	"strandline/cmd/strandline/usage"
 	"strandline/internal/textfile"
 	"strandline/schema/serde"
+	"strandline/table/columns"
 	"strandline/table/copier"
 )
 
@@ -54,6 +55,7 @@ run continues there. The command waits through outages; with --exit-at-end, for 
 	f := cmd.Flags()
 	f.DurationVar(&r.Interval, "interval", 5*time.Minute, "longest time between commits; 512 MiB of records also commits")
 	f.StringVar(&r.schema, "schema", "", "`FILE` with a JSON Schema that gives columns to plain JSON; the table remembers it")
+	f.StringVar(&r.PartitionColumn, "partition-column", "", "`NAME` of the column with the Kafka partition; renames it in an existing table (default for a new table: "+columns.Partition+")")
 	f.BoolVar(&r.ExitAtEnd, "exit-at-end", false, "exit once the table has the records that the topic had at the start")
 	f.Var(&r.retention, "retention", "drop whole days that are older than this, such as 90d (default: keep every day)")
 	f.BoolVar(&r.KeepHistory, "keep-history", false, "copy a compacted topic, though the table keeps values that the topic erases")
@@ -73,6 +75,9 @@ func (r *runFlags) prepare(ctx context.Context, where *place) (err error) {
 		return usage.Errorf("--retention: want a time above zero, as in 90d")
 	case r.retention > 0 && r.noMaintenance:
 		return usage.Errorf("--retention is a part of maintenance; leave out one of --retention and --no-maintenance")
+	}
+	if err := columns.CheckPartitionName(cmp.Or(r.PartitionColumn, columns.Partition)); err != nil {
+		return usage.Errorf("--partition-column %q: %w", r.PartitionColumn, err)
 	}
 	if r.schema != "" {
 		if r.Plain, err = readSchema(r.schema); err != nil {

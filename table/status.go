@@ -14,6 +14,7 @@ import (
 
 	"strandline/cmd/strandline/client"
 	"strandline/cmd/strandline/output"
+	"strandline/table/columns"
 	"strandline/table/rules"
 	"strandline/table/source"
 	"strandline/table/warehouse"
@@ -21,17 +22,18 @@ import (
 
 // status is one line of `table status -o json`.
 type status struct {
-	Topic      string       `json:"topic"`
-	Location   string       `json:"location"`
-	Metadata   string       `json:"metadata"`
-	Rows       int64        `json:"rows"`
-	BadRecords int64        `json:"bad_records"`
-	Lag        output.Known `json:"lag"`
-	Files      int64        `json:"files"`
-	Bytes      int64        `json:"bytes"`
-	Snapshots  int          `json:"snapshots"`
-	LastCommit time.Time    `json:"last_commit,omitzero"`
-	Offsets    []int64      `json:"next_offsets"`
+	Topic        string            `json:"topic"`
+	Location     string            `json:"location"`
+	Metadata     string            `json:"metadata"`
+	Rows         int64             `json:"rows"`
+	BadRecords   int64             `json:"bad_records"`
+	Lag          output.Known      `json:"lag"`
+	Files        int64             `json:"files"`
+	Bytes        int64             `json:"bytes"`
+	Snapshots    int               `json:"snapshots"`
+	LastCommit   time.Time         `json:"last_commit,omitzero"`
+	Offsets      []int64           `json:"next_offsets"`
+	SparkRefuses []columns.Refusal `json:"spark_refuses,omitempty"`
 	// Stopped says why a writer cannot go on, as far as the ends of the log show it.
 	Stopped string      `json:"stopped,omitempty"`
 	Warning string      `json:"warning,omitempty"`
@@ -87,6 +89,7 @@ func (p *place) status(ctx context.Context, w *warehouse.Warehouse, topic string
 	s := &status{
 		Topic: topic, Location: table.Location(), Metadata: summary.MetadataURL, Rows: summary.Rows, BadRecords: summary.Bad, Files: summary.Files,
 		Bytes: summary.Bytes, Snapshots: summary.Snapshots, LastCommit: summary.Committed, Offsets: table.Position().Offsets, Gaps: table.Gaps(),
+		SparkRefuses: table.Layout().SparkRefusals(),
 	}
 	// A catalog's table has no hint, so the query names its current metadata.
 	scanned := s.Location
@@ -162,6 +165,9 @@ func (s *status) String() string {
 	}
 	if s.Warning != "" {
 		line("warning", s.Warning)
+	}
+	for _, r := range s.SparkRefuses {
+		line("warning", fmt.Sprintf("Spark refuses the column %q, because %s; %s", r.Column, r.Reason, r.Remedy))
 	}
 	return b.String() + "\n" + strings.TrimSpace("In DuckDB:\n"+strings.TrimSpace(s.keys+"\n"+s.Secret+"\n"+s.Query))
 }

@@ -12,18 +12,22 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/google/uuid"
 	"github.com/twmb/avro"
+
+	"strandline/schema/format"
 )
 
 // ofAvro returns the shape of an Avro schema.
 func ofAvro(schema *avro.Schema) *Shape {
-	root := avroNames{}.node(schema.Root(), "")
-	return &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
+	names := &avroNames{map[string]*node{}, shapeBudget()}
+	root := names.node(schema.Root(), "")
+	shape := &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
 		var decoded any
 		if _, err := schema.Decode(payload, &decoded, avro.TaggedUnions()); err != nil {
 			return value{}, err
 		}
 		return d.avro(root, decoded)
 	}}
+	return shape.within(&names.budget)
 }
 
 var avroKinds = map[string]kind{
@@ -39,7 +43,10 @@ var avroLogicalKinds = map[string]kind{
 }
 
 // avroNames holds the named types by their full names.
-type avroNames map[string]*node
+type avroNames struct {
+	nodes  map[string]*node
+	budget format.Budget
+}
 
 func fullName(namespace, name string) string {
 	if namespace == "" || strings.Contains(name, ".") {
@@ -48,18 +55,21 @@ func fullName(namespace, name string) string {
 	return namespace + "." + name
 }
 
-func (names avroNames) node(s *avro.SchemaNode, namespace string) *node {
+func (names *avroNames) node(s *avro.SchemaNode, namespace string) *node {
+	if names.budget.Spend(1, len(namespace)) != nil {
+		return leaf(kindString)
+	}
 	k, defined := avroKinds[s.Type]
 	if !defined {
-		if t := names[fullName(namespace, s.Type)]; t != nil {
+		if t := names.nodes[fullName(namespace, s.Type)]; t != nil {
 			return t
 		}
-		if t := names[s.Type]; t != nil {
+		if t := names.nodes[s.Type]; t != nil {
 			return t
 		}
 		return leaf(kindString) // its values fail as a conflict
 	}
-	t := &node{kind: k, name: s.Type, precision: s.Precision, scale: s.Scale}
+	t := &node{kind: k, name: s.Type, avro: unnamed, precision: s.Precision, scale: s.Scale}
 	if logical, known := avroLogicalKinds[s.LogicalType]; known && s.OkLogicalType() {
 		t.kind = logical
 	}
@@ -68,7 +78,10 @@ func (names avroNames) node(s *avro.SchemaNode, namespace string) *node {
 	}
 	if k == kindStruct || s.Type == "enum" || s.Type == "fixed" {
 		t.name = fullName(s.Namespace, s.Name)
-		names[t.name] = t
+		names.nodes[t.name], t.avro = t, t.name
+		for _, alias := range s.Aliases {
+			t.aliases = append(t.aliases, shortName(alias))
+		}
 		namespace = t.name[:max(0, strings.LastIndexByte(t.name, '.'))]
 	}
 	switch k {
@@ -111,7 +124,7 @@ func (d *decoding) avro(t *node, decoded any) (value, error) {
 		}
 		return v, err
 	}
-	return scalar(t, decoded)
+	return d.orNull(scalar(t, decoded))
 }
 
 func (d *decoding) avroMap(t *node, x map[string]any) (v value, err error) {
@@ -121,7 +134,7 @@ func (d *decoding) avroMap(t *node, x map[string]any) (v value, err error) {
 		for i := 0; err == nil && i < len(t.fields); i++ {
 			f := t.fields[i]
 			v.kids[i], err = d.avro(f.node, x[f.name])
-			err = inField(f.name, err)
+			err = d.in(f.name, err)
 		}
 		return v, err
 	case kindMap:
@@ -200,11 +213,8 @@ func avroDecimal(t *node, x *big.Rat) (value, error) {
 		digits, _ := x.FloatPrec()
 		return text(x.FloatString(digits)), nil
 	}
-	unscaled := new(big.Int).Mul(x.Num(), decimal128.GetScaleMultiplier(t.scale).BigInt())
-	if unscaled.Quo(unscaled, x.Denom()).BitLen() < 128 {
-		if n := decimal128.FromBigInt(unscaled); n.FitsInPrecision(int32(t.precision)) {
-			return value{set: true, n: int64(n.LowBits()), high: n.HighBits()}, nil
-		}
+	if v, ok := decimalOf(x, t.precision, t.scale); ok {
+		return v, nil
 	}
 	return value{}, fmt.Errorf("the decimal has more than %d digits", t.precision)
 }

@@ -54,23 +54,51 @@ func (w written) reading(t testing.TB) Reading {
 	return reading
 }
 
-// lastRow extends a table by each schema, and returns the row of the last value.
-func lastRow(t testing.TB, all ...written) (*iceberg.Schema, map[string]json.RawMessage) {
-	schema := Extend(iceberg.NewSchema(0), 0, nil)
-	var reading Reading
-	for _, w := range all {
-		reading = w.reading(t)
-		schema = Extend(schema, schema.HighestFieldID(), reading.Shape)
-		require.True(t, schema.Equals(Extend(schema, schema.HighestFieldID(), reading.Shape)), "a schema extends the table once")
-	}
-	rows, err := NewRows(schema)
+// stored is what a table keeps of its columns.
+type stored struct {
+	schemas []*iceberg.Schema
+	labels  string
+}
+
+func newStored() *stored { return &stored{schemas: []*iceberg.Schema{Initial()}} }
+
+func (s *stored) schema() *iceberg.Schema { return s.schemas[len(s.schemas)-1] }
+
+func (s *stored) open() *Layout {
+	return Open(s.schema(), s.schema().HighestFieldID(), s.labels, s.schemas)
+}
+
+func (s *stored) extend(shape *Shape) (changed bool) {
+	layout := s.open()
+	layout.Extend(shape)
+	schema, labels := layout.Save()
+	changed = labels != s.labels || !schema.Equals(s.schema())
+	schema.ID = len(s.schemas)
+	s.schemas, s.labels = append(s.schemas, schema), labels
+	return changed
+}
+
+// row extends the table by a value's schema, and returns the value's row.
+func (s *stored) row(t testing.TB, w written) map[string]json.RawMessage {
+	reading := w.reading(t)
+	require.False(t, s.extend(reading.Shape) && s.extend(reading.Shape), "a schema extends the table once: %s", w.source.Text)
+	rows, err := NewRows(s.open())
 	require.NoError(t, err)
 	rows.Add(&kgo.Record{Value: reading.Payload, Timestamp: time.UnixMilli(0)}, reading)
 	text, err := rows.Take().MarshalJSON()
 	require.NoError(t, err)
 	var decoded []map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(text, &decoded))
-	return schema, decoded[0]
+	return decoded[0]
+}
+
+// lastRow writes the values to a new table, and returns the row of the last.
+func lastRow(t testing.TB, all ...written) (_ *iceberg.Schema, row map[string]json.RawMessage) {
+	s := newStored()
+	for _, w := range all {
+		row = s.row(t, w)
+	}
+	return s.schema(), row
 }
 
 func TestTypesAndTheirChanges(t *testing.T) {
@@ -97,14 +125,10 @@ func TestTypesAndTheirChanges(t *testing.T) {
 		{`5000000000`, []written{avroField(`"int"`, `1`), avroField(`"long"`, `5000000000`)}},
 		{`1`, []written{avroField(`"long"`, `1`), avroField(`"int"`, `1`)}},
 		{`3`, []written{avroField(`"int"`, `1`), avroField(`"double"`, `3.0`)}},
-		{bad, []written{avroField(`"int"`, `1`), avroField(`"double"`, `3.5`)}},
-		{bad, []written{avroField(`"string"`, `"a"`), avroField(`"int"`, `1`)}},
 		{`null`, []written{avroField(`"string"`, `"a"`), avroField(`["null", "int"]`, `null`)}},
 		{`"b"`, []written{avroField(`"string"`, `"a"`), avroField(`"bytes"`, "!\x02b")}},
 		{`"b"`, []written{avroField(`"string"`, `"a"`), avroField(`["int", "string"]`, `{"string": "b"}`)}},
-		{bad, []written{avroField(`"string"`, `"a"`), avroField(`["int", "string"]`, `{"int": 1}`)}},
 		{`{"int":2,"string":null}`, []written{avroField(`["int", "string"]`, `{"int": 1}`), avroField(`"int"`, `2`)}},
-		{bad, []written{avroField(record, `{"a": 1}`), avroField(`{"type": "array", "items": "int"}`, `[1]`)}},
 
 		{`0`, []written{protobuf(`message M { int32 x = 1; }`, `{}`)}},
 		{`null`, []written{protobuf(`message M { optional int32 x = 1; }`, `{}`)}},
@@ -125,7 +149,7 @@ func TestTypesAndTheirChanges(t *testing.T) {
 		{`{"boolean":false,"string":null}`, []written{jsonField(`{"type": ["string", "boolean"]}`, `false`)}},
 		{`"{\"a\": 1}"`, []written{jsonField(`{"oneOf": [{"properties": {"a": {}}}, {"properties": {"b": {}}}]}`, `{"a": 1}`)}},
 		{`{"a":1,"b":true}`, []written{jsonField(`{"allOf": [{"properties": {"a": {"type": "integer"}}}, {"properties": {"b": {"type": "boolean"}}}]}`, `{"a": 1, "b": true}`)}},
-		{`["{\"x\":[]}"]`, []written{jsonField(`{"type": "array", "items": {"$ref": "#"}}`, `[{"x": []}]`)}},
+		{`["{\"x\": []}"]`, []written{jsonField(`{"type": "array", "items": {"$ref": "#"}}`, `[{"x": []}]`)}},
 	} {
 		_, row := lastRow(t, c.written...)
 		name := fmt.Sprint("case ", i, ": ", string(row["_error"]))

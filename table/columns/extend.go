@@ -1,253 +1,259 @@
 package columns
 
 import (
-	"cmp"
+	"errors"
+	"fmt"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/apache/iceberg-go"
+
+	"strandline/schema/format"
 )
 
-// The columns that other packages read.
 const (
-	Partition = "_kafka_partition"
-	Timestamp = "_timestamp"
-	Error     = "_error"
-	// Day is the name of the partition field.
-	Day = "_timestamp_day"
-)
-
-// own lists the columns of every table, in the order in which Rows.Add fills them.
-var own = &node{kind: kindStruct, fields: []field{
-	{Partition, leaf(kindInt)},
-	{"_offset", leaf(kindLong)},
-	{Timestamp, leaf(kindTimestampTz)},
-	{"_key", leaf(kindBinary)},
-	{"_headers", &node{kind: kindList, fields: []field{{node: &node{kind: kindStruct, fields: []field{{"key", leaf(kindString)}, {"value", leaf(kindBinary)}}}}}}},
-	{"_schema_id", leaf(kindInt)},
-	{"_tombstone", leaf(kindBool)},
-	{Error, leaf(kindString)},
-	{"_raw", leaf(kindBinary)},
-	{"_value", leaf(kindString)},
-}}
-
-// reserved has the names of Iceberg's metadata columns. Spark refuses a table's column with one.
-var reserved = []string{
-	"_file", "_pos", "_deleted", "_spec_id", "_partition", "_row_id", "_last_updated_sequence_number",
-	"_change_type", "_change_ordinal", "_commit_snapshot_id",
-}
-
-func isOwn(name string) bool {
-	return name == Day || slices.ContainsFunc(own.fields, func(f field) bool { return f.name == name })
-}
-
-// Beyond these bounds a nested value is JSON text. A small schema that uses its types
-// several times can otherwise make millions of columns.
-const (
+	// Beyond these bounds a nested value is JSON text. A small schema that uses its types
+	// several times can otherwise make millions of columns.
 	depthMax   = 12
 	columnsMax = 2000
+
+	// The budget of one schema. A column costs columnBytes and its path, which Parquet repeats.
+	schemaSteps, schemaBytes = 4 << 20, 2 << 20
+	columnBytes              = 200
+	// tableColumnsMax bounds the columns of all schemas together.
+	tableColumnsMax = 20_000
 )
 
-// Extend returns the schema with the table's own columns and those of shape, which may be nil.
-// It adds columns, with ids above lastID, and widens them as Iceberg allows. It never drops or
-// narrows one, and leaves a column alone that has another type.
-func Extend(schema *iceberg.Schema, lastID int, shape *Shape) *iceberg.Schema {
-	e := &extension{lastID: lastID}
-	fields := e.fields(schema.Fields(), own, false)
-	if shape != nil {
-		fields = e.fields(fields, shape.top(), true)
-	}
-	return iceberg.NewSchemaWithIdentifiers(schema.ID, schema.IdentifierFieldIDs, fields...)
+var errTooWide = errors.New("the schema needs too many columns, or their names are too long")
+
+// Initial returns the schema to create a table with. It needs no labels, because a catalog chooses new field ids.
+func Initial() *iceberg.Schema {
+	l := Open(iceberg.NewSchema(0), 0, "", nil)
+	l.extension(math.MaxInt).fields(l.root, firstOwn, true)
+	schema, _ := l.Save()
+	return schema
 }
 
-type extension struct {
-	lastID int
-	path   []*node
-}
-
-// A column has its field's name if it can. Otherwise its comment names the field, which keeps
-// the two paired through all versions of the schema. The comment also marks a union's branch.
-const (
-	fieldComment  = "holds the field "
-	branchComment = "holds the branch "
-)
-
-func comment(parent *node, name string) string {
-	if parent.kind == kindUnion {
-		return branchComment + strconv.Quote(name)
-	}
-	return fieldComment + strconv.Quote(name)
-}
-
-// byComment indexes columns by the comment of the field of t that each holds. With top, it leaves
-// out the table's own columns, because a field may have the name of one.
-func byComment(columns []iceberg.NestedField, t *node, top bool) map[string]int {
-	index := map[string]int{}
-	for i, c := range columns {
-		switch {
-		case c.ID == 1: // the partition, under any name
-			if t == own {
-				index[comment(own, Partition)] = i
-			}
-		case t != own && (strings.HasPrefix(c.Doc, fieldComment) || strings.HasPrefix(c.Doc, branchComment)):
-			index[c.Doc] = i
-		case !top || !isOwn(c.Name):
-			index[comment(own, c.Name)] = i
-		}
-	}
-	return index
-}
-
-func isUnion(column iceberg.Type) bool {
-	s, ok := column.(*iceberg.StructType)
-	return ok && slices.ContainsFunc(s.FieldList, func(f iceberg.NestedField) bool { return strings.HasPrefix(f.Doc, branchComment) })
-}
-
-// asUnion makes a type the only branch of a union.
-func asUnion(t *node) *node { return &node{kind: kindUnion, fields: []field{{t.name, t}}} }
-
-func (e *extension) fields(columns []iceberg.NestedField, t *node, top bool) []iceberg.NestedField {
-	e.path = append(e.path, t)
-	defer func() { e.path = e.path[:len(e.path)-1] }()
-	columns = slices.Clone(columns)
-	index := byComment(columns, t, top)
-	taken := map[string]bool{Day: top}
-	for _, name := range reserved {
-		taken[name] = top
-	}
-	for _, c := range columns {
-		taken[strings.ToLower(c.Name)] = true
-	}
-	for _, f := range t.fields {
-		if i, exists := index[comment(t, f.name)]; exists {
-			columns[i].Type = e.widen(columns[i].Type, f.node)
+// Extend adds the table's own columns, and a column for every value that the shapes allow. It
+// widens columns as Iceberg allows, and never drops or narrows one. A shape that passes its
+// budget changes nothing, so it leaves room for others.
+func (l *Layout) Extend(shapes ...*Shape) {
+	l.extension(math.MaxInt).fields(l.root, own, true)
+	for _, shape := range shapes {
+		e, lastID := l.extension(schemaBytes), l.lastID
+		if e.top(shape.root.plain()); e.spend(0, 0) && l.lastID <= max(lastID, tableColumnsMax) {
 			continue
 		}
-		c := iceberg.NestedField{ID: e.nextID(), Name: freeName(t, f.name, taken)}
-		if c.Name != f.name || t.kind == kindUnion {
-			c.Doc = comment(t, f.name)
-		}
-		c.Type = e.create(f.node)
-		columns = append(columns, c)
-	}
-	return columns
-}
-
-// freeName returns a name that engines can tell from the others. Most of them ignore case, and
-// Iceberg joins nested names with dots.
-func freeName(parent *node, name string, taken map[string]bool) string {
-	if parent.kind == kindUnion {
-		name = name[strings.LastIndexByte(name, '.')+1:]
-	}
-	name = strings.Map(func(r rune) rune {
-		if r == '.' || !unicode.IsPrint(r) {
-			return '_'
-		}
-		return r
-	}, cmp.Or(name, "_"))
-	for taken[strings.ToLower(name)] {
-		name += "_"
-	}
-	taken[strings.ToLower(name)] = true
-	return name
-}
-
-func (e *extension) nextID() int {
-	e.lastID++
-	return e.lastID
-}
-
-var primitives = map[kind]iceberg.Type{
-	kindBool: iceberg.PrimitiveTypes.Bool, kindInt: iceberg.PrimitiveTypes.Int32, kindLong: iceberg.PrimitiveTypes.Int64,
-	kindFloat: iceberg.PrimitiveTypes.Float32, kindDouble: iceberg.PrimitiveTypes.Float64,
-	kindDate: iceberg.PrimitiveTypes.Date, kindTime: iceberg.PrimitiveTypes.Time,
-	kindTimestamp: iceberg.PrimitiveTypes.Timestamp, kindTimestampTz: iceberg.PrimitiveTypes.TimestampTz,
-	kindString: iceberg.PrimitiveTypes.String, kindBinary: iceberg.PrimitiveTypes.Binary,
-}
-
-func (e *extension) create(t *node) iceberg.Type {
-	switch t = t.plain(); {
-	case t.kind == kindDecimal:
-		return iceberg.DecimalTypeOf(t.precision, t.scale)
-	case t.kind == kindTime: // Spark refuses a table with Iceberg's type
-		return iceberg.PrimitiveTypes.String
-	case primitives[t.kind] != nil:
-		return primitives[t.kind]
-	case len(t.fields) == 0, slices.Contains(e.path, t), len(e.path) >= depthMax, e.lastID >= columnsMax:
-		return iceberg.PrimitiveTypes.String
-	case t.kind == kindStruct, t.kind == kindUnion:
-		return &iceberg.StructType{FieldList: e.fields(nil, t, false)}
-	}
-	e.path = append(e.path, t)
-	defer func() { e.path = e.path[:len(e.path)-1] }()
-	if t.kind == kindList {
-		return &iceberg.ListType{ElementID: e.nextID(), Element: e.create(t.fields[0].node)}
-	}
-	return &iceberg.MapType{KeyID: e.nextID(), ValueID: e.nextID(), KeyType: e.create(t.fields[0].node), ValueType: e.create(t.fields[1].node)}
-}
-
-func (e *extension) widen(column iceberg.Type, t *node) iceberg.Type {
-	switch t = t.plain(); {
-	case isUnion(column) && t.kind != kindUnion:
-		t = asUnion(t)
-	case !isUnion(column) && t.kind == kindUnion:
-		for _, branch := range t.fields {
-			if t.holds(column, branch) {
-				column = e.widen(column, branch.node)
+		l.lastID = lastID
+		for c, before := range e.before {
+			*c = column{NestedField: before.NestedField, label: before.label, kind: before.kind, at: before.at}
+			for _, kid := range before.kids {
+				c.adopt(kid)
 			}
 		}
-		return column
 	}
-	switch c := column.(type) {
-	case *iceberg.StructType:
-		if t.kind == kindStruct || t.kind == kindUnion {
-			return &iceberg.StructType{FieldList: e.fields(c.FieldList, t, false)}
-		}
-	case *iceberg.ListType:
-		if t.kind == kindList {
-			return &iceberg.ListType{ElementID: c.ElementID, ElementRequired: c.ElementRequired, Element: e.widen(c.Element, t.fields[0].node)}
-		}
-	case *iceberg.MapType:
-		if wider := *c; t.kind == kindMap {
-			wider.ValueType = e.widen(c.ValueType, t.fields[1].node)
-			return &wider
-		}
-	case iceberg.DecimalType:
-		if t.kind == kindDecimal && t.scale == c.Scale() && t.precision > c.Precision() {
-			return e.create(t)
-		}
-	}
-	if k := kindOf(column); k == kindInt && t.kind == kindLong || k == kindFloat && t.kind == kindDouble {
-		return e.create(t)
-	}
-	return column
 }
 
-// holds reports whether a column that is older than the union t can take a branch. A struct takes
-// only the first struct, because the fields of two would mix.
-func (t *node) holds(column iceberg.Type, branch field) bool {
-	first := slices.IndexFunc(t.fields, func(f field) bool { return f.kind == kindStruct })
-	return kindOf(column) != kindStruct || first >= 0 && t.fields[first].node == branch.node
+// extension adds the columns of one shape.
+type extension struct {
+	*Layout
+	budget    format.Budget
+	before    map[*column]column // of the columns that may have changed
+	path      []*node
+	pathBytes int
 }
 
-// kindOf returns kindJSON for a type that this package never creates.
-func kindOf(column iceberg.Type) kind {
-	switch column.(type) {
-	case *iceberg.StructType:
-		return kindStruct
-	case *iceberg.ListType:
-		return kindList
-	case *iceberg.MapType:
-		return kindMap
-	case iceberg.DecimalType:
-		return kindDecimal
-	}
-	for k, primitive := range primitives {
-		if primitive.Equals(column) {
-			return k
+func (l *Layout) extension(bytes int) *extension {
+	return &extension{Layout: l, budget: format.NewBudget(schemaSteps, bytes, errTooWide), before: map[*column]column{l.root: *l.root}}
+}
+
+func (e *extension) spend(steps, bytes int) bool { return e.budget.Spend(steps, bytes) == nil }
+
+func (e *extension) enter(c *column, t *node) (leave func()) {
+	e.path, e.pathBytes = append(e.path, t), e.pathBytes+len(c.Name)
+	return func() { e.path, e.pathBytes = e.path[:len(e.path)-1], e.pathBytes-len(c.Name) }
+}
+
+func (e *extension) top(root *node) {
+	var rest []field
+	for _, b := range root.branches() {
+		if e.spreads(b.node, root) {
+			e.root.Spread = true
+			e.fields(e.root, b.node, false)
+		} else {
+			rest = append(rest, b)
 		}
 	}
-	return kindJSON
+	if root.kind == kindUnion && len(rest) < len(root.fields) {
+		root = &node{kind: kindUnion, fields: rest, index: root.index}
+	}
+	if rest != nil {
+		e.fields(e.root, wrap(root), false)
+	}
+}
+
+// wrap makes a value the only field of a record.
+func wrap(t *node) *node { return &node{kind: kindStruct, fields: []field{{whole.Field, t}}} }
+
+func (e *extension) fields(parent *column, record *node, isOwn bool) {
+	defer e.enter(parent, record)()
+	for _, f := range record.fields {
+		s, t := source{f.name, isOwn}, f.plain()
+		if !e.spend(1+len(t.fields), 0) {
+			return
+		}
+		holders := parent.holdersOf(s, record)
+		if holders == nil || parent.kind == kindUnion {
+			e.add(parent, label{source: s}, t)
+			continue
+		}
+		for _, b := range t.branches() {
+			if s := holders[0].source; !e.cover(parent.holders[s], b.node, t) {
+				e.add(parent, label{source: s, Further: true}, b.node)
+			}
+		}
+	}
+}
+
+// cover adapts columns to t until one holds all its values, and reports whether one does.
+func (e *extension) cover(columns []*column, t, among *node) bool {
+	if !e.spend(len(columns), 0) {
+		return false
+	}
+	columns = candidates(columns, t)
+	for i, c := range columns {
+		// A column must not begin to take the values that a further one has taken so far.
+		fixed := (c.kind.numeric() || c.kind >= kindList) && e.spend(len(columns), 0) && slices.ContainsFunc(columns[i+1:], func(later *column) bool {
+			return later.Further && (later.kind == c.kind || later.kind.numeric() && c.kind.numeric())
+		})
+		if e.adapt(c, t, among, fixed) {
+			return true
+		}
+	}
+	return false
+}
+
+// adapt makes a column hold as many values of t as it can, and reports whether that is all of them.
+func (e *extension) adapt(c *column, t, among *node, fixed bool) bool {
+	if _, saved := e.before[c]; !saved {
+		e.before[c] = *c
+	}
+	e.learn(c, t, among, fixed)
+	switch {
+	case !e.spend(1+len(c.Avro), 0) || !c.admits(t, among):
+		return false
+	case c.kind == kindUnion:
+		defer e.enter(c, leaf(kindUnion))()
+		if !e.cover(c.kids, t, among) {
+			e.add(c, label{source: source{Field: t.name}, Further: true}, t)
+		}
+	case c.widensTo(t) && !fixed:
+		e.define(c, t)
+	case c.kind != t.kind || c.kind == kindDecimal:
+		return c.kind == kindJSON || c.holdsAll(t) || c.kind == kindDouble && t.kind == kindInt
+	case c.kind == kindStruct:
+		e.fields(c, t, false)
+	case c.kind >= kindList:
+		defer e.enter(c, t)()
+		all := true
+		for i, f := range t.fields {
+			for _, b := range f.plain().branches() {
+				isKey := i+1 < len(t.fields)
+				all = e.adapt(c.kids[i], b.node, f.plain(), fixed || isKey) && all
+			}
+		}
+		return all
+	}
+	return true
+}
+
+// learn completes a label that is older than its column's type name or kind of text. If several
+// branches of a union may be the column's type, none gets it.
+func (e *extension) learn(c *column, t, among *node, fixed bool) {
+	if c.kind == kindString && c.Text == "" && (t.kind == kindString || e.asJSON(c, t)) {
+		if t.kind != kindString {
+			c.kind = kindJSON
+		}
+		c.Text = c.kind.String()
+	}
+	if fixed || !t.named() || c.admits(t, among) || slices.Contains(c.Avro, t.name) || c.kind != t.kind && c.kind != kindJSON || c.Avro != nil && !c.resembles(t) {
+		return
+	}
+	for _, b := range among.branches() {
+		if !e.spend(1+len(b.fields)+len(b.aliases), 0) || b.node != t && b.kind == t.kind && (c.resembles(b.node) || !c.resembles(t)) {
+			return
+		}
+	}
+	e.spend(0, len(t.name))
+	c.Avro = append(c.Avro, t.name)
+}
+
+// add gives a struct or a union a column, with a name that engines can tell from the others. Most of them ignore case.
+func (e *extension) add(parent *column, l label, t *node) {
+	if !e.spend(1, len(l.Field)) {
+		return
+	}
+	noun, name, as := "field", l.Field, t.kind.String()
+	if t.named() {
+		as = shortName(t.name)
+	}
+	if l.Branch = parent.kind == kindUnion; l.Branch {
+		noun, name = "branch", shortName(name)
+	}
+	if l.Further && parent.holders[l.source] != nil {
+		name += "_" + as
+	}
+	name = printable(name)
+	for (parent.taken[strings.ToLower(name)] != nil || parent == e.root && isReserved(name)) && e.spend(len(name), 0) {
+		name += "_"
+	}
+	c := e.create(parent, name, l, t)
+	if name != l.Field || l.Branch {
+		c.Doc = fmt.Sprintf(commentFormat, noun, l.Field)
+	}
+	if l.Further {
+		c.Doc += fmt.Sprintf(furtherFormat, as)
+	}
+}
+
+func (e *extension) create(parent *column, name string, l label, t *node) *column {
+	e.lastID++
+	c := &column{NestedField: iceberg.NestedField{ID: e.lastID, Name: name}, label: l}
+	if parent.adopt(c); e.spend(1, columnBytes+e.pathBytes+len(t.avro)) {
+		e.define(c, t)
+	}
+	if c.kind == kindJSON && !t.named() {
+		c.Avro = []string{anyName}
+	} else if t.avro != "" {
+		c.Avro = []string{t.avro}
+	}
+	return c
+}
+
+// asJSON reports whether a new column would hold the values of t as JSON text.
+func (e *extension) asJSON(c *column, t *node) bool {
+	return t.kind == kindJSON || t.kind >= kindStruct && (len(t.fields) == 0 || slices.Contains(e.path, t) || len(e.path) >= depthMax || c.ID >= columnsMax)
+}
+
+// define gives a column the type for t.
+func (e *extension) define(c *column, t *node) {
+	if c.kind = t.kind; e.asJSON(c, t) {
+		c.kind = kindJSON
+	}
+	switch c.kind {
+	case kindString, kindJSON, kindTime: // Spark refuses a table with Iceberg's type time
+		c.Type, c.Text = iceberg.PrimitiveTypes.String, c.kind.String()
+	case kindDecimal:
+		c.Type = iceberg.DecimalTypeOf(t.precision, t.scale)
+	case kindStruct, kindUnion:
+		e.fields(c, t, false)
+	case kindList, kindMap:
+		defer e.enter(c, t)()
+		for _, f := range t.fields {
+			e.create(c, "", label{}, f.plain())
+		}
+	default:
+		c.Type = primitives[t.kind]
+	}
 }

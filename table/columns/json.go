@@ -14,17 +14,17 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"strandline/schema/format"
 )
 
 // ofJSON returns the shape of a JSON Schema. Its compact text gives the order of the properties.
 // The decoder checks types and additionalProperties, and no other constraint.
 func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
-	root := (&jsonNodes{text: compactText, nodes: map[*jsonschema.Schema]*node{}}).node(schema)
-	return &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
-		d.json.in = *bytes.NewBuffer(payload)
-		d.json.Reset(&d.json.in, jsontext.AllowDuplicateNames(true))
-		d.json.payload = payload
-		v, err := d.jsonValue(root)
+	j := &jsonNodes{places(compactText), map[*jsonschema.Schema]*node{}, shapeBudget()}
+	root := j.node(schema)
+	shape := &Shape{Name: schema.Title, root: root, decode: func(d *decoding, payload []byte) (value, error) {
+		v, err := d.jsonDocument(root, payload)
 		if err == nil && len(bytes.TrimLeft(payload[d.json.InputOffset():], " \t\r\n")) > 0 {
 			err = errors.New("more follows the JSON value")
 		}
@@ -39,17 +39,33 @@ func ofJSON(schema *jsonschema.Schema, compactText string) *Shape {
 		}
 		return v, err
 	}}
+	return shape.within(&j.budget)
+}
+
+// places returns where each name first has an object as its value.
+func places(compactText string) map[string]int {
+	first, in := map[string]int{}, jsontext.NewDecoder(strings.NewReader(compactText), jsontext.AllowDuplicateNames(true))
+	for token, err := in.ReadToken(); err == nil; token, err = in.ReadToken() {
+		if at := int(in.InputOffset()); strings.HasPrefix(compactText[at:], ":{") {
+			first[token.String()] = cmp.Or(first[token.String()], at)
+		}
+	}
+	return first
 }
 
 type jsonNodes struct {
-	text  string
-	nodes map[*jsonschema.Schema]*node
+	place  map[string]int
+	nodes  map[*jsonschema.Schema]*node
+	budget format.Budget
 }
 
 // parts returns the schemas that all apply to a value: s, and those of its $ref and allOf.
-func parts(s *jsonschema.Schema) []*jsonschema.Schema {
-	all := []*jsonschema.Schema{s}
+func (j *jsonNodes) parts(s *jsonschema.Schema) []*jsonschema.Schema {
+	all, seen := []*jsonschema.Schema{s}, map[*jsonschema.Schema]bool{s: true}
 	for i := 0; i < len(all); i++ {
+		if p := all[i]; j.budget.Spend(1+len(p.AllOf)+len(p.AnyOf)+len(p.OneOf), len(cmp.Or(p.Enum, new(jsonschema.Enum)).Values)) != nil {
+			return nil
+		}
 		next := append([]*jsonschema.Schema{all[i].Ref, all[i].RecursiveRef}, all[i].AllOf...)
 		if dynamic := all[i].DynamicRef; dynamic != nil {
 			next = append(next, dynamic.Ref)
@@ -58,8 +74,8 @@ func parts(s *jsonschema.Schema) []*jsonschema.Schema {
 			next = append(next, only[0])
 		}
 		for _, part := range next {
-			if part != nil && !slices.Contains(all, part) {
-				all = append(all, part)
+			if part != nil && !seen[part] {
+				all, seen[part] = append(all, part), true
 			}
 		}
 	}
@@ -90,7 +106,7 @@ func typesOf(s *jsonschema.Schema) []string {
 }
 
 func (j *jsonNodes) node(s *jsonschema.Schema) *node {
-	all := slices.DeleteFunc(parts(s), func(p *jsonschema.Schema) bool { return typesOf(p) == nil && len(alternatives(p)) < 2 })
+	all := slices.DeleteFunc(j.parts(s), func(p *jsonschema.Schema) bool { return typesOf(p) == nil && len(alternatives(p)) < 2 })
 	if len(all) == 0 {
 		return leaf(kindJSON)
 	}
@@ -144,11 +160,16 @@ var (
 )
 
 func (j *jsonNodes) fill(t *node, name string, all []*jsonschema.Schema) *node {
-	t.kind, t.name = jsonTypes[name], name
+	t.kind, t.name, t.json = jsonTypes[name], name, true
 	properties := map[string]*jsonschema.Schema{}
 	var items, additional *jsonschema.Schema
 	for _, p := range slices.Backward(all) {
-		maps.Copy(properties, p.Properties)
+		for name, s := range p.Properties {
+			if j.budget.Spend(1, len(name)) != nil {
+				return t
+			}
+			properties[name] = s
+		}
 		if s, _ := p.Items.(*jsonschema.Schema); len(p.PrefixItems) == 0 {
 			items = cmp.Or(s, p.Items2020, items)
 		}
@@ -162,12 +183,8 @@ func (j *jsonNodes) fill(t *node, name string, all []*jsonschema.Schema) *node {
 		t.fields = []field{{node: j.node(cmp.Or(items, new(jsonschema.Schema)))}}
 	case t.kind != kindStruct:
 	case len(properties) > 0:
-		place := map[string]int{}
-		for name := range properties {
-			place[name] = strings.Index(j.text, string(quote(nil, name))+":{")
-		}
 		t.index = map[string]int{}
-		for i, name := range slices.SortedFunc(maps.Keys(place), func(a, b string) int { return cmp.Or(cmp.Compare(place[a], place[b]), cmp.Compare(a, b)) }) {
+		for i, name := range slices.SortedFunc(maps.Keys(properties), func(a, b string) int { return cmp.Or(cmp.Compare(j.place[a], j.place[b]), cmp.Compare(a, b)) }) {
 			t.index[name] = i
 			t.fields = append(t.fields, field{name, j.node(properties[name])})
 		}
@@ -207,6 +224,12 @@ func (r *jsonReader) text() ([]byte, error) {
 	return jsontext.AppendUnquote(nil, quoted)
 }
 
+func (d *decoding) jsonDocument(t *node, payload []byte) (value, error) {
+	d.json.in, d.json.payload = *bytes.NewBuffer(payload), payload
+	d.json.Reset(&d.json.in, jsontext.AllowDuplicateNames(true))
+	return d.jsonValue(t)
+}
+
 func (d *decoding) jsonValue(t *node) (value, error) {
 	next := d.json.PeekKind()
 	if next == 'f' {
@@ -240,22 +263,24 @@ func (d *decoding) jsonValue(t *node) (value, error) {
 	case next != jsonKinds[t.kind]:
 		return value{}, fmt.Errorf("the schema has the type %s, but the value is %.40s", t.name, raw)
 	case t.kind == kindBool:
-		return boolean(raw[0] == 't'), nil
+		v := boolean(raw[0] == 't')
+		v.bytes = raw
+		return v, nil
 	}
-	return jsonNumber(t, raw)
+	return d.orNull(jsonNumber(t, raw))
 }
 
 func jsonNumber(t *node, raw []byte) (value, error) {
 	if t.kind == kindLong {
 		if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
-			return integer(n), nil
+			return value{set: true, n: n, bytes: raw}, nil
 		}
 	}
 	f, err := strconv.ParseFloat(string(raw), 64)
 	if err != nil || t.kind == kindLong && (math.Abs(f) >= 1<<53 || !isWhole(raw)) {
 		return value{}, fmt.Errorf("%.40s does not fit a %s", raw, t.kind)
 	}
-	return value{set: true, n: int64(f), f: f}, nil
+	return value{set: true, n: int64(f), f: f, bytes: raw}, nil
 }
 
 // isWhole reports whether a JSON number has no fraction. A float64 may have rounded one away.
@@ -271,6 +296,7 @@ func (d *decoding) jsonNested(t *node) (v value, err error) {
 	if _, err = d.json.ReadToken(); err != nil {
 		return v, err
 	}
+	start := d.json.InputOffset() - 1
 	if v.set = true; t.kind == kindStruct {
 		v, err = d.nested(len(t.fields))
 	}
@@ -280,6 +306,7 @@ func (d *decoding) jsonNested(t *node) (v value, err error) {
 				v.kids = lastOfEachKey(v.kids)
 			}
 			_, err = d.json.ReadToken()
+			v.bytes = d.json.payload[start:d.json.InputOffset()]
 			break
 		}
 		err = d.jsonMember(t, &v)
@@ -301,12 +328,12 @@ func (d *decoding) jsonMember(t *node, v *value) (err error) {
 	if t.kind != kindStruct {
 		kid, err := d.jsonValue(t.fields[len(t.fields)-1].node)
 		v.kids = append(v.kids, kid)
-		return cmp.Or(err, d.spend(len(t.fields)))
+		return cmp.Or(err, d.spend(len(t.fields), cellBytes))
 	}
 	switch i, known := t.index[string(name)]; {
 	case known:
 		v.kids[i], err = d.jsonValue(t.fields[i].node)
-		return inField(t.fields[i].name, err)
+		return d.in(t.fields[i].name, err)
 	case t.closed:
 		return fmt.Errorf("the schema allows no property %.100q", name)
 	}

@@ -17,10 +17,10 @@ import (
 // protoDepthMax is the limit of Protobuf's libraries for Java and C++.
 const protoDepthMax = 100
 
-// ofProtobuf returns the shape of a Protobuf message.
-func ofProtobuf(message protoreflect.MessageDescriptor) *Shape {
-	root := protoNames{}.message(message)
-	return &Shape{root: root, decode: func(d *decoding, payload []byte) (value, error) {
+// shape returns the shape of a Protobuf message.
+func (names protoNames) shape(message protoreflect.MessageDescriptor) *Shape {
+	root := names.message(message)
+	return &Shape{Name: string(message.FullName()), root: root, messages: names, decode: func(d *decoding, payload []byte) (value, error) {
 		m := dynamicpb.NewMessage(message)
 		if err := (proto.UnmarshalOptions{RecursionLimit: protoDepthMax}).Unmarshal(payload, m); err != nil {
 			return value{}, err
@@ -91,18 +91,18 @@ func (d *decoding) protoMessage(t *node, m protoreflect.Message) (value, error) 
 		for i := 0; err == nil && i < len(t.fields); i++ {
 			if f := fields.Get(i); !f.HasPresence() || m.Has(f) {
 				v.kids[i], err = d.protoField(t.fields[i].node, f, m.Get(f))
-				err = inField(t.fields[i].name, err)
+				err = d.in(t.fields[i].name, err)
 			}
 		}
 		return v, err
 	case kindTimestampTz:
-		return instant(time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int()))
+		return d.orNull(instant(time.Unix(m.Get(fields.Get(0)).Int(), m.Get(fields.Get(1)).Int())))
 	case kindJSON:
 		encoded, err := protojson.Marshal(m.Interface())
 		if err == nil {
 			err = (*jsontext.Value)(&encoded).Compact()
 		}
-		return blob(encoded), err
+		return d.orNull(blob(encoded), err)
 	default: // a wrapper, such as Int64Value
 		return d.protoSingle(t, fields.Get(0), m.Get(fields.Get(0)))
 	}
@@ -125,7 +125,9 @@ func (d *decoding) protoField(t *node, f protoreflect.FieldDescriptor, x protore
 		slices.SortFunc(keys, func(a, b protoreflect.MapKey) int { return cmp.Compare(a.String(), b.String()) })
 		v, err := d.nested(2 * len(keys))
 		for i := 0; err == nil && i < len(keys); i++ {
-			if v.kids[2*i], err = d.protoSingle(t.fields[0].node, f.MapKey(), keys[i].Value()); err == nil {
+			if v.kids[2*i], err = d.protoSingle(t.fields[0].node, f.MapKey(), keys[i].Value()); !v.kids[2*i].set {
+				return value{}, err // a map has no null key
+			} else if err == nil {
 				v.kids[2*i+1], err = d.protoSingle(t.fields[1].node, f.MapValue(), x.Map().Get(keys[i]))
 			}
 		}
@@ -140,7 +142,7 @@ func (d *decoding) protoSingle(t *node, f protoreflect.FieldDescriptor, x protor
 		return d.protoMessage(t, x)
 	case protoreflect.EnumNumber:
 		if symbol := f.Enum().Values().ByNumber(x); symbol != nil {
-			return text(string(symbol.Name())), nil
+			return d.orNull(text(string(symbol.Name())), nil)
 		}
 		return text(strconv.Itoa(int(x))), nil
 	case uint32:
@@ -148,6 +150,6 @@ func (d *decoding) protoSingle(t *node, f protoreflect.FieldDescriptor, x protor
 	case uint64:
 		return integer(int64(x)), nil // the low half of a decimal
 	default:
-		return scalar(t, x)
+		return d.orNull(scalar(t, x))
 	}
 }

@@ -1,8 +1,9 @@
 package columns
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -10,9 +11,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"strandline/schema/format"
 )
 
 // Reading says how to read a record's value. With neither Shape nor Err, the value has no schema.
@@ -25,33 +27,28 @@ type Reading struct {
 
 // Rows collects rows for one schema of a table.
 type Rows struct {
-	columns  []iceberg.NestedField
-	width    int // the bytes of a row of nulls, roughly
-	builder  *array.RecordBuilder
-	own      *members
-	shapes   map[*Shape]*members
-	decoding decoding
+	layout  *Layout
+	builder *array.RecordBuilder
+	count   int // since the last Take
+	conversion
 	// Bytes estimates the memory of the rows since the last Take.
 	Bytes int
 }
 
-// NewRows needs a schema that Extend has returned for each shape that Add will see.
-func NewRows(schema *iceberg.Schema) (*Rows, error) {
-	withIDs, err := table.SchemaToArrowSchema(schema, nil, true, false)
+// NewRows needs a layout fresh from Open. The table must have been extended by each shape that Add will see.
+func NewRows(layout *Layout) (*Rows, error) {
+	withIDs, err := table.SchemaToArrowSchema(layout.base, nil, true, false)
 	if err != nil {
 		return nil, err
 	}
-	r := &Rows{columns: schema.Fields(), width: 8 * schema.HighestFieldID(), shapes: map[*Shape]*members{}}
-	if r.own = bindMembers(own, r.columns, false); doubtful(r.own.sinks) {
-		return nil, errors.New("a column that the writer needs, such as _offset, has another type now; drop or rename that column")
-	}
-	r.builder = array.NewRecordBuilder(memory.DefaultAllocator, withIDs)
+	r := &Rows{layout: layout, builder: array.NewRecordBuilder(memory.DefaultAllocator, withIDs)}
+	r.routes, r.readers = map[route][][]*column{}, map[*column]*node{}
 	return r, nil
 }
 
 // Take returns the rows that were added, and begins a new batch.
 func (r *Rows) Take() arrow.RecordBatch {
-	r.Bytes = 0
+	r.Bytes, r.count = 0, 0
 	return r.builder.NewRecordBatch()
 }
 
@@ -60,15 +57,19 @@ const errorBytesMax = 500
 
 // Add appends the row of a record, and reports whether the record is bad.
 func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
-	r.decoding.reset()
-	fields, decoded, err := r.decode(reading)
+	r.reset()
+	fields, name, err := r.decode(reading)
+	if err = cmp.Or(err, r.budget.Spend(0, 0)); err != nil {
+		fields, r.size = nil, 0
+	}
+	err = cmp.Or(err, r.lost)
 	var reason, raw, plain value
 	switch {
 	case err != nil:
 		reason, raw = text(strings.ToValidUTF8(fmt.Sprintf("%.*s", errorBytesMax, err), "\uFFFD")), blob(record.Value)
 	case reading.Shape == nil && utf8.Valid(record.Value):
 		plain = blob(record.Value)
-	case reading.Shape == nil, r.decoding.partial:
+	case reading.Shape == nil, r.partial:
 		raw = blob(record.Value)
 	}
 	headers := value{set: true}
@@ -76,25 +77,28 @@ func (r *Rows) Add(record *kgo.Record, reading Reading) (bad bool) {
 		headers.kids = append(headers.kids, value{set: true, kids: []value{text(strings.ToValidUTF8(h.Key, "\uFFFD")), blob(h.Value)}})
 		r.Bytes += len(h.Key) + len(h.Value) + 8
 	}
-	row := r.decoding.room(len(own.fields))
+	row := r.room(len(own.fields))
 	copy(row.kids, []value{
 		integer(int64(record.Partition)), integer(record.Offset), integer(Millis(record) * 1000), blob(record.Key), headers,
 		{set: reading.SchemaID != 0, n: int64(reading.SchemaID)},
-		boolean(record.Value == nil), reason, raw, plain,
+		boolean(record.Value == nil), reason, raw, plain, {set: name != "", bytes: []byte(name)},
 	})
-	for i, b := range r.builder.Fields() {
-		if fields != nil && fields.from[i] >= 0 {
-			fields.write(i, b, &decoded)
-		} else {
-			r.own.write(i, b, &row)
+	r.count++
+	r.budget = format.NewBudget(math.MaxInt, math.MaxInt, format.ErrTooLarge) // these values do not expand
+	for i, f := range own.fields {
+		for _, c := range r.layout.root.holders[source{f.name, true}] {
+			if v, ok := r.convert(c, f.node, f.node, &row.kids[i]); ok {
+				write(r.builder.Field(int(c.at)), &v)
+			}
 		}
 	}
-	r.Bytes += r.width + 8*r.decoding.count + len(record.Key) + len(record.Value) + len(raw.bytes) + len(reason.bytes)
+	writeFields(r.builder.Field, len(r.builder.Fields()), r.count, fields)
+	r.Bytes += cellBytes*r.layout.root.cells + max(r.size, len(record.Value)) + len(record.Key) + len(name) + len(raw.bytes) + len(reason.bytes)
 	return err != nil
 }
 
-// decode returns no members if the row has no fields.
-func (r *Rows) decode(reading Reading) (_ *members, _ value, err error) {
+// decode returns the converted fields of a row, and the name of its type.
+func (r *Rows) decode(reading Reading) (_ []value, name string, err error) {
 	// A record that makes a library panic would otherwise stop the table at every start.
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -103,24 +107,95 @@ func (r *Rows) decode(reading Reading) (_ *members, _ value, err error) {
 	}()
 	shape := reading.Shape
 	if shape == nil {
-		return nil, value{}, reading.Err
+		return nil, "", reading.Err
 	}
-	m := r.shapes[shape]
-	if m == nil {
-		m = bindMembers(shape.top(), r.columns, true)
-		r.shapes[shape] = m
-	}
+	root, top := shape.root.plain(), r.layout.root
 	v, err := shape.decode(&r.decoding, reading.Payload)
 	if err != nil || !v.set {
-		return nil, v, err
+		return nil, shape.Name, err
 	}
-	if m.t != shape.root.plain() {
-		v = value{set: true, kids: []value{v}}
+	t := root
+	if name = shape.Name; t.kind == kindUnion {
+		t, v = t.fields[v.n].node, v.kids[0]
 	}
-	if err := m.fits(&v); err != nil {
-		return nil, v, err
+	if t.named() {
+		name = t.name
 	}
-	return m, v, nil
+	var fields value
+	var complete bool
+	if r.layout.spreads(t, root) {
+		fields, complete = r.record(top, t, &v)
+	} else if top.Spread && t.keepsText() && v.bytes[0] == '{' {
+		fields, complete = r.reread(top, v.bytes)
+	}
+	if complete {
+		return fields.kids, name, nil
+	}
+	if v, complete = r.first(top.holdersOf(whole, wrap(t)), t, root, &v); !complete {
+		r.lost = errNoColumn
+		return fields.kids, name, nil
+	}
+	return append([]value{v}, fields.kids...), name, nil
+}
+
+// writeFields brings each of the columns to a length, with its first value among fields or with a null.
+func writeFields(builder func(int) array.Builder, columns, length int, fields []value) {
+	for i := range fields {
+		if b := builder(int(fields[i].at)); b.Len() < length {
+			write(b, &fields[i])
+		}
+	}
+	for i := range columns {
+		if b := builder(i); b.Len() < length {
+			b.AppendNull()
+		}
+	}
+}
+
+// write appends a converted value.
+func write(builder array.Builder, v *value) {
+	if !v.set {
+		builder.AppendNull()
+		return
+	}
+	switch b := builder.(type) {
+	case *array.BooleanBuilder:
+		b.Append(v.n != 0)
+	case *array.Int32Builder:
+		b.Append(int32(v.n))
+	case *array.Int64Builder:
+		b.Append(v.n)
+	case *array.Float32Builder:
+		b.Append(float32(v.f))
+	case *array.Float64Builder:
+		b.Append(v.f)
+	case *array.Decimal128Builder:
+		b.Append(v.decimal())
+	case *array.Date32Builder:
+		b.Append(arrow.Date32(v.n))
+	case *array.Time64Builder:
+		b.Append(arrow.Time64(v.n))
+	case *array.TimestampBuilder:
+		b.Append(arrow.Timestamp(v.n))
+	case *array.StringBuilder:
+		b.BinaryBuilder.Append(v.bytes)
+	case *array.BinaryBuilder:
+		b.Append(v.bytes)
+	case *array.StructBuilder:
+		b.Append(true)
+		writeFields(b.FieldBuilder, b.NumField(), b.Len(), v.kids)
+	case *array.ListBuilder:
+		b.Append(true)
+		for i := range v.kids {
+			write(b.ValueBuilder(), &v.kids[i])
+		}
+	case *array.MapBuilder:
+		b.Append(true)
+		for i := 0; i < len(v.kids); i += 2 {
+			write(b.KeyBuilder(), &v.kids[i])
+			write(b.ItemBuilder(), &v.kids[i+1])
+		}
+	}
 }
 
 var (

@@ -33,6 +33,7 @@ const (
 	kindTimestampTz
 	kindString
 	kindBinary
+	kindForeign // a type that only another engine gives a column
 	kindStruct
 	kindUnion
 	kindList
@@ -41,10 +42,12 @@ const (
 
 var kindNames = [...]string{
 	"JSON", "boolean", "int", "long", "float", "double", "decimal", "date", "time", "timestamp", "timestamptz",
-	"string", "binary", "struct", "union", "list", "map",
+	"string", "binary", "foreign", "struct", "union", "list", "map",
 }
 
 func (k kind) String() string { return kindNames[k] }
+
+func (k kind) numeric() bool { return k >= kindInt && k <= kindDecimal }
 
 // node is a type of a writer's schema. A recursive schema makes a cycle of nodes.
 type node struct {
@@ -55,14 +58,30 @@ type node struct {
 	// and value of a map.
 	fields []field
 
-	index  map[string]int // of the fields, for JSON objects and Avro unions
-	closed bool           // a JSON object that allows no other properties
+	avro    string         // for Avro, the name of a record, an enum or a fixed, and else unnamed
+	aliases []string       // of that name, without namespaces
+	json    bool           // the type is from a JSON Schema
+	index   map[string]int // of the fields, for JSON objects and Avro unions
+	closed  bool           // a JSON object that allows no other properties
 	// optional is the one branch of an Avro union beside null. Only the decoder sees the union.
 	optional *node
 }
 
 // plain looks through an optional type.
 func (t *node) plain() *node { return cmp.Or(t.optional, t) }
+
+func (t *node) named() bool { return t.avro != "" && t.avro != unnamed }
+
+// keepsText reports whether a value has its JSON text in bytes.
+func (t *node) keepsText() bool { return t.kind == kindJSON || t.json && t.kind != kindString }
+
+// branches returns those of a union, or else the type itself.
+func (t *node) branches() []field {
+	if t.kind == kindUnion {
+		return t.fields
+	}
+	return []field{{t.name, t}}
+}
 
 type field struct {
 	name string
@@ -74,6 +93,7 @@ func leaf(k kind) *node { return &node{kind: k, name: k.String()} }
 // value is a decoded value. Its node says which fields count.
 type value struct {
 	set bool
+	at  int32 // after conversion, its column within a struct
 	// n holds a boolean, an integer, days, microseconds, the low half of a decimal, or the index
 	// of a union's branch.
 	n, high int64
@@ -113,8 +133,11 @@ func (v *value) decimal() decimal128.Num { return decimal128.New(v.high, uint64(
 
 // Shape is a writer's schema with its decoder.
 type Shape struct {
-	root   *node
-	decode func(d *decoding, payload []byte) (value, error)
+	// Name is that of a Protobuf message, or the title of a JSON Schema. An Avro type has its name in its node.
+	Name     string
+	root     *node
+	messages protoNames // shared by the shapes of one Protobuf schema
+	decode   func(d *decoding, payload []byte) (value, error)
 }
 
 // Of returns the shape of a schema. Its decoder takes what Schema.Body returns, as message does.
@@ -123,10 +146,23 @@ func Of(schema *format.Schema, message protoreflect.MessageDescriptor) *Shape {
 	case format.Avro:
 		return ofAvro(schema.Avro())
 	case format.Protobuf:
-		return ofProtobuf(message)
+		return protoNames{}.shape(message)
 	default:
 		return ofJSON(schema.JSON(), schema.Text())
 	}
+}
+
+// shapeBudget is for reading one schema as nodes.
+func shapeBudget() format.Budget {
+	return format.NewBudget(format.MaxValueItems, format.MaxValueBytes, errTooWide)
+}
+
+// within returns the shape, or one that refuses every value if reading the schema has passed its budget.
+func (s *Shape) within(budget *format.Budget) *Shape {
+	if err := budget.Spend(0, 0); err != nil {
+		return &Shape{root: leaf(kindUnion), decode: func(*decoding, []byte) (value, error) { return value{}, err }}
+	}
+	return s
 }
 
 // Shapes remembers the shapes of a registry's schemas.
@@ -144,49 +180,54 @@ func (known Shapes) Read(id int32, schema *format.Schema, payload []byte) Readin
 		return Reading{SchemaID: id, Err: fmt.Errorf("the value does not fit schema %d: %w", id, err)}
 	}
 	key := shapeKey{schema, message}
+	if first := (shapeKey{schema: schema}); known[first] == nil {
+		known[first] = Of(schema, message)
+	}
 	if known[key] == nil {
-		known[key] = Of(schema, message)
+		known[key] = known[shapeKey{schema: schema}].messages.shape(message)
 	}
 	return Reading{SchemaID: id, Shape: known[key], Payload: body}
 }
 
 // HasColumns is false for a schema that says nothing about its values.
-func (s *Shape) HasColumns() bool { return s.root.kind != kindJSON }
-
-// top returns the struct with the fields that become columns. Any other root is the field "value".
-func (s *Shape) top() *node {
-	if root := s.root.plain(); root.kind == kindStruct {
-		return root
-	}
-	return &node{kind: kindStruct, fields: []field{{"value", s.root}}}
-}
-
-// valuesMax bounds the memory of one decoded record.
-const valuesMax = 1 << 20
-
-var errTooManyValues = fmt.Errorf("the record has more than %d values", valuesMax)
+func (s *Shape) HasColumns() bool { return s.root.kind != kindJSON && len(s.root.branches()) > 0 }
 
 // decoding is the state of decoding one record. Its memory serves the next record too.
 type decoding struct {
-	arena []value
-	count int
-	// partial says that the record has a field that its schema lacks.
+	arena  []value
+	budget format.Budget
+	size   int // the bytes that the row takes in its columns, roughly
+	// partial says that the columns lack a part of the record, such as a field that its schema lacks.
 	partial bool
-	json    jsonReader
+	// lost says why a value is null, although the record has one.
+	lost error
+	json jsonReader
 }
 
-func (d *decoding) reset() { d.arena, d.count, d.partial = d.arena[:0], 0, false }
+func (d *decoding) reset() {
+	d.arena, d.budget, d.size, d.partial, d.lost = d.arena[:0], format.ValueBudget(), 0, false, nil
+}
 
-func (d *decoding) spend(values int) error {
-	if d.count += values; d.count > valuesMax {
-		return errTooManyValues
-	}
-	return nil
+func (d *decoding) spend(values, bytes int) error {
+	d.size += bytes
+	return d.budget.Spend(values, bytes)
+}
+
+// orNull pays for a scalar. One that is outside its type's range becomes null, so the row's other fields stay.
+func (d *decoding) orNull(v value, err error) (value, error) {
+	d.lost = cmp.Or(d.lost, err)
+	return v, d.spend(0, len(v.bytes))
+}
+
+// in names the field that has just been decoded, in its failure or its loss.
+func (d *decoding) in(name string, err error) error {
+	d.lost = inField(name, d.lost)
+	return inField(name, err)
 }
 
 // nested returns a value with n null kids.
 func (d *decoding) nested(n int) (value, error) {
-	if err := d.spend(n); err != nil {
+	if err := d.spend(n, n*cellBytes); err != nil {
 		return value{}, err
 	}
 	return d.room(n), nil
@@ -207,44 +248,49 @@ func (d *decoding) room(n int) value {
 type fieldError struct{ error }
 
 func inField(name string, err error) error {
-	if err == nil || errors.As(err, new(fieldError)) {
+	if _, named := errors.AsType[fieldError](err); err == nil || named {
 		return err
 	}
 	return fieldError{fmt.Errorf("field %.100q: %w", name, err)}
 }
 
-// appendJSON writes a value as JSON, for a column of text.
-func appendJSON(out []byte, t *node, v *value) []byte {
-	if !v.set {
+// appendJSON writes a value as JSON, for a column of text. It stops early once the budget has run out.
+func (d *decoding) appendJSON(out []byte, t *node, v *value) []byte {
+	if !v.set || d.budget.Spend(0, 0) != nil {
 		return append(out, "null"...)
 	}
-	switch t = t.plain(); t.kind {
-	case kindJSON:
+	if t = t.plain(); t.keepsText() {
 		return append(out, v.bytes...)
+	}
+	switch t.kind {
 	case kindUnion:
-		return appendJSON(out, t.fields[v.n].node, &v.kids[0])
+		d.partial = d.partial || t.fields[v.n].named() // the text does not name the branch
+		return d.appendJSON(out, t.fields[v.n].node, &v.kids[0])
 	case kindList:
 		out = append(out, '[')
 		for i := range v.kids {
-			out = appendJSON(comma(out, i), t.fields[0].node, &v.kids[i])
+			out = d.appendJSON(comma(out, i), t.fields[0].node, &v.kids[i])
 		}
 		return append(out, ']')
 	case kindStruct:
 		out = append(out, '{')
 		for i, f := range t.fields {
-			out = appendJSON(append(quote(comma(out, i), f.name), ':'), f.node, &v.kids[i])
+			if d.spend(0, len(f.name)) != nil {
+				break
+			}
+			out = d.appendJSON(append(quote(comma(out, i), f.name), ':'), f.node, &v.kids[i])
 		}
 		return append(out, '}')
 	case kindMap:
 		out = append(out, '{')
 		for i := 0; i < len(v.kids); i += 2 {
 			key, _ := scalarText(t.fields[0].node, &v.kids[i])
-			out = appendJSON(append(quote(comma(out, i), key), ':'), t.fields[1].node, &v.kids[i+1])
+			out = d.appendJSON(append(quote(comma(out, i), key), ':'), t.fields[1].node, &v.kids[i+1])
 		}
 		return append(out, '}')
 	default:
 		s, bare := scalarText(t, v)
-		if bare {
+		if _ = d.spend(0, len(s)); bare {
 			return append(out, s...)
 		}
 		return quote(out, s)

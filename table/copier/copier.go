@@ -25,6 +25,8 @@ type Config struct {
 	Codec     *serde.Codec
 	// Plain, if set, replaces the schema that a table remembers.
 	Plain Plain
+	// PartitionColumn, if set, renames the column with the partition. A Copier does that once, so two never take turns.
+	PartitionColumn string
 
 	Interval                          time.Duration
 	AcceptGap, KeepHistory, ExitAtEnd bool

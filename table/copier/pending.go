@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -130,7 +131,7 @@ func (s *session) resolve(ctx context.Context, value []byte) (columns.Reading, e
 
 // extend gives the table the columns of the shapes, in a commit of its own.
 func (s *session) extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool) error {
-	stale := false
+	stale, partition := false, s.PartitionColumn
 	return s.patiently(writing, func() error {
 		const commitsMax = 10
 		for range commitsMax {
@@ -140,11 +141,11 @@ func (s *session) extend(ctx context.Context, shapes []*columns.Shape, fromRegis
 				}
 			}
 			stale = true
-			if had, err := s.table.Extend(ctx, shapes, fromRegistry); had || err != nil {
+			if had, err := s.table.Extend(ctx, shapes, fromRegistry, partition); had || err != nil {
 				return err
 			}
 		}
-		return rules.Stopf("the catalog accepts new columns, but does not return them as they were sent; it must keep their names and comments")
+		return rules.Stopf("the catalog accepts new columns, but does not return them as they were sent; it must keep their names and comments, and the table's properties")
 	})
 }
 
@@ -163,7 +164,7 @@ func (s *session) flush(ctx context.Context) error {
 			}
 		}
 	}
-	shapes := slices.SortedFunc(maps.Keys(ids), func(a, b *columns.Shape) int { return int(ids[a]) - int(ids[b]) })
+	shapes := slices.SortedFunc(maps.Keys(ids), func(a, b *columns.Shape) int { return cmp.Or(cmp.Compare(ids[a], ids[b]), cmp.Compare(a.Name, b.Name)) })
 	if err := s.extend(ctx, shapes, len(s.shapes) > 0); err != nil {
 		return err
 	}
@@ -174,7 +175,7 @@ func (s *session) flush(ctx context.Context) error {
 		}
 		p.openFor = schema
 	}
-	rows, err := columns.NewRows(p.openFor)
+	rows, err := columns.NewRows(s.table.Layout())
 	if err != nil {
 		return err
 	}

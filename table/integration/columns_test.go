@@ -59,6 +59,27 @@ func TestPlainJSON(t *testing.T) {
 	require.Len(t, answer, 5)
 }
 
+func TestThePartitionColumnIsRenamed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.cli("", "topic", "create", "orders")
+	for _, args := range [][]string{{"--partition-column", "_partition", "--schema", writeFile(t, `{"properties": {"id": {"type": "integer"}}}`)}, nil} {
+		s.produce(&kgo.Record{Topic: "orders", Value: []byte(`{"id": 1}`)})
+		s.copyAll("orders", args...)
+		require.Equal(t, []struct{ Column string }{{"_partition"}}, s.status("orders").SparkRefuses)
+	}
+	require.Contains(t, s.fails(2, "run", "orders", "--partition-column", "_file"), "reserved")
+	require.Contains(t, s.fails(1, "run", "orders", "--exit-at-end", "--partition-column", "ID"), "another column")
+	s.copyAll("orders", "--partition-column", "_kafka_partition")
+	require.Empty(t, s.status("orders").SparkRefuses)
+	rows := s.read(s.location("orders"))
+	require.Len(t, rows, 2)
+	for _, r := range rows {
+		requireRow(t, `{"_kafka_partition": 0, "id": 1}`, r)
+		require.NotContains(t, r, "_partition")
+	}
+}
+
 func TestTheTableRemembersItsSchema(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, nil)
@@ -112,12 +133,12 @@ func TestColumnsFollowTheRegistry(t *testing.T) {
 		{
 			"protobuf", `syntax = "proto3"; message P { int32 n = 1; uint64 big = 2; P next = 3; E none = 4; map<int32, string> m = 5; } message E {}`,
 			`{"n": 3, "big": "18446744073709551615", "next": {"n": 4}, "none": {}, "m": {"7": "a"}}`,
-			`{"n": 3, "big": "18446744073709551615", "next": "{\"n\":4,\"big\":0,\"next\":null,\"none\":null,\"m\":{}}", "none": "{}", "m": [[7, "a"]]}`,
+			`{"_message_type": "P", "n": 3, "big": "18446744073709551615", "next": "{\"n\":4,\"big\":0,\"next\":null,\"none\":null,\"m\":{}}", "none": "{}", "m": [[7, "a"]]}`,
 		},
 		{"json", `{"type": "object", "properties": {"n": {"type": "integer"}, "s": {"type": "string"}}}`, `{"n": 4, "s": "j"}`, `{"n": 4, "s": "j", "_error": null}`},
 		{
 			"json", `{"type": "object", "properties": {"n": {"type": "string"}}}`, `{"n": "x"}`,
-			`{"n": null, "_error": "field \"n\": its column has the type long, which cannot hold this string"}`,
+			`{"n": null, "n_string": "x", "_error": null}`,
 		},
 	}
 	s.cli("", "topic", "create", "orders")
@@ -152,6 +173,6 @@ func TestColumnsFollowTheRegistry(t *testing.T) {
 	}
 	got := s.status("orders")
 	require.Less(t, got.Files, 9)
-	require.Equal(t, 5, got.Bad)
+	require.Equal(t, 4, got.Bad)
 	requireRow(t, `{"_schema_id": 4096, "_error": "the registry has no schema 4096"}`, check()[5])
 }

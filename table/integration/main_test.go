@@ -100,7 +100,8 @@ func (s *site) fails(code int, args ...string) string {
 
 type status struct {
 	Rows, Files              int
-	Bad                      int `json:"bad_records"`
+	Bad                      int                       `json:"bad_records"`
+	SparkRefuses             []struct{ Column string } `json:"spark_refuses"`
 	Lag                      *int
 	Metadata, Query, Stopped string
 	Warning                  string

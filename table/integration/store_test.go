@@ -63,7 +63,7 @@ func (h *hand) append(at time.Time) error {
 	to := h.Position().Grown(0)
 	record := &kgo.Record{Offset: to.Offsets[0], Timestamp: at.Truncate(time.Millisecond), Value: fmt.Append(nil, to.Offsets[0])}
 	to.Offsets[0]++
-	rows, err := columns.NewRows(h.Schema())
+	rows, err := columns.NewRows(h.Layout())
 	require.NoError(h.t, err)
 	rows.Add(record, columns.Reading{})
 	file := h.NewFile(rules.DayOf(at.UnixMilli()), h.Schema())

@@ -112,7 +112,7 @@ func (t *Table) merge(ctx context.Context, inputs map[string]entry) (outputs []i
 	for _, e := range inputs {
 		days = append(days, e.day)
 	}
-	column := iceberg.Reference(columns.Timestamp)
+	column := iceberg.Reference(t.layout.Own(columns.Timestamp).Name)
 	within := iceberg.NewAnd(
 		iceberg.GreaterThanEqual(column, iceberg.Timestamp(slices.Min(days).Start().UnixMicro())),
 		iceberg.LessThan(column, iceberg.Timestamp((slices.Max(days)+1).Start().UnixMicro())))

@@ -56,7 +56,7 @@ func (t *Table) inventory(ctx context.Context) (all []entry, _ error) {
 }
 
 func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entries []entry, _ error) {
-	reason, _ := t.Schema().FindFieldByName(columns.Error)
+	reason := t.layout.Own(columns.Error)
 	for listed, err := range m.Entries(reader{ctx, t.files}, true) {
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", m.FilePath(), err)

@@ -27,6 +27,7 @@ const (
 	gapsKey     = "strandline.gaps"
 	registryKey = "strandline.registry"
 	schemaKey   = "strandline.json-schema"
+	labelsKey   = "strandline.columns"
 	gapsKept    = 200
 )
 
@@ -68,6 +69,7 @@ type Table struct {
 	files     files
 
 	meta      table.Metadata
+	layout    *columns.Layout
 	metaURL   string
 	spec      iceberg.PartitionSpec // by day
 	position  rules.Position
@@ -103,7 +105,7 @@ func (t *Table) Close() {
 // Create makes the table with its own columns. The position makes retention before the first
 // commit a gap too.
 func (t *Table) Create(ctx context.Context, start rules.Position) error {
-	schema := columns.Extend(iceberg.NewSchema(0), 0, nil)
+	schema := columns.Initial()
 	timestamp, _ := schema.FindFieldByName(columns.Timestamp)
 	spec := iceberg.NewPartitionSpec(iceberg.PartitionField{
 		SourceIDs: []int{timestamp.ID}, FieldID: iceberg.PartitionDataIDStart, Name: columns.Day, Transform: iceberg.DayTransform{},
@@ -134,7 +136,8 @@ func (t *Table) Load(ctx context.Context) error {
 	if err != nil {
 		return rules.Stopf("%w; rename or drop the table at %s, or use another --warehouse", err, meta.Location())
 	}
-	timestamp, _ := meta.CurrentSchema().FindFieldByName(columns.Timestamp)
+	layout := layoutOf(meta)
+	timestamp := layout.Own(columns.Timestamp)
 	specs := meta.PartitionSpecs()
 	byDay := slices.IndexFunc(specs, func(s iceberg.PartitionSpec) bool {
 		return s.NumFields() == 1 && s.Field(0).SourceID() == timestamp.ID && s.Field(0).Transform == iceberg.DayTransform{}
@@ -145,8 +148,13 @@ func (t *Table) Load(ctx context.Context) error {
 	if err := t.reach(ctx, meta.Location()); err != nil {
 		return err
 	}
+	t.layout = layout
 	t.meta, t.metaURL, t.position, t.spec = meta, url, position, specs[byDay]
 	return nil
+}
+
+func layoutOf(meta table.Metadata) *columns.Layout {
+	return columns.Open(meta.CurrentSchema(), meta.LastColumnID(), meta.Properties()[labelsKey], meta.Schemas())
 }
 
 // reach opens the store of a location that the catalog has chosen.
@@ -187,6 +195,7 @@ func positionOf(meta table.Metadata) (rules.Position, error) {
 }
 
 func (t *Table) Position() rules.Position { return t.position }
+func (t *Table) Layout() *columns.Layout  { return t.layout }
 func (t *Table) Schema() *iceberg.Schema  { return t.meta.CurrentSchema() }
 func (t *Table) Location() string         { return strings.TrimSuffix(t.meta.Location(), "/") }
 
@@ -213,14 +222,19 @@ func (t *Table) Gaps() (gaps []rules.Gap) {
 	return gaps
 }
 
-// Extend commits the columns that the shapes need. It reports whether the table had them already.
-func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool) (had bool, _ error) {
-	current := t.Schema()
-	schema := columns.Extend(current, t.meta.LastColumnID(), nil)
-	for _, shape := range shapes {
-		schema = columns.Extend(schema, max(t.meta.LastColumnID(), schema.HighestFieldID()), shape)
+// Extend commits the columns that the shapes need, and the name of the partition's column unless
+// that is "". It reports whether the table had them already.
+func (t *Table) Extend(ctx context.Context, shapes []*columns.Shape, fromRegistry bool, partition string) (had bool, _ error) {
+	current, layout := t.Schema(), layoutOf(t.meta)
+	layout.Extend(shapes...)
+	if err := layout.NamePartition(partition); err != nil {
+		return false, rules.Stopf("--partition-column: %w", err)
 	}
+	schema, labels := layout.Save()
 	var updates []table.Update
+	if labels != t.meta.Properties()[labelsKey] {
+		updates = append(updates, table.NewSetPropertiesUpdate(iceberg.Properties{labelsKey: labels}))
+	}
 	if !schema.Equals(current) {
 		for _, s := range t.meta.Schemas() {
 			schema.ID = max(schema.ID, s.ID+1)

@@ -1,0 +1,203 @@
+package columns
+
+import (
+	"fmt"
+	"math"
+	"math/big"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
+	"github.com/apache/iceberg-go"
+)
+
+// What a row's budget pays for a place in a column, also a null one, and for a converted value.
+const cellBytes, convertedBytes = 8, 32
+
+var errNoColumn = fmt.Errorf("no column holds the value: %w", errTooWide)
+
+// conversion gives decoded values the form of their columns. Arrow cannot take back half a row, so
+// that happens before anything is written. A converted struct has only the kids that are not null.
+type conversion struct {
+	decoding
+	routes  map[route][][]*column // the columns to try for each field of a struct, or for a branch
+	readers map[*column]*node
+}
+
+type route struct {
+	*column
+	*node
+}
+
+// first converts a value for the first of the columns that holds it.
+func (x *conversion) first(columns []*column, t, among *node, v *value) (value, bool) {
+	for _, c := range columns {
+		if out, ok := x.convert(c, t, among, v); ok || x.budget.Spend(0, cellBytes) != nil {
+			out.at = c.at
+			return out, ok
+		}
+	}
+	return value{}, false
+}
+
+// convert reports false if the column cannot hold the value exactly, or the budget has run out.
+func (x *conversion) convert(c *column, t, among *node, v *value) (value, bool) {
+	switch t = t.plain(); {
+	case !v.set:
+		return value{}, true
+	case t.kind == kindUnion && !slices.Contains(c.Avro, anyName):
+		return x.convert(c, t.fields[v.n].node, t, &v.kids[0])
+	case !c.admits(t, among):
+		return value{}, false
+	case c.holdsAll(t):
+		return *v, true
+	case c.kind == kindJSON:
+		return blob(x.appendJSON(nil, t, v)), true
+	case c.kind == kindUnion:
+		if x.routes[route{c, t}] == nil {
+			x.routes[route{c, t}] = [][]*column{candidates(c.kids, t)}
+		}
+		out, ok := x.converted(1)
+		if ok {
+			out.kids[0], ok = x.first(x.routes[route{c, t}][0], t, among, v)
+		}
+		return out, ok
+	case c.kind != t.kind && t.keepsText():
+		return x.reread(c, v.bytes)
+	case c.kind != t.kind || c.kind < kindStruct:
+		return convertScalar(c, t, v)
+	case c.kind == kindStruct:
+		return x.record(c, t, v)
+	}
+	return x.repeated(c, t, v)
+}
+
+func (x *conversion) converted(n int) (value, bool) {
+	if x.budget.Spend(0, n*convertedBytes) != nil {
+		return value{}, false
+	}
+	return x.room(n), true
+}
+
+// record leaves out a field that has no column, and notes the loss.
+func (x *conversion) record(c *column, t *node, v *value) (value, bool) {
+	holders, known := x.routes[route{c, t}]
+	if !known {
+		for _, f := range t.fields {
+			holders = append(holders, c.holdersOf(source{Field: f.name}, t))
+		}
+		x.routes[route{c, t}] = holders
+	}
+	out, ok := x.converted(len(t.fields))
+	out.kids = out.kids[:0]
+	for i, f := range t.fields {
+		if !ok || !v.kids[i].set {
+			continue
+		}
+		if kid, held := x.first(holders[i], f.node, f.node, &v.kids[i]); held {
+			out.kids = append(out.kids, kid)
+		} else if x.lost == nil {
+			x.lost = inField(f.name, errNoColumn)
+		}
+	}
+	return out, ok
+}
+
+// repeated converts a list or a map.
+func (x *conversion) repeated(c *column, t *node, v *value) (value, bool) {
+	if x.spend(0, len(v.kids)/len(c.kids)*c.cells*cellBytes) != nil {
+		return value{}, false
+	}
+	if element := t.fields[0].plain(); c.kind == kindList && c.kids[0].holdsAll(element) && c.kids[0].admits(element, element) {
+		return *v, true
+	}
+	out, ok := x.converted(len(v.kids))
+	for i := 0; ok && i < len(v.kids); i++ {
+		of := t.fields[i%len(c.kids)].node
+		out.kids[i], ok = x.convert(c.kids[i%len(c.kids)], of, of, &v.kids[i])
+	}
+	return out, ok
+}
+
+// reread decodes JSON text as the column's type, so a value stays in its column when its schema
+// becomes less strict. With false, it still returns the fields of an object that fit.
+func (x *conversion) reread(c *column, text []byte) (value, bool) {
+	lost, partial := x.lost, x.partial
+	defer func() { x.lost, x.partial = lost, partial }()
+	x.lost, x.partial = nil, false
+	t := x.reader(c)
+	if x.budget.Spend(0, len(text)) != nil {
+		return value{}, false
+	}
+	v, err := x.jsonDocument(t, text)
+	if err != nil || t.kind == kindDouble && math.Abs(v.f) >= 1<<53 && !slices.ContainsFunc(text, func(b byte) bool { return b == '.' || b > '9' }) {
+		return value{}, false // a double would round such an integer
+	}
+	out, ok := x.convert(c, t, t, &v)
+	return out, ok && x.lost == nil && !x.partial
+}
+
+// reader returns a type that decodes one level of JSON for a column.
+func (x *conversion) reader(c *column) *node {
+	if x.readers[c] != nil {
+		return x.readers[c]
+	}
+	t := leaf(c.kind)
+	switch c.kind {
+	case kindInt, kindDecimal:
+		t.kind = kindLong
+	case kindFloat:
+		t.kind = kindDouble
+	case kindList:
+		t.fields = []field{{node: leaf(kindJSON)}}
+	case kindMap:
+		t.fields = []field{{node: leaf(kindString)}, {node: leaf(kindJSON)}}
+	case kindStruct:
+		t.index = map[string]int{}
+		for _, kid := range c.kids {
+			if !kid.Own {
+				t.index[kid.Field], t.fields = len(t.fields), append(t.fields, field{kid.Field, leaf(kindJSON)})
+			}
+		}
+	}
+	x.readers[c] = t
+	return t
+}
+
+// convertScalar lets a column take a value of another type only if nothing of the value is lost.
+// Registries allow such changes, as from int to double or from string to bytes.
+func convertScalar(c *column, t *node, v *value) (value, bool) {
+	switch {
+	case c.kind == kindTime && t.kind == kindTime:
+		s, _ := scalarText(t, v)
+		return text(s), true
+	case !c.kind.numeric() || !t.kind.numeric():
+		return *v, c.kind == kindString && t.kind == kindBinary && utf8.Valid(v.bytes)
+	case c.kind == kindFloat && t.kind == kindDouble:
+		return *v, float64(float32(v.f)) == v.f || math.IsNaN(v.f)
+	}
+	exact := new(big.Rat).SetInt64(v.n)
+	if t.kind == kindDecimal {
+		exact.SetFrac(v.decimal().BigInt(), decimal128.GetScaleMultiplier(t.scale).BigInt())
+	} else if t.kind > kindLong && exact.SetFloat64(v.f) == nil {
+		return value{}, false
+	}
+	switch column := c.Type.(type) {
+	case iceberg.DecimalType:
+		return decimalOf(exact, column.Precision(), column.Scale())
+	case iceberg.Float32Type, iceberg.Float64Type:
+		f, ok := exact.Float64()
+		return value{set: true, f: f}, ok && (c.kind == kindDouble || float64(float32(f)) == f)
+	}
+	n := exact.Num().Int64()
+	return integer(n), exact.IsInt() && exact.Num().IsInt64() && (c.kind == kindLong || n == int64(int32(n)))
+}
+
+func decimalOf(x *big.Rat, precision, scale int) (value, bool) {
+	unscaled := new(big.Int).Mul(x.Num(), decimal128.GetScaleMultiplier(scale).BigInt())
+	if _, rest := unscaled.QuoRem(unscaled, x.Denom(), new(big.Int)); rest.Sign() != 0 || unscaled.BitLen() >= 128 {
+		return value{}, false
+	}
+	n := decimal128.FromBigInt(unscaled)
+	return value{set: true, n: int64(n.LowBits()), high: n.HighBits()}, n.FitsInPrecision(int32(precision))
+}

@@ -1,0 +1,182 @@
+package columns
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apache/iceberg-go"
+)
+
+// label says what a column holds. A table stores its labels by field id, so a column keeps its
+// meaning under any name and comment.
+type label struct {
+	source
+	// Branch says that Field names a branch of a union.
+	Branch bool `json:"branch,omitempty"`
+	// Further marks a column for the values that the earlier columns of its field cannot hold.
+	Further bool `json:"further,omitempty"`
+	// Avro has the names that the column's Avro type has had, or unnamed, or anyName.
+	Avro []string `json:"avro,omitempty"`
+	// Text is the kind of the values in a string column: string, JSON or time.
+	Text string `json:"text,omitempty"`
+	// Spread is for the whole table, at id 0. It says that a record's fields have become columns.
+	Spread bool `json:"spread,omitempty"`
+}
+
+// source is a field of a schema, or one of the table's own.
+type source struct {
+	Field string `json:"field,omitempty"`
+	Own   bool   `json:"own,omitempty"`
+}
+
+const unnamed, anyName = "-", "*"
+
+// column is a column at any level. Its kids are like the fields of a node.
+type column struct {
+	iceberg.NestedField
+	label
+	kind  kind
+	at    int32 // among its parent's kids
+	kids  []*column
+	cells int // the columns within it, at all levels
+
+	holders map[source][]*column // the kids of each field, the oldest first
+	taken   map[string]*column   // the kids by their names in lower case
+}
+
+func (c *column) adopt(kid *column) {
+	if len(c.kids) == 0 {
+		c.holders, c.taken = map[source][]*column{}, map[string]*column{}
+	}
+	if !kid.Further && !kid.Own {
+		delete(c.holders, kid.source) // a writer without labels has replaced a renamed column
+	}
+	kid.at, c.kids = int32(len(c.kids)), append(c.kids, kid)
+	c.holders[kid.source], c.taken[strings.ToLower(kid.Name)] = append(c.holders[kid.source], kid), kid
+}
+
+// Layout is a table's columns with their labels.
+type Layout struct {
+	root   *column
+	base   *iceberg.Schema
+	lastID int
+}
+
+// Open takes a table's schema, its highest field id, the labels that Save has returned, and all
+// its schemas. A column without a label gets one from its first name and comment.
+func Open(schema *iceberg.Schema, lastID int, labels string, history []*iceberg.Schema) *Layout {
+	var stored map[int]label
+	_ = json.Unmarshal([]byte(labels), &stored) // a table may have none
+	history = slices.SortedFunc(slices.Values(history), func(a, b *iceberg.Schema) int { return cmp.Compare(a.ID, b.ID) })
+	var read func(f iceberg.NestedField, depth int) *column
+	read = func(f iceberg.NestedField, depth int) *column {
+		c := &column{NestedField: f, kind: kindOf(f.Type)}
+		var known bool
+		if c.label, known = stored[f.ID]; !known && depth > 0 {
+			c.label = firstLabel(f, history, depth == 1)
+		}
+		if i := slices.Index(kindNames[:], c.Text); i >= 0 && c.kind == kindString {
+			c.kind = kind(i)
+		}
+		if nested, ok := f.Type.(iceberg.NestedType); ok {
+			for _, f := range nested.Fields() {
+				kid := read(f, depth+1)
+				c.cells += 1 + kid.cells
+				if c.adopt(kid); kid.Branch && depth > 0 && c.kind == kindStruct {
+					c.kind = kindUnion
+				}
+			}
+		}
+		return c
+	}
+	root := read(iceberg.NestedField{Type: new(schema.AsStruct())}, 0)
+	root.Spread = root.Spread || slices.ContainsFunc(root.kids, func(c *column) bool { return !c.Own && c.source != whole })
+	return &Layout{root, schema, lastID}
+}
+
+func firstLabel(f iceberg.NestedField, history []*iceberg.Schema, top bool) (l label) {
+	for _, schema := range history {
+		if first, found := schema.FindFieldByID(f.ID); found {
+			f = first
+			break
+		}
+	}
+	var noun, as string
+	if n, _ := fmt.Sscanf(f.Doc, commentFormat+furtherFormat, &noun, &l.Field, &as); n < 2 {
+		if top && (f.ID == 1 || f.Name == formerPartition) {
+			return label{source: source{Partition, true}}
+		}
+		isOwn := slices.ContainsFunc(firstOwn.fields[1:], func(own field) bool { return own.name == f.Name })
+		return label{source: source{f.Name, top && isOwn}}
+	}
+	if l.Further, l.Branch = as != "", noun == "branch"; l.Branch {
+		l.Avro = []string{l.Field}
+		if _, builtIn := avroKinds[l.Field]; builtIn {
+			l.Avro[0] = unnamed
+		}
+	}
+	return l
+}
+
+// Save returns the schema and the labels. A table must get both in one commit.
+func (l *Layout) Save() (_ *iceberg.Schema, labels string) {
+	all := map[int]label{}
+	fields := l.root.save(all).Type.(*iceberg.StructType).FieldList
+	text, _ := json.Marshal(all) // a label has only strings and booleans
+	return iceberg.NewSchemaWithIdentifiers(l.base.ID, l.base.IdentifierFieldIDs, fields...), string(text)
+}
+
+func (c *column) save(labels map[int]label) iceberg.NestedField {
+	labels[c.ID] = c.label
+	f, kids := c.NestedField, make([]iceberg.NestedField, len(c.kids))
+	for i, kid := range c.kids {
+		kids[i] = kid.save(labels)
+	}
+	switch c.kind {
+	case kindStruct, kindUnion:
+		f.Type = &iceberg.StructType{FieldList: kids}
+	case kindList:
+		f.Type = &iceberg.ListType{ElementID: kids[0].ID, Element: kids[0].Type, ElementRequired: kids[0].Required}
+	case kindMap:
+		f.Type = &iceberg.MapType{KeyID: kids[0].ID, KeyType: kids[0].Type, ValueID: kids[1].ID, ValueType: kids[1].Type, ValueRequired: kids[1].Required}
+	}
+	return f
+}
+
+// Own returns one of the table's own columns, such as Timestamp, as it is now. It is zero if it was dropped.
+func (l *Layout) Own(name string) iceberg.NestedField {
+	if found := l.root.holders[source{name, true}]; found != nil {
+		return found[0].NestedField
+	}
+	return iceberg.NestedField{}
+}
+
+var primitives = map[kind]iceberg.Type{
+	kindBool: iceberg.PrimitiveTypes.Bool, kindInt: iceberg.PrimitiveTypes.Int32, kindLong: iceberg.PrimitiveTypes.Int64,
+	kindFloat: iceberg.PrimitiveTypes.Float32, kindDouble: iceberg.PrimitiveTypes.Float64,
+	kindDate: iceberg.PrimitiveTypes.Date, kindTime: iceberg.PrimitiveTypes.Time,
+	kindTimestamp: iceberg.PrimitiveTypes.Timestamp, kindTimestampTz: iceberg.PrimitiveTypes.TimestampTz,
+	kindString: iceberg.PrimitiveTypes.String, kindBinary: iceberg.PrimitiveTypes.Binary,
+}
+
+func kindOf(column iceberg.Type) kind {
+	switch column.(type) {
+	case *iceberg.StructType:
+		return kindStruct
+	case *iceberg.ListType:
+		return kindList
+	case *iceberg.MapType:
+		return kindMap
+	case iceberg.DecimalType:
+		return kindDecimal
+	}
+	for k, primitive := range primitives {
+		if primitive.Equals(column) {
+			return k
+		}
+	}
+	return kindForeign
+}

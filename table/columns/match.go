@@ -1,0 +1,89 @@
+package columns
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/apache/iceberg-go"
+)
+
+// spreads reports whether the fields of t are columns of the table itself. t is a schema's root,
+// or a branch of it. A record stays where it is when a root becomes a union, or ceases to be one.
+func (l *Layout) spreads(t, root *node) bool {
+	wrapped := slices.ContainsFunc(l.root.holders[whole], func(c *column) bool {
+		return c.kind == kindUnion && slices.ContainsFunc(c.kids, func(b *column) bool { return b.Field == t.name || t.named() && slices.Contains(b.Avro, t.name) })
+	})
+	if t == root {
+		return t.kind == kindStruct && (l.root.Spread || !wrapped)
+	}
+	return t.kind == kindStruct && l.root.Spread && !wrapped
+}
+
+// holdersOf returns the columns of a field. A field without any takes the column that somebody has renamed for it.
+func (c *column) holdersOf(s source, record *node) []*column {
+	kid := c.taken[strings.ToLower(s.Field)]
+	if c.holders[s] == nil && !s.Own && kid != nil && kid.Name == s.Field && !kid.Own && !kid.Further &&
+		!strings.HasPrefix(kid.Doc, commentStart) && !slices.ContainsFunc(record.fields, func(f field) bool { return f.name == kid.Field }) {
+		s = kid.source
+	}
+	return c.holders[s]
+}
+
+// candidates returns the columns to try for t, in order. One that was made for t comes first.
+func candidates(columns []*column, t *node) []*column {
+	i := slices.IndexFunc(columns, func(c *column) bool {
+		return t.named() && slices.Contains(c.Avro, t.name) || c.Branch && !c.Further && c.Field == t.name
+	})
+	if i <= 0 {
+		return columns
+	}
+	return slices.Concat(columns[i:i+1], columns[:i], columns[i+1:])
+}
+
+// admits keeps Avro's named types apart. t is among, or a branch of it.
+func (c *column) admits(t, among *node) bool {
+	if t.avro == "" || c.kind == kindUnion || c.Avro == nil && !t.named() {
+		return true
+	}
+	for _, name := range c.Avro {
+		if name == t.avro || name == anyName {
+			return true
+		}
+		if _, rival := among.index[name]; rival {
+			break
+		}
+	}
+	return false
+}
+
+// resembles reports whether t may be the column's type under a new name, by Avro's rule.
+// If the column's type has no name yet, only the fields can tell.
+func (c *column) resembles(t *node) bool {
+	if c.Avro != nil {
+		return t.named() && slices.ContainsFunc(c.Avro, func(name string) bool {
+			return shortName(name) == shortName(t.name) || slices.Contains(t.aliases, shortName(name))
+		})
+	}
+	shared := 0
+	for _, f := range t.fields {
+		shared += min(1, len(c.holders[source{Field: f.name}]))
+	}
+	return shared == len(c.holders)
+}
+
+// holdsAll reports whether the column holds every value of a scalar type as it is.
+func (c *column) holdsAll(t *node) bool {
+	if decimal, ok := c.Type.(iceberg.DecimalType); ok {
+		return t.kind == kindDecimal && decimal.Scale() == t.scale && decimal.Precision() >= t.precision
+	}
+	return c.kind == t.kind && t.kind < kindStruct && (t.kind != kindTime || c.Text == "") ||
+		c.kind == kindLong && t.kind == kindInt || c.kind == kindDouble && t.kind == kindFloat || c.kind == kindBinary && t.kind == kindString
+}
+
+// widensTo follows Iceberg's rules.
+func (c *column) widensTo(t *node) bool {
+	if decimal, ok := c.Type.(iceberg.DecimalType); ok {
+		return t.kind == kindDecimal && decimal.Scale() == t.scale && decimal.Precision() < t.precision
+	}
+	return c.kind == kindInt && t.kind == kindLong || c.kind == kindFloat && t.kind == kindDouble
+}

@@ -1,0 +1,125 @@
+package columns
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/apache/iceberg-go"
+)
+
+// The first names of the columns that other packages read. Layout.Own follows a rename.
+const (
+	Partition = "_kafka_partition"
+	Timestamp = "_timestamp"
+	Error     = "_error"
+	// Day is the name of the partition field.
+	Day = "_timestamp_day"
+
+	formerPartition = "_partition"
+)
+
+// own lists the columns of every table, in the order in which Rows.Add fills them.
+var own = &node{kind: kindStruct, fields: []field{
+	{Partition, leaf(kindInt)},
+	{"_offset", leaf(kindLong)},
+	{Timestamp, leaf(kindTimestampTz)},
+	{"_key", leaf(kindBinary)},
+	{"_headers", &node{kind: kindList, fields: []field{{node: &node{kind: kindStruct, fields: []field{{"key", leaf(kindString)}, {"value", leaf(kindBinary)}}}}}}},
+	{"_schema_id", leaf(kindInt)},
+	{"_tombstone", leaf(kindBool)},
+	{Error, leaf(kindString)},
+	{"_raw", leaf(kindBinary)},
+	{"_value", leaf(kindString)},
+	{"_message_type", leaf(kindString)},
+}}
+
+// firstOwn has those that need no label. In a table without labels, a later name may belong to a schema's field.
+var firstOwn = &node{kind: kindStruct, fields: own.fields[:10]}
+
+// whole is the field for a value that is not a record.
+var whole = source{Field: "value"}
+
+// The comment of a column whose name does not say what it holds.
+const (
+	commentStart  = "holds the "
+	commentFormat = commentStart + "%s %q"
+	furtherFormat = " as %s"
+)
+
+// reserved has the names of Iceberg's metadata columns. Spark refuses a table's column with one.
+var reserved = []string{
+	"_file", "_pos", "_deleted", "_spec_id", formerPartition, "_row_id", "_last_updated_sequence_number",
+	"_change_type", "_change_ordinal", "_commit_snapshot_id",
+}
+
+func isReserved(name string) bool {
+	name = strings.ToLower(name)
+	return name == Day || slices.Contains(reserved, name)
+}
+
+func shortName(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
+
+// printable replaces dots too, because Iceberg joins nested names with them.
+func printable(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '.' || !unicode.IsPrint(r) {
+			return '_'
+		}
+		return r
+	}, cmp.Or(name, "_"))
+}
+
+// CheckPartitionName refuses a name that the partition's column can have in no table.
+func CheckPartitionName(name string) error {
+	switch {
+	case name != printable(name):
+		return errors.New("want a printable name without dots")
+	case isReserved(name) && name != formerPartition, slices.ContainsFunc(own.fields[1:], func(f field) bool { return strings.EqualFold(f.name, name) }):
+		return errors.New("that name is reserved for another column")
+	}
+	return nil
+}
+
+// NamePartition renames the partition's column, after the last Extend. With "" it keeps its name.
+func (l *Layout) NamePartition(name string) error {
+	// A writer without labels adds a second column after a rename.
+	found := l.root.holders[source{Partition, true}]
+	c := found[len(found)-1]
+	if l.root.taken[strings.ToLower(name)] != nil && !strings.EqualFold(c.Name, name) {
+		return fmt.Errorf("the table has another column %q; choose another name", name)
+	}
+	c.Name = cmp.Or(name, c.Name)
+	return nil
+}
+
+// Refusal is a column that Spark does not read.
+type Refusal struct {
+	Column string `json:"column"`
+	Reason string `json:"reason"`
+	Remedy string `json:"remedy"`
+}
+
+// SparkRefusals lists the columns whose name or type Spark refuses.
+func (l *Layout) SparkRefusals() []Refusal { return l.root.refusals("") }
+
+func (c *column) refusals(path string) (all []Refusal) {
+	for _, kid := range c.kids {
+		name := path + kid.Name
+		if slices.Contains(reserved, name) {
+			remedy := "rename it with ALTER TABLE ... RENAME COLUMN, and the writer follows it"
+			if kid.source == (source{Partition, true}) {
+				remedy = "rename it with `strandline table run --partition-column " + Partition + "`"
+			}
+			all = append(all, Refusal{name, "Iceberg reserves the name", remedy})
+		}
+		if _, isTime := kid.Type.(iceberg.TimeType); isTime {
+			all = append(all, Refusal{name, "Spark lacks the type time", "start a new table, or drop the column and its values with another engine; the writer then adds it as text"})
+		}
+		all = append(all, kid.refusals(name+".")...)
+	}
+	return all
+}
