@@ -75,6 +75,7 @@ func TestWhereAValueGoesAfterAChange(t *testing.T) {
 	check(`{"x_JSON": "1"}`, jsonField(`{"type": "string"}`, `"1"`), jsonField(`{}`, `1`))
 	check(`{"x": "\"a\""}`, jsonField(`{}`, `"a"`), jsonField(`{"type": "string"}`, `"a"`))
 	check(`{"x_JSON": "{\"a\": 1, \"b\": 2}"}`, jsonField(object, `{}`), jsonField(`{}`, `{"a": 1, "b": 2}`))
+	check(`{"a": 1, "b": "2"}`, jsonRoot(object, `{}`), jsonRoot(`{"properties": {"b": {}}}`, `{"a": 1, "b": 2, "c": 3}`))
 	check(`{"a": 1}`, jsonRoot(object, `{}`), jsonRoot(`{}`, `{"a": 1}`))
 	check(`{"a": 1, "value": "{\"a\": 1, \"b\": 2}"}`, jsonRoot(object, `{}`), jsonRoot(`{}`, `{"a": 1, "b": 2}`))
 	check(`{"x": [{"a": null}, {"a": 1}], "_error": "field \"a\": 1e30 does not fit a long"}`, jsonField(arrayOf(object), `[{"a": 1e30}, {"a": 1}]`))

@@ -100,6 +100,15 @@ func (x *conversion) record(c *column, t *node, v *value) (value, bool) {
 			x.lost = inField(f.name, errNoColumn)
 		}
 	}
+	if v.more && t.json && len(x.reader(c).index) > len(t.fields) {
+		// Other versions of the schema may have given those properties columns.
+		all, _ := x.reread(c, v.bytes)
+		for _, kid := range all.kids {
+			if _, known := t.index[c.kids[kid.at].Field]; !known {
+				out.kids = append(out.kids, kid)
+			}
+		}
+	}
 	return out, ok
 }
 

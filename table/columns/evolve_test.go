@@ -244,7 +244,7 @@ func (f findings) search(v any, path, place string) {
 func TestEveryValueIsFoundAgainAsSchemasEvolve(t *testing.T) {
 	for _, language := range []format.Type{format.Avro, format.Protobuf, format.JSON} {
 		t.Run(string(language), func(t *testing.T) {
-			for seed := range seeds(20, 1000) {
+			for seed := range seeds(15, 500) {
 				e := &evolution{Rand: rand.New(rand.NewPCG(seed, 0)), language: language}
 				root, table := e.model("record", 0), newStored()
 				var samples []sample

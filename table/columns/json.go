@@ -337,7 +337,7 @@ func (d *decoding) jsonMember(t *node, v *value) (err error) {
 	case t.closed:
 		return fmt.Errorf("the schema allows no property %.100q", name)
 	}
-	d.partial = true
+	d.partial, v.more = true, true
 	return d.json.SkipValue()
 }
 

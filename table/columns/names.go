@@ -15,6 +15,7 @@ import (
 const (
 	Partition = "_kafka_partition"
 	Timestamp = "_timestamp"
+	SchemaID  = "_schema_id"
 	Error     = "_error"
 	// Day is the name of the partition field.
 	Day = "_timestamp_day"
@@ -29,7 +30,7 @@ var own = &node{kind: kindStruct, fields: []field{
 	{Timestamp, leaf(kindTimestampTz)},
 	{"_key", leaf(kindBinary)},
 	{"_headers", &node{kind: kindList, fields: []field{{node: &node{kind: kindStruct, fields: []field{{"key", leaf(kindString)}, {"value", leaf(kindBinary)}}}}}}},
-	{"_schema_id", leaf(kindInt)},
+	{SchemaID, leaf(kindInt)},
 	{"_tombstone", leaf(kindBool)},
 	{Error, leaf(kindString)},
 	{"_raw", leaf(kindBinary)},

@@ -92,8 +92,9 @@ func leaf(k kind) *node { return &node{kind: k, name: k.String()} }
 
 // value is a decoded value. Its node says which fields count.
 type value struct {
-	set bool
-	at  int32 // after conversion, its column within a struct
+	set  bool
+	more bool  // a JSON object has properties that its schema lacks
+	at   int32 // after conversion, its column within a struct
 	// n holds a boolean, an integer, days, microseconds, the low half of a decimal, or the index
 	// of a union's branch.
 	n, high int64

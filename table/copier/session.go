@@ -108,6 +108,9 @@ func (s *session) open(ctx context.Context) error {
 	s.pending, s.usesRegistry = newPending(s.table.Position()), s.table.UsesRegistry()
 	s.Stats.Location.Store(new(s.table.Location()))
 	s.Stats.lag.Store(s.pending.from.Lag(s.first.Ends))
+	if err := s.label(ctx); err != nil {
+		return err
+	}
 	if s.PartitionColumn != "" {
 		if err := s.extend(ctx, nil, false); err != nil {
 			return err

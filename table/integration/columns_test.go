@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -78,6 +79,26 @@ func TestThePartitionColumnIsRenamed(t *testing.T) {
 		requireRow(t, `{"_kafka_partition": 0, "id": 1}`, r)
 		require.NotContains(t, r, "_partition")
 	}
+}
+
+func TestATableWithoutLabelsLearnsThemFromItsRows(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[string]string{"schema.registry.listeners": "http://" + kit.FreeAddr(t)})
+	s.cli("", "topic", "create", "orders")
+	const paid = `{"type": "record", "name": "Paid", "fields": [{"name": "cents", "type": "int"}]}`
+	add := func(branches string) {
+		s.register("orders-value", "avro", `{"type": "record", "name": "R", "fields": [{"name": "event", "type": ["null", `+branches+`]}]}`)
+		s.cli(`{"event": {"Paid": {"cents": 5}}}`, "produce", "orders", "--schema", "orders-value")
+		s.copyAll("orders")
+	}
+	add(paid)
+	path := strings.TrimPrefix(s.status("orders").Metadata, "file://")
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "strandline.columns")
+	require.NoError(t, os.WriteFile(path, []byte(strings.ReplaceAll(string(text), "strandline.columns", "unused")), 0o600))
+	add(strings.Replace(paid, "Paid", "Back", 1) + "," + paid)
+	requireRow(t, `{"event": {"cents": 5}, "event_Back": null}`, s.read(s.location("orders"))[1])
 }
 
 func TestTheTableRemembersItsSchema(t *testing.T) {

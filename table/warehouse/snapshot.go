@@ -2,6 +2,7 @@ package warehouse
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -21,6 +22,7 @@ import (
 type entry struct {
 	rules.File
 	rows, bad int64
+	schemaID  int32 // the lowest of its rows, or 0
 	day       rules.Day
 	byDay     bool // false if another engine has partitioned the file in its own way
 }
@@ -65,6 +67,9 @@ func (t *Table) readManifest(ctx context.Context, m iceberg.ManifestFile) (entri
 		e := entry{File: rules.File{Path: f.FilePath(), Bytes: f.FileSizeBytes()}, rows: f.Count()}
 		if nulls, counted := f.NullValueCounts()[reason.ID]; counted {
 			e.bad = e.rows - nulls
+		}
+		if low := f.LowerBoundValues()[t.layout.Own(columns.SchemaID).ID]; len(low) == 4 {
+			e.schemaID = int32(binary.LittleEndian.Uint32(low))
 		}
 		switch day := f.Partition()[t.spec.Field(0).FieldID].(type) {
 		case iceberg.Date:

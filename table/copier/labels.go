@@ -1,0 +1,45 @@
+package copier
+
+import (
+	"context"
+	"errors"
+
+	"strandline/schema/format"
+	"strandline/schema/serde"
+	"strandline/table/columns"
+)
+
+// label shows a table without labels the schemas of its rows, before any new one. Its columns
+// alone do not say which Avro record they hold, or whether their text is JSON.
+func (s *session) label(ctx context.Context) error {
+	if s.table.Labelled() {
+		return nil
+	}
+	var shapes []*columns.Shape
+	if plain, err := ParsePlain(s.table.PlainSchema()); err == nil {
+		shapes = append(shapes, plain.shape)
+	}
+	var ids []int
+	if err := s.patiently(writing, func() (err error) { ids, err = s.table.SchemaIDs(ctx); return err }); err != nil {
+		return err
+	}
+	for _, id := range ids[:min(len(ids), shapesMax)] {
+		err := s.patiently(resolving, func() error {
+			schema, err := s.Codec.Schema(s.signal, id)
+			if errors.As(err, new(*serde.UnavailableError)) {
+				return err
+			}
+			if err == nil && schema.Type() != format.Protobuf { // an id does not name the message
+				shapes = append(shapes, columns.Of(schema, nil))
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if shapes == nil {
+		return nil
+	}
+	return s.extend(ctx, shapes, false)
+}

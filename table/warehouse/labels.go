@@ -1,0 +1,21 @@
+package warehouse
+
+import (
+	"context"
+	"slices"
+)
+
+// Labelled reports whether Extend has ever recorded what the columns hold.
+func (t *Table) Labelled() bool { return t.meta.Properties()[labelsKey] != "" }
+
+// SchemaIDs returns the lowest schema id of each data file, sorted and without repeats.
+func (t *Table) SchemaIDs(ctx context.Context) (ids []int, _ error) {
+	entries, err := t.inventory(ctx)
+	for _, e := range entries {
+		if e.schemaID > 0 && e.bad < e.rows {
+			ids = append(ids, int(e.schemaID))
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), err
+}
