@@ -23,6 +23,8 @@ func (h *Handler) offsetFetch(ctx context.Context, c call, req *kmsg.OffsetFetch
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version >= 8 {
+		type item = kmsg.OffsetFetchRequestGroup
+		req.Groups = merged(req.Groups, func(g item) string { return g.Group }, func(g *item, later item) { g.Topics = eitherTopics(g.Topics, later.Topics) })
 		for i := range req.Groups {
 			resp.Groups = append(resp.Groups, h.fetchGroup(ctx, c, img, req.Version, &req.Groups[i], req.RequireStable))
 		}
@@ -73,9 +75,13 @@ func (h *Handler) fetchGroup(
 	if version < 9 {
 		req.MemberEpoch = -1
 	}
+	type item = kmsg.OffsetFetchRequestGroupTopic
+	asked.Topics = merged(asked.Topics, func(t item) string { return t.Topic + string(t.TopicID[:]) },
+		func(t *item, later item) { t.Partitions = append(t.Partitions, later.Partitions...) })
 	unknown := map[int]int16{} // topics of the request, by their place
 	for i := range asked.Topics {
 		t := &asked.Topics[i]
+		t.Partitions = distinct(t.Partitions)
 		topic, code := h.permittedTopic(c, access.Describe, img, version >= 10, t.Topic, t.TopicID)
 		if code == codeUnknownTopicID || code == codeTopicAuthorizationFailed {
 			unknown[i] = code

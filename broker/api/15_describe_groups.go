@@ -17,6 +17,7 @@ import (
 // what the client may do.
 func (h *Handler) describeGroups(ctx context.Context, c call, req *kmsg.DescribeGroupsRequest) *kmsg.DescribeGroupsResponse {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
+	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
 	c.eachGroup(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]

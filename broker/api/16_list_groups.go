@@ -20,6 +20,7 @@ func (h *Handler) listGroups(ctx context.Context, c call, req *kmsg.ListGroupsRe
 	for _, t := range req.TypesFilter {
 		filter.Types = append(filter.Types, group.ParseType(t))
 	}
+	filter.States, filter.Types = distinct(filter.States), distinct(filter.Types)
 	resp := kmsg.NewPtrListGroupsResponse()
 	list, err := h.cfg.GroupAdmin.List(ctx, filter)
 	if err != nil {

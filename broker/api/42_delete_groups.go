@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,12 +38,7 @@ func (c *Conn) eachGroup(n int, fn func(i int)) {
 // deleteGroups deletes empty groups with their offsets, each on its own.
 func (h *Handler) deleteGroups(ctx context.Context, c call, req *kmsg.DeleteGroupsRequest) *kmsg.DeleteGroupsResponse {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
-	seen := map[string]bool{}
-	for _, id := range req.Groups {
-		if seen[id] {
-			continue
-		}
-		seen[id] = true
+	for _, id := range distinct(slices.Clone(req.Groups)) {
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group = id
 		resp.Groups = append(resp.Groups, g)

@@ -16,6 +16,7 @@ import (
 // Versions: 1 tells which protocol each member speaks.
 func (h *Handler) consumerGroupDescribe(ctx context.Context, c call, req *kmsg.ConsumerGroupDescribeRequest) *kmsg.ConsumerGroupDescribeResponse {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	served := h.consumerProtocol()
 	c.eachGroup(len(req.Groups), func(i int) {

@@ -12,6 +12,7 @@ import (
 // shareGroupDescribe shows share groups with their members.
 func shareGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.ShareGroupDescribeRequest) *kmsg.ShareGroupDescribeResponse {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	req.GroupIDs = distinct(req.GroupIDs)
 	resp.Groups = make([]kmsg.ShareGroupDescribeResponseGroup, len(req.GroupIDs))
 	c.eachGroup(len(req.GroupIDs), func(i int) {
 		g, id := &resp.Groups[i], req.GroupIDs[i]

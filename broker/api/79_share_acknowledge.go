@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -51,7 +52,7 @@ func (s *sharing) begin(h *Handler, c call, groupID, member *string) bool {
 	*s = sharing{h: h, call: c, img: h.cfg.Cluster.Image(), byName: map[cluster.TopicPartition]*sharePart{}}
 	s.call.detach()
 	switch {
-	case groupID == nil:
+	case groupID == nil || len(*groupID) > math.MaxInt16:
 		s.outcome = refused(codeInvalidRequest, "Invalid group id in the request.")
 	case h.check(c, access.Read, access.Group, *groupID) != codeNone:
 		s.outcome = denied(codeGroupAuthorizationFailed)

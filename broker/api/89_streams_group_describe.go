@@ -18,6 +18,7 @@ const descriptionNotStored = 1
 // Versions: 1 names the assignor, and can ask for the graph of the processors.
 func streamsGroupDescribe(h *Handler, ctx context.Context, c call, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
+	req.Groups = distinct(req.Groups)
 	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
 	c.eachGroup(len(req.Groups), func(i int) {
 		g, id := &resp.Groups[i], req.Groups[i]

@@ -24,6 +24,8 @@ type (
 func describeShareGroupOffsets(h *Handler, ctx context.Context, c call, req *kmsg.DescribeShareGroupOffsetsRequest) *kmsg.DescribeShareGroupOffsetsResponse {
 	img := h.cfg.Cluster.Image()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	type item = kmsg.DescribeShareGroupOffsetsRequestGroup
+	req.Groups = merged(req.Groups, func(g item) string { return g.GroupID }, func(g *item, later item) { g.Topics = eitherTopics(g.Topics, later.Topics) })
 	resp.Groups = make([]kmsg.DescribeShareGroupOffsetsResponseGroup, len(req.Groups))
 	ends := endOffsets{h: h, of: map[cluster.TopicPartition]*kmsg.ListOffsetsResponseTopicPartition{}}
 	var lags []func()

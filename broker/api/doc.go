@@ -27,7 +27,8 @@
 //	    has no placeholder fields, except the protocol's own values for "none" (-1,
 //	    null, a zero id). As in Apache Kafka, a duplicate item is answered once by
 //	    Metadata, and refused once by ListOffsets and by requests that create, grow
-//	    or delete topics. Other APIs answer it twice. Some responses have their own
+//	    or delete topics. Unlike there, requests that read groups or their offsets
+//	    answer it once. Other APIs answer it twice. Some responses have their own
 //	    order: a session fetch uses the session's, DescribeTopicPartitions sorts by
 //	    name, and DescribeLogDirs and AlterReplicaLogDirs group by directory and
 //	    topic.

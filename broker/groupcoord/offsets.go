@@ -1,7 +1,9 @@
 package groupcoord
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"iter"
 	"time"
 
@@ -10,6 +12,21 @@ import (
 	"strandline/internal/cluster"
 	"strandline/metadata/image"
 )
+
+// keyBytesMax bounds the names in the keys that one request reads or writes. A request gives
+// the group's id and a topic's name once, but the key of each partition repeats them.
+const keyBytesMax = 16 << 20
+
+// checkKeys wraps refusal if the partitions exceed keyBytesMax.
+func checkKeys[P any](groupID string, partitions []P, topic func(P) string, refusal error) error {
+	bytes := 0
+	for _, p := range partitions {
+		if bytes += len(groupID) + len(topic(p)); bytes > keyBytesMax {
+			return fmt.Errorf("%w: the keys of %d partitions take more than %d bytes; name fewer in one request", refusal, len(partitions), keyBytesMax)
+		}
+	}
+	return nil
+}
 
 // Commit implements broker/api's Groups. The group id may be "".
 func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitRequest) (group.CommitResponse, error) {
@@ -29,7 +46,11 @@ func (g *Groups) Commit(ctx context.Context, groupID string, req group.CommitReq
 
 // commit has a group check and encode offsets. The entry is nil if the group has none.
 func (s *shard) commit(now time.Time, id string, req group.CommitRequest) (*entry, group.Effects) {
-	e, err := s.find(now, id)
+	var e *entry
+	err := checkKeys(id, req.Partitions, func(p group.CommitPartition) string { return p.Topic }, group.ErrInvalidCommitOffsetSize)
+	if err == nil {
+		e, err = s.find(now, id)
+	}
 	switch {
 	case err != nil:
 	case e != nil:
@@ -59,7 +80,7 @@ func (s *shard) noMember(id string) error {
 // acknowledged commits, and does not wait for the shard. The group id may be "".
 func (g *Groups) FetchOffsets(_ context.Context, groupID string, req group.OffsetFetchRequest) (group.OffsetFetchResponse, error) {
 	p, err := g.partition(groupID)
-	if err != nil {
+	if err := cmp.Or(err, checkKeys(groupID, req.Partitions, func(p group.FetchPartition) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetFetchResponse{}, err
 	}
 	if awaitsRestore(g.cfg.Watch.Image(), req) {
@@ -192,7 +213,7 @@ func storedOffset(e coordinator.Entry) (group.StoredOffset, error) {
 
 // DeleteOffsets implements broker/api's GroupAdmin.
 func (g *Groups) DeleteOffsets(ctx context.Context, groupID string, req group.OffsetDeleteRequest) (group.OffsetDeleteResponse, error) {
-	if err := checkGroupID(groupID); err != nil {
+	if err := cmp.Or(checkGroupID(groupID), checkKeys(groupID, req.Partitions, func(p group.PartitionName) string { return p.Topic }, group.ErrInvalidRequest)); err != nil {
 		return group.OffsetDeleteResponse{}, err
 	}
 	r, err := g.ask(ctx, groupID, g.cfg.Groups.OffsetsCommitTimeout, func(s *shard, now time.Time, tx *coordinator.Tx, token group.Token) {

@@ -128,6 +128,9 @@ func (g *Groups) putQueues(ctx context.Context, groupID string, queues []group.S
 
 // ResetQueues implements broker/api's ShareGroups.
 func (g *Groups) ResetQueues(ctx context.Context, groupID string, queues []group.StoredQueue) error {
+	if err := checkKeys(groupID, queues, func(group.StoredQueue) string { return "" }, group.ErrInvalidRequest); err != nil {
+		return err
+	}
 	return g.putQueues(ctx, groupID, queues, true)
 }
 

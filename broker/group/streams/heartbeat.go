@@ -24,6 +24,7 @@ func invalid(format string, args ...any) error {
 // Errors: group.ErrInvalidRequest, ErrInvalidTopology.
 func (req Request) Check() error {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+	long := func(t Task) bool { return len(t.Subtopology) > idBytesMax }
 	switch joins := req.MemberEpoch == group.JoinEpoch; {
 	case blank(&req.MemberID) || blank(req.InstanceID) || blank(req.RackID):
 		return invalid("the member id, the instance id or the rack id is blank")
@@ -33,6 +34,8 @@ func (req Request) Check() error {
 		return invalid("only a static member can leave for a time")
 	case joins != (req.Topology != nil):
 		return invalid("a member sends its topology when it joins, and only then")
+	case req.Owned != nil && (slices.ContainsFunc(req.Owned.Active, long) || slices.ContainsFunc(req.Owned.Standby, long)):
+		return invalid("the id of a subtopology takes more than %d bytes", idBytesMax)
 	case !joins:
 		return nil
 	case req.RebalanceTimeout < 0:
@@ -40,7 +43,7 @@ func (req Request) Check() error {
 	case req.Owned == nil || len(req.Owned.Active)+len(req.Owned.Standby) > 0:
 		return invalid("a member that joins has no tasks")
 	}
-	return req.Topology.check()
+	return cmp.Or(req.Topology.check(), req.Topology.checkRepeats())
 }
 
 // Heartbeat adds, refreshes or removes a member. req must have passed Check, and none of its

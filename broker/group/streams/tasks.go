@@ -153,7 +153,12 @@ func (e *event) retarget() {
 	candidates, targets := make([]candidate, len(ids)), make([]roster.Assignment, len(ids))
 	for i, id := range ids {
 		m := e.Members[id]
-		zones := slices.DeleteFunc(slices.Clone(m.tags), func(tag Pair) bool { return !slices.Contains(e.Config.ZoneTags, tag.Key) })
+		var zones []Pair // one for each key, however often the member repeats it
+		for _, key := range e.Config.ZoneTags {
+			if at := slices.IndexFunc(m.tags, func(tag Pair) bool { return tag.Key == key }); at >= 0 {
+				zones = append(zones, m.tags[at])
+			}
+		}
 		candidates[i] = candidate{process: m.process, zones: zones, previous: e.names.tasks(e.Targets[id]), offsets: m.offsets}
 	}
 	for i, a := range assign(candidates, work, e.Config.Standbys) {

@@ -18,6 +18,8 @@ const (
 	topologyBytesMax = 512 << 10
 	subtopologiesMax = 1000
 	tasksMax         = 20_000
+	// idBytesMax bounds the id of a subtopology, which each of its tasks repeats.
+	idBytesMax = 255
 )
 
 // Topology is what an application reads and writes.
@@ -116,6 +118,24 @@ func (t Topology) check() error {
 	return nil
 }
 
+// checkRepeats refuses what would multiply the work for each task. Kafka Streams sends neither.
+// It is apart from check, because a stored topology must load.
+func (t Topology) checkRepeats() error {
+	read := map[string]bool{}
+	for _, s := range t.Subtopologies {
+		if len(s.ID) > idBytesMax {
+			return invalidTopology("the id of a subtopology takes %d bytes, at most %d are allowed", len(s.ID), idBytesMax)
+		}
+		for _, name := range s.Inputs() {
+			if read[name] {
+				return invalidTopology("it reads topic %s more than once", name)
+			}
+			read[name] = true
+		}
+	}
+	return nil
+}
+
 func (s Subtopology) check() error {
 	if len(s.Sources)+len(s.Repartitions) == 0 {
 		return invalidTopology("subtopology %q reads no topic", s.ID)
@@ -168,6 +188,9 @@ func notReady(code StatusCode, format string, args ...any) layout {
 // size lays out a topology that passed check. existing returns a topic's partition
 // count, or 0 if it is missing.
 func (t Topology) size(existing func(topic string) int32) layout {
+	if err := t.checkRepeats(); err != nil {
+		return notReady(IncorrectlyPartitionedTopics, "Delete the group, because %v.", err)
+	}
 	var absent []string
 	for _, s := range t.Subtopologies {
 		for _, name := range s.Sources {

@@ -1,0 +1,28 @@
+package api
+
+// merged keeps the first item of each key, and merges the later ones into it. Otherwise a short
+// request could have a large answer repeated a million times. It reuses the memory of items.
+func merged[T any, K comparable](items []T, key func(T) K, merge func(first *T, later T)) []T {
+	places, kept := map[K]int{}, items[:0]
+	for _, item := range items {
+		if i, seen := places[key(item)]; seen {
+			merge(&kept[i], item)
+		} else {
+			places[key(item)], kept = len(kept), append(kept, item)
+		}
+	}
+	return kept
+}
+
+// distinct is merged for items that are their own keys.
+func distinct[T comparable](items []T) []T {
+	return merged(items, func(item T) T { return item }, func(*T, T) {})
+}
+
+// eitherTopics joins two lists in which nil stands for all topics.
+func eitherTopics[T any](a, b []T) []T {
+	if a == nil || b == nil {
+		return nil
+	}
+	return append(a, b...)
+}
