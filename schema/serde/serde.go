@@ -17,6 +17,8 @@ import (
 
 const (
 	headerBytes = 5
+	// NumberBytes is the size of a plain 64-bit number. Most such numbers start like a frame.
+	NumberBytes = 8
 	// cacheBytes bounds the text of the cached schemas. Each also counts entryBytes.
 	cacheBytes, entryBytes = 16 << 20, 4 << 10
 	// A failed id is remembered briefly, because many plain numbers start with a zero byte.
@@ -26,12 +28,14 @@ const (
 // ErrNotFramed is the error for data that does not start with a schema id.
 var ErrNotFramed = errors.New("it does not start with a zero byte and a schema id")
 
-// Split returns the schema id and the payload of framed data.
+// Split returns the schema id and the payload of framed data. A small number is not framed,
+// although it seems to have the id 0.
 func Split(data []byte) (id int, payload []byte, framed bool) {
 	if len(data) < headerBytes || data[0] != 0 || binary.BigEndian.Uint32(data[1:]) > math.MaxInt32 {
 		return 0, nil, false
 	}
-	return int(binary.BigEndian.Uint32(data[1:])), data[headerBytes:], true
+	id = int(binary.BigEndian.Uint32(data[1:]))
+	return id, data[headerBytes:], id != 0 || len(data) != NumberBytes
 }
 
 // Codec caches the parsed schemas of one registry. Users with different rights need a Codec each.
@@ -65,7 +69,7 @@ func (c *Codec) Decode(ctx context.Context, data []byte) (id int, text []byte, e
 	if !framed {
 		return 0, nil, ErrNotFramed
 	}
-	schema, err := c.Schema(ctx, id)
+	schema, err := c.SchemaOf(ctx, data)
 	if err != nil {
 		return id, nil, err
 	}
@@ -89,6 +93,25 @@ func (c *Codec) Message(ctx context.Context, data []byte) string {
 func (c *Codec) Check(ctx context.Context, schema sr.Schema) error {
 	_, err := c.parse(ctx, schema)
 	return err
+}
+
+// SchemaOf returns the schema of framed data. Data that may be a number must also fit that schema.
+// A denial is then no UnavailableError, since no reader may wait for the right to a stranger's schema.
+func (c *Codec) SchemaOf(ctx context.Context, data []byte) (*format.Schema, error) {
+	id, payload, _ := Split(data)
+	schema, err := c.Schema(ctx, id)
+	if len(data) != NumberBytes {
+		return schema, err
+	}
+	if down, ok := errors.AsType[*UnavailableError](err); ok && down.Status == http.StatusForbidden {
+		return nil, fmt.Errorf("it may be the number %d, since the registry denies access to schema %d", binary.BigEndian.Uint64(data), id)
+	}
+	if err == nil {
+		if _, err := schema.Decode(payload); err != nil {
+			return nil, fmt.Errorf("it may be the number %d, since it does not fit schema %d: %w", binary.BigEndian.Uint64(data), id, err)
+		}
+	}
+	return schema, err
 }
 
 // Schema returns the schema with an id.

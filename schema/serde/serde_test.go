@@ -125,3 +125,19 @@ func TestSplitVersion(t *testing.T) {
 		require.Equal(t, version, got, text)
 	}
 }
+
+func TestANumberWaitsOnlyForAnOutage(t *testing.T) {
+	const number = "\x00\x00\x00\x00\x01\x31\x2d\x01"
+	for status, waits := range map[int]bool{0: false, http.StatusForbidden: false, http.StatusUnauthorized: true, http.StatusServiceUnavailable: true} {
+		c, f := newCodec(t)
+		f.status = status
+		_, _, err := c.Decode(t.Context(), []byte{0, 0, 0, 0, 0, 1, 2, 3})
+		require.ErrorIs(t, err, ErrNotFramed)
+		_, err = c.SchemaOf(t.Context(), []byte(number))
+		if require.Equal(t, waits, errors.As(err, new(*UnavailableError)), status); !waits {
+			require.ErrorContains(t, err, "the number 20000001")
+		}
+		_, err = c.SchemaOf(t.Context(), []byte(number+"x"))
+		require.Equal(t, status != 0, errors.As(err, new(*UnavailableError)), "a longer record also waits for the right")
+	}
+}

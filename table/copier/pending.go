@@ -113,7 +113,7 @@ func (s *session) resolve(ctx context.Context, value []byte) (columns.Reading, e
 	if !framed || id == 0 {
 		return columns.Reading{Shape: s.plain.shape, Payload: value}, nil
 	}
-	schema, err := s.Codec.Schema(ctx, id)
+	schema, err := s.Codec.SchemaOf(ctx, value)
 	switch {
 	case err == nil:
 		return s.shapes.Read(int32(id), schema, payload), nil

@@ -56,7 +56,7 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 	if !framed {
 		return nil
 	}
-	text, err := d.text(id, b)
+	text, err := d.text(b)
 	if errors.As(err, new(*serde.UnavailableError)) || errors.Is(err, errSlow) {
 		none := errors.Is(err, client.ErrNoRegistry)
 		if err = schemas.Explain(err); !none && d.missed == nil {
@@ -64,7 +64,7 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 		}
 	}
 	if id == 0 && err != nil {
-		return nil // every small number of eight bytes looks like this
+		return nil // much binary data begins with zeros
 	}
 	if err != nil {
 		return &scan.Decoded{SchemaID: id, Err: err}
@@ -73,7 +73,7 @@ func (d *decoder) decode(b []byte) *scan.Decoded {
 	return &scan.Decoded{SchemaID: id, Message: d.codec.Message(d.r.Context(), b), JSON: scan.Field{Bytes: text, Size: len(text)}}
 }
 
-func (d *decoder) text(id int, b []byte) ([]byte, error) {
+func (d *decoder) text(b []byte) ([]byte, error) {
 	if d.decoding <= 0 || d.r.Context().Err() != nil {
 		return nil, &page.StatusError{Status: http.StatusServiceUnavailable, Err: errSlow}
 	}
@@ -88,7 +88,7 @@ func (d *decoder) text(id int, b []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(d.r.Context(), d.lookUps)
 	defer cancel()
 	began := time.Now()
-	_, err := d.codec.Schema(ctx, id)
+	_, err := d.codec.SchemaOf(ctx, b)
 	found := time.Now()
 	if d.lookUps -= found.Sub(began); err != nil {
 		return nil, err

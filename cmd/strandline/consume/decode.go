@@ -80,7 +80,12 @@ func (f *consumeFlags) decodePart(ctx context.Context, r *kgo.Record, name strin
 		return p, nil
 	}
 	where := fmt.Sprintf("the %s at partition %d offset %d", name, r.Partition, r.Offset)
-	if p.reason = client.Explain(err); errors.As(err, new(*serde.UnavailableError)) {
+	p.reason = client.Explain(err)
+	unavailable := errors.As(err, new(*serde.UnavailableError))
+	if name == "key" && len(*data) == serde.NumberBytes && (!unavailable || errors.Is(err, client.ErrNoRegistry)) {
+		return p, nil // a number is a plain key too
+	}
+	if unavailable {
 		if ctx.Err() != nil {
 			return p, ctx.Err()
 		}
