@@ -4,14 +4,17 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"strandline/integration/kit"
+	"strandline/metadata/config"
 )
 
 func TestTheRegistryTakesLoginsAndACLs(t *testing.T) {
@@ -87,4 +90,44 @@ func TestTheRegistryTakesLoginsAndACLs(t *testing.T) {
 	require.NoError(t, err)
 	settings.Certificates = []tls.Certificate{pair}
 	require.Equal(t, `200 ["orders-key","orders-value"]`, ask("", "GET /subjects", ""))
+}
+
+func TestTheRegistryTakesTheTokensOfOAuthBearer(t *testing.T) {
+	t.Parallel()
+	p := kit.NewProvider(t)
+	settings := p.Settings()
+	maps.Copy(settings, map[string]string{
+		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "OAUTHBEARER", "schema.registry.listeners": "http://" + kit.FreeAddr(t),
+		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:alice",
+	})
+	s := kit.New(t, t.TempDir(), settings)
+	s.MustStart()
+	login := "bootstrap.servers=" + s.Addr + "\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.client.id=alice" +
+		"\nsasl.oauthbearer.client.secret=" + kit.ProviderSecret + "\nsasl.oauthbearer.token.endpoint.url=" + p.URL + "/token"
+	register := func(lines string) string {
+		out, _ := runAs(t, clientFile(t, login, lines), `"int"`, "schema", "register", "orders-value", "-")
+		require.NotContains(t, out, "warning")
+		return out
+	}
+	require.Contains(t, register(""), "with id 1", "through the Kafka listener")
+	login += "\nschema.registry.url=" + s.Ready.Schemas
+	const inherit, own, fixed = "bearer.auth.credentials.source=SASL_OAUTHBEARER_INHERIT", "bearer.auth.credentials.source=OAUTHBEARER", "bearer.auth.token="
+	for _, c := range [][2]string{
+		{inherit, "with id 1"},
+		{inherit + "\nbearer.auth.client.id=bob", "User:bob lacks Write"},
+		{inherit + "\nbearer.auth.client.secret=wrong", "strandline: no token for the schema registry: the token endpoint answered with status 401"},
+		{own, "needs bearer.auth.issuer.endpoint.url"},
+		{own + "\nbearer.auth.client.id=alice\nbearer.auth.client.secret=" + kit.ProviderSecret + "\nbearer.auth.issuer.endpoint.url=" + p.URL + "/token", "with id 1"},
+		{"", "refuses the login"},
+		{"basic.auth.user.info=alice:x", "refuses the login"},
+		{fixed + p.Token(nil), "with id 1"},
+		{fixed + p.Token(nil) + "AAAA", "refuses the login"},
+		{fixed + p.Token(map[string]any{"aud": "elsewhere"}), "refuses the login"},
+	} {
+		require.Contains(t, register(c[0]), c[1], c[0])
+	}
+	brief := fixed + p.Token(map[string]any{"exp": time.Now().Unix() + 3})
+	kit.Eventually(t, 30*time.Second, "a remembered token expires", func() bool { return strings.Contains(register(brief), "refuses the login") })
+	require.Contains(t, s.Log(), "the token has expired")
+	require.NotContains(t, s.Log(), strings.TrimPrefix(brief, fixed))
 }

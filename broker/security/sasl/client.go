@@ -41,6 +41,18 @@ func Client(mechanism string, m jaas.Module, tokenURL string) (franz.Mechanism, 
 }
 
 func oauthClient(m jaas.Module, tokenURL string) (franz.Mechanism, error) {
+	next, err := Tokens(m, tokenURL)
+	if err != nil {
+		return nil, err
+	}
+	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		token, err := next()
+		return oauth.Auth{Token: token}, err
+	}), nil
+}
+
+// Tokens returns the source of Client's OAUTHBEARER tokens. It reuses a token until shortly before its expiry.
+func Tokens(m jaas.Module, tokenURL string) (func() (string, error), error) {
 	grant := clientcredentials.Config{
 		ClientID: m.Options["clientId"], ClientSecret: m.Options["clientSecret"], Scopes: strings.Fields(m.Options["scope"]), TokenURL: tokenURL,
 	}
@@ -52,16 +64,16 @@ func oauthClient(m jaas.Module, tokenURL string) (franz.Mechanism, error) {
 		return nil, err
 	}
 	tokens := grant.TokenSource(context.WithValue(context.Background(), oauth2.HTTPClient, client))
-	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+	return func() (string, error) {
 		token, err := tokens.Token()
 		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its text quotes the answer
-			return oauth.Auth{}, fmt.Errorf("the token endpoint answered with status %d", refused.Response.StatusCode)
+			return "", fmt.Errorf("the token endpoint answered with status %d", refused.Response.StatusCode)
 		}
 		if err != nil {
-			return oauth.Auth{}, fmt.Errorf("asking the token endpoint: %w", withoutURL(err))
+			return "", fmt.Errorf("asking the token endpoint: %w", withoutURL(err))
 		}
-		return oauth.Auth{Token: token.AccessToken}, nil
-	}), nil
+		return token.AccessToken, nil
+	}, nil
 }
 
 // providerClient returns the client for an OAuth provider. As in Kafka, the JAAS options

@@ -12,6 +12,7 @@ import (
 	"github.com/lestrrat-go/jwx/v3/jws"
 	"github.com/lestrrat-go/jwx/v3/jwt"
 
+	"strandline/broker/security/audit"
 	"strandline/metadata/config"
 )
 
@@ -40,6 +41,25 @@ func (s *Service) oauthServer(ctx context.Context, m *mechanism) (func(bool) ste
 		return nil, id, err
 	}
 	return func(bool) step { return check }, nil
+}
+
+// tokenRecheck is how long the Login of a token lasts at most, since the provider may withdraw its key.
+const tokenRecheck = time.Minute
+
+// CheckToken is CheckPassword for a bearer token. Each listener must offer OAUTHBEARER. The
+// caller may be told the error.
+func (s *Service) CheckToken(ctx context.Context, caller audit.Caller, listeners []string, token string) (Login, error) {
+	login, err := Login{}, ErrMechanism
+	for i := 0; i < len(listeners) && err != nil; i++ {
+		var id identity
+		_, id, err = s.listeners[listeners[i]][config.OAuthBearer].start(false)(ctx, []byte("n,,\x01auth=Bearer "+token+"\x01\x01"))
+		checked := time.Now()
+		login = Login{id.principal(), listeners[i], func() bool { return time.Since(checked) < tokenRecheck && time.Now().Before(id.expires) }}
+	}
+	if s.conclude(ctx, caller, login, config.OAuthBearer, err); err != nil {
+		return Login{}, err
+	}
+	return login, nil
 }
 
 func checkBearer(ctx context.Context, cfg config.OAuth, keys *keySet, message []byte) (identity, error) {

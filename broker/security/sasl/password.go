@@ -11,11 +11,11 @@ import (
 	"strandline/metadata/config"
 )
 
-// Login is a password that CheckPassword has accepted.
+// Login is a password or a token that was accepted without a connection.
 type Login struct {
 	Principal string
 	Listener  string // the one that accepts it
-	// Current reports whether the user still has that password.
+	// Current reports whether the user still has that password, or the token is still valid.
 	Current func() bool
 }
 
@@ -24,6 +24,14 @@ type Login struct {
 // A failure is delayed, and is always ErrRefused.
 func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listeners []string, user, password string) (Login, error) {
 	login, mechanism, err := s.findLogin(ctx, listeners, user, password)
+	if s.conclude(ctx, caller, login, mechanism, err); err != nil {
+		return Login{}, ErrRefused
+	}
+	return login, nil
+}
+
+// conclude counts and audits an attempt, and delays a failure.
+func (s *Service) conclude(ctx context.Context, caller audit.Caller, login Login, mechanism string, err error) {
 	caller.Principal = login.Principal
 	if mechanism != "" {
 		s.logins.WithLabelValues(mechanism, resultOf(err)).Inc()
@@ -31,9 +39,7 @@ func (s *Service) CheckPassword(ctx context.Context, caller audit.Caller, listen
 	s.cfg.Audit.Login(caller, mechanism, err)
 	if err != nil {
 		s.delay(ctx)
-		return Login{}, ErrRefused
 	}
-	return login, nil
 }
 
 // findLogin returns the first success, or else the failure that says most.

@@ -81,9 +81,9 @@ func (d *Door) certified(r *http.Request) (relay.Client, error) {
 	return relay.Client{}, cause
 }
 
-// passwordListeners leaves out the listeners that also need a certificate, unless the request has one.
-func (d *Door) passwordListeners(r *http.Request) []string {
-	return slices.DeleteFunc(slices.Clone(d.plan.passwords), func(listener string) bool {
+// openTo leaves out the listeners that also need a certificate, unless the request has one.
+func (d *Door) openTo(r *http.Request, listeners []string) []string {
+	return slices.DeleteFunc(slices.Clone(listeners), func(listener string) bool {
 		if !needsCertificate(d.cfg.Broker, listener) {
 			return false
 		}
@@ -96,12 +96,12 @@ func (d *Door) passwordListeners(r *http.Request) []string {
 }
 
 func (d *Door) ask(w http.ResponseWriter, r *http.Request, form LoginForm) {
-	form.Passwords = len(d.passwordListeners(r)) > 0
+	form.Passwords = len(d.openTo(r, d.plan.passwords)) > 0
 	d.cfg.Pages.Login(w, r, form)
 }
 
 func (d *Door) logIn(w http.ResponseWriter, r *http.Request) {
-	listeners := d.passwordListeners(r)
+	listeners := d.openTo(r, d.plan.passwords)
 	if reads(r) || len(listeners) == 0 {
 		d.ask(w, r, LoginForm{Status: http.StatusOK, Next: "/"})
 		return

@@ -17,9 +17,9 @@ type plan struct {
 	off     string // why the console is off; empty if it is on
 	secured bool   // people must log in
 	// The client listeners, with the inter-broker listener last: all of them, those that take
-	// a password, and those that take a certificate in its place.
-	listeners, passwords, certificates []string
-	hosts                              admin.Hosts
+	// a password, a token, or a certificate alone. Only the schema registry takes tokens.
+	listeners, passwords, tokens, certificates []string
+	hosts                                      admin.Hosts
 }
 
 const notOnLoopback = "this address of admin.listeners is not on loopback; set console.enable=true to serve the console here"
@@ -42,8 +42,12 @@ func loginsOf(b *config.Broker, tls string) plan {
 	own, https := b.TLS[tls]
 	seesCertificates := https && own.ClientAuth != keystore.ClientAuthNone
 	for _, name := range p.listeners {
+		usable := seesCertificates || !needsCertificate(b, name)
+		if usable && slices.Contains(b.SASL.Listeners[name].Enabled, config.OAuthBearer) {
+			p.tokens = append(p.tokens, name)
+		}
 		switch {
-		case sasl.TakesPasswords(b, name) && (seesCertificates || !needsCertificate(b, name)):
+		case usable && sasl.TakesPasswords(b, name):
 			p.passwords = append(p.passwords, name)
 		case !b.UsesSASL(name) && b.Authenticates(name) && seesCertificates:
 			p.certificates = append(p.certificates, name)

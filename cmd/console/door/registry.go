@@ -14,6 +14,7 @@ import (
 	"strandline/broker/admin"
 	"strandline/broker/security/audit"
 	"strandline/broker/security/authorizer"
+	"strandline/broker/security/sasl"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
 	"strandline/schema/registry"
@@ -27,7 +28,7 @@ const registryWait = 10 * time.Second
 type API func(context.Context, authorizer.Rights, rest.Request) rest.Response
 
 // Registry is the handler of the schema registry's listener. It takes the console's logins,
-// with HTTP Basic in place of a form.
+// with HTTP Basic in place of a form, and the tokens of OAUTHBEARER.
 type Registry struct {
 	door       *Door
 	authorizer *authorizer.Authorizer
@@ -41,8 +42,8 @@ type Registry struct {
 func NewRegistry(cfg Config, a *authorizer.Authorizer) (*Registry, error) {
 	d := New(cfg)
 	d.plan, d.requests = loginsOf(cfg.Broker, cfg.Broker.SchemaRegistry.TLS), make(chan struct{}, admin.MaxConnections)
-	if d.plan.secured && len(d.plan.passwords)+len(d.plan.certificates) == 0 {
-		return nil, errors.New("the cluster is secured, but has no login that HTTP can carry; give a client listener PLAIN or SCRAM, " +
+	if d.plan.secured && len(d.plan.passwords)+len(d.plan.tokens)+len(d.plan.certificates) == 0 {
+		return nil, errors.New("the cluster is secured, but has no login that HTTP can carry; give a client listener PLAIN, SCRAM or OAUTHBEARER, " +
 			"or use client certificates with an https address and listener.name.admin.ssl.client.auth=requested")
 	}
 	return &Registry{door: d, authorizer: a, salt: rand.Text()}, nil
@@ -66,6 +67,9 @@ func (g *Registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch out.Status {
 	case http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Basic realm="schema registry", charset="UTF-8"`)
+		if len(g.door.plan.tokens) > 0 {
+			w.Header().Add("WWW-Authenticate", `Bearer realm="schema registry"`)
+		}
 	case http.StatusServiceUnavailable:
 		w.Header().Set("Retry-After", "1")
 	}
@@ -130,11 +134,14 @@ func sameOrigin(r *http.Request) bool {
 	return origin == "" || origin == "http://"+r.Host || origin == "https://"+r.Host
 }
 
-// identify sets the principal of a password, or else of a certificate.
+// identify sets the principal of a password or a bearer token, or else of a certificate.
 func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Error {
 	d := g.door
 	user, password, basic := r.BasicAuth()
-	if !basic && hasCertificate(r) {
+	header := r.Header.Get("Authorization")
+	scheme, jwt, _ := strings.Cut(header, " ")
+	bearer := strings.EqualFold(scheme, "Bearer") && len(d.plan.tokens) > 0
+	if !basic && !bearer && hasCertificate(r) {
 		c, err := d.certified(r)
 		caller.Principal = c.Principal
 		if d.cfg.Audit.Login(*caller, "SSL", err); err != nil {
@@ -142,11 +149,16 @@ func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Err
 		}
 		return nil
 	}
-	listeners := d.passwordListeners(r)
-	if !basic || len(listeners) == 0 {
-		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: log in as at a client listener, with HTTP Basic or a certificate")
+	var listeners []string
+	if basic {
+		listeners = d.openTo(r, d.plan.passwords)
+	} else if bearer {
+		listeners = d.openTo(r, d.plan.tokens)
 	}
-	token := strings.Join(append([]string{g.salt, user + ":" + password}, listeners...), "\x00")
+	if len(listeners) == 0 {
+		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: log in as at a client listener, with HTTP Basic, a bearer token or a certificate")
+	}
+	token := strings.Join(append([]string{g.salt, header}, listeners...), "\x00")
 	known := func() bool {
 		s := d.sessions.enter(token, time.Now())
 		if s != nil {
@@ -166,9 +178,15 @@ func (g *Registry) identify(r *http.Request, caller *audit.Caller) *registry.Err
 		return nil
 	}
 	// Not the request's context: hanging up must not shorten the delay of a failure.
-	login, err := d.cfg.Logins.CheckPassword(d.life, *caller, listeners, user, password)
+	var login sasl.Login
+	var err error
+	if bearer {
+		login, err = d.cfg.Logins.CheckToken(d.life, *caller, listeners, jwt)
+	} else if login, err = d.cfg.Logins.CheckPassword(d.life, *caller, listeners, user, password); err != nil {
+		err = errors.New("the user name or the password is wrong")
+	}
 	if err != nil {
-		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: the user name or the password is wrong")
+		return registry.Errorf(registry.CodeUnauthorized, "Unauthorized: %v", err)
 	}
 	caller.Principal = login.Principal
 	d.sessions.put(token, login, time.Now())

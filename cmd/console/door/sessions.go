@@ -17,7 +17,7 @@ const (
 	userSessionsMax = 16
 )
 
-// session is a login with a password.
+// session is a login with a password or a bearer token.
 type session struct {
 	sasl.Login
 	expires time.Time

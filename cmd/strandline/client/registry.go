@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -19,10 +18,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"strandline/broker/security/sasl"
 	"strandline/cmd/configfile"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/usage"
-	"strandline/internal/jaas"
 	"strandline/internal/keystore"
 )
 
@@ -35,7 +34,7 @@ const (
 )
 
 // registryKey matches Confluent's client settings that take effect.
-var registryKey = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source)))$`)
+var registryKey = regexp.MustCompile(`^(schema\.registry\.(url|ssl\..+)|(schema\.registry\.)?(basic\.auth\.(user\.info|credentials\.source)|bearer\.auth\.(token|credentials\.source|issuer\.endpoint\.url|client\.(id|secret)|scope)))$`)
 
 // AddRegistryFlag gives cmd and its subcommands the flag --schema-registry.
 func (c *Flags) AddRegistryFlag(cmd *cobra.Command) {
@@ -107,19 +106,22 @@ func (c *Flags) otherRegistry(urls string, settings map[string]string) (*sr.Clie
 // registryLogin reads Confluent's settings, with or without their prefix. Its errors hold no secret.
 func registryLogin(settings map[string]string, inURL *url.Userinfo) ([]sr.ClientOpt, error) {
 	get := func(key string) string { return cmp.Or(settings[registryPrefix+key], settings[key]) }
-	if source := get("bearer.auth.credentials.source"); source != "" && !strings.EqualFold(source, "STATIC_TOKEN") {
-		return nil, fmt.Errorf("bearer.auth.credentials.source=%s is not supported; want STATIC_TOKEN, with bearer.auth.token", output.Shown(source))
+	switch source := get("bearer.auth.credentials.source"); strings.ToUpper(source) {
+	case "", "STATIC_TOKEN":
+	case "OAUTHBEARER":
+		return registryTokens(get, map[string]string{})
+	case "SASL_OAUTHBEARER_INHERIT":
+		return registryTokens(get, settings)
+	default:
+		return nil, fmt.Errorf("bearer.auth.credentials.source=%s is not supported; want STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT", output.Shown(source))
 	}
 	if token := get("bearer.auth.token"); token != "" {
 		return []sr.ClientOpt{sr.BearerToken(token)}, nil
 	}
 	switch source, info := strings.ToUpper(get("basic.auth.credentials.source")), get("basic.auth.user.info"); {
 	case source == "SASL_INHERIT":
-		options := map[string]string{}
-		if modules, err := jaas.Parse(settings["sasl.jaas.config"]); err == nil && len(modules) == 1 {
-			maps.Copy(options, modules[0].Options)
-		}
-		return []sr.ClientOpt{sr.BasicAuth(cmp.Or(settings["sasl.username"], options["username"]), cmp.Or(settings["sasl.password"], options["password"]))}, nil
+		module, err := loginModule(settings)
+		return []sr.ClientOpt{sr.BasicAuth(module.Options["username"], module.Options["password"])}, err
 	case source == "USER_INFO", source == "" && info != "" && inURL == nil:
 		name, password, ok := strings.Cut(info, ":")
 		if !ok {
@@ -133,6 +135,31 @@ func registryLogin(settings map[string]string, inURL *url.Userinfo) ([]sr.Client
 		return []sr.ClientOpt{sr.BasicAuth(inURL.Username(), password)}, nil
 	}
 	return nil, nil
+}
+
+// registryTokens logs in with a provider's tokens. The keys bearer.auth.* override the inherited Kafka login.
+func registryTokens(get func(key string) string, inherited map[string]string) ([]sr.ClientOpt, error) {
+	values, badName := inJavaNames(inherited)
+	module, err := loginModule(values)
+	if err = cmp.Or(badName, err); err != nil {
+		return nil, err
+	}
+	for option, key := range map[string]string{"clientId": "client.id", "clientSecret": "client.secret", "scope": "scope"} {
+		module.Options[option] = cmp.Or(get("bearer.auth."+key), module.Options[option])
+	}
+	endpoint := cmp.Or(get("bearer.auth.issuer.endpoint.url"), values[tokenURLKey])
+	if endpoint == "" || module.Options["clientId"] == "" || module.Options["clientSecret"] == "" {
+		return nil, errors.New("a token needs bearer.auth.issuer.endpoint.url, bearer.auth.client.id and bearer.auth.client.secret")
+	}
+	next, err := sasl.Tokens(module, endpoint)
+	return []sr.ClientOpt{sr.PreReq(func(req *http.Request) error {
+		token, err := next()
+		if err != nil { // as from the transport, so that messages leave out the library's words
+			return &url.Error{Op: req.Method, URL: req.URL.String(), Err: &ExplainedError{Err: fmt.Errorf("no token for the schema registry: %w", err)}}
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+		return nil
+	})}, err
 }
 
 // registryKeys returns nil for the system's authorities and no certificate.

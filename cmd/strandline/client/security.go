@@ -159,14 +159,25 @@ func readLogin(values map[string]string) (franzsasl.Mechanism, error) {
 	if class := values["sasl.login.callback.handler.class"]; class != "" && !strings.HasSuffix(class, ".OAuthBearerLoginCallbackHandler") {
 		return nil, fmt.Errorf("sasl.login.callback.handler.class=%s: this program cannot run Java classes", output.Shown(class))
 	}
+	module, err := loginModule(values)
+	if err != nil {
+		return nil, err
+	}
+	return sasl.Client(mechanism, module, values[tokenURLKey])
+}
+
+const tokenURLKey = "sasl.oauthbearer.token.endpoint.url"
+
+// loginModule returns the JAAS line with the keys that override its options.
+func loginModule(values map[string]string) (jaas.Module, error) {
 	module := jaas.Module{Options: map[string]string{}}
 	if text := values["sasl.jaas.config"]; text != "" {
 		modules, err := jaas.Parse(text)
 		if err != nil {
-			return nil, fmt.Errorf("sasl.jaas.config: %w", err)
+			return module, fmt.Errorf("sasl.jaas.config: %w", err)
 		}
 		if len(modules) != 1 {
-			return nil, errors.New("sasl.jaas.config: want one login module")
+			return module, errors.New("sasl.jaas.config: want one login module")
 		}
 		module = modules[0]
 	}
@@ -175,7 +186,7 @@ func readLogin(values map[string]string) (franzsasl.Mechanism, error) {
 			module.Options[option] = values[key]
 		}
 	}
-	return sasl.Client(mechanism, module, values["sasl.oauthbearer.token.endpoint.url"])
+	return module, nil
 }
 
 // forNodes returns the credentials of a direct call to a node. Only super users and node
