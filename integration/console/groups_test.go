@@ -3,6 +3,7 @@ package console_test
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"strandline/integration/kit"
+	"strandline/metadata/config"
 )
 
 func groupPath(name string) string { return "/console/group?name=" + url.QueryEscape(name) }
@@ -316,4 +318,41 @@ func TestShareGroupPage(t *testing.T) {
 
 	cli(t, c, "group", "alter", name, "--delete-config", "errors.deadletterqueue.topic.name")
 	b.Reloading("#dropped", "The group dropped", "dead-letter topic")
+}
+
+func TestATableIsShownToThoseWhoMayDescribeItsTopic(t *testing.T) {
+	t.Parallel()
+	s := kit.New(t, t.TempDir(), map[string]string{
+		"schema.registry.listeners": "http://" + kit.FreeAddr(t), "authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true",
+	})
+	s.MustStart()
+	command := func(input, line string) {
+		_, stderr, code := s.CLI(input, strings.Fields(line)...)
+		require.Zero(t, code, stderr)
+	}
+	const table = "strandline-table-payroll"
+	command(`{"type":"record","name":"Pay","fields":[{"name":"amount","type":"long"}]}`, "schema register payroll-value -")
+	command(strings.Repeat(`{"amount":1}`+"\n", 3), "produce payroll --schema payroll-value")
+	for _, name := range []string{table, "strandline-table-fans"} {
+		command("", "group reset-offsets "+name+" --topic payroll --to earliest --execute")
+	}
+	b := browse(t, s)
+	b.Open("/console/groups")
+	b.Reloading("#stalled", "1 group has", "strandline-table-fans")
+	b.See("#groups", table+"\tTable")
+	b.Open(groupPath(table))
+	b.Reloading("#lag", "3")
+	b.See("#table", "Iceberg table of payroll")
+	require.Zero(t, b.Count("#stalled, #reset, #members"))
+	b.Shoot("group-table")
+	b.Follow("#table a")
+	b.Reloading("#about", "direct", "payroll-value, version 1", "Iceberg table, lag 3")
+	b.Click("#about summary")
+	b.See("#about pre", `"amount"`)
+	b.Shoot("topic-table")
+
+	command("", "acl grant --principal alice --operation Read --topic payroll")
+	b.Open("/console/groups")
+	b.Reloading("main", "There are no groups")
+	require.Equal(t, http.StatusNotFound, b.Open(groupPath(table)))
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"strandline/cmd/console/page"
 	"strandline/cmd/console/visit"
 	"strandline/cmd/strandline/client"
@@ -41,6 +43,9 @@ var offsetListing = page.Listing[group.Offset]{
 // place of readers, and held records in place of its members' lag.
 func listings(g *group.Group) (page.Listing[group.Offset], page.Listing[member]) {
 	offsets, members := offsetListing, memberListing
+	if g.Table() != "" {
+		offsets.Columns = offsets.Columns[:6]
+	}
 	if g.IsShare() {
 		offsets.Columns, members.Columns = slices.Clone(offsets.Columns[:6]), slices.Clone(members.Columns)
 		offsets.Columns[2].Title, offsets.Columns[5].Title, members.Columns[3].Title = "Start", "Oldest", "Held"
@@ -110,6 +115,9 @@ func show(w http.ResponseWriter, r *http.Request) {
 	var abandoned map[string]bool
 	err := visit.Client(r).WithGroups(r.Context(), name, func(ctx context.Context, conn *client.Connection) (err error) {
 		if g, err = group.Describe(ctx, conn, group.PageWait, name); err == nil {
+			if left, err := group.HideTables(ctx, conn, detailWait, []group.Group{g}); len(left) == 0 {
+				return cmp.Or(err, client.GroupError(name, kerr.GroupIDNotFound, ""))
+			}
 			group.AddAges(ctx, conn, detailWait, []group.Group{g})
 			abandoned = group.Abandoned(ctx, conn, detailWait, []group.Group{g}, time.Now().Add(-growthWindow))
 		}

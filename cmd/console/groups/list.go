@@ -58,10 +58,10 @@ func (s *summary) AgeErr() error {
 
 var groupListing = page.Listing[*summary]{
 	Noun: "group", Sort: "name",
-	Text: func(s *summary) string { return s.Name() + " " + s.State + " " + strings.Join(s.Topics, " ") },
+	Text: func(s *summary) string { return s.Name() + " " + s.ShownState() + " " + strings.Join(s.Topics, " ") },
 	Columns: []page.Column[*summary]{
 		{Key: "name", Title: "Group", Compare: page.By((*summary).Name)},
-		{Key: "state", Title: "State", Compare: page.By(func(s *summary) string { return s.State })},
+		{Key: "state", Title: "State", Compare: page.By((*summary).ShownState)},
 		{Key: "type", Title: "Protocol", Wide: true, Compare: page.By(func(s *summary) string { return s.Type })},
 		{Title: "Topics", Wide: true},
 		{Title: "Members", Number: true, Wide: true},
@@ -74,11 +74,11 @@ type listView struct {
 	Table   page.Table[*summary]
 	Missing error // groups may be missing
 
-	Stable, Rebalancing, Empty int
-	Lag                        int64
-	Unknown                    []*summary // their lag is unknown in whole or in part
-	Stalled                    []*summary // the largest lag first
-	Partial                    []*summary // their lag leaves out partitions without a commit
+	Stable, Rebalancing, Empty, Tables int
+	Lag                                int64
+	Unknown                            []*summary // their lag is unknown in whole or in part
+	Stalled                            []*summary // the largest lag first
+	Partial                            []*summary // their lag leaves out partitions without a commit
 }
 
 func list(w http.ResponseWriter, r *http.Request) {
@@ -108,10 +108,12 @@ func list(w http.ResponseWriter, r *http.Request) {
 }
 
 func (v *listView) count(s *summary) {
-	switch page.GroupTone(s.State) {
-	case "ok":
+	switch tone := page.GroupTone(s.State); {
+	case s.Table() != "":
+		v.Tables++
+	case tone == "ok":
 		v.Stable++
-	case "warn":
+	case tone == "warn":
 		v.Rebalancing++
 	default:
 		v.Empty++

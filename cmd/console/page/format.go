@@ -184,7 +184,7 @@ func GroupTone(state string) string {
 	switch state {
 	case "Stable":
 		return "ok"
-	case "Empty", "Dead":
+	case "Empty", "Table", "Dead":
 		return ""
 	}
 	return "warn"

@@ -108,3 +108,33 @@ func Subjects(ctx context.Context, r *http.Request) (*sr.Client, []string, error
 	subjects, err = visible(r, subjects)
 	return registry, subjects, err
 }
+
+// Current is the latest schema of a topic's keys or values.
+type Current struct {
+	sr.SubjectSchema
+	Part  string   // "Key" or "Value"
+	Lines []string // nil for a long text, which only the subject's page shows
+}
+
+// OfTopic returns the schemas of a topic. Without a registry it has none.
+func OfTopic(r *http.Request, topic string) (found []Current, _ error) {
+	const textMax = 16 << 10
+	registry, err := Open(r, topic+"-value")
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range []string{"Key", "Value"} {
+		switch latest, err := registry.SchemaByVersion(r.Context(), topic+"-"+strings.ToLower(part), serde.Latest); {
+		case errors.Is(err, client.ErrNoRegistry):
+			return nil, nil
+		case serde.NotFound(err):
+		case err != nil:
+			return found, Explain(err)
+		case len(latest.Schema.Schema) > textMax:
+			found = append(found, Current{latest, part, nil})
+		default:
+			found = append(found, Current{latest, part, linesOf(latest.Schema.Schema)})
+		}
+	}
+	return found, nil
+}

@@ -1,16 +1,23 @@
 package topics
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strconv"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"strandline/cmd/console/page"
+	"strandline/cmd/console/schemas"
 	"strandline/cmd/console/visit"
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
+	"strandline/cmd/strandline/group"
 	"strandline/cmd/strandline/output"
 	"strandline/cmd/strandline/topic"
+	"strandline/metadata/config"
 )
 
 const (
@@ -59,24 +66,33 @@ var readerTable = page.Listing[*reader]{
 // topicView is a topic's first tab. Err is set if only the groups are known.
 type topicView struct {
 	heading
-	Gaps     gaps
-	Err      error
-	Tiered   bool
-	Rate     *report.Rate
-	Total    struct{ Records, Local, Remote int64 }
-	Troubles map[string]int // partitions by their Trouble
-	Held     []page.Held
-	Legend   []legendEntry
-	Skyline  *skyline
-	Table    page.Table[partitionRow]
-	Readers  page.Table[*reader]
+	Gaps       gaps
+	Err        error
+	Tiered     bool
+	WritePath  string // "" if the configs cannot be read
+	Schemas    []schemas.Current
+	SchemasErr error
+	Iceberg    *reader // nil without a table
+	Rate       *report.Rate
+	Total      struct{ Records, Local, Remote int64 }
+	Troubles   map[string]int // partitions by their Trouble
+	Held       []page.Held
+	Legend     []legendEntry
+	Skyline    *skyline
+	Table      page.Table[partitionRow]
+	Readers    page.Table[*reader]
 }
 
 func partitions(w http.ResponseWriter, r *http.Request, h heading) {
 	h.Tab = "partitions"
 	v, c := topicView{heading: h}, visit.Client(r)
 	var status report.Topic
+	var facts sync.WaitGroup
+	brief, cancel := context.WithTimeout(r.Context(), group.PageWait)
+	defer cancel()
+	facts.Go(func() { v.Schemas, v.SchemasErr = schemas.OfTopic(r.WithContext(brief), h.Name) })
 	a := activityDuring(r, func() { status, v.Err = topic.Status(r.Context(), c, h.Name) })
+	facts.Wait()
 	err := v.Err
 	if client.Denied(err) { // the status page needs a right on the cluster too
 		_, err = c.FindTopic(r.Context(), h.Name)
@@ -85,6 +101,7 @@ func partitions(w http.ResponseWriter, r *http.Request, h heading) {
 		page.Fail(w, r, page.Topics, err)
 		return
 	}
+	v.WritePath = writePath(r, h.Name, status, v.Err != nil)
 	v.Gaps, v.Tiered = gaps{Stale: c.Stale, Unanswered: status.Unanswered}, status.Tiered
 	if v.Err == nil {
 		v.Gaps.add("traffic", a.TrafficErr)
@@ -95,10 +112,31 @@ func partitions(w http.ResponseWriter, r *http.Request, h heading) {
 		v.Rate = new(a.traffic.Topics[status.ID])
 	}
 	readers := a.Groups.readers[h.Name]
+	if i := slices.IndexFunc(readers, func(g *reader) bool { return g.Table }); i >= 0 {
+		v.Iceberg = readers[i]
+	}
 	rows := partitionRows(status, readers)
 	v.Table, v.Readers = page.List(r, rows, partitionTable), page.List(r, readers, readerTable)
 	v.summarize(rows)
 	render(w, r, "partitions.html", h.Name, nil, v)
+}
+
+// writePath asks for the configs only without the status. With it the page refreshes itself,
+// and each denial would be a line in the audit log.
+func writePath(r *http.Request, name string, status report.Topic, ask bool) string {
+	if ask {
+		settings, _ := topic.ReadSettings(r.Context(), visit.Client(r), name) // the tab of the configs explains a failure
+		if i := slices.IndexFunc(settings, func(c kadm.Config) bool { return c.Key == config.WritePathKey }); i >= 0 {
+			return settings[i].MaybeValue()
+		}
+	}
+	if len(status.Retention) == 0 { // the person may not describe the configs
+		return ""
+	}
+	if i := slices.IndexFunc(status.Overrides, func(c report.ConfigSource) bool { return c.Key == config.WritePathKey }); i >= 0 {
+		return status.Overrides[i].Value
+	}
+	return config.WritePathDirect
 }
 
 func partitionRows(t report.Topic, readers []*reader) []partitionRow {

@@ -15,6 +15,7 @@ import (
 // reader is a group that has committed offsets in a topic.
 type reader struct {
 	Group, State string
+	Table        bool   // the group shows the position of the topic's table
 	Mark         string // stands for the group in the strips
 	Lag          output.Known
 	Partial      bool   // the lag of some partitions is unknown
@@ -54,7 +55,7 @@ func byTopic(groups []group.Group) survey {
 				continue
 			}
 			if in == nil || in.Offsets[0].Topic != o.Topic {
-				in = &reader{Group: g.Group, State: g.State, Mark: mark(len(s.readers[o.Topic]))}
+				in = &reader{Group: g.Group, State: g.ShownState(), Table: g.Table() != "", Mark: mark(len(s.readers[o.Topic]))}
 				for _, u := range g.Uncommitted {
 					if u.Topic == o.Topic && u.MayHaveRecords() {
 						in.Partial, in.LeftOut = true, u.String()

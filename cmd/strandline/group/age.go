@@ -120,6 +120,9 @@ func Abandoned(ctx context.Context, conn *client.Connection, wait time.Duration,
 	defer cancel()
 	readers, partitions := map[place][]string{}, kadm.TopicsSet{}
 	for _, g := range groups {
+		if g.Table() != "" {
+			continue // it never has members, and lags between two commits
+		}
 		for _, o := range g.Offsets {
 			if at := (place{o.Topic, o.Partition}); g.State == "Empty" && o.Lag.N > 0 {
 				readers[at] = append(readers[at], g.Group)

@@ -151,7 +151,8 @@ func Survey(ctx context.Context, conn *client.Connection, wait time.Duration) ([
 	defer cancel()
 	groups, leaderless, err := listGroups(listing, conn, nil, nil)
 	_ = addLag(ctx, conn, wait, groups) // each group says what is unknown
-	return groups, cmp.Or(unanswered(err, "a coordinator"), leaderless)
+	groups, doubt := HideTables(ctx, conn, wait, groups)
+	return groups, cmp.Or(unanswered(err, "a coordinator"), leaderless, doubt)
 }
 
 // listGroups asks each broker for its groups. leaderless is set if some groups have no

@@ -1,0 +1,41 @@
+package group
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"strandline/cmd/strandline/client"
+)
+
+// Table returns the topic if the group shows the position of a table, and else "". The table
+// writer commits offsets in that one topic, and never joins the group.
+func (d *Group) Table() string {
+	topic, named := strings.CutPrefix(d.Group, client.TableGroup(""))
+	if !named || d.State != "Empty" || d.IsShare() || slices.ContainsFunc(d.Offsets, func(o Offset) bool { return o.Topic != topic }) {
+		return ""
+	}
+	return topic
+}
+
+// HideTables drops the tables of topics that the caller may not describe, since their groups'
+// names reveal those topics. Offsets prove that right. With an error, it drops the doubtful ones.
+func HideTables(ctx context.Context, conn *client.Connection, wait time.Duration, groups []Group) ([]Group, error) {
+	doubtful := func(g Group) bool { return g.Table() != "" && len(g.Offsets) == 0 }
+	if !slices.ContainsFunc(groups, doubtful) {
+		return groups, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	meta, err := conn.Admin().Metadata(ctx) // asking by name would put denials into the audit log
+	return slices.DeleteFunc(groups, func(g Group) bool { return doubtful(g) && !meta.Topics.Has(g.Table()) }), unanswered(err, "a broker")
+}
+
+// ShownState is the state, or "Table" for a table, whose state says nothing about its writer.
+func (d *Group) ShownState() string {
+	if d.Table() != "" {
+		return "Table"
+	}
+	return d.State
+}
