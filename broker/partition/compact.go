@@ -29,13 +29,18 @@ func (p *Partition) LastOfProducers() (map[cluster.ProducerID]producerstate.Entr
 func (p *Partition) InstallRewrite(rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.structure.Lock()
 	defer p.structure.Unlock()
+	if p.settings.Load().Tiered { // P15
+		return locallog.ErrOvertaken
+	}
+	return install(p, rw, removedBelow)
+}
+
+// install publishes a rewrite; structure is held.
+func install(p *Partition, rw *locallog.Rewrite, removedBelow cluster.Offset) error {
 	p.log.moving.RLock()
 	defer p.log.moving.RUnlock()
 	if err := p.online(); err != nil {
 		return err
-	}
-	if p.settings.Load().Tiered { // P15
-		return locallog.ErrOvertaken
 	}
 	defer p.cfg.OnChange()
 	if err := rw.Prepare(removedBelow); err != nil {

@@ -67,7 +67,7 @@
 //     before it acknowledges them.
 //   - P14 Once the tier is off, a replica keeps every record from LogStartOffset on, and
 //     copies those that it lacks from the tier before it is compacted.
-//   - P15 The log of a tiered topic is never rewritten. If it was compacted before, it
+//   - P15 The log of a tiered topic is never compacted. If it was compacted before, it
 //     stays whole until the tier has every offset at which it may lack a tombstone.
 //   - P16 A segment that starts below the floor is sealed, and is removed as soon as
 //     P4 allows it.

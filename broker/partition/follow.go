@@ -35,6 +35,7 @@ type Fetched struct {
 	HighWatermark   cluster.Offset
 	LogStartOffset  cluster.Offset
 	TombstonesBelow cluster.Offset // see ReadResult
+	Boundaries      []Boundary     // none from a leader of an earlier release
 }
 
 // FetchPosition returns false unless the replica is online and follows a leader. It
@@ -200,7 +201,7 @@ func (p *Partition) alignAndAppend(f Fetched) error {
 // writeFetched appends verified batches; writeMu is held. The offsets are adopted on
 // a full disk too, since a higher log start is what frees it.
 func (p *Partition) writeFetched(f Fetched) error {
-	rolled, err := p.writeReplicated(f.Records)
+	rolled, err := p.writeReplicated(f.Records, f.Boundaries)
 	end, settings := p.log.EndOffset(), p.settings.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -219,7 +220,7 @@ func (p *Partition) writeFetched(f Fetched) error {
 	return err
 }
 
-func (p *Partition) writeReplicated(batches []byte) (rolled bool, err error) {
+func (p *Partition) writeReplicated(batches []byte, boundaries []Boundary) (rolled bool, err error) {
 	if len(batches) == 0 {
 		return false, nil
 	}
@@ -230,7 +231,7 @@ func (p *Partition) writeReplicated(batches []byte) (rolled bool, err error) {
 			return false, p.diskFull()
 		}
 	}
-	rolled, err = p.log.log.Load().AppendReplicated(batches)
+	rolled, err = p.log.log.Load().AppendReplicated(batches, boundaries...)
 	if errors.Is(err, locallog.ErrBadAppend) { // the fault is in the answer, not in this log
 		return rolled, p.wrap(ErrCorruptBatch, err)
 	}

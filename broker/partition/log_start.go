@@ -235,12 +235,16 @@ func (p *Partition) Roll() error {
 	return p.afterRoll(rolled, err)
 }
 
-// RollIfDue seals the active segment where segment.ms has passed.
+// RollIfDue seals the active segment where segment.ms has passed, or the log ends where the
+// uploaded or deleted records do. A follower learns in that way that an idle leader has sealed.
 func (p *Partition) RollIfDue() error {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	if err := p.online(); err != nil {
 		return err
+	}
+	if p.remoteEnd() == p.log.EndOffset() {
+		return p.afterRoll(p.log.Roll())
 	}
 	rolled, err := p.log.RollIfDue(p.cfg.Now())
 	return p.afterRoll(rolled, err)

@@ -106,6 +106,7 @@ type Partition struct {
 	// structure serialises the removal and replacement of segments. It is taken
 	// before writeMu.
 	structure disk.Mutex
+	trimming  atomic.Bool // TrimInside runs
 	// writeMu is the single-writer rule of the log; see the package comment.
 	writeMu disk.Mutex
 	hasLed  bool // since the log was opened; under writeMu

@@ -118,6 +118,8 @@ type ReadResult struct {
 	// TombstonesBelow tells a follower that tombstones below this offset may be missing
 	// from the leader's log. It is 0 if that cannot concern the follower.
 	TombstonesBelow cluster.Offset
+	// Boundaries tell a follower where the leader's segments begin among the batches.
+	Boundaries []Boundary
 	// References replace the regions for a follower that takes them. Bytes is then 0.
 	References []Reference
 	// Again asks a follower's session to repeat the read within FollowerReadEvery. A read that
@@ -125,6 +127,9 @@ type ReadResult struct {
 	// succeed. The reads of a bucket topic show the leader that the follower still fetches.
 	Again bool
 }
+
+// Boundary is the start of one of a leader's segments.
+type Boundary = locallog.Boundary
 
 // Divergence is the end of the newest epoch that both logs may share.
 type Divergence struct {

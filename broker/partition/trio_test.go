@@ -195,7 +195,7 @@ func (c *trio) ask(m *member, maxBytes int) {
 		case r.Diverging != nil:
 			return m.TruncateToLeader(at.LeaderEpoch, *r.Diverging)
 		}
-		return m.AppendFetched(Fetched{at.LeaderEpoch, at.Offset, records, r.HighWatermark, r.LogStartOffset, r.TombstonesBelow})
+		return m.AppendFetched(Fetched{at.LeaderEpoch, at.Offset, records, r.HighWatermark, r.LogStartOffset, r.TombstonesBelow, r.Boundaries})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"strandline/broker/partition"
 	"strandline/broker/storage/cleaner"
+	"strandline/broker/storage/locallog"
 	"strandline/internal/cluster"
 	"strandline/metadata/config"
 	"strandline/metadata/image"
@@ -16,6 +17,10 @@ import (
 
 // stepMax bounds one step of a retention pass that waits for the controller.
 const stepMax = 10 * time.Second
+
+// trimCopyMax is how much a pass copies to remove the deleted records from a segment that
+// also has others. Some applications delete records in every interval.
+const trimCopyMax = 64 << 20
 
 // Retention removes the local segments that are past their topic's limits, and
 // counts the segments that are removed for any reason.
@@ -82,7 +87,7 @@ func (t *Retention) retainOne(ctx context.Context, r *replica) (next time.Time, 
 	if next = plan.Next; err != nil || len(plan.Removals) > 0 || plan.FutureStamped > 0 {
 		next = now
 	}
-	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) {
+	if err == nil || ctx.Err() != nil || errors.Is(err, partition.ErrClosed) || errors.Is(err, partition.ErrNotLeader) || errors.Is(err, locallog.ErrOvertaken) {
 		return next, plan.FutureStamped
 	}
 	if _, ok := t.image().TopicByID(r.Meta.Topic); ok {
@@ -114,12 +119,23 @@ func (t *Retention) retain(ctx context.Context, r *replica) (plan cleaner.Plan, 
 			return plan, err
 		}
 	}
-	if plan.TrimBelow == cluster.NoOffset {
-		return plan, nil
+	if plan.TrimBelow != cluster.NoOffset {
+		removed, bytes, err := r.p.TrimLocal(plan.TrimBelow)
+		if t.countRemoved(r, removed, bytes, plan.Removals[0].Reason); err != nil {
+			return plan, err
+		}
 	}
-	removed, bytes, err := r.p.TrimLocal(plan.TrimBelow)
-	t.countRemoved(r, removed, bytes, plan.Removals[0].Reason)
-	return plan, err
+	return plan, t.trimInside(ctx, r, r.p.LogStartOffset(), trimCopyMax, cleaner.ReasonLogStart)
+}
+
+// trimInside removes the first segment's records below an offset. The copy of the others may
+// take half of the free space.
+func (t *Retention) trimInside(ctx context.Context, r *replica, below cluster.Offset, copyMax int64, why cleaner.Reason) error {
+	freed, err := partition.TrimInside(ctx, r.p, below, min(copyMax, r.dir.freeBytes.Load()/2))
+	if freed > 0 {
+		t.countRemoved(r, 1, freed, why)
+	}
+	return err
 }
 
 func (t *Retention) countRemoved(r *replica, removed int, bytes int64, why cleaner.Reason) {

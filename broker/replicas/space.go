@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"path"
 	"slices"
 	"sync/atomic"
@@ -26,9 +27,6 @@ const (
 	// between two housekeeping checks.
 	nearBytes = 1 << 30
 	nearEvery = 5 * time.Millisecond
-	// sealBytesMin is how large an active segment is sealed, so that it can leave
-	// for the tier, where a directory is full.
-	sealBytesMin = 1 << 20
 	// refusedFloorMax bounds the free space that has to be there before clients
 	// write again after the disk itself had no room.
 	refusedFloorMax = 128 << 20
@@ -214,8 +212,8 @@ func (s *Space) largestTopic(d *dir) (string, int64) {
 
 // relieve frees space in a full directory, cheapest loss first. It removes files
 // that await their delay, then expired segments, then as many uploaded segments
-// as needed, oldest first. If that is not enough, it seals active segments so
-// that they can be uploaded.
+// as needed, oldest first. If that is not enough, it removes the uploaded parts of
+// the remaining segments. tiering/backup has the other records uploaded meanwhile.
 func (s *Space) relieve(ctx context.Context, d *dir) {
 	s.hasten(d)
 	here := s.hosted.openIn(d)
@@ -234,15 +232,30 @@ func (s *Space) relieve(ctx context.Context, d *dir) {
 		}
 		s.leave(l)
 	}
-	if !d.room.full.Load() || !slices.ContainsFunc(here, func(r *replica) bool { return r.p.Settings().Tiered }) || s.comfortable(d) {
-		return
-	}
 	for _, r := range here {
-		status := r.p.Status()
-		if n := len(status.Segments); status.Tiered && status.Leading && n > 0 && status.Segments[n-1].Bytes >= sealBytesMin {
-			_ = r.p.Roll()
+		if !r.p.Settings().Tiered || r.p.Withheld() != nil {
+			continue
+		}
+		if ctx.Err() != nil || !d.room.full.Load() || s.comfortable(d) {
+			return
+		}
+		if err := s.retention.trimInside(ctx, r, r.p.HighWatermark(), math.MaxInt64, cleaner.ReasonDiskPressure); err != nil {
+			s.logger.Debug("the uploaded part of a segment cannot leave a full directory", "partition", r.Key.String(), "err", err)
+		}
+		_ = r.p.RemoveNow()
+	}
+}
+
+// OnFullDisks describes the replicas that cannot be written for lack of space.
+func (s *Space) OnFullDisks() (all []partition.Status) {
+	for _, d := range s.dirs {
+		if d.room.full.Load() {
+			for _, r := range s.hosted.openIn(d) {
+				all = append(all, r.p.Status())
+			}
 		}
 	}
+	return all
 }
 
 // MakeRoom removes uploaded segments, oldest first, until another directory has so many

@@ -13,6 +13,8 @@
 // spread over several requests. An empty frame from the follower ends a long poll.
 // docs/decisions/0015-replication-stream.md gives the reasons.
 //
+// A tagged field of the response says where the leader's segments begin, and how old they are.
+//
 // The follower of a bucket topic permits references with a tagged field. A leader may then
 // answer with the headers of batches and their places in bundles (B7 in broker/forward).
 //

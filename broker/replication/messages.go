@@ -27,6 +27,7 @@ const (
 	tagTombstonesBelow = 10_000
 	// tagReferences holds references. In a request it is empty, and permits them.
 	tagReferences = 10_001
+	tagBoundaries = 10_002
 
 	codeNone int16 = 0
 )
@@ -147,6 +148,7 @@ func encodePartition(out *wire.Out, p *served) bool {
 			return false
 		}
 	}
+	countAt := len(out.Buf)
 	switch b = out.Buf; { // the tagged fields: their count, then tag, size and value
 	case r.Diverging != nil:
 		b = kbin.AppendInt32(append(b, 1, tagDiverging, 13), int32(r.Diverging.LeaderEpoch))
@@ -158,6 +160,10 @@ func encodePartition(out *wire.Out, p *served) bool {
 		b = kbin.AppendInt64(append(b, 8), int64(r.TombstonesBelow))
 	default:
 		b = append(b, 0)
+	}
+	if len(r.Boundaries) > 0 {
+		b[countAt]++
+		b = appendBoundaries(b, r.Boundaries)
 	}
 	out.Buf = b
 	return true
@@ -199,6 +205,9 @@ func answerOf(p *kmsg.FetchResponseTopicPartition, asked partition.FetchPosition
 	}
 	if value, ok := tagOf(&p.UnknownTags, tagReferences); ok {
 		a.referenced, a.references = true, readReferences(value)
+	}
+	if value, ok := tagOf(&p.UnknownTags, tagBoundaries); ok {
+		a.Boundaries = readBoundaries(value)
 	}
 	return a
 }

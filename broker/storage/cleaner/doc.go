@@ -14,8 +14,8 @@
 // removes. The order of the rules therefore does not matter, and a second pass at
 // the same time removes nothing.
 //
-//   - R1 A sealed segment wholly below LogStartOffset is removed. A follower takes
-//     LogStartOffset from its leader. It also seals and removes an active segment below it.
+//   - R1 A segment wholly below LogStartOffset is removed. A follower takes
+//     LogStartOffset from its leader.
 //   - R2 Without a tier, a segment wholly below the high watermark is removed if
 //     its largest timestamp is older than retention.ms, or if the remaining log
 //     still has retention.bytes. LogStartOffset moves to its end first.
@@ -25,10 +25,12 @@
 //     removed that way (I4).
 //   - R4 With a tier, R2 applies to segments that were never uploaded once
 //     LogStartOffset has reached RemoteEndOffset.
-//   - R5 The active segment is sealed first where R2 or R4 removes it.
+//   - R5 The active segment is sealed first where R1, R2 or R4 removes it.
 //   - R6 A segment whose largest timestamp is in the future ages from its last
 //     write or with the next segment, whichever is earlier. Otherwise one bad
 //     clock would keep every later segment forever. Plan counts these segments.
+//   - R7 If only its uncommitted end saves a segment from R2, LogStartOffset moves to the
+//     high watermark. Followers may need that room to copy the end.
 //
 // # Rules of compaction
 //

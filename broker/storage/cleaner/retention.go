@@ -97,6 +97,10 @@ func Pass(s State, limits Limits) Plan {
 			}
 			break
 		}
+		if moves && segment.Next > s.HighWatermark {
+			plan.LogStart = max(plan.LogStart, s.HighWatermark) // R7
+			break
+		}
 		plan.Removals = append(plan.Removals, Removal{Segment: segment, Reason: reason})
 		plan.TrimBelow = segment.Next
 		plan.Roll = plan.Roll || !segment.Sealed
@@ -111,7 +115,7 @@ func Pass(s State, limits Limits) Plan {
 // reason returns why the oldest remaining segment is removed, "" if it stays, and
 // whether LogStartOffset moves with it. bytes is the size of the remaining log.
 func (s State) reason(logStart cluster.Offset, segment Segment, age time.Duration, bytes int64, limits Limits) (Reason, bool) {
-	if (segment.Sealed || !s.Leading) && segment.Next <= logStart {
+	if segment.Next <= logStart {
 		return ReasonLogStart, false
 	}
 	if s.Tiered && segment.Sealed && segment.Next <= s.RemoteEnd {
@@ -125,7 +129,7 @@ func (s State) reason(logStart cluster.Offset, segment Segment, age time.Duratio
 		}
 		return "", false
 	}
-	if !limits.Delete || !s.Leading || segment.Next > s.HighWatermark {
+	if !limits.Delete || !s.Leading || segment.Base >= s.HighWatermark {
 		return "", false
 	}
 	if s.Tiered && logStart < s.RemoteEnd {

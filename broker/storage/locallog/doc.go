@@ -5,7 +5,7 @@
 // snapshots, leader-epoch-checkpoint) in Apache Kafka's formats and layout, see
 // broker/storage/segment/FORMAT.md, and compaction-checkpoint, which is ours; rolling,
 // reading, flushing, recovery after an unclean stop, truncation, local trimming,
-// the exchange of sealed segments for rewritten ones, and new ones before the first;
+// the exchange of sealed segments for rewritten or shortened ones, and new ones before the first;
 // the producer state, aborted
 // transactions and leader epochs that follow from the batches.
 //

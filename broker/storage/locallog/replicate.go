@@ -8,16 +8,33 @@ import (
 )
 
 // AppendReplicated appends whole batches of another replica's log, with one write for
-// each segment that they reach. It reports whether it sealed a segment. After an
-// error the log may hold a prefix of the batches.
-func (l *Log) AppendReplicated(batches []byte) (rolled bool, err error) {
+// each segment that they reach. It begins and dates its segments by that log's boundaries.
+// It reports whether it sealed a segment. After an error the log may hold a prefix of the batches.
+func (l *Log) AppendReplicated(batches []byte, boundaries ...Boundary) (rolled bool, err error) {
 	l.dropEmptyEpoch()
+	var source *Boundary // of the next batch
 	for len(batches) > 0 {
-		n := l.fitting(batches)
+		first, _, err := recordbatch.First(batches)
+		for err == nil && len(boundaries) > 0 && boundaries[0].Base <= first.BaseOffset() {
+			source, boundaries = &boundaries[0], boundaries[1:]
+		}
+		if source != nil && source.Base >= l.EndOffset() {
+			sealed, err := l.Roll()
+			if err != nil {
+				return rolled, err
+			}
+			rolled = rolled || sealed
+		}
+		n := l.fitting(batches, boundaries)
 		info, err := l.Append(batches[:n])
 		rolled = rolled || info.Rolled
 		if err != nil {
 			return rolled, err
+		}
+		// If this log has split the source's segment, only the first part is as old as that.
+		if source != nil && l.SegmentBase(source.Base) == l.ActiveBase() {
+			now := l.now()
+			l.active().Backdate(now.Add(-source.Age), now.Add(-source.Idle))
 		}
 		batches = batches[n:]
 	}
@@ -25,7 +42,7 @@ func (l *Log) AppendReplicated(batches []byte) (rolled bool, err error) {
 }
 
 // fitting returns the size of the leading batches that belong into one segment.
-func (l *Log) fitting(batches []byte) int {
+func (l *Log) fitting(batches []byte, ahead []Boundary) int {
 	first, rest, err := recordbatch.First(batches)
 	if err != nil {
 		return len(batches) // Append reports it
@@ -37,6 +54,9 @@ func (l *Log) fitting(batches []byte) int {
 	for len(rest) > 0 {
 		var b recordbatch.Batch
 		if b, rest, err = recordbatch.First(rest); err != nil || int64(n+len(b)) > room || b.LastOffset()-first.BaseOffset() > math.MaxInt32 {
+			break
+		}
+		if len(ahead) > 0 && b.BaseOffset() >= ahead[0].Base {
 			break
 		}
 		n += len(b)

@@ -42,6 +42,7 @@ type Rewrite struct {
 	first, next cluster.Offset
 	old         []*segment.Segment
 	head        *segment.Segment // of a Prefix, which has no old segments: the one that follows
+	snapshot    []byte           // of CopySuffix, whose first lies inside the old segment: the producers there
 	gaps        bool             // offsets are missing before end
 	outs        []*segment.Segment
 	end         cluster.Offset // one past the last batch appended
@@ -190,12 +191,17 @@ func (rw *Rewrite) Prepare(removedBelow cluster.Offset) error {
 			return l.trouble("rewrite: sync", err)
 		}
 	}
+	if rw.snapshot != nil {
+		if err := l.writeSnapshot(rw.first, rw.snapshot, nil); err != nil {
+			return l.trouble("rewrite: write producer snapshot", err)
+		}
+	}
 	if err := rw.writeReplaced(); err != nil {
 		return l.trouble("rewrite: write what is replaced", err)
 	}
 	err := l.noteCompaction(func(c *compaction) {
-		if rw.head != nil && !rw.gaps && rw.end == rw.next {
-			return // a whole prefix leaves the log as dense as it was
+		if rw.snapshot != nil || rw.head != nil && !rw.gaps && rw.end == rw.next {
+			return // a suffix or a whole prefix leaves the log as dense as it was
 		}
 		c.known = true
 		c.removedBelow = max(c.removedBelow, removedBelow)
@@ -222,8 +228,19 @@ func (rw *Rewrite) current() bool {
 	if rw.head != nil {
 		return row[0] == rw.head
 	}
+	if rw.snapshot != nil {
+		return row[0] == rw.old[0]
+	}
 	i := slices.Index(row, rw.old[0])
 	return i >= 0 && len(row) >= i+len(rw.old) && slices.Equal(row[i:i+len(rw.old)], rw.old)
+}
+
+// replacedFrom is the first offset of the segments that the rewrite replaces.
+func (rw *Rewrite) replacedFrom() cluster.Offset {
+	if len(rw.old) == 0 {
+		return rw.first
+	}
+	return rw.old[0].Base()
 }
 
 func (rw *Rewrite) replacedName() string {
@@ -235,7 +252,7 @@ func replacedName(base cluster.Offset) string {
 }
 
 func (rw *Rewrite) writeReplaced() error {
-	text := fmt.Appendf(nil, "%d %d", rw.first, rw.next)
+	text := fmt.Appendf(nil, "%d %d", rw.replacedFrom(), rw.next)
 	for _, s := range rw.outs {
 		text = fmt.Appendf(text, " %d", s.Base())
 	}
@@ -298,7 +315,7 @@ func (rw *Rewrite) Publish() error {
 		}
 	}
 	row := l.segments.Load().row
-	i := slices.IndexFunc(row, func(s *segment.Segment) bool { return s.Base() >= rw.first })
+	i := slices.IndexFunc(row, func(s *segment.Segment) bool { return s.Base() >= rw.replacedFrom() })
 	l.publish(slices.Concat(row[:i], rw.sealed(), row[i+len(rw.old):]))
 	if rw.purges {
 		l.purges.Add(1)
@@ -337,7 +354,7 @@ func (rw *Rewrite) Finish() error {
 		err = l.config.FS.Remove(rw.replacedName() + segment.SwapSuffix)
 	}
 	if err == nil {
-		err = l.dropSnapshots(func(at cluster.Offset) bool { return at > rw.first && at < rw.next && !l.isBase(at) })
+		err = l.dropSnapshots(func(at cluster.Offset) bool { return at >= rw.replacedFrom() && at < rw.next && !l.isBase(at) })
 	}
 	if err != nil {
 		return l.fail("rewrite: finish", err)

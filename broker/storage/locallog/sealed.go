@@ -29,7 +29,27 @@ type SealedView struct {
 	// EndsEarly is set if the batches end before Next because the following segment is lost.
 	EndsEarly bool
 
+	log     *Log
+	row     []*segment.Segment // up to this segment
 	release sync.Once
+}
+
+// EndAt shortens the view to the batches below an offset, which must not lie inside one. The
+// indexes and timestamps still describe the whole segment.
+func (v *SealedView) EndAt(next cluster.Offset) error {
+	if next >= v.Next {
+		return nil
+	}
+	after, found, err := v.row[len(v.row)-1].FindBatch(next)
+	if err != nil {
+		return err
+	}
+	if found {
+		v.Bytes, v.EndsEarly = after.Position, false
+	}
+	v.Next, v.Epochs = next, leaderepoch.FromEntries(v.Epochs).Range(cluster.NoOffset, next).Entries()
+	v.ProducerSnapshot, err = v.log.snapshotAt(next, v.row)
+	return err
 }
 
 // Release gives the file back. Idempotent.
@@ -58,7 +78,7 @@ func (l *Log) view(s *segments, i int) (_ *SealedView, err error) {
 	if err := seg.CheckTimes(); err != nil {
 		return nil, err
 	}
-	v := &SealedView{SegmentInfo: infoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp}
+	v := &SealedView{SegmentInfo: infoOf(seg), OffsetOfMaxTimestamp: seg.Info().OffsetOfMaxTimestamp, log: l, row: s.row[:i+1]}
 	if err = v.takeIndexes(seg); seg.IndexDamaged(err) {
 		if err = seg.Reindex(err); err == nil {
 			err = v.takeIndexes(seg)

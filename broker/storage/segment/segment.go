@@ -231,6 +231,18 @@ func (s *Segment) Created() (time.Time, bool) {
 	return s.mu.created, s.mu.bytes > 0
 }
 
+// Backdate gives a copy the times of its source's first and last write, if they are earlier.
+func (s *Segment) Backdate(created, modified time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if created.Before(s.mu.created) {
+		s.mu.created = created
+	}
+	if modified.Before(s.mu.modified) {
+		s.mu.modified = modified
+	}
+}
+
 // Acquire returns a reference to the .log file's handle. After ErrRemoved the
 // caller looks up the segment again. EIO reports a disk failure during an earlier
 // send, which could not report it.

@@ -1,0 +1,81 @@
+package partition
+
+import (
+	"context"
+	"errors"
+
+	"strandline/broker/storage/locallog"
+	"strandline/internal/cluster"
+)
+
+// TrimInside removes the local records below an offset even if their segment is active, or
+// reaches past the offset. It copies the rest of that segment, but at most copyMax bytes, and
+// otherwise leaves it alone. It goes no further than TrimLocal (P4), and returns the freed bytes.
+func TrimInside(ctx context.Context, p *Partition, below cluster.Offset, copyMax int64) (freed int64, err error) {
+	if below <= p.log.log.Load().SegmentBase(0) || p.online() != nil {
+		return 0, nil
+	}
+	if !p.trimming.CompareAndSwap(false, true) { // two copies would have the same file names
+		return 0, locallog.ErrOvertaken
+	}
+	defer p.trimming.Store(false)
+	first := p.log.Segments()[0]
+	if below, freed = min(below, p.trimBound()), first.Bytes; below <= first.Base {
+		return 0, nil
+	}
+	if below < first.Next {
+		batch, err := p.log.FindBatch(below)
+		if err != nil {
+			return 0, overtakenOr(p, err)
+		}
+		if batch.SegmentBase == first.Base {
+			below, freed = min(below, batch.Base), batch.Position
+		}
+	}
+	if freed == 0 || first.Bytes-freed > copyMax {
+		return 0, nil
+	}
+	if !first.Sealed {
+		if err := p.Roll(); err != nil {
+			return 0, err
+		}
+	}
+	// The sync writes the producer snapshot. A full disk must not stop what frees it.
+	if err := p.storage(p.log.Flush(ctx)); err != nil && !errors.Is(err, ErrDiskFull) {
+		return 0, err
+	}
+	if removed, bytes, err := p.TrimLocal(below); removed > 0 || err != nil {
+		return bytes, err
+	}
+	if err := keepFrom(p, below); err != nil {
+		return 0, err
+	}
+	return freed, nil
+}
+
+// overtakenOr takes an offset that has left the log for a concurrent trim or truncation.
+func overtakenOr(p *Partition, err error) error {
+	if err = p.storage(err); errors.Is(err, ErrOffsetOutOfRange) {
+		return locallog.ErrOvertaken
+	}
+	return err
+}
+
+// keepFrom replaces the first segment with its batches from an offset on.
+func keepFrom(p *Partition, from cluster.Offset) error {
+	var suffix *locallog.Rewrite
+	_, err := p.Copying(func(log *locallog.Log) (err error) {
+		suffix, err = locallog.CopySuffix(log, from)
+		return err
+	})
+	if err != nil {
+		return p.rewriteError(err)
+	}
+	defer func() { _ = suffix.Abort() }() // the next Open removes what is left
+	p.structure.Lock()
+	defer p.structure.Unlock()
+	if p.trimBound() < from {
+		return locallog.ErrOvertaken
+	}
+	return install(p, suffix, 0)
+}

@@ -1,0 +1,35 @@
+package locallog
+
+import (
+	"time"
+
+	"strandline/internal/cluster"
+)
+
+// Boundary tells a follower where one of its leader's segments begins, and how old it is.
+// Replicas with the same segments remove the same records at the same time.
+type Boundary struct {
+	Base cluster.Offset
+	// Age and Idle are the times since the segment's first and last write. They are
+	// durations because the brokers' clocks may differ.
+	Age, Idle time.Duration
+}
+
+// Boundaries describes the segments that begin in [from, to). With holder, it also describes
+// the one that holds from. It allocates nothing if there are none.
+func Boundaries(l *Log, from, to cluster.Offset, holder bool) (found []Boundary) {
+	s := l.segments.Load()
+	for _, seg := range s.row[s.at(from):] {
+		if max(seg.Base(), from) >= to {
+			break
+		}
+		if holder || seg.Base() >= from {
+			info, now := seg.Info(), l.now()
+			if info.Sealed && info.Next > to {
+				info.Created = now // or segment.ms would seal the copy before it is complete
+			}
+			found = append(found, Boundary{info.Base, now.Sub(info.Created), now.Sub(info.Modified)})
+		}
+	}
+	return found
+}

@@ -1,0 +1,65 @@
+package locallog
+
+import (
+	"errors"
+	"fmt"
+
+	"strandline/broker/storage/segment"
+	"strandline/internal/cluster"
+)
+
+// suffixStepBytes is how much CopySuffix writes at a time.
+const suffixStepBytes = 1 << 20
+
+// CopySuffix copies the first segment from an offset on, which must not lie inside a batch.
+// Installing the result removes the records before that offset from the disk. It fails with
+// ErrOvertaken unless that segment is sealed, flushed and reaches to both sides of the offset.
+func CopySuffix(l *Log, from cluster.Offset) (*Rewrite, error) {
+	old := l.segments.Load().row[:1]
+	info := old[0].Info()
+	if !info.Sealed || from <= info.Base || from >= info.Next || !l.durable(old) {
+		return nil, fmt.Errorf("%w: offset %d is not inside a first segment that is sealed and flushed", ErrOvertaken, from)
+	}
+	out := Prefix{Rewrite: &Rewrite{log: l, first: from, next: info.Next, end: from, old: old}}
+	err := out.copyFrom(old[0])
+	if errors.Is(err, segment.ErrRemoved) {
+		err = ErrOvertaken
+	}
+	if err != nil {
+		return nil, errors.Join(err, out.Abort())
+	}
+	return out.Rewrite, nil
+}
+
+// copyFrom writes a segment's batches from the rewrite's first offset on.
+func (p *Prefix) copyFrom(s *segment.Segment) (err error) {
+	if p.producers, err = p.log.producersAt(p.first, p.old); err != nil {
+		return err
+	}
+	p.snapshot = p.producers.Snapshot()
+	if err := p.open(p.first); err != nil {
+		return err
+	}
+	first, found, err := s.FindBatch(p.first)
+	if err != nil || !found {
+		return err
+	}
+	handle, err := s.Acquire()
+	if err != nil {
+		return err
+	}
+	defer handle.Release()
+	var batches []byte
+	for b, err := range segment.Batches(handle.File(), s.Bytes(), first.Position, s.Base(), s.LogName()) {
+		if err != nil {
+			return err
+		}
+		if batches = append(batches, b.Batch...); len(batches) >= suffixStepBytes {
+			if err := p.Append(batches); err != nil {
+				return err
+			}
+			batches = batches[:0]
+		}
+	}
+	return p.Append(batches)
+}
