@@ -18,10 +18,10 @@ func (n *Node) startBackup(context.Context) error {
 		Gate: n.location, Guard: n.guard, Committed: n.groups.Committed, Queues: n.groups.AllQueues, OffsetsTopic: groupcoord.Topic,
 		Urge: n.archiver.Urge, UploadError: n.archiver.LastError, Manifested: n.sweeper.Manifested, Logger: n.cfg.Logger, Now: n.cfg.Now,
 	})
-	n.flushes = &backup.Flushes{Keeper: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint}
+	n.flushes = &backup.Flushes{Keeper: n.backup, CatchUp: n.catchUpCatalog, Mesh: n.mesh, Endpoint: n.brokerEndpoint, OnFullDisks: n.replicas.Space.OnFullDisks}
 	n.flushes.Answer()
 	n.registry.MustRegister(n.backup.Collectors()...)
-	n.backup.Start()
+	n.backup.Start(n.flushes.MakeRoom)
 	n.onClose("backup", func(context.Context) error {
 		n.backup.Close()
 		return nil

@@ -147,7 +147,7 @@ func (c *Config) setDefaults() {
 }
 
 // task is the work on one partition. Its fields are guarded by Archiver.mu,
-// except intents, stretch and ledUnder, which belong to the running worker.
+// except intents, stretch, stall and ledUnder, which belong to the running worker.
 type task struct {
 	tp       cluster.TopicPartition
 	queued   bool
@@ -159,6 +159,7 @@ type task struct {
 	// intents are left from uploads that failed or were cancelled, for the next attempt.
 	intents []*intent
 	stretch upload.Stretch
+	stall   stall
 	// rechecks counts the looks at a sealed segment that was not replicated yet.
 	rechecks int
 	recheck  *time.Timer

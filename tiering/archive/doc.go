@@ -13,15 +13,16 @@
 //   - A2 (I4) An upload starts exactly at RemoteEndOffset, or where the upload before
 //     it ends. That is the start of a batch or of a range of lost offsets. Segments
 //     are published in order, and a failure cancels the uploads after it.
-//   - A3 (I6) Only segments that the partition offers are uploaded: below the
-//     last stable offset and the flushed offset.
+//   - A3 (I6) Only records of sealed segments are uploaded, below the last stable
+//     offset and the flushed offset.
 //   - A4 (I3) Every command names the leader epoch under which the segment was
 //     offered.
 //   - A5 One partition's failures never delay another. A failed upload releases
 //     its worker and retries indefinitely with its own backoff. The further uploads
 //     of a backlog take no worker.
 //   - A6 A store that does not answer delays nothing but uploads.
-//   - A7 Replicas roll at different offsets, so an upload may start inside a segment.
+//   - A7 Replicas may roll at different offsets, so an upload may start inside a segment.
+//     An urgent one may end inside a segment whose end stays undecided.
 //   - A8 Replicas compact their logs independently, so one may hold a value whose
 //     tombstone another has removed. The compacted part of a log therefore comes from
 //     one replica under one leader epoch, in an import.

@@ -59,6 +59,7 @@ func (a *Archiver) step(ctx context.Context, t *task) (more bool, err error) {
 		s.tailBytes = tailBytes(r, s.offered[len(s.offered)-1].Next)
 	} else if st := r.Status(); st.Leading && st.PendingSegments > 0 {
 		a.recheckSoon(t)
+		s.offered = t.stall.decidedPart(s, st)
 	}
 	if planted.On(planted.PublishUnderOldEpoch) {
 		if r.Status().Leading {
@@ -207,6 +208,9 @@ func (a *Archiver) upload(ctx context.Context, r Replica, f *flight) error {
 		return err
 	}
 	defer view.Release() // the object reads its batches from the file
+	if err := view.EndAt(f.in.span.End); err != nil {
+		return err
+	}
 	source := segmentobject.Source{Imported: f.imported}
 	compacted := r.Settings().TierCompacted
 	if compacted && a.cfg.Scratch != nil {

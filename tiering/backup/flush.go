@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"strandline/broker/partition"
 	"strandline/internal/cluster"
 	"strandline/internal/peer"
 	"strandline/metadata/config"
@@ -58,6 +59,8 @@ type Flushes struct {
 	CatchUp  func(context.Context) error
 	Mesh     *peer.Mesh
 	Endpoint func(cluster.BrokerID) (peer.Endpoint, bool)
+	// OnFullDisks describes the replicas for which MakeRoom flushes.
+	OnFullDisks func() []partition.Status
 
 	mu   sync.Mutex
 	runs map[string]*flush

@@ -123,8 +123,10 @@ func (k *Keeper) advanceRecords(it *Item) error {
 			it.Bytes += segment.Bytes
 		}
 	}
-	if it.Bytes > 0 || !held && savedEnd(&s) < it.End {
+	if savedEnd(&s) < it.End {
 		k.cfg.Urge(it.Partition, it.End)
+	}
+	if it.Bytes > 0 || !held && savedEnd(&s) < it.End {
 		it.Why = k.cfg.UploadError(it.Partition)
 		return nil
 	}

@@ -74,8 +74,9 @@ func NewKeeper(cfg Config) *Keeper {
 	return &Keeper{cfg: cfg, cancel: func() {}, tenures: map[cluster.TopicPartition]*tenure{}, series: map[Series]*series{}}
 }
 
-// Start begins to seal segments and to write objects when they are due.
-func (k *Keeper) Start() {
+// Start begins to seal segments and to write objects when they are due. It also runs each
+// further task once a second.
+func (k *Keeper) Start(tasks ...func(context.Context)) {
 	var ctx context.Context
 	ctx, k.cancel = context.WithCancel(context.Background())
 	every := func(interval time.Duration, f func(context.Context)) {
@@ -92,6 +93,9 @@ func (k *Keeper) Start() {
 	}
 	k.done.Go(func() { every(sealInterval, k.sealDue) })
 	k.done.Go(func() { every(saveInterval, k.saveAll) })
+	for _, task := range tasks {
+		k.done.Go(func() { every(time.Second, task) })
+	}
 }
 
 // Close cancels running work and waits for it.

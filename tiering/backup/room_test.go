@@ -1,0 +1,17 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"strandline/broker/partition"
+)
+
+func TestFullDiskAsksForUploadsThatFreeEnough(t *testing.T) {
+	half := partition.Status{Tiered: true, RemoteEndOffset: 3, LogEndOffset: 7, LocalBytes: roomBytesMin / 2}
+	untiered, saved := half, half
+	untiered.Tiered, saved.RemoteEndOffset = false, 9
+	require.Empty(t, unsaved([]partition.Status{half, untiered, saved}))
+	require.Equal(t, []Item{{Sealed: true, End: 7}, {Sealed: true, End: 7}}, unsaved([]partition.Status{half, untiered, saved, half}))
+}
