@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/broker/storage/logdir"
 	"strandline/integration/kit/chaos"
@@ -123,6 +124,10 @@ func TestTimersFireForUntouchedPartitions(t *testing.T) {
 			time.Sleep(rest)
 			c.Start(1, false)
 		},
+		"a replica is replaced": func(c *cluster) {
+			c.move(slices.Collect(maps.Keys(promises)), 1, 2)
+			c.move(slices.Collect(maps.Keys(promises)), 3, 1, 2)
+		},
 		"all restart":        func(c *cluster) { c.Restart() },
 		"the store is down":  outage(chaos.StoreDown),
 		"the disks are full": outage(chaos.FillDisk),
@@ -198,24 +203,32 @@ type cluster struct {
 	admin  *kadm.Client
 }
 
-func start(t *testing.T) *cluster {
+func start(t *testing.T, settings ...string) *cluster {
 	c := &cluster{t: t, store: mem.New()}
 	c.Cluster = sim.Plain{Seed: 1, Nodes: nodes, Store: c.store, Log: io.Discard, Configure: func(_ string, set map[string]string) {
 		set["producer.id.expiration.ms"], set["remote.recovery.window.ms"] = "6000", "2000"
 		set["log.cleaner.backoff.ms"], set["log.flush.offset.checkpoint.interval.ms"] = "500", "1000"
+		for _, setting := range settings {
+			key, value, _ := strings.Cut(setting, "=")
+			set[key] = value
+		}
 	}}.Start()
 	t.Cleanup(c.Close)
 	require.NoError(t, c.AwaitReady(time.Minute))
-	var err error
-	c.client, err = kgo.NewClient(kgo.SeedBrokers(c.Address(2)), kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics(),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) }))
-	require.NoError(t, err)
-	t.Cleanup(c.client.Close)
-	_, _, err = c.client.ProducerID(t.Context()) // later, concurrent writes would wait for it on a mutex, which stops the clock
+	c.client = c.connect()
+	_, _, err := c.client.ProducerID(t.Context()) // later, concurrent writes would wait for it on a mutex, which stops the clock
 	require.NoError(t, err)
 	c.admin = kadm.NewClient(c.client)
 	return c
+}
+
+func (c *cluster) connect(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Address(2)), kgo.MetadataMinAge(10*time.Millisecond), kgo.DisableClientMetrics(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return c.Dial(ctx, address) }))...)
+	require.NoError(c.t, err)
+	c.t.Cleanup(client.Close)
+	return client
 }
 
 func parse(configs string) map[string]*string {
@@ -230,6 +243,20 @@ func parse(configs string) map[string]*string {
 func (c *cluster) create(topic, configs string) {
 	_, err := c.admin.CreateTopic(c.t.Context(), 1, nodes, parse(configs), topic)
 	require.NoError(c.t, err, topic)
+}
+
+// createOn creates a topic on given brokers. The first one leads.
+func (c *cluster) createOn(topic, configs string, replicas ...int32) {
+	t := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1}
+	t.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
+	for key, value := range parse("min.insync.replicas=1 " + configs) {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: value})
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, t)
+	created, err := req.RequestWith(c.t.Context(), c.client)
+	require.NoError(c.t, err)
+	require.Zero(c.t, created.Topics[0].ErrorCode, topic)
 }
 
 func (c *cluster) alter(topic, configs string) {

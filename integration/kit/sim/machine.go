@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"io/fs"
+	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,6 +27,7 @@ type machine struct {
 	failure     atomic.Pointer[diskFailure]
 	stall       atomic.Pointer[stall]
 	full        atomic.Bool
+	capacity    atomic.Int64 // of the log directories; 0: no limit
 	clockOffset atomic.Int64
 	awareness   map[string]history.Kind // by topic; it belongs to the observer
 
@@ -82,8 +84,23 @@ type sizedDisk struct {
 func (d sizedDisk) Usage(dir string) (disk.Usage, error) {
 	_, err := d.Stat(dir)
 	usage := disk.Usage{TotalBytes: 1 << 40, FreeBytes: 1 << 39}
+	if total := d.machine.capacity.Load(); total > 0 && strings.HasPrefix(dir, logsRoot) {
+		usage = disk.Usage{TotalBytes: total, FreeBytes: max(0, total-d.used(path.Clean(logsRoot)))}
+	}
 	if d.machine.full.Load() && strings.HasPrefix(dir, logsRoot) {
 		usage.FreeBytes = 0
 	}
 	return usage, err
+}
+
+// used returns the size of a file, or of the files under a folder.
+func (d sizedDisk) used(name string) (bytes int64) {
+	inner, _ := d.List(name) // a file has none
+	for _, n := range inner {
+		bytes += d.used(name + "/" + n)
+	}
+	if info, err := d.Stat(name); err == nil {
+		bytes += info.Bytes
+	}
+	return bytes
 }

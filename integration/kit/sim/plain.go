@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 	"sync"
 	"time"
 
@@ -93,4 +94,11 @@ func (c *Cluster) Destroy() {
 	for _, m := range c.machines {
 		c.Inject(chaos.Fault{Kind: chaos.PowerLoss, Node: m.id, Abrupt: true})
 	}
+}
+
+// SetRoom shrinks the disk of a node's log directories until so many bytes are free. Writes
+// beyond that succeed, so only disk.reserved.bytes stops them.
+func (c *Cluster) SetRoom(node int32, bytes int64) {
+	m := c.machines[node-1]
+	m.capacity.Store(sizedDisk{FS: m.currentDisk()}.used(path.Clean(logsRoot)) + bytes)
 }
