@@ -112,6 +112,10 @@ func (s *split) sort(ctx context.Context, raw net.Conn) (serve func()) {
 	case first == magic || s.guard.TLS != nil || s.guard.NodesOnly:
 		<-s.unsorted
 		return s.identify(ctx, c)
+	case first == tlsHandshake && s.scope&InterBroker != 0 && (!s.served.Load() || s.ctx.Err() != nil):
+		// A starting or stopping broker hangs up on clients. The commands then test for TLS,
+		// which is no sign of a wrong setting.
+		_ = c.Close()
 	default:
 		if first == tlsHandshake {
 			s.mesh.logRefusal(c, &s.guard, errNoTLS)

@@ -154,6 +154,7 @@ func (conn *Connection) notGreeted(ctx context.Context, address string, err erro
 	} else {
 		if errors.Is(err, errHungUp) {
 			conn.hungUp.Store(&address)
+			err = fmt.Errorf("%w; the broker may be starting or stopping", err)
 		}
 		err = fmt.Errorf("%w (is that a %s Kafka listener?)", err, c.security.protocol())
 	}
@@ -237,7 +238,7 @@ func (c *Flags) whyHungUp(ctx context.Context, address string) error {
 	mesh.Secure(peer.Security{Credentials: c.security.forNodes})
 	node, err := peer.Call[report.Probed](ctx, mesh, peer.Endpoint{Node: cluster.NoBroker, Address: address}, report.ProbeMethod, report.Probe{})
 	if err == nil && !node.Serving {
-		return &ExplainedError{Err: fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node cannot start while there is no quorum; see its log",
+		return &ExplainedError{Err: fmt.Errorf("%s: node %d at %s runs but serves no clients: %s. A node that is starting waits while there is no quorum; see its log",
 			kerr.BrokerNotAvailable.Message, node.Node, address, cmp.Or(strings.Join(node.Reasons, "; "), "it is starting"))}
 	}
 	if err == nil {
