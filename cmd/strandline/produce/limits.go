@@ -30,7 +30,7 @@ const (
 
 // topicLimits says which batches a topic takes. A size of 0 is unknown.
 type topicLimits struct {
-	exists, compacted          bool
+	compacted                  bool
 	messageBytes, segmentBytes int
 }
 
@@ -43,8 +43,7 @@ func (p *produceFlags) askLimits(ctx context.Context, topic string) (limits topi
 			return err
 		}
 		r, _ := described.On(topic, nil)
-		exists := !errors.Is(r.Err, kerr.UnknownTopicOrPartition)
-		if !exists {
+		if errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
 			meta, err := adm.BrokerMetadata(ctx)
 			if err != nil || len(meta.Brokers) == 0 {
 				return err
@@ -52,7 +51,6 @@ func (p *produceFlags) askLimits(ctx context.Context, topic string) (limits topi
 			described = brokerDefaults(ctx, adm, meta.Brokers)
 		}
 		limits = limitsOf(described)
-		limits.exists = exists
 		return nil
 	})
 	if errors.As(err, new(*kerr.Error)) {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"strandline/cmd/report"
 	"strandline/cmd/strandline/client"
@@ -187,7 +188,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	bar := inputProgress(in)
 	defer bar.Stop()
 	p.Stderr = bar
-	dog := p.newWatchdog(conn, topic, limits.exists)
+	dog := p.newWatchdog(ctx, conn, topic)
 	go dog.Run(ctx, conn.Abort)
 	acknowledged := func(r *kgo.Record, err error) {
 		if err != nil {
@@ -229,7 +230,7 @@ func (p *produceFlags) run(ctx context.Context, topic string, in *os.File) (err 
 	return cmp.Or(conn.Failure(), p.withRemedy(topic, limits, "a batch", context.Cause(ctx)), err)
 }
 
-func (p *produceFlags) newWatchdog(conn *client.Connection, topic string, exists bool) *client.Watchdog {
+func (p *produceFlags) newWatchdog(ctx context.Context, conn *client.Connection, topic string) *client.Watchdog {
 	return &client.Watchdog{
 		Flags: p.Flags, What: fmt.Sprintf("%s to acknowledge records of %s", p.Bootstrap, topic),
 		Waiting: func() bool { return p.sent.Load() > p.acked.Load() },
@@ -240,14 +241,39 @@ func (p *produceFlags) newWatchdog(conn *client.Connection, topic string, exists
 				return client.Explain(err)
 			case p.throttled.Load():
 				return "a client quota delays them; see `strandline quota list`"
-			case exists && p.HasAlternatives():
-				return "a leader hangs, or too few replicas are in sync; see `strandline cluster status`"
-			case !exists && p.acked.Load() == 0:
-				return "the topic did not exist at the start; try `strandline topic create " + topic + "`"
+			case p.HasAlternatives():
+				return cmp.Or(p.topicTrouble(ctx, conn, topic), "a leader hangs, or too few replicas are in sync; see `strandline cluster status`")
 			}
-			return "the broker hangs or cannot write; check its log and its free disk space"
+			return cmp.Or(p.topicTrouble(ctx, conn, topic), "the broker hangs or cannot write; check its log and its free disk space")
 		},
 	}
+}
+
+// topicTrouble says whether a topic is missing or offline now. It returns "" if it is
+// neither, or if no broker tells soon.
+func (p *produceFlags) topicTrouble(ctx context.Context, conn *client.Connection, topic string) string {
+	answers := make(chan *kmsg.MetadataResponse, 1)
+	go func() { // the client library ignores a deadline during its handshake
+		meta, _ := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}).RequestWith(ctx, conn)
+		answers <- meta
+	}()
+	var meta *kmsg.MetadataResponse
+	select {
+	case meta = <-answers:
+	case <-time.After(500 * time.Millisecond):
+	}
+	if meta == nil || len(meta.Topics) == 0 {
+		return ""
+	}
+	if meta.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return "the topic does not exist; try `strandline topic create " + topic + "`"
+	}
+	for _, part := range meta.Topics[0].Partitions {
+		if part.Leader < 0 && (p.partition < 0 || p.partition == part.Partition) {
+			return fmt.Sprintf("partition %d is offline; see `strandline cluster status`", part.Partition)
+		}
+	}
+	return ""
 }
 
 // OnBrokerThrottle implements kgo.HookBrokerThrottle.
