@@ -111,8 +111,9 @@ func tierMove(ctx context.Context, c *client.Flags, fromConfig, toConfig configf
 	fmt.Fprintf(output.Stdout, "Copied and verified %s (%s) from %s to %s; %d already there.\n",
 		output.Counted(report.Copied, "object"), output.SizeText(report.CopiedBytes), from.Location(), to.Location(), report.Present)
 	if plan.InUse {
-		fmt.Fprintln(output.Stdout, "The broker is running or did not stop cleanly. If it is running, stop it and run this command again.")
-		fmt.Fprintf(output.Stdout, "Keep the source. Only after a run with the broker stopped, start it with remote.store.url=%s and the target's other remote.store settings.\n", toURL)
+		fmt.Fprintf(output.Stdout, "The broker is running or did not stop cleanly, so the copy may lack its latest uploads. Keep the source.\n"+
+			"To rehearse a recovery: start an empty broker with remote.store.url=%s, and run `strandline tier recover` there.\n"+
+			"To move the tier: if the broker runs, stop it and run this command again. Only then start it with that URL and the target's other remote.store settings.\n", toURL)
 		return nil
 	}
 	fmt.Fprintf(output.Stdout, "Next, start the broker with remote.store.url=%s and the target's other remote.store settings.\nThe source is unchanged. Delete it only after the broker is ready on the new store.\n", toURL)

@@ -138,8 +138,8 @@ func printTierPartitions(w io.Writer, partitions []report.TierPartition) {
 	notes.Print(w)
 	printTierCompaction(w, partitions)
 	if !sealed {
-		fmt.Fprintf(w, "\nThe next segment leaves for the store when it reaches segment.bytes, segment.ms or remote.copy.max.lag.ms. To upload sooner:\n"+
-			"  strandline topic alter %s --config segment.ms=60000\n", partitions[0].Topic)
+		fmt.Fprint(w, "\nThe next segment leaves for the store when it reaches segment.bytes, segment.ms or remote.copy.max.lag.ms. To upload now:\n"+
+			"  strandline tier flush\n")
 	}
 }
 
