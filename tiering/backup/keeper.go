@@ -96,6 +96,7 @@ func (k *Keeper) Start(tasks ...func(context.Context)) {
 	for _, task := range tasks {
 		k.done.Go(func() { every(time.Second, task) })
 	}
+	k.done.Go(func() { k.saveFirst(ctx) })
 }
 
 // Close cancels running work and waits for it.

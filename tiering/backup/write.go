@@ -159,6 +159,35 @@ func (k *Keeper) saveAll(ctx context.Context) {
 	_ = save(Cluster)
 }
 
+// saveFirst writes a snapshot at a new cluster's first upload, if that precedes the first tick.
+// A recovery takes records without a snapshot for a loss.
+func (k *Keeper) saveFirst(ctx context.Context) {
+	if k.hasUploads() {
+		return
+	}
+	const pause = 250 * time.Millisecond
+	for range saveInterval / pause {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		if k.hasUploads() && !onTick.premature(k.cfg.Image(), Cluster) {
+			k.saveAll(ctx)
+			return
+		}
+	}
+}
+
+func (k *Keeper) hasUploads() bool {
+	for tp := range k.cfg.Catalog.Partitions() {
+		if s, _ := k.cfg.Catalog.Summary(tp); s.LiveCount > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // save returns nil once the store has the present content of a series.
 func (k *Keeper) save(ctx context.Context, id Series, on occasion) error {
 	k.mu.Lock()
