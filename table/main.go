@@ -13,7 +13,6 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -51,8 +50,10 @@ func main() {
 
 // explain names --warehouse where a store's remedy names the server's key.
 func explain(err error) string {
-	if errors.As(err, new(*objstore.Error)) {
-		return strings.ReplaceAll(client.Explain(err), "remote.store.url", "--warehouse")
+	if e, ok := errors.AsType[*objstore.Error](err); ok && (errors.Is(e, objstore.ErrNoBucket) || errors.Is(e, objstore.ErrInvalidKey)) {
+		own := *e
+		own.Remedy = "create the bucket or directory, or correct --warehouse"
+		return own.Error()
 	}
 	return client.Explain(err)
 }

@@ -39,6 +39,7 @@ type Log struct {
 
 // event is one kind of line with its budget.
 type event struct {
+	nodeMessage   string // in place of message if the caller is a node
 	name, message string
 	level         slog.Level
 	budget        int
@@ -64,17 +65,17 @@ func New(logger *slog.Logger, reg prometheus.Registerer) *Log {
 		Help: "Audited events, including those that the rate limit kept out of the log: login, login_failed, change, verify, denied and would_deny.",
 	}, []string{"event"})
 	reg.MustRegister(total)
-	of := func(name, message string, level slog.Level, budget int) event {
-		return event{name: name, message: message, level: level, budget: budget, count: total.WithLabelValues(name), seen: map[repeat]struct{}{}}
+	of := func(name, message, nodeMessage string, level slog.Level, budget int) event {
+		return event{name: name, message: message, nodeMessage: cmp.Or(nodeMessage, message), level: level, budget: budget, count: total.WithLabelValues(name), seen: map[repeat]struct{}{}}
 	}
 	return &Log{
 		logger:      logger,
-		login:       of("login", "client logged in", slog.LevelInfo, linesMax),
-		loginFailed: of("login_failed", "login failed", slog.LevelWarn, linesMax),
-		change:      of("change", "client requested a change", slog.LevelInfo, changeMax),
-		verify:      of("verify", "client began a verification of the object store", slog.LevelInfo, linesMax),
-		denied:      of("denied", "request denied", slog.LevelWarn, linesMax),
-		wouldDeny:   of("would_deny", "request allowed only because of authorizer.report.only", slog.LevelWarn, linesMax),
+		login:       of("login", "client logged in", "node logged in", slog.LevelInfo, linesMax),
+		loginFailed: of("login_failed", "login failed", "", slog.LevelWarn, linesMax),
+		change:      of("change", "client requested a change", "node requested a change", slog.LevelInfo, changeMax),
+		verify:      of("verify", "client began a verification of the object store", "", slog.LevelInfo, linesMax),
+		denied:      of("denied", "request denied", "", slog.LevelWarn, linesMax),
+		wouldDeny:   of("would_deny", "request allowed only because of authorizer.report.only", "", slog.LevelWarn, linesMax),
 	}
 }
 
@@ -151,7 +152,7 @@ func (l *Log) write(e *event, c Caller, r repeat, pairs ...string) {
 	}
 	message := e.message
 	if c.Node {
-		attrs, message = append(attrs, slog.Bool("node", true)), strings.Replace(message, "client", "node", 1)
+		attrs, message = append(attrs, slog.Bool("node", true)), e.nodeMessage
 	}
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Int("suppressed", suppressed))

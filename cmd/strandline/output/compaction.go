@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strings"
 
 	"strandline/cmd/report"
 	"strandline/cmd/units"
@@ -34,11 +33,7 @@ func NextStepText(c *report.TierCompaction) string {
 // CompactionTroubles returns a sentence for a failure, and one for overdue erasure.
 func CompactionTroubles(c *report.TierCompaction) (troubles []string) {
 	if f := c.Failure; f != nil {
-		cause := f.Error
-		if !strings.Contains(cause, f.Object) {
-			cause = f.Object + ": " + cause
-		}
-		troubles = append(troubles, fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Counted(int64(f.Count), "time"), oneLine(cause)))
+		troubles = append(troubles, fmt.Sprintf("%s failed %s and is tried again: %s", f.During, Counted(int64(f.Count), "time"), oneLine(f.Error)))
 	}
 	if c.OverdueSeconds > 0 {
 		troubles = append(troubles, "erasure is overdue by "+secondsText(c.OverdueSeconds)+": old values may outlive max.compaction.lag.ms")

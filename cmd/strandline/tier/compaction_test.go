@@ -14,7 +14,7 @@ func TestTierCompactionTable(t *testing.T) {
 	printTierCompaction(&out, []report.TierPartition{{Topic: "plain"}})
 	require.Empty(t, out.String())
 
-	failure := &report.CompactionFailure{During: "indexing", Object: "a/b.seg", Error: "not\nfound", Count: 2}
+	failure := &report.CompactionFailure{During: "indexing", Object: "a/b.seg", Error: "a/b.seg: not\nfound", Count: 2}
 	printTierCompaction(&out, []report.TierPartition{
 		{Topic: "plain"},
 		{Topic: "table", TierCompaction: &report.TierCompaction{LiveBytes: 2048, DeadBytes: 1024, Detail: "waits", WaitSeconds: new(89.5)}},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -111,17 +112,15 @@ func withMessage(name string, err error, message string) error {
 	return err
 }
 
-// refusedConfig is withMessage for a rejected configuration. It adds advice to two
-// of Apache Kafka's messages. The protocol has one code, INVALID_CONFIG, for every cause.
-func refusedConfig(topic string, err error, message string) error {
-	const unknown = "Unknown topic config name: "
-	if name, ok := strings.CutPrefix(message, unknown); ok {
-		if near := config.Nearest(name, config.TopicScope); near != "" {
-			message += " (did you mean " + near + "?)"
+// refusedConfig is withMessage for rejected configs. It suggests a key for the first unknown one.
+func refusedConfig(topic string, configs map[string]*string, err error, message string) error {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		if _, known := config.TopicKey(name); !known && errors.Is(err, kerr.InvalidConfig) {
+			if near := config.Nearest(name, config.TopicScope); near != "" {
+				message += " (did you mean " + near + "?)"
+			}
+			break
 		}
-	}
-	if strings.HasPrefix(message, "Remote log storage only supports topics with cleanup.policy=delete") {
-		message += " The controller runs a release without compaction in the tier: upgrade every node."
 	}
 	return withMessage(topic, err, message)
 }
@@ -140,7 +139,7 @@ func Create(ctx context.Context, c *client.Flags, name string, partitions int32,
 		if r, err = resp.On(name, nil); err == nil {
 			err = r.Err
 		}
-		return refusedConfig(name, err, r.ErrMessage)
+		return refusedConfig(name, configs, err, r.ErrMessage)
 	})
 	return r, err
 }
@@ -251,7 +250,7 @@ func (f *topicFlags) alterSettings(ctx context.Context, name string) error {
 				err = r.Err
 			}
 			if err != nil {
-				return refusedConfig(name, err, r.ErrMessage)
+				return refusedConfig(name, set, err, r.ErrMessage)
 			}
 		}
 		if f.partitions >= 0 {

@@ -93,7 +93,7 @@ func (c Config) normalise() (Config, error) {
 		return c, fmt.Errorf("remote.store.endpoint=%q: want http://HOST:PORT or https://HOST:PORT", c.Endpoint)
 	}
 	if u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.User != nil {
-		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into remote.store.url", c.Endpoint)
+		return c, fmt.Errorf("remote.store.endpoint=%q: only a scheme, host and port; the bucket goes into the store's s3:// URL", c.Endpoint)
 	}
 	c.Endpoint = u.Scheme + "://" + u.Host
 	// A bucket cannot be a host name in front of these.
